@@ -11,7 +11,7 @@ let daemon: DaemonFixture;
 let ids: string[];
 let admin = '';
 beforeAll(async () => {
-  daemon = await DaemonFixture.start({ hsms: 2 });
+  daemon = await DaemonFixture.start({ hsms: 3 });
   ids = (await daemon.hsms()).map(({ id }) => id);
   admin = (await callAdmin(daemon.home, 'Credentials')).admin?.password ?? '';
 });
@@ -209,7 +209,7 @@ describe('a user that differs between HSMs', () => {
 
   test('because an HSM missed its deletion is deleted again', async () => {
     const remove = `user delete ${named('dave')}`;
-    await without(ids.slice(1), async () => {
+    await without(ids.slice(2), async () => {
       expect(await run(remove)).toMatchObject({ error_code: 0 });
     });
     expect(await listed('dave')).toMatchObject({ 'cluster-coverage': 'inconsistent' });

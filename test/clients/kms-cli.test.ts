@@ -368,7 +368,7 @@ openssl genpkey -quiet -algorithm RSA -pkeyopt rsa_keygen_bits:2048 -out key.pem
 openssl pkcs8 -topk8 -nocrypt -outform DER -in key.pem -out PlaintextKeyMaterial.bin
 KEY_ID=$(aws kms create-key --origin EXTERNAL --key-spec RSA_2048 --key-usage SIGN_VERIFY \\
   --query KeyMetadata.KeyId --output text)
-aws kms get-parameters-for-import --key-id $KEY_ID --wrapping-key-spec RSA_2048 \\
+aws kms get-parameters-for-import --key-id $KEY_ID --wrapping-key-spec RSA_3072 \\
   --wrapping-algorithm RSA_AES_KEY_WRAP_SHA_256 --query '[PublicKey,ImportToken]' \\
   --output text > parameters.txt
 cut -f 1 parameters.txt > PublicKey.b64

@@ -38,9 +38,9 @@ const commit = fc.record({
   }),
 });
 const step: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 20, arbitrary: commit },
+  { weight: 10, arbitrary: commit },
   {
-    weight: 8,
+    weight: 4,
     arbitrary: fc.record({
       do: fc.constant('range' as const),
       prefix,
@@ -48,10 +48,9 @@ const step: fc.Arbitrary<Step> = fc.oneof(
       limit: optional(fc.integer({ min: 1, max: 4 })),
     }),
   },
-  { weight: 4, arbitrary: fc.record({ do: fc.constant('get' as const), key }) },
-  { weight: 8, arbitrary: fc.record({ do: fc.constant('watch' as const), prefix, back }) },
-  { weight: 2, arbitrary: fc.record({ do: fc.constant('compact' as const), back }) },
-  // a store starts a thread: that costs more than all steps between two
+  { weight: 2, arbitrary: fc.record({ do: fc.constant('get' as const), key }) },
+  { weight: 4, arbitrary: fc.record({ do: fc.constant('watch' as const), prefix, back }) },
+  { weight: 1, arbitrary: fc.record({ do: fc.constant('compact' as const), back }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('reopen' as const) }) },
 );
 
@@ -136,7 +135,7 @@ test('SQLite behaves like the store in memory, also across restarts', async () =
   let conflicts = 0;
   let compacted = 0;
   const property = fc.asyncProperty(
-    fc.array(step, { minLength: 40, maxLength: 140 }),
+    fc.array(step, { minLength: 10, maxLength: 60 }),
     async (all) => {
       const directory = mkdtempSync(join(tmpdir(), 'keyspan-test-'));
       const model = await MemoryStore.open();
@@ -163,7 +162,7 @@ test('SQLite behaves like the store in memory, also across restarts', async () =
       }
     },
   );
-  await fc.assert(property, { numRuns: 16, examples: [[worthy]] });
+  await fc.assert(property, { numRuns: 40, examples: [[worthy]] });
   // the steps were worth something
   expect(conflicts).toBeGreaterThan(0);
   expect(compacted).toBeGreaterThan(0);

@@ -10,7 +10,7 @@ let KeyId: string;
 const Plaintext = Buffer.from('who waits is served');
 
 beforeAll(async () => {
-  daemon = await DaemonFixture.start({ hsms: 2 });
+  daemon = await DaemonFixture.start();
   await using client = await daemon.client();
   ({ KeyId } = await client.kms.createKey());
 });

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { pause } from '../../src/core/deadline.js';
 import { exists } from '../../src/daemon/installation.js';
@@ -58,7 +58,7 @@ describe('a permanent home', () => {
   test('keeps keys, aliases, certificates and addresses over a restart', async () => {
     // another daemon could take the usual port meanwhile
     const port = await freePort();
-    const daemon = await start({ port, hsms: 2 });
+    const daemon = await start({ port });
     const before = await daemon.status();
     const pems = daemon.pems();
     const sealed = await fill(daemon);
@@ -75,13 +75,25 @@ describe('a permanent home', () => {
     await open(daemon, sealed);
   });
 
-  test('survives kill -9 of its daemon, also with a hung or a paused HSM', async () => {
-    const daemon = await start({ hsms: 2 });
+  test('has one daemon: a second one is refused with advice', async () => {
+    const daemon = await start({ hsms: 1 });
+    const sealed = await fill(daemon);
+    const second = await refusal(daemon);
+    expect(second.code).toBe('StoreInUse');
+    expect(second.message).toMatch(/^Another Keyspan daemon .*keyspan down.*--home/);
+    const third = await refusal(daemon, { ephemeral: true });
+    expect(third.code).toBe('KeyspanConfig');
+    expect(third.message).toContain('permanent');
+    await open(daemon, sealed);
+  });
+
+  test('survives kill -9 of its daemon, also with a hung HSM', async () => {
+    const daemon = await start();
     const sealed = await fill(daemon);
     for (const stopped of [false, true]) {
       const [first] = await daemon.allActive();
       const before = daemon.processes();
-      expect(before).toHaveLength(2);
+      expect(before).toHaveLength(3);
       if (stopped) signal(first?.pid, 'SIGSTOP');
       await daemon.kill();
       await daemon.up();
@@ -93,6 +105,10 @@ describe('a permanent home', () => {
       expect(gone).toBe(true);
       await open(daemon, sealed);
     }
+  });
+
+  test('ends a paused HSM after kill -9 of the daemon, which stays stopped', async () => {
+    const daemon = await start();
     const [paused] = await daemon.allActive();
     const id = paused?.id ?? '';
     await callAdmin(daemon.home, 'HsmPause', { id });
@@ -109,17 +125,18 @@ describe('a permanent home', () => {
   });
 
   test('keeps HSMs killed that the operator killed, also the last one', async () => {
-    const daemon = await start({ hsms: 2 });
+    const daemon = await start();
     const sealed = await fill(daemon);
-    const [first = '', last = ''] = idsOf(await daemon.status());
+    const ids = idsOf(await daemon.status());
+    const [first = ''] = ids;
     await callAdmin(daemon.home, 'HsmKill', { id: first });
     await daemon.hsm(first, 'KILLED');
     await daemon.down();
     const degraded = await daemon.up();
     expect(degraded.state).toBe('DEGRADED');
-    expect(degraded.cluster.hsms.map(({ state }) => state)).toEqual(['KILLED', 'ACTIVE']);
+    expect(degraded.cluster.hsms.map(({ state }) => state)).toEqual(['KILLED', 'ACTIVE', 'ACTIVE']);
     await open(daemon, sealed);
-    await callAdmin(daemon.home, 'HsmKill', { id: last });
+    for (const id of ids.slice(1)) await callAdmin(daemon.home, 'HsmKill', { id });
     await daemon.down();
     const dark = await daemon.up();
     expect(dark.state).toBe('UNAVAILABLE');
@@ -133,11 +150,10 @@ describe('a permanent home', () => {
     await open(daemon, sealed);
   });
 
-  test('goes on with the tokens that are left, and does not start without any', async () => {
-    const daemon = await start({ hsms: 2 });
+  test('continues with the HSMs whose tokens are left', async () => {
+    const daemon = await start();
     const sealed = await fill(daemon);
-    const ids = idsOf(await daemon.status());
-    const [lost = ''] = ids;
+    const [lost = ''] = idsOf(await daemon.status());
     await daemon.down();
     rmSync(join(daemon.home.hsms, lost, 'tokens'), { recursive: true });
     const status = await daemon.up();
@@ -145,6 +161,12 @@ describe('a permanent home', () => {
     expect(status.cluster.hsms[0]?.state).toBe('FAILED');
     await open(daemon, sealed);
     expect(readdirSync(join(daemon.home.hsms, lost, 'tokens'))).toEqual([]);
+  });
+
+  test('does not start, and creates nothing, when every token is gone', async () => {
+    const daemon = await start({ hsms: 2 });
+    await fill(daemon);
+    const ids = idsOf(await daemon.status());
     await daemon.down();
     for (const id of ids) rmSync(join(daemon.home.hsms, id), { recursive: true });
     const { code, message } = await refusal(daemon);
@@ -177,55 +199,15 @@ describe('a passphrase', () => {
 });
 
 describe('one HSM', () => {
-  let daemon: DaemonFixture;
-  let sealed: Uint8Array;
-  beforeAll(async () => {
-    daemon = await DaemonFixture.start({ hsms: 1 });
-    sealed = await fill(daemon);
-  });
-  afterAll(() => daemon[Symbol.asyncDispose]());
-
   test('acknowledges keys alone, and reports it', async () => {
+    const daemon = await start({ hsms: 1 });
     expect((await daemon.status()).cluster.keyAvailabilityCheck).toBe(false);
+    const sealed = await fill(daemon);
     await open(daemon, sealed);
   });
 
-  test('has one daemon: a second one is refused with advice', async () => {
-    const second = await refusal(daemon);
-    expect(second.code).toBe('StoreInUse');
-    expect(second.message).toMatch(/^Another Keyspan daemon .*keyspan down.*--home/);
-    const third = await refusal(daemon, { ephemeral: true });
-    expect(third.code).toBe('KeyspanConfig');
-    expect(third.message).toContain('permanent');
-    await open(daemon, sealed);
-  });
-
-  test('has a home of its own beside another', async () => {
-    const other = await start({ hsms: 1 });
-    await fill(other);
-    expect((await daemon.status()).endpoints).not.toEqual((await other.status()).endpoints);
-    await using client = await other.client();
-    await expect(client.kms.decrypt({ CiphertextBlob: sealed })).rejects.toMatchObject({
-      code: 'AccessDeniedException',
-    });
-    await open(daemon, sealed);
-  });
-});
-
-describe('two HSMs', () => {
-  let daemon: DaemonFixture;
-  beforeAll(async () => {
-    daemon = await DaemonFixture.start({ hsms: 2, eniMode: 'ports', bind: '127.0.0.1' });
-  });
-  afterAll(() => daemon[Symbol.asyncDispose]());
-
-  test('have consecutive ports of one address', async () => {
-    const ports = (await daemon.status()).endpoints.websocket.map((url) => new URL(url).port);
-    expect(Number(ports[1])).toBe(Number(ports[0]) + 1);
-    await open(daemon, await fill(daemon));
-  });
-
-  test('do not acknowledge keys alone', async () => {
+  test('two HSMs do not', async () => {
+    const daemon = await start({ hsms: 2 });
     expect((await daemon.status()).cluster.keyAvailabilityCheck).toBe(true);
     const [one] = await daemon.allActive();
     await callAdmin(daemon.home, 'HsmStop', { id: one?.id ?? '' });
@@ -236,7 +218,17 @@ describe('two HSMs', () => {
 });
 
 describe('an ephemeral home', () => {
-  test('has one daemon, which a second one does not clear, and leaves nothing behind', async () => {
+  test('leaves nothing behind', async () => {
+    const daemon = await start({ ephemeral: true, hsms: 1 });
+    const { root, runtime } = daemon.home;
+    await fill(daemon);
+    expect(await daemon.down()).toBe(0);
+    expect(existsSync(root) ? readdirSync(root) : []).toEqual([]);
+    expect(existsSync(runtime)).toBe(false);
+    await daemon.noProcesses();
+  });
+
+  test('has one daemon too, and a second one does not clear it', async () => {
     const daemon = await start({ ephemeral: true, hsms: 1 });
     const sealed = await fill(daemon);
     for (const options of [{ ephemeral: true }, {}]) {
@@ -245,11 +237,6 @@ describe('an ephemeral home', () => {
       expect(message).toContain('keyspan down');
     }
     await open(daemon, sealed);
-    const { root, runtime } = daemon.home;
-    expect(await daemon.down()).toBe(0);
-    expect(existsSync(root) ? readdirSync(root) : []).toEqual([]);
-    expect(existsSync(runtime)).toBe(false);
-    await daemon.noProcesses();
   });
 
   test('is empty after kill -9, and ends processes that hang there', async () => {
@@ -268,9 +255,26 @@ describe('an ephemeral home', () => {
   });
 });
 
+test('two homes run side by side', async () => {
+  const [one, two] = await Promise.all([start({ hsms: 1 }), start({ hsms: 1 })]);
+  const [sealedByOne] = await Promise.all([fill(one), fill(two)]);
+  expect((await one.status()).endpoints).not.toEqual((await two.status()).endpoints);
+  await using client = await two.client();
+  await expect(client.kms.decrypt({ CiphertextBlob: sealedByOne })).rejects.toMatchObject({
+    code: 'AccessDeniedException',
+  });
+});
+
+test('HSMs on consecutive ports of one address', async () => {
+  const daemon = await start({ hsms: 2, eniMode: 'ports', bind: '127.0.0.1' });
+  const ports = (await daemon.status()).endpoints.websocket.map((url) => new URL(url).port);
+  expect(Number(ports[1])).toBe(Number(ports[0]) + 1);
+  await open(daemon, await fill(daemon));
+});
+
 test('a cancelled start ends cleanly', async () => {
   const daemon = DaemonFixture.ofTest();
-  const starting = refusal(daemon, { ephemeral: true, hsms: 2 });
+  const starting = refusal(daemon, { ephemeral: true, hsms: 3 });
   await eventually(
     async () => (existsSync(daemon.home.adminSocket) ? true : undefined),
     'the daemon hears its operator',

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { pause } from '../../src/core/deadline.js';
 import type { ListedUser } from '../../src/protocol/hsm/session.js';
 import { eventually, signal } from '../support/daemon-fixture.js';
 import { FaultScene } from '../support/fault-scene.js';
@@ -10,7 +11,7 @@ let scene: FaultScene;
 let admin: UserAdmin;
 
 beforeAll(async () => {
-  scene = await FaultScene.start(1, { faults: true, hsms: 2 });
+  scene = await FaultScene.start(3, { faults: true });
   admin = await new UserAdmin(scene).logIn();
 });
 afterAll(async () => {
@@ -96,10 +97,7 @@ test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'])(
     const rule = { operation: step, when: 'after', nth: 1, times: 1, action };
     await operate(scene, 'FaultAdd', { hsm: 'daemon', rule });
     const joining = operate(scene, 'HsmAdd');
-    await eventually(async () => {
-      const { faults } = await operate(scene, 'FaultList');
-      return faults.length === 0 ? true : undefined;
-    }, `it comes to ${step}`);
+    while ((await operate(scene, 'FaultList')).faults.length > 0) await pause(20);
     await changeAll(name);
     const { id } = await joining;
     await alone(id, () => isChanged(name));
@@ -124,7 +122,7 @@ test('an HSM that dies of a change is named, and does not let the user in', asyn
   if (!hsm) return expect.unreachable();
   await armHsm(scene, { hsm: hsm.id, operation: 'user-change-password', when: 'before' });
   await expect(admin.changePassword('dying', NEW)).rejects.toMatchObject({
-    message: 'User change-password failed on 1 of 2 connections',
+    message: 'User change-password failed on 1 of 3 connections',
   });
   await isBack(scene, hsm);
   expect(await listed('dying')).toMatchObject({ 'missed-by': [hsm.id] });
@@ -136,7 +134,7 @@ test('an HSM that dies of a change is named, and does not let the user in', asyn
 
 test('an HSM that its operator stopped is named, and does not let the user in', async () => {
   await admin.create('stopped');
-  const { id } = await scene.hsm(1);
+  const { id } = await scene.hsm(2);
   await operate(scene, 'HsmStop', { id });
   await scene.daemon.hsm(id, 'STOPPED');
   expect(await admin.delete('stopped')).toEqual({ ...cryptoUser('stopped'), 'missed-by': [id] });

@@ -126,7 +126,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     'cluster/repair/upkeep': ['with another key in an intact file'],
   },
   'every token is gone': {
-    'daemon/daemon': ['goes on with the tokens that are left, and does not start without any'],
+    'daemon/daemon': ['does not start, and creates nothing, when every token is gone'],
   },
   'the daemon is killed': {
     'faults/daemon': ['times, at any instant'],

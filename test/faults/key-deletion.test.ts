@@ -10,26 +10,23 @@ import { advance, haveStruck, isWhole, killDaemonAt, operate } from '../support/
 import { listTokens } from '../support/token-listing.js';
 
 let scene: FaultScene;
-useFaultScene((made) => (scene = made), 2, { faults: true, hsms: 2 });
+useFaultScene((made) => (scene = made), 2, { faults: true });
 
 const UNKNOWN = {
   code: 'AccessDeniedException',
   message: expect.stringContaining('because the resource does not exist in this Region') as string,
 };
 
-/** together they are removed in two commits; a material costs much more than an alias */
-const [MATERIALS, ALIASES] = [9, 48];
-
 /**
  * A key with a grant, and more materials and aliases than one commit removes, and what its first
  * material sealed.
  */
 async function largeKey(): Promise<Kept & { readonly Arn: string }> {
-  const client = await scene.client();
+  await using client = await scene.daemon.client();
   const { KeyId, Arn } = await client.kms.createKey();
   const { CiphertextBlob } = await client.kms.encrypt({ KeyId, Plaintext: PLAINTEXT });
-  for (let n = 1; n < MATERIALS; n += 1) await client.call('RotateKeyOnDemand', { KeyId });
-  for (let n = 0; n < ALIASES; n += 1) {
+  for (let n = 0; n < 25; n += 1) await client.call('RotateKeyOnDemand', { KeyId });
+  for (let n = 0; n < 20; n += 1) {
     await client.kms.createAlias({ name: `alias/${KeyId}-${n}`, targetKeyId: KeyId });
   }
   const GranteePrincipal = 'arn:aws:iam::111122223333:user/alice';
@@ -38,19 +35,19 @@ async function largeKey(): Promise<Kept & { readonly Arn: string }> {
 }
 
 async function schedule(KeyId: string, PendingWindowInDays: number): Promise<void> {
-  const client = await scene.client();
+  await using client = await scene.daemon.client();
   await client.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays });
 }
 
 /** The key is not there for anybody, nor is any alias of it; the others work. */
 async function isDead({ KeyId, Arn, CiphertextBlob }: Kept & { Arn: string }): Promise<void> {
-  const client = await scene.client();
+  await using client = await scene.daemon.client();
   const gone = { code: 'NotFoundException', message: `Key '${Arn}' does not exist` };
   await expect(client.kms.decrypt({ CiphertextBlob })).rejects.toMatchObject(UNKNOWN);
   await expect(client.call('Decrypt', { CiphertextBlob, KeyId })).rejects.toMatchObject(gone);
   await expect(client.call('CancelKeyDeletion', { KeyId })).rejects.toMatchObject(gone);
   await eventually(async () => {
-    const { result } = await client.call('ListAliases', { Limit: 100 });
+    const { result } = await client.call('ListAliases', {});
     const aliases = result['Aliases'] as { TargetKeyId?: string }[];
     return aliases.some(({ TargetKeyId }) => TargetKeyId === KeyId) ? undefined : true;
   }, 'its aliases are gone');
@@ -66,7 +63,10 @@ describe("a key's day comes", () => {
       await daemon.down();
       return Object.values(await listTokens(daemon.home, cluster.id, ids));
     };
-    const others = scene.kept.length;
+    const others = (await listed())[0] ?? expect.unreachable();
+    expect(others).toHaveLength(scene.kept.length);
+    await daemon.up(scene.options);
+    await daemon.allActive();
     const key = await largeKey();
     await isWhole(scene);
     await schedule(key.KeyId, 30);
@@ -75,17 +75,17 @@ describe("a key's day comes", () => {
     await isDead(key);
     await eventually(async () => {
       const held = (await daemon.hsms()).filter(({ id }) => id !== away);
-      return held.every(({ keys }) => keys === others + 1) ? true : undefined;
+      return held.every(({ keys }) => keys === others.length + 1) ? true : undefined;
     }, 'the HSMs that are there destroyed it');
     // what is away has all of it still
-    const [first, second] = await listed();
-    expect(first).toHaveLength(others);
-    expect(second).toHaveLength(others + MATERIALS);
+    const [first, second, third] = await listed();
+    expect([first, third]).toEqual([others, others]);
+    expect(second).toHaveLength(others.length + 26);
     await daemon.up(scene.options);
     await operate(scene, 'HsmStart', { id: away });
     await isWhole(scene);
     await isDead(key);
-    expect(await listed()).toEqual([first, first]);
+    expect(await listed()).toEqual([others, others, others]);
     await daemon.up(scene.options);
     await isWhole(scene);
   });
@@ -108,8 +108,8 @@ test('a store that is an older copy removes no key before its adoption', async (
   const key = await largeKey();
   await schedule(key.KeyId, 7);
   const aliasesLeft = async (): Promise<number> => {
-    const client = await scene.client();
-    const { result } = await client.call('ListAliases', { Limit: 100 });
+    await using client = await daemon.client();
+    const { result } = await client.call('ListAliases', {});
     const aliases = result['Aliases'] as { TargetKeyId?: string }[];
     return aliases.filter(({ TargetKeyId }) => TargetKeyId === key.KeyId).length;
   };
@@ -119,9 +119,10 @@ test('a store that is an older copy removes no key before its adoption', async (
   await daemon.up(scene.options);
   await daemon.allActive();
   // what the copy does not know: the deletion was cancelled
-  const client = await scene.client();
+  await using client = await daemon.client();
   await client.call('CancelKeyDeletion', { KeyId: key.KeyId });
   await scene.keep(client);
+  await client.close();
   await isWhole(scene);
   await daemon.down();
   rmSync(daemon.home.store, { recursive: true });
@@ -132,7 +133,7 @@ test('a store that is an older copy removes no key before its adoption', async (
   expect((await daemon.status()).cluster.storeBehind).toBe(true);
   await advance(scene, 8);
   await pause(1_500);
-  expect(await aliasesLeft()).toBe(ALIASES);
+  expect(await aliasesLeft()).toBe(20);
   await operate(scene, 'StoreAdopt');
   await isDead(key);
 });

@@ -8,7 +8,7 @@ import { haveStruck, isWhole, killDaemonAt } from '../support/stepped-fault.js';
 const [HOME, AWAY] = ['us-east-1', 'eu-west-1'] as const;
 
 let scene: FaultScene;
-useFaultScene((made) => (scene = made), 1, { faults: true, hsms: 2, port: 0 });
+useFaultScene((made) => (scene = made), 1, { faults: true, port: 0 });
 
 /** AWS's SDK in a region, which does not try again by itself. */
 async function within<T>(region: string, work: (kms: KMS) => Promise<T>): Promise<T> {

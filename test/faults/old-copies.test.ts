@@ -42,8 +42,6 @@ class OldCopy implements Disposable {
 }
 
 describe('a store that is an older copy', () => {
-  const PLAIN = { hsms: 2 };
-  const WITH_DOOR = { ...WITH_RECORD_DOOR, ...PLAIN };
   let scene: FaultScene;
   /** the home that each test begins with, and the keys that it has */
   let prepared: OldCopy;
@@ -53,7 +51,7 @@ describe('a store that is an older copy', () => {
   let shared: HsmKeyId;
 
   beforeAll(async () => {
-    scene = await FaultScene.start(3, WITH_DOOR);
+    scene = await FaultScene.start(3, WITH_RECORD_DOOR);
     const { daemon } = scene;
     const directory = join(daemon.home.hsms, (await scene.hsm(0)).id);
     const before = new Set(objectFiles(directory));
@@ -88,7 +86,7 @@ describe('a store that is an older copy', () => {
   /** of the cluster, when it has the prepared ones: its own and the shared one are no KMS keys */
   const LIVE = 4 + 2;
 
-  async function up(options: FixtureOptions = PLAIN): Promise<void> {
+  async function up(options?: FixtureOptions): Promise<void> {
     await scene.daemon.up(options);
     await scene.daemon.allActive();
   }
@@ -155,7 +153,7 @@ describe('a store that is an older copy', () => {
     expect(await check()).toMatchObject({ clean: true, live: LIVE });
     await scene.opensEverywhere();
     const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
-    expect(audit.match(/"step":"discarded"/g)).toHaveLength(2 * PLAIN.hsms);
+    expect(audit.match(/"step":"discarded"/g)).toHaveLength(6);
     expect(audit).toContain('"action":"cluster discard-unknown"');
   });
 
@@ -185,8 +183,8 @@ describe('a store that is an older copy', () => {
   test('gives back no right that was taken: before its adoption, after it, and later', async () => {
     const { daemon } = scene;
     const door = new RecordDoor(daemon);
-    const nowhere = [false, false];
-    await undo(() => door.change(shared, { unshare: [SHAREE] }), WITH_DOOR);
+    const nowhere = [false, false, false];
+    await undo(() => door.change(shared, { unshare: [SHAREE] }), WITH_RECORD_DOOR);
     expect(await isBehind()).toBe(true);
     expect(await door.allows(shared)).toEqual(nowhere);
     for (const { ahead } of (await check()).hsms) expect(ahead).toBe(1);
@@ -197,13 +195,13 @@ describe('a store that is an older copy', () => {
     await scene.allIsWell();
     expect(await door.allows(shared)).toEqual(nowhere);
     await daemon.down();
-    await up(WITH_DOOR);
+    await up(WITH_RECORD_DOOR);
     await scene.allIsWell();
     expect(await door.allows(shared)).toEqual(nowhere);
     // and it can be given again
     await door.change(shared, { share: [SHAREE] });
     await scene.allIsWell();
-    expect(await door.allows(shared)).toEqual([true, true]);
+    expect(await door.allows(shared)).toEqual([true, true, true]);
   });
 });
 

@@ -23,7 +23,7 @@ async function logIn(): Promise<void> {
 }
 
 beforeAll(async () => {
-  daemon = await DaemonFixture.start({ hsms: 2 });
+  daemon = await DaemonFixture.start();
   client = await daemon.client();
   const { admin } = await callAdmin(daemon.home, 'Credentials');
   const { result } = await client.call('UserLogin', { ...admin, role: 'admin' });

@@ -10,7 +10,7 @@ let letter: { readonly KeyId: string; readonly CiphertextBlob: Uint8Array };
 let id = '';
 
 beforeAll(async () => {
-  scene = await FaultScene.start(2, { faults: true, hsms: 2 });
+  scene = await FaultScene.start(2, { faults: true });
 });
 beforeEach(async () => {
   const client = await scene.client();

@@ -9,7 +9,7 @@ let scene: FaultScene;
 let admin: UserAdmin;
 
 beforeAll(async () => {
-  scene = await FaultScene.start(0, { faults: true, hsms: 2 });
+  scene = await FaultScene.start(3, { faults: true });
   admin = await new UserAdmin(scene).logIn();
 });
 afterAll(async () => {
@@ -43,7 +43,7 @@ async function dying(
   if (!hsm) return expect.unreachable();
   await armHsm(scene, { hsm: hsm.id, operation, when });
   await expect(work()).rejects.toMatchObject({
-    message: expect.stringMatching(/ failed on 1 of 2 connections$/),
+    message: expect.stringMatching(/ failed on 1 of 3 connections$/),
   });
   await isBack(scene, hsm);
   await haveStruck(scene);
@@ -81,7 +81,7 @@ test('an HSM that stands still during user create is made whole later', async ()
   if (!hsm) return expect.unreachable();
   await operate(scene, 'HsmPause', { id: hsm.id });
   await admin.create('paul').catch((error: unknown) => {
-    expect(error).toMatchObject({ message: expect.stringMatching(/1 of 2 connections$/) });
+    expect(error).toMatchObject({ message: expect.stringMatching(/1 of 3 connections$/) });
   });
   await operate(scene, 'HsmResume', { id: hsm.id });
   await scene.daemon.allActive();

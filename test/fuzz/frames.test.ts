@@ -51,7 +51,7 @@ type Sessions = Readonly<Record<Role, number>>;
 const NOBODY: Sessions = { admin: 0, appliance: 0, alice: 0, bob: 0 };
 const ROLES: readonly Role[] = ['admin', 'appliance', 'alice', 'bob'];
 
-/** How often operations come: those that hash, write to the token or make pairs, seldom. */
+/** How often operations come: those that hash, or write to the token, seldom. */
 const WEIGHTS: Readonly<Partial<Record<HsmOperation, number>>> = {
   login: 0.03,
   activate: 0.1,
@@ -61,7 +61,6 @@ const WEIGHTS: Readonly<Partial<Record<HsmOperation, number>>> = {
   'user-change-mfa': 0.1,
   'quorum-set': 0.1,
   insert: 0.3,
-  'key-pair-generate': 0.3,
   'fault-add': 0.2,
   'fault-list': 0.2,
   'fault-clear': 0.2,

@@ -22,11 +22,6 @@ const FRAMES = fuzzFrames();
 const LANES = P11_VERSIONS.length;
 /** so many are sent before their answers are waited for: each wait wakes three processes */
 const TOGETHER = 50;
-/**
- * Of what the codec refuses, one of so many is sent: each takes a connection, and
- * `p11-requests.test.ts` gives all of them to the codec.
- */
-const ENDING_SENT = 4;
 const PATIENCE_MS = 30_000;
 /** handles and logins that were taken away are there again */
 const RENEWED_AFTER = 500;
@@ -170,9 +165,7 @@ const isEnding = ({ fate }: P11Mutant): boolean => fate === 'dropped' || fate ==
 
 function* batches(mutants: Iterable<P11Mutant>): Generator<readonly P11Mutant[]> {
   let batch: P11Mutant[] = [];
-  let ending = 0;
   for (const mutant of mutants) {
-    if (isEnding(mutant) && (ending += 1) % ENDING_SENT !== 0) continue;
     batch.push(mutant);
     if (batch.length < TOGETHER) continue;
     yield batch;
@@ -185,6 +178,7 @@ async function run(seed: number, count: number): Promise<{ connections: number; 
   let calls = 0;
   const lanes = P11_VERSIONS.map(async (version, at) => {
     const user = `fuzz${at}`;
+    await resetUser(user);
     const lane = new Lane(version, user);
     const handles = { ...HANDLES, pin: `${user}:password1` };
     const plan = { seed: seed + at, handles, version, count: count / LANES };
@@ -207,7 +201,6 @@ async function run(seed: number, count: number): Promise<{ connections: number; 
 test('mutated requests bring nothing down, and leave nothing behind', async () => {
   const seed = fuzzSeed();
   const { pid } = fixture.daemon;
-  for (const at of P11_VERSIONS.keys()) await resetUser(`fuzz${at}`);
   await run(seed + 1_000, FRAMES / 10);
   const before = { mib: residentMiB(pid), descriptors: descriptors(pid) };
   const { calls, connections } = await run(seed, FRAMES);

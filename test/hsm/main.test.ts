@@ -4,8 +4,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { deadlineIn, pause } from '../../src/core/deadline.js';
 import { newHsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { readManifest } from '../../src/hsm/state/manifest.js';
-import { fingerprintOf } from '../../src/token/keys/files-fingerprint.js';
 import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm-host.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
@@ -25,21 +23,13 @@ beforeAll(async () => {
 });
 afterAll(() => host[Symbol.asyncDispose]());
 
-const manifestFile = (): string => join(hsm.launch.directory, 'manifest');
-
-/** The ids in the manifest that the next start would use. */
-function noted(): string[] {
-  const { directory, userPin } = hsm.launch;
-  const place = { directory, hsm: hsm.id, userPin: Buffer.from(userPin, 'base64') };
-  return [...(readManifest(place, fingerprintOf(directory))?.keys.keys() ?? [])].sort();
-}
-
-/** As `down` and `up`. @param meanwhile what is done between them */
-async function startAgain(meanwhile?: () => void): Promise<void> {
+/** As `down` and `up`. @param afresh nothing is known but what the token itself holds */
+async function startAgain({ afresh = false } = {}): Promise<void> {
   await hsm.process?.stop(deadlineIn(LIMITS.hsm_stop_timeout_ms));
   await hsm.exited();
-  expect(existsSync(manifestFile())).toBe(true);
-  meanwhile?.();
+  const manifest = join(hsm.launch.directory, 'manifest');
+  expect(existsSync(manifest)).toBe(true);
+  if (afresh) rmSync(manifest);
   await hsm.start();
   client = await hsm.connect();
   alice = await client.login('alice', PASSWORDS.user);
@@ -114,13 +104,10 @@ test('requests of a disconnected peer are in the next manifest', async () => {
     client.end();
     await client.closed;
     await pause(attempt / 8);
-    let ids: string[] = [];
-    await startAgain(() => {
-      ids = noted();
-      // the HSM then knows only what its token holds
-      rmSync(manifestFile());
-    });
-    expect(ids).toEqual(await held(false));
+    await startAgain();
+    const noted = await held(true);
+    await startAgain({ afresh: true });
+    expect(noted).toEqual(await held(false));
   }
 });
 

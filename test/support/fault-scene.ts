@@ -21,9 +21,9 @@ const STRICT_TIMEOUT_MS = 3_000;
  * Workers rest after each round trip or key: a load that keeps all cores busy delays the return of
  * an HSM, and so its own end. Whoever strikes rouses them before.
  */
-const WORKERS = 4;
-const ROUND_TRIP_PAUSE_MAX_MS = 100;
-const CREATE_PAUSE_MS = 500;
+const WORKERS = 8;
+const ROUND_TRIP_PAUSE_MAX_MS = 20;
+const CREATE_PAUSE_MS = 50;
 /** requests that a load makes when it is roused, and a new key: most encrypt without a rest */
 const ROUSED_REQUESTS = 20;
 

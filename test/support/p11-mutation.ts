@@ -258,15 +258,7 @@ const ENDING: ReadonlySet<P11CallName> = new Set<P11CallName>([
   'C_InitToken',
   'C_InitToken2',
 ]);
-const ENDING_CHANCE = 0.08;
-
-/** Whatever PIN they have, it costs each HSM the same hash of a password. */
-const HASHING: ReadonlySet<P11CallName> = new Set<P11CallName>([
-  'C_Login',
-  'C_LoginUser',
-  'C_SetPIN',
-]);
-const HASHING_CHANCE = 0.1;
+const ENDING_CHANCE = 0.05;
 
 export interface P11MutationPlan {
   /** of the dice: the same gives the same frames */
@@ -304,9 +296,7 @@ export function* p11Mutants(plan: P11MutationPlan): Generator<P11Mutant> {
 function pickSeed(dice: Dice, seeds: readonly P11Seed[]): P11Seed {
   for (;;) {
     const chosen = dice.pick(seeds);
-    if (ENDING.has(chosen.call) && !dice.chance(ENDING_CHANCE)) continue;
-    if (HASHING.has(chosen.call) && !dice.chance(HASHING_CHANCE)) continue;
-    return chosen;
+    if (!ENDING.has(chosen.call) || dice.chance(ENDING_CHANCE)) return chosen;
   }
 }
 
