@@ -86,6 +86,8 @@ export default defineConfig({
     passWithNoTests: Boolean(process.env['TESTS_SINCE']),
     globalSetup: ['test/support/compile.ts'],
     setupFiles: ['test/support/byte-equality.ts'],
+    // for HSM processes; tests in which the time of a hash matters set the default again
+    env: { KEYSPAN_PASSWORD_COST: '4' },
     pool: 'forks',
     maxWorkers: 2,
     testTimeout: 180_000,

@@ -6,6 +6,7 @@ import { isClusterId } from '../core/ids.js';
 import { readVariable } from '../core/system/environment.js';
 import { KeyspanError } from '../core/errors.js';
 import { newHome, type Home } from '../core/system/home.js';
+import { readPasswordCost } from '../core/system/password-cost.js';
 import { FileError, readInputBytes } from '../core/text/input-file.js';
 import { decodeText } from '../core/text/input-text.js';
 import { isAccessKeyId, isSecretAccessKey } from '../iam/callers/credentials.js';
@@ -279,6 +280,8 @@ export const SETTING_VARIABLES = {
 export async function readConfig(argv: readonly string[]): Promise<DaemonConfig> {
   const { values } = parse(argv);
   const home = newHome(values.home);
+  // HSMs read it themselves; a wrong one is refused before anything is made
+  readPasswordCost();
   const byOption = Object.entries(SETTING_OPTIONS).map(([name, option]) => [name, values[option]]);
   const byVariable = Object.entries(SETTING_VARIABLES).map(([name, variable]) => [
     name,

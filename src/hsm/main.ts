@@ -6,6 +6,7 @@ import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { FaultRules } from '../core/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { deadlineIn, hasPassed } from '../core/deadline.js';
+import { readPasswordCost } from '../core/system/password-cost.js';
 import { loadCryptoki } from '../token/cryptoki.js';
 import { fingerprintOf, hasTornFiles } from '../token/keys/files-fingerprint.js';
 import {
@@ -238,6 +239,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
     install,
     generateRsa,
     fips,
+    passwordCost: readPasswordCost(),
     faults,
     audit,
     directSocket: applicationSocketOf(settings.socket),

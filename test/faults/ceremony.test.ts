@@ -4,6 +4,9 @@ import { pause } from '../../src/core/deadline.js';
 import type { ClusterStatus } from '../../src/protocol/keyspan/admin.js';
 import { CloudHsmAccount, REGION } from '../support/cloudhsm-account.js';
 import { eventually, signal } from '../support/daemon-fixture.js';
+import { useDefaultPasswordCost } from '../support/password-cost.js';
+
+useDefaultPasswordCost();
 
 /** How often the daemon is killed at each step: more where there is time. */
 const ROUNDS = Number(process.env['CEREMONY_ROUNDS'] ?? 1);

@@ -6,6 +6,9 @@ import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
 import type { AdminAction } from '../../src/protocol/keyspan/admin.js';
 import { eventually } from '../support/daemon-fixture.js';
 import { KeyStoreScene } from '../support/key-store-scene.js';
+import { useDefaultPasswordCost } from '../support/password-cost.js';
+
+useDefaultPasswordCost();
 
 /** A cluster with two HSMs beside KMS's own; the tests follow each other. */
 const OPTIONS = { cluster: true, hsms: 1, faults: true };

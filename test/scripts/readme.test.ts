@@ -9,6 +9,9 @@ import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
 import { eventually } from '../support/daemon-fixture.js';
 import { Installation } from '../support/installation.js';
 import { blocks, withNpmOnce, withoutNpm } from '../support/manual-examples.js';
+import { useDefaultPasswordCost } from '../support/password-cost.js';
+
+useDefaultPasswordCost();
 
 const run = promisify(execFile);
 

@@ -1,12 +1,12 @@
-import { createHmac, randomBytes, scrypt, type ScryptOptions } from 'node:crypto';
+import { createHmac, randomBytes, scrypt } from 'node:crypto';
 import { asBuffer, equalConstantTime } from '../../core/bytes.js';
 import { hasPassed, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { PASSWORD_COST } from '../../core/system/password-cost.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { UserRecord } from './records.js';
 
-const SCRYPT: ScryptOptions = { N: 1 << 14, r: 8, p: 1 };
 const HASH_BYTES = 32;
 /** 119 bits in letters and digits */
 const RANDOM_MIN_CHARS = 20;
@@ -17,10 +17,16 @@ type PasswordOwner = Pick<UserRecord, 'role' | 'random'>;
 /** A user whose password an HSM knows by its salt. */
 type SaltedUser = Pick<UserRecord, 'username' | 'salt'>;
 
-export interface PasswordHash {
-  readonly salt: Uint8Array;
-  readonly hash: Uint8Array;
-}
+type ScryptParameters = Pick<UserRecord, 'salt' | 'cost'>;
+
+export type PasswordHash = Pick<UserRecord, 'salt' | 'cost' | 'hash'>;
+
+/**
+ * Random passwords of the installation are not stretched: they cannot be guessed, and their logins
+ * would delay each start.
+ */
+const isStretched = ({ role, random }: PasswordOwner): boolean =>
+  role !== 'appliance-user' && !random;
 
 /**
  * Hashes passwords with scrypt in other threads, a few at a time. It keeps an HMAC of each password
@@ -30,11 +36,17 @@ export class Passwords {
   readonly #bootKey = randomBytes(32);
   readonly #verified = new Map<string, { salt: Uint8Array; mac: Buffer }>();
   readonly #decoySalt = randomBytes(16);
+  readonly #cost: number;
   readonly #queue = new TaskQueue({
     concurrent: LIMITS.hsm_hash_concurrent_max,
     waiting: LIMITS.channel_inflight_max,
     refusal: 'HsmBusy',
   });
+
+  /** @param cost of new hashes; a user's record has the cost of its own */
+  constructor(cost: number = PASSWORD_COST.max) {
+    this.#cost = cost;
+  }
 
   /** @throws KeyspanError HsmBadFrame when a random password is too short */
   async hash(
@@ -44,10 +56,12 @@ export class Passwords {
     if (user.random && password.length < RANDOM_MIN_CHARS) {
       throw new KeyspanError('HsmBadFrame', 'the password is too short to be random');
     }
-    const salted = { ...user, salt: randomBytes(16) };
+    const isCheaper = isStretched(user) && this.#cost < PASSWORD_COST.max;
+    const parameters = { salt: randomBytes(16), ...(isCheaper && { cost: this.#cost }) };
+    const salted = { ...user, ...parameters };
     const hash = await this.#stretch(password, salted, Infinity);
     this.#remember(salted, this.#mac(salted, password));
-    return { salt: salted.salt, hash };
+    return { ...parameters, hash };
   }
 
   /**
@@ -60,7 +74,7 @@ export class Passwords {
     deadline: Deadline = Infinity,
   ): Promise<boolean> {
     if (user === null) {
-      await this.#scrypt(password, this.#decoySalt, deadline);
+      await this.#scrypt(password, { salt: this.#decoySalt, cost: this.#cost }, deadline);
       return false;
     }
     const mac = this.#mac(user, password);
@@ -85,25 +99,21 @@ export class Passwords {
     return hmac.update(asBuffer(user.salt)).update(password, 'utf8').digest();
   }
 
-  /**
-   * Random passwords of the installation are not stretched: they cannot be guessed, and their
-   * logins would delay each start.
-   */
   async #stretch(
     password: string,
-    user: PasswordOwner & Pick<UserRecord, 'salt'>,
+    user: PasswordOwner & ScryptParameters,
     deadline: Deadline,
   ): Promise<Buffer> {
-    const { salt, role, random } = user;
-    if (role !== 'appliance-user' && !random) return await this.#scrypt(password, salt, deadline);
-    return createHmac('sha256', asBuffer(salt)).update(password, 'utf8').digest();
+    if (isStretched(user)) return await this.#scrypt(password, user, deadline);
+    return createHmac('sha256', asBuffer(user.salt)).update(password, 'utf8').digest();
   }
 
-  #scrypt(password: string, salt: Uint8Array, deadline: Deadline): Promise<Buffer> {
+  #scrypt(password: string, parameters: ScryptParameters, deadline: Deadline): Promise<Buffer> {
+    const { salt, cost = PASSWORD_COST.max } = parameters;
     return this.#queue.run(() => {
       if (hasPassed(deadline)) throw new KeyspanError('HsmDeadlineExceeded');
       return new Promise<Buffer>((resolve, reject) => {
-        scrypt(password, salt, HASH_BYTES, SCRYPT, (error, key) =>
+        scrypt(password, salt, HASH_BYTES, { N: 2 ** cost, r: 8, p: 1 }, (error, key) =>
           error ? reject(error) : resolve(key),
         );
       });

@@ -3,6 +3,7 @@ import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId, type ClusterId, type HsmKeyId, type MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { PASSWORD_COST } from '../../core/system/password-cost.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import {
   FormError,
@@ -28,8 +29,8 @@ import { publicKey } from '../../protocol/hsm/user-forms.js';
 
 /**
  * The records on an HSM's token. Each begins with a version: 1 for basic records, 2 for keys with
- * an object and users with a public key, 3 for objects that only PKCS #11 supports completely, 4
- * for ML-DSA, ML-KEM and triple DES keys.
+ * an object and users with a public key, 3 for objects that only PKCS #11 supports completely and
+ * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys.
  */
 const version = oneOf(RECORD_VERSION);
 /** For keys with attributes. */
@@ -81,15 +82,19 @@ export const versionOf = (of: KeyObject | undefined): KeyRecord['version'] => {
  * key.
  */
 const USER_WITH_KEY_VERSION = 2;
+/** For users with a cost, whose password an older HSM would take for wrong. */
+const USER_WITH_COST_VERSION = 3;
 
 const userMembers = object({
-  version: oneOf(RECORD_VERSION, USER_WITH_KEY_VERSION),
+  version: oneOf(RECORD_VERSION, USER_WITH_KEY_VERSION, USER_WITH_COST_VERSION),
   /** lower case: names are not case-sensitive */
   username: name,
   role: oneOf(...HSM_ROLES),
   revision,
   salt: bytes({ min: 16, max: 16 }),
   hash: bytes({ min: 32, max: 32 }),
+  /** of the hash, if it is below the default */
+  cost: optional(int(PASSWORD_COST)),
   /** its password is random and not stretched */
   random: optional(oneOf(true)),
   /** failed logins since the last success */
@@ -104,13 +109,18 @@ const userMembers = object({
 });
 export type UserRecord = FormOf<typeof userMembers>;
 
-/** Version 1 has no public key, version 2 has one with at least one purpose. */
+/** The user with the lowest version that supports all its members. */
+export function withVersion(user: Omit<UserRecord, 'version'>): UserRecord {
+  if (user.cost !== undefined) return { ...user, version: USER_WITH_COST_VERSION };
+  return { ...user, version: user.publicKey ? USER_WITH_KEY_VERSION : RECORD_VERSION };
+}
+
+/** A public key has at least one purpose, and a purpose has a key. */
 const userRecord: Form<UserRecord> = (value) => {
   const user = userMembers(value);
   const { version: form, publicKey, mfa = false, quorum = false } = user;
-  const hasKey = publicKey !== undefined && (mfa || quorum);
-  const hasNone = publicKey === undefined && !mfa && !quorum;
-  if (form === RECORD_VERSION ? hasNone : hasKey) return user;
+  const isWhole = (publicKey !== undefined) === (mfa || quorum);
+  if (isWhole && form === withVersion(user).version) return user;
   throw new FormError('has members of another version');
 };
 
@@ -120,9 +130,9 @@ export function withKey(
   { publicKey, mfa, quorum }: { publicKey?: Uint8Array | undefined; mfa: boolean; quorum: boolean },
 ): UserRecord {
   const { publicKey: _key, mfa: _mfa, quorum: _quorum, ...rest } = user;
-  if (!publicKey || (!mfa && !quorum)) return { ...rest, version: RECORD_VERSION };
+  if (!publicKey || (!mfa && !quorum)) return withVersion(rest);
   const uses = { ...(mfa && { mfa: true as const }), ...(quorum && { quorum: true as const }) };
-  return { ...rest, version: USER_WITH_KEY_VERSION, publicKey, ...uses };
+  return withVersion({ ...rest, publicKey, ...uses });
 }
 
 export const encodeKeyRecord = (record: KeyRecord): Buffer => encodeCbor(record);

@@ -1,7 +1,7 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { RECORD_VERSION, type HsmFields, type HsmResults } from '../../protocol/hsm/frames.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import {
   beginLogin,
   endLogin,
@@ -12,7 +12,7 @@ import {
 } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
 import { requireApproval } from './quorum.js';
-import { withKey, type UserRecord } from '../authority/records.js';
+import { withKey, withVersion, type UserRecord } from '../authority/records.js';
 import { isFactorValid, hashOfKey } from '../authority/user-factors.js';
 import { granted, enforce } from '../authority/refusal.js';
 
@@ -86,18 +86,9 @@ export async function newUser(
   const { role } = user;
   const username = user.username.toLowerCase();
   const random = user.random ? ({ random: true } as const) : {};
-  const { salt, hash } = await machine.passwords.hash(user.password, { username, role, ...random });
-  return {
-    version: RECORD_VERSION,
-    username,
-    role,
-    revision: 1,
-    salt,
-    hash,
-    ...random,
-    failures: 0,
-    locked: false,
-  };
+  const hashed = await machine.passwords.hash(user.password, { username, role, ...random });
+  const state = { revision: 1, failures: 0, locked: false };
+  return withVersion({ username, role, ...hashed, ...random, ...state });
 }
 
 interface NewPassword {
@@ -115,15 +106,15 @@ export async function setPassword(
 ): Promise<void> {
   const { username, role: owner } = user;
   const kind = random ? ({ random: true } as const) : {};
-  const { salt, hash } = await machine.passwords.hash(password, { username, role: owner, ...kind });
+  const hashed = await machine.passwords.hash(password, { username, role: owner, ...kind });
   const known = machine.user(user.username);
   // the user was deleted, replaced or activated during the hashing
   if (!known || known.role !== user.role) throw new KeyspanError('HsmUserNotFound');
-  const { random: _, ...now } = known;
+  const { random: _random, cost: _cost, ...now } = known;
   const role = now.role === 'unactivated-admin' ? 'admin' : now.role;
   const revision = now.revision + 1;
   machine.putUser(
-    change({ ...now, ...kind, role, revision, salt, hash, failures: 0, locked: false }),
+    change(withVersion({ ...now, ...kind, ...hashed, role, revision, failures: 0, locked: false })),
   );
 }
 

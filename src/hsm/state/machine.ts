@@ -83,7 +83,7 @@ export type GenerateRsa = (
 export class Machine {
   readonly identity: Identity;
   readonly token: Token;
-  readonly passwords = new Passwords();
+  readonly passwords: Passwords;
   /** logins, by name */
   readonly logins = new KeyedMutex();
   /** tokens for approvals and second factors */
@@ -125,6 +125,7 @@ export class Machine {
     install: Install;
     generateRsa: GenerateRsa;
     fips?: boolean | undefined;
+    passwordCost?: number | undefined;
     faults?: FaultRules | undefined;
     audit?: HsmAuditLog | undefined;
     directSocket?: string | undefined;
@@ -135,6 +136,7 @@ export class Machine {
     this.identity = identity;
     this.tokens = new QuorumTokens({ identity, now });
     this.token = options.token;
+    this.passwords = new Passwords(options.passwordCost);
     this.install = options.install;
     this.generateRsa = options.generateRsa;
     this.fips = options.fips === true;

@@ -14,7 +14,14 @@ const waiting: ChildProcess[] = [];
  * operations. Other C libraries ignore this.
  */
 const ALLOCATOR = 'glibc.malloc.mxfast=0:glibc.malloc.tcache_count=40';
-const FORWARDED = ['PATH', 'HOME', 'TMPDIR', 'KEYSPAN_LOG_LEVEL', 'KEYSPAN_HSM_MODULE'];
+const FORWARDED = [
+  'PATH',
+  'HOME',
+  'TMPDIR',
+  'KEYSPAN_LOG_LEVEL',
+  'KEYSPAN_HSM_MODULE',
+  'KEYSPAN_PASSWORD_COST',
+];
 
 function start(): ChildProcess {
   const env = Object.fromEntries(FORWARDED.map((name) => [name, process.env[name]]));

@@ -13,6 +13,9 @@ import { ClusterFixture } from '../../support/cluster-fixture.js';
 import { eventually, signal } from '../../support/daemon-fixture.js';
 import { expectCode } from '../../support/store-calls.js';
 import { TokenSigner } from '../../support/token-signer.js';
+import { useDefaultPasswordCost } from '../../support/password-cost.js';
+
+useDefaultPasswordCost();
 
 const OLD = 'password-1';
 const NEW = 'password-2';

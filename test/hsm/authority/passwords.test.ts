@@ -1,3 +1,4 @@
+import { scryptSync } from 'node:crypto';
 import { describe, expect, test, vi } from 'vitest';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { Passwords } from '../../../src/hsm/authority/passwords.js';
@@ -21,9 +22,9 @@ async function newUser(
   password: string,
   role: HsmRole = 'crypto-user',
 ): Promise<UserRecord> {
-  const { salt, hash } = await passwords.hash(password, { username: 'alice', role });
+  const hashed = await passwords.hash(password, { username: 'alice', role });
   const rest = { version: 1 as const, revision: 1, failures: 0, locked: false };
-  return { ...rest, username: 'alice', role, salt, hash };
+  return { ...rest, username: 'alice', role, ...hashed };
 }
 
 async function hashesOf(work: () => Promise<unknown>): Promise<number> {
@@ -45,6 +46,17 @@ describe('passwords', () => {
       role: 'crypto-user',
     });
     expect(again.hash).not.toEqual(user.hash);
+  });
+
+  test.each([
+    [undefined, 16_384],
+    [4, 16],
+  ])('of the cost %s have the N %i, whoever verifies them', async (cost, N) => {
+    const user = await newUser(new Passwords(cost), 'correct horse');
+    expect(user.cost).toBe(cost);
+    expect(user.hash).toEqual(scryptSync('correct horse', user.salt, 32, { N, r: 8, p: 1 }));
+    expect(await new Passwords(9).matches(user, 'correct horse')).toBe(true);
+    expect(await new Passwords(9).matches(user, 'correct horsf')).toBe(false);
   });
 
   test('are not hashed again for a login after they were set', async () => {

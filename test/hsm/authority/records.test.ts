@@ -17,6 +17,7 @@ import {
   unpackDataObject,
   versionOf,
   withKey,
+  withVersion,
   type KeyObject,
   type KeyRecord,
   type UserRecord,
@@ -151,6 +152,18 @@ describe('records', () => {
       { ...both, version: 3 },
     ];
     for (const value of wrong) expect(() => decodeUserRecord(encodeCbor(value))).toThrow(refused);
+  });
+
+  test('of users with a password cost have version 3, with or without a key', () => {
+    const cheap = withVersion({ ...user, cost: 4 });
+    const keyed = withKey(cheap, { publicKey: Buffer.alloc(294, 3), mfa: true, quorum: false });
+    expect(withKey(keyed, { mfa: false, quorum: false })).toEqual(cheap);
+    for (const record of [cheap, keyed]) {
+      expect(decodeUserRecord(encodeUserRecord(record))).toEqual({ ...record, version: 3 });
+      for (const wrong of [{ version: 1 }, { version: 2 }, { cost: 0 }, { cost: 15 }]) {
+        expect(() => decodeUserRecord(encodeCbor({ ...record, ...wrong }))).toThrow(refused);
+      }
+    }
   });
 
   test('that are truncated are refused', () => {

@@ -1,0 +1,20 @@
+import { KeyspanError } from '../errors.js';
+import { readVariable, type Environment } from './environment.js';
+
+const VARIABLE = 'KEYSPAN_PASSWORD_COST';
+
+/** The binary logarithm of scrypt's N (RFC 7914). The maximum is the default: 16 MiB, 40 ms. */
+export const PASSWORD_COST = { min: 1, max: 14 } as const;
+
+/**
+ * The cost with which HSMs hash new passwords.
+ * @throws KeyspanError KeyspanConfig
+ */
+export function readPasswordCost(env?: Environment): number {
+  const { min, max } = PASSWORD_COST;
+  const given = readVariable(VARIABLE, env) ?? String(max);
+  const cost = Number(given);
+  if (/^\d+$/.test(given) && cost >= min && cost <= max) return cost;
+  const sentence = `${VARIABLE} is not a whole number from ${min} to ${max}`;
+  throw new KeyspanError('KeyspanConfig', sentence);
+}

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { callAdmin } from '../../../src/cli/admin-client.js';
+import { readPasswordCost } from '../../../src/core/system/password-cost.js';
+import { DaemonFixture } from '../../support/daemon-fixture.js';
+
+const at = (cost: string): Record<string, string> => ({ KEYSPAN_PASSWORD_COST: cost });
+
+test('the cost is 14 unless the environment lowers it', () => {
+  expect([{}, at(''), at('14'), at('1')].map(readPasswordCost)).toEqual([14, 14, 14, 1]);
+});
+
+test.each(['0', '15', '-1', '4.5', '0x4', ' ', 'low'])('%j is refused', (cost) => {
+  expect(() => readPasswordCost(at(cost))).toThrow(/^KEYSPAN_PASSWORD_COST is not .* 1 to 14$/);
+});
+
+test('a daemon does not start with a wrong one', async () => {
+  const starting = DaemonFixture.ofTest().up({ hsms: 1, env: at('low') });
+  await expect(starting).rejects.toMatchObject({ code: 'KeyspanConfig' });
+});
+
+test('passwords work, and can be changed, after a start with another cost', async () => {
+  await using daemon = await DaemonFixture.start({ hsms: 1, env: at('1') });
+  const { home } = daemon;
+  const { admin } = await callAdmin(home, 'Credentials');
+  const user = { ...admin, role: 'admin' };
+  for (const cost of ['', '2', '3']) {
+    const { session } = await callAdmin(home, 'UserLogin', user);
+    user.password = `password-before-${cost}`;
+    await callAdmin(home, 'UserChangePassword', { session, ...user });
+    await daemon.down();
+    await daemon.up({ env: at(cost) });
+    const wrong = callAdmin(home, 'UserLogin', { ...user, password: 'another-password' });
+    await expect(wrong).rejects.toMatchObject({ code: 'HsmCredentialsRefused' });
+  }
+  expect(await callAdmin(home, 'UserLogin', user)).toHaveProperty('session');
+});
