@@ -3,10 +3,16 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
+/** npx runs this too, the first time: a running cluster must not lose its code meanwhile. */
+function build() {
+  const isCurrent = spawnSync('bash', ['-c', 'source scripts/lib.sh && ! build_is_stale']);
+  if (isCurrent.status === 0) return 0;
+  return spawnSync('npm', ['run', '--silent', 'build'], { stdio: 'inherit' }).status ?? 1;
+}
+
 if (existsSync('node_modules/typescript')) {
-  const { status } = spawnSync('npm', ['run', '--silent', 'build'], { stdio: 'inherit' });
-  process.exitCode = status ?? 1;
-  if (status === 0) await import('../native-config/install.mjs');
+  process.exitCode = build();
+  if (process.exitCode === 0) await import('../native-config/install.mjs');
 } else {
   process.stderr.write('keyspan: not compiled, since TypeScript is not installed\n');
 }

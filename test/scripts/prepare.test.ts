@@ -1,9 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+
+function builds(checkout: string): boolean {
+  const options = { cwd: checkout, stdio: 'pipe' } as const;
+  execFileSync(process.execPath, [packageFile('scripts/prepare.mjs')], options);
+  return existsSync(join(checkout, 'built'));
+}
 
 test('npm compiles a checkout, also one that it made of a git URL', () => {
   const { scripts } = JSON.parse(readFileSync(packageFile('package.json'), 'utf8')) as {
@@ -13,14 +19,24 @@ test('npm compiles a checkout, also one that it made of a git URL', () => {
   expect(scripts['prepare']).toBe('node scripts/prepare.mjs');
   const checkout = temporaryDirectory();
   writeFileSync(join(checkout, 'package.json'), '{"scripts":{"build":"echo built > built"}}');
-  const prepare = (): void => {
-    const options = { cwd: checkout, stdio: 'pipe' } as const;
-    execFileSync(process.execPath, [packageFile('scripts/prepare.mjs')], options);
-  };
   // without the packages of development there is nothing to compile with
-  prepare();
-  expect(existsSync(join(checkout, 'built'))).toBe(false);
+  expect(builds(checkout)).toBe(false);
   mkdirSync(join(checkout, 'node_modules', 'typescript'), { recursive: true });
-  prepare();
-  expect(existsSync(join(checkout, 'built'))).toBe(true);
+  expect(builds(checkout)).toBe(true);
+});
+
+test('the first npx in a compiled checkout leaves its programs alone', () => {
+  const checkout = temporaryDirectory();
+  const write = (name: string, text = ''): void => {
+    mkdirSync(dirname(join(checkout, name)), { recursive: true });
+    writeFileSync(join(checkout, name), text, { mode: 0o755 });
+  };
+  write('package.json', '{"scripts":{"build":"echo built > built"}}');
+  write('scripts/lib.sh', readFileSync(packageFile('scripts/lib.sh'), 'utf8'));
+  for (const name of ['node_modules/typescript/a', 'src/a.ts', 'dist/cli/keyspan.cjs']) write(name);
+  write('node_modules/.cache/keyspan/built');
+  expect(builds(checkout)).toBe(false);
+  const later = new Date(Date.now() + 10_000);
+  utimesSync(join(checkout, 'src/a.ts'), later, later);
+  expect(builds(checkout)).toBe(true);
 });
