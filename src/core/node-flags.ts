@@ -24,10 +24,22 @@ export const HSM_FLAGS: readonly string[] = [...COMMON_FLAGS, '--max-semi-space-
  * Begins the programs that start with these flags (scripts/pack.mjs). The heap has its sizes by
  * then. Up to Node.js 22, V8 takes Node's own modules in their compiled form only while the flags
  * that make up its version tag have their defaults; compiling them was an eighth of an HSM's start.
+ * Those versions still offer the binding of `node:v8`, which itself would compile 25 of them.
  */
-export const PROLOGUE = ['min-semi-space-size', 'max-semi-space-size', 'initial-old-space-size']
-  .map((flag) => `require('node:v8').setFlagsFromString('--${flag}=0');`)
-  .join('\n');
+export const PROLOGUE = `{
+  const { noDeprecation } = process;
+  let v8;
+  try {
+    process.noDeprecation = true;
+    v8 = process.binding('v8');
+  } catch {
+    v8 = require('node:v8');
+  }
+  if (!noDeprecation) delete process.noDeprecation;
+  for (const flag of ['min-semi-space-size', 'max-semi-space-size', 'initial-old-space-size']) {
+    v8.setFlagsFromString('--' + flag + '=0');
+  }
+}`;
 
 /** Threads have heaps of their own. Their young space is three times the size of such a flag. */
 export const DAEMON_THREAD_LIMITS = { maxYoungGenerationSizeMb: 24 } as const;

@@ -1,17 +1,20 @@
-import { execFileSync } from 'node:child_process';
-import { cachedDataVersionTag } from 'node:v8';
+import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { DAEMON_FLAGS, HSM_FLAGS, PROLOGUE } from '../../src/core/node-flags.js';
+
+/** the version tag of compiled code, and whether deprecations are told */
+const STATE = "[require('node:v8').cachedDataVersionTag(), process.noDeprecation]";
+
+function printed(flags: readonly string[], program: string): object {
+  const args = [...flags, '--print', program];
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  return { status, stdout, stderr };
+}
 
 test.each([
   ['the daemon', DAEMON_FLAGS],
   ['an HSM', HSM_FLAGS],
-])('Node.js accepts the flags of %s', (_, flags) => {
-  const version = execFileSync(process.execPath, [...flags, '--print', 'process.version']);
-  expect(version.toString().trim()).toBe(process.version);
-
-  // the version tag of compiled code
-  const tag = `${PROLOGUE}; require('node:v8').cachedDataVersionTag()`;
-  const after = execFileSync(process.execPath, [...flags, '--print', tag]);
-  expect(after.toString().trim()).toBe(String(cachedDataVersionTag()));
+])('Node.js accepts the flags of %s, and the prologue leaves no trace', (_, flags) => {
+  const plain = { ...printed([], STATE), status: 0, stderr: '' };
+  expect(printed(flags, `${PROLOGUE}; ${STATE}`)).toEqual(plain);
 });
