@@ -21,6 +21,7 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { daemonArgs, parseReady, type DaemonOptions } from '../../src/cli/daemon-process.js';
 import { KeyspanClient, type ConnectOptions } from '../../src/client/client.js';
 import { deadlineIn, hasPassed, pause } from '../../src/core/deadline.js';
+import { DAEMON_FLAGS } from '../../src/core/node-flags.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome, type Home } from '../../src/core/system/home.js';
 import type { HsmStatus, StatusDocument } from '../../src/protocol/keyspan/admin.js';
@@ -32,6 +33,8 @@ const PATIENCE_MS = 40_000;
 export interface FixtureOptions extends DaemonOptions {
   /** added to the daemon's environment */
   readonly env?: Readonly<Record<string, string>>;
+  /** another bundle of the daemon, whose name ends with `daemon-program.cjs` */
+  readonly program?: string;
 }
 
 /**
@@ -78,13 +81,11 @@ export class DaemonFixture implements AsyncDisposable {
 
   /** Starts a daemon on the home and waits until it serves. @throws KeyspanError its failure */
   async up(options: FixtureOptions = {}): Promise<StatusDocument> {
-    const { env, ...settings } = options;
+    const { env, program = packageFile('dist/daemon/program.cjs'), ...settings } = options;
     mkdirSync(this.home.logs, { recursive: true, mode: 0o700 });
     const log = openSync(this.home.daemonLog, 'a', 0o600);
-    // what replaces a module of it needs the daemon in its parts
-    const program = env?.['NODE_OPTIONS'] === undefined ? 'program.cjs' : 'main.js';
-    const entry = packageFile(`dist/daemon/${program}`);
-    const child = spawn(process.execPath, [entry, ...daemonArgs(this.home, settings)], {
+    const args = [...DAEMON_FLAGS, program, ...daemonArgs(this.home, settings)];
+    const child = spawn(process.execPath, args, {
       stdio: ['ignore', log, log, 'pipe'],
       // HSM processes inherit it: it tells whose they are
       env: { ...process.env, HOME: this.home.root, ...env },
@@ -252,9 +253,7 @@ function processesOf(home: Home): number[] {
     try {
       const environment = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
       if (!environment.includes(`HOME=${home.root}`)) return false;
-      return !/\/daemon\/(program\.cjs|main\.js)/.test(
-        readFileSync(`/proc/${pid}/cmdline`, 'utf8'),
-      );
+      return !/daemon.program\.cjs/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
     } catch {
       return false;
     }

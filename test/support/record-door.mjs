@@ -1,22 +1,20 @@
 /**
- * Loaded into a daemon with `--import`: a socket by which a test has records changed and keys made
- * and destroyed. There is no door for the first yet, and none that destroys at once.
+ * A daemon with one more socket, by which a test has records changed and keys made and destroyed.
+ * No door changes the records of KMS's keys, or destroys one at once.
  */
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
+import { RunningCluster } from '../../dist/cluster/running-cluster.js';
 import { SYMMETRIC } from '../../dist/core/vault.js';
 
-const isDaemon = (process.argv[1] ?? '').endsWith('/daemon/main.js');
-if (isDaemon) {
-  const { RunningCluster } = await import('../../dist/cluster/running-cluster.js');
-  const open = RunningCluster.open.bind(RunningCluster);
-  RunningCluster.open = async (options, id) => {
-    const cluster = await open(options, id);
-    serve(cluster, options);
-    return cluster;
-  };
-}
+const open = RunningCluster.open.bind(RunningCluster);
+RunningCluster.open = async (options, id) => {
+  const cluster = await open(options, id);
+  serve(cluster, options);
+  return cluster;
+};
+void import('../../dist/daemon/main.js');
 
 function serve(cluster, { home, store, secrets }) {
   const call = (entry) => ({

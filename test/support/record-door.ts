@@ -1,20 +1,32 @@
+import { renameSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { build } from 'rolldown';
 import { USERS } from '../../src/cluster/records/new-cluster.js';
+import { PROLOGUE } from '../../src/core/node-flags.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { KeyspanError, isErrorCode } from '../../src/core/errors.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import type { RecordChange } from '../../src/protocol/hsm/key-frames.js';
 import type { DaemonFixture, FixtureOptions } from './daemon-fixture.js';
 
-const hook = pathToFileURL(packageFile('test/support/record-door.mjs')).href;
+/** One file, as users' daemons are: its hundreds of modules would double the cost of a start. */
+async function bundle(): Promise<string> {
+  // two folders below the root, as `packageFile` needs it
+  const path = packageFile('node_modules/.cache/keyspan-daemon-program.cjs');
+  const file = `${path}.${process.pid}`;
+  await build({
+    input: packageFile('test/support/record-door.mjs'),
+    platform: 'node',
+    external: ['bufferutil', 'utf-8-validate', '@peculiar/x509', 'yaml', 'prom-client'],
+    output: { file, format: 'cjs', codeSplitting: false, banner: PROLOGUE, comments: false },
+  });
+  renameSync(file, path);
+  return path;
+}
 
 /** How a daemon is started that has the door of `record-door.mjs`. */
-export const WITH_RECORD_DOOR: FixtureOptions = {
-  faults: true,
-  env: { NODE_OPTIONS: `--import ${hook}` },
-};
+export const WITH_RECORD_DOOR: FixtureOptions = { faults: true, program: await bundle() };
 
 /** The user whom keys are shared with, in these tests. */
 export const SHAREE = USERS.cryptoUser;
