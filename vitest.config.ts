@@ -14,6 +14,14 @@ const { NODE_EXTRA_CA_CERTS } = process.env;
 if (NODE_EXTRA_CA_CERTS) process.env['TESTS_CA_CERTS'] = NODE_EXTRA_CA_CERTS;
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
+/** Most code of tests is done before V8's optimizations have paid. Node 22 has other budgets. */
+const WORKER_FLAGS = [
+  '--no-parallel-scavenge',
+  '--min-semi-space-size=16',
+  '--no-turbo-inlining',
+  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : []),
+];
+
 type Kind = 'mocking' | 'alone' | 'sharing';
 
 /**
@@ -90,6 +98,7 @@ export default defineConfig({
     env: { KEYSPAN_PASSWORD_COST: '4' },
     pool: 'forks',
     maxWorkers: 2,
+    execArgv: WORKER_FLAGS,
     testTimeout: 180_000,
     hookTimeout: 180_000,
     // what a test waits for may take long on a busy machine

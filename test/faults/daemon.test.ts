@@ -82,7 +82,8 @@ async function inOrder(): Promise<void> {
 /** Some keys later, and at any point of the making of the next: also on a slow machine. */
 async function anInstant(): Promise<void> {
   const enough = fresh.length + Math.floor(Math.random() * (ACKNOWLEDGED_MAX + 1));
-  await eventually(async () => (fresh.length >= enough ? true : undefined), `${enough} keys`);
+  // looked at often: every key beyond these is read again in each later round
+  await expect.poll(() => fresh.length, { interval: 5 }).toBeGreaterThanOrEqual(enough);
   await pause(Math.random() * AFTER_MS_MAX);
 }
 

@@ -5,6 +5,7 @@ aws-cli.py SOCKET    serves until its input ends, and then removes the socket's 
 
 import contextlib
 import functools
+import gc
 import os
 import shutil
 import signal
@@ -95,6 +96,8 @@ def serve(path):
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as door:
         door.bind(path)
         door.listen(16)
+        # a collection would touch, and so copy, all that a fork shares
+        gc.disable()
         driver = load()
         print("ready", flush=True)
         if os.fork() == 0:

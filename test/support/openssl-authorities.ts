@@ -1,8 +1,8 @@
-import { execFileSync } from 'node:child_process';
 import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { runOpenssl } from './openssl.js';
 import { rsaPair } from './rsa-pair.js';
 
 const EC = ['EC', '-pkeyopt'];
@@ -119,7 +119,7 @@ export class OpensslAuthorities implements Disposable {
   }
 
   openssl(...args: readonly string[]): string {
-    return execFileSync('openssl', args, { cwd: this.#folder, encoding: 'utf8', stdio: 'pipe' });
+    return runOpenssl(args, this.#folder).toString();
   }
 
   [Symbol.dispose](): void {

@@ -1,7 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
+
+/** Runs openssl without the roots of the web: to read them takes three quarters of `x509`. */
+export function runOpenssl(args: readonly string[], cwd?: string): Buffer {
+  const env = { ...process.env, SSL_CERT_FILE: devNull };
+  return execFileSync('openssl', args, { cwd, env, stdio: 'pipe' });
+}
 
 /** The openssl command line on files of its own: what stands outside of Keyspan checks it. */
 export class OpenSsl implements Disposable {
@@ -17,7 +23,7 @@ export class OpenSsl implements Disposable {
   }
 
   run(...args: readonly string[]): Buffer {
-    return execFileSync('openssl', args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    return runOpenssl(args);
   }
 
   /** Whether it says yes. */

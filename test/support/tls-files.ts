@@ -1,7 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { runOpenssl } from './openssl.js';
 
 export interface TlsFiles {
   /** PEM: the CA of the server's certificate */
@@ -17,9 +17,7 @@ export interface TlsFiles {
 export function makeTlsFiles(serverName = 'HSM:0123456789ABCDEF:PARTN:1, for FIPS mode'): TlsFiles {
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-tls-'));
   const path = (name: string): string => join(folder, name);
-  const openssl = (...args: string[]): void => {
-    execFileSync('openssl', args, { stdio: 'pipe', cwd: folder });
-  };
+  const openssl = (...args: string[]): Buffer => runOpenssl(args, folder);
   const ec = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
   const issue = (name: string, subject: string): { certificate: string; privateKey: string } => {
     openssl(
