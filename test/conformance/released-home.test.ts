@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { callAdmin } from '../../src/cli/admin-client.js';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { CKA, CKO } from '../../src/core/pkcs11.js';
 import { awsRequest } from '../support/aws-request.js';
@@ -31,14 +32,17 @@ const ALICE = { username: 'alice', password: 'Passw0rd-1' };
 let daemon: DaemonFixture;
 let client: KeyspanClient;
 
-beforeAll(async () => {
-  daemon = DaemonFixture.prepare();
-  const { root } = daemon.home;
-  const archive = join(FOLDER, 'home.tar.gz');
+async function openHome(fixture: DaemonFixture, archive: string): Promise<void> {
+  const { root } = fixture.home;
   const unpacked = spawnSync('tar', ['-xzf', archive, '-C', root, '--strip-components=1']);
   expect(unpacked.status).toBe(0);
-  await daemon.up({ port: 0 });
-  await daemon.allActive();
+  await fixture.up({ port: 0, env: { KEYSPAN_PASSWORD_COST: '4' } });
+  await fixture.allActive();
+}
+
+beforeAll(async () => {
+  daemon = DaemonFixture.prepare();
+  await openHome(daemon, join(FOLDER, 'home.tar.gz'));
   client = await daemon.client();
 });
 afterAll(async () => {
@@ -152,4 +156,20 @@ test('an encrypted file, a backup, the audit log and the cluster itself', async 
     const { code, stderr } = await keyspan(command, { home });
     expect([command[1], code, stderr]).toEqual([command[1], 0, '']);
   }
+});
+
+test('users of a release without password costs log in, and keep their keys', async () => {
+  const older = DaemonFixture.ofTest();
+  await openHome(older, join(FOLDER, '../home-users-v2.tar.gz'));
+  const { home } = older;
+  const before = await callAdmin(home, 'UserList');
+  // bob has a record of version 2, alice of version 1
+  expect(before.users.find(({ username }) => username === 'bob')?.quorum).toHaveLength(1);
+  for (const username of ['alice', 'bob']) {
+    const user = { username, role: 'crypto-user', password: 'password-2' };
+    const { session } = await callAdmin(home, 'UserLogin', { ...user, password: 'password-1' });
+    await callAdmin(home, 'UserChangePassword', { session, ...user });
+    expect(await callAdmin(home, 'UserLogin', user)).toHaveProperty('session');
+  }
+  expect(await callAdmin(home, 'UserList')).toEqual(before);
 });

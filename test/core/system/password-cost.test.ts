@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { readPasswordCost } from '../../../src/core/system/password-cost.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
+import { HsmHost, PASSWORDS } from '../../support/hsm-host.js';
 
 const at = (cost: string): Record<string, string> => ({ KEYSPAN_PASSWORD_COST: cost });
 
@@ -33,4 +34,20 @@ test('passwords work, and can be changed, after a start with another cost', asyn
     await expect(wrong).rejects.toMatchObject({ code: 'HsmCredentialsRefused' });
   }
   expect(await callAdmin(home, 'UserLogin', user)).toHaveProperty('session');
+});
+
+test('an HSM process notes it in the records of new users', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await using host = await HsmHost.open();
+  const recordBytes = async (cost: string): Promise<number> => {
+    vi.stubEnv('KEYSPAN_PASSWORD_COST', cost);
+    const hsm = await host.newHsm().start();
+    const client = await hsm.connect();
+    const session = await host.found(hsm, client);
+    const user = { username: 'alice', role: 'crypto-user' };
+    await client.ask('user-create', { ...user, password: PASSWORDS.user }, { session });
+    return (await client.ask('user-extract', user, { session })).sealed.length;
+  };
+  // records leave only sealed; `cost: 4` has six bytes in CBOR
+  expect((await recordBytes('4')) - (await recordBytes(''))).toBe(6);
 });
