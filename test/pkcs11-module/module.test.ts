@@ -18,6 +18,7 @@ const programs = new ModulePrograms();
 const CONFIGURATION = 'pkcs11.conf';
 const configuration = join(programs.folder, CONFIGURATION);
 const CALL_TIMEOUT_MS = 5_000;
+const VALGRIND = ['valgrind', '-q', '--error-exitcode=9'];
 const GOOD: Ended = { code: 0, output: '' };
 
 let fixture: P11Fixture;
@@ -170,7 +171,12 @@ describe('an application', () => {
   });
 
   test('may fork while its threads call', async () => {
-    expect(await start('busy-fork').ended).toEqual(GOOD);
+    // a child can inherit AddressSanitizer's allocator locked, so valgrind checks the memory
+    const words = [plainDriver, plain, 'busy-fork', fixture.pin, ''];
+    const env = { KEYSPAN_PKCS11_SOCKET: fixture.socket };
+    expect(await new RunningProgram(words, env).ended).toEqual(GOOD);
+    if (process.platform !== 'linux') return;
+    expect(await new RunningProgram([...VALGRIND, ...words], env).ended).toEqual(GOOD);
   });
 
   test('may have two modules, one of them with RTLD_DEEPBIND', async () => {
@@ -189,8 +195,15 @@ describe('an application', () => {
 
   test.skipIf(process.platform !== 'linux')('leaves nothing that valgrind finds', async () => {
     const env = { KEYSPAN_PKCS11_SOCKET: fixture.socket };
-    const valgrind = ['valgrind', '-q', '--leak-check=full', '--error-exitcode=9'];
-    const words = [...valgrind, plainDriver, plain, 'threads', fixture.pin, '0'];
+    const words = [
+      ...VALGRIND,
+      '--leak-check=full',
+      plainDriver,
+      plain,
+      'threads',
+      fixture.pin,
+      '0',
+    ];
     const { code, output } = await new RunningProgram(words, env).ended;
     expect({ code, output }).toEqual({ code: 0, output: 'signing\n' });
   });
