@@ -5,6 +5,7 @@ import { Clusters, type ClustersOptions } from '../cluster/clusters.js';
 import { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { createCluster } from '../cluster/records/new-cluster.js';
 import type { Block } from '../cluster/records/network.js';
+import { Reservations } from '../cluster/records/reservations.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { Subnets } from '../cluster/records/subnets.js';
@@ -53,7 +54,10 @@ export async function openClusterServices(
     return part;
   };
   await ensureAuthorities(store, secrets, config);
-  const block = await addressesOf(store, config);
+  const reservations = new Reservations(home.secrets);
+  const block = await addressesOf(store, config, reservations);
+  const subnets = new Subnets(store, block, home.root, reservations);
+  await subnets.renewReservations();
   const backups = use(await Backups.open({ home, store, secrets, sealer, civil }));
   const wanted: { jobs?: BackupJobs } = {};
   await requireRelated(store, config.regions);
@@ -90,7 +94,7 @@ export async function openClusterServices(
       civil,
       timeScale,
       log,
-      subnets: new Subnets(store, block, home.root),
+      subnets,
       quotas: {
         clusters: clustersPerRegion,
         hsms: hsmsPerRegion,

@@ -15,7 +15,8 @@ import { KeyspanError } from '../core/errors.js';
 import { ownUserId, type Home } from '../core/system/home.js';
 import { removeState } from '../core/system/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../core/system/process-identity.js';
-import { claimBlock, type Block } from '../cluster/records/network.js';
+import { blockName, claimBlock, type Block } from '../cluster/records/network.js';
+import type { Reservations } from '../cluster/records/reservations.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyClient, makeAuthority, privateKeyPem } from '../cluster/trust/certificates.js';
 import { endLeftover } from '../hsm/supervision/process.js';
@@ -156,12 +157,20 @@ export function exists(path: string): boolean {
   }
 }
 
-/** The installation's block of addresses, reserved at the first start. */
-export async function addressesOf(store: Store, config: DaemonConfig): Promise<Block> {
+/** The installation's block of addresses, chosen at the first start. */
+export async function addressesOf(
+  store: Store,
+  config: DaemonConfig,
+  reservations: Reservations,
+): Promise<Block> {
   const entry = await store.get(KEYSPACE.installation);
-  if (entry) return decodeValue(entry.value, schema).block;
+  if (entry) {
+    const { block } = decodeValue(entry.value, schema);
+    reservations.renew(blockName(block));
+    return block;
+  }
   const { home, eniMode: mode, bind, hsms } = config;
-  const block = await claimBlock({ home: home.root, mode, bind, hsms });
+  const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
   await store.commit({
     compares: [{ key: KEYSPACE.installation, modRevision: null }],
     writes: [{ op: 'put', key: KEYSPACE.installation, value: encodeValue(VERSION, { block }) }],

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { allEnis, claimBlock } from '../../src/cluster/records/network.js';
+import { Reservations } from '../../src/cluster/records/reservations.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -78,7 +79,15 @@ test.each([
 });
 
 test('the ports of the HSMs are those of the home /data', async () => {
-  const block = await claimBlock({ home: '/data', mode: 'ports', bind: '127.0.0.1', hsms: 0 });
+  // a container has a /tmp of its own
+  const reservations = new Reservations(temporaryDirectory(), temporaryDirectory());
+  const block = await claimBlock({
+    home: '/data',
+    reservations,
+    mode: 'ports',
+    bind: '127.0.0.1',
+    hsms: 0,
+  });
   const ports = allEnis(block).map(({ port }) => port);
   const range = `${ports[0]}-${ports.at(-1)}`;
   expect(containerfile).toMatch(new RegExp(`^EXPOSE .*${range}$`, 'm'));

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createCluster } from '../../src/cluster/records/new-cluster.js';
 import { freeEni } from '../../src/cluster/records/network.js';
+import { Reservations } from '../../src/cluster/records/reservations.js';
 import { RunningCluster } from '../../src/cluster/running-cluster.js';
 import { Secrets } from '../../src/cluster/records/secrets.js';
 import { deadlineIn } from '../../src/core/deadline.js';
@@ -46,7 +47,7 @@ export class ClusterFixture implements AsyncDisposable {
     const store = new MemoryStore();
     const secrets = new Secrets(store, new Sealer(new InstallationKey(randomBytes(32))));
     await ensureAuthorities(store, secrets, config);
-    const block = await addressesOf(store, config);
+    const block = await addressesOf(store, config, new Reservations(home.secrets));
     const id = await createCluster(store, secrets, {
       account,
       region,

@@ -3,6 +3,7 @@ import { createServer } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
+import type { Reservations } from './reservations.js';
 
 /** The addresses for an installation's ENIs, chosen at the first start. */
 export type Block =
@@ -48,23 +49,47 @@ export async function freeEni(block: Block, taken: readonly Eni[]): Promise<Eni>
 export const allEnis = (block: Block): Eni[] =>
   Array.from({ length: 2 * LIMITS.hsms_per_cluster_max }, (_, index) => eniAt(block, index));
 
+/** The name of a block in reservations. Ports count for all addresses, as with 0.0.0.0. */
+export const blockName = (block: Block): string =>
+  block.mode === 'ports' ? `ports-${block.firstPort}` : block.prefix;
+
+/** The numbers of the blocks to try. They depend on a text, so that a home gets the same again. */
+export function searchOrder(text: string): number[] {
+  const seed = createHash('sha256').update(text).digest().readUInt16BE(0);
+  return Array.from({ length: TRIES_MAX }, (_, attempt) => seed + attempt * 97);
+}
+
+interface Claim {
+  /** how many ENIs must be free */
+  readonly hsms: number;
+  readonly reservations: Reservations;
+}
+
+/** Reserves the first free block. If other homes have reserved all, one of theirs is shared. */
+export async function claimFirst<B extends Block>(
+  blocks: readonly B[],
+  { hsms, reservations }: Claim,
+): Promise<B | undefined> {
+  // reserving comes first, because trying an address keeps its owner from listening for a moment
+  for (const block of blocks) {
+    if (!reservations.claim(blockName(block))) continue;
+    if (await isFree(block, hsms)) return block;
+    reservations.release(blockName(block));
+  }
+  for (const block of blocks) if (await isFree(block, hsms)) return block;
+  return undefined;
+}
+
 /**
- * Finds a free block: a /24 of 127/8, or consecutive ports. The search starts at a hash of the
- * home's path, so that two homes rarely conflict, even if one is not running.
+ * Finds and reserves the block of an installation: a /24 of 127/8, or consecutive ports.
  * @throws KeyspanError KeyspanConfig
  */
-export async function claimBlock(options: {
-  home: string;
-  mode: 'addresses' | 'ports';
-  bind: string;
-  /** how many ENIs must be free */
-  hsms: number;
-}): Promise<Block> {
-  const seed = createHash('sha256').update(options.home).digest().readUInt16BE(0);
-  for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
-    const block = candidate(options, seed + attempt * 97);
-    if (await isFree(block, options.hsms)) return block;
-  }
+export async function claimBlock(
+  options: Claim & { home: string; mode: 'addresses' | 'ports'; bind: string },
+): Promise<Block> {
+  const blocks = searchOrder(options.home).map((number) => candidate(options, number));
+  const block = await claimFirst(blocks, options);
+  if (block) return block;
   const hint = options.mode === 'addresses' ? ' Try --eni-mode ports.' : '';
   throw new KeyspanError('KeyspanConfig', `No free addresses for the HSMs were found.${hint}`);
 }

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
@@ -7,7 +6,8 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import { newVpcId } from './new-cluster.js';
-import { canListen, eniAt, freeEni, type Block, type Eni } from './network.js';
+import { canListen, claimFirst, freeEni, searchOrder, type Block, type Eni } from './network.js';
+import type { Reservations } from './reservations.js';
 
 const VERSION = 1;
 const schema = object({
@@ -30,7 +30,6 @@ const ZONES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j'];
 /** lower values are for the installations' own blocks */
 const FIRST_SECOND_BYTE = 112;
 const SECOND_BYTES = 15;
-const TRIES_MAX = 64;
 
 /**
  * The subnets that callers name. There is no EC2, so a new subnet id gets a zone, a VPC and a range
@@ -40,12 +39,24 @@ export class Subnets {
   readonly #store: Store;
   readonly #block: Block;
   readonly #seed: string;
+  readonly #reservations: Reservations;
 
   /** @param seed varies the addresses between installations */
-  constructor(store: Store, block: Block, seed: string) {
+  constructor(store: Store, block: Block, seed: string, reservations: Reservations) {
     this.#store = store;
     this.#block = block;
     this.#seed = seed;
+    this.#reservations = reservations;
+  }
+
+  /** Keeps new homes away from the addresses of the subnets that exist. */
+  async renewReservations(): Promise<void> {
+    for (const prefix of await this.#prefixes()) this.#reservations.renew(prefix);
+  }
+
+  async #prefixes(): Promise<string[]> {
+    const { entries } = await this.#store.range(KEYSPACE.allSubnets);
+    return entries.flatMap(({ value }) => decode(value).prefix ?? []);
   }
 
   /**
@@ -86,16 +97,13 @@ export class Subnets {
 
   async #newPrefix(id: string): Promise<string | null> {
     if (this.#block.mode === 'ports') return null;
-    const { entries } = await this.#store.range(KEYSPACE.allSubnets);
-    const taken = new Set(entries.map(({ value }) => decode(value).prefix));
-    const seed = createHash('sha256').update(`${this.#seed} ${id}`).digest().readUInt16BE(0);
-    for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
-      const number = seed + attempt * 97;
-      const second = FIRST_SECOND_BYTE + ((number >> 8) % SECOND_BYTES);
-      const prefix = `127.${second}.${number % 256}`;
-      const first = eniAt({ mode: 'addresses', prefix }, 0);
-      if (!taken.has(prefix) && (await canListen(first))) return prefix;
-    }
+    const taken = new Set(await this.#prefixes());
+    const blocks = searchOrder(`${this.#seed} ${id}`)
+      .map((number) => `127.${FIRST_SECOND_BYTE + ((number >> 8) % SECOND_BYTES)}.${number % 256}`)
+      .filter((prefix) => !taken.has(prefix))
+      .map((prefix) => ({ mode: 'addresses' as const, prefix }));
+    const block = await claimFirst(blocks, { hsms: 1, reservations: this.#reservations });
+    if (block) return block.prefix;
     throw new KeyspanError('CloudHsmServiceException', 'No addresses are left for a new subnet.');
   }
 

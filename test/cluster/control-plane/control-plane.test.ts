@@ -2,10 +2,12 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import { STEP_TIMES_MS, shownState } from '../../../src/cluster/records/cluster-states.js';
 import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.js';
+import { Reservations } from '../../../src/cluster/records/reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
 import { silentLog } from '../../../src/core/system/log.js';
 import { clusterRecord } from '../../support/cluster-record.js';
 import { BLOCK, stillClusters } from '../../support/still-clusters.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const REGION = 'us-west-2';
 const SUBNETS = ['subnet-fd54af9b', 'subnet-49a1bc00'];
@@ -29,7 +31,7 @@ describe('the HSM type', () => {
       secrets,
       backups,
       jobs: { request: () => undefined, takeComplete: () => Promise.reject(new Error('no HSM')) },
-      subnets: new Subnets(store, BLOCK, 'here'),
+      subnets: new Subnets(store, BLOCK, 'here', new Reservations(temporaryDirectory())),
       civil: () => clock.nowMs,
       timeScale,
       quotas: { clusters: 2, hsms: 2 },

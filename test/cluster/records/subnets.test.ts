@@ -1,16 +1,26 @@
 import { createServer } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import type { Block } from '../../../src/cluster/records/network.js';
+import { Reservations } from '../../../src/cluster/records/reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
 import { MemoryStore } from '../../../src/store/memory.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const HERE = { account: '111122223333', region: 'us-west-2' };
 const [A, B, C] = ['subnet-0000000a', 'subnet-0000000b', 'subnet-0000000c'];
 const BLOCK = { mode: 'addresses', prefix: '127.100.9' } as const;
 const INVALID = { code: 'CloudHsmInvalidRequestException' };
 
-const subnetsOn = (store = new MemoryStore()): Subnets => new Subnets(store, BLOCK, 'here');
+const subnetsOn = (store = new MemoryStore(), block: Block = BLOCK): Subnets =>
+  new Subnets(store, block, 'here', new Reservations(temporaryDirectory()));
 
 describe('subnets', () => {
+  test('of two homes differ before any HSM listens', async () => {
+    const [one] = await subnetsOn().of(HERE, [A]);
+    const [other] = await subnetsOn().of(HERE, [A]);
+    expect(other?.prefix).not.toBe(one?.prefix);
+  });
+
   test('get permanent zones, a common VPC, and a range of addresses', async () => {
     const store = new MemoryStore();
     const made = await subnetsOn(store).of(HERE, [A, B]);
@@ -95,7 +105,7 @@ describe('an ENI', () => {
 
   test('is a port in mode `ports`', async () => {
     const block = { mode: 'ports', bind: '127.0.0.1', firstPort: 21_500 } as const;
-    const subnets = new Subnets(new MemoryStore(), block, 'here');
+    const subnets = subnetsOn(new MemoryStore(), block);
     expect((await subnets.of(HERE, [A]))[0]?.prefix).toBeNull();
     const first = await subnets.eni(HERE, A, []);
     const second = await subnets.eni(HERE, A, [first], '127.0.0.1');
