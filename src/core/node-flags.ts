@@ -17,8 +17,12 @@ export const DAEMON_FLAGS: readonly string[] = [
   '--initial-old-space-size=64',
 ];
 
-/** An HSM process keeps next to nothing between operations. */
-export const HSM_FLAGS: readonly string[] = [...COMMON_FLAGS, '--max-semi-space-size=4'];
+/** An HSM process keeps next to nothing between operations; a smaller space slows its start. */
+export const HSM_FLAGS: readonly string[] = [
+  ...COMMON_FLAGS,
+  '--min-semi-space-size=4',
+  '--max-semi-space-size=4',
+];
 
 /**
  * Begins the programs that start with these flags (scripts/pack.mjs). The heap has its sizes by

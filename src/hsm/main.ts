@@ -1,12 +1,11 @@
 import { writeSync } from 'node:fs';
-import { Worker } from 'node:worker_threads';
 import { systemClock } from '../core/clock.js';
-import { packageFile } from '../core/package-file.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { FaultRules } from '../core/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { readPasswordCost } from '../core/system/password-cost.js';
+import { startThread } from '../core/system/thread.js';
 import { loadCryptoki } from '../token/cryptoki.js';
 import { fingerprintOf, hasTornFiles } from '../token/keys/files-fingerprint.js';
 import {
@@ -36,20 +35,32 @@ import { TELLS_STATES, waitedMs } from './supervision/process-state.js';
 import { Service } from './service.js';
 
 /** An HSM process, the only one that uses its token. `program.ts` loads this. */
-// writing fails after the daemon has ended; the end of standard input reports that too
-process.stdout.on('error', () => undefined);
-const report = (line: Launched): void => void process.stdout.write(`${JSON.stringify(line)}\n`);
 
-async function readLaunch(): Promise<Launch> {
-  process.stdin.setEncoding('utf8');
-  let line = '';
-  // the stream must stay open, because its end means that the daemon has ended
-  const chunks: AsyncIterable<string> = process.stdin.iterator({ destroyOnReturn: false });
-  for await (const chunk of chunks) {
-    line += chunk;
-    if (line.includes('\n')) break;
+/** Writes to a pipe of the daemon. */
+function tell(fd: number, text: string): void {
+  try {
+    writeSync(fd, text);
+  } catch {
+    // the daemon has ended, which the end of standard input reports too, or is not reading now
   }
-  return launch(JSON.parse(line.slice(0, line.indexOf('\n'))));
+}
+
+const STDOUT_FD = 1;
+const report = (line: Launched): void => tell(STDOUT_FD, `${JSON.stringify(line)}\n`);
+
+/** Standard input stays open after this line: its end means that the daemon has ended. */
+async function readLaunch(): Promise<Launch> {
+  let bytes = Buffer.alloc(0);
+  await new Promise<void>((resolve, reject) => {
+    const take = (chunk: Buffer): void => {
+      bytes = Buffer.concat([bytes, chunk]);
+      if (!chunk.includes('\n')) return;
+      process.stdin.off('data', take).pause();
+      resolve();
+    };
+    process.stdin.on('data', take).once('end', resolve).once('error', reject);
+  });
+  return launch(JSON.parse(bytes.toString('utf8', 0, bytes.indexOf('\n'))));
 }
 
 /**
@@ -58,27 +69,21 @@ async function readLaunch(): Promise<Launch> {
  */
 function startHeartbeat(): void {
   const mark = TELLS_STATES ? 'a' : 'c';
-  const beat = (): void => {
-    try {
-      writeSync(HEARTBEAT_FD, mark);
-    } catch {
-      // the daemon has ended, or is not reading now
-    }
-  };
+  const beat = (): void => tell(HEARTBEAT_FD, mark);
   beat();
   const { heartbeat_interval_ms, heartbeat_slow_ms } = LIMITS;
   const beats = setInterval(beat, TELLS_STATES ? heartbeat_slow_ms : heartbeat_interval_ms);
   if (TELLS_STATES) return;
   // later, because the thread takes a third of the CPU time of a start, and other HSMs are starting
-  setTimeout(() => startThread(() => clearInterval(beats)), LIMITS.heartbeat_begin_ms);
+  setTimeout(() => beatInThread(() => clearInterval(beats)), LIMITS.heartbeat_begin_ms);
 }
 
-function startThread(running: () => void): void {
+function beatInThread(running: () => void): void {
   const turns = new Int32Array(new SharedArrayBuffer(4));
   const intervalMs = LIMITS.heartbeat_interval_ms;
   setInterval(() => Atomics.add(turns, 0, 1), intervalMs / 2).unref();
-  const path = packageFile('dist/hsm/heartbeat-worker.cjs');
-  const worker = new Worker(path, { workerData: { fd: HEARTBEAT_FD, intervalMs, turns } });
+  const workerData = { fd: HEARTBEAT_FD, intervalMs, turns };
+  const worker = startThread('dist/hsm/heartbeat-worker.cjs', { workerData });
   worker.once('message', running).unref();
 }
 
@@ -260,7 +265,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
       });
     exitAfter(LIMITS.hsm_stop_timeout_ms, waitedMs());
   };
-  if (process.stdin.readableEnded) return stop();
+  if (!process.stdin.readable) return stop();
   process.stdin.once('end', stop).once('error', stop).resume();
   process.once('SIGTERM', stop);
   // Ctrl-C reaches the whole process group, but the daemon decides when HSMs stop

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { monotonic } from '../core/clock.js';
 import type { CommitPart, Write } from '../core/commit.js';
 import { DAEMON_THREAD_LIMITS } from '../core/node-flags.js';
-import { packageFile } from '../core/package-file.js';
+import { startThread } from '../core/system/thread.js';
 import { KeyspanError } from '../core/errors.js';
 import { checkKey, checkPart, checkPrefix } from './conditional-commit.js';
 import { LeaseTable } from './lease-table.js';
@@ -38,9 +38,8 @@ function ownValue(write: Write): Write {
 }
 
 function startWorker(directory: string): Worker {
-  const path = packageFile('dist/store/sqlite-worker.cjs');
   const options = { execArgv: [], name: 'store', resourceLimits: DAEMON_THREAD_LIMITS };
-  return new Worker(path, { ...options, workerData: { directory } });
+  return startThread('dist/store/sqlite-worker.cjs', { ...options, workerData: { directory } });
 }
 
 async function firstMessage(worker: Worker): Promise<WorkerMessage> {

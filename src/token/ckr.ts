@@ -49,7 +49,7 @@ export function ckrOf(error: unknown): number | undefined {
   if (error instanceof KeyspanError) return ckrOf(error.cause);
   if (error instanceof CkrFailure) return error.ckr;
   if (!(error instanceof Error)) return undefined;
-  // The binding gives most errors a `code`; C_FindObjects throws the bare message CKR_NAME:number.
+  // the whole binding gives most errors a `code`; its addon only says CKR_NAME:number
   if ('code' in error && typeof error.code === 'number' && error.code !== 0) return error.code;
   const match = /^CKR_\w+:(\d+)/.exec(error.message);
   return match ? Number(match[1]) : undefined;

@@ -19,7 +19,7 @@ const run = promisify(execFile);
 /** What npm makes of the package, but for documents. */
 const PARTS = ['package.json', 'dist', 'softhsm', 'native-config'];
 /** what another process writes just now, and renames when it is whole */
-const UNFINISHED = /\.(?:\d+-\d+|[0-9a-f]{8})$/;
+const UNFINISHED = /\.[0-9a-f]{8}$/;
 
 /** Starts a program of the project in the current folder. */
 const NPX = `#!/bin/sh

@@ -1,9 +1,7 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join, relative } from 'node:path';
-import { threadId } from 'node:worker_threads';
-import { cachedDataVersionTag } from 'node:v8';
+import { dirname } from 'node:path';
 import { constants, Script } from 'node:vm';
 import { packageFile } from '../package-file.js';
 
@@ -35,7 +33,7 @@ function readCache(path: string, source: Buffer): Buffer | undefined {
 
 function writeCache(path: string, source: Buffer, data: Buffer): void {
   // several processes may write the same file at once
-  const unfinished = `${path}.${process.pid}-${threadId}`;
+  const unfinished = `${path}.${randomBytes(4).toString('hex')}`;
   try {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(unfinished, Buffer.concat([sha256(source, data), data]));
@@ -51,16 +49,16 @@ function writeCache(path: string, source: Buffer, data: Buffer): void {
  * @param root the folder of the bundles
  */
 export function cacheCompiledCode(root = packageFile('dist')): void {
-  const tag = cachedDataVersionTag().toString(16);
+  // V8 itself rejects what was compiled with other flags
+  const tag = `${process.version}-${process.arch}`;
   const fresh: (() => void)[] = [];
   const write = (): void => {
     for (const one of fresh.splice(0)) one();
   };
   const { extensions } = createRequire(packageFile('package.json'));
   extensions['.cjs'] = (module, filename) => {
-    const name = relative(root, filename);
-    if (name.startsWith('..')) return extensions['.js']?.(module, filename);
-    const path = join(root, 'cache', `${name.replaceAll(/[\\/]/g, '-')}-${tag}`);
+    if (!filename.startsWith(`${root}/`)) return extensions['.js']?.(module, filename);
+    const path = `${root}/cache/${filename.slice(root.length + 1).replaceAll('/', '-')}-${tag}`;
     const source = readFileSync(filename);
     const cachedData = readCache(path, source);
     const script = new Script(wrap(source.toString()), {

@@ -1,7 +1,7 @@
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { monotonicOfProcess } from '../../core/clock.js';
 import { HSM_THREAD_LIMITS } from '../../core/node-flags.js';
-import { packageFile } from '../../core/package-file.js';
+import { startThread } from '../../core/system/thread.js';
 import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError, isErrorCode } from '../../core/errors.js';
 import type { ClusterId } from '../../core/ids.js';
@@ -63,9 +63,8 @@ class TokenThread {
   }
 
   #open(): Worker {
-    const path = packageFile('dist/hsm/install-worker.cjs');
     const options = { workerData: this.#settings, resourceLimits: HSM_THREAD_LIMITS };
-    const worker = new Worker(path, options);
+    const worker = startThread('dist/hsm/install-worker.cjs', options);
     worker.unref();
     worker.on('message', (answer: Answer) => this.#settle(answer));
     // the module may be in any state after a crash of the thread, so the process ends and restarts

@@ -22,10 +22,10 @@ import type {
   TokenReport,
 } from '../../core/system/module-report.js';
 import { ckrOf } from '../ckr.js';
-import type { Cryptoki } from '../cryptoki.js';
+import type { WholeBinding } from '../cryptoki.js';
 
 /** Reads what a PKCS #11 module shows: slots, tokens, mechanisms and objects. */
-export function readModule(cryptoki: Cryptoki, question: ShowQuestion): ModuleReport {
+export function readModule(cryptoki: WholeBinding, question: ShowQuestion): ModuleReport {
   const module = new Module(cryptoki);
   initialize(module);
   try {

@@ -2,7 +2,7 @@ import { readFileSync, writeSync } from 'node:fs';
 import type { ModuleMessage, ModuleQuestion } from '../../core/system/module-report.js';
 import { ckrName } from '../../core/pkcs11.js';
 import { ckrOf } from '../ckr.js';
-import { loadCryptoki, type Cryptoki } from '../cryptoki.js';
+import { loadWholeBinding, type WholeBinding } from '../cryptoki.js';
 import { readModule } from './contents.js';
 import { probeModule } from './suitability.js';
 
@@ -20,10 +20,10 @@ const tell = (message: ModuleMessage): void =>
 let failed = '';
 
 /** The module, which tells each call before it makes it. */
-function traced(cryptoki: Cryptoki): Cryptoki {
+function traced(cryptoki: WholeBinding): WholeBinding {
   let last = '';
   return new Proxy(cryptoki, {
-    get(target, name: keyof Cryptoki) {
+    get(target, name: keyof WholeBinding) {
       const member: unknown = target[name];
       if (typeof member !== 'function') return member;
       return (...args: unknown[]): unknown => {
@@ -41,7 +41,7 @@ function traced(cryptoki: Cryptoki): Cryptoki {
 
 const examine = (question: ModuleQuestion): unknown => {
   tell({ call: 'dlopen' });
-  const cryptoki = traced(loadCryptoki(question.library));
+  const cryptoki = traced(loadWholeBinding(question.library));
   return question.kind === 'show'
     ? readModule(cryptoki, question)
     : probeModule(cryptoki, question);
