@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { deadlineIn, hasPassed, pause, within } from '../core/deadline.js';
+import { deadlineIn, hasPassed, within } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { hsmAuditPath, type Home } from '../core/system/home.js';
 import {
@@ -11,6 +11,7 @@ import {
 } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
+import { Condition } from '../core/tasks/condition.js';
 import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
 import type { Channel } from '../hsm/supervision/channel.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
@@ -96,6 +97,8 @@ export class RunningCluster implements AsyncDisposable {
   readonly faults: FaultInjector | undefined;
   readonly #upkeep: Upkeep;
   readonly #age: StoreAge;
+  /** an HSM changed its state, or can hand over the masking keys */
+  readonly #progress = new Condition();
   /** the stamp of a store revision, for keys' records */
   readonly stampAt: (revision: number) => number;
   #members: readonly Member[] = [];
@@ -132,8 +135,9 @@ export class RunningCluster implements AsyncDisposable {
     const source = new RestoreSource(() => this.#record.restoreFrom, options.openBackup);
     const backup = (): Promise<OpenedBackup | undefined> => source.open();
     this.users = new UserTable({ ...common, store: options.store, age });
-    const startup = new MemberStartup({ ...common, replicator, age, changed, repaired, backup });
-    const shared = { ...common, replicator, startup, age };
+    const starting = { ...common, replicator, age, progress: this.#progress };
+    const startup = new MemberStartup({ ...starting, changed, repaired, backup });
+    const shared = { ...starting, startup };
     const records = new RecordChanges({ ...shared, needed, repair: report });
     this.records = records;
     const references = new KeyReferences(options.store, id, record);
@@ -258,7 +262,7 @@ export class RunningCluster implements AsyncDisposable {
       if (hasPassed(deadline)) {
         throw new KeyspanError('KeyspanDeadlineExceeded', 'the HSMs did not come up in time');
       }
-      await pause(3, signal);
+      await this.#progress.wait(LIMITS.hsm_recheck_ms);
       if (signal.aborted) throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');
     }
   }
@@ -296,6 +300,7 @@ export class RunningCluster implements AsyncDisposable {
           this.#upkeep.repairMissing();
         }
         this.#options.changed(member.id, state);
+        this.#progress.notify();
       },
     });
     return member;

@@ -69,6 +69,8 @@ export const LIMITS = {
   heartbeat_first_ms: 2_000,
   /** for an HSM that gets no CPU time while others answer, which then do its work */
   heartbeat_starved_max_ms: 5_000,
+  /** whoever waits for an HSM hears of its progress at once, and of all else within this time */
+  hsm_recheck_ms: 100,
   hsm_busy_max_ms: 15_000,
   hsm_start_timeout_ms: 20_000,
   hsm_stop_timeout_ms: 3_000,

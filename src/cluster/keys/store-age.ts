@@ -1,7 +1,8 @@
-import { deadlineIn, pause, remainingMs } from '../../core/deadline.js';
+import { deadlineIn } from '../../core/deadline.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
+import { Condition } from '../../core/tasks/condition.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import type { ClusterRecord } from '../records/cluster.js';
@@ -22,6 +23,7 @@ export class StoreAge {
   readonly #log: Logger;
   /** starting HSMs whose stamp is not known yet */
   #awaited = new Set<HsmId>();
+  readonly #allCompared = new Condition();
   /** HSMs that may have stamps of this process */
   readonly #compared = new Set<HsmId>();
   #isBehind = false;
@@ -78,13 +80,14 @@ export class StoreAge {
       );
     }
     this.#awaited.delete(hsm);
+    if (this.#awaited.size === 0) this.#allCompared.notify();
   }
 
   /** Waits briefly for other starting HSMs, because one may have a higher stamp. */
   async settled(): Promise<void> {
-    const deadline = deadlineIn(LIMITS.store_compare_wait_ms);
-    while (this.#awaited.size > 0 && remainingMs(deadline) > 0) await pause(10);
+    if (this.#awaited.size > 0) await this.#allCompared.wait(LIMITS.store_compare_wait_ms);
     this.#awaited.clear();
+    this.#allCompared.notify();
   }
 
   /** Writes the current stamp to a token. */

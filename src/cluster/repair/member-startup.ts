@@ -1,8 +1,9 @@
 import { equalConstantTime } from '../../core/bytes.js';
-import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Condition } from '../../core/tasks/condition.js';
 import type { Logger } from '../../core/system/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
@@ -50,6 +51,7 @@ export interface MemberStartupOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly age: StoreAge;
+  readonly progress: Condition;
   readonly members: () => readonly Member[];
   readonly record: () => ClusterRecord;
   readonly changed: (record: ClusterRecord) => void;
@@ -101,6 +103,7 @@ export class MemberStartup {
     member.appliance = appliance;
     await this.#options.step?.('rise.entered');
     await this.#finishFounding(member, channel);
+    this.#options.progress.notify();
     const [held] = await Promise.all([this.catchUp(member, { recorded: true }), attachSessions()]);
     await this.#finishRestoring(held);
   }
@@ -193,7 +196,7 @@ export class MemberStartup {
     while (!channel.closed.aborted && !hasPassed(deadline)) {
       const source = members().find((member) => member.isReachable);
       if (source && record().founded) return source;
-      await pause(5, channel.closed);
+      await this.#options.progress.wait(LIMITS.hsm_recheck_ms);
     }
     throw new KeyspanError('KeyspanRefused', 'no member can hand over the masking keys');
   }

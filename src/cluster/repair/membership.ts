@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import {
@@ -12,6 +12,7 @@ import {
   type HsmKeyId,
 } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import type { Condition } from '../../core/tasks/condition.js';
 import type { Logger } from '../../core/system/log.js';
 import type { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
@@ -37,6 +38,7 @@ export interface MembershipOptions {
   readonly replicator: Replicator;
   readonly startup: MemberStartup;
   readonly age: StoreAge;
+  readonly progress: Condition;
   readonly members: () => readonly Member[];
   readonly record: () => ClusterRecord;
   /** finds a free ENI */
@@ -311,7 +313,7 @@ export class Membership {
           `${id} joins in the background: ${reason}`,
         );
       }
-      await pause(10);
+      await this.#options.progress.wait(LIMITS.hsm_recheck_ms);
     }
     await this.#raiseAvailability();
     this.#options.membersChanged();

@@ -1,0 +1,24 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Condition } from '../../../src/core/tasks/condition.js';
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
+afterEach(() => void vi.useRealTimers());
+
+test('a notice wakes all who wait, and leaves no timer', async () => {
+  const condition = new Condition();
+  const waits = [condition.wait(100), condition.wait(200)];
+  condition.notify();
+  expect(vi.getTimerCount()).toBe(0);
+  await Promise.all(waits);
+});
+
+test('without a later notice, a wait takes its time', async () => {
+  const condition = new Condition();
+  condition.notify();
+  const woke = vi.fn();
+  void condition.wait(100).then(woke);
+  await vi.advanceTimersByTimeAsync(99);
+  expect(woke).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(1);
+  expect(woke).toHaveBeenCalled();
+});
