@@ -56,8 +56,7 @@ type SessionHandler<Op extends HsmOperation> = (
 
 function info(machine: Machine): HsmResults['info'] {
   return {
-    serial: machine.token.info.serial,
-    device: machine.token.device,
+    ...machine.hardware,
     keys: machine.keyCount,
     users: machine.users.size,
     sessions: machine.sessionCount,

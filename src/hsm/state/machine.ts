@@ -116,6 +116,7 @@ export class Machine {
   #member: Member | undefined;
   #masking: MaskingKeys | undefined;
   #users = new Map<string, UserRecord>();
+  #hardware: Machine['hardware'] | undefined;
   #epoch = 0;
   #nextSession = 1;
 
@@ -149,6 +150,11 @@ export class Machine {
 
   get phase(): HsmPhase {
     return this.#member ? 'member' : 'new';
+  }
+
+  /** Each status asks for it, and the module reads its files for each answer. */
+  get hardware(): { readonly serial: string; readonly device: Token['device'] } {
+    return (this.#hardware ??= { serial: this.token.info.serial, device: this.token.device });
   }
 
   get epoch(): number {
