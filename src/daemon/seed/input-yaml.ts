@@ -1,3 +1,4 @@
+import type * as Yaml from 'yaml';
 import { LIMITS } from '../../core/limits.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { positionIn, InputError, normalizeLineEnds } from '../../core/text/input-text.js';
@@ -5,8 +6,6 @@ import { positionIn, InputError, normalizeLineEnds } from '../../core/text/input
 /** Messages for common mistakes, by the YAML parser's error codes. */
 const YAML_ERRORS: Readonly<Record<string, string>> = {
   DUPLICATE_KEY: 'this name is already used in the object',
-  MULTIPLE_DOCS: 'only one document is allowed',
-  RESOURCE_EXHAUSTION: 'too many levels',
   TAB_AS_INDENT: 'indented with a tab; YAML needs spaces',
 };
 
@@ -38,18 +37,37 @@ export async function parseInputYaml(given: string): Promise<unknown> {
   }
 }
 
+/** The parser's stack has the document and a scalar besides the levels. */
+const STACK_MAX = LIMITS.input_nesting_max + 2;
+
+/** Stops at the first level too many: the parser itself would work for seconds on the rest. */
+function* tokensOf(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml.CST.Token> {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    yield* parser.next(lexeme);
+    if (parser.stack.length > STACK_MAX) {
+      throw new InputError(`${positionIn(text, parser.offset)}: too many levels`);
+    }
+  }
+  yield* parser.end();
+}
+
 async function parseYaml(text: string): Promise<unknown> {
-  const { parseDocument } = await import('yaml');
-  const document = parseDocument(text, { prettyErrors: false, logLevel: 'error', merge: true });
-  const [wrong] = document.errors;
+  const yaml = await import('yaml');
+  const composer = new yaml.Composer({ logLevel: 'error', merge: true });
+  const [document, second] = composer.compose(tokensOf(text, yaml), true, text.length);
+  const wrong = document?.errors[0];
   if (wrong) {
     const [at] = wrong.pos;
     const unknown = lineAt(text, at).includes('\u00a0') ? SPACE : 'it is neither JSON nor YAML';
     const what = YAML_ERRORS[wrong.code] ?? `${unknown} (${wrong.code})`;
     throw new InputError(`${positionIn(text, at)}: ${what}`);
   }
+  if (second) {
+    throw new InputError(`${positionIn(text, second.range[0])}: only one document is allowed`);
+  }
   try {
-    return document.toJS({ maxAliasCount: LIMITS.seed_keys_max }) as unknown;
+    return document?.toJS({ maxAliasCount: LIMITS.seed_keys_max }) as unknown;
   } catch {
     throw new InputError('too many YAML aliases, or an undefined one');
   }

@@ -294,7 +294,7 @@ describe('errors name the location and the problem', () => {
     const deep = 100_000;
     expect(await refusal('{"keys": '.padEnd(deep, '['))).toContain('nested more than 64 deep');
     expect(await refusal('keys: '.padEnd(deep, '['))).toMatch(/: too many levels$/);
-    expect(await refusal('- '.repeat(deep))).toMatch(/: too many levels$/);
+    expect(await refusal('- '.repeat(deep))).toBe('line 1, column 132: too many levels');
   });
 
   test('exponential YAML aliases', async () => {
