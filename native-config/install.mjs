@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 
 const compiler = new URL('../dist/pkcs11-module/compile.js', import.meta.url);
 if (existsSync(compiler)) {
-  const { compileModule } = await import(compiler.href);
-  await compileModule().catch(() => undefined);
+  const { compileModule, findModule } = await import(compiler.href);
+  // npx runs this too, in a checkout
+  if (findModule() === undefined) await compileModule().catch(() => undefined);
 }

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -13,6 +14,20 @@ export const MODULE_NAME = 'libkeyspan_pkcs11.so';
 
 /** The folder of the C sources, and of the module that was compiled last. */
 export const moduleFolder = (): string => packageFile('dist/pkcs11-module');
+
+/** The compiled module, unless its sources are newer. */
+export function findModule(among: readonly string[] = [moduleFolder()]): string | undefined {
+  const sources = moduleFolder();
+  if (!existsSync(sources)) return undefined;
+  const changedMs = Math.max(
+    ...readdirSync(sources)
+      .filter((name) => /\.[ch]$/.test(name))
+      .map((name) => statSync(join(sources, name)).mtimeMs),
+  );
+  return among
+    .map((folder) => join(folder, MODULE_NAME))
+    .find((path) => (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > changedMs);
+}
 
 const FLAGS =
   '-std=c11 -O2 -fPIC -shared -pthread -fvisibility=hidden -Wall -Wextra ' +

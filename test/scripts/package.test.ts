@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -132,7 +133,9 @@ describe('the package, installed into an empty folder', () => {
     // what npm runs unless scripts are forbidden
     const installed = await run('npm', ['run', '--silent', 'install'], root);
     expect(installed, installed.stderr).toMatchObject({ code: 0 });
-    expect(existsSync(module)).toBe(true);
+    const { ino } = statSync(module);
+    await run(process.execPath, ['native-config/install.mjs'], root);
+    expect(statSync(module).ino, 'a current module stays').toBe(ino);
   });
 
   test(

@@ -1,9 +1,9 @@
-import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import { homeDirectory, type Home } from '../../core/system/home.js';
-import { compileModule, MODULE_NAME, moduleFolder } from '../../pkcs11-module/compile.js';
+import { compileModule, findModule, moduleFolder } from '../../pkcs11-module/compile.js';
 import { readVersion } from '../version.js';
 import { clientModule, findClientModule } from './module.js';
 
@@ -27,26 +27,12 @@ export async function applicationModule(
 ): Promise<ApplicationModule> {
   if (options.stock) return { path: clientModule() };
   try {
-    return { path: findOwnModule(among) ?? (await compileModule(writable(among))) };
+    return { path: findModule(among) ?? (await compileModule(writable(among))) };
   } catch (error) {
     const path = findClientModule();
     if (path === undefined || !isKeyspanError(error)) throw error;
     return { path, reason: `${error.message} Applications use ${path} instead.` };
   }
-}
-
-/** The compiled module, unless its sources are newer. */
-export function findOwnModule(among: readonly string[] = folders()): string | undefined {
-  const sources = moduleFolder();
-  if (!existsSync(sources)) return undefined;
-  const changedMs = Math.max(
-    ...readdirSync(sources)
-      .filter((name) => /\.[ch]$/.test(name))
-      .map((name) => statSync(join(sources, name)).mtimeMs),
-  );
-  return among
-    .map((folder) => join(folder, MODULE_NAME))
-    .find((path) => (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > changedMs);
 }
 
 /** Whether the own module finds an installation where no variable names its socket. */

@@ -2,13 +2,9 @@ import { mkdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { findClientModule } from '../../../src/cli/pkcs11/module.js';
-import {
-  applicationModule,
-  findOwnModule,
-  isFoundWithoutSocket,
-} from '../../../src/cli/pkcs11/own-module.js';
+import { applicationModule, isFoundWithoutSocket } from '../../../src/cli/pkcs11/own-module.js';
 import { findHome } from '../../../src/core/system/home.js';
-import { MODULE_NAME } from '../../../src/pkcs11-module/compile.js';
+import { findModule, MODULE_NAME } from '../../../src/pkcs11-module/compile.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 afterEach(() => vi.unstubAllEnvs());
@@ -17,16 +13,16 @@ describe('the module for applications', () => {
   test('is compiled at its first use, and again when its sources are newer', async () => {
     const { path } = await applicationModule();
     expect(path.endsWith(MODULE_NAME)).toBe(true);
-    expect(findOwnModule()).toBe(path);
+    expect(findModule()).toBe(path);
     const compiled = statSync(path).mtimeMs;
     expect(await applicationModule()).toEqual({ path });
     expect(statSync(path).mtimeMs).toBe(compiled);
     const folder = temporaryDirectory();
     const old = join(folder, MODULE_NAME);
     writeFileSync(old, '');
-    expect(findOwnModule([folder])).toBe(old);
+    expect(findModule([folder])).toBe(old);
     utimesSync(old, 1, 1);
-    expect(findOwnModule([folder])).toBeUndefined();
+    expect(findModule([folder])).toBeUndefined();
   });
 
   test("is p11-kit's where there is no compiler, and says so", async () => {
