@@ -22,17 +22,18 @@ const WORKER_FLAGS = [
   ...(process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : []),
 ];
 
-type Kind = 'mocking' | 'alone' | 'sharing';
+type Kind = 'mocking' | 'alone' | 'threads' | 'sharing';
 
 /**
  * Mocks belong to a process. A process also has one PKCS #11 module with one SOFTHSM2_CONF, so the
- * files that use it keep to themselves.
+ * files that use it keep to themselves. Threads of SQLite start twice as fast without V8 flags.
  */
 function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
   if (/\bvi\.(?:mock|doMock)\(/.test(text)) return 'mocking';
   const loaded = graph.loadedWith(path);
   const isAlone = loaded.has('pkcs11js') || loaded.has('src/token/cryptoki.ts');
-  return isAlone ? 'alone' : 'sharing';
+  if (isAlone) return 'alone';
+  return /\bSqliteStore\b/.test(text) ? 'threads' : 'sharing';
 }
 
 /** All tests, or those that a change since the revision of `scripts/test --changed` can reach. */
@@ -53,7 +54,7 @@ function wantedTests(files: readonly SourceFile[], graph: ImportGraph): readonly
 function groupTests(): Readonly<Record<Kind, readonly string[]>> {
   const files = readFiles(import.meta.dirname, ['src', 'test']);
   const graph = new ImportGraph(files);
-  const groups: Record<Kind, string[]> = { mocking: [], alone: [], sharing: [] };
+  const groups: Record<Kind, string[]> = { mocking: [], alone: [], threads: [], sharing: [] };
   for (const file of wantedTests(files, graph)) groups[kindOf(graph, file)].push(file.path);
   return groups;
 }
@@ -78,9 +79,10 @@ const compiled: Plugin = {
   },
 };
 
-const group = (kind: Kind): { name: string; include: string[] } => ({
+const group = (kind: Kind): { name: string; include: string[]; execArgv: string[] } => ({
   name: kind,
   include: [...groups[kind]],
+  execArgv: kind === 'threads' ? [] : WORKER_FLAGS,
 });
 
 /**
@@ -96,9 +98,9 @@ export default defineConfig({
     setupFiles: ['test/support/byte-equality.ts'],
     // for HSM processes; tests in which the time of a hash matters set the default again
     env: { KEYSPAN_PASSWORD_COST: '4' },
+    experimental: { fsModuleCache: true },
     pool: 'forks',
     maxWorkers: 2,
-    execArgv: WORKER_FLAGS,
     testTimeout: 180_000,
     hookTimeout: 180_000,
     // what a test waits for may take long on a busy machine
@@ -107,6 +109,7 @@ export default defineConfig({
     projects: [
       { extends: true, test: group('mocking') },
       { extends: true, plugins: [compiled], test: { ...group('alone'), isolate: false } },
+      { extends: true, plugins: [compiled], test: { ...group('threads'), isolate: false } },
       { extends: true, plugins: [compiled], test: { ...group('sharing'), isolate: false } },
     ],
   },

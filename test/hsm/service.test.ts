@@ -8,6 +8,9 @@ import type { HsmLog } from '../../src/hsm/state/deferred-log.js';
 import { Service } from '../../src/hsm/service.js';
 import { FrameClient, soon } from '../support/hsm-host.js';
 import { MachineFixture } from '../support/hsm-machine.js';
+import { useDefaultPasswordCost } from '../support/password-cost.js';
+
+useDefaultPasswordCost();
 
 const INFLIGHT = 6;
 const CONNECTIONS = 3;

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { monotonic } from '../../src/core/clock.js';
+import { readPasswordCost } from '../../src/core/system/password-cost.js';
 import { newBootId, newClusterId, newHsmId, newMaskingKeyId } from '../../src/core/ids.js';
 import type { Manifest } from '../../src/hsm/state/manifest.js';
 import { Machine } from '../../src/hsm/state/machine.js';
@@ -74,6 +75,7 @@ export class MachineFixture implements Disposable {
       token: this.tokens.token,
       install: () => Promise.reject(new Error('there is no thread here')),
       generateRsa: async (make) => generateWrappedRsa(this.tokens.token, this.#maskWrap, make),
+      passwordCost: readPasswordCost(),
       now: () => monotonic() + this.aheadMs,
       directSocket: join(this.tokens.directory, 'app'),
     });

@@ -1,7 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { renameSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { build } from 'rolldown';
 import { USERS } from '../../src/cluster/records/new-cluster.js';
 import { PROLOGUE } from '../../src/core/node-flags.js';
 import { packageFile } from '../../src/core/package-file.js';
@@ -11,22 +11,25 @@ import type { RecordChange } from '../../src/protocol/hsm/key-frames.js';
 import type { DaemonFixture, FixtureOptions } from './daemon-fixture.js';
 
 /** One file, as users' daemons are: its hundreds of modules would double the cost of a start. */
-async function bundle(): Promise<string> {
+function bundle(): string {
   // two folders below the root, as `packageFile` needs it
   const path = packageFile('node_modules/.cache/keyspan-daemon-program.cjs');
   const file = `${path}.${process.pid}`;
-  await build({
+  const options = JSON.stringify({
     input: packageFile('test/support/record-door.mjs'),
     platform: 'node',
     external: ['bufferutil', 'utf-8-validate', '@peculiar/x509', 'yaml', 'prom-client'],
     output: { file, format: 'cjs', codeSplitting: false, banner: PROLOGUE, comments: false },
   });
+  // in another process: rolldown keeps 170 MB, which each later fork of this one would copy
+  const program = `import('rolldown').then(({ build }) => build(${options}))`;
+  execFileSync(process.execPath, ['--eval', program], { cwd: packageFile('.') });
   renameSync(file, path);
   return path;
 }
 
 /** How a daemon is started that has the door of `record-door.mjs`. */
-export const WITH_RECORD_DOOR: FixtureOptions = { faults: true, program: await bundle() };
+export const WITH_RECORD_DOOR: FixtureOptions = { faults: true, program: bundle() };
 
 /** The user whom keys are shared with, in these tests. */
 export const SHAREE = USERS.cryptoUser;

@@ -7,6 +7,10 @@ import { TokenSigner } from '../../support/token-signer.js';
 import type { SignedToken } from '../../../src/protocol/hsm/user-forms.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
+import { useDefaultPasswordCost } from '../../support/password-cost.js';
+
+// another cost has another version of records
+useDefaultPasswordCost();
 
 const PASSWORD = 'password-1';
 const WRONG = refused('HsmCredentialsRefused');

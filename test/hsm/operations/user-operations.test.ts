@@ -2,6 +2,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { LIMITS } from '../../../src/core/limits.js';
 import { MachineFixture, PASSWORDS } from '../../support/hsm-machine.js';
 import { refused } from '../../support/refusal.js';
+import { useDefaultPasswordCost } from '../../support/password-cost.js';
+
+useDefaultPasswordCost();
 
 let fixture: MachineFixture;
 let admin = 0;
