@@ -1,13 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process';
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-} from 'node:fs';
+import { accessSync, closeSync, constants, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
@@ -17,6 +9,7 @@ import { DAEMON_FLAGS } from '../core/node-flags.js';
 import { packageFile } from '../core/package-file.js';
 import { isErrorCode, KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
+import { isPermanent } from '../core/system/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import type { StatusDocument } from '../protocol/keyspan/admin.js';
 import { loadModules } from './requirements.js';
@@ -138,8 +131,8 @@ export function withSeed<T extends StartOptions>(options: T): T {
  * An ephemeral installation deletes its home at the end, so an existing persistent one is refused.
  * @throws KeyspanError KeyspanRefused
  */
-export function checkEphemeral(home: Home): void {
-  if (!existsSync(home.store) || existsSync(home.ephemeralMark)) return;
+export async function checkEphemeral(home: Home): Promise<void> {
+  if (!(await isPermanent(home))) return;
   throw new KeyspanError(
     'KeyspanRefused',
     `${home.root} contains a persistent installation; choose another home with --home`,

@@ -10,10 +10,9 @@ import {
 import { join } from 'node:path';
 import { rootArn } from '../core/arn.js';
 import { joinParts } from '../core/commit.js';
-import { pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { ownUserId, type Home } from '../core/system/home.js';
-import { removeState } from '../core/system/home-contents.js';
+import { isPermanent, removeState } from '../core/system/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../core/system/process-identity.js';
 import { blockName, claimBlock, type Block } from '../cluster/records/network.js';
 import type { Reservations } from '../cluster/records/reservations.js';
@@ -45,9 +44,6 @@ const schema = object({
 const YEARS_10_DAYS = 3652;
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
 
-/** A mark is replaced within this time, in milliseconds. */
-const MARK_CHANGE_MS = 100;
-
 /**
  * Creates the directories. An ephemeral home is emptied first.
  * @throws KeyspanError KeyspanConfig, StoreInUse when another daemon uses the home
@@ -56,9 +52,7 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
   const { home, ephemeral } = config;
   const marked = exists(home.ephemeralMark);
   if (ephemeral && !marked && exists(home.store)) {
-    // another daemon may be replacing the mark of one that was killed
-    await pause(MARK_CHANGE_MS);
-    if (exists(home.ephemeralMark)) return await prepareHome(config);
+    if (!(await isPermanent(home))) return await prepareHome(config);
     const sentence = `${home.root} contains a permanent installation. Choose another --home.`;
     throw new KeyspanError('KeyspanConfig', sentence);
   }

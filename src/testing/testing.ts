@@ -23,7 +23,7 @@ export interface KeyspanOptions extends Omit<StartOptions, 'seed' | 'ephemeral'>
  */
 export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspan> {
   const { seed, clock, ...start } = options;
-  const installation = EphemeralInstallation.prepare();
+  const installation = await EphemeralInstallation.prepare();
   try {
     await installation.start({ faults: true, ...start });
     const keyspan = await Keyspan.at(installation.home, () => installation.stop());

@@ -1,7 +1,23 @@
 import { spawn } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { waitForExit, daemonArgs, stopDaemon, parseReady } from '../../src/cli/daemon-process.js';
+import {
+  checkEphemeral,
+  waitForExit,
+  daemonArgs,
+  stopDaemon,
+  parseReady,
+} from '../../src/cli/daemon-process.js';
 import { findHome } from '../../src/core/system/home.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+test('an ephemeral home is not persistent while a daemon replaces its mark', async () => {
+  const home = findHome(temporaryDirectory());
+  mkdirSync(home.store);
+  const checked = checkEphemeral(home);
+  writeFileSync(home.ephemeralMark, '');
+  await expect(checked).resolves.toBeUndefined();
+});
 
 test('the daemon gets only the given options', () => {
   const home = findHome('/h');

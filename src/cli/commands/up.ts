@@ -52,7 +52,7 @@ export async function up(given: UpOptions): Promise<number> {
       announce(home, running, { ...options, already: true });
       return EXIT.ok;
     }
-    if (options.ephemeral) checkEphemeral(home);
+    if (options.ephemeral) await checkEphemeral(home);
     checkRequirements(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
     const code = await start(home, options, { timeoutMs, mayWait });

@@ -47,11 +47,11 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @param home by default a new folder in the temporary directory
    * @throws KeyspanError KeyspanConfig, KeyspanRefused, KeyspanUsage
    */
-  static prepare(home?: string): EphemeralInstallation {
+  static async prepare(home?: string): Promise<EphemeralInstallation> {
     if (home === undefined) removeAbandoned();
     const installation = new EphemeralInstallation(home);
     try {
-      checkUnused(installation.home);
+      await checkUnused(installation.home);
       checkRequirements(installation.home);
       return installation;
     } catch (error) {
@@ -143,8 +143,8 @@ function temporaryHome(): string {
 }
 
 /** @throws KeyspanError KeyspanRefused when the home is permanent, or a daemon runs there */
-function checkUnused(home: Home): void {
-  checkEphemeral(home);
+async function checkUnused(home: Home): Promise<void> {
+  await checkEphemeral(home);
   const { daemonRecord, root } = findHome(home.root);
   if (!findRunning(daemonRecord)) return;
   const sentence = `Another installation is running on ${root}. Choose another --home, or none.`;

@@ -64,7 +64,7 @@ async function runToEnd(options: RunOptions & { readonly command: Words }): Prom
   if (obstacle) return obstacle;
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
   using _signals = holdSignals();
-  await using installation = EphemeralInstallation.prepare(home);
+  await using installation = await EphemeralInstallation.prepare(home);
   const ended = await runOn(installation, command, start).catch(endWith);
   if (ended.code !== 0 && logs !== undefined) copyLogs(installation.home, logs);
   return ended;

@@ -1,6 +1,7 @@
 import { lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Home } from './home.js';
+import { pause } from '../deadline.js';
 import { isBackupId, isHsmId } from '../ids.js';
 import { readIdentity } from './process-identity.js';
 
@@ -45,6 +46,17 @@ export function isHome(home: Home): boolean {
     exists(join(home.store, 'store.db')) ||
     readIdentity(home.ephemeralMark) !== undefined
   );
+}
+
+/** A daemon replaces the mark of a killed one within this time, in milliseconds. */
+const MARK_CHANGE_MS = 500;
+
+/** Whether the folder holds an installation that an ephemeral one must not delete. */
+export async function isPermanent(home: Home): Promise<boolean> {
+  const isUnmarked = (): boolean => exists(home.store) && !exists(home.ephemeralMark);
+  if (!isUnmarked()) return false;
+  if (!exists(join(home.store, 'store.db'))) await pause(MARK_CHANGE_MS);
+  return isUnmarked();
 }
 
 /** The entries that prevent a folder from becoming a home. Empty for a home or an empty folder. */
