@@ -10,6 +10,7 @@ import {
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
 import { MessageWriter } from '../protocol/keyspan/message-writer.js';
+import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
@@ -186,6 +187,7 @@ export class Connection {
 function socketOptions(options: ConnectionOptions): ClientOptions {
   const { certificate, privateKey } = options.identity;
   return {
+    ...KEY_EXCHANGE,
     ca: options.ca,
     ...(certificate !== undefined && { cert: certificate, key: privateKey }),
     checkServerIdentity: (_host: string, certificate) => {

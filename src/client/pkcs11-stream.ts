@@ -11,6 +11,7 @@ import {
   P11_STREAM_HEADER,
 } from '../protocol/keyspan/client-frames.js';
 import { ResumableStream } from '../protocol/keyspan/resumable-stream.js';
+import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { regionOf } from './signed-identity.js';
 
@@ -92,6 +93,7 @@ class Line {
   async #open(url: URL): Promise<void> {
     const { ca, certificate, privateKey } = this.#options;
     const settings = {
+      ...KEY_EXCHANGE,
       ca,
       cert: certificate,
       key: privateKey,

@@ -1,7 +1,12 @@
 import type { IncomingMessage } from 'node:http';
 import { Agent, request as httpsRequest } from 'node:https';
 import type { Socket } from 'node:net';
-import { createSecureContext, rootCertificates, type TLSSocket } from 'node:tls';
+import {
+  createSecureContext,
+  rootCertificates,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls';
 import { remainingMs, type Deadline } from '../core/deadline.js';
 import { LIMITS } from '../core/limits.js';
 import type { AllowedAddresses } from './allowed-addresses.js';
@@ -38,6 +43,21 @@ export interface HttpAnswer {
   readonly body: Buffer;
 }
 
+let last: (Omit<LineSettings, 'addresses'> & { readonly context: SecureContext }) | undefined;
+
+/** A daemon's lines share one context, because reading all CAs blocks it for 30 ms. */
+function contextOf({ ca, identity }: LineSettings): SecureContext {
+  if (last && last.ca === ca && last.identity === identity) return last.context;
+  const context = createSecureContext({
+    minVersion: 'TLSv1.2',
+    ciphers: CIPHERS,
+    ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
+    ...identity,
+  });
+  last = { ca, identity, context };
+  return context;
+}
+
 /**
  * Kept HTTPS connections to one proxy. Each request ends by its deadline, with an answer of limited
  * size. Redirects are answers like others.
@@ -54,7 +74,8 @@ export class HttpsLine implements Disposable {
    * @param endpoint as in `https://localhost:8443`
    * @throws XksFailure for a name or port that cannot exist
    */
-  constructor(endpoint: string, { addresses, ca, identity }: LineSettings) {
+  constructor(endpoint: string, settings: LineSettings) {
+    const { addresses } = settings;
     if (!URL.canParse(endpoint)) throw new XksFailure('Unreachable', `${endpoint} cannot exist`);
     this.#url = new URL(endpoint);
     this.host = this.#url.host;
@@ -64,13 +85,7 @@ export class HttpsLine implements Disposable {
       maxSockets: LIMITS.key_store_connecting_max,
       timeout: LIMITS.key_store_idle_ms,
       lookup: addresses.lookup,
-      // made once, because reading all CAs takes longer than a connection
-      secureContext: createSecureContext({
-        minVersion: 'TLSv1.2',
-        ciphers: CIPHERS,
-        ...(ca !== undefined && { ca: [...rootCertificates, ca] }),
-        ...identity,
-      }),
+      secureContext: contextOf(settings),
     });
   }
 
