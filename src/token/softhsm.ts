@@ -189,7 +189,7 @@ export function quarantineTornFiles(directory: string): string[] {
   for (const folder of tokenFolders(directory)) {
     for (const name of readdirSync(folder)) {
       if (!isObjectFile(name)) continue;
-      const path = join(folder, name);
+      const path = `${folder}/${name}`;
       if (tornReason(readInto(buffer, path)) === undefined) continue;
       mkdirSync(torn, { recursive: true, mode: PRIVATE_MODE });
       renameSync(path, join(torn, name));

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync, type Stats } from 'node:fs';
-import { join } from 'node:path';
 import { tornReason } from './object-file.js';
 import { isObjectFile, tokenFolders } from '../softhsm.js';
 
 function* objectFiles(directory: string): Generator<[path: string, stats: Stats]> {
   for (const folder of tokenFolders(directory)) {
     for (const name of readdirSync(folder).filter(isObjectFile).sort()) {
-      const path = join(folder, name);
+      // `join` would look at each character of thousands of paths
+      const path = `${folder}/${name}`;
       yield [path, statSync(path)];
     }
   }

@@ -44,11 +44,13 @@ const CKK_RSA = 0;
  * Why an object file is torn, or `undefined` when it is complete. It checks only the structure; the
  * key's proof checks the value.
  */
-export function tornReason(file: Buffer): string | undefined {
-  if (file.length < 2 * WORD) return 'the file ends before its first attribute';
+export function tornReason(bytes: Uint8Array): string | undefined {
+  // its methods are fast from the first call, unlike those of a Buffer
+  const file = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (bytes.length < 2 * WORD) return 'the file ends before its first attribute';
   const summary: ObjectSummary = { lastType: -1, nonEmpty: new Set() };
-  const end = scanAttributes(file, WORD, file.length, { outline: summary, depth: 0 });
-  if (end !== file.length) return 'the file does not consist of whole attributes';
+  const end = scanAttributes(file, WORD, bytes.length, { outline: summary, depth: 0 });
+  if (end !== bytes.length) return 'the file does not consist of whole attributes';
   if (summary.objectClass === undefined) return 'CKA_CLASS is missing';
   return missingPart(summary.objectClass, summary);
 }
@@ -66,7 +68,7 @@ function missingPart(objectClass: number, summary: ObjectSummary): string | unde
 
 /** @returns the offset after the attributes, or -1 when they are malformed */
 function scanAttributes(
-  file: Buffer,
+  file: DataView,
   start: number,
   end: number,
   into: { outline?: ObjectSummary; depth: number },
@@ -89,7 +91,7 @@ function scanAttributes(
 
 function addToSummary(
   summary: ObjectSummary,
-  file: Buffer,
+  file: DataView,
   attribute: { type: number; kind: number; value: number },
 ): void {
   const { type, kind, value } = attribute;
@@ -101,14 +103,14 @@ function addToSummary(
 
 /** @returns the offset after the value, or -1 when it is malformed */
 function skipValue(
-  file: Buffer,
+  file: DataView,
   at: number,
   end: number,
   of: { kind: number; depth: number },
 ): number {
   if (of.kind === KIND.BOOLEAN) {
-    const byte = file[at];
-    return at < end && (byte === 0x00 || byte === 0xff) ? at + 1 : -1;
+    const byte = at < end ? file.getUint8(at) : undefined;
+    return byte === 0x00 || byte === 0xff ? at + 1 : -1;
   }
   if (at + WORD > end) return -1;
   if (of.kind === KIND.NUMBER) return at + WORD;
@@ -121,6 +123,6 @@ function skipValue(
   return scanAttributes(file, body, body + count, { depth: of.depth + 1 });
 }
 
-function readWord(file: Buffer, at: number): number {
-  return file.readUInt32BE(at) * HIGH_WORD + file.readUInt32BE(at + 4);
+function readWord(file: DataView, at: number): number {
+  return file.getUint32(at) * HIGH_WORD + file.getUint32(at + 4);
 }
