@@ -1,8 +1,8 @@
 // scripts/bench: every figure is a ratio against a reference that is taken in the same run.
 import { execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { constants, tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
 import { KeyspanClient } from '../../dist/client/client.js';
 import { median, middle } from './figures.mjs';
 import { kmsSignatures, rsaKeys } from './asymmetric.mjs';
@@ -33,6 +33,17 @@ let bareCount = 0;
 const cliAt = (at, ...words) =>
   execFileSync(process.execPath, [CLI, ...words, '--home', at], { encoding: 'utf8' });
 const cli = (...words) => cliAt(home, ...words);
+
+// the daemons are detached, so a signal to this process does not reach them
+process.once('exit', () => {
+  for (const path of readdirSync(root, { recursive: true })) {
+    if (basename(path) === 'daemon.json') cliAt(join(root, dirname(path)), 'down', '--delete');
+  }
+  rmSync(root, { recursive: true, force: true });
+});
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.once(signal, () => process.exit(128 + constants.signals[signal]));
+}
 
 function bare(mode, amount) {
   bareCount += 1;
@@ -202,17 +213,12 @@ const text = ({ name, unit, value, reference, ratio, above, undisturbed, failed 
   (above === undefined ? '' : `   above ${above.toFixed(3)} ms`) +
   (failed === undefined ? '' : `   undisturbed ${undisturbed.toFixed(0)} ms, ${failed} failed`);
 
-try {
-  cli('up', '--detach');
-  for (const name of names.length > 0 ? names : Object.keys(BENCHMARKS)) {
-    for (const figure of [await ALL[name]()].flat()) {
-      process.stdout.write(
-        `${json ? JSON.stringify(figure) : (figure.lines?.join('\n') ?? text(figure))}\n`,
-      );
-      if (figure.problems?.length > 0) process.exitCode = 1;
-    }
+cli('up', '--detach');
+for (const name of names.length > 0 ? names : Object.keys(BENCHMARKS)) {
+  for (const figure of [await ALL[name]()].flat()) {
+    process.stdout.write(
+      `${json ? JSON.stringify(figure) : (figure.lines?.join('\n') ?? text(figure))}\n`,
+    );
+    if (figure.problems?.length > 0) process.exitCode = 1;
   }
-} finally {
-  cli('down', '--delete');
-  rmSync(root, { recursive: true, force: true });
 }
