@@ -1,5 +1,6 @@
 #include "liar.h"
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -14,7 +15,8 @@ static _Atomic uint64_t seeds;
 static int listener;
 _Atomic unsigned long answers, direct_answers;
 static struct sockaddr_un place = {.sun_family = AF_UNIX};
-static _Thread_local unsigned char request[REQUEST_MAX];
+/* on the heap: each of thousands of threads would have to clear an array */
+static _Thread_local unsigned char *request;
 
 uint32_t roll(struct dice *from, uint32_t below) {
   from->state ^= from->state << 13;
@@ -140,7 +142,9 @@ static bool answer(int peer, bool is_first) {
   if (!read_all(peer, head, sizeof head)) return false;
   struct reader reader = {head, head + 12, false};
   uint32_t code = get_u32(&reader), options = get_u32(&reader), body = get_u32(&reader);
-  if (options + body > REQUEST_MAX || !read_all(peer, request, options + body)) return false;
+  if (options + body > REQUEST_MAX) return false;
+  request = realloc(request, options + body + 1);
+  if (!read_all(peer, request, options + body)) return false;
   struct reader rest = {request + options, request + options + body, false};
   /* an Init before a call is answered only if it fails */
   if (options != 0 && roll(&dice, 4) != 0) return true;
@@ -171,6 +175,7 @@ static void *talk(void *given) {
     goes_on = answer(peer, is_first);
     if (is_direct) direct_answers++;
   }
+  free(request);
   close(peer);
   return NULL;
 }

@@ -16,6 +16,7 @@ import type { CreatedKey } from '../../../src/protocol/hsm/key-frames.js';
 import { HSM_ROLES } from '../../../src/protocol/hsm/frames.js';
 import { MachineFixture, newKeyRecord, passwordOf } from '../../support/hsm-machine.js';
 import { refused } from '../../support/refusal.js';
+import { rsaPair } from '../../support/rsa-pair.js';
 
 let fixture: MachineFixture;
 beforeAll(async () => {
@@ -293,7 +294,8 @@ test('public keys on all supported curves can be read', () => {
     const { publicKey } = generateKeyPairSync(type as 'rsa', options as { modulusLength: number });
     return publicKey.export({ format: 'der', type: 'spki' });
   };
-  expect(readPublic(der('rsa', { modulusLength: 3_072 }))).toMatchObject({ type: 'rsa' });
+  const rsa = rsaPair(3_072).publicKey.export({ format: 'der', type: 'spki' });
+  expect(readPublic(rsa)).toMatchObject({ type: 'rsa' });
   expect(readPublic(der('ec', { namedCurve: 'P-256' }))).toMatchObject({ curve: 'secp256r1' });
   expect(readPublic(der('ed25519'))).toMatchObject({ type: 'ec', curve: 'ed25519' });
   for (const wrong of [der('rsa', { modulusLength: 1_024 }), der('x25519'), Buffer.from('none')]) {
