@@ -22,18 +22,17 @@ const WORKER_FLAGS = [
   ...(process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : []),
 ];
 
-type Kind = 'mocking' | 'alone' | 'threads' | 'sharing';
+type Kind = 'mocking' | 'alone' | 'sharing';
 
 /**
  * Mocks belong to a process. A process also has one PKCS #11 module with one SOFTHSM2_CONF, so the
- * files that use it keep to themselves. Threads of SQLite start twice as fast without V8 flags.
+ * files that use it keep to themselves.
  */
 function kindOf(graph: ImportGraph, { path, text }: SourceFile): Kind {
   if (/\bvi\.(?:mock|doMock)\(/.test(text)) return 'mocking';
   const loaded = graph.loadedWith(path);
   const isAlone = loaded.has('pkcs11js') || loaded.has('src/token/cryptoki.ts');
-  if (isAlone) return 'alone';
-  return /\bSqliteStore\b/.test(text) ? 'threads' : 'sharing';
+  return isAlone ? 'alone' : 'sharing';
 }
 
 /** All tests, or those that a change since the revision of `scripts/test --changed` can reach. */
@@ -54,7 +53,7 @@ function wantedTests(files: readonly SourceFile[], graph: ImportGraph): readonly
 function groupTests(): Readonly<Record<Kind, readonly string[]>> {
   const files = readFiles(import.meta.dirname, ['src', 'test']);
   const graph = new ImportGraph(files);
-  const groups: Record<Kind, string[]> = { mocking: [], alone: [], threads: [], sharing: [] };
+  const groups: Record<Kind, string[]> = { mocking: [], alone: [], sharing: [] };
   for (const file of wantedTests(files, graph)) groups[kindOf(graph, file)].push(file.path);
   return groups;
 }
@@ -79,10 +78,9 @@ const compiled: Plugin = {
   },
 };
 
-const group = (kind: Kind): { name: string; include: string[]; execArgv: string[] } => ({
+const group = (kind: Kind): { name: string; include: string[] } => ({
   name: kind,
   include: [...groups[kind]],
-  execArgv: kind === 'threads' ? [] : WORKER_FLAGS,
 });
 
 /**
@@ -101,6 +99,7 @@ export default defineConfig({
     experimental: { fsModuleCache: true },
     pool: 'forks',
     maxWorkers: 2,
+    execArgv: WORKER_FLAGS,
     testTimeout: 180_000,
     hookTimeout: 180_000,
     // what a test waits for may take long on a busy machine
@@ -109,7 +108,6 @@ export default defineConfig({
     projects: [
       { extends: true, test: group('mocking') },
       { extends: true, plugins: [compiled], test: { ...group('alone'), isolate: false } },
-      { extends: true, plugins: [compiled], test: { ...group('threads'), isolate: false } },
       { extends: true, plugins: [compiled], test: { ...group('sharing'), isolate: false } },
     ],
   },
