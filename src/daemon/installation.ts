@@ -52,7 +52,8 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
   const { home, ephemeral } = config;
   const marked = exists(home.ephemeralMark);
   if (ephemeral && !marked && exists(home.store)) {
-    if (!(await isPermanent(home))) return await prepareHome(config);
+    // otherwise another daemon has just replaced the mark
+    if (!(await isPermanent(home))) throw inUse(home);
     const sentence = `${home.root} contains a permanent installation. Choose another --home.`;
     throw new KeyspanError('KeyspanConfig', sentence);
   }
