@@ -9,13 +9,14 @@ describe('references of keys', () => {
   test('are unique over all daemons of a store', async () => {
     const store = new MemoryStore();
     const record = clusterRecord();
-    const [one, other] = [1, 2].map(() => new KeyReferences(store, record.id, () => record));
+    const one = new KeyReferences(store, record.id, () => record);
+    const other = new KeyReferences(store, record.id, () => record);
     const taken = await Promise.all(
-      Array.from({ length: 20 }, (_, at) => (at % 2 === 0 ? one : other)?.allocate(10)),
+      Array.from({ length: 20 }, (_, at) => (at % 2 === 0 ? one : other).allocate(10)),
     );
     const all = taken.flat();
     expect(new Set(all).size).toBe(200);
-    expect(all.every((reference) => isKeyReference(reference ?? ''))).toBe(true);
+    expect(all.every((reference) => isKeyReference(reference))).toBe(true);
     expect(all).toContain('0x0000000000000001');
   });
 

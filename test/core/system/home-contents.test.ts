@@ -60,7 +60,7 @@ test('removes a whole home', () => {
 
 test("keeps the user's files in folders of the same names", () => {
   const home = write([...FIRST_RELEASE, ...USERS]);
-  const kept = new Set(USERS.map((path) => path.split('/')[0]));
+  const kept = new Set(USERS.map((path) => path.split('/')[0] ?? ''));
   expect(removeHome(home).sort()).toEqual([...kept].sort());
   expect(files(home.root)).toEqual([...USERS].sort());
 });
