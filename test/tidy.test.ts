@@ -15,6 +15,7 @@ import {
   sizeViolations,
   undocumented,
   untested,
+  unusedExports,
   wallViolations,
   wideLines,
   withoutComments,
@@ -148,6 +149,11 @@ describe('the project', () => {
     expect(code(/(?::|<|\bas)\s*any\b/)).toEqual([]);
     expect(code(/^export default\b/)).toEqual([]);
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);
+  });
+
+  test('has nothing in its source that only tests use', () => {
+    const faces = ['src/client/kms-actions.ts', 'src/testing/testing.ts'];
+    expect(unusedExports([...source, ...scripts], faces)).toEqual([]);
   });
 
   test('has a test for each source file', () => {
@@ -303,6 +309,18 @@ describe('the checks', () => {
       file('src/a/face.ts', "export { a } from './one.js';"),
     ];
     expect(barrels(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts', 'src/a/four.ts']);
+  });
+
+  test('see an export that nothing uses', () => {
+    const names = ['imported', 'packed', 'inner', 'idle'];
+    const exported = names.map((name) => `export const ${name} = 1;`).join('\n');
+    const files = [
+      file('src/a/one.ts', `${exported}\nvoid inner; // idle`),
+      file('src/a/two.ts', "import { imported } from './one.js';"),
+      file('src/a/face.ts', 'export function idle() {}'),
+      file('scripts/pack.mjs', "import { packed } from '../dist/a/one.js';"),
+    ];
+    expect(unusedExports(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts: idle']);
   });
 
   test('see a file without a test', () => {

@@ -35,15 +35,12 @@ export interface RequestEvent extends Pick<
   readonly principal: string;
 }
 
-export interface ClusterStateEvent {
+export interface HsmStateEvent {
   readonly cluster: string;
+  readonly hsm: string;
   readonly from: string;
   readonly to: string;
   readonly reason?: string | undefined;
-}
-
-export interface HsmStateEvent extends ClusterStateEvent {
-  readonly hsm: string;
 }
 
 /** A login of an HSM user, successful or not. */
@@ -82,12 +79,6 @@ export interface RepairEvent {
   readonly discarded: number;
   readonly unknown: number;
   readonly conflicting: number;
-}
-
-export interface CertificateEvent {
-  readonly principal: string;
-  readonly serial: string;
-  readonly notAfter: string;
 }
 
 /** An action of the operator on the admin socket. */
@@ -280,10 +271,6 @@ export class Events {
     this.#record('hsm.state', event, 'keyspan_hsm_state_changes_total', { to: event.to });
   }
 
-  clusterStateEvent(event: ClusterStateEvent): void {
-    this.#record('cluster.state', event, 'keyspan_cluster_state_changes_total', { to: event.to });
-  }
-
   loginEvent(event: LoginEvent): void {
     const result = event.code ?? 'ok';
     this.#record('user.login', event, 'keyspan_logins_total', { result });
@@ -314,10 +301,6 @@ export class Events {
       this.metrics.counter('keyspan_repairs_total', { hsm, kind }).value += event[kind];
     }
     this.#write('hsm.repair', event);
-  }
-
-  certificateEvent(event: CertificateEvent): void {
-    this.#record('certificate.issued', event, 'keyspan_certificates_issued_total');
   }
 
   operatorEvent(event: OperatorEvent): void {

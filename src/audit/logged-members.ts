@@ -89,8 +89,6 @@ const LABELS: ReadonlyMap<string, string> = new Map(
     .map((name) => [name, labelOf(name)]),
 );
 
-export const isLogged = (name: string): boolean => LABELS.has(name);
-
 type Members = Readonly<Record<string, unknown>>;
 
 /**

@@ -43,10 +43,6 @@ const METRICS = {
     type: 'counter',
     help: 'State changes of HSMs, by new state.',
   },
-  keyspan_cluster_state_changes_total: {
-    type: 'counter',
-    help: 'State changes of clusters, by new state.',
-  },
   keyspan_logins_total: { type: 'counter', help: 'Logins of HSM users by result.' },
   keyspan_refusals_total: {
     type: 'counter',
@@ -57,7 +53,6 @@ const METRICS = {
     type: 'counter',
     help: 'Automatic rotations and deletions of KMS keys.',
   },
-  keyspan_certificates_issued_total: { type: 'counter', help: 'Client certificates issued.' },
   keyspan_operator_actions_total: { type: 'counter', help: 'Actions of the operator, by result.' },
   keyspan_daemon_steps_total: { type: 'counter', help: 'Starts and stops of the daemon.' },
   keyspan_audit_lines_dropped_total: {

@@ -21,10 +21,6 @@ export function parseArn(text: string): Arn | undefined {
   return { partition, service, region, account, resource };
 }
 
-export function formatArn(arn: Arn): string {
-  return `arn:${arn.partition}:${arn.service}:${arn.region}:${arn.account}:${arn.resource}`;
-}
-
 /** `name` of `arn:…:user/team/name`, and of paths. */
 export const lastPart = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 

@@ -228,7 +228,6 @@ export const LIMITS = {
   /** one policy as sent */
   iam_document_max_chars: 131_072,
   iam_inline_policies_max: 1_000,
-  session_policy_max_chars: 2_048,
   /** content of a session token, which is sent in a header */
   session_content_max_bytes: 4_096,
   /** decrypted session tokens */

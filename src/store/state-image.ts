@@ -7,7 +7,8 @@ import type { Store } from './store.js';
 /**
  * The entries that a snapshot of the installation brings back: what its users change through KMS
  * and IAM (src/store/DESIGN.md, "Snapshots of the installation"). Keys and users on the HSMs
- * return in a way of their own.
+ * return in a way of their own. The entries of clusters, HSMs and backups stay, and so do those of
+ * Keyspan itself, whose counters, leases and seals must never go back.
  */
 export const RETURNING_PREFIXES = [
   KEYSPACE.clock,
@@ -26,34 +27,6 @@ export const RETURNING_PREFIXES = [
   'kms-wrapping-key/',
   'xks-key/',
   'xks-key-use/',
-] as const;
-
-/**
- * The entries that stay: those of clusters, HSMs and backups, and those of Keyspan itself, whose
- * counters, leases and seals must never go back.
- */
-export const STAYING_PREFIXES = [
-  'meta/schema',
-  'meta/installation',
-  'meta/aws-port',
-  'meta/audit-seal',
-  'meta/authority/',
-  'meta/kms-counting',
-  'meta/iam-counting',
-  'meta/kms-usage-since',
-  'subnet/',
-  'tag/',
-  'backup/',
-  'cluster/',
-  'hsm/',
-  'removed-hsm/',
-  'hsm-secret/',
-  'user-secret/',
-  'user-table/',
-  'lease/',
-  'ledger/',
-  'key-reference/',
-  'kms/key-store/',
 ] as const;
 
 export interface ImageEntry {

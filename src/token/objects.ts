@@ -90,13 +90,8 @@ function tryReadExisting(
 /**
  * All secret and private keys of users on the token, without the HSM's own keys and session
  * objects. All keys on a token are sensitive, so one search finds both classes. Takes 75 µs for
- * each key. Unreadable keys have an empty record and label.
+ * each key, when it is read. Unreadable keys have an empty record and label.
  */
-export function listKeys(token: Token): ListedKey[] {
-  return [...iterateKeys(token)];
-}
-
-/** Like `listKeys`, but reads each record lazily. */
 export function* iterateKeys(token: Token): Generator<ListedKey> {
   const own = Buffer.from(OWN_KEY_PREFIX);
   const template = [
@@ -154,10 +149,6 @@ export function listAllData(token: Token): DataByApplication {
   }
   return listed;
 }
-
-/** The data objects of one application. */
-export const listData = (token: Token, application: string): readonly ListedData[] =>
-  listAllData(token).get(application) ?? [];
 
 /**
  * Copies a key to a session object, which is more than twice as fast, because SoftHSM checks a

@@ -38,7 +38,6 @@ export interface DeviceInfo {
 /** Token labels are padded to 32 bytes with blanks. */
 const LABEL_BYTES = 32;
 const IV_BLOCK_BYTES = 256 * GCM_IV_BYTES;
-const CKS_RW_USER_FUNCTIONS = 3;
 
 /**
  * The token of this process. All threads share its handles and login. Each thread has a Token of
@@ -176,13 +175,6 @@ export class Token implements Disposable {
     } catch (error) {
       if (ckrOf(error) !== CKR.USER_NOT_LOGGED_IN) throw tokenError(error, 'C_Logout');
     }
-  }
-
-  /** whether the process is logged in as the token's user */
-  get isLoggedIn(): boolean {
-    if (this.#initializedSlots().length === 0) return false;
-    const info = attempt('C_GetSessionInfo', () => this.cryptoki.C_GetSessionInfo(this.anchor));
-    return info.state === CKS_RW_USER_FUNCTIONS;
   }
 
   /** 1 to LIMITS.hsm_random_max_bytes random bytes from the token. */

@@ -121,7 +121,6 @@ test('every other event writes one line and updates one counter', async () => {
   const { events, lines } = await setup();
   const quiet = await read(events);
   events.hsmStateEvent({ cluster: 'c', hsm: 'h', from: 'ACTIVE', to: 'HUNG', reason: 'silent' });
-  events.clusterStateEvent({ cluster: 'c', from: 'READY', to: 'DEGRADED' });
   events.loginEvent({ cluster: 'c', user: 'app_user' });
   events.loginEvent({ cluster: 'c', user: 'app_user', code: 'HsmCredentialsRefused' });
   events.refusalEvent({ door: 'websocket', code: 'UnrecognizedClientException' });
@@ -137,21 +136,18 @@ test('every other event writes one line and updates one counter', async () => {
     unknown: 1,
     conflicting: 0,
   });
-  events.certificateEvent({ principal: 'p', serial: '01', notAfter: 'then' });
   events.operatorEvent({ action: 'HsmKill', target: 'h' });
   events.daemonEvent({ step: 'started', version: '0', pid: 1 });
   const samples = await read(events);
   const written = (await lines()) as { event: string; time: string }[];
   expect(written.map(({ event }) => event)).toEqual([
     'hsm.state',
-    'cluster.state',
     'user.login',
     'user.login',
     'client.refused',
     undefined,
     'key.step',
     'hsm.repair',
-    'certificate.issued',
     'operator.action',
     'daemon.step',
   ]);
@@ -175,7 +171,7 @@ test('every other event writes one line and updates one counter', async () => {
     ['keyspan_repairs_total{hsm="h",kind="conflicting"}', 0],
   ]);
   const others = moved.filter((one) => !repairs.includes(one)).map(([, value]) => value);
-  expect(others).toEqual(Array.from({ length: 10 }, () => 1));
+  expect(others).toEqual(Array.from({ length: 8 }, () => 1));
   expect(samples.get('keyspan_logins_total{result="HsmCredentialsRefused"}')).toBe(1);
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isLogged, quoteJson, loggedMembers } from '../../src/audit/logged-members.js';
+import { quoteJson, loggedMembers } from '../../src/audit/logged-members.js';
 import { CLOUDHSM_REQUESTS } from '../../src/protocol/aws/cloudhsm.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 
@@ -32,6 +32,7 @@ test('each member of each action is either logged or a known secret', () => {
   );
   const names = [...new Set(members)];
   expect(names.length).toBeGreaterThan(40);
+  const isLogged = (name: string): boolean => loggedMembers({ [name]: 'x' }) !== 'null';
   expect(names.filter((name) => isLogged(name) === SECRET.has(name))).toEqual([]);
 });
 

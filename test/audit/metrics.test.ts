@@ -8,13 +8,13 @@ const read = async (metrics: Metrics): Promise<Samples> =>
 
 test('labels with any text distinguish counters', async () => {
   const metrics = new Metrics();
-  metrics.counter('keyspan_certificates_issued_total').value += 2;
+  metrics.counter('keyspan_daemon_steps_total').value += 2;
   const labels = { door: 'x"y\\z\n', code: '2' };
   metrics.counter('keyspan_refusals_total', labels).value += 1;
   metrics.counter('keyspan_refusals_total', labels).value += 1;
   metrics.counter('keyspan_refusals_total', { ...labels, door: 'z' }).value += 1;
   const samples = await read(metrics);
-  expect(samples.get('keyspan_certificates_issued_total')).toBe(2);
+  expect(samples.get('keyspan_daemon_steps_total')).toBe(2);
   const refusals = 'keyspan_refusals_total';
   expect(samples.get(String.raw`${refusals}{door="x\"y\\z\n",code="2"}`)).toBe(2);
   expect(samples.get(`${refusals}{door="z",code="2"}`)).toBe(1);

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import {
   aliasArn,
-  formatArn,
   isAccount,
   isRegion,
   keyArn,
@@ -17,8 +16,8 @@ test('parses and formats an ARN', () => {
     aliasArn('eu-west-1', '123456789012', 'alias/a:b'),
     'arn:aws-us-gov:s3:::bucket/key',
   ]) {
-    const arn = parseArn(text);
-    expect(arn && formatArn({ ...arn, account: arn.account ?? '' })).toBe(text);
+    const { partition, service, region, account, resource } = parseArn(text) ?? {};
+    expect(['arn', partition, service, region, account, resource].join(':')).toBe(text);
   }
   expect(parseArn('arn:aws:kms:r-1:123456789012:alias/a:b')?.resource).toBe('alias/a:b');
 });

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import {
   asBuffer,
-  copyBytes,
   equalConstantTime,
   formatBase64,
   formatHex,
@@ -10,13 +9,11 @@ import {
   wipe,
 } from '../../src/core/bytes.js';
 
-test('a view shares its memory, a copy does not', () => {
+test('a view shares its memory', () => {
   const bytes = new Uint8Array([1, 2, 3, 4]).subarray(1, 3);
   const view = asBuffer(bytes);
-  const copy = copyBytes(bytes);
   wipe(bytes, undefined);
   expect([...view]).toEqual([0, 0]);
-  expect([...copy]).toEqual([2, 3]);
 });
 
 test('compares bytes', () => {

@@ -6,7 +6,6 @@ import { packageFile } from '../../src/core/package-file.js';
 import { ERRORS, isErrorCode, isKeyspanError, KeyspanError } from '../../src/core/errors.js';
 import { findHome } from '../../src/core/system/home.js';
 import * as ids from '../../src/core/ids.js';
-import { silentLog } from '../../src/core/system/log.js';
 
 afterEach(() => vi.unstubAllEnvs());
 
@@ -75,5 +74,3 @@ test('socket paths are short and distinct, however long the home path is', () =>
 test('package files are relative to the package root', () => {
   expect(packageFile('package.json')).toBe(join(process.cwd(), 'package.json'));
 });
-
-test('a silent log is silent', () => expect(silentLog().isLevelEnabled('fatal')).toBe(false));

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { joinParts } from '../../src/core/commit.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { silentLog } from '../../src/core/system/log.js';
 import { Completions } from '../../src/daemon/completions.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { KmsFixture, newCall, ROOT } from '../support/kms-fixture.js';
+import { silentLog } from '../support/silent-log.js';
 
 const PRINCIPAL: string = ROOT.principal.arn;
 const named = (token: string, request = 'r', principal = PRINCIPAL): Asked => ({

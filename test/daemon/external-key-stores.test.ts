@@ -15,13 +15,13 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { silentLog } from '../../src/core/system/log.js';
 import { readConfig } from '../../src/daemon/config.js';
 import { openExternalKeyStores } from '../../src/daemon/external-key-stores.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
 import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
 import { kmsClient } from '../support/kms-client.js';
+import { silentLog } from '../support/silent-log.js';
 import { SoftwareVault, SoftwareVaults } from '../support/software-vault.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

@@ -3,7 +3,7 @@ import { createConnection, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { deadlineIn, within } from '../../src/core/deadline.js';
 import { newHsmKeyId } from '../../src/core/ids.js';
-import { encodeFrame, FrameReader } from '../../src/protocol/hsm/frame-codec.js';
+import { FrameReader } from '../../src/protocol/hsm/frame-codec.js';
 import {
   FRAME_VERSION,
   HSM_OPERATIONS,
@@ -11,6 +11,7 @@ import {
   type HsmOperation,
 } from '../../src/protocol/hsm/frames.js';
 import { cryptoFields, makeCryptoCorpus, type CryptoCorpus } from '../support/crypto-frames.js';
+import { encodeFrame } from '../support/hsm-frame.js';
 import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm-host.js';
 import {
   Dice,

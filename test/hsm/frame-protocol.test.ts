@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newBootId, newClusterId, newHsmId, newHsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { encodeFrame } from '../../src/protocol/hsm/frame-codec.js';
 import {
   HSM_OPERATIONS,
   WAKE_UP,
   type HsmOperation,
   type HsmResults,
 } from '../../src/protocol/hsm/frames.js';
+import { encodeFrame } from '../support/hsm-frame.js';
 import { FrameClient, HsmHost, PASSWORDS, soon, type TestHsm } from '../support/hsm-host.js';
 import { refused } from '../support/refusal.js';
 

@@ -5,7 +5,6 @@ import { MemoryStore } from '../../src/store/memory.js';
 import { Snapshot } from '../../src/store/snapshot.js';
 import {
   RETURNING_PREFIXES,
-  STAYING_PREFIXES,
   StateMirror,
   differences,
   isReturning,
@@ -13,6 +12,31 @@ import {
   type StateImage,
 } from '../../src/store/state-image.js';
 import { bytes, deleteOf, expectCode, putOf, text, write } from '../support/store-calls.js';
+
+/** A new kind of entry must be put here or among those that return. */
+const STAYING_PREFIXES = [
+  'meta/schema',
+  'meta/installation',
+  'meta/aws-port',
+  'meta/audit-seal',
+  'meta/authority/',
+  'meta/kms-counting',
+  'meta/iam-counting',
+  'meta/kms-usage-since',
+  'subnet/',
+  'tag/',
+  'backup/',
+  'cluster/',
+  'hsm/',
+  'removed-hsm/',
+  'hsm-secret/',
+  'user-secret/',
+  'user-table/',
+  'lease/',
+  'ledger/',
+  'key-reference/',
+  'kms/key-store/',
+] as const;
 
 /** An example of each kind of entry, and the prefixes of several. */
 const PATHS = Object.values(KEYSPACE).map((path): string =>

@@ -12,13 +12,13 @@ import type { HsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { SYMMETRIC } from '../../src/core/vault.js';
 import type { Home } from '../../src/core/system/home.js';
-import { silentLog } from '../../src/core/system/log.js';
 import { readConfig } from '../../src/daemon/config.js';
 import { addressesOf, ensureAuthorities, prepareHome } from '../../src/daemon/installation.js';
 import type { ClusterCheck } from '../../src/protocol/keyspan/admin.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import { eventually } from './daemon-fixture.js';
+import { silentLog } from './silent-log.js';
 
 /** A cluster with real HSM processes in the test's own process, without any door. */
 export class ClusterFixture implements AsyncDisposable {

@@ -1,10 +1,10 @@
-import { silentLog } from '../../src/core/system/log.js';
 import type { KeyStoreId } from '../../src/core/ids.js';
 import type { KeyStore, ProxyPlace } from '../../src/core/key-stores/connector.js';
 import type { VaultDirectory } from '../../src/core/vault.js';
 import type { Store } from '../../src/store/store.js';
 import { AllowedAddresses } from '../../src/xks/allowed-addresses.js';
 import { ExternalKeyStores } from '../../src/xks/external-key-stores.js';
+import { silentLog } from './silent-log.js';
 import type { XksProxy } from './xks-proxy.js';
 
 /** A busy test machine needs more than the 250 ms that KMS gives a proxy. */

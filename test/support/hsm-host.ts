@@ -19,7 +19,7 @@ import {
 import type { ClusterId, HsmId } from '../../src/core/ids.js';
 import type { Launch, Launched } from '../../src/hsm/supervision/launch.js';
 import { HsmProcess, type ProcessEvents } from '../../src/hsm/supervision/process.js';
-import { FrameReader, encodeFrame } from '../../src/protocol/hsm/frame-codec.js';
+import { FrameReader } from '../../src/protocol/hsm/frame-codec.js';
 import {
   FRAME_VERSION,
   RECORD_VERSION,
@@ -27,6 +27,7 @@ import {
   type HsmOperation,
   type HsmResults,
 } from '../../src/protocol/hsm/frames.js';
+import { encodeFrame } from './hsm-frame.js';
 
 const PATIENCE_MS = 40_000;
 const NO_AAD = Buffer.alloc(0);

@@ -10,7 +10,6 @@ import type { Call } from '../../src/core/call.js';
 import type { Clock } from '../../src/core/clock.js';
 import { deadlineIn } from '../../src/core/deadline.js';
 import { newRequestId } from '../../src/core/ids.js';
-import { silentLog } from '../../src/core/system/log.js';
 import type { Identity } from '../../src/iam/policies/identities.js';
 import { parsePrincipal } from '../../src/iam/principal.js';
 import { Kms, type KmsCaller, type KmsDependencies } from '../../src/kms/kms.js';
@@ -22,6 +21,7 @@ import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import type { Store } from '../../src/store/store.js';
 import type { ClusterFixture } from './cluster-fixture.js';
 import { expectAnswer } from './kms-answer.js';
+import { silentLog } from './silent-log.js';
 import { SoftwareVault, SoftwareVaults } from './software-vault.js';
 import { temporaryDirectory } from './temporary-directory.js';
 

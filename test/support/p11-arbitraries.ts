@@ -7,7 +7,7 @@ import {
 import { P11_CALLS, callNamed, type P11CallName } from '../../src/protocol/p11/calls.js';
 import {
   mechanismsOf,
-  parameterKind,
+  PARAMETER_KINDS,
   type P11Mechanism,
 } from '../../src/protocol/p11/mechanism.js';
 import type { KdfInput, P11Parameter } from '../../src/protocol/p11/parameter.js';
@@ -161,7 +161,7 @@ export function mechanisms(version: P11Version): fc.Arbitrary<P11Mechanism | nul
 
 function stockMechanisms(version: StockVersion): fc.Arbitrary<P11Mechanism> {
   return fc.constantFrom(...mechanismsOf(version)).chain((type) => {
-    const kind = parameterKind(type);
+    const kind = PARAMETER_KINDS.get(type);
     const without = fc.constant<P11Mechanism>({ type, parameter: undefined });
     if (kind === undefined) return without;
     const filled = PARAMETERS[kind].map((parameter): P11Mechanism => ({ type, parameter }));

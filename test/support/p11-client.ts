@@ -14,10 +14,10 @@ import {
   type P11Room,
   type P11Values,
 } from '../../src/protocol/p11/calls.js';
-import { readReply, writeRequest } from '../../src/protocol/p11/codec.js';
 import { P11FrameReader } from '../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';
 import type { P11Version } from '../../src/protocol/p11/wire.js';
+import { readReply, writeRequest } from './p11-client-codec.js';
 
 /** A call that failed, with the CKR_ code that was answered. */
 export class P11Error extends Error {

@@ -8,11 +8,12 @@ import {
   type P11CallName,
   type P11RequestField,
 } from '../../src/protocol/p11/calls.js';
-import { readRequest, writeRequest } from '../../src/protocol/p11/codec.js';
+import { readRequest } from '../../src/protocol/p11/codec.js';
 import { isQuiet, P11FrameReader } from '../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT, P11WireError, type P11Version } from '../../src/protocol/p11/wire.js';
 import { Dice, flippedBytes, mutatedBytes } from './mutation.js';
+import { writeRequest } from './p11-client-codec.js';
 
 /** What exists at the server that is tried. */
 export interface P11Handles {

@@ -7,7 +7,6 @@ import { Secrets } from '../../src/cluster/records/secrets.js';
 import type { Call } from '../../src/core/call.js';
 import { deadlineIn } from '../../src/core/deadline.js';
 import { newRequestId } from '../../src/core/ids.js';
-import { silentLog } from '../../src/core/system/log.js';
 import { openClusterServices, type ClusterServices } from '../../src/daemon/cluster-services.js';
 import { readConfig, type DaemonConfig } from '../../src/daemon/config.js';
 import { prepareHome } from '../../src/daemon/installation.js';
@@ -15,6 +14,7 @@ import { tlsOf } from '../../src/daemon/tls.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import { eventually } from './daemon-fixture.js';
+import { silentLog } from './silent-log.js';
 
 export const newCall = (): Call => ({ requestId: newRequestId(), deadline: deadlineIn(20_000) });
 

@@ -5,7 +5,6 @@ import { AuditLog } from '../../src/audit/audit-log.js';
 import { Events } from '../../src/audit/events.js';
 import { deadlineIn } from '../../src/core/deadline.js';
 import { newRequestId } from '../../src/core/ids.js';
-import { silentLog } from '../../src/core/system/log.js';
 import type { AwsCaller, AwsOperations } from '../../src/front/aws/service.js';
 import { iamService } from '../../src/front/iam/iam.js';
 import { stsService } from '../../src/front/iam/sts.js';
@@ -15,6 +14,7 @@ import { parsePrincipal, type Principal } from '../../src/iam/principal.js';
 import { Sessions } from '../../src/iam/callers/sessions.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
+import { silentLog } from './silent-log.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
 export const ACCOUNT = '111122223333';

@@ -1,7 +1,7 @@
 import type { P11Args, P11CallName } from '../../src/protocol/p11/calls.js';
-import { writeRequest } from '../../src/protocol/p11/codec.js';
 import { P11FrameReader } from '../../src/protocol/p11/frames.js';
 import { P11_DIALECT } from '../../src/protocol/p11/wire.js';
+import { writeRequest } from './p11-client-codec.js';
 
 const HEAD_BYTES = 12;
 

@@ -5,10 +5,10 @@ import { Clusters } from '../../src/cluster/clusters.js';
 import { Backups } from '../../src/cluster/backups/backups.js';
 import { Secrets } from '../../src/cluster/records/secrets.js';
 import { findHome } from '../../src/core/system/home.js';
-import { silentLog } from '../../src/core/system/log.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
+import { silentLog } from './silent-log.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
 export const BLOCK = { mode: 'ports', bind: '127.0.0.1', firstPort: 21_600 } as const;

@@ -261,6 +261,35 @@ export function barrels(files: readonly SourceFile[], faces: readonly string[]):
     .map(({ path }) => path);
 }
 
+const EXPORTED = /^export (?:async |abstract )?(?:class|interface|type|function\*?|const) (\w+)/gm;
+
+/**
+ * Exports that neither their own file nor one of `files` that imports it uses. Scripts import the
+ * compiled files. `faces` export to users.
+ */
+export function unusedExports(files: readonly SourceFile[], faces: readonly string[]): string[] {
+  const used = new Map<string, Set<string>[]>();
+  const own = files.map(({ path, text }) => {
+    const code = withoutComments(text);
+    const words: string[] = code.match(/\w+/g) ?? [];
+    const distinct = new Set(words);
+    for (const specifier of importsOf(text)) {
+      const target = resolveImport(path, specifier)?.replace(/^dist\//, 'src/') ?? specifier;
+      used.set(target, [...(used.get(target) ?? []), distinct]);
+    }
+    return { path, code, words };
+  });
+  return own
+    .filter(({ path }) => path.startsWith('src/') && !faces.includes(path))
+    .flatMap(({ path, code, words }) =>
+      [...code.matchAll(EXPORTED)]
+        .map(([, name = '']) => name)
+        .filter((name) => !used.get(path)?.some((others) => others.has(name)))
+        .filter((name) => words.indexOf(name) === words.lastIndexOf(name))
+        .map((name) => `${path}: ${name}`),
+    );
+}
+
 /** Code that runs: a file without any holds only shapes, and there is nothing to test. */
 const RUNS = /^(?:export\s+)?(?:async\s+)?(?:const|let|function|class|if|await|for|process)\b/m;
 

@@ -12,8 +12,8 @@ import {
   copyToSession,
   createData,
   destroyObject,
-  listData,
-  listKeys,
+  iterateKeys,
+  listAllData,
 } from '../../dist/token/objects.js';
 import { loadModuleProfile, prepareTokenDirectory } from '../../dist/token/softhsm.js';
 import { Token } from '../../dist/token/token.js';
@@ -46,7 +46,7 @@ function disturb(token, count, handle) {
     const data = createData(token, { application: 'stress', label: `${count}`, value });
     if (count % 20 === 0) destroyObject(token, data);
   }
-  if (count % 50 === 0) listData(token, 'stress');
+  if (count % 50 === 0) listAllData(token);
   if (count % 3 === 0) destroyObject(token, handle);
 }
 
@@ -101,7 +101,7 @@ async function serve([directory, unwraps, encrypts]) {
     await new Promise((resolve) => setImmediate(resolve));
   }
   await ended;
-  const listed = listKeys(token).length;
+  const listed = [...iterateKeys(token)].length;
   const retired = token.sessions.retired;
   token[Symbol.dispose]();
   const nanoseconds = (times) => ({

@@ -8,7 +8,6 @@ import type { ClusterSession } from '../../src/cluster/sessions/cluster-session.
 import { createUser } from '../../src/cluster/users/user-changes.js';
 import type { Clock } from '../../src/core/clock.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
-import { silentLog } from '../../src/core/system/log.js';
 import { xksTlsOf } from '../../src/daemon/xks/tls.js';
 import { XksDoor } from '../../src/front/xks/door.js';
 import { XksProxy } from '../../src/front/xks/proxy.js';
@@ -16,6 +15,7 @@ import { XksTenants, type TenantTerms } from '../../src/iam/xks/tenants.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import { ClusterFixture } from './cluster-fixture.js';
 import { newCall } from './parts-fixture.js';
+import { silentLog } from './silent-log.js';
 import { XksCaller } from './xks-caller.js';
 
 export const PASSWORD = 'a-password-of-it';

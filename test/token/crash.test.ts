@@ -9,8 +9,8 @@ import { newMaskingKeyId } from '../../src/core/ids.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { proveKey } from '../../src/token/cryptography/mac.js';
 import { findMaskingKeys, createMaskingKeys } from '../../src/token/keys/masking-keys.js';
-import { listData, listKeys } from '../../src/token/objects.js';
 import { TokenFixture } from '../support/token-fixture.js';
+import { listData, listKeys } from '../support/token-state.js';
 
 const KILLS = 15;
 

@@ -9,8 +9,6 @@ import {
   createData,
   destroyObject,
   findObjects,
-  listData,
-  listKeys,
   readAttributes,
 } from '../../src/token/objects.js';
 import { findIdentity, makeIdentity } from '../../src/token/cryptography/identity.js';
@@ -18,6 +16,7 @@ import { withAes256Length, storedAesKey } from '../../src/token/template.js';
 import type { Handle } from '../../src/token/token.js';
 import { objectFiles, spoilPadding } from '../support/object-files.js';
 import { TokenFixture } from '../support/token-fixture.js';
+import { listData, listKeys } from '../support/token-state.js';
 
 let fixture: TokenFixture;
 beforeAll(() => {

@@ -16,7 +16,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { CKR } from '../../src/core/pkcs11.js';
 import { proveKey } from '../../src/token/cryptography/mac.js';
 import { AES_KEY_GEN } from '../../src/token/mechanism.js';
-import { createData, listData, listKeys } from '../../src/token/objects.js';
+import { createData } from '../../src/token/objects.js';
 import {
   loadModuleProfile,
   prepareTokenDirectory,
@@ -27,6 +27,7 @@ import {
 } from '../../src/token/softhsm.js';
 import { withAes256Length, storedAesKey } from '../../src/token/template.js';
 import { TokenFixture } from '../support/token-fixture.js';
+import { listData, listKeys } from '../support/token-state.js';
 
 const config = (): unknown => expect.objectContaining({ code: 'KeyspanConfig' });
 

@@ -5,6 +5,7 @@ import { isKeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { Token } from '../../src/token/token.js';
 import { TokenFixture } from '../support/token-fixture.js';
+import { isLoggedIn } from '../support/token-state.js';
 
 let fixture: TokenFixture;
 beforeEach(() => {
@@ -24,7 +25,7 @@ const codeOf = (run: () => unknown): string => {
 describe('a token directory without a token', () => {
   test('is reported as empty', () => {
     expect(fixture.token.info).toEqual({ initialized: false, serial: '', label: '' });
-    expect(fixture.token.isLoggedIn).toBe(false);
+    expect(isLoggedIn(fixture.token)).toBe(false);
   });
 
   test('refuses work that needs a token', () => {
@@ -100,14 +101,14 @@ describe('login', () => {
   });
 
   test('switches between officer and user', () => {
-    expect(fixture.token.isLoggedIn).toBe(false);
+    expect(isLoggedIn(fixture.token)).toBe(false);
     fixture.token.loginUser(fixture.userPin);
-    expect(fixture.token.isLoggedIn).toBe(true);
+    expect(isLoggedIn(fixture.token)).toBe(true);
     fixture.token.loginOfficer(fixture.soPin);
-    expect(fixture.token.isLoggedIn).toBe(false);
+    expect(isLoggedIn(fixture.token)).toBe(false);
     fixture.token.loginUser(fixture.userPin);
     fixture.token.loginUser(fixture.userPin);
-    expect(fixture.token.isLoggedIn).toBe(true);
+    expect(isLoggedIn(fixture.token)).toBe(true);
   });
 
   test('a wrong PIN is a device error whose cause has the return value', () => {
@@ -119,7 +120,7 @@ describe('login', () => {
       expect(String((error as Error).cause)).toContain('CKR_PIN_INCORRECT');
       expect(String((error as Error).cause)).not.toContain('wrong-pin');
     }
-    expect(fixture.token.isLoggedIn).toBe(false);
+    expect(isLoggedIn(fixture.token)).toBe(false);
   });
 });
 
@@ -151,10 +152,10 @@ describe('attach', () => {
     fixture.token.initialize({ label: 'one', ...fixture.pins });
     fixture.token.loginUser(fixture.userPin);
     const second = Token.attach(fixture);
-    expect(second.isLoggedIn).toBe(true);
+    expect(isLoggedIn(second)).toBe(true);
     expect(second.info).toEqual(fixture.token.info);
     second[Symbol.dispose]();
-    expect(fixture.token.isLoggedIn).toBe(true);
+    expect(isLoggedIn(fixture.token)).toBe(true);
   });
 
   test('is refused if no thread has opened the token', () => {

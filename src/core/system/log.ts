@@ -30,6 +30,3 @@ export function openLog(options: { name: string; level?: string; fd?: number }):
     destination,
   );
 }
-
-/** A log that writes nothing. */
-export const silentLog = (): Logger => pino({ level: 'silent' });

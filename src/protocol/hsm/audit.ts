@@ -20,7 +20,6 @@ const LOG_TYPES = {
   MGMT_KEY_DETAILS_LOG: 1,
   MGMT_USER_DETAILS_LOG: 2,
 } as const;
-export type LogType = keyof typeof LOG_TYPES;
 
 /** The operation codes that HSMs write. Null: the guide does not give a number. */
 export const OPCODES = {

@@ -16,17 +16,10 @@ function writeBody(item: unknown): number {
   return length;
 }
 
+/** A frame: its length as four big-endian bytes, then one CBOR item (RFC 8949). */
 function putFrame(target: Buffer, at: number, length: number): void {
   target.writeUInt32BE(length, at);
   writer.bytes.copy(target, at + PREFIX_BYTES, 0, length);
-}
-
-/** A frame: its length as four big-endian bytes, then one CBOR item (RFC 8949). */
-export function encodeFrame(item: unknown): Buffer {
-  const length = writeBody(item);
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + length);
-  putFrame(frame, 0, length);
-  return frame;
 }
 
 /** CBOR without a length prefix, for data that is stored or wrapped. */

@@ -289,21 +289,3 @@ function readRoomsWithin(
   }
   return rooms;
 }
-
-/**
- * Writes the buffers of an attribute list (`fA`), as clients of `version` do. Templates are nested
- * from version 1 on (0.25.4).
- */
-export function writeRooms(
-  writer: P11Writer,
-  rooms: readonly P11AttributeRoom[],
-  version: P11Version,
-): void {
-  writer.u32(rooms.length);
-  for (const { type, room, nested } of rooms) {
-    writer.u32(type);
-    writer.u32(room);
-    const nests = version > 0 && room !== 0 && attributeKind(type) === 'templates';
-    if (nests) writeRooms(writer, nested ?? [], version);
-  }
-}

@@ -1,20 +1,12 @@
 import { CKM } from '../../core/pkcs11.js';
 import {
-  PARAMETER_FORMS,
   parameterOfCode,
   readParameter,
-  writeParameter,
   type P11Parameter,
   type ParameterKind,
   type StockParameter,
 } from './parameter.js';
-import {
-  P11_DIALECT,
-  type P11Reader,
-  type P11Version,
-  type P11Writer,
-  type StockVersion,
-} from './wire.js';
+import { P11_DIALECT, type P11Reader, type P11Version, type StockVersion } from './wire.js';
 
 export type { KdfInput, OwnParameter, P11Parameter, StockParameter } from './parameter.js';
 
@@ -73,16 +65,12 @@ const WITH_PARAMETERS: Readonly<Record<StockKind, readonly number[]>> = {
   bytes: [CKM.DH_PKCS_DERIVE],
 };
 
-const PARAMETER_KINDS: ReadonlyMap<number, StockKind> = new Map(
+/** The kinds of mechanisms' parameters in p11-kit's versions. */
+export const PARAMETER_KINDS: ReadonlyMap<number, StockKind> = new Map(
   (Object.keys(WITH_PARAMETERS) as StockKind[]).flatMap((kind) =>
     WITH_PARAMETERS[kind].map((type) => [type, kind]),
   ),
 );
-
-/** The kind of a mechanism's parameter in p11-kit's versions; undefined: none. */
-export function parameterKind(type: number): StockKind | undefined {
-  return PARAMETER_KINDS.get(type);
-}
 
 /** The parameters that only the dialect carries. */
 const OWN_PARAMETERS: readonly (readonly [number, ParameterKind])[] = [
@@ -110,7 +98,7 @@ export const MECHANISM_PARAMETERS: ReadonlyMap<number, ParameterKind> = new Map(
 ]);
 
 /** A NULL mechanism, with which C_SignInit and similar calls cancel the active operation. */
-const NULL_MECHANISM = 0xffff_ffff;
+export const NULL_MECHANISM = 0xffff_ffff;
 
 const VENDOR_DEFINED = 0x8000_0000;
 
@@ -144,34 +132,6 @@ export function readMechanism(reader: P11Reader, version: P11Version): P11Mechan
   if (kind !== undefined) return { type, parameter: readParameter(reader, kind) };
   const bytes = reader.array();
   return { type, parameter: bytes === null ? undefined : { kind: 'bytes', bytes } };
-}
-
-/** Writes a mechanism (`M`) as a client of `version` does. */
-export function writeMechanism(
-  writer: P11Writer,
-  mechanism: P11Mechanism | null,
-  version: P11Version,
-): void {
-  writer.u32(mechanism?.type ?? NULL_MECHANISM);
-  if (mechanism === null) return;
-  const { type, parameter } = mechanism;
-  if (version === P11_DIALECT) {
-    writer.u8(parameter ? PARAMETER_FORMS[parameter.kind].code : 0);
-    if (parameter) writeParameter(writer, parameter);
-    return;
-  }
-  if (isOpaque(mechanism)) return;
-  const kind = PARAMETER_KINDS.get(type);
-  if (kind === undefined) {
-    if (version < 2) writer.array(parameter?.kind === 'bytes' ? parameter.bytes : null);
-    return;
-  }
-  if (version >= 2) writer.u8(parameter === undefined ? 0 : 1);
-  if (parameter?.kind === kind) {
-    writeParameter(writer, parameter);
-  } else if (parameter !== undefined || version < 2) {
-    throw new TypeError(`mechanism 0x${type.toString(16)} wants a parameter of the kind ${kind}`);
-  }
 }
 
 /**

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { P11WireError, type P11Reader, type P11Writer } from './wire.js';
+import { P11WireError, type P11Reader } from './wire.js';
 
 /** A part of the input of each round of a key derivation (NIST SP 800-108). */
 export type KdfInput =
@@ -227,47 +227,4 @@ function oneOf<T>(all: readonly T[], index: number): T {
   const one = all[index];
   if (one === undefined) throw new P11WireError('a parameter has an unknown form');
   return one;
-}
-
-export function writeParameter(writer: P11Writer, parameter: P11Parameter): void {
-  const { members } = PARAMETER_FORMS[parameter.kind];
-  writeMembers(writer, members, parameter);
-}
-
-function writeMembers(writer: P11Writer, members: readonly P11Member[], from: object): void {
-  for (const member of members) {
-    writeMember(writer, member, (from as Members)[member.name]);
-  }
-}
-
-function writeMember(writer: P11Writer, member: P11Member, value: unknown): void {
-  switch (member.as) {
-    case 'ulong':
-      return writer.u64(value as number);
-    case 'flag':
-      return writer.u8(value === true ? 1 : 0);
-    case 'bytes':
-    case 'bytesOrNull':
-      return writer.array(value as Uint8Array | null);
-    case 'choice':
-      return writer.u8(member.of.indexOf(value as string) + 1);
-    case 'struct':
-      return writeMembers(writer, member.of, value as Members);
-    case 'list':
-      return writeList(writer, member.of, value as readonly Members[]);
-  }
-}
-
-function writeList(
-  writer: P11Writer,
-  variants: readonly P11Variant[],
-  items: readonly Members[],
-): void {
-  writer.u32(items.length);
-  for (const item of items) {
-    const variant = variants.find(({ type }) => type === item['type']);
-    if (variant === undefined) throw new TypeError('a parameter has a part of no known form');
-    writer.u8(variant.code);
-    writeMembers(writer, variant.members, item);
-  }
 }

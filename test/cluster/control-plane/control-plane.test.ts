@@ -4,8 +4,8 @@ import { STEP_TIMES_MS, shownState } from '../../../src/cluster/records/cluster-
 import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.js';
 import { Reservations } from '../../../src/cluster/records/reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import { clusterRecord } from '../../support/cluster-record.js';
+import { silentLog } from '../../support/silent-log.js';
 import { BLOCK, stillClusters } from '../../support/still-clusters.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

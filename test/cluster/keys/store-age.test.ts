@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { newHsmId, type HsmId } from '../../../src/core/ids.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import type { Channel } from '../../../src/hsm/supervision/channel.js';
 import type { Member } from '../../../src/cluster/records/member.js';
 import { StoreAge } from '../../../src/cluster/keys/store-age.js';
 import { MemoryStore } from '../../../src/store/memory.js';
+import { silentLog } from '../../support/silent-log.js';
 
 /** A token that remembers what it is told, as an HSM does. */
 class RememberingToken {

@@ -4,13 +4,13 @@ import { systemClock } from '../../../src/core/clock.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import type { KmsKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import type { SeededKey } from '../../../src/daemon/seed/seed-keys.js';
 import type { Seed } from '../../../src/daemon/seed/seed-file.js';
 import { applySeed, type SeedTarget } from '../../../src/daemon/seed/apply-seed.js';
 import type { Directory } from '../../../src/iam/directory/directory.js';
 import { ACCOUNT, callerOf, KmsFixture, OTHER_ACCOUNT, REGION } from '../../support/kms-fixture.js';
 import { PrincipalsFixture } from '../../support/principals-fixture.js';
+import { silentLog } from '../../support/silent-log.js';
 
 const idOf = (at: number): KmsKeyId =>
   `00000000-0000-4000-8000-${String(at).padStart(12, '0')}` as KmsKeyId;

@@ -9,13 +9,13 @@ import { SEAL_START } from '../../../src/core/audit-seal.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import { AwsDoor, type AwsDoorOptions } from '../../../src/front/aws/json.js';
 import type { AwsOperations } from '../../../src/front/aws/service.js';
 import type { AccessKey } from '../../../src/iam/callers/credentials.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
 import { awsRequest, wire } from '../../support/aws-request.js';
 import { signedHeaders } from '../../support/sigv4-signer.js';
+import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const ROOT: AccessKey = {

@@ -3,11 +3,11 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import { systemClock } from '../../../src/core/clock.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import { AwsDoor } from '../../../src/front/aws/json.js';
 import { isSilent } from '../../../src/protocol/aws/kms.js';
 import { awsRequest } from '../../support/aws-request.js';
 import { ACCOUNT, KmsFixture, REGION, ROOT } from '../../support/kms-fixture.js';
+import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 interface Scene {

@@ -10,8 +10,8 @@ import {
   makeAuthority,
   privateKeyPem,
 } from '../../../src/cluster/trust/certificates.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import { Listener } from '../../../src/front/aws/listener.js';
+import { silentLog } from '../../support/silent-log.js';
 
 const operator = makeAuthority('Operator');
 const made = certifyServer({ operator, names: ['localhost', '127.0.0.1'] });

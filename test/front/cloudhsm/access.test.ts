@@ -8,7 +8,6 @@ import { ResourceTags } from '../../../src/cluster/records/resource-tags.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newRequestId } from '../../../src/core/ids.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import { cloudHsmService } from '../../../src/front/cloudhsm/cloudhsm.js';
 import { parsePolicy } from '../../../src/iam/policies/policy-document.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
@@ -16,6 +15,7 @@ import { CLOUDHSM_REQUESTS, type CloudHsmAction } from '../../../src/protocol/aw
 import { MemoryStore } from '../../../src/store/memory.js';
 import { backupRecord } from '../../support/backup-content.js';
 import { clusterRecord } from '../../support/cluster-record.js';
+import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const ACCOUNT = '111122223333';

@@ -15,7 +15,6 @@ import { ResourceTags } from '../../../src/cluster/records/resource-tags.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { newBackupId, newRequestId } from '../../../src/core/ids.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import { cloudHsmService } from '../../../src/front/cloudhsm/cloudhsm.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
 import { awsRequest } from '../../support/aws-request.js';
@@ -23,6 +22,7 @@ import { backupContent, backupRecord } from '../../support/backup-content.js';
 import { newShelf } from '../../support/backup-shelf.js';
 import { CloudHsmAccount as Account, REGION } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
+import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const INVALID = { name: 'CloudHsmInvalidRequestException' };

@@ -9,7 +9,6 @@ import { systemClock } from '../../../src/core/clock.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { newRequestId } from '../../../src/core/ids.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import type { AwsCaller, AwsOperations } from '../../../src/front/aws/service.js';
 import { cloudHsmService } from '../../../src/front/cloudhsm/cloudhsm.js';
 import type { Identities } from '../../../src/iam/policies/identities.js';
@@ -17,6 +16,7 @@ import { parsePolicy, type PolicyDocument } from '../../../src/iam/policies/poli
 import { parsePrincipal } from '../../../src/iam/principal.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { clusterRecord } from '../../support/cluster-record.js';
+import { silentLog } from '../../support/silent-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const [ACCOUNT, OTHER] = ['111122223333', '444455556666'];

@@ -2,10 +2,10 @@ import { request, type IncomingMessage } from 'node:http';
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Metrics } from '../../../src/audit/metrics.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import { MetricsDoor } from '../../../src/front/operator/metrics.js';
 import { DaemonFixture, eventually } from '../../support/daemon-fixture.js';
 import { parseMetrics, type Samples } from '../../support/metrics-text.js';
+import { silentLog } from '../../support/silent-log.js';
 
 async function get(
   url: string,

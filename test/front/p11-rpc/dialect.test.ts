@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
-import { readReply, writeRequest } from '../../../src/protocol/p11/codec.js';
 import { P11FrameReader, type P11Frame } from '../../../src/protocol/p11/frames.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
+import { readReply, writeRequest } from '../../support/p11-client-codec.js';
 import { aesKey, P11Fixture, template } from '../../support/p11-fixture.js';
 import { quietRequest } from '../../support/quiet-request.js';
 

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from 'vitest';
-import { silentLog } from '../../../src/core/system/log.js';
 import { XksDoor, type XksDoorOptions, type XksTls } from '../../../src/front/xks/door.js';
 import type { ReceivedRequest } from '../../../src/front/xks/proxy.js';
 import { OpensslAuthorities, CA } from '../../support/openssl-authorities.js';
+import { silentLog } from '../../support/silent-log.js';
 import { XksCaller } from '../../support/xks-caller.js';
 
 const NAME = 'cks.kms.eu-west-1.amazonaws.com';

@@ -8,13 +8,13 @@ import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 import type { HsmFields } from '../../../src/protocol/hsm/frames.js';
 import type { P11Args } from '../../../src/protocol/p11/calls.js';
-import { readReply, writeRequest, type P11Reply } from '../../../src/protocol/p11/codec.js';
 import { P11FrameReader } from '../../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { CryptoFixture } from '../../support/crypto-fixture.js';
 import { soon } from '../../support/hsm-host.js';
 import { passwordOf } from '../../support/hsm-machine.js';
+import { readReply, writeRequest, type P11Reply } from '../../support/p11-client-codec.js';
 import { quietRequest } from '../../support/quiet-request.js';
 
 const HANDLE = 77;

@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
-import { findObjects, listData } from '../../../src/token/objects.js';
+import { findObjects } from '../../../src/token/objects.js';
 import { MachineFixture, PASSWORDS } from '../../support/hsm-machine.js';
 import { refused } from '../../support/refusal.js';
+import { listData, isLoggedIn } from '../../support/token-state.js';
 
 const founding = (maskingKeyId = newMaskingKeyId()): Record<string, unknown> => ({
   maskingKeyId,
@@ -76,7 +77,7 @@ describe('an offer to join', () => {
     const second = await fixture.ask('join-offer', {});
     expect(Buffer.from(first.publicKey).equals(second.publicKey)).toBe(false);
     expect(findObjects(token, [{ type: CKA.TOKEN, value: false }])).toHaveLength(2);
-    expect(token.isLoggedIn).toBe(true);
+    expect(isLoggedIn(token)).toBe(true);
     const { publicKey } = await fixture.ask('identity', {});
     expect(publicKey).toEqual((await fixture.ask('identity', {})).publicKey);
   });
@@ -84,7 +85,7 @@ describe('an offer to join', () => {
   test('without an identity is refused, and the user stays logged in', async () => {
     using fixture = new MachineFixture();
     await expect(fixture.ask('join-offer', {})).rejects.toEqual(refused('HsmPhase'));
-    expect(fixture.machine.token.isLoggedIn).toBe(true);
+    expect(isLoggedIn(fixture.machine.token)).toBe(true);
   });
 
   test('is refused with invalid keys, and the user stays logged in', async () => {
@@ -101,7 +102,7 @@ describe('an offer to join', () => {
     await fixture.ask('join-offer', {});
     await expect(fixture.ask('join', fields)).rejects.toEqual(refused('HsmDataInvalid'));
     expect(fixture.machine.phase).toBe('new');
-    expect(fixture.machine.token.isLoggedIn).toBe(true);
+    expect(isLoggedIn(fixture.machine.token)).toBe(true);
     expect(maskingKeys(fixture)).toBe(0);
     await expect(fixture.ask('join', fields)).rejects.toEqual(refused('HsmPhase'));
   });

@@ -7,13 +7,14 @@ import { encodeKeyRecord } from '../../../src/hsm/authority/records.js';
 import { gcmDecrypt, gcmEncrypt } from '../../../src/token/cryptography/cipher.js';
 import { proveKey } from '../../../src/token/cryptography/mac.js';
 import { createMaskingKeys, type MaskingKeys } from '../../../src/token/keys/masking-keys.js';
-import { findObjects, listData, listKeys } from '../../../src/token/objects.js';
+import { findObjects } from '../../../src/token/objects.js';
 import type { Handle } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import { newKeyRecord } from '../../support/hsm-machine.js';
 import { TokenFixture } from '../../support/token-fixture.js';
 import { refused } from '../../support/refusal.js';
+import { listData, listKeys } from '../../support/token-state.js';
 
 const NO_AAD = Buffer.alloc(0);
 /** a bound that can be reached, in this process alone */

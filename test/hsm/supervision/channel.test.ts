@@ -6,8 +6,9 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import { newBootId, newClusterId, newHsmId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { Channel } from '../../../src/hsm/supervision/channel.js';
-import { FrameReader, encodeFrame } from '../../../src/protocol/hsm/frame-codec.js';
+import { FrameReader } from '../../../src/protocol/hsm/frame-codec.js';
 import { FRAME_VERSION, RECORD_VERSION, WAKE_UP } from '../../../src/protocol/hsm/frames.js';
+import { encodeFrame } from '../../support/hsm-frame.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { refused } from '../../support/refusal.js';
 

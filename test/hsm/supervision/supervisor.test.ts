@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { deadlineIn, pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { silentLog } from '../../../src/core/system/log.js';
 import type { Channel } from '../../../src/hsm/supervision/channel.js';
 import type { Intent } from '../../../src/hsm/supervision/lifecycle.js';
 import type { Launch } from '../../../src/hsm/supervision/launch.js';
@@ -10,6 +9,7 @@ import { startTime } from '../../../src/core/system/process-identity.js';
 import { Supervisor } from '../../../src/hsm/supervision/supervisor.js';
 import type { HsmState } from '../../../src/protocol/keyspan/admin.js';
 import { HsmHost, type TestHsm } from '../../support/hsm-host.js';
+import { silentLog } from '../../support/silent-log.js';
 
 const PATIENT = { timeout: 40_000, interval: 10 };
 const { hung_restart_ms } = LIMITS;

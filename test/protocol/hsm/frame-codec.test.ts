@@ -6,8 +6,8 @@ import {
   FrameWriter,
   decodeCbor,
   encodeCbor,
-  encodeFrame,
 } from '../../../src/protocol/hsm/frame-codec.js';
+import { encodeFrame } from '../../support/hsm-frame.js';
 
 const bad = expect.objectContaining({ code: 'HsmBadFrame' });
 const MAX = LIMITS.frame_size_max_bytes;

@@ -8,7 +8,6 @@ import {
   readAttributes,
   readRooms,
   writeAttributes,
-  writeRooms,
   type P11Attribute,
   type P11AttributeRoom,
 } from '../../../src/protocol/p11/attributes.js';
@@ -19,6 +18,7 @@ import {
   type P11Version,
 } from '../../../src/protocol/p11/wire.js';
 import { attributes, P11_VERSIONS, rooms } from '../../support/p11-arbitraries.js';
+import { writeRooms } from '../../support/p11-client-codec.js';
 
 const readerOf = (hex: string): P11Reader =>
   new P11Reader(Buffer.from(hex.replaceAll(' ', ''), 'hex'));

@@ -9,13 +9,7 @@ import {
   type P11CallName,
   type P11Values,
 } from '../../../src/protocol/p11/calls.js';
-import {
-  readReply,
-  readRequest,
-  writeError,
-  writeReply,
-  writeRequest,
-} from '../../../src/protocol/p11/codec.js';
+import { readRequest, writeError, writeReply } from '../../../src/protocol/p11/codec.js';
 import { P11FrameReader } from '../../../src/protocol/p11/frames.js';
 import { P11_DIALECT, P11WireError, type P11Version } from '../../../src/protocol/p11/wire.js';
 import {
@@ -24,6 +18,7 @@ import {
   replyValues,
   requestArgs,
 } from '../../support/p11-arbitraries.js';
+import { readReply, writeRequest } from '../../support/p11-client-codec.js';
 
 const CODE = 0x10;
 

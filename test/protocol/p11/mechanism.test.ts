@@ -4,10 +4,9 @@ import { CKM } from '../../../src/core/pkcs11.js';
 import {
   isOpaque,
   mechanismsOf,
-  parameterKind,
+  PARAMETER_KINDS,
   readMechanism,
   updatedParameter,
-  writeMechanism,
   type P11Mechanism,
 } from '../../../src/protocol/p11/mechanism.js';
 import {
@@ -18,6 +17,7 @@ import {
   type P11Version,
 } from '../../../src/protocol/p11/wire.js';
 import { mechanisms, P11_VERSIONS, STOCK_VERSIONS } from '../../support/p11-arbitraries.js';
+import { writeMechanism } from '../../support/p11-client-codec.js';
 
 function written(mechanism: P11Mechanism | null, version: P11Version): Buffer {
   const writer = new P11Writer(1);
@@ -157,7 +157,7 @@ describe('the mechanisms of clients', () => {
   });
 
   test('include two with parameters in the first version', () => {
-    const kinds = [...first].map(parameterKind).filter((kind) => kind !== undefined);
+    const kinds = [...first].flatMap((type) => PARAMETER_KINDS.get(type) ?? []);
     expect(kinds.sort()).toEqual(['oaep', 'pss']);
   });
 });

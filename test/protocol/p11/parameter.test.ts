@@ -3,11 +3,11 @@ import {
   PARAMETER_FORMS,
   parameterOfCode,
   readParameter,
-  writeParameter,
   type P11Parameter,
   type ParameterKind,
 } from '../../../src/protocol/p11/parameter.js';
 import { P11Reader, P11WireError, P11Writer } from '../../../src/protocol/p11/wire.js';
+import { writeParameter } from '../../support/p11-client-codec.js';
 
 const HEAD_BYTES = 12;
 

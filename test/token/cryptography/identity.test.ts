@@ -1,13 +1,14 @@
 import { createPublicKey, verify, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA } from '../../../src/core/pkcs11.js';
-import { findObjects, listKeys, readAttributes } from '../../../src/token/objects.js';
+import { findObjects, readAttributes } from '../../../src/token/objects.js';
 import {
   findIdentity,
   makeIdentity,
   signAsIdentity,
 } from '../../../src/token/cryptography/identity.js';
 import { TokenFixture } from '../../support/token-fixture.js';
+import { listKeys } from '../../support/token-state.js';
 
 let fixture: TokenFixture;
 let publicKey: KeyObject;

@@ -15,11 +15,11 @@ import {
 import { checkValue, proveHandle } from '../../../src/token/keys/key-proof.js';
 import { exportKeyBytes, importKey } from '../../../src/token/keys/key-transport.js';
 import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
-import { listKeys } from '../../../src/token/objects.js';
 import type { Handle } from '../../../src/token/token.js';
 import { unwrapToSession, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
 import { TokenFixture } from '../../support/token-fixture.js';
 import { rsaPair } from '../../support/rsa-pair.js';
+import { listKeys } from '../../support/token-state.js';
 
 let fixture: TokenFixture;
 let masking: Handle;

@@ -25,13 +25,14 @@ import {
   type WrappedMaskingKeys,
 } from '../../../src/token/keys/masking-keys.js';
 import { AES_KEY_GEN } from '../../../src/token/mechanism.js';
-import { findObjects, listKeys, readAttributes } from '../../../src/token/objects.js';
+import { findObjects, readAttributes } from '../../../src/token/objects.js';
 import { withAes256Length, storedAesKey } from '../../../src/token/template.js';
 import type { Handle, Token } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
 import { TokenFixture } from '../../support/token-fixture.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
+import { listKeys, isLoggedIn } from '../../support/token-state.js';
 
 const NO_AAD = Buffer.alloc(0);
 
@@ -54,7 +55,7 @@ describe('new masking keys', () => {
   afterAll(() => fixture[Symbol.dispose]());
 
   test('leave the user logged in and are found by their id after a restart', () => {
-    expect(fixture.token.isLoggedIn).toBe(true);
+    expect(isLoggedIn(fixture.token)).toBe(true);
     fixture.restart();
     const found = findMaskingKeys(fixture.token);
     expect(found?.id).toBe(id);
@@ -186,7 +187,7 @@ describe('joining', () => {
     const { token, soPin, userPin } = fixture;
     const secrets = { wrap: randomBytes(32), seal: randomBytes(32), auth: randomBytes(32) };
     const joinKey = beginJoin(token, soPin);
-    expect(token.isLoggedIn).toBe(false);
+    expect(isLoggedIn(token)).toBe(false);
     finishJoin(token, joinKey, wrapAll(joinKey.publicKey, secrets), userPin, id);
     fixture.restart();
     const keys = findMaskingKeys(fixture.token);

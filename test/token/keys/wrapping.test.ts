@@ -6,11 +6,12 @@ import { gcmDecrypt, gcmEncrypt } from '../../../src/token/cryptography/cipher.j
 import { proveKey } from '../../../src/token/cryptography/mac.js';
 import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
 import { AES_KEY_GEN } from '../../../src/token/mechanism.js';
-import { listKeys, readAttributes } from '../../../src/token/objects.js';
+import { readAttributes } from '../../../src/token/objects.js';
 import { withAes256Length, storedAesKey } from '../../../src/token/template.js';
 import type { Handle } from '../../../src/token/token.js';
 import { generateSessionKey, unwrapToToken, wrapKey } from '../../../src/token/keys/wrapping.js';
 import { TokenFixture } from '../../support/token-fixture.js';
+import { listKeys } from '../../support/token-state.js';
 
 let fixture: TokenFixture;
 let masking: Handle;
