@@ -1,11 +1,11 @@
 #!/usr/bin/env node
 // The entry point of every command. It loads as little as possible; each command loads the rest.
 import { argv } from 'node:process';
+import { readVersion } from '../core/package-file.js';
 import { cacheCompiledCode } from '../core/system/code-cache.js';
 
 async function main(args: readonly string[]): Promise<number> {
   if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
-    const { readVersion } = await import('./version.js');
     process.stdout.write(`${readVersion()}\n`);
     return 0;
   }

@@ -3,6 +3,7 @@ import type { TailOptions } from './commands/audit.js';
 import type { FaultOptions } from './commands/fault.js';
 import { isRegion } from '../core/arn.js';
 import { LIMITS } from '../core/limits.js';
+import { readVersion } from '../core/package-file.js';
 import { addAttest } from './attest-program.js';
 import { addCompletion } from './completion/program.js';
 import type { Act } from './global-options.js';
@@ -20,7 +21,6 @@ import {
   handleUncaughtErrors,
   exitOnOutputError,
 } from './terminal/output.js';
-import { readVersion } from './version.js';
 import { addSnapshots } from './snapshots/program.js';
 import { addXks } from './xks-program.js';
 

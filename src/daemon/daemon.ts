@@ -5,7 +5,7 @@ import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { Secrets } from '../cluster/records/secrets.js';
 import type { Clock } from '../core/clock.js';
-import { packageFile } from '../core/package-file.js';
+import { readVersion } from '../core/package-file.js';
 import { KeyspanError } from '../core/errors.js';
 import { isLoopback } from '../core/system/server.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
@@ -38,7 +38,6 @@ import { openClusterServices, type ClusterServices } from './cluster-services.js
 import type { DaemonConfig } from './config.js';
 import { issueCertificate } from './client-certificates.js';
 import { faultHandlers } from './fault-handlers.js';
-import { readVersion } from './installation.js';
 import { openExternalKeyStores } from './external-key-stores.js';
 import { openKmsServices, type ClientServices } from './kms-services.js';
 import { OperatorClock } from './operator-clock.js';
@@ -59,7 +58,7 @@ const SETTLE_MS = 5_000;
 export class Daemon implements AsyncDisposable {
   readonly #config: DaemonConfig;
   readonly #log: Logger;
-  readonly #version = readVersion(packageFile('package.json'));
+  readonly #version = readVersion();
   readonly #cleanup: (() => PromiseLike<void> | void)[] = [];
   /** aborted to stop the daemon */
   readonly #ending: AbortController;

@@ -1,12 +1,4 @@
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootArn } from '../core/arn.js';
 import { joinParts } from '../core/commit.js';
@@ -232,10 +224,4 @@ async function publishRoots(
     writeFileSync(`${path}.new`, certificate, { mode: 0o644 });
     renameSync(`${path}.new`, path);
   }
-}
-
-/** The version of the package. */
-export function readVersion(packageJson: string): string {
-  const { version } = JSON.parse(readFileSync(packageJson, 'utf8')) as { version: string };
-  return version;
 }

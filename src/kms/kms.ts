@@ -65,7 +65,7 @@ import { deriveSharedSecret, getPublicKey } from './actions/public-keys.js';
 import { generateRandom } from './actions/random.js';
 import type {
   Answer,
-  KmsCaller as Caller,
+  KmsCaller,
   KmsContext,
   KmsRequest,
   KmsSettings,
@@ -88,9 +88,6 @@ import { isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
 import { Connections, type ConnectionsOptions } from './facts/connections.js';
 import { toKmsError } from './facts/vault-errors.js';
 import { WrappingKeyRecords } from './facts/wrapping-key-records.js';
-
-/** The caller and its region, which the door establishes. */
-export type KmsCaller = Caller;
 
 export interface KmsDependencies {
   readonly store: Store;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Identity } from '../../src/iam/policies/identities.js';
 import { parsePolicy } from '../../src/iam/policies/policy-document.js';
-import type { KmsCaller } from '../../src/kms/kms.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
+import type { KmsCaller } from '../../src/kms/facts/request.js';
 import { CONSOLE_POLICY } from '../support/console-policy.js';
 import {
   EXAMPLES,

@@ -1,5 +1,5 @@
 import type { Argument, Command, Option } from 'commander';
-import { readVersion } from '../version.js';
+import { readVersion } from '../../core/package-file.js';
 
 /** The manual page of a program, from its commands, for man(1). */
 export function manPage(program: Command): string {

@@ -1,10 +1,10 @@
 import { accessSync, constants } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { readVersion } from '../../core/package-file.js';
 import { readVariable, type Environment } from '../../core/system/environment.js';
 import { homeDirectory, type Home } from '../../core/system/home.js';
 import { compileModule, findModule, moduleFolder } from '../../pkcs11-module/compile.js';
-import { readVersion } from '../version.js';
 import { clientModule, findClientModule } from './module.js';
 
 /** Keyspan's own PKCS #11 module, which is compiled where it is installed. */

@@ -11,6 +11,7 @@ import {
   RSA_BITS,
   SECRET_LENGTH_MAX,
   type KeyType,
+  type ObjectClass,
 } from '../../protocol/hsm/objects.js';
 import { encodeExtra } from './attribute-values.js';
 import type { Application } from './application.js';
@@ -36,7 +37,6 @@ import {
   newObjectAttributes,
   secretTypeOf,
 } from './template.js';
-import type { ObjectClass } from './template.js';
 import { IV_BYTES } from './token-view.js';
 
 type Named = ReturnType<typeof newObjectAttributes>;

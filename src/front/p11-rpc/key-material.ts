@@ -13,6 +13,7 @@ import {
 } from '../../core/post-quantum.js';
 import { CURVES, type Curve } from '../../core/curves.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
+import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';
 import { fail } from './failure.js';
 import {
@@ -21,7 +22,6 @@ import {
   mlDsaSetOf,
   secretTypeOf,
   type Consumed,
-  type ObjectClass,
   type Template,
 } from './template.js';
 

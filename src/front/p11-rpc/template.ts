@@ -13,6 +13,7 @@ import {
   SECRET_LENGTH_MAX,
   withFlag,
   type FlagName,
+  type ObjectClass,
 } from '../../protocol/hsm/objects.js';
 import type { UnnamedKey } from '../../cluster/users/user-keys.js';
 import { encodeExtra } from './attribute-values.js';
@@ -20,8 +21,6 @@ import { fail } from './failure.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
 
 /** Templates of new objects. */
-
-export type ObjectClass = KeyObject['class'];
 
 const FLAG_OF: ReadonlyMap<number, FlagName> = new Map(
   FLAG_NAMES.map((name) => [FLAGS[name].cka, name]),

@@ -10,8 +10,9 @@ import { newRequestId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import type { Principal } from '../../iam/principal.js';
+import type { KmsCaller } from '../../kms/facts/request.js';
 import { THROTTLED } from '../../kms/facts/vault-errors.js';
-import type { Kms, KmsCaller } from '../../kms/kms.js';
+import type { Kms } from '../../kms/kms.js';
 import {
   clientRequest,
   decodeMessage,

@@ -12,7 +12,7 @@ import { writeXksBody } from '../../protocol/xks/body.js';
 import { XKS_ERRORS } from '../../protocol/xks/errors.js';
 import { readBody } from '../aws/request-body.js';
 import { sendBody } from '../aws/response-body.js';
-import { failureOf, type XksFailure } from './failure.js';
+import { failureOf, type XksRefusal } from './failure.js';
 import type { XksProxy } from './proxy.js';
 
 /** PEM */
@@ -143,7 +143,7 @@ export class XksDoor implements AsyncDisposable {
   }
 }
 
-const errorAnswer = (failure: XksFailure): Answer => {
+const errorAnswer = (failure: XksRefusal): Answer => {
   const { errorName, sentence: errorMessage } = failure;
   return { status: XKS_ERRORS[errorName], body: JSON.stringify({ errorName, errorMessage }) };
 };

@@ -3,8 +3,8 @@ import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
 import type { XksErrorName } from '../../protocol/xks/errors.js';
 
 /** A refusal in the words of the XKS proxy API. */
-export class XksFailure extends Error {
-  override readonly name = 'XksFailure';
+export class XksRefusal extends Error {
+  override readonly name = 'XksRefusal';
   readonly errorName: XksErrorName;
 
   constructor(errorName: XksErrorName, message: string, options?: { cause?: unknown }) {
@@ -53,11 +53,11 @@ const MEANINGS: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, strin
 };
 
 /** The answer to any error. */
-export function failureOf(error: unknown): XksFailure {
-  if (error instanceof XksFailure) return error;
+export function failureOf(error: unknown): XksRefusal {
+  if (error instanceof XksRefusal) return error;
   const [name, sentence] = (isKeyspanError(error) ? MEANINGS[error.code] : undefined) ?? [
     'InternalException',
     'The request could not be processed.',
   ];
-  return new XksFailure(name, sentence, { cause: error });
+  return new XksRefusal(name, sentence, { cause: error });
 }

@@ -6,8 +6,8 @@ import type { XksAnswers } from '../../protocol/xks/answers.js';
 import { boundData, integrityValue } from '../../protocol/xks/integrity.js';
 import type { XksRequests } from '../../protocol/xks/requests.js';
 import type { KnownObject } from '../p11-rpc/known-object.js';
-import { referenceOf } from './external-keys.js';
-import { XksFailure } from './failure.js';
+import { referenceOf } from './tenant-keys.js';
+import { XksRefusal } from './failure.js';
 import type { KeyUser } from './key-user.js';
 
 /** Whose key a request needs. */
@@ -35,7 +35,7 @@ const METADATA_BYTES = 9;
 const metadataOf = (key: KnownObject): Uint8Array =>
   Buffer.concat([Buffer.of(METADATA_VERSION), parseHex(referenceOf(key).slice(2))]);
 
-/** @throws XksFailure KeyNotFoundException */
+/** @throws XksRefusal KeyNotFoundException */
 async function keysNamed({ user, keyId, call }: NamedKey): Promise<readonly KnownObject[]> {
   const session = await user.session(call);
   await user.keys.refresh(session, call);
@@ -43,7 +43,7 @@ async function keysNamed({ user, keyId, call }: NamedKey): Promise<readonly Know
   if (found.length > 0) return found;
   const whose = 'The crypto-user of this path has no AES key';
   const sentence = `${whose} with the label or reference ${keyId}.`;
-  throw new XksFailure('KeyNotFoundException', sentence);
+  throw new XksRefusal('KeyNotFoundException', sentence);
 }
 
 /** The newest key with this id. */
@@ -51,19 +51,19 @@ async function newestKey(request: NamedKey): Promise<KnownObject> {
   return (await keysNamed(request))[0] as KnownObject;
 }
 
-/** @throws XksFailure InvalidKeyUsageException */
+/** @throws XksRefusal InvalidKeyUsageException */
 function requireAes256({ facts }: KnownObject): void {
   if (facts.object.length === AES_256_BYTES) return;
-  throw new XksFailure('InvalidKeyUsageException', 'The key is not an AES-256 key.');
+  throw new XksRefusal('InvalidKeyUsageException', 'The key is not an AES-256 key.');
 }
 
-/** @throws XksFailure UnsupportedOperationException */
+/** @throws XksRefusal UnsupportedOperationException */
 function requireSize(what: string, data: Uint8Array | undefined): void {
   // the HSM's additional data also has the metadata
   const max = LIMITS.hsm_data_max_bytes - 64;
   if ((data?.length ?? 0) <= max) return;
   const sentence = `${what} has more than ${max} bytes.`;
-  throw new XksFailure('UnsupportedOperationException', sentence);
+  throw new XksRefusal('UnsupportedOperationException', sentence);
 }
 
 export async function getKeyMetadata(
@@ -117,7 +117,7 @@ export async function decrypt(asked: KeyRequest<'Decrypt'>): Promise<XksAnswers[
   const key = madeBy(await keysNamed(asked), ciphertextMetadata);
   if (!key || iv.length !== VECTOR_BYTES) {
     const sentence = 'The ciphertext is not one that this proxy made with a key of this id.';
-    throw new XksFailure('InvalidCiphertextException', sentence);
+    throw new XksRefusal('InvalidCiphertextException', sentence);
   }
   requireAes256(key);
   const data = Buffer.concat([request.ciphertext, request.authenticationTag]);

@@ -5,7 +5,7 @@ import { within } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
-import { ExternalKeys } from './external-keys.js';
+import { TenantKeys } from './tenant-keys.js';
 
 export interface KeyUserOptions {
   readonly cluster: Pick<RunningCluster, 'login' | 'logout' | 'objects'>;
@@ -18,7 +18,7 @@ export interface KeyUserOptions {
 /** The crypto-user of tenants: its login, which lasts, and its keys. */
 export class KeyUser implements Disposable {
   readonly #options: KeyUserOptions;
-  readonly keys: ExternalKeys;
+  readonly keys: TenantKeys;
   #session: ClusterSession | undefined;
   #opening: Promise<ClusterSession> | undefined;
   /** is not tried again: after five wrong passwords the HSMs lock the user */
@@ -27,7 +27,7 @@ export class KeyUser implements Disposable {
 
   constructor(options: KeyUserOptions) {
     this.#options = options;
-    this.keys = new ExternalKeys(options.cluster, options.username);
+    this.keys = new TenantKeys(options.cluster, options.username);
   }
 
   /** Logs in and reads the keys, so that the first request need not wait. */

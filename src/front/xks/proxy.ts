@@ -19,7 +19,7 @@ import { FormError } from '../../protocol/form.js';
 import type { XksAnswers } from '../../protocol/xks/answers.js';
 import { readXksPath, XKS_SERVICE, type XksTarget } from '../../protocol/xks/operations.js';
 import { XKS_REQUESTS, type XksRequests } from '../../protocol/xks/requests.js';
-import { failureOf, XksFailure } from './failure.js';
+import { failureOf, XksRefusal } from './failure.js';
 import { HealthCheck } from './health.js';
 import { decrypt, encrypt, getKeyMetadata } from './key-operations.js';
 import { KeyUser } from './key-user.js';
@@ -93,7 +93,7 @@ export class XksProxy implements Disposable {
     }
   }
 
-  /** @throws XksFailure */
+  /** @throws XksRefusal */
   async perform(received: ReceivedRequest): Promise<Answer> {
     const begin = monotonic();
     let verified: VerifiedRequest;
@@ -124,8 +124,8 @@ export class XksProxy implements Disposable {
     const { method = '', url = '', rawHeaders } = request;
     const target = readXksPath(url);
     if (!target) throw invalidPath();
-    if (!body) throw new XksFailure('UnsupportedOperationException', TOO_LARGE);
-    if (isFull) throw new XksFailure('ThrottlingException', 'There are too many requests at once.');
+    if (!body) throw new XksRefusal('UnsupportedOperationException', TOO_LARGE);
+    if (isFull) throw new XksRefusal('ThrottlingException', 'There are too many requests at once.');
     const wire = { method, target: url, headers: readHeaders(rawHeaders), body };
     const { tenants: keys, clock } = this.#options;
     const { tenant } = authenticated(() =>
@@ -142,7 +142,7 @@ export class XksProxy implements Disposable {
     const { requestMetadata: metadata } = params as XksRequests['GetKeyMetadata'];
     if (tenant.policy && !isAllowedBy(tenant.policy, { operation, keyId, metadata })) {
       const sentence = `The policy of this path does not allow xks:${operation} for this caller.`;
-      throw new XksFailure('AccessDeniedException', sentence);
+      throw new XksRefusal('AccessDeniedException', sentence);
     }
     const asked = { user, keyId, call };
     switch (operation) {
@@ -175,7 +175,7 @@ export class XksProxy implements Disposable {
   }
 
   /** Logs internal errors, whose cause KMS does not learn. */
-  #logged(error: unknown, requestId?: string): XksFailure {
+  #logged(error: unknown, requestId?: string): XksRefusal {
     const failure = failureOf(error);
     if (failure.errorName === 'InternalException') {
       this.#options.log.error(
@@ -190,7 +190,7 @@ export class XksProxy implements Disposable {
     { target, params: { requestMetadata: metadata }, tenant }: VerifiedRequest,
     { requestId, servedBy, hsmMs }: Call,
     begin: number,
-    failure?: XksFailure,
+    failure?: XksRefusal,
   ): void {
     this.#options.events.requestEvent({
       requestId,
@@ -213,27 +213,27 @@ export class XksProxy implements Disposable {
 
 const TOO_LARGE = `A request has at most ${LIMITS.xks_body_max_bytes} bytes.`;
 
-const invalidPath = (): XksFailure =>
-  new XksFailure('InvalidUriPathException', 'These credentials have no such path.');
+const invalidPath = (): XksRefusal =>
+  new XksRefusal('InvalidUriPathException', 'These credentials have no such path.');
 
-/** @throws XksFailure AuthenticationFailedException */
+/** @throws XksRefusal AuthenticationFailedException */
 function authenticated<T>(verify: () => T): T {
   try {
     return verify();
   } catch (cause) {
     if (!isKeyspanError(cause) || cause.code.startsWith('Store')) throw cause;
-    throw new XksFailure('AuthenticationFailedException', cause.message, { cause });
+    throw new XksRefusal('AuthenticationFailedException', cause.message, { cause });
   }
 }
 
-/** @throws XksFailure ValidationException when the body is not JSON in UTF-8 */
+/** @throws XksRefusal ValidationException when the body is not JSON in UTF-8 */
 function parseJson(body: Uint8Array): unknown {
   try {
     if (isUtf8(body)) return JSON.parse(asBuffer(body).toString('utf8'));
   } catch {
     // the parser's message could quote the plaintext
   }
-  throw new XksFailure('ValidationException', 'The body is not JSON in UTF-8.');
+  throw new XksRefusal('ValidationException', 'The body is not JSON in UTF-8.');
 }
 
 function readParams({ operation }: XksTarget, value: unknown): VerifiedRequest['params'] {
@@ -241,7 +241,7 @@ function readParams({ operation }: XksTarget, value: unknown): VerifiedRequest['
     return XKS_REQUESTS[operation](value);
   } catch (error) {
     if (!(error instanceof FormError)) throw error;
-    throw new XksFailure('ValidationException', `The request's ${error.message}.`);
+    throw new XksRefusal('ValidationException', `The request's ${error.message}.`);
   }
 }
 

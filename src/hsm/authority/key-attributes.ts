@@ -28,8 +28,8 @@ import type { Refusal } from './refusal.js';
 
 /** The rules for attributes in a key's record, at creation and for changes. Pure. */
 
-/** An object before its creation. */
-export interface NewObject {
+/** What decides the flags of a new object, besides the attributes that its creator gives. */
+export interface ObjectTraits {
   readonly class: ObjectClass;
   /** false: it was imported or unwrapped */
   readonly local: boolean;
@@ -41,7 +41,7 @@ export interface NewObject {
 /** The flags of a new object. */
 export function flagsOfNewObject(
   attributes: NewKeyAttributes,
-  made: NewObject,
+  made: ObjectTraits,
 ): Refusal | { flags: number } {
   const { class: of, template } = made;
   // CloudHSM has rules only for keys

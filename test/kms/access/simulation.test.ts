@@ -3,9 +3,9 @@ import { expect, test } from 'vitest';
 import type { Identity } from '../../../src/iam/policies/identities.js';
 import { parsePolicy, type PolicyDocument } from '../../../src/iam/policies/policy-document.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
-import type { KmsCaller } from '../../../src/kms/kms.js';
 import { defaultPolicy } from '../../../src/kms/actions/policies.js';
 import { isKmsAction, type KmsAction } from '../../../src/protocol/aws/kms.js';
+import type { KmsCaller } from '../../../src/kms/facts/request.js';
 import { EXAMPLES, exampleOf, setScene, type KeyScene } from '../../support/key-scene.js';
 import {
   ACCOUNT,

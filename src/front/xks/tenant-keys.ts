@@ -14,7 +14,7 @@ type Cluster = Pick<RunningCluster, 'objects'>;
  * label of keys that the user owns. Labels of shared keys do not count, because their owners could
  * give them any.
  */
-export class ExternalKeys implements Disposable {
+export class TenantKeys implements Disposable {
   readonly #cluster: Cluster;
   readonly #user: string;
   readonly #catalog = new Catalog();
