@@ -9,7 +9,7 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { awsRequest, wire } from '../support/aws-request.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 
-/** Takes a port, if nobody has it yet: then it is taken anyway. */
+/** Takes a port, if nobody has it yet. */
 async function occupy(port: number): Promise<Server> {
   const server = createServer();
   await new Promise<void>((resolve) => {
@@ -27,11 +27,17 @@ const describeClusters = (url: string, accessKeyId = 'test', secretAccessKey = '
   });
 
 test('a second installation gets another port than the default, and keeps it', async () => {
+  const usual = 'http://127.0.0.1:4599';
   await occupy(4_599);
-  const daemon = DaemonFixture.ofTest();
-  const { endpoints } = await daemon.up({ hsms: 1 });
+  let daemon = DaemonFixture.ofTest();
+  let { endpoints } = await daemon.up({ hsms: 1 });
+  // another test's daemon had the port and freed it meanwhile, which makes this one the first
+  if (endpoints.aws === usual) {
+    daemon = DaemonFixture.ofTest();
+    ({ endpoints } = await daemon.up({ hsms: 1 }));
+  }
   expect(endpoints.aws).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
-  expect(endpoints.aws).not.toBe('http://127.0.0.1:4599');
+  expect(endpoints.aws).not.toBe(usual);
   expect((await describeClusters(endpoints.aws)).status).toBe(200);
   await daemon.down();
   expect((await daemon.up({ hsms: 1 })).endpoints.aws).toBe(endpoints.aws);

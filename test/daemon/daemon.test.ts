@@ -2,7 +2,6 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { pause } from '../../src/core/deadline.js';
 import { exists } from '../../src/daemon/installation.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import {
@@ -272,17 +271,25 @@ test('HSMs on consecutive ports of one address', async () => {
   await open(daemon, await fill(daemon));
 });
 
-test('a cancelled start ends cleanly', async () => {
+/** Asks a starting daemon to stop. @returns the start's error; undefined if it was faster */
+async function cancelStart(): Promise<unknown> {
   const daemon = DaemonFixture.ofTest();
-  const starting = refusal(daemon, { ephemeral: true, hsms: 3 });
+  const starting = daemon.up({ ephemeral: true, hsms: 3 }).then(
+    () => undefined,
+    (error: unknown) => error,
+  );
   await eventually(
     async () => (existsSync(daemon.home.adminSocket) ? true : undefined),
     'the daemon hears its operator',
   );
-  await pause(20);
   await callAdmin(daemon.home, 'Shutdown');
-  const outcome = await starting.catch(() => undefined);
-  if (outcome) expect(outcome.code).toBe('KeyspanRefused');
+  const failure = await starting;
   await daemon.down();
   await daemon.noProcesses();
+  return failure;
+}
+
+test('a cancelled start ends cleanly', async () => {
+  const failure = await eventually(cancelStart, 'a start that is cancelled in time');
+  expect(failure).toMatchObject({ code: 'KeyspanRefused' });
 });
