@@ -98,13 +98,19 @@ export class ClusterFixture implements AsyncDisposable {
     return id;
   }
 
-  /** Waits until all copies are where they belong, and no HSM is passed over for being late. */
+  /**
+   * Waits until all copies are where they belong, and no HSM is passed over. A check can see a copy
+   * or a record before the HSM's acknowledgement of it arrives.
+   */
   async clean(): Promise<ClusterCheck> {
     return await eventually(async () => {
       const check = await this.cluster.check(false);
-      const isLate = this.cluster.members.some(({ supervisor }) => supervisor.isLate);
+      const { members, replicator } = this.cluster;
+      const isPassedOver = members.some(
+        ({ id, supervisor }) => supervisor.isLate || replicator.keysMissingOn(id).length > 0,
+      );
       const isClean = check.clean && check.hsms.every(({ answered }) => answered);
-      return isClean && !isLate ? check : undefined;
+      return isClean && !isPassedOver ? check : undefined;
     }, 'a clean cluster');
   }
 
