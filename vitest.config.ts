@@ -4,6 +4,7 @@ import { defineConfig } from 'vitest/config';
 import { changedSince, changedTests } from './test/support/changed-tests.js';
 import { ImportGraph } from './test/support/import-graph.js';
 import { LongFirst } from './test/support/long-first.js';
+import { isUsable } from './test/support/temporary-place.js';
 import { readFiles, type SourceFile } from './test/support/tidy.js';
 
 /**
@@ -13,6 +14,10 @@ import { readFiles, type SourceFile } from './test/support/tidy.js';
 const { NODE_EXTRA_CA_CERTS } = process.env;
 if (NODE_EXTRA_CA_CERTS) process.env['TESTS_CA_CERTS'] = NODE_EXTRA_CA_CERTS;
 delete process.env['NODE_EXTRA_CA_CERTS'];
+
+/** Temporary files are in memory (test/support/in-memory.ts), unless TMPDIR names their place. */
+const MEMORY = '/dev/shm';
+if (!process.env['TMPDIR'] && isUsable(MEMORY)) process.env['TESTS_MEMORY'] = MEMORY;
 
 /** Most code of tests is done before V8's optimizations have paid. Node 22 has other budgets. */
 const WORKER_FLAGS = [
@@ -93,7 +98,7 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\//] } },
     passWithNoTests: Boolean(process.env['TESTS_SINCE']),
     globalSetup: ['test/support/compile.ts'],
-    setupFiles: ['test/support/byte-equality.ts'],
+    setupFiles: ['test/support/byte-equality.ts', 'test/support/in-memory.ts'],
     // for HSM processes; tests in which the time of a hash matters set the default again
     env: { KEYSPAN_PASSWORD_COST: '4' },
     experimental: { fsModuleCache: true },

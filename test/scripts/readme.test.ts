@@ -6,6 +6,7 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome } from '../../src/core/system/home.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import { awsCli } from '../support/aws-cli.js';
 import { eventually } from '../support/daemon-fixture.js';
 import { Installation } from '../support/installation.js';
 import { blocks, withNpmOnce, withoutNpm } from '../support/manual-examples.js';
@@ -71,7 +72,8 @@ describe('the README', () => {
 
   test('works with the AWS CLI as it says', async () => {
     expect(byAws).toContain('aws kms decrypt');
-    expect((await installation.shell(byAws, withoutNpm())).stdout).toBe('hello\n');
+    const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
+    expect((await installation.shell(byAws, { PATH })).stdout).toBe('hello\n');
   });
 
   test.each([0, 1, 2])('holds what it promises, whichever HSM is lost: %i', async (lost) => {

@@ -1,0 +1,22 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { isUsable, needsDisk, OF_FILES } from '../support/temporary-place.js';
+
+test('each test that stays on the disk exists', () => {
+  const names = readdirSync(packageFile('test'), { recursive: true, encoding: 'utf8' });
+  const isThere = (start: string): boolean =>
+    names.some((name) => `test/${name}`.startsWith(start));
+  expect(OF_FILES.filter((start) => !isThere(start))).toEqual([]);
+  expect(needsDisk(packageFile('test/store/sqlite.test.ts'))).toBe(true);
+  expect(needsDisk(packageFile('test/faults/daemon.test.ts'))).toBe(false);
+});
+
+test('a missing folder is not used, and looking at one leaves nothing in it', () => {
+  const folder = temporaryDirectory();
+  expect(isUsable(join(folder, 'missing'))).toBe(false);
+  isUsable(folder);
+  expect(readdirSync(folder)).toEqual([]);
+});

@@ -1,0 +1,39 @@
+import { accessSync, constants, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** A run needs about 0.1 GiB at its peak; a container has 64 MiB in /dev/shm. */
+const FREE_MIN_BYTES = 512 << 20;
+
+/** Tests of how files are written, replaced and damaged: only a disk uses an inode again. */
+export const OF_FILES = [
+  'test/audit/',
+  'test/cli/audit',
+  'test/cli/up.test.ts',
+  'test/conformance/released-home.test.ts',
+  'test/core/system/',
+  'test/faults/token-files.test.ts',
+  'test/hsm/main.test.ts',
+  'test/store/',
+  'test/token/crash.test.ts',
+  'test/token/keys/files-fingerprint.test.ts',
+  'test/token/softhsm.test.ts',
+];
+
+/** Whether tests can keep their files in a folder, and run those that are programs. */
+export function isUsable(folder: string): boolean {
+  const probe = join(folder, `keyspan-probe-${process.pid}`);
+  try {
+    writeFileSync(probe, '', { mode: 0o700 });
+    try {
+      accessSync(probe, constants.X_OK);
+    } finally {
+      rmSync(probe);
+    }
+    const { bavail, bsize } = statfsSync(folder);
+    return bavail * bsize >= FREE_MIN_BYTES;
+  } catch {
+    return false;
+  }
+}
+
+export const needsDisk = (path: string): boolean => OF_FILES.some((one) => path.includes(one));
