@@ -84,14 +84,14 @@ export class Logins {
 
   /** Logs a session in on the active HSMs where it has no login. */
   async complete(session: ClusterSession): Promise<readonly PromiseSettledResult<void>[]> {
-    const seats = this.#options
+    const attempts = this.#options
       .members()
       .flatMap((member) =>
         member.channel && !session.isOn(member.channel)
           ? session.attach(member, member.channel)
           : [],
       );
-    return await Promise.allSettled(seats);
+    return await Promise.allSettled(attempts);
   }
 
   /**

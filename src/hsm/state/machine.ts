@@ -204,12 +204,12 @@ export class Machine {
   /** Loads a member's state. `storeMembership` makes the membership permanent. */
   loadMember(masking: MaskingKeys | undefined, manifest?: Manifest): void {
     const found = manifest ? undefined : listAllData(this.token);
-    const shelf = (name: keyof typeof APPLICATIONS): DataObjectStore =>
+    const storeOf = (name: keyof typeof APPLICATIONS): DataObjectStore =>
       DataObjectStore.load(this.token, APPLICATIONS[name], {
         fromManifest: manifest && (manifest.dataObjects[name] ?? []),
         fromToken: found,
       });
-    const [facts, users, secrets] = [shelf('facts'), shelf('users'), shelf('secrets')];
+    const [facts, users, secrets] = [storeOf('facts'), storeOf('users'), storeOf('secrets')];
     const keyring = Keyring.load(this.token, { manifest, found });
     if (masking) keyring.useMaskWrap(masking.wrap);
     this.#member = { facts, users, keyring, secrets: new SealedKeys(secrets) };
