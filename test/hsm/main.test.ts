@@ -114,7 +114,7 @@ test('requests of a disconnected peer are in the next manifest', async () => {
 test('an answer does not wait for the long work behind it', async () => {
   const session = alice;
   const keyId = newHsmKeyId();
-  const value = rsaPair().privateKey.export({ format: 'der', type: 'pkcs8' });
+  const value = rsaPair(4_096).privateKey.export({ format: 'der', type: 'pkcs8' });
   const key = {
     keyId,
     reference: `0x${'1'.padStart(16, '0')}`,
@@ -132,7 +132,7 @@ test('an answer does not wait for the long work behind it', async () => {
   const turnsOfAnswers = async (): Promise<number> => {
     let turn = 0;
     const next = setInterval(() => (turn += 1), 0);
-    const asked = Array.from({ length: 10 }, () => client.ask('key-sign', work, { session }));
+    const asked = Array.from({ length: 20 }, () => client.ask('key-sign', work, { session }));
     const turns = await Promise.all(asked.map((one) => one.then(() => turn)));
     clearInterval(next);
     return new Set(turns).size;

@@ -1,11 +1,12 @@
 import { statSync } from 'node:fs';
-import { createConnection } from 'node:net';
+import { createConnection, Socket } from 'node:net';
 import { join } from 'node:path';
 import { once } from 'node:events';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import type { HsmLog } from '../../src/hsm/state/deferred-log.js';
 import { Service } from '../../src/hsm/service.js';
+import { encodeFrame } from '../support/hsm-frame.js';
 import { FrameClient, soon } from '../support/hsm-host.js';
 import { MachineFixture } from '../support/hsm-machine.js';
 import { useDefaultPasswordCost } from '../support/password-cost.js';
@@ -81,6 +82,26 @@ describe('the service', () => {
     ]);
     client.send([902, 1_000, 1, 'info', 0, {}, '']);
     await soon(client.closed, 'the end of a connection');
+  });
+
+  test.each([
+    { ms: 0.01, writes: 1 },
+    { ms: 1, writes: 2 },
+    { ms: 5, writes: 8 },
+  ])('answers eight requests of $ms ms each in $writes writes', async ({ ms, writes }) => {
+    const client = (await FrameClient.connect(path)).greet();
+    await client.ask('info', {});
+    const request = (n: number): unknown => [900 + n, 1_000, 1, 'info', 0, {}, `request-${n}`];
+    client.write(Buffer.concat(Array.from({ length: 8 }, (_, n) => encodeFrame(request(n)))));
+    // time passes when a request is done, and only then
+    traces.length = 0;
+    vi.spyOn(performance, 'now').mockImplementation(() => traces.length * ms);
+    const write = vi.spyOn(Socket.prototype, 'write');
+    onTestFinished(() => void vi.restoreAllMocks());
+    await expect.poll(() => traces.length).toBe(8);
+    expect(write).toHaveBeenCalledTimes(writes);
+    client.end();
+    await client.closed;
   });
 
   test('closes a silent connection', async () => {
