@@ -155,7 +155,7 @@ static CK_RV one_call(CK_FUNCTION_LIST *p11) {
   CK_ULONG *made = roll(&dice, 20) == 0 ? NULL : make(sizeof *made);
   CK_ULONG key = roll(&dice, 3), slots = roll(&dice, 9);
   CK_SESSION_HANDLE s = roll(&dice, 50) == 0 ? HUGE[roll(&dice, 6)] : session;
-  switch (roll(&dice, 47)) {
+  switch (roll(&dice, 48)) {
     case 0: return p11->C_GetSlotList(1, make(slots * 8), &slots);
     case 1: return p11->C_GetSlotInfo(key, make(sizeof(CK_SLOT_INFO)));
     case 2: return p11->C_GetTokenInfo(key, make(sizeof(CK_TOKEN_INFO)));
@@ -201,7 +201,8 @@ static CK_RV one_call(CK_FUNCTION_LIST *p11) {
     case 42: return p11->C_UnwrapKey(s, how, key, first, a, given, t, made);
     case 43: return p11->C_DeriveKey(s, how, key, given, t, made);
     case 44: return p11->C_SeedRandom(s, first, a);
-    case 45: return repeat(p11, first, a);
+    case 45:
+    case 46: return repeat(p11, first, a);
     default: return p11->C_GenerateRandom(s, make(slots), slots);
   }
 }

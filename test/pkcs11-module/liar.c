@@ -15,8 +15,9 @@ static _Atomic uint64_t seeds;
 static int listener;
 _Atomic unsigned long answers, direct_answers;
 static struct sockaddr_un place = {.sun_family = AF_UNIX};
-/* on the heap: each of thousands of threads would have to clear an array */
-static _Thread_local unsigned char *request;
+/* threads that wait for a connection */
+static _Atomic int idle = 1;
+static _Thread_local unsigned char request[REQUEST_MAX];
 
 uint32_t roll(struct dice *from, uint32_t below) {
   from->state ^= from->state << 13;
@@ -143,7 +144,6 @@ static bool answer(int peer, bool is_first) {
   struct reader reader = {head, head + 12, false};
   uint32_t code = get_u32(&reader), options = get_u32(&reader), body = get_u32(&reader);
   if (options + body > REQUEST_MAX) return false;
-  request = realloc(request, options + body + 1);
   if (!read_all(peer, request, options + body)) return false;
   struct reader rest = {request + options, request + options + body, false};
   /* an Init before a call is answered only if it fails */
@@ -165,8 +165,7 @@ static bool answer(int peer, bool is_first) {
 }
 
 /* One connection: of the module to a daemon, or with a ticket to an HSM. */
-static void *talk(void *given) {
-  int peer = (int)(intptr_t)given;
+static void talk(int peer) {
   unsigned char first, ticket[TICKET_CHARS];
   dice.state = ++seeds * 2 + 1;
   bool goes_on = read_all(peer, &first, 1), is_direct = first != DIALECT;
@@ -175,17 +174,20 @@ static void *talk(void *given) {
     goes_on = answer(peer, is_first);
     if (is_direct) direct_answers++;
   }
-  free(request);
   close(peer);
-  return NULL;
 }
 
+/* Threads serve one connection after the other: with a sanitizer, a new one costs too much. */
 static void *serve(void *unused) {
-  (void)unused;
   for (;;) {
     pthread_t thread;
-    intptr_t peer = accept(listener, NULL, NULL);
-    if (pthread_create(&thread, NULL, talk, (void *)peer) == 0) pthread_detach(thread);
+    int peer = accept(listener, NULL, NULL);
+    if (--idle == 0) {
+      idle++;
+      if (pthread_create(&thread, NULL, serve, unused) != 0) abort();
+    }
+    talk(peer);
+    idle++;
   }
   return NULL;
 }
