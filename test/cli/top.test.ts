@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Frame } from '../../src/cli/top-frame.js';
+import { pause } from '../../src/core/deadline.js';
 import { keyspan } from '../support/command.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 
@@ -18,7 +19,10 @@ async function underLoad(args: readonly string[]): Promise<string> {
   const until = new AbortController();
   const load = (async () => {
     const Plaintext = Buffer.from('text');
-    while (!until.signal.aborted) await client.kms.encrypt({ KeyId, Plaintext });
+    while (!until.signal.aborted) {
+      await client.kms.encrypt({ KeyId, Plaintext });
+      await pause(10);
+    }
   })();
   const { code, stdout, stderr } = await keyspan(args, { home: daemon.home.root });
   until.abort();
