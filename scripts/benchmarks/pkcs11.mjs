@@ -73,6 +73,8 @@ async function askOnce(server, mode, amount, count) {
   const words = [CLIENT, server.module ?? clientModule(), server.pin, mode, String(amount)];
   const options = { env, encoding: 'utf8' };
   const all = Array.from({ length: count }, () => run(process.execPath, words, options));
+  // another attempt must not meet the applications of this one
+  await Promise.allSettled(all);
   return (await Promise.all(all)).map(({ stdout }) => JSON.parse(stdout));
 }
 
