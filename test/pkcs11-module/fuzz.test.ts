@@ -6,7 +6,7 @@ import { ModulePrograms, RunningProgram } from '../support/p11-module.js';
 const programs = new ModulePrograms();
 afterAll(() => programs[Symbol.dispose]());
 
-const CALLS = 50_000;
+const CALLS = 58_000;
 
 test('no call and no answer makes the module leave its bounds', async () => {
   const module = await programs.sanitizedModule(['-DDIRECT_AFTER=1']);
