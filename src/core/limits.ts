@@ -9,7 +9,7 @@ export const LIMITS = {
   channel_inflight_max: 4_096,
   hsm_connections_max: 256,
   batch_frames_max: 12,
-  /** an HSM writes its answers after so much work; a write for each RSA signature costs 7 % */
+  /** answers wait for the rest of their batch this long, and for the operation that runs then */
   answer_hold_ms: 4,
   /** requests of KMS in flight at one HSM before the next HSM gets any */
   vault_inflight_per_hsm_max: 32,
