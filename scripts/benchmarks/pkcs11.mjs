@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { compileModule } from '../../dist/pkcs11-module/compile.js';
 import { loadModuleProfile } from '../../dist/token/softhsm.js';
-import { middle } from './figures.mjs';
+import { median, middle } from './figures.mjs';
 
 const CLIENT = new URL('./pkcs11-client.mjs', import.meta.url).pathname;
 const [SO_PIN, USER_PIN] = ['12345678', '87654321'];
@@ -94,6 +94,16 @@ async function compare({ ours, stock }, about) {
 
 const microseconds = ([{ medianUs }]) => medianUs;
 
+/** The median of rounds of searches after so many more objects were made, in microseconds. */
+async function searchTime(server, objects) {
+  await ask(server, 'fill', objects);
+  const rounds = [];
+  for (let round = 0; round < ROUNDS; round += 1) {
+    rounds.push(microseconds(await ask(server, 'find', ROUND_MS)));
+  }
+  return median(rounds);
+}
+
 /** @param context `root`; `status()`; `credentials()` */
 export async function pkcs11({ root, status, credentials }) {
   const { username, password } = credentials().cryptoUser;
@@ -128,10 +138,8 @@ export async function pkcs11({ root, status, credentials }) {
     const results = [];
     for (const figure of figures) results.push(await compare(both, figure));
     for (const figure of ownFigures) results.push(await compare({ ours: own, stock }, figure));
-    await ask(ours, 'fill', OBJECTS.few);
-    const few = microseconds(await ask(ours, 'find', ROUND_MS));
-    await ask(ours, 'fill', OBJECTS.many);
-    const many = microseconds(await ask(ours, 'find', ROUND_MS));
+    const few = await searchTime(ours, OBJECTS.few);
+    const many = await searchTime(ours, OBJECTS.many);
     const find = { value: many, reference: few, ratio: many / few };
     return [...results, { name: 'p11 find', unit: us, ...find }];
   } finally {
