@@ -1,4 +1,5 @@
 // One PKCS #11 application, for scripts/bench: pkcs11-client.mjs MODULE PIN MODE MILLISECONDS
+import { readFileSync, writeSync } from 'node:fs';
 import pkcs11 from 'pkcs11js';
 
 const [path, pin, mode, amount] = process.argv.slice(2);
@@ -17,8 +18,15 @@ function open() {
   return session;
 }
 
+/** Says with an empty line that this application is ready, and waits for the end of its input. */
+function awaitStart() {
+  writeSync(1, '\n');
+  readFileSync(0);
+}
+
 /** How often a second `work` is done, and the median of one, in microseconds. */
 function rate(work) {
+  awaitStart();
   const warm = performance.now() + milliseconds / 4;
   while (performance.now() < warm) work();
   const samples = [];

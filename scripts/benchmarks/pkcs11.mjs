@@ -2,6 +2,7 @@
 // token. Both are asked by the same applications: through p11-kit-client.so, and the bridge through
 // its own module too.
 import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -48,23 +49,14 @@ function stockServer(root) {
   const isThere = Atomics.wait.bind(Atomics, new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   while (!existsSync(socket)) isThere(20);
   const end = () => server.kill();
-  return { address: `unix:path=${socket}`, pin: USER_PIN, isReference: true, end };
+  return { address: `unix:path=${socket}`, pin: USER_PIN, end };
 }
 
 /**
- * Runs one mode of the application, so often at once. Eight logins at once on one SoftHSM2 token
- * fail now and then (CKR_GENERAL_ERROR): the reference is given another chance.
+ * Runs one mode of the application, so often at once. They log in one after the other, and then
+ * begin together: SoftHSM2 rewrites its token's file at a login, which fails another one's login.
  */
-async function ask(server, mode, amount, count = 1, attempts = 3) {
-  try {
-    return await askOnce(server, mode, amount, count);
-  } catch (error) {
-    if (!server.isReference || attempts === 1) throw error;
-    return await ask(server, mode, amount, count, attempts - 1);
-  }
-}
-
-async function askOnce(server, mode, amount, count) {
+async function ask(server, mode, amount, count = 1) {
   const env = {
     ...process.env,
     P11_KIT_SERVER_ADDRESS: server.address,
@@ -72,9 +64,16 @@ async function askOnce(server, mode, amount, count) {
   };
   const words = [CLIENT, server.module ?? clientModule(), server.pin, mode, String(amount)];
   const options = { env, encoding: 'utf8' };
-  const all = Array.from({ length: count }, () => run(process.execPath, words, options));
-  // another attempt must not meet the applications of this one
-  await Promise.allSettled(all);
+  const all = [];
+  try {
+    while (all.length < count) {
+      const application = run(process.execPath, words, options);
+      all.push(application);
+      await Promise.race([once(application.child.stdout, 'data'), application]);
+    }
+  } finally {
+    for (const { child } of all) child.stdin.end();
+  }
   return (await Promise.all(all)).map(({ stdout }) => JSON.parse(stdout));
 }
 
