@@ -180,7 +180,9 @@ describe('encryption', () => {
         secret,
       );
     }
-    const broken = randomBytes(256).fill(1, 0, 1);
+    // random bytes could decrypt to a padding of PKCS #1 v1.5, which begins with 00 02
+    const block = randomBytes(256).fill(0, 0, 2);
+    const broken = await client.encrypt(session, { type: CKM.RSA_X_509 }, rsa.publicKey, block);
     expect(
       await refusal(client.decrypt(session, { type: CKM.RSA_PKCS }, rsa.privateKey, broken)),
     ).toBe(CKR.ENCRYPTED_DATA_INVALID);

@@ -149,7 +149,9 @@ describe('RSA', () => {
 
   test('returns the same error for all reasons', async () => {
     for (const mechanism of [oaep, { type: CKM.RSA_PKCS }]) {
-      const wrong = randomBytes(256).fill(0, 0, 1);
+      // random bytes could decrypt to a padding of PKCS #1 v1.5, which begins with 00 02
+      const block = randomBytes(256).fill(0, 0, 2);
+      const wrong = await cipher('encrypt', { type: CKM.RSA_X_509 }, block, 'rsaPublic');
       expect(await refusedWith(cipher('decrypt', mechanism, wrong, 'rsa'))).toBe('HsmDataInvalid');
     }
     const above = Buffer.alloc(256, 0xff);

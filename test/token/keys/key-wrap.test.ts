@@ -1,4 +1,10 @@
-import { generateKeyPairSync, randomBytes, type KeyObject } from 'node:crypto';
+import {
+  constants,
+  generateKeyPairSync,
+  privateDecrypt,
+  randomBytes,
+  type KeyObject,
+} from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import type { KeyKind } from '../../../src/token/key-kind.js';
@@ -182,7 +188,11 @@ describe('an RSA key', () => {
     const wrong = { code: 'HsmDataInvalid', message: expect.stringMatching(/^the data or its/) };
     const oaep = { name: 'rsa-oaep', hash: 'sha256', mgf: 'sha256' } as const;
     const good = wrap(oaep, randomBytes(32));
-    const other = wrap({ ...oaep, hash: 'sha1' }, randomBytes(32));
+    const raw = { key: pair.privateKey, padding: constants.RSA_NO_PADDING };
+    let other: Buffer;
+    // one OAEP block in 256 begins with 00 02, and most of those are right for PKCS #1 v1.5
+    do other = wrap({ ...oaep, hash: 'sha1' }, randomBytes(32));
+    while (privateDecrypt(raw, other)[1] === 2);
     for (const data of [Buffer.alloc(256), Buffer.alloc(256, 0xff), good.subarray(1), other]) {
       expect(() => unwrap(oaep, data)).toThrow(expect.objectContaining(wrong));
       expect(() => unwrap({ name: 'rsa-pkcs' }, data)).toThrow(expect.objectContaining(wrong));
