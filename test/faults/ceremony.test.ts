@@ -22,6 +22,14 @@ afterAll(() => account?.[Symbol.asyncDispose]());
 const statusOf = async (id: string): Promise<ClusterStatus | undefined> =>
   (await callAdmin(account.daemon.home, 'Status')).clusters.find((cluster) => cluster.id === id);
 
+/** Waits until the HSMs that were deleted are gone. */
+async function deletionsEnd(id: string): Promise<void> {
+  await eventually(async () => {
+    const states = ((await account.cluster(id)).Hsms ?? []).map((hsm) => hsm.State);
+    return states.includes('DELETE_IN_PROGRESS') ? undefined : true;
+  }, 'what was deleted is gone');
+}
+
 /** From here the documented commands lead to an active cluster of two HSMs, less the first. */
 async function goOn(id: string): Promise<void> {
   const { State, Hsms = [] } = await account.cluster(id);
@@ -32,10 +40,7 @@ async function goOn(id: string): Promise<void> {
     async () => ((await account.cluster(id)).State === 'ACTIVE' ? true : undefined),
     'the cluster is active',
   );
-  await eventually(async () => {
-    const states = ((await account.cluster(id)).Hsms ?? []).map((hsm) => hsm.State);
-    return states.includes('DELETE_IN_PROGRESS') ? undefined : true;
-  }, 'what was deleted is gone');
+  await deletionsEnd(id);
   const zones = ['a', 'b'].map((letter) => ({ AvailabilityZone: `${REGION}${letter}` }));
   const left = (await account.cluster(id)).Hsms?.length ?? 0;
   for (const zone of zones.slice(left)) await account.createHsm(id, zone);
@@ -108,6 +113,8 @@ describe('the ceremony goes on', () => {
     'when its HSM is killed at %s',
     async (name) => {
       const id = await clusterBefore(name);
+      // the last in the list could be one that an earlier step deleted, and ends by itself
+      await deletionsEnd(id);
       const pidOf = async (): Promise<number | undefined> =>
         (await statusOf(id))?.hsms.at(-1)?.pid ?? undefined;
       const before = name.startsWith('Delete') ? await pidOf() : undefined;
