@@ -134,6 +134,16 @@ export const LIMITS = {
   /** how often expired entries in the store are removed */
   idempotency_sweep_ms: 60_000,
   admin_body_max_bytes: 1 << 20,
+  admin_connections_max: 1_024,
+  /** HTTP requests that wait behind the one in progress on their connection; more are refused */
+  pipelined_requests_max: 128,
+  /** unsent responses to pipelined requests, on all connections of one HTTP server */
+  pipelined_responses_max: 8_192,
+  /** a connection with such responses is closed after this long without traffic */
+  pipelined_stall_ms: 60_000,
+  /** an incomplete frame must grow by `frame_progress_min_bytes` within this time */
+  frame_stall_ms: 10_000,
+  frame_progress_min_bytes: 16_384,
   subscriptions_max: 32,
   // PKCS #11 bridge
   /** data per frame to an HSM */
@@ -174,6 +184,7 @@ export const LIMITS = {
   p11_sessions_max: 1_024,
   /** pending calls per connection */
   p11_inflight_max: 1_024,
+  p11_inflight_max_bytes: 64 << 20,
   /** input that a multi-part operation keeps, to restart on another HSM */
   p11_replay_max_bytes: 16 << 20,
   /** all operations of a connection */
@@ -293,6 +304,8 @@ export const LIMITS = {
   store_key_max_bytes: 1_024,
   store_value_max_bytes: 1 << 20,
   store_commit_writes_max: 128,
+  /** a snapshot's restore is one commit */
+  store_bulk_writes_max: 1_000_000,
   store_range_max: 1_000,
   store_history_max: 10_000,
   store_session_ttl_ms: 10_000,
@@ -318,6 +331,9 @@ export const LIMITS = {
   audit_slab_kept_bytes: 2 << 20,
   audit_tail_max_lines: 100_000,
   log_waiting_max_bytes: 1 << 20,
+  log_file_max_bytes: 8 << 20,
+  /** per log, including the current file */
+  log_files_max: 4,
   hsm_audit_file_max_bytes: 4 << 20,
   hsm_audit_files_max: 4,
   hsm_audit_waiting_max: 1_024,
