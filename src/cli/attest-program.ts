@@ -7,7 +7,7 @@ import type { Act, WithShared } from './global-options.js';
 export function addAttest(program: Command, act: Act, withShared: WithShared): void {
   withShared(program.command('attest'))
     .description("make an attestation document like a Nitro enclave's, for tests")
-    .requiredOption('--public-key <file>', "the enclave's RSA key in PEM, for which KMS encrypts")
+    .requiredOption('--public-key <file>', "the enclave's RSA public key, for which KMS encrypts")
     .option('--pcr <n=hex>', 'a platform configuration register; repeatable', onePair, {})
     .option('--root <file>', 'the root that signs it, made if absent; by default in the home')
     .option('-o, --output <file>', 'output file; by default standard output')

@@ -1,6 +1,6 @@
 // must be loaded before @peculiar/x509
 import 'reflect-metadata';
-import { createPrivateKey, KeyObject, randomBytes, sign, webcrypto } from 'node:crypto';
+import { KeyObject, randomBytes, sign, webcrypto } from 'node:crypto';
 import {
   BasicConstraintsExtension,
   KeyUsageFlags,
@@ -10,6 +10,13 @@ import {
   cryptoProvider,
 } from '@peculiar/x509';
 import { KeyspanError } from '../core/errors.js';
+import {
+  describeKey,
+  readCertificates,
+  readPrivateKey,
+  type KeyInput,
+} from '../core/text/input-keys.js';
+import { explainInput } from '../core/text/input-text.js';
 import {
   encodeAttestation,
   type AttestationDocument,
@@ -69,23 +76,29 @@ export async function makeRoot(): Promise<string> {
 }
 
 /** @throws KeyspanError KeyspanUsage */
-async function readRoot(pem: string): Promise<Issuer> {
-  try {
-    const pkcs8 = createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' });
-    const key = await webcrypto.subtle.importKey('pkcs8', pkcs8, EC, false, ['sign']);
-    return { certificate: new X509Certificate(pem), key };
-  } catch {
-    // without a cause, which might reveal the key
-    const sentence = 'the root must have a certificate and its P-384 key, both in PEM';
-    throw new KeyspanError('KeyspanUsage', sentence);
+async function readRoot(root: KeyInput): Promise<Issuer> {
+  const refuse = (reason: string): KeyspanError =>
+    new KeyspanError(
+      'KeyspanUsage',
+      `the root must have a certificate and its P-384 key: ${reason}`,
+    );
+  const privateKey = explainInput(() => readPrivateKey(root), refuse);
+  if (privateKey.asymmetricKeyDetails?.namedCurve !== 'secp384r1') {
+    throw refuse(`it holds ${describeKey(privateKey)}`);
   }
+  const certificates = explainInput(() => readCertificates(root), refuse);
+  const own = certificates.find((certificate) => certificate.checkPrivateKey(privateKey));
+  if (!own) throw refuse('its key does not belong to its certificate');
+  const pkcs8 = privateKey.export({ format: 'der', type: 'pkcs8' });
+  const key = await webcrypto.subtle.importKey('pkcs8', pkcs8, EC, false, ['sign']);
+  return { certificate: new X509Certificate(own.raw), key };
 }
 
 /** The content of a document that the enclave decides. */
 export type Attested = Pick<AttestationDocument, 'module_id' | 'pcrs' | 'public_key'>;
 
 /** An attestation document of an enclave, signed under a root that `makeRoot` made. */
-export async function attest(root: string, attested: Attested): Promise<Buffer> {
+export async function attest(root: KeyInput, attested: Attested): Promise<Buffer> {
   const issuer = await readRoot(root);
   const { publicKey, privateKey } = await newPair();
   const by = { hours: SIGNER_HOURS, key: issuer.key, issuer };

@@ -27,6 +27,7 @@ import { isSlow } from '../protocol/aws/slow-requests.js';
 import { areCredentialsRejected, isTransient, needsToken } from './retry.js';
 import { readServiceError } from './service-error.js';
 import { Subscriptions, type EventListener } from './subscriptions.js';
+import { readTlsOptions } from './tls-options.js';
 
 // The public interface of the package, and the only file that re-exports names.
 export { KeyspanError } from '../core/errors.js';
@@ -49,8 +50,8 @@ export interface ConnectOptions {
    * learns further ones from the daemon.
    */
   readonly endpoints: readonly string[];
-  /** PEM: the CA that signed the cluster's certificate (`customerCA.crt`) */
-  readonly ca: string;
+  /** PEM or DER: the CA that signed the cluster's certificate (`customerCA.crt`) */
+  readonly ca: string | Uint8Array;
   /** CBOR by default. With JSON, `call` takes and returns blobs in base64. */
   readonly subprotocol?: Subprotocol;
   /** how long a request may take, including retries; 15 s by default */
@@ -90,7 +91,7 @@ export class KeyspanClient {
 
   private constructor(options: ClientOptions) {
     this.#options = {
-      ca: options.ca,
+      tls: readTlsOptions(options),
       identity: options,
       subprotocol: options.subprotocol ?? 'keyspan.v1.cbor',
       silenceMs: options.silenceMs ?? LIMITS.client_silence_ms,

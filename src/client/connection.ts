@@ -14,14 +14,15 @@ import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { readServiceError, ServiceError } from './service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
+import type { TlsOptions } from './tls-options.js';
 
-/** The identity of a client: a certificate (PEM), or an access key that signs the upgrade. */
+/** The identity of a client: a certificate, or an access key that signs the upgrade. */
 export type ClientIdentity =
   | {
-      /** PEM; its URI subjectAltName is the principal's ARN */
-      readonly certificate: string;
-      /** PEM */
-      readonly privateKey: string;
+      /** PEM or DER; its URI subjectAltName is the principal's ARN */
+      readonly certificate: string | Uint8Array;
+      /** PEM or DER, not encrypted */
+      readonly privateKey: string | Uint8Array;
       readonly credentials?: undefined;
     }
   | {
@@ -33,8 +34,7 @@ export type ClientIdentity =
 
 /** The client's identity, and whom it trusts. */
 export interface ConnectionOptions {
-  /** PEM */
-  readonly ca: string;
+  readonly tls: TlsOptions;
   readonly identity: ClientIdentity;
   readonly subprotocol: Subprotocol;
   readonly hsmName?: string;
@@ -185,11 +185,9 @@ export class Connection {
 }
 
 function socketOptions(options: ConnectionOptions): ClientOptions {
-  const { certificate, privateKey } = options.identity;
   return {
     ...KEY_EXCHANGE,
-    ca: options.ca,
-    ...(certificate !== undefined && { cert: certificate, key: privateKey }),
+    ...options.tls,
     checkServerIdentity: (_host: string, certificate) => {
       // ws declares a boolean, but Node.js, which calls this, expects an error or undefined
       const peer = certificate as unknown as PeerCertificate;

@@ -4,7 +4,7 @@ import type { Store } from '../store/store.js';
 import { AllowedAddresses } from '../xks/allowed-addresses.js';
 import { ExternalKeyStores } from '../xks/external-key-stores.js';
 import type { DaemonConfig } from './config.js';
-import { readIdentity, readPem } from './xks/tls.js';
+import { readCaSetting, readIdentity } from './xks/tls.js';
 
 export interface ExternalKeyStoreParts {
   readonly store: Store;
@@ -20,7 +20,7 @@ export function openExternalKeyStores(
   { ownCa, ...parts }: ExternalKeyStoreParts,
 ): ExternalKeyStores {
   const { keyStoreCa, keyStoreCertificate, keyStorePrivateKey } = config;
-  const more = keyStoreCa === undefined ? '' : readPem('keyStoreCa', keyStoreCa);
+  const more = keyStoreCa === undefined ? '' : readCaSetting('keyStoreCa', keyStoreCa);
   const settings = {
     addresses: new AllowedAddresses(config.keyStoreAddresses),
     answerMs: config.keyStoreTimeoutMs,

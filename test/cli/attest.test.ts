@@ -32,10 +32,22 @@ test('makes a root once, and documents under it', async () => {
 test.each([
   [{ pcr: { 32: 'ab'.repeat(48) } }, /--pcr is a number from 0 to 31/],
   [{ pcr: { 0: 'ab' } }, /32 to 64 bytes in hexadecimal/],
-  [{ publicKey: root }, /is not an RSA public key in PEM/],
+  [{ publicKey: root }, /holds an EC key on the curve P-384, but an enclave needs an RSA key/],
   [{ publicKey: join(folder, 'none') }, /there is no such file/],
 ])('refuses %j', async (wrong, why) => {
   await expect(makeAttestation({ ...common, ...wrong })).rejects.toThrow(why);
+});
+
+test('takes a key in DER, and a root whose key comes first', async () => {
+  const [der, reversed] = [join(folder, 'enclave.der'), join(folder, 'reversed.pem')];
+  writeFileSync(der, publicKey.export({ format: 'der', type: 'pkcs1' }));
+  const certificate = new X509Certificate(readFileSync(root));
+  const sec1 = createPrivateKey(readFileSync(root)).export({ format: 'pem', type: 'sec1' });
+  writeFileSync(reversed, sec1.toString() + certificate.toString());
+  await makeAttestation({ ...common, publicKey: der, root: reversed });
+  const { document } = verifyAttestation(readFileSync(output), [certificate], Date.now());
+  const spki = publicKey.export({ format: 'der', type: 'spki' });
+  expect(Buffer.from(document.public_key ?? [])).toEqual(spki);
 });
 
 test('refuses a root without its key', async () => {

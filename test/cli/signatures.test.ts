@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
+import { ecdsaFromDer } from '../../src/core/der.js';
 import { pointOf } from '../../src/core/spki.js';
 import { keyspan, type Outcome } from '../support/command.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
@@ -57,6 +58,16 @@ async function publicKey(key: string): Promise<{ der: Buffer; pem: string }> {
 }
 
 const PSS = ['-sigopt', 'rsa_padding_mode:pss', '-sigopt', 'rsa_pss_saltlen:digest'];
+
+test('verify takes a signature in base64, and ECDSA as r and s', async () => {
+  const [path, by] = [fresh('formats.sig'), ['--key', 'alias/p256']];
+  await run(['sign', short, '-o', path, ...by]);
+  const der = readFileSync(path);
+  for (const signature of [openssl.run('base64', '-in', path), ecdsaFromDer(der, 32) ?? '']) {
+    const verified = await run(['verify', short, '--signature', openssl.file(signature), ...by]);
+    expect(verified, verified.stderr).toMatchObject({ code: 0 });
+  }
+});
 
 describe('openssl dgst accepts the signature', () => {
   test.each([

@@ -21,8 +21,8 @@ test('all certificates of the file are roots, which may change at any time', asy
 });
 
 test.each([
-  ['', /roots.pem has no certificate in PEM/],
-  ['-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----', /has no certificate in PEM/],
+  ['', /roots.pem cannot be read: it is empty/],
+  ['-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----', /CERTIFICATE block is damaged/],
 ])('a file with %j is refused', (text, why) => {
   const path = join(temporaryDirectory(), 'roots.pem');
   writeFileSync(path, text);

@@ -149,6 +149,10 @@ describe('a program', () => {
   });
 });
 
+test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
+  expect((await runScript(blockIn('Seeds', 'sh'))).match(/"KeyId"/g)).toHaveLength(2);
+});
+
 test('faults strike as the page says', async () => {
   const [start = '', end = ''] = blockIn('Faults on demand', 'sh').split(/\n(?=npx keyspan down)/);
   const source = blockIn('Faults on demand', 'js');

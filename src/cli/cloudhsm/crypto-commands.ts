@@ -1,9 +1,11 @@
 import type { Hash } from 'node:crypto';
-import { contentOfPem } from '../../core/der.js';
+import { CURVES } from '../../core/curves.js';
+import { contentOfPem, ecdsaFromDer } from '../../core/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { type HashName, HASH_NAMES } from '../../core/hashes.js';
 import { muHash } from '../../core/post-quantum.js';
 import { pointOf } from '../../core/spki.js';
+import { readSignature } from '../../core/text/input-pem.js';
 import { usageError, type Context } from './context.js';
 import { readAttributes } from './key-filter.js';
 import {
@@ -117,11 +119,18 @@ export async function verify(
   options: SignOptions & { readonly signature?: string; readonly signaturePath?: string },
 ): Promise<unknown> {
   const given = { data: options.signature, dataPath: options.signaturePath };
-  const signature = readData(given, '--signature', LIMITS.cli_data_file_max_bytes);
+  const bytes = Buffer.from(
+    readData(given, '--signature', LIMITS.cli_data_file_max_bytes),
+    'base64',
+  );
+  const decoded = given.dataPath === undefined ? bytes : readSignature(bytes);
+  const signature = decoded.toString('base64');
   const params = { ...(await signing(context, mechanism, options)), signature };
   const { valid } = await context.session.act('KeyVerify', params, options.clusterId);
-  if (!valid) throw usageError('Signature verification failed');
-  return { message: 'Signature verified successfully' };
+  if (valid) return { message: 'Signature verified successfully' };
+  const isDer = mechanism === 'ecdsa' && ecdsaFromDer(decoded, CURVES.secp521r1.bytes);
+  const hint = isDer ? ': the signature is in DER, but CloudHSM takes r and s side by side' : '';
+  throw usageError(`Signature verification failed${hint}`);
 }
 
 /** `key wrap` */

@@ -1,5 +1,5 @@
 import { readInputFile } from '../../core/text/input-file.js';
-import { decodePem } from '../../core/text/input-text.js';
+import { readPublicKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';
 import { CURVE_NAMES, curveNamed, isCurve } from '../../core/curves.js';
 import { ML_DSA_SETS, mlDsaName } from '../../core/post-quantum.js';
@@ -230,7 +230,9 @@ export async function importPem(
 ): Promise<unknown> {
   const { path, label, clusterId } = options;
   const params = {
-    pem: readInputFile(path, LIMITS.pem_file_max_bytes, decodePem),
+    pem: readInputFile(path, LIMITS.pem_file_max_bytes, (bytes) =>
+      readPublicKeyPem(bytes, { fromPrivateKey: true }),
+    ),
     type: options.keyTypeClass === 'ec-public' ? 'ec' : 'rsa',
     key: { label, attributes: readAttributes(options.attributes) },
     ...commonParams(options),

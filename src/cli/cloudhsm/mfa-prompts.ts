@@ -1,5 +1,5 @@
 import { readInputFile } from '../../core/text/input-file.js';
-import { decodePem } from '../../core/text/input-text.js';
+import { readPublicKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';
 import { usageError, type Context } from './context.js';
 import { readSigned, writeUnsigned } from './token-files.js';
@@ -26,5 +26,5 @@ export async function requestSignatures(
 export async function requestPublicKey(terminal: Context['terminal']): Promise<string> {
   const path = (await terminal.question('Enter public key PEM file path:'))?.trim();
   if (path === undefined || path === '') throw usageError('No public key was given');
-  return readInputFile(path, LIMITS.pem_file_max_bytes, decodePem);
+  return readInputFile(path, LIMITS.pem_file_max_bytes, readPublicKeyPem);
 }

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { readInputFile } from '../../core/text/input-file.js';
-import { decodePem } from '../../core/text/input-text.js';
+import { readPublicKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';
 import type { CliRole } from '../../protocol/hsm/session.js';
 import { usageError, type ClusterOptions, type Context } from './context.js';
@@ -119,7 +119,7 @@ export async function changeQuorum(
   { session }: Context,
   options: ClusterOptions & { readonly publicKey: string; readonly signedToken: string },
 ): Promise<unknown> {
-  const publicKey = readInputFile(options.publicKey, LIMITS.pem_file_max_bytes, decodePem);
+  const publicKey = readInputFile(options.publicKey, LIMITS.pem_file_max_bytes, readPublicKeyPem);
   const params = { publicKey, tokens: readSigned(options.signedToken) };
   return await session.act('UserChangeQuorum', params, options.clusterId);
 }

@@ -38,7 +38,7 @@ export function readDataChunks(
     throw usageError(`Either ${name} or ${name}-path is needed`);
   }
   if (dataPath !== undefined) return readChunks(dataPath);
-  const bytes = parseBase64(data ?? '');
+  const bytes = parseBase64((data ?? '').replaceAll(/\s/g, ''));
   if (!bytes) throw usageError(`${name} is not base64`);
   return [bytes];
 }

@@ -1,4 +1,4 @@
-import { createPublicKey, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -7,6 +7,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../core/system/home.js';
 import { readInputFile, withFileAsync } from '../../core/text/input-file.js';
+import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
+import { InputError } from '../../core/text/input-text.js';
 import { attest, makeRoot } from '../attestation.js';
 import { writeOutput } from '../file-stream.js';
 import type { SharedOptions } from '../global-options.js';
@@ -31,7 +33,7 @@ export async function makeAttestation(options: AttestOptions): Promise<number> {
     throw new KeyspanError('KeyspanUsage', 'refusing to write the document to a terminal; use -o');
   }
   const pcrs = { 0: ZEROS, 1: ZEROS, 2: ZEROS, ...readRegisters(pcr) };
-  const publicKey = readPublicKey(options.publicKey);
+  const publicKey = readInputFile(options.publicKey, LIMITS.pem_file_max_bytes, readEnclaveKey);
   const root = await rootOf(options.root ?? findHome(options.home).attestationRoot);
   const instance = `i-${randomBytes(8).toString('hex')}`;
   const module_id = `${instance}-enc${randomBytes(8).toString('hex')}`;
@@ -57,20 +59,16 @@ function readRegisters(given: Readonly<Record<string, string>> = {}): Record<str
   return Object.fromEntries(read) as Record<string, Uint8Array>;
 }
 
-function readPublicKey(path: string): Buffer {
-  const pem = readInputFile(path, LIMITS.pem_file_max_bytes);
-  try {
-    const key = createPublicKey(pem);
-    if (key.asymmetricKeyType === 'rsa') return key.export({ format: 'der', type: 'spki' });
-  } catch {
-    // refused below
-  }
-  throw new KeyspanError('KeyspanUsage', `${path} is not an RSA public key in PEM`);
+function readEnclaveKey(bytes: Buffer): Buffer {
+  const key = readPublicKey(bytes, { fromPrivateKey: true });
+  if (key.asymmetricKeyType === 'rsa') return key.export({ format: 'der', type: 'spki' });
+  throw new InputError(`it holds ${describeKey(key)}, but an enclave needs an RSA key`);
 }
 
 /** Reads the root, or makes it. */
-async function rootOf(path: string): Promise<string> {
-  if (existsSync(path)) return readInputFile(path, LIMITS.certificate_file_max_bytes);
+async function rootOf(path: string): Promise<string | Buffer> {
+  if (existsSync(path))
+    return readInputFile(path, LIMITS.certificate_file_max_bytes, (bytes) => bytes);
   const root = await makeRoot();
   await withFileAsync(path, 'written', async () => {
     await mkdir(dirname(path), { recursive: true });

@@ -1,6 +1,8 @@
 import { ServiceError } from '../../client/client.js';
+import { ecdsaFromDer, ecdsaToDer } from '../../core/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
+import { readSignature } from '../../core/text/input-pem.js';
 import { sendFile } from '../cluster-client.js';
 import { inputName, isStandardOutput, refuseTerminal, writeOutput } from '../file-stream.js';
 import { readSignedFile, type SignedFileOptions } from '../signed-file.js';
@@ -28,9 +30,10 @@ export interface VerifyOptions extends SignedFileOptions {
 
 export async function verify(options: VerifyOptions): Promise<number> {
   const { file, signature } = options;
-  const Signature = readInputFile(signature, LIMITS.kms_ciphertext_max_bytes, (bytes) => bytes);
+  const given = readInputFile(signature, LIMITS.pem_file_max_bytes, readSignature);
   const answer = await sendFile(options, async (kms, content) => {
     const request = await readSignedFile(kms, content, options);
+    const Signature = toKmsSignature(given, request.SigningAlgorithm);
     return await kms.verify({ ...request, Signature }).catch((error: unknown) => {
       const what = `the ${request.SigningAlgorithm} signature of ${inputName(file)}`;
       throw explained(error, `${signature} is not ${what}`);
@@ -39,6 +42,19 @@ export async function verify(options: VerifyOptions): Promise<number> {
   if (options.json) printJson(answer);
   else print(`valid: ${answer.SigningAlgorithm} by ${answer.KeyId}`);
   return EXIT.ok;
+}
+
+const COORDINATE_BYTES: Readonly<Record<string, number>> = {
+  ECDSA_SHA_256: 32,
+  ECDSA_SHA_384: 48,
+  ECDSA_SHA_512: 66,
+};
+
+/** KMS takes ECDSA signatures in DER, while PKCS #11 tools and JOSE write r and s side by side. */
+function toKmsSignature(signature: Buffer, algorithm: string): Buffer {
+  const bytes = COORDINATE_BYTES[algorithm];
+  if (bytes === undefined || signature.length !== 2 * bytes) return signature;
+  return ecdsaFromDer(signature, bytes) ? signature : ecdsaToDer(signature);
 }
 
 /** KMS refuses a wrong signature without a message. */

@@ -6,7 +6,7 @@ import { openPkcs11Stream, type Pkcs11StreamOptions } from '../../client/pkcs11-
 import { readVariable } from '../../core/system/environment.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { readInputFile } from '../../core/text/input-file.js';
-import { decodePem } from '../../core/text/input-text.js';
+import { readCertificatesPem, readPrivateKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';
 
 /** Connects a PKCS #11 application on standard input and output to a daemon. */
@@ -78,16 +78,20 @@ export const remoteCluster = (
   endpoints: options.endpoint.split(',').map((one) => one.trim()),
   ca: pem(options.ca ?? readVariable('KEYSPAN_CA'), '--ca'),
   certificate: pem(options.certificate ?? readVariable('KEYSPAN_CERTIFICATE'), '--certificate'),
-  privateKey: pem(options.privateKey ?? readVariable('KEYSPAN_PRIVATE_KEY'), '--private-key'),
+  privateKey: pem(
+    options.privateKey ?? readVariable('KEYSPAN_PRIVATE_KEY'),
+    '--private-key',
+    readPrivateKeyPem,
+  ),
 });
 
-function pem(path: string | undefined, option: string): string {
+function pem(path: string | undefined, option: string, read = readCertificatesPem): string {
   if (path === undefined) {
     const sentence = `${option} is needed, or the variables from keyspan env.`;
     throw new KeyspanError('KeyspanConfig', sentence);
   }
   try {
-    return readInputFile(path, LIMITS.certificate_file_max_bytes, decodePem);
+    return readInputFile(path, LIMITS.certificate_file_max_bytes, read);
   } catch (cause) {
     throw new KeyspanError('KeyspanConfig', (cause as Error).message, { cause });
   }

@@ -1,6 +1,12 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
+import {
+  readCertificates,
+  readCertificatesPem,
+  readPrivateKey,
+  toTlsIdentity,
+} from '../../core/text/input-keys.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { line } from '../../core/text/printable-text.js';
 import { accept, open, text } from '../../protocol/form.js';
@@ -33,7 +39,7 @@ export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   const settings: LineSettings = {
     // whoever calls this command has named the proxy
     addresses: new AllowedAddresses(['0.0.0.0/0', '::/0']),
-    ca: ca === undefined ? undefined : readPem(ca),
+    ca: ca === undefined ? undefined : readKeyFile(ca, readCertificatesPem),
     identity: identityOf(options),
   };
   const findings: Finding[] = [];
@@ -78,13 +84,17 @@ function accessOf({ url, credential, region = 'us-east-1' }: XksCheckOptions): P
   };
 }
 
-const readPem = (path: string): string => readInputFile(path, LIMITS.pem_file_max_bytes);
+const readKeyFile = <T>(path: string, read: (bytes: Buffer) => T): T =>
+  readInputFile(path, LIMITS.certificate_file_max_bytes, read);
 
 /** @throws KeyspanError KeyspanUsage */
 function identityOf({ certificate, privateKey }: XksCheckOptions): LineSettings['identity'] {
   if (certificate === undefined && privateKey === undefined) return undefined;
   if (certificate !== undefined && privateKey !== undefined) {
-    return { cert: readPem(certificate), key: readPem(privateKey) };
+    const chain = readKeyFile(certificate, readCertificates);
+    const identity = toTlsIdentity(chain, readKeyFile(privateKey, readPrivateKey));
+    if (identity) return identity;
+    throw new KeyspanError('KeyspanUsage', '--private-key does not belong to --certificate');
   }
   throw new KeyspanError('KeyspanUsage', '--certificate and --private-key are only valid together');
 }

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
+import { parsePem } from '../../core/text/input-pem.js';
 import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
 import type {
   CloudHsmPlace,
@@ -126,13 +127,11 @@ type Refusal = 'InUse' | 'NotActive' | 'NotFound' | 'NotRelated';
 const refusal = (why: Refusal, sentence: string): KeyspanError =>
   new KeyspanError(`CloudHsmCluster${why}Exception`, sentence);
 
-const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
-
-/** The certificates of a text, however it is wrapped. */
+/** The certificates of a text, however it is wrapped. AWS takes only PEM here. */
 function fingerprints(pem: string): string {
-  const blocks = pem.match(CERTIFICATE) ?? [];
   try {
-    return blocks.map((block) => new X509Certificate(block).fingerprint256).join();
+    const blocks = parsePem(pem).filter(({ label }) => label === 'CERTIFICATE');
+    return blocks.map(({ der }) => new X509Certificate(der).fingerprint256).join();
   } catch {
     return '';
   }

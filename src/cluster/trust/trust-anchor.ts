@@ -7,6 +7,8 @@ import type {
 import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { parsePem } from '../../core/text/input-pem.js';
+import { explainInput } from '../../core/text/input-text.js';
 
 /**
  * Checks the certificates of InitializeCluster. A claim cannot be undone, so all rules of CloudHSM
@@ -95,19 +97,18 @@ function refuse(sentence: string, cause?: unknown): never {
   throw new KeyspanError('CloudHsmInvalidRequestException', sentence, { cause });
 }
 
-/** The DER of each certificate in a text. Text around the PEM blocks is ignored. */
+/** The DER of each certificate in a text. Like AWS, this takes only PEM. */
 function pemBlocks(member: string, text: string): Buffer[] {
   const max = LIMITS.trust_anchor_max_bytes;
   if (Buffer.byteLength(text) > max) refuse(`${member} is larger than ${max} bytes.`);
-  const labels = [...text.matchAll(/-----BEGIN ([A-Z0-9 ]{1,40})-----/g)].map(([, label]) => label);
-  const foreign = labels.find((label) => label !== 'CERTIFICATE');
-  if (foreign !== undefined) refuse(`${member} holds a ${foreign}. It may hold certificates only.`);
-  const blocks = text.matchAll(/-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----/g);
-  const bodies = [...blocks].map(([, body]) => (body ?? '').replaceAll(/\s/g, ''));
-  if (labels.length === 0) refuse(`${member} holds no certificate in PEM form.`);
-  const isWhole = bodies.every((body) => /^[A-Za-z0-9+/]+={0,2}$/.test(body));
-  if (labels.length > bodies.length || !isWhole) refuse(`${member} has a damaged PEM block.`);
-  return bodies.map((body) => Buffer.from(body, 'base64'));
+  const blocks = explainInput(
+    () => parsePem(text),
+    () => refuse(`${member} has a damaged PEM block.`),
+  );
+  const foreign = blocks.find(({ label }) => label !== 'CERTIFICATE');
+  if (foreign) refuse(`${member} holds a ${foreign.label}. It may hold certificates only.`);
+  if (blocks.length === 0) refuse(`${member} holds no certificate in PEM form.`);
+  return blocks.map(({ der }) => der);
 }
 
 type Parse = (der: Buffer) => ParsedCertificate;

@@ -1,6 +1,7 @@
-import { createPublicKey } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
+import { readPublicKey } from '../../core/text/input-keys.js';
+import { explainInput } from '../../core/text/input-text.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { CliUser, SignedToken, UnsignedToken } from '../../protocol/hsm/session.js';
 import { hsmIdOfToken } from '../../protocol/hsm/token.js';
@@ -8,21 +9,15 @@ import { askEach, type QueriedMember } from '../sessions/ask-each.js';
 import { isDone, checkOutcomes, deleteUnusedTokens, type UserSession } from './user-changes.js';
 
 /** Changes second factors and keys for approvals on each HSM, like `user-changes`. */
-const PUBLIC_KEY = /^\s*-----BEGIN (?:RSA )?PUBLIC KEY-----/;
 
 /**
- * Converts a public key from PEM to SubjectPublicKeyInfo. Refuses private keys unread.
+ * Converts a public key to SubjectPublicKeyInfo. Refuses private keys.
  * @throws KeyspanError HsmFactorRefused
  */
 export function readPublicPem(pem: string): Uint8Array {
-  if (PUBLIC_KEY.test(pem)) {
-    try {
-      return createPublicKey(pem).export({ format: 'der', type: 'spki' });
-    } catch {
-      // reported below
-    }
-  }
-  throw new KeyspanError('HsmFactorRefused', 'The file is not a public key in PEM');
+  const refuse = (reason: string): KeyspanError =>
+    new KeyspanError('HsmFactorRefused', `The public key cannot be read: ${reason}`);
+  return explainInput(() => readPublicKey(pem), refuse).export({ format: 'der', type: 'spki' });
 }
 
 /** Requests a login challenge from each active HSM. */

@@ -6,6 +6,15 @@ export class InputError extends Error {
   override readonly name = 'InputError';
 }
 
+/** Runs `read`, and turns an InputError into the error of the caller's interface. */
+export function explainInput<T>(read: () => T, toError: (reason: string) => Error): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof InputError ? toError(error.message) : error;
+  }
+}
+
 /** Byte-order marks. Longer ones come first, since one is a prefix of another. */
 const MARKS = [
   { mark: [0xff, 0xfe, 0, 0], encoding: 'UTF-32' },
@@ -85,26 +94,11 @@ export function decodeUtf8(bytes: Uint8Array, firstLine = 1): string {
 }
 
 /**
- * Turns the line ends of old Macs into newlines. Parsers of YAML and PEM would read such a file as
+ * Turns the line ends of old Macs into newlines. A YAML parser would read such a file as
  * one line, and as nothing if it begins with a comment.
  */
 export const normalizeLineEnds = (text: string): string =>
   text.includes('\n') ? text : text.replaceAll('\r', '\n');
-
-/**
- * Decodes a file with PEM (RFC 7468). PEM is ASCII; the text around it, such as owners' names in an
- * old code page, is ignored.
- * @throws InputError as `decodeText`
- */
-export function decodePem(bytes: Uint8Array): string {
-  try {
-    return normalizeLineEnds(decodeText(bytes));
-  } catch (error) {
-    const text = asBuffer(bytes).toString('latin1');
-    if (/^-----BEGIN /m.test(text)) return text;
-    throw error;
-  }
-}
 
 /** Line and column of an offset, counted from 1. */
 export function positionIn(text: string, at: number): string {

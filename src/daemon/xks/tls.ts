@@ -1,8 +1,13 @@
-import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
+import {
+  readCertificates,
+  readCertificatesPem,
+  readPrivateKey,
+  toTlsIdentity,
+} from '../../core/text/input-keys.js';
 import type { XksTls } from '../../front/xks/door.js';
 import type { DaemonConfig } from '../config.js';
 import { newServerIdentity, type ServerNames } from '../tls.js';
@@ -27,7 +32,7 @@ export async function xksTlsOf(
   const given = readIdentity('xks', xksCertificate, xksPrivateKey);
   const identity = given ?? (await newServerIdentity(config, secrets));
   if (xksClientCa === undefined) return identity;
-  return { ...identity, clients: { ca: readPem('xksClientCa', xksClientCa), commonName } };
+  return { ...identity, clients: { ca: readCaSetting('xksClientCa', xksClientCa), commonName } };
 }
 
 /**
@@ -40,38 +45,27 @@ export function readIdentity(
   privateKey: string | undefined,
 ): { readonly cert: string; readonly key: string } | undefined {
   if (certificate === undefined || privateKey === undefined) return undefined;
-  const cert = readPem(`${owner}Certificate`, certificate);
-  const key = readFile(`${owner}PrivateKey`, privateKey);
-  let isPair: boolean;
-  try {
-    isPair = new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
-  } catch (cause) {
-    const sentence = `The setting ${owner}PrivateKey names a file without a private key in PEM.`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
-  }
-  if (isPair) return { cert, key };
-  const sentence = `The private key of ${owner}PrivateKey does not belong to ${owner}Certificate.`;
-  throw new KeyspanError('KeyspanConfig', sentence);
+  const identity = toTlsIdentity(
+    readSetting(`${owner}Certificate`, certificate, readCertificates),
+    readSetting(`${owner}PrivateKey`, privateKey, readPrivateKey),
+  );
+  if (identity) return identity;
+  const message = `The private key of ${owner}PrivateKey does not belong to ${owner}Certificate.`;
+  throw new KeyspanError('KeyspanConfig', message);
 }
 
-/** @throws KeyspanError KeyspanConfig for a file without a certificate */
-export function readPem(setting: string, path: string): string {
-  const pem = readFile(setting, path);
-  try {
-    void new X509Certificate(pem);
-    return pem;
-  } catch (cause) {
-    const sentence = `The setting ${setting} names a file without a certificate in PEM.`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
-  }
-}
+/**
+ * The certificates of a setting's file, in PEM.
+ * @throws KeyspanError KeyspanConfig for a file without a certificate
+ */
+export const readCaSetting = (setting: string, path: string): string =>
+  readSetting(setting, path, readCertificatesPem);
 
-function readFile(setting: string, path: string): string {
+function readSetting<T>(setting: string, path: string, read: (bytes: Buffer) => T): T {
   try {
-    return readInputFile(path, LIMITS.certificate_file_max_bytes);
+    return readInputFile(path, LIMITS.certificate_file_max_bytes, read);
   } catch (cause) {
-    const why = (cause as Error).message;
-    const sentence = `The file of the setting ${setting} cannot be read: ${why}`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
+    const message = `The setting ${setting} cannot be used. ${(cause as Error).message}`;
+    throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }

@@ -1,8 +1,9 @@
-import { createPublicKey } from 'node:crypto';
 import { parseHex } from '../../core/bytes.js';
 import { copyOutcome, type Call } from '../../core/call.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { pemOf } from '../../core/der.js';
+import { readPublicKey } from '../../core/text/input-keys.js';
+import { explainInput } from '../../core/text/input-text.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { replicateKey } from '../../cluster/users/key-transfer.js';
@@ -257,13 +258,11 @@ function creation(context: UserContext): CreationActions {
 
 /** @throws KeyspanError HsmDataInvalid */
 function derFromPem(pem: string): Uint8Array {
-  try {
-    return createPublicKey({ key: pem, format: 'pem' }).export({ format: 'der', type: 'spki' });
-  } catch (cause) {
-    throw new KeyspanError('HsmDataInvalid', 'The file does not contain a public key in PEM', {
-      cause,
-    });
-  }
+  const key = explainInput(
+    () => readPublicKey(pem, { fromPrivateKey: true }),
+    (reason) => new KeyspanError('HsmDataInvalid', `The public key cannot be read: ${reason}`),
+  );
+  return key.export({ format: 'der', type: 'spki' });
 }
 
 /** Runs and audits an action on a key. */

@@ -1,6 +1,7 @@
 import { constants, createHash, verify } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
-import { publicKeyOf } from '../../core/spki.js';
+import { parsePublicKey, publicKeyOf } from '../../core/spki.js';
+import { describeKey } from '../../core/text/input-keys.js';
 import type { Session } from './authority.js';
 import type { IssuedToken, QuorumTokens } from './quorum-tokens.js';
 import type { UserRecord } from './records.js';
@@ -10,21 +11,22 @@ import type { SignedToken } from '../../protocol/hsm/user-forms.js';
 const MODULUS_BITS = 2_048;
 /** signatures of keys with small exponents can be forged */
 const EXPONENT_MIN = 65_537n;
+const REQUIREMENT = 'The public key is not an RSA key of 2048 bits';
 
 /**
  * Parses a public key and returns its canonical encoding.
  * @throws KeyspanError HsmFactorRefused when it is not an RSA-2048 key
  */
 export function readUserKey(der: Uint8Array): Uint8Array {
-  try {
-    const key = publicKeyOf(der);
-    const { modulusLength, publicExponent = 0n } = key.asymmetricKeyDetails ?? {};
-    const isRsa = key.asymmetricKeyType === 'rsa' && modulusLength === MODULUS_BITS;
-    if (isRsa && publicExponent >= EXPONENT_MIN) return key.export({ format: 'der', type: 'spki' });
-  } catch {
-    // not a public key
-  }
-  throw new KeyspanError('HsmFactorRefused', 'The public key is not an RSA key of 2048 bits');
+  const key = parsePublicKey(der);
+  if (!key) throw new KeyspanError('HsmFactorRefused', REQUIREMENT);
+  const { modulusLength, publicExponent = 0n } = key.asymmetricKeyDetails ?? {};
+  const isRsa = key.asymmetricKeyType === 'rsa' && modulusLength === MODULUS_BITS;
+  if (isRsa && publicExponent >= EXPONENT_MIN) return key.export({ format: 'der', type: 'spki' });
+  const message = isRsa
+    ? `The public key's exponent must be at least ${EXPONENT_MIN}`
+    : `${REQUIREMENT}, but ${describeKey(key)}`;
+  throw new KeyspanError('HsmFactorRefused', message);
 }
 
 /** Identifies a key, to compare it across HSMs. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodePem, decodeText } from '../../../src/core/text/input-text.js';
+import { decodeText } from '../../../src/core/text/input-text.js';
 
 const TEXT = 'ort: Köln\nto: Zoë 👩\n';
 const little = (text: string): Buffer => Buffer.from(text, 'utf16le');
@@ -33,12 +33,3 @@ test.each(['', 'a', '\n', '+/v8 as base64 has it', '\ufffd was there'])(
     expect(decodeText(Buffer.from(text))).toBe(text);
   },
 );
-
-test('text around PEM may have any encoding', () => {
-  const pem = 'subject=Köln\n-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
-  expect(decodePem(Buffer.from(pem.replaceAll('\n', '\r')))).toBe(pem);
-  for (const bytes of [Buffer.from(pem), Buffer.from(pem, 'latin1'), little(mark + pem)]) {
-    expect(decodePem(bytes)).toBe(pem);
-  }
-  expect(() => decodePem(Buffer.from('Köln', 'latin1'))).toThrow(/not UTF-8/);
-});

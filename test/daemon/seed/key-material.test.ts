@@ -45,10 +45,13 @@ describe('a private key of a seed', () => {
 
   test.each(KEYS)('of spec %s is no key of another spec', (spec, key) => {
     for (const [other] of KEYS.filter(([one]) => one !== spec)) {
-      expect(refusal(other, pem(key))).toBe(
-        `must be an unencrypted private key of spec ${other}: PKCS #8 as PEM, or its DER in base64`,
-      );
+      expect(refusal(other, pem(key))).toContain(`private key of spec ${other}: it is an `);
     }
+  });
+
+  test('of the wrong size or curve is described', () => {
+    expect(refusal('RSA_4096', pem(rsaPair().privateKey))).toMatch(/is an RSA key of 2048 bits$/);
+    expect(refusal('ECC_NIST_P256', pem(ec('P-384')))).toMatch(/is an EC key on the curve P-384$/);
   });
 
   test('is neither a public key, nor encrypted, nor anything else', () => {
@@ -74,7 +77,13 @@ describe('a secret of a seed', () => {
     expect(materialOf(spec)(bytes.toString('base64'))).toEqual(bytes);
     expect(materialOf(spec)(bytes.toString('hex'))).toEqual(bytes);
     const sentence = `must be ${length} bytes in base64 or hex`;
-    expect(refusal(spec, bytes.subarray(1).toString('base64'))).toBe(sentence);
+    expect(refusal(spec, bytes.subarray(1).toString('base64'))).toBe(
+      `${sentence}, but has ${length - 1}`,
+    );
+    for (const encoding of ['base64', 'hex'] as const) {
+      const lines = bytes.toString(encoding).replaceAll(/.{20}/g, '$&\n');
+      expect(materialOf(spec)(lines)).toEqual(bytes);
+    }
     expect(refusal(spec, 7)).toBe(`${sentence}, in quotes`);
   });
 });

@@ -48,6 +48,12 @@ test("the operator's files must fit together", async () => {
     key: server.privateKey,
     clients: { ca, commonName: 'cks.kms.eu-west-1.amazonaws.com' },
   });
+  const inBase64 = (pem: string): string => pem.replaceAll(/-----.*/g, '');
+  const converted = {
+    xksCertificate: file('proxy.b64', inBase64(server.certificate)),
+    xksPrivateKey: file('key.b64', inBase64(server.privateKey)),
+  };
+  expect(await xksTlsOf({ ...good, ...converted }, secrets)).toEqual(await xksTlsOf(good, secrets));
   const refused = async (change: object): Promise<string> => {
     const asked = xksTlsOf({ ...good, ...change }, secrets);
     return await asked.then(
@@ -58,14 +64,14 @@ test("the operator's files must fit together", async () => {
   expect(await refused({ xksPrivateKey: file('other.key', client.privateKey) })).toBe(
     'KeyspanConfig: The private key of xksPrivateKey does not belong to xksCertificate.',
   );
-  expect(await refused({ xksPrivateKey: xksCertificate })).toBe(
-    'KeyspanConfig: The setting xksPrivateKey names a file without a private key in PEM.',
+  expect(await refused({ xksPrivateKey: xksCertificate })).toMatch(
+    /^KeyspanConfig: The setting xksPrivateKey .* it holds no private key, but a certificate$/,
   );
-  expect(await refused({ xksClientCa: xksPrivateKey })).toBe(
-    'KeyspanConfig: The setting xksClientCa names a file without a certificate in PEM.',
+  expect(await refused({ xksClientCa: xksPrivateKey })).toMatch(
+    /^KeyspanConfig: The setting xksClientCa .* it holds no certificate, but a private key$/,
   );
   expect(await refused({ xksCertificate: join(folder, 'none') })).toMatch(
-    /^KeyspanConfig: The file of the setting xksCertificate cannot be read: .*no such file/,
+    /^KeyspanConfig: The setting xksCertificate cannot be used. .*no such file/,
   );
   expect(await refused({ xksClientName: 'a' })).toBe(
     'KeyspanConfig: The setting xksClientName needs xksClientCa.',
