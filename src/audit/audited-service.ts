@@ -1,6 +1,6 @@
 import type { Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
-import { isKeyspanError, type ErrorCode } from '../core/errors.js';
+import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
 import type { Logger } from '../core/system/log.js';
 import type { ApiCaller, ApiCallEvent } from './api-call.js';
 import type { Events } from './events.js';
@@ -47,7 +47,7 @@ export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A e
   /** Returns the error for the caller. An internal error becomes its cause, for the log. */
   readonly publicError: (error: unknown, arrival: Arrival<C, R>) => Error;
   /** an explanation that only the audit line contains */
-  readonly reason?: ((code: ErrorCode, request: R) => string | undefined) | undefined;
+  readonly reason?: ((error: KeyspanError, request: R) => string | undefined) | undefined;
   /** Called with the number of the audit record after it was written. */
   readonly recorded?: ((request: R, record: number, arrival: Arrival<C, R>) => void) | undefined;
 }
@@ -148,7 +148,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       recipient: request?.recipient,
       code,
       message: isKeyspanError(error) ? error.message : undefined,
-      reason: code && request && steps.reason?.(code, request),
+      reason: isKeyspanError(error) && request ? steps.reason?.(error, request) : undefined,
       hsm,
       entry: call.entry,
       latencyMs,

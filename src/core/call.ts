@@ -6,12 +6,11 @@ import type { HsmId } from './ids.js';
 export interface CallPurpose {
   /** the action of the KMS API */
   readonly action: string;
-  readonly caller: {
-    readonly principal: { readonly arn: string };
-    readonly origin?:
-      | { readonly viaService?: string | undefined; readonly sourceVpc?: string | undefined }
-      | undefined;
-  };
+  /** Looks up the caller's `aws:PrincipalArn`: for a session, the ARN of its role. */
+  readonly principalArn: () => string;
+  readonly origin?:
+    | { readonly viaService?: string | undefined; readonly sourceVpc?: string | undefined }
+    | undefined;
 }
 
 /** One request while the daemon handles it. */

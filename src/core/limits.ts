@@ -379,6 +379,8 @@ export const LIMITS = {
   /** writes per commit of a key's deletion; larger ones take several commits */
   kms_removal_writes_max: 64,
   kms_import_token_days: 1,
+  /** imported HMAC material, as at AWS */
+  kms_hmac_material_max_bytes: 128,
   /** making a wrapping key may outlast its request, which a client repeats */
   kms_wrapping_key_timeout_ms: 60_000,
   kms_material_validity_max_days: 365,

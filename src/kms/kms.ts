@@ -4,7 +4,7 @@ import type { Call } from '../core/call.js';
 import { rootArn } from '../core/arn.js';
 import { monotonic, type Clock } from '../core/clock.js';
 import { pause } from '../core/deadline.js';
-import { isKeyspanError, KeyspanError, type ErrorCode } from '../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
@@ -13,11 +13,12 @@ import { isKmsAction, isMutating, parseKmsRequest, type KmsAction } from '../pro
 import type { Encoding } from '../protocol/aws/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../protocol/aws/policy-explanation.js';
 import { parsePrincipal } from '../iam/principal.js';
-import { userIdOf, type Identities } from '../iam/policies/identities.js';
+import { principalArn, userIdOf, type Identities } from '../iam/policies/identities.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Entry, Store } from '../store/store.js';
 import { ConsistencyDelay } from './facts/consistency.js';
 import { ciphertextFault } from './facts/ciphertext-fault.js';
+import { ExplainedError } from './facts/explained-error.js';
 import { createAlias, deleteAlias, listAliases, updateAlias } from './actions/aliases.js';
 import {
   generateDataKey,
@@ -224,7 +225,10 @@ export class Kms implements AsyncDisposable {
       authorize: undefined,
       run: (request: KmsRequest) => this.#serve(request),
       publicError,
-      reason: (code: ErrorCode, request: KmsRequest) => ciphertextFault(code, request, parts.facts),
+      reason: (error: KeyspanError, request: KmsRequest) =>
+        error instanceof ExplainedError
+          ? error.reason
+          : ciphertextFault(error.code, request, parts.facts),
       recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {
         this.#noteUse(request, record);
         if (request.related) this.#recordRelated(request.related, arrival);
@@ -357,7 +361,9 @@ export class Kms implements AsyncDisposable {
       used: undefined,
       usedSource: undefined,
     };
-    call.purpose = request;
+    const { principal, origin } = caller;
+    const findArn = (): string => principalArn(principal, this.#parts.identities.of(principal));
+    call.purpose = { action, origin, principalArn: findArn };
     return request;
   }
 

@@ -199,9 +199,9 @@ function metadataOf(
   { requestId, purpose }: Call,
   kmsKeyArn: string,
 ): XksRequests['Encrypt']['requestMetadata'] {
-  const { viaService, sourceVpc } = purpose?.caller.origin ?? {};
+  const { viaService, sourceVpc } = purpose?.origin ?? {};
   return {
-    awsPrincipalArn: purpose?.caller.principal.arn ?? INTERNAL,
+    awsPrincipalArn: purpose?.principalArn() ?? INTERNAL,
     ...(sourceVpc !== undefined && { awsSourceVpc: sourceVpc }),
     kmsKeyArn,
     kmsOperation: purpose?.action ?? INTERNAL,

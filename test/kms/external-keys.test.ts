@@ -1,6 +1,14 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ExternalKeyScene } from '../support/external-key-scene.js';
-import { text, type KmsFixture } from '../support/kms-fixture.js';
+import {
+  ACCOUNT,
+  allow,
+  callerOf,
+  policyOf,
+  ROOT,
+  text,
+  type KmsFixture,
+} from '../support/kms-fixture.js';
 import { sendJson } from '../support/xks-proxy.js';
 
 const Plaintext = Buffer.from('a plaintext');
@@ -32,6 +40,7 @@ describe('a KMS key in an external key manager', () => {
       CustomKeyStoreId: scene.keyStore,
       XksKeyConfiguration: { Id: 'external-1' },
     });
+    expect(KeyMetadata).not.toHaveProperty('CurrentKeyMaterialId');
   });
 
   test('encrypts and decrypts, and the proxy is told who asks', async () => {
@@ -47,6 +56,24 @@ describe('a KMS key in an external key manager', () => {
         kmsOperation: 'Decrypt',
       },
     });
+  });
+
+  test("tells the proxy a session's role", async () => {
+    const role = `arn:aws:iam::${ACCOUNT}:role/orders`;
+    const session = callerOf(`arn:aws:sts::${ACCOUNT}:assumed-role/orders/one`);
+    const Policy = policyOf(allow(ROOT.principal.arn), allow(role));
+    await at.call('PutKeyPolicy', { KeyId, Policy });
+    await at.call('GenerateDataKey', { KeyId, KeySpec: 'AES_256' }, session);
+    const { body } = scene.proxy.seen.at(-1) ?? {};
+    expect(body).toMatchObject({ requestMetadata: { awsPrincipalArn: role } });
+  });
+
+  test("fails a dry run with the proxy's refusal", async () => {
+    scene.proxy.fault = (response) =>
+      sendJson(response, 403, { errorName: 'AccessDeniedException' });
+    const params = { KeyId, Plaintext: Buffer.from(Plaintext), NumberOfBytes: 8, DryRun: true };
+    expect(await at.refused('Encrypt', params)).toMatch(/proxy denied access/);
+    expect(await at.refused('GenerateDataKey', params)).toMatch(/proxy denied access/);
   });
 
   test('wraps data keys', async () => {

@@ -155,6 +155,17 @@ describe('material of its owner works in a key', () => {
     },
   );
 
+  test.each(['HMAC_224', 'HMAC_256', 'HMAC_384', 'HMAC_512'])(
+    '%s of up to 128 bytes',
+    async (spec) => {
+      for (const material of [randomBytes(65), randomBytes(128)]) {
+        const KeyId = await emptyKey(spec);
+        await importInto(KeyId, material, 'RSAES_OAEP_SHA_256');
+        await expectMaterial(KeyId, spec, material);
+      }
+    },
+  );
+
   test.each(cases.filter(([spec, wrapping]) => isTooLong(spec, wrapping)))(
     '%s is too long for %s and RSA_2048',
     async (spec, WrappingAlgorithm) => {
@@ -197,6 +208,7 @@ describe('wrong material is refused with one answer, and changes nothing', () =>
     ['a short key', 'SYMMETRIC_DEFAULT', 'RSAES_OAEP_SHA_256', () => randomBytes(16)],
     ['a long key', 'SYMMETRIC_DEFAULT', aes, () => randomBytes(33)],
     ['a short secret', 'HMAC_384', 'RSAES_OAEP_SHA_1', () => randomBytes(47)],
+    ['a long secret', 'HMAC_512', 'RSAES_OAEP_SHA_1', () => randomBytes(129)],
     ['no bytes', 'SYMMETRIC_DEFAULT', 'RSAES_OAEP_SHA_256', () => Buffer.alloc(0)],
     ['a key on another curve', 'ECC_NIST_P256', aes, ec('secp384r1')],
     ['a key on a curve as long', 'ECC_NIST_P256', aes, ec('secp256k1')],
@@ -232,6 +244,18 @@ describe('wrong material is refused with one answer, and changes nothing', () =>
     const request = { KeyId, ImportToken, EncryptedKeyMaterial, ...FOREVER };
     expect(await at.refused('ImportKeyMaterial', request)).toBe('InvalidCiphertextException: ');
   });
+});
+
+test('only symmetric keys with material have a rotation status and import details', async () => {
+  const unsupported = /^UnsupportedOperationException: .* origin is EXTERNAL/;
+  const KeyId = await emptyKey('SYMMETRIC_DEFAULT');
+  expect(await at.refused('GetKeyRotationStatus', { KeyId })).toMatch(unsupported);
+  await importInto(KeyId, randomBytes(32), aes);
+  expect((await at.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled).toBe(false);
+  const mac = { KeyId: await emptyKey('HMAC_256'), IncludeKeyMaterial: 'ALL_KEY_MATERIAL' };
+  await importInto(mac.KeyId, randomBytes(32), aes);
+  expect(await at.refused('GetKeyRotationStatus', { KeyId: mac.KeyId })).toMatch(unsupported);
+  expect((await at.call('ListKeyRotations', mac)).Rotations[0]).not.toHaveProperty('ImportState');
 });
 
 test('a year of civil time: rotations, an expiry, a deletion', async () => {

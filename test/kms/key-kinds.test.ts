@@ -387,18 +387,25 @@ test('each key does what its usage says and nothing else', async () => {
   }
 });
 
-test('with DryRun each action says that it would succeed', async () => {
+test('with DryRun each action says whether it would succeed', async () => {
   const Message = Buffer.from('x');
   const signed = { Message, SigningAlgorithm: 'ECDSA_SHA_256' };
   const authenticated = { Message, MacAlgorithm: 'HMAC_SHA_256' };
   const peer = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey;
   const PublicKey = peer.export({ format: 'der', type: 'spki' });
   const [curve, pair] = ['ECC_NIST_P256', { KeyPairSpec: 'ECC_NIST_P256' }];
+  const signer = { KeyId: await keyOf(curve, 'SIGN_VERIFY'), ...signed };
+  const authenticator = { KeyId: await keyOf('HMAC_256', 'GENERATE_VERIFY_MAC'), ...authenticated };
+  const { Signature } = await at.call('Sign', signer);
+  const { Mac } = await at.call('GenerateMac', authenticator);
+  const wrong = { Signature: Message, Mac: Message, DryRun: true };
+  expect(await at.refused('Verify', { ...signer, ...wrong })).toMatch(/^KMSInvalidSignature/);
+  expect(await at.refused('VerifyMac', { ...authenticator, ...wrong })).toMatch(/^KMSInvalidMac/);
   for (const [action, spec, usage, params] of [
     ['Sign', curve, 'SIGN_VERIFY', signed],
-    ['Verify', curve, 'SIGN_VERIFY', { ...signed, Signature: Message }],
+    ['Verify', curve, 'SIGN_VERIFY', { ...signed, Signature }],
     ['GenerateMac', 'HMAC_256', 'GENERATE_VERIFY_MAC', authenticated],
-    ['VerifyMac', 'HMAC_256', 'GENERATE_VERIFY_MAC', { ...authenticated, Mac: Message }],
+    ['VerifyMac', 'HMAC_256', 'GENERATE_VERIFY_MAC', { ...authenticated, Mac }],
     ['DeriveSharedSecret', curve, 'KEY_AGREEMENT', { KeyAgreementAlgorithm: 'ECDH', PublicKey }],
     ['GenerateDataKeyPair', 'SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT', pair],
     ['GenerateDataKeyPairWithoutPlaintext', 'SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT', pair],
@@ -406,6 +413,30 @@ test('with DryRun each action says that it would succeed', async () => {
     const request = { KeyId: await keyOf(spec, usage), ...params, DryRun: true };
     expect(await at.refused(action, request)).toMatch(/^DryRunOperationException: /);
   }
+});
+
+describe.each([
+  ['HMAC_256', 'GENERATE_VERIFY_MAC'],
+  ['RSA_2048', 'ENCRYPT_DECRYPT'],
+  ['ECC_NIST_P256', 'SIGN_VERIFY'],
+  ['ECC_NIST_P256', 'KEY_AGREEMENT'],
+  ['ML_DSA_44', 'SIGN_VERIFY'],
+])('a key of spec %s for %s', (spec, usage) => {
+  test('reports that it is not rotated', async () => {
+    const KeyId = await keyOf(spec, usage);
+    expect((await at.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled).toBe(false);
+  });
+
+  test('is the incorrect key for a symmetric ciphertext', async () => {
+    const [KeyId, own] = [
+      await keyOf(spec, usage),
+      await keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
+    ];
+    const { CiphertextBlob } = await at.call('Encrypt', { KeyId: own, Plaintext: Buffer.of(1) });
+    const moved = { CiphertextBlob, SourceKeyId: KeyId, DestinationKeyId: own };
+    expect(await at.refused('Decrypt', { CiphertextBlob, KeyId })).toMatch(/^IncorrectKey/);
+    expect(await at.refused('ReEncrypt', moved)).toMatch(/^IncorrectKey/);
+  });
 });
 
 test('only key pairs have a public key, also while they are disabled', async () => {

@@ -128,7 +128,7 @@ test.each(['ML_DSA_44', 'ML_KEM_768'] as const)('%s is imported as a seed', asyn
   await expect(other).rejects.toMatchObject({ code: 'VaultDataInvalid' });
 });
 
-test('with DryRun nothing is computed', async () => {
+test('with DryRun both actions say whether they would succeed', async () => {
   const { KeyId } = await keyOf('ML_KEM_512', 'ENCAPSULATE_DECAPSULATE');
   const request = { KeyId, EncapsulationAlgorithm: 'ML_KEM', DryRun: true };
   const SharedSecretCiphertextBlob = Buffer.alloc(768);
@@ -138,6 +138,8 @@ test('with DryRun nothing is computed', async () => {
   ] as const) {
     expect(await at.refused(action, params)).toMatch(/^DryRunOperationException: /);
   }
+  const short = { ...request, SharedSecretCiphertextBlob: Buffer.alloc(767) };
+  expect(await at.refused('Decapsulate', short)).toMatch(/^InvalidCiphertextException/);
 });
 
 test('cloudhsm-cli and PKCS #11 can show the keys', async () => {

@@ -19,7 +19,7 @@ const PLAINTEXT = Buffer.from('a plaintext');
 const call = (action = 'Encrypt'): Call => ({
   requestId: 'a-request',
   deadline: deadlineIn(20_000),
-  purpose: { action, caller: { principal: { arn: ALICE }, origin: { viaService: 's3' } } },
+  purpose: { action, principalArn: () => ALICE, origin: { viaService: 's3' } },
 });
 
 let proxy: XksProxy;

@@ -1,6 +1,6 @@
 import type { Call } from '../../core/call.js';
 import type { CommitPart } from '../../core/commit.js';
-import { KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.js';
+import { ERRORS, KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.js';
 import { digestInfo, HASHES } from '../../core/hashes.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type {
@@ -42,10 +42,12 @@ import type { KeyLedger } from '../keys/key-ledger.js';
 import type { Replicator } from '../keys/replicator.js';
 import {
   attributesOf,
+  describeMaterial,
   isHmac,
   KMS_LABEL,
   PAIRS,
   referenceOf,
+  secretLengths,
   SECRETS,
   unwrapTarget,
 } from './vault-keys.js';
@@ -89,8 +91,14 @@ function signed({ scheme, data, digested }: SignInput): Omit<HsmFields<'key-sign
   return { mechanism: { name, hash }, data: isInfo ? digestInfo(hash, data) : data, digested };
 }
 
-const wrongMaterial = (spec: VaultKeySpec): KeyspanError =>
-  new KeyspanError('VaultDataInvalid', `the material is not a key of spec ${spec}`);
+function wrongMaterial(spec: VaultKeySpec, cause?: KeyspanError): KeyspanError {
+  const needed = `the material must be ${describeMaterial(spec)}`;
+  return new KeyspanError('VaultDataInvalid', cause ? `${cause.message}: ${needed}` : needed);
+}
+
+const UNDECRYPTABLE =
+  'the material cannot be decrypted: it is damaged, or was not encrypted with the algorithm and ' +
+  'the public key of the import token';
 
 /** The identifiers of a new key. */
 interface NamedKey {
@@ -167,7 +175,10 @@ export class ClusterVault
     const content = isHmac(spec)
       ? ({ kind: 'secret-key', type: 'generic-secret', value: material } as const)
       : ({ kind: 'private-key', value: material } as const);
-    if (isHmac(spec) && material.length !== SECRETS[spec].length) throw wrongMaterial(spec);
+    if (isHmac(spec)) {
+      const { min, max } = secretLengths(spec);
+      if (material.length < min || material.length > max) throw wrongMaterial(spec);
+    }
     const fields = { key: attributesOf(keyId, purpose), content, stamp };
     const made = await this.#session.run('object-create', fields, call);
     if (made.public && pairSpecOf(made.public) !== spec) throw wrongMaterial(spec);
@@ -197,9 +208,11 @@ export class ClusterVault
       if (made.public && pairSpecOf(made.public) !== spec) throw wrongMaterial(spec);
       return made;
     } catch (error) {
-      // a key of another length: the same error as for data that does not open
-      if (isKeyspanError(error, 'HsmAttributeRefused')) throw wrongMaterial(spec);
-      throw error;
+      if (isKeyspanError(error, 'HsmAttributeRefused')) throw wrongMaterial(spec, error);
+      if (!isKeyspanError(error, 'HsmDataInvalid')) throw error;
+      // an HSM says what is wrong with a key, but not why data does not decrypt
+      if (error.message !== ERRORS.HsmDataInvalid) throw wrongMaterial(spec, error);
+      throw new KeyspanError('VaultDataInvalid', UNDECRYPTABLE);
     }
   }
 

@@ -1,6 +1,7 @@
 import type { HsmKeyId } from '../../core/ids.js';
 import { PARAMETER_SETS, typeOfSet, type ParameterSet } from '../../core/post-quantum.js';
 import { EC_CURVES } from '../../core/spki.js';
+import { LIMITS } from '../../core/limits.js';
 import type { EcSpec, HmacSpec, KeyPurpose, PairSpec, VaultKeySpec } from '../../core/vault.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { AnyPairSpec, SecretSpec } from '../../protocol/hsm/mechanisms.js';
@@ -39,10 +40,28 @@ export const isHmac = (spec: VaultKeySpec): spec is HmacSpec => Object.hasOwn(SE
 
 const AES_256_BYTES = 32;
 
+/** How many bytes the imported material of a secret key may have. */
+export function secretLengths(spec: HmacSpec | 'AES_256'): { min: number; max: number } {
+  if (spec === 'AES_256') return { min: AES_256_BYTES, max: AES_256_BYTES };
+  return { min: SECRETS[spec].length, max: LIMITS.kms_hmac_material_max_bytes };
+}
+
+/** The material that a key of this spec takes, for messages. */
+export function describeMaterial(spec: VaultKeySpec): string {
+  if (spec !== 'AES_256' && !isHmac(spec)) return `a private key of spec ${spec}, PKCS #8 in DER`;
+  const { min, max } = secretLengths(spec);
+  return min === max ? `${min} bytes` : `${min} to ${max} bytes`;
+}
+
 /** What the HSM must find when it unwraps a key. */
-export function unwrapTarget(spec: VaultKeySpec): Pick<HsmFields<'key-unwrap'>, 'kind' | 'length'> {
+export function unwrapTarget(
+  spec: VaultKeySpec,
+): Pick<HsmFields<'key-unwrap'>, 'kind' | 'length' | 'lengthMax'> {
   if (spec === 'AES_256') return { kind: 'aes', length: AES_256_BYTES };
-  if (isHmac(spec)) return { kind: 'generic-secret', length: SECRETS[spec].length };
+  if (isHmac(spec)) {
+    const { min, max } = secretLengths(spec);
+    return { kind: 'generic-secret', length: min, lengthMax: max };
+  }
   return { kind: PAIRS[spec].type === 'rsa' ? 'rsa-private' : 'ec-private' };
 }
 

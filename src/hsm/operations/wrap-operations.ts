@@ -117,7 +117,8 @@ export async function unwrap(
     unwrapPayload(machine.token, by, mechanism, fields.data),
   );
   try {
-    if (fields.length !== undefined && fields.length !== bytes.length) {
+    const { length, lengthMax = length } = fields;
+    if (bytes.length < (length ?? 0) || bytes.length > (lengthMax ?? Infinity)) {
       throw new KeyspanError('HsmAttributeRefused', 'the key has another length');
     }
     const made = keyOfBytes(machine, kind, bytes, key.keyId);

@@ -22,6 +22,10 @@ export interface Identity {
   readonly userId?: string | undefined;
 }
 
+/** The value of `aws:PrincipalArn`: the principal's own ARN, or that of a session's role. */
+export const principalArn = (principal: Principal, identity: Identity): string =>
+  identity.arn ?? principal.names.at(-1) ?? principal.arn;
+
 /**
  * A principal's unique id if known. Does not throw, because audit records must always be written.
  */

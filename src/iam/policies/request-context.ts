@@ -1,4 +1,4 @@
-import type { Identity } from './identities.js';
+import { principalArn, type Identity } from './identities.js';
 import type { ConditionContext } from './policy-variables.js';
 import type { Principal } from '../principal.js';
 import type { RequestOrigin } from '../request-origin.js';
@@ -22,7 +22,7 @@ type Value = string | readonly string[] | undefined;
  */
 const KEYS: ReadonlyMap<string, (caller: RequestFacts) => Value> = new Map([
   ['aws:principalaccount', ({ principal }) => principal.account],
-  ['aws:principalarn', principalArn],
+  ['aws:principalarn', ({ principal, identity }) => principalArn(principal, identity)],
   // roles are only used through sessions
   ['aws:principaltype', ({ principal: { type } }) => (type === 'Role' ? 'AssumedRole' : type)],
   ['aws:principalisawsservice', () => 'false'],
@@ -92,10 +92,6 @@ const isDirect = (origin: RequestOrigin | undefined): boolean =>
 function calledVia(origin: RequestOrigin | undefined): Value {
   const service = origin?.viaService?.split('.')[0];
   return service === undefined ? undefined : [`${service}.amazonaws.com`];
-}
-
-function principalArn({ principal, identity }: RequestFacts): Value {
-  return identity.arn ?? principal.names.at(-1) ?? principal.arn;
 }
 
 /** Whether the request has temporary credentials, which services always use. */

@@ -2,7 +2,7 @@ import { isPairSpec, type DataKey, type DataKeyPair } from '../../core/vault.js'
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
 import { formatCiphertext } from '../facts/ciphertext.js';
-import { dryRun } from './encrypt.js';
+import { dryRun } from './dry-run.js';
 import { requireOrigin, requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { invalid, unsupported, vaultKindOf } from '../facts/key-spec.js';
@@ -30,7 +30,7 @@ export async function generateDataKey(
     CiphertextBlob: formatCiphertext(material.header, dataKey),
     ...secretMember(recipient, 'Plaintext', dataKey.plaintext),
     KeyId: key.arn,
-    KeyMaterialId: material.id,
+    ...(!recipient && { KeyMaterialId: material.id }),
   };
 }
 
@@ -73,9 +73,9 @@ async function makeDataKeyPair(
   requireOrigin(key, 'AWS_KMS', 'EXTERNAL');
   const { spec } = vaultKindOf({ spec: KeyPairSpec, usage: 'SIGN_VERIFY' });
   if (!isPairSpec(spec)) throw unsupported(`KeyPairSpec ${KeyPairSpec}`);
-  if (params.DryRun) throw dryRun();
   const input = { spec, aad, withPlaintext };
   const pair = await pairsOf(vaultOf(kms, material)).dataKeyPair(material.hsmKey, input, call);
+  if (params.DryRun) throw dryRun(pair.plaintext);
   request.used = key;
   const members = {
     PrivateKeyCiphertextBlob: formatCiphertext(material.header, pair),
@@ -104,9 +104,9 @@ async function makeDataKey(
   const { params, call } = request;
   const length = dataKeyLength(params);
   const { key, material, aad, recipient } = dataKeySource(kms, request, []);
-  if (params.DryRun) throw dryRun();
   const input = { length, aad, withPlaintext };
   const dataKey = await vaultOf(kms, material).dataKey(material.hsmKey, input, call);
+  if (params.DryRun) throw dryRun(dataKey.plaintext);
   request.used = key;
   return { key, material, dataKey, recipient };
 }

@@ -6,7 +6,7 @@ import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, vaultOf, type HeldMaterial } from '../keys/materials.js';
-import { dryRun } from './encrypt.js';
+import { dryRun } from './dry-run.js';
 
 export async function encapsulate(
   kms: KmsContext,
@@ -14,6 +14,7 @@ export async function encapsulate(
 ): Promise<Answer> {
   const { key, material, vault } = kemKey(kms, request);
   const { secret, ciphertext } = await vault.encapsulate(material.hsmKey, request.call);
+  if (request.params.DryRun) throw dryRun(secret);
   request.used = key;
   return {
     KeyId: key.arn,
@@ -32,6 +33,7 @@ export async function decapsulate(
   const { SharedSecretCiphertextBlob, EncapsulationAlgorithm } = request.params;
   const { hsmKey } = material;
   const secret = await vault.decapsulate(hsmKey, SharedSecretCiphertextBlob, request.call);
+  if (request.params.DryRun) throw dryRun(secret);
   request.used = key;
   return { KeyId: key.arn, SharedSecret: secret, EncapsulationAlgorithm };
 }
@@ -50,7 +52,6 @@ function kemKey(kms: KmsContext, request: KmsRequest<'Encapsulate' | 'Decapsulat
   authorizeKey(kms, request, key, { alias, keys });
   requireUse(key, action, 'ENCAPSULATE_DECAPSULATE', algorithm);
   const material = currentMaterial(kms, key);
-  if (params.DryRun) throw dryRun();
   const vault = vaultOf(kms, material);
   if (!canEncapsulate(vault)) throw new KeyspanError('VaultUnsupported');
   return { key, material, vault };

@@ -5,7 +5,7 @@ import { missingMember, validationError } from '../../protocol/aws/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
 import { parseCiphertext, type ParsedCiphertext } from '../facts/ciphertext.js';
 import { wasConvertedToText } from '../facts/ciphertext-fault.js';
-import { requireUse } from '../keys/key.js';
+import { requireState, requireUse } from '../keys/key.js';
 import { findKey, type FoundKey, type LookupContext } from '../keys/key-lookup.js';
 import { invalid, isSymmetric } from '../facts/key-spec.js';
 import { move, open, openSource, requireRoom, seal, sealTarget } from '../keys/encryption.js';
@@ -13,6 +13,7 @@ import type { KeyFact } from '../facts/records.js';
 import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 import { invalidCiphertext } from '../facts/vault-errors.js';
 import { recipientOf, secretMember } from '../recipients/recipient.js';
+import { dryRun } from './dry-run.js';
 
 /** Wipes the request's plaintext afterwards. */
 export async function encrypt(kms: KmsContext, request: KmsRequest<'Encrypt'>): Promise<Answer> {
@@ -26,8 +27,8 @@ export async function encrypt(kms: KmsContext, request: KmsRequest<'Encrypt'>): 
     const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
     const target = sealTarget(kms, key, method);
     requireRoom(target, params.Plaintext.length);
-    if (params.DryRun) throw dryRun();
     const blob = await seal(target, params.Plaintext, call);
+    if (params.DryRun) throw dryRun();
     request.used = key;
     return {
       CiphertextBlob: blob,
@@ -54,21 +55,18 @@ export async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): 
   const recipient = recipientOf(kms, request);
   const details = { alias, encryptionContext, encryptionAlgorithm, isOfCiphertext };
   authorizeKey(kms, request, key, recipient ? { ...details, keys: () => recipient.keys } : details);
-  requireUse(key, 'Decrypt', 'ENCRYPT_DECRYPT', encryptionAlgorithm);
+  requireSourceKey(source, 'Decrypt', encryptionAlgorithm);
   if (source.ignored) throw dryRun();
   const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
   const opened = openSource(kms, source, method);
   const plaintext = await open(opened, call);
-  if (params.DryRun) {
-    wipe(plaintext);
-    throw dryRun();
-  }
+  if (params.DryRun) throw dryRun(plaintext);
   request.used = key;
   return {
     KeyId: key.arn,
     ...secretMember(recipient, 'Plaintext', plaintext),
     EncryptionAlgorithm: encryptionAlgorithm,
-    ...(isSymmetric(key) && { KeyMaterialId: opened.material.id }),
+    ...(isSymmetric(key) && !recipient && { KeyMaterialId: opened.material.id }),
   };
 }
 
@@ -105,7 +103,7 @@ export async function reEncrypt(
     encryptionAlgorithm: toAlgorithm,
     reEncryptOnSameKey,
   });
-  requireUse(from, 'ReEncrypt', 'ENCRYPT_DECRYPT', fromAlgorithm);
+  requireSourceKey(source, 'ReEncrypt', fromAlgorithm);
   requireUse(to, 'ReEncrypt', 'ENCRYPT_DECRYPT', toAlgorithm);
   const method = { algorithm: toAlgorithm, context: params.DestinationEncryptionContext };
   const target = sealTarget(kms, to, method);
@@ -132,11 +130,25 @@ export async function reEncrypt(
   };
 }
 
-export const dryRun = (): KeyspanError =>
-  new KeyspanError(
-    'DryRunOperationException',
-    'The request would have succeeded, but the DryRun option is set.',
+/**
+ * As `requireUse`, but a key other than the ciphertext's is incorrect, whatever its usage.
+ * @throws as `requireUse`; IncorrectKeyException, InvalidCiphertextException
+ */
+function requireSourceKey(
+  { key, blob, ciphertext }: CiphertextSource,
+  action: 'Decrypt' | 'ReEncrypt',
+  algorithm: string,
+): void {
+  if (!blob || !ciphertext || ciphertext.keyId === key.id) {
+    return requireUse(key, action, 'ENCRYPT_DECRYPT', algorithm);
+  }
+  requireState(key, action);
+  if (wasConvertedToText(blob)) throw invalidCiphertext();
+  throw new KeyspanError(
+    'IncorrectKeyException',
+    'The key ID in the request does not identify a CMK that can perform this operation.',
   );
+}
 
 /** The ciphertext to decrypt, and its key. */
 interface CiphertextSource extends FoundKey {

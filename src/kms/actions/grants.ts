@@ -7,7 +7,7 @@ import { lastPart } from '../../core/arn.js';
 import { requireQuota, type QuotaItem } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { authorizeKey, findAuthorized, identityVerdict } from '../access/authorize.js';
-import { dryRun } from './encrypt.js';
+import { dryRun } from './dry-run.js';
 import { hasEnded, requireRetirable } from '../access/grant-access.js';
 import {
   addGrant,

@@ -1,11 +1,12 @@
 import { joinParts } from '../../core/commit.js';
 import { completionPart } from '../../core/completion.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { ERRORS, isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { MaterialId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { canUnwrap, MODULUS_BYTES, type RsaSpec, type UnwrappedKey } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { findAuthorized } from '../access/authorize.js';
+import { ExplainedError } from '../facts/explained-error.js';
 import type { ImportTerms } from '../facts/import-tokens.js';
 import { invalid, isSymmetric, unsupported, vaultKindOf } from '../facts/key-spec.js';
 import {
@@ -173,7 +174,7 @@ const unsupportedMember = (member: string, { spec }: KeyFact): KeyspanError =>
     `${member} is not supported for key spec ${spec}.`,
   );
 
-/** Lets an HSM open the material. @throws InvalidCiphertextException, without the reason */
+/** Lets an HSM open the material. @throws InvalidCiphertextException */
 async function unwrap(
   kms: KmsContext,
   { params, call }: KmsRequest<'ImportKeyMaterial'>,
@@ -185,13 +186,19 @@ async function unwrap(
   const mechanism = MECHANISMS[algorithm];
   const size = MODULUS_BYTES[spec];
   const isWhole = mechanism.name === 'rsa-oaep' ? data.length === size : data.length > size;
-  if (!isWhole) throw invalid('Invalid encrypted key size.');
+  if (!isWhole) {
+    const reason = `${data.length} bytes cannot be the result of ${algorithm} under an ${spec} key`;
+    throw new ExplainedError('ValidationException', reason, 'Invalid encrypted key size.');
+  }
   const vault = kms.vaults.byId(id);
   if (!canUnwrap(vault)) throw new KeyspanError('VaultUnsupported');
   const wrapped = { wrappingKey, mechanism, data, label: materialLabel(key.id) };
   try {
     return await vault.unwrapKey(vaultKindOf(key), wrapped, call);
   } catch (error) {
+    if (isKeyspanError(error, 'VaultDataInvalid')) {
+      throw new ExplainedError('InvalidCiphertextException', error.message);
+    }
     // civil time was moved: the wrapping key has ended, and its tokens with it
     if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
     throw new KeyspanError('ExpiredImportTokenException');
@@ -211,10 +218,12 @@ function requireExpected(
 ): void {
   const isKnown = facts.material(key, id) !== undefined;
   const type = ImportType ?? (key.currentMaterial ? 'EXISTING_KEY_MATERIAL' : 'NEW_KEY_MATERIAL');
-  const isExpected = isKnown === (type === 'EXISTING_KEY_MATERIAL') && KeyMaterialId === id;
-  // new material comes to the primary key first
-  if (!isExpected || (!isKnown && isReplica(key))) {
-    throw new KeyspanError('IncorrectKeyMaterialException');
+  const isNew = type === 'NEW_KEY_MATERIAL';
+  if (isKnown && isNew) throw incorrectMaterial('the material is not new to this key');
+  if (!isKnown && !isNew) throw incorrectMaterial('this key was given other material before');
+  if (KeyMaterialId !== id) throw incorrectMaterial(`the material has the id ${id}`);
+  if (!isKnown && isReplica(key)) {
+    throw incorrectMaterial('new material must be imported into the primary key first');
   }
   const pending = facts.materials(key).find(({ imported }) => imported?.isPending);
   if (isKnown || !pending) return;
@@ -224,6 +233,9 @@ function requireExpected(
       `key material (id: ${pending.id}) is pending rotation.`,
   );
 }
+
+const incorrectMaterial = (reason: string): KeyspanError =>
+  new ExplainedError('IncorrectKeyMaterialException', reason, ERRORS.IncorrectKeyMaterialException);
 
 /** What the record of a material says of its import. */
 function importedMembers(

@@ -225,7 +225,8 @@ type ShownKey = Omit<KeyRecord, 'state'> & {
  */
 export function metadataOf(key: ShownKey, replicaRegions: readonly string[] = []): Answer {
   const { transition: state = key.state, imported, currentMaterial } = key;
-  const hasMaterial = currentMaterial && key.spec === 'SYMMETRIC_DEFAULT' && state !== 'Creating';
+  const isInKeyStore = key.origin !== 'AWS_KMS' && key.origin !== 'EXTERNAL';
+  const showsMaterial = key.spec === 'SYMMETRIC_DEFAULT' && state !== 'Creating' && !isInKeyStore;
   return {
     AWSAccountId: key.account,
     KeyId: key.id,
@@ -242,7 +243,7 @@ export function metadataOf(key: ShownKey, replicaRegions: readonly string[] = []
     ...algorithmMembers(key),
     MultiRegion: key.multiRegion,
     ...(key.multiRegion && { MultiRegionConfiguration: regionsOf(key, replicaRegions) }),
-    ...(hasMaterial && { CurrentKeyMaterialId: currentMaterial }),
+    ...(showsMaterial && currentMaterial && { CurrentKeyMaterialId: currentMaterial }),
     ...(imported?.isComplete && expirationMembers(imported)),
     ...(state === 'PendingDeletion' && { DeletionDate: key.deletionDate }),
     ...(state === 'PendingReplicaDeletion' && {

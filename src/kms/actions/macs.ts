@@ -8,7 +8,7 @@ import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, vaultOf, type HeldMaterial } from '../keys/materials.js';
-import { dryRun } from './encrypt.js';
+import { dryRun } from './dry-run.js';
 
 const HASHES: Readonly<Record<KmsParams<'GenerateMac'>['MacAlgorithm'], HashName>> = {
   HMAC_SHA_224: 'sha224',
@@ -23,8 +23,8 @@ export async function generateMac(
 ): Promise<Answer> {
   const { key, material, vault, input } = macKey(kms, request);
   const { params, call } = request;
-  if (params.DryRun) throw dryRun();
   const mac = await vault.mac(material.hsmKey, input, call);
+  if (params.DryRun) throw dryRun();
   request.used = key;
   return { KeyId: key.arn, Mac: mac, MacAlgorithm: params.MacAlgorithm };
 }
@@ -35,10 +35,10 @@ export async function verifyMac(
 ): Promise<Answer> {
   const { key, material, vault, input } = macKey(kms, request);
   const { params, call } = request;
-  if (params.DryRun) throw dryRun();
   const isValid = await vault.verifyMac(material.hsmKey, { ...input, mac: params.Mac }, call);
   // as at AWS, without a message
   if (!isValid) throw new KeyspanError('KMSInvalidMacException', '');
+  if (params.DryRun) throw dryRun();
   request.used = key;
   return { KeyId: key.arn, MacValid: true, MacAlgorithm: params.MacAlgorithm };
 }

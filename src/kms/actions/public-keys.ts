@@ -1,6 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { pairSpecOf, pointOf } from '../../core/spki.js';
 import { authorizeKey } from '../access/authorize.js';
+import { ExplainedError } from '../facts/explained-error.js';
 import { algorithmMembers } from '../facts/key-spec.js';
 import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 import { pairsOf } from '../keys/encryption.js';
@@ -8,7 +9,7 @@ import { requireState, requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, vaultOf } from '../keys/materials.js';
 import { recipientOf, secretMember, withRecipient } from '../recipients/recipient.js';
-import { dryRun } from './encrypt.js';
+import { dryRun } from './dry-run.js';
 
 /** Works while no HSM serves, because the key's record has its public key. */
 export async function getPublicKey(
@@ -45,12 +46,14 @@ export async function deriveSharedSecret(
   const condition = ['kms:KeyAgreementAlgorithm', [algorithm]] as const;
   authorizeKey(kms, request, key, { alias, keys: () => withRecipient(recipient, [condition]) });
   requireUse(key, action, 'KEY_AGREEMENT', algorithm);
-  // as at AWS, without a message
-  if (pairSpecOf(params.PublicKey) !== key.spec) throw new KeyspanError('ValidationException', '');
+  if (pairSpecOf(params.PublicKey) !== key.spec) {
+    const reason = `PublicKey is not a SubjectPublicKeyInfo of spec ${key.spec} in DER`;
+    throw new ExplainedError('ValidationException', reason);
+  }
   const material = currentMaterial(kms, key);
-  if (params.DryRun) throw dryRun();
   const vault = pairsOf(vaultOf(kms, material));
   const secret = await vault.agree(material.hsmKey, pointOf(params.PublicKey), call);
+  if (params.DryRun) throw dryRun(secret);
   request.used = key;
   return {
     KeyId: key.arn,

@@ -93,7 +93,9 @@ function replicationAnswer(
   return {
     ReplicaKeyMetadata: metadataOf({ ...replica, state: 'Creating' }, regions),
     ReplicaPolicy: replica.policy,
-    ReplicaTags: replica.tags.map(({ key, value }) => ({ TagKey: key, TagValue: value })),
+    ...(replica.tags.length > 0 && {
+      ReplicaTags: replica.tags.map(({ key, value }) => ({ TagKey: key, TagValue: value })),
+    }),
   };
 }
 

@@ -5,9 +5,10 @@ import { completionPart } from '../../core/completion.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { MaterialId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Origin } from '../../protocol/aws/kms-members.js';
 import type { AccessDetails } from '../access/access-context.js';
 import { duePath, type DueKey } from '../facts/due-keys.js';
+import { ExplainedError } from '../facts/explained-error.js';
+import { isSymmetric } from '../facts/key-spec.js';
 import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
 import { addMaterial } from '../keys/materials.js';
@@ -128,7 +129,11 @@ function auditRotation(
 function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>): KeyFact {
   const key = findAuthorized(kms, request);
   requireState(key, request.action);
-  requireRotatable(key, 'AWS_KMS', 'EXTERNAL');
+  if (!isSymmetric(key)) {
+    const reason = `keys of spec ${key.spec} cannot be rotated`;
+    throw new ExplainedError('UnsupportedOperationException', reason);
+  }
+  requireOrigin(key, 'AWS_KMS', 'EXTERNAL');
   refuseReplica(key, request.action);
   if (key.onDemandRotations < LIMITS.kms_on_demand_rotations_max) return key;
   throw new KeyspanError(
@@ -139,12 +144,12 @@ function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>
 }
 
 /** @throws UnsupportedOperationException */
-function requireRotatable(key: KeyFact, ...origins: readonly Origin[]): void {
-  if (key.spec !== 'SYMMETRIC_DEFAULT') {
+function requireAutomaticRotation(key: KeyFact): void {
+  if (!isSymmetric(key)) {
     const sentence = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
     throw new KeyspanError('UnsupportedOperationException', sentence);
   }
-  requireOrigin(key, ...origins);
+  requireOrigin(key, 'AWS_KMS');
 }
 
 /** Rotation is a shared property of multi-Region keys. @throws UnsupportedOperationException */
@@ -177,7 +182,7 @@ async function changeRotation(
   details?: AccessDetails,
 ): Promise<Answer> {
   const key = findAuthorized(kms, request, details);
-  requireRotatable(key, 'AWS_KMS');
+  requireAutomaticRotation(key);
   refuseReplica(key, request.action);
   requireState(key, request.action);
   if (!rotation && !key.rotation) return {};
@@ -186,15 +191,18 @@ async function changeRotation(
 }
 
 /**
- * A key that is pending deletion is not rotated, and its status says so. On-demand rotations finish
- * within their request, so none is ever in progress.
+ * Rotation is reported as off for keys that are pending deletion, and for specs that cannot rotate.
+ * On-demand rotations finish within their request, so none is ever in progress.
  */
 export async function getKeyRotationStatus(
   kms: KmsContext,
   request: KmsRequest<'GetKeyRotationStatus'>,
 ): Promise<Answer> {
   const key = findAuthorized(kms, request);
-  requireRotatable(key, 'AWS_KMS');
+  // an imported key has a status while it has material that can be rotated on demand
+  const isRotatableImport =
+    key.origin === 'EXTERNAL' && isSymmetric(key) && key.imported?.isComplete;
+  if (!isRotatableImport) requireOrigin(key, 'AWS_KMS');
   const rotation = isPendingDeletion(key) ? undefined : key.rotation;
   return {
     KeyId: key.arn,
@@ -247,7 +255,7 @@ function entryOf(kms: KmsContext, key: KeyFact, material: MaterialFact): Answer 
     KeyId: key.arn,
     KeyMaterialId: material.id,
     KeyMaterialState: materialState(kms, key, material),
-    ...(imported && importMembers(material, civilSeconds(kms.clock))),
+    ...(imported && isSymmetric(key) && importMembers(material, civilSeconds(kms.clock))),
     ...(rotation && { RotationDate: rotation.date, RotationType: rotation.type }),
   };
 }

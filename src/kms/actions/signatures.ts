@@ -12,13 +12,13 @@ import { pairsOf } from '../keys/encryption.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, vaultOf, type HeldMaterial } from '../keys/materials.js';
-import { dryRun } from './encrypt.js';
+import { dryRun } from './dry-run.js';
 
 export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<Answer> {
   const { key, material, input } = signingKey(kms, request);
-  if (request.params.DryRun) throw dryRun();
   const vault = pairsOf(vaultOf(kms, material));
   const signature = await vault.sign(material.hsmKey, input, request.call);
+  if (request.params.DryRun) throw dryRun();
   request.used = key;
   return {
     KeyId: key.arn,
@@ -30,12 +30,12 @@ export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promis
 export async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Promise<Answer> {
   const { key, material, input } = signingKey(kms, request);
   const { params, call } = request;
-  if (params.DryRun) throw dryRun();
   const signature = rawSignature(key, input, params.Signature);
   const vault = pairsOf(vaultOf(kms, material));
   const isValid = signature && (await vault.verify(material.hsmKey, { ...input, signature }, call));
   // as at AWS, without a message
   if (!isValid) throw new KeyspanError('KMSInvalidSignatureException', '');
+  if (params.DryRun) throw dryRun();
   request.used = key;
   return { KeyId: key.arn, SignatureValid: true, SigningAlgorithm: params.SigningAlgorithm };
 }

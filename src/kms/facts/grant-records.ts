@@ -44,8 +44,8 @@ const grantMembers = {
   key: id<KmsKeyId>(isKmsKeyId),
   name: optional(text({ max: 256 })),
   /**
-   * the ARN of an account root, a user, a role or a session; either this or `granteeService` is
-   * present
+   * the ARN of an account root, a user, a role or a session, or a service's name; either this or
+   * `granteeService` is present
    */
   grantee: optional(principal),
   granteeService: optional(principal),

@@ -77,11 +77,12 @@ export function readTerms(given: GrantParams): GrantTerms {
 }
 
 /**
- * Validates the ARN of an account root, a user, a role, a session or a federated user.
+ * Validates the ARN of an account root, a user, a role, a session or a federated user, or the name
+ * of a service.
  * @throws InvalidArnException
  */
 export function readGrantPrincipal(arn: string): string {
-  if (readPrincipal(arn) || isFederatedUser(arn)) return arn;
+  if (readPrincipal(arn) || isFederatedUser(arn) || SERVICE.test(arn)) return arn;
   const sentence = `ARN does not refer to a valid principal: ${arn}`;
   throw new KeyspanError('InvalidArnException', sentence);
 }

@@ -1,9 +1,10 @@
-import { KeyspanError } from '../../core/errors.js';
+import { ERRORS, KeyspanError } from '../../core/errors.js';
 import { isHsmKeyId, type HsmKeyId } from '../../core/ids.js';
 import { id, number, object, oneOf, text, type FormOf } from '../../protocol/form.js';
 import { WRAPPING_ALGORITHMS } from '../../protocol/aws/kms-members.js';
 import type { Sealer } from '../../store/sealed.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
+import { ExplainedError } from './explained-error.js';
 import type { KeyFact } from './records.js';
 import { SealedTokens } from './sealed-tokens.js';
 
@@ -44,7 +45,13 @@ export class ImportTokens {
   read(token: Uint8Array, { path }: Pick<KeyFact, 'path'>, nowSeconds: number): ImportTerms {
     const content = this.#tokens.read(token);
     const promised = content && decodeValue(content, terms);
-    if (promised?.key !== path) throw new KeyspanError('InvalidImportTokenException');
+    if (promised?.key !== path) {
+      const code = 'InvalidImportTokenException';
+      const reason = promised
+        ? 'the import token belongs to another key'
+        : 'the import token is damaged, still in base64, or from another installation';
+      throw new ExplainedError(code, reason, ERRORS[code]);
+    }
     if (promised.validTo <= nowSeconds) throw new KeyspanError('ExpiredImportTokenException');
     return promised;
   }

@@ -17,7 +17,6 @@ import {
   type EncryptionContext,
   type ParsedCiphertext,
 } from '../facts/ciphertext.js';
-import { wasConvertedToText } from '../facts/ciphertext-fault.js';
 import { invalid, unsupported } from '../facts/key-spec.js';
 import type { KeyFact } from '../facts/records.js';
 import type { KmsContext } from '../facts/request.js';
@@ -114,7 +113,10 @@ export interface GivenCiphertext {
   readonly ciphertext: ParsedCiphertext | undefined;
 }
 
-/** @throws InvalidCiphertextException, IncorrectKeyException */
+/**
+ * The caller has checked that the ciphertext names no other key.
+ * @throws InvalidCiphertextException
+ */
 export function openSource(
   kms: KmsContext,
   { key, blob, ciphertext }: GivenCiphertext,
@@ -128,13 +130,6 @@ export function openSource(
     return { material, vault: vaultOf(kms, material), step: { key: material.hsmKey, rsa } };
   }
   if (!ciphertext) throw invalidCiphertext();
-  if (ciphertext.keyId !== key.id) {
-    if (wasConvertedToText(blob)) throw invalidCiphertext();
-    throw new KeyspanError(
-      'IncorrectKeyException',
-      'The key ID in the request does not identify a CMK that can perform this operation.',
-    );
-  }
   const material = kms.facts.material(key, ciphertext.materialId);
   // no ciphertext is made with material that was never current
   if (!isHeld(material) || material.imported?.isPending) throw invalidCiphertext();

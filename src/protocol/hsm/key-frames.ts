@@ -146,6 +146,8 @@ export const keyFields = {
     kind: oneOf(...UNWRAP_KINDS, 'ml-dsa-private'),
     /** expected length of a secret key in bytes */
     length: optional(int({ min: 1, max: LIMITS.p11_object_max_bytes })),
+    /** with `length`: a longer secret key is accepted, up to this many bytes */
+    lengthMax: optional(int({ min: 1, max: LIMITS.p11_object_max_bytes })),
     /** KMS derives the id of the material from the new secret key's HMAC-SHA-256 of this */
     macOf: optional(bytes({ min: 1, max: 128 })),
     approval,

@@ -18,6 +18,17 @@ const bob = iam('user/bob');
 const decrypt = { GranteePrincipal: alice, Operations: ['Decrypt'] };
 
 describe('ListGrants', () => {
+  test('finds a grant to a service by its name', async () => {
+    await using at = await KmsFixture.open();
+    const { KeyId } = await at.createKey();
+    const service = 'dynamodb.us-east-1.amazonaws.com';
+    const principals = { GranteePrincipal: service, RetiringPrincipal: service };
+    await at.call('CreateGrant', { KeyId, ...decrypt });
+    await at.call('CreateGrant', { KeyId, ...decrypt, ...principals });
+    const { Grants } = await at.call('ListGrants', { KeyId, GranteePrincipal: service });
+    expect(Grants).toMatchObject([principals]);
+  });
+
   test('returns the terms of each grant, and no token', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();

@@ -46,7 +46,8 @@ describe('ReplicateKey', () => {
         ReplicaKeys: [],
       },
     });
-    await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
+    const untagged = await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
+    expect(untagged).not.toHaveProperty('ReplicaTags');
     at.time.civil += 5_000;
     const Tags = [{ TagKey: 'c', TagValue: 'd' }];
     const made = await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO, Tags });

@@ -125,7 +125,7 @@ describe('what a request wants a grant to say', () => {
   test.each([
     'alice',
     '111122223333',
-    'rds.us-east-1.amazonaws.com',
+    'rds.us-east-1.example.com',
     'arn:aws:iam::111122223333:group/all',
     'arn:aws:iam::111122223333:user/',
     'arn:aws:s3:::bucket',
@@ -145,6 +145,7 @@ describe('what a request wants a grant to say', () => {
     'arn:aws:iam::111122223333:role/aws-service-role/autoscaling.amazonaws.com/AutoScaling',
     'arn:aws:sts::111122223333:assumed-role/Deploy/session',
     'arn:aws:sts::111122223333:federated-user/Bob',
+    'rds.us-east-1.amazonaws.com',
   ])('takes %s as a principal', (arn) => expect(readGrantPrincipal(arn)).toBe(arn));
 });
 

@@ -37,13 +37,16 @@ const opened = async (CiphertextBlob: Uint8Array): Promise<Buffer> =>
 test('Decrypt', async () => {
   const { KeyId } = await at.createKey();
   const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Buffer.from('secret') });
-  expect(read(await at.call('Decrypt', { CiphertextBlob, Recipient })).toString()).toBe('secret');
+  const answer = await at.call('Decrypt', { CiphertextBlob, Recipient });
+  expect(read(answer).toString()).toBe('secret');
+  expect(answer).not.toHaveProperty('KeyMaterialId');
 });
 
 test('GenerateDataKey and GenerateDataKeyPair', async () => {
   const { KeyId } = await at.createKey();
   const made = await at.call('GenerateDataKey', { KeyId, KeySpec: 'AES_256', Recipient });
   expect(read(made)).toEqual(await opened(made.CiphertextBlob));
+  expect(made).not.toHaveProperty('KeyMaterialId');
   const KeyPairSpec = 'ECC_NIST_P256';
   const pair = await at.call('GenerateDataKeyPair', { KeyId, KeyPairSpec, Recipient });
   expect(read(pair)).toEqual(await opened(pair.PrivateKeyCiphertextBlob));
