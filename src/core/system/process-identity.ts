@@ -1,21 +1,37 @@
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
+import { readVariable } from './environment.js';
 
 /** Identifies a process even if its pid is reused later. */
 export interface ProcessIdentity {
   readonly pid: number;
+  /**
+   * Linux: clock ticks since boot. Elsewhere: what `ps` printed in the writer's time zone and
+   * locale, which releases up to 0.2.0 compare. Empty if unknown.
+   */
   readonly startedAt: string;
+  /** outside Linux: what `ps` printed in UTC and the C locale */
+  readonly startedUtc?: string;
+  /** for a file that has no `startedUtc`: when it was written, in milliseconds since 1970 */
+  readonly recordedMs?: number;
 }
 
 /** states of an ended process */
 const ENDED = new Set(['Z', 'X']);
+const UTC = { TZ: 'UTC0', LC_ALL: 'C' };
+/** Start times and the times of some file systems are rounded. */
+const ROUNDING_MS = 2_000;
+
+const hasProc = (): boolean => process.platform === 'linux';
 
 /**
  * The start time of a process, to detect a reused pid; `undefined` once it has ended, even if its
- * parent has not collected its exit status.
+ * parent has not collected its exit status; empty if it exists but `ps` fails.
  */
-export function startTime(pid: number): string | undefined {
-  if (process.platform !== 'linux') return startTimeFromPs(pid);
+export const startTime = (pid: number): string | undefined =>
+  hasProc() ? startTimeFromProc(pid) : startTimeFromPs(pid, UTC);
+
+function startTimeFromProc(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     // the command in parentheses may contain spaces; field 3 is the state, 22 the start time
@@ -26,29 +42,73 @@ export function startTime(pid: number): string | undefined {
   }
 }
 
-function startTimeFromPs(pid: number): string | undefined {
+function startTimeFromPs(pid: number, variables: NodeJS.ProcessEnv = {}): string | undefined {
   const fields = ['-o', 'stat=', '-o', 'lstart=', '-p', String(pid)];
-  const { status, stdout } = spawnSync('ps', fields, { encoding: 'utf8' });
-  if (status !== 0) return undefined;
+  const PATH = [readVariable('PATH'), '/bin', '/usr/bin'].filter(Boolean).join(':');
+  const env = { ...process.env, ...variables, PATH };
+  const { status, stdout } = spawnSync('ps', fields, { encoding: 'utf8', env });
+  if (status !== 0) return exists(pid) ? '' : undefined;
   const [state = '', ...began] = stdout.trim().split(/\s+/);
   return ENDED.has(state.slice(0, 1)) ? undefined : began.join(' ');
 }
 
-export const ownIdentity = (): ProcessIdentity => ({
-  pid: process.pid,
-  startedAt: startTime(process.pid) ?? '',
-});
+function exists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
+  }
+}
 
-export const isRunning = ({ pid, startedAt }: ProcessIdentity): boolean =>
-  startTime(pid) === startedAt;
+export function identify(pid: number): ProcessIdentity {
+  const started = startTime(pid) ?? '';
+  if (hasProc()) return { pid, startedAt: started };
+  return { pid, startedAt: startTimeFromPs(pid) ?? '', startedUtc: started };
+}
+
+export const ownIdentity = (): ProcessIdentity => identify(process.pid);
+
+/** Whether the process is known to be running, so that it is safe to send it a signal. */
+export const isRunning = (identity: ProcessIdentity): boolean => check(identity) === 'running';
+
+/** Whether the process is known to have ended, so that it is safe to delete its files. */
+export const hasEnded = (identity: ProcessIdentity): boolean => check(identity) === 'ended';
+
+function check(identity: ProcessIdentity): 'running' | 'ended' | 'unknown' {
+  const started = startTime(identity.pid);
+  if (started === undefined) return 'ended';
+  const recorded = identity.startedUtc ?? identity.startedAt;
+  if (started === '' || recorded === '') return 'unknown';
+  const isLocalTime = !hasProc() && identity.startedUtc === undefined;
+  const isSame = isLocalTime ? matchesLocalTime(identity, started) : started === recorded;
+  return isSame ? 'running' : 'ended';
+}
+
+/**
+ * Compares with a start time in an unknown time zone and locale. Zones differ by multiples of 15
+ * minutes, and every locale prints the seconds after the minutes. A process that reuses the pid
+ * matches that by chance, but it started after the file was written.
+ */
+function matchesLocalTime({ startedAt, recordedMs }: ProcessIdentity, utc: string): boolean {
+  const started = new Date(`${utc} UTC`);
+  if (recordedMs !== undefined && started.getTime() > recordedMs + ROUNDING_MS) return false;
+  const numbers = (startedAt.match(/\d+/g) ?? []).map(Number);
+  return numbers.some(
+    (minutes, at) =>
+      (minutes - started.getUTCMinutes()) % 15 === 0 && numbers[at + 1] === started.getUTCSeconds(),
+  );
+}
 
 /** Reads the identity of a process from a file. */
 export function readIdentity(path: string): ProcessIdentity | undefined {
   try {
     const said = JSON.parse(readFileSync(path, 'utf8')) as Partial<ProcessIdentity> | null;
-    const { pid, startedAt } = said ?? {};
+    const { pid, startedAt, startedUtc } = said ?? {};
     if (!Number.isSafeInteger(pid) || typeof startedAt !== 'string') return undefined;
-    return { pid: pid as number, startedAt };
+    const identity = { pid: pid as number, startedAt };
+    if (hasProc()) return identity;
+    if (typeof startedUtc === 'string') return { ...identity, startedUtc };
+    return { ...identity, recordedMs: statSync(path).mtimeMs };
   } catch {
     return undefined;
   }

@@ -6,7 +6,7 @@ import { monotonic } from '../../core/clock.js';
 import { pause, type Deadline, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { isRunning, readIdentity, startTime } from '../../core/system/process-identity.js';
+import { identify, isRunning, readIdentity } from '../../core/system/process-identity.js';
 import { HSM_PID_FILE } from '../../core/system/home.js';
 import { accept } from '../../protocol/form.js';
 import { HEARTBEAT_FD, failed, listening, type Launch, type Launched } from './launch.js';
@@ -132,7 +132,7 @@ export class HsmProcess {
   #remember(): void {
     const { pid } = this.#child;
     if (pid === undefined) return;
-    const line = JSON.stringify({ pid, startedAt: startTime(pid) ?? '' });
+    const line = JSON.stringify(identify(pid));
     writeFileSync(join(this.#directory, HSM_PID_FILE), line, { mode: 0o600 });
   }
 

@@ -1,11 +1,14 @@
-import { writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import {
   findRunning,
+  hasEnded,
   isRunning,
   ownIdentity,
   readIdentity,
+  type ProcessIdentity,
 } from '../../../src/core/system/process-identity.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -28,4 +31,61 @@ test('reads the identity in a file, if there is one', () => {
   expect(findRunning(path)).toEqual(own);
   writeFileSync(path, JSON.stringify({ ...own, startedAt: '1' }));
   expect(findRunning(path)).toBeUndefined();
+});
+
+describe('with ps, as on macOS', () => {
+  const { platform } = process;
+  beforeEach(() => void Object.defineProperty(process, 'platform', { value: 'darwin' }));
+  afterEach(() => {
+    Object.defineProperty(process, 'platform', { value: platform });
+    vi.unstubAllEnvs();
+  });
+
+  /** Writes this process's identity in one time zone, and moves to another. */
+  function record(zone: string, change = (own: ProcessIdentity): object => own): string {
+    const path = join(temporaryDirectory(), 'process');
+    vi.stubEnv('TZ', zone);
+    writeFileSync(path, JSON.stringify(change(ownIdentity())));
+    vi.stubEnv('TZ', 'EST5');
+    return path;
+  }
+  const released = ({ pid, startedAt }: ProcessIdentity): object => ({ pid, startedAt });
+
+  test.each(['UTC0', 'JST-9', 'NPT-5:45'])('recognizes a process recorded in %s', (zone) => {
+    expect(findRunning(record(zone))).toBeDefined();
+    expect(findRunning(record(zone, released))).toBeDefined();
+  });
+
+  test.each(['Sa 26 Dez $1:$2:$3 2026', '2026년 12월 26일 $1시 $2분 $3초'])(
+    'recognizes what a release wrote as %s',
+    (format) => {
+      const path = record('JST-9', ({ pid, startedAt }) => ({
+        pid,
+        startedAt: startedAt.replace(/.* (\d+):(\d+):(\d+) .*/, format),
+      }));
+      expect(findRunning(path)).toBeDefined();
+    },
+  );
+
+  test('still writes the local time that releases compare', () => {
+    vi.stubEnv('TZ', 'JST-9');
+    const printed = execFileSync('ps', ['-o', 'lstart=', '-p', String(process.pid)]).toString();
+    expect(ownIdentity().startedAt).toBe(printed.trim().replaceAll(/\s+/g, ' '));
+  });
+
+  test('tells a process from an earlier one with the same pid', () => {
+    expect(hasEnded({ ...ownIdentity(), startedUtc: 'Thu Jan 1 00:00:00 1970' })).toBe(true);
+    const path = record('UTC0', released);
+    utimesSync(path, 1_000, 1_000);
+    expect(findRunning(path)).toBeUndefined();
+  });
+
+  test('does not take a process for ended because ps fails', () => {
+    const own = ownIdentity();
+    const folder = temporaryDirectory();
+    writeFileSync(join(folder, 'ps'), '#!/bin/sh\nexit 1', { mode: 0o755 });
+    vi.stubEnv('PATH', folder);
+    expect([isRunning(own), hasEnded(own)]).toEqual([false, false]);
+    expect(hasEnded({ ...own, pid: 2 ** 30 })).toBe(true);
+  });
 });
