@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { rootArn } from '../core/arn.js';
 import { joinParts } from '../core/commit.js';
 import { KeyspanError } from '../core/errors.js';
+import { createExclusively } from '../core/system/exclusive-file.js';
 import { ownUserId, type Home } from '../core/system/home.js';
 import { isPermanent, removeState } from '../core/system/home-contents.js';
 import { isRunning, ownIdentity, readIdentity } from '../core/system/process-identity.js';
@@ -63,13 +64,7 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
 
 /** The mark names its daemon, because the in-memory store of an ephemeral home cannot be locked. */
 function markEphemeral(home: Home): void {
-  try {
-    const content = JSON.stringify(ownIdentity());
-    writeFileSync(home.ephemeralMark, content, { mode: 0o600, flag: 'wx' });
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw inUse(home);
-    throw error;
-  }
+  if (!createExclusively(home.ephemeralMark, JSON.stringify(ownIdentity()))) throw inUse(home);
 }
 
 /**

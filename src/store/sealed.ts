@@ -6,10 +6,11 @@ import {
   scrypt,
   type ScryptOptions,
 } from 'node:crypto';
-import { link, mkdir, open, readFile, stat, unlink } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { wipe } from '../core/bytes.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
+import { createExclusively } from '../core/system/exclusive-file.js';
 
 const KEY_BYTES = 32;
 const IV_BYTES = 12;
@@ -150,19 +151,10 @@ async function createFile(path: string, passphrase: string | undefined): Promise
     passphrase === undefined
       ? Buffer.concat([Buffer.of(FILE_CLEAR), key])
       : await sealFile(key, passphrase);
-  const draft = `${path}.${randomBytes(6).toString('hex')}`;
-  const handle = await open(draft, 'wx', 0o600);
   try {
-    await handle.writeFile(content);
-    await handle.sync();
-    // unlike a rename, a link never replaces a key that another process has just created
-    await link(draft, path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EEXIST') throw error;
-    });
+    createExclusively(path, content);
   } finally {
     wipe(key, content);
-    await handle.close();
-    await unlink(draft);
   }
 }
 

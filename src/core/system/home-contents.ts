@@ -31,7 +31,8 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   [LOGS, (name) => name === 'daemon.log' || (name.endsWith('.log') && isHsmId(stem(name)))],
 ]);
 
-const OWN_FILES = /^(ephemeral(\.\d+)?|daemon\.json(\.new)?|attestation-root\.pem)$/;
+const OWN_FILES =
+  /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
 
 /**
  * Files that do not make a folder count as used: of an empty disk, version control or a file

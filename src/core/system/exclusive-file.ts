@@ -1,0 +1,22 @@
+import { randomBytes } from 'node:crypto';
+import { linkSync, rmSync, writeFileSync } from 'node:fs';
+
+/**
+ * Creates a private file unless it exists. If several processes do so at once, one succeeds, and
+ * none sees a partly written file.
+ * @returns whether this call created it
+ */
+export function createExclusively(path: string, content: string | Uint8Array): boolean {
+  const draft = `${path}.${randomBytes(6).toString('hex')}`;
+  try {
+    writeFileSync(draft, content, { mode: 0o600, flag: 'wx', flush: true });
+    // unlike a rename, a link never replaces a file that another process has just created
+    linkSync(draft, path);
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
+    throw error;
+  } finally {
+    rmSync(draft, { force: true });
+  }
+}
