@@ -4,12 +4,12 @@ import { CURVES, CURVE_NAMES, type Curve } from '../../core/curves.js';
 import { mlDsaOfCkp, type MlDsaSet } from '../../core/post-quantum.js';
 import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
 import type { FlagTemplate, KeyObject } from '../../protocol/hsm/key-frames.js';
+import { splitLabel } from '../../protocol/hsm/labels.js';
 import {
   AES_LENGTHS,
   DES3_BYTES,
   FLAGS,
   FLAG_NAMES,
-  LABEL_MAX_CHARS,
   SECRET_LENGTH_MAX,
   withFlag,
   type FlagName,
@@ -297,17 +297,7 @@ function labelOf(template: Template): { readonly label: string; readonly raw?: U
   return splitLabel(bytes);
 }
 
-export function splitLabel(bytes: Uint8Array): { label: string; raw?: Uint8Array } {
-  const label = Buffer.from(bytes).toString('utf8');
-  const isText = Buffer.compare(Buffer.from(label, 'utf8'), bytes) === 0;
-  if (isText && label.length <= LABEL_MAX_CHARS && isPrintable(label)) return { label };
-  const shown = label.replaceAll(UNPRINTABLE, '');
-  return { label: shown.slice(0, LABEL_MAX_CHARS), raw: bytes };
-}
-
-// eslint-disable-next-line no-control-regex -- they are what is looked for
-const UNPRINTABLE = /[\u0000-\u001f\u007f\ufffd]/g;
-const isPrintable = (text: string): boolean => text.search(UNPRINTABLE) < 0;
+export { splitLabel };
 
 /** Nested templates can only contain flags. @throws P11Failure ATTRIBUTE_VALUE_INVALID */
 export function flagTemplate(value: P11Value): FlagTemplate {

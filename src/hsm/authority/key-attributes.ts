@@ -1,6 +1,7 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NewKeyAttributes, RecordChange } from '../../protocol/hsm/key-frames.js';
+import { withoutRawLabel } from '../../protocol/hsm/labels.js';
 import {
   newKeyFlags,
   newPkcs11Flags,
@@ -153,13 +154,14 @@ export function changedObject(
     return refuseValue(set.name, set.value);
   }
   const flags = set ? withFlag(object.flags, set.name, set.value) : object.flags;
+  const kept = label === undefined ? object : withoutRawLabel(object);
   const changed = {
-    ...object,
+    ...kept,
     flags,
     ...(id && { id }),
     ...(wrapTemplate && { wrapTemplate }),
     ...(unwrapTemplate && { unwrapTemplate }),
-    ...mergeExtra(object.extra, extra),
+    ...mergeExtra(kept.extra, extra),
   };
   return checkExtraAttributes(changed.extra) ?? { object: changed };
 }

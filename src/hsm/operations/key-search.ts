@@ -1,6 +1,7 @@
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeySummary, HsmKeyFilter, KeyInfo } from '../../protocol/hsm/key-frames.js';
 import { attributesOf } from '../../protocol/hsm/key-description.js';
+import { restoreLabel } from '../../protocol/hsm/labels.js';
 import { isFlagName, isKeyClass, withFlag } from '../../protocol/hsm/objects.js';
 import type { Session } from '../authority/authority.js';
 import { maySee, objectOf } from '../authority/key-authority.js';
@@ -34,7 +35,8 @@ export function compileFilter({ reference, attributes }: HsmKeyFilter): Test {
     if (isFlagName(name) && (text === 'true' || text === 'false')) {
       mask = withFlag(mask, name, true);
       flags = withFlag(flags, name, text === 'true');
-    } else if (name === 'label') tests.push(({ record }) => record.label === text);
+    } else if (name === 'label')
+      tests.push(({ record, object }) => restoreLabel(record.label, object) === text);
     else if (name === 'class') tests.push(({ object }) => object.class === text);
     else if (name === 'key-type') tests.push(({ object }) => object.type === text);
     else others.push([name, text.toLowerCase()]);
@@ -96,11 +98,11 @@ export function findKeys(
 const summaryOf = ({ record, object }: FoundKey): KeySummary => ({
   id: record.id,
   reference: object.reference,
-  label: record.label,
+  label: restoreLabel(record.label, object),
 });
 
 /** A key as shown to users who may see it. */
 export function keyInfoOf({ record, object }: FoundKey): KeyInfo {
   const { id, owner, sharedWith, label, revision } = record;
-  return { id, owner, sharedWith, label, revision, object };
+  return { id, owner, sharedWith, label: restoreLabel(label, object), revision, object };
 }
