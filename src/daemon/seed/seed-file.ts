@@ -41,6 +41,7 @@ export async function readSeed(path: string): Promise<Seed> {
 export async function parseSeed(content: string): Promise<Seed> {
   try {
     const value = (await parseInputYaml(content)) ?? {};
+    if (isLocalKmsSeed(value)) throw refused(LOCAL_KMS);
     return seedForm(sectionsOf(value));
   } catch (error) {
     if (error instanceof InputError) throw refused(error.message);
@@ -49,6 +50,18 @@ export async function parseSeed(content: string): Promise<Seed> {
     const hint = what === 'is not a text' ? ': numbers, true and false need quotes' : '';
     throw refused(path.length === 0 ? `it ${what}` : `${pathOf(path)}: ${what}${hint}`);
   }
+}
+
+const LOCAL_KMS =
+  'it is a seed file of local-kms, which Keyspan does not read. See docs/ci.md for the format.';
+
+/** local-kms has the sections `Keys`, grouped by kind, and `Aliases`. */
+function isLocalKmsSeed(value: unknown): boolean {
+  const { Keys, Aliases } = value as { Keys?: unknown; Aliases?: unknown };
+  const first = (list: unknown): unknown => (Array.isArray(list) ? list[0] : undefined);
+  const has = (one: unknown, name: string): boolean => Object.hasOwn(Object(one) as object, name);
+  const hasKeys = has(Keys, 'Symmetric') || has(Keys, 'Asymmetric') || has(first(Keys), 'Metadata');
+  return hasKeys || has(first(Aliases), 'AliasName');
 }
 
 /** Removes members that start with `x-`, which hold YAML anchors, and empty sections. */

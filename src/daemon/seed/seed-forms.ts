@@ -1,5 +1,6 @@
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { parseInputJson } from '../../core/text/input-json.js';
 import { FormError, mapOf, object, text, type Form } from '../../protocol/form.js';
 
 /** Forms that several parts of a seed share. */
@@ -36,9 +37,18 @@ export const policy =
   (check: (json: string) => unknown): Form<string> =>
   (value) => {
     const json = typeof value === 'string' ? value : JSON.stringify(value);
+    if (typeof value === 'string') checkJson(value);
     asForm(() => check(json));
     return json;
   };
+
+function checkJson(json: string): void {
+  try {
+    parseInputJson(json);
+  } catch (error) {
+    throw new FormError(`the policy is not valid JSON: ${(error as Error).message}`);
+  }
+}
 
 /** Converts refusals of a service to form errors. */
 export function asForm<T>(read: () => T): T {

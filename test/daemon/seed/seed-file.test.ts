@@ -222,7 +222,7 @@ describe('errors name the location and the problem', () => {
     [{ materail: HEX }, `keys[0].materail: is unknown; valid members are ${none}`],
     [{ enabled: 'yes' }, 'keys[0].enabled: is neither true nor false'],
     [{ rotation: 89 }, 'keys[0].rotation: must be a whole number from 90 to 2560'],
-    [{ policy: '{' }, 'keys[0].policy: Syntax errors in policy.'],
+    [{ policy: '{' }, 'keys[0].policy: the policy is not valid JSON: line 1'],
     [{ policy: 7 }, 'keys[0].policy: The policy '],
     [
       { tags: { team: 7 } },
@@ -354,4 +354,16 @@ describe('a file', () => {
       message: expect.stringContaining('it has more than ') as string,
     });
   });
+});
+
+test.each([
+  'Keys: {Symmetric: {Aes: []}}',
+  'Keys: [{Metadata: {KeyId: a}}]',
+  'Aliases: [{AliasName: alias/a, TargetKeyId: a}]',
+])('a seed of local-kms is named as such: %s', async (text) => {
+  expect(await refusal(text)).toContain('a seed file of local-kms');
+});
+
+test('a JSON error in a policy names its line', async () => {
+  expect(await refusal(keyOf({ policy: '{\n"Statement": [],\n}' }))).toContain('line 3, column 1');
 });
