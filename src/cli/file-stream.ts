@@ -1,11 +1,15 @@
 import { randomBytes } from 'node:crypto';
-import { constants, createReadStream, rmSync } from 'node:fs';
-import { access, chmod, open, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises';
+import { constants, createReadStream, rmSync, write } from 'node:fs';
+import { access, chmod, open, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
 import { toFileError, withFileAsync } from '../core/text/input-file.js';
+import { findOutput, reachesStandardOutput, standardStream } from './files/file-target.js';
 
 const READ_BYTES = 256 * 1024;
+
+const writeTo = promisify(write);
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -38,8 +42,8 @@ async function* read(file: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-export const isStandardOutput = (output: string | undefined): output is '-' | undefined =>
-  output === undefined || output === '-';
+export const isStandardOutput = (output: string | undefined): boolean =>
+  output === undefined || output === '-' || reachesStandardOutput(output);
 
 /** @throws KeyspanUsage when `what` would go to a terminal */
 export function refuseTerminal(output: string | undefined, what: string): void {
@@ -49,22 +53,24 @@ export function refuseTerminal(output: string | undefined, what: string): void {
 
 /**
  * Writes a stream to its destination. A file appears completely or not at all: the data goes to a
- * temporary file next to it, which is renamed at the end or removed after an error. Standard output
- * and devices get the data as it comes.
+ * temporary file next to it, which is renamed at the end or removed after an error. Descriptors,
+ * pipes and devices get the data as it comes.
  * @returns the number of bytes written
  */
 export async function writeOutput(source: Chunks, output: string | undefined): Promise<number> {
-  if (isStandardOutput(output)) return await writeStandardOutput(source);
-  const target = await written(output, () => findTarget(output));
-  if (target.kind === 'device') {
-    const device = await written(output, () => open(target.path, 'w'));
-    try {
-      return await writeAll(source, device, output);
-    } finally {
-      await device.close();
-    }
+  if (output === undefined || output === '-') return await writeStandard(source, process.stdout);
+  const target = findOutput(output);
+  if (target.kind === 'file') return await writeBeside(source, { ...target, output });
+  if (target.kind === 'descriptor') {
+    const standard = standardStream(target.fd);
+    return await (standard ? writeStandard(source, standard) : writeAll(source, target.fd, output));
   }
-  return await writeBeside(source, { ...target, output });
+  const stream = await written(output, () => open(target.path, 'a'));
+  try {
+    return await writeAll(source, stream.fd, output);
+  } finally {
+    await stream.close();
+  }
 }
 
 /**
@@ -84,7 +90,7 @@ async function writeBeside(
   const file = await written(output, () => open(partial, 'wx'));
   const release = removeOnSignal(partial);
   try {
-    const bytes = await writeAll(source, file, output);
+    const bytes = await writeAll(source, file.fd, output);
     await written(output, async () => {
       await file.sync();
       await file.close();
@@ -101,12 +107,12 @@ async function writeBeside(
   }
 }
 
-async function writeAll(source: Chunks, file: FileHandle, output: string): Promise<number> {
+async function writeAll(source: Chunks, fd: number, output: string): Promise<number> {
   let bytes = 0;
   for await (const chunk of source) {
     await written(output, async () => {
       for (let at = 0; at < chunk.length;) {
-        at += (await file.write(chunk, at, chunk.length - at)).bytesWritten;
+        at += (await writeTo(fd, chunk, at, chunk.length - at)).bytesWritten;
       }
     });
     bytes += chunk.length;
@@ -114,30 +120,15 @@ async function writeAll(source: Chunks, file: FileHandle, output: string): Promi
   return bytes;
 }
 
-async function writeStandardOutput(source: Chunks): Promise<number> {
+async function writeStandard(source: Chunks, stream: NodeJS.WriteStream): Promise<number> {
   let bytes = 0;
   for await (const chunk of source) {
     bytes += chunk.length;
     await new Promise<void>((resolve, reject) => {
-      process.stdout.write(chunk, (error) => (error ? reject(error) : resolve()));
+      stream.write(chunk, (error) => (error ? reject(error) : resolve()));
     });
   }
   return bytes;
-}
-
-/** Resolves links, and detects devices, which must not be replaced by a file. */
-async function findTarget(
-  output: string,
-): Promise<{ kind: 'file' | 'device'; path: string; mode: number | undefined }> {
-  try {
-    const path = await realpath(output);
-    const found = await stat(path);
-    if (found.isDirectory()) throw new KeyspanError('KeyspanUsage', `${output} is a directory`);
-    return { kind: found.isFile() ? 'file' : 'device', path, mode: found.mode & 0o777 };
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    return { kind: 'file', path: output, mode: undefined };
-  }
 }
 
 /** Removes the partial file on Ctrl-C and other signals. */

@@ -10,6 +10,7 @@ import type { Outcome } from '../support/command.js';
 import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
 import { FrameClient } from '../support/hsm-host.js';
 import { quickKeyspan } from '../support/quick-command.js';
+import { inShell } from '../support/shell.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const PASSPHRASE = 'correct horse';
@@ -169,15 +170,26 @@ describe('backup', () => {
 
 test.each([
   ['/nowhere/x', 'there is no such folder (ENOENT)'],
-  ['/dev/full', 'it is a device'],
-  ['/', 'it is a folder'],
+  ['/', 'it is a folder (EISDIR)'],
 ])('export to %s fails with a reason', async (path, why) => {
   const { id } = await firstBackup();
   const key = file('passphrase', PASSPHRASE);
   const { code, stderr } = await run(['export', id, '-o', path, '--passphrase-file', key]);
-  expect(code).toBe(254);
+  expect(code).toBe(252);
   const message = `The file ${path} cannot be written: ${why}`;
   expect(JSON.parse(stderr)).toEqual({ error: { code: 'KeyspanUsage', message } });
+});
+
+test('a backup can be exported to a pipe and imported from one', async () => {
+  const { id } = await firstBackup();
+  const key = `--passphrase-file ${file('passphrase', PASSPHRASE)}`;
+  const script = `keyspan backup export ${id} -o /dev/stdout ${key} |
+    keyspan backup import /dev/stdin --region eu-north-1 ${key}
+    keyspan backup export ${id} -o /dev/full ${key} || ls -A "$TMPDIR"`;
+  const env = { KEYSPAN_HOME: here.home.root, TMPDIR: temporaryDirectory() };
+  const { stdout, stderr } = await inShell(script, { env });
+  expect(stdout).toMatch(/^Imported backup-[^\n]+\n$/);
+  expect(stderr).toContain('/dev/full cannot be written: the disk is full');
 });
 
 test('an exported backup can be imported into the same installation', async () => {

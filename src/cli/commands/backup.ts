@@ -1,9 +1,15 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ServiceError } from '../../client/service-error.js';
+import { LIMITS } from '../../core/limits.js';
 import { findHome, type Home } from '../../core/system/home.js';
+import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
+import { writeOutput } from '../file-stream.js';
+import { DaemonFile } from '../files/daemon-file.js';
+import { findOutput, reachesStandardOutput } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson, table } from '../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../terminal/passphrase.js';
@@ -35,12 +41,23 @@ export async function exportBackup(
 ): Promise<number> {
   const { id, out } = options;
   const passphrase = await newPassphrase(options.passphraseFile);
-  const params = { id, path: resolve(out), passphrase };
-  const backup = await callLongRunning(findHome(options.home), 'BackupExport', params);
+  const home = findHome(options.home);
+  const path = findExportPath(out);
+  using file = new DaemonFile(out, path);
+  const params = { id, path: file.path, passphrase };
+  const backup = await file.during(callLongRunning(home, 'BackupExport', params));
+  if (path === undefined) await writeOutput(readChunks(file.path), out);
+  if (reachesStandardOutput(out)) return EXIT.ok;
   if (options.json) printJson(backup);
   else
     print(line`${backup.id} was written to ${out}. Anyone with the passphrase can use its keys.`);
   return EXIT.ok;
+}
+
+/** The regular file that the daemon replaces; undefined for output that this process writes. */
+function findExportPath(out: string): string | undefined {
+  const target = findOutput(out);
+  return target.kind === 'file' ? target.path : undefined;
 }
 
 export async function importBackup(
@@ -48,8 +65,12 @@ export async function importBackup(
 ): Promise<number> {
   const { file, region } = options;
   const passphrases = await knownPassphrases(options.passphraseFile);
-  const params = { path: resolve(file), ...(region !== undefined && { region }) };
-  const backup = await importBy(findHome(options.home), params, passphrases);
+  // the daemon reports a missing file, with its own error code
+  using input = existsSync(file)
+    ? DaemonFile.forInput(file, LIMITS.backup_file_max_bytes)
+    : new DaemonFile(file, resolve(file));
+  const params = { path: input.path, ...(region !== undefined && { region }) };
+  const backup = await input.during(importBy(findHome(options.home), params, passphrases));
   if (options.json) printJson(backup);
   else print(line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`);
   return EXIT.ok;

@@ -1,8 +1,9 @@
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withFileAsync } from '../../core/text/input-file.js';
 import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
+import { writeOutputFile } from '../files/file-target.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
@@ -29,18 +30,10 @@ export async function issueCertificate(
     privateKey: join(out, 'client.key'),
     serverCa: join(out, 'customerCA.crt'),
   };
-  await replaceFile(files.privateKey, issued.privateKey, 0o600);
-  await replaceFile(files.certificate, issued.certificate, 0o644);
-  await replaceFile(files.serverCa, issued.serverCa, 0o644);
+  writeOutputFile(files.privateKey, issued.privateKey, { isPrivate: true });
+  writeOutputFile(files.certificate, issued.certificate, { mode: 0o644 });
+  writeOutputFile(files.serverCa, issued.serverCa, { mode: 0o644 });
   if (options.json) printJson(files);
   else print(Object.values(files).join('\n'));
   return EXIT.ok;
-}
-
-/** Replaces a file: writing to an existing one would keep its mode. */
-async function replaceFile(path: string, text: string, mode: number): Promise<void> {
-  await withFileAsync(path, 'written', async () => {
-    await rm(path, { force: true });
-    await writeFile(path, text, { mode, flag: 'wx' });
-  });
 }

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
-import { withFile } from '../../core/text/input-file.js';
+import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
 import { examine } from './examination.js';
 import { moduleText } from './module-text.js';
@@ -10,7 +10,6 @@ import { applicationSocket } from './module.js';
 import { applicationModule } from './own-module.js';
 import { probe, type ProbeOptions } from './probe.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
-import { writeFileSync } from 'node:fs';
 
 /** Commands that examine any PKCS #11 module. */
 
@@ -49,10 +48,10 @@ export async function pkcs11Probe(
     throw new KeyspanError('KeyspanRefused', `HSMs cannot stand on ${library}.`);
   }
   const { out } = options;
-  if (out === undefined) printJson(profile);
+  if (out === undefined || reachesStandardOutput(out)) printJson(profile);
   else {
     const text = `${JSON.stringify(profile, null, 2)}\n`;
-    withFile(out, 'written', () => writeFileSync(out, text));
+    writeOutputFile(out, text);
     print(`HSMs stand on it with KEYSPAN_HSM_MODULE=${resolve(out)}`);
   }
   return EXIT.ok;

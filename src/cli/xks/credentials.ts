@@ -4,7 +4,8 @@ import { findHome } from '../../core/system/home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
-import { writePrivateFile } from '../cloudhsm/user-files.js';
+import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
+import { checkPolicySyntax } from '../files/policy-file.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson, table } from '../terminal/output.js';
 import { Terminal } from '../terminal/terminal.js';
@@ -34,13 +35,13 @@ export async function createCredential(
   const home = findHome(options.home);
   const params = { path: pathOf(options), user, policy };
   const made = await callAdmin(home, 'XksCredentialCreate', params);
-  if (out === undefined) {
+  if (out === undefined || reachesStandardOutput(out)) {
     printJson(made);
     return EXIT.ok;
   }
   const { AccessKeyId: accessKeyId } = made.XksProxyAuthenticationCredential;
   try {
-    writePrivateFile(out, `${JSON.stringify(made, null, 2)}\n`);
+    writeOutputFile(out, `${JSON.stringify(made, null, 2)}\n`, { isPrivate: true });
   } catch (error) {
     // nobody knows its secret
     await callAdmin(home, 'XksCredentialDelete', { accessKeyId });
@@ -63,7 +64,11 @@ async function passwordOf({ passwordFile }: { readonly passwordFile?: string }):
   throw new KeyspanError('KeyspanUsage', 'No password was given.');
 }
 
-const readPolicy = (path: string): string => readInputFile(path, LIMITS.settings_file_max_bytes);
+function readPolicy(path: string): string {
+  const policy = readInputFile(path, LIMITS.settings_file_max_bytes);
+  checkPolicySyntax(policy, path);
+  return policy;
+}
 
 export async function listCredentials(options: SharedOptions): Promise<number> {
   const { tenants } = await callAdmin(findHome(options.home), 'XksCredentialList');

@@ -7,6 +7,7 @@ const CHUNK_BYTES = 1 << 16;
 /** The system's error codes in words. */
 const REASONS: Readonly<Record<string, string>> = {
   EACCES: 'permission is denied',
+  EBADF: 'its descriptor is not open for that',
   EBUSY: 'it is in use',
   EDQUOT: 'the disk quota is exceeded',
   EEXIST: 'the file already exists',

@@ -1,0 +1,18 @@
+import { KeyspanError } from '../../core/errors.js';
+import { parseInputJson } from '../../core/text/input-json.js';
+import { normalizeLineEnds } from '../../core/text/input-text.js';
+
+/**
+ * Reports a JSON error with its line and column. The service, like AWS, does not say where it is.
+ * @param file where the policy came from
+ * @throws KeyspanError MalformedPolicyDocumentException, as the service would
+ */
+export function checkPolicySyntax(policy: string, file?: string): void {
+  try {
+    parseInputJson(normalizeLineEnds(policy));
+  } catch (cause) {
+    const subject = file === undefined ? 'The policy' : `The policy in ${file}`;
+    const message = `${subject} is not valid JSON: ${(cause as Error).message}`;
+    throw new KeyspanError('MalformedPolicyDocumentException', message, { cause });
+  }
+}
