@@ -1,0 +1,80 @@
+import { formatBase64 } from '../../core/bytes.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { readInputFile } from '../../core/text/input-file.js';
+import { decodeJson, parseInputJson } from '../../core/text/input-json.js';
+import { decodeText } from '../../core/text/input-text.js';
+import { findSimilarName } from '../../core/text/similar-name.js';
+import { isKmsAction, KMS_ACTIONS } from '../../protocol/aws/kms.js';
+import { structure, type Members, type Shape } from '../../protocol/aws/shapes.js';
+import { checkPolicySyntax } from './policy-file.js';
+
+/**
+ * Reads the parameters of `keyspan call` from JSON or a `file://` URL, and inserts the files that
+ * their fields name. KMS ignores unknown fields, as AWS does, so they are refused here.
+ * @throws KeyspanError KeyspanUsage, MalformedPolicyDocumentException; FileError, InputError
+ */
+export function readParams(action: string, text: string): Record<string, unknown> {
+  const params = text.startsWith('file://') ? readNamed(text, decodeJson) : parseGiven(text);
+  if (typeof params !== 'object' || params === null || Array.isArray(params)) {
+    throw new KeyspanError('KeyspanUsage', 'the parameters are not a JSON object');
+  }
+  const shape = isKmsAction(action) ? structure<Members>(KMS_ACTIONS[action]) : undefined;
+  return readValue(params, shape, action) as Record<string, unknown>;
+}
+
+function parseGiven(text: string): unknown {
+  try {
+    return parseInputJson(text);
+  } catch (cause) {
+    const message = `the parameters are not JSON: ${(cause as Error).message}`;
+    throw new KeyspanError('KeyspanUsage', message, { cause });
+  }
+}
+
+/**
+ * The nesting was limited during parsing.
+ * @param shape undefined for an unknown action or a value of the wrong type, which KMS refuses
+ * @param path for messages: `CreateKey.Tags[0]`
+ */
+function readValue(value: unknown, shape: Shape | undefined, path: string): unknown {
+  // KMS's only maps are encryption contexts. Like tag values they may well hold URLs, and they are
+  // not secret: a file's content would end up in the audit log.
+  if (shape?.kind === 'map' || path.endsWith('.TagValue')) return value;
+  if (typeof value === 'string') return readString(value, path);
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) {
+    const item = shape?.kind === 'list' ? shape.of : undefined;
+    return value.map((one, at) => readValue(one, item, `${path}[${at}]`));
+  }
+  const fields = shape?.kind === 'structure' ? shape.members : undefined;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, field]) => {
+      if (fields && !Object.hasOwn(fields, name)) throw unknownField(path, name, fields);
+      return [name, readValue(field, fields?.[name], `${path}.${name}`)];
+    }),
+  );
+}
+
+/** `fileb://` reads a file as a blob, `file://` as text. */
+function readString(value: string, path: string): string {
+  if (value.startsWith('fileb://')) return readNamed(value, formatBase64);
+  const isFile = value.startsWith('file://');
+  const text = isFile ? readNamed(value, decodeText) : value;
+  if (path.endsWith('.Policy') && text !== '') {
+    checkPolicySyntax(text, isFile ? urlPath(value) : undefined);
+  }
+  return text;
+}
+
+function unknownField(path: string, name: string, fields: Members): KeyspanError {
+  const known = Object.keys(fields);
+  const similar = findSimilarName(name, known);
+  const advice = similar ? `Did you mean "${similar}"?` : `Its fields are ${known.join(', ')}.`;
+  return new KeyspanError('KeyspanUsage', `${path} has no field "${name}". ${advice}`);
+}
+
+const urlPath = (url: string): string => url.slice(url.indexOf('//') + 2);
+
+const readNamed = <T>(url: string, read: (bytes: Buffer) => T): T =>
+  readInputFile(urlPath(url), LIMITS.params_file_max_bytes, read);
