@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { TOOLS } from '../../src/cli/commands/pkcs11.js';
+import { TOOLS } from '../../src/cli/pkcs11/configuration.js';
 import { diagnose } from '../../src/cli/pkcs11/doctor.js';
 import {
   addressOf,

@@ -1,31 +1,17 @@
-import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { packageFile } from '../../core/package-file.js';
-import { withFile } from '../../core/text/input-file.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
+import { writeOutputFile } from '../files/file-target.js';
+import { formatConfiguration, isJavaPath, type Tool } from '../pkcs11/configuration.js';
 import { diagnose } from '../pkcs11/doctor.js';
 import { addressOf, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule, isFoundWithoutSocket } from '../pkcs11/own-module.js';
 import { forwardApplications, type ForwardOptions } from '../pkcs11/forward.js';
 import { pipeApplication, type RemoteOptions } from '../pkcs11/stdio.js';
 import { formatVariables, pkcs11Variables } from './env.js';
-
-/** The templates in native-config/pkcs11 for `pkcs11 config`. */
-export const TOOLS = {
-  'p11-kit': 'p11-kit.module',
-  'openssl-engine': 'openssl-engine.cnf',
-  'openssl-provider': 'openssl-provider.cnf',
-  java: 'java.cfg',
-  nss: 'nss.txt',
-  openssh: 'openssh.txt',
-  gnutls: 'gnutls.txt',
-  module: 'module.conf',
-} as const;
-export type Tool = keyof typeof TOOLS;
 
 export async function pkcs11Env(
   options: SharedOptions & {
@@ -49,18 +35,19 @@ export async function pkcs11Config(
   options: SharedOptions & { readonly out?: string; readonly stock?: boolean },
 ): Promise<number> {
   const home = findHome(options.home);
-  const template = readFileSync(packageFile(`native-config/pkcs11/${TOOLS[tool]}`), 'utf8');
   const socket = applicationSocket(home);
   const isRemote = tool === 'p11-kit' && (options.stock || !isFoundWithoutSocket(home));
   const needsModule = tool !== 'module' && !isRemote;
   const module = needsModule ? await moduleFor(options) : '';
-  const text = template
-    .replaceAll('@SOCKET@', () => socket)
-    .replaceAll('@ENTRY@', () => (isRemote ? `remote: ${addressOf(socket)}` : `module: ${module}`))
-    .replaceAll('@MODULE@', () => module);
+  const entry = isRemote ? `remote: ${addressOf(socket)}` : `module: ${module}`;
+  const text = formatConfiguration(tool, { module, socket, entry });
+  if (tool === 'java' && !isJavaPath(module)) {
+    const advice = 'Link or copy the module to an ASCII path, and put that in the line "library".';
+    note(line`Warning: Java's configuration cannot express the path ${module}. ${advice}`);
+  }
   const { out } = options;
   if (out === undefined) printRaw(text.trimEnd());
-  else withFile(out, 'written', () => writeFileSync(out, text, { mode: 0o644 }));
+  else writeOutputFile(out, text, { mode: 0o644 });
   return EXIT.ok;
 }
 
