@@ -12,7 +12,7 @@ export function addPolicy(program: Command, act: Act, withShared: WithShared): v
   withShared(group.command('explain'))
     .description('explain a decision, statement by statement; exit code 1 if it is denied')
     .requiredOption('--principal <arn>', 'the caller: an account root, a user, a role or a session')
-    .requiredOption('--action <name>', 'the action: kms:Decrypt, kms:ReEncryptFrom, …')
+    .requiredOption('--action <name>', 'the action: kms:Decrypt, kms:ReEncryptFrom, …', kmsAction)
     .option(
       '--key <id>',
       'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
@@ -33,6 +33,12 @@ export function addPolicy(program: Command, act: Act, withShared: WithShared): v
       const { explainPolicy } = await import('./commands/policy.js');
       await act(() => explainPolicy(command.optsWithGlobals<Asked>()));
     });
+}
+
+function kmsAction(text: string): string {
+  if (/^kms:[A-Za-z]+$/.test(text)) return text;
+  const [, name = 'Decrypt'] = /^(?:kms:)?([a-z]+)$/i.exec(text) ?? [];
+  throw new InvalidArgumentError(`It must be one KMS action with its prefix, such as kms:${name}.`);
 }
 
 /** Collects pairs, as an option's parser. */

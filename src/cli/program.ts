@@ -2,6 +2,7 @@ import { Command, CommanderError, InvalidArgumentError, Option } from 'commander
 import type { TailOptions } from './commands/audit.js';
 import type { FaultOptions } from './commands/fault.js';
 import { isRegion } from '../core/arn.js';
+import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { readVersion } from '../core/package-file.js';
 import { addAttest } from './attest-program.js';
@@ -39,10 +40,26 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     await buildProgram(act, args).parseAsync([...args], { from: 'user' });
     return code;
   } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+    if (error instanceof CommanderError) {
+      if (error.exitCode === 0) return EXIT.ok;
+      if (wantsJson(args)) printError(toUsageError(error));
+      return EXIT.usage;
+    }
     printError(error);
     return exitCodeOf(error);
   }
+}
+
+/** Looks at the arguments themselves, because parsing may fail before it reaches the option. */
+function wantsJson(args: readonly string[]): boolean {
+  return args.find((arg) => arg === '--json' || arg === '--') === '--json';
+}
+
+function toUsageError({ code, message }: CommanderError): KeyspanError {
+  if (code === 'commander.help') {
+    return new KeyspanError('KeyspanUsage', 'a command is missing; --help lists them');
+  }
+  return new KeyspanError('KeyspanUsage', message.replace(/^error: /, '').replaceAll('\n', ' '));
 }
 
 /** What adds commands, with their names. Completion and the manual page need all others. */
@@ -83,7 +100,7 @@ function buildProgram(act: Act, args: readonly string[]): Command {
     .description('A CloudHSM on your machine: a cluster of SoftHSM2 tokens')
     .version(readVersion())
     .exitOverride()
-    .configureOutput({ writeErr: (text) => note(text.trimEnd()) })
+    .configureOutput({ writeErr: (text) => (wantsJson(args) ? undefined : note(text.trimEnd())) })
     // arguments after `aws` may look like options of keyspan
     .enablePositionalOptions()
     .configureHelp({ showGlobalOptions: false });
@@ -204,7 +221,7 @@ function addCryptography(program: Command, act: Act): void {
     .argument('<action>', 'name of the operation in the KMS API')
     .argument(
       '[params]',
-      'parameters in JSON, or file://PATH; a member can be fileb://PATH for a blob',
+      'parameters in JSON, or file://PATH; a field can be fileb://PATH for a blob',
       '{}',
     )
     .option('--debug', 'print which HSM answered')

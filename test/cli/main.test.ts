@@ -99,6 +99,17 @@ describe('wrong usage exits with 252', () => {
     expect(stdout.toString()).toBe('');
     expect(stderr).not.toBe('');
   });
+
+  test.each([
+    ['hsm lsit --json', "unknown command 'lsit' (Did you mean list?)"],
+    ['--json hsm', 'a command is missing'],
+    ['up --hsms x --json', "argument 'x' is invalid"],
+    ['policy explain --json --principal p --action ListKeys', 'such as kms:ListKeys'],
+  ])('%s says why in JSON', async (command, why) => {
+    const { code, stderr } = await quickKeyspan(command.split(' '), { home: join(folder, 'none') });
+    const error = { code: 'KeyspanUsage', message: expect.stringContaining(why) as string };
+    expect([code, JSON.parse(stderr)]).toEqual([252, { error }]);
+  });
 });
 
 describe('without a daemon', () => {

@@ -396,7 +396,7 @@ describe('the command line', () => {
       'done',
       '254 AccessDeniedException',
       '252 KeyspanUsage',
-      '254 KeyspanUsage',
+      '252 KeyspanUsage',
     ]);
   });
 

@@ -24,7 +24,8 @@ const ABSENT = new Set(['ENOENT', 'EISDIR', 'EACCES', 'ENOTDIR', 'EPERM']);
 
 /** The exit code for an error. */
 export function exitCodeOf(error: unknown): number {
-  if (error instanceof ServiceError) return EXIT.refused;
+  if (error instanceof ServiceError)
+    return error.code === 'KeyspanUsage' ? EXIT.usage : EXIT.refused;
   if (isKeyspanError(error)) {
     if (error.code === 'KeyspanUsage') return EXIT.usage;
     if (UNREACHED.has(error.code)) return EXIT.noConnection;

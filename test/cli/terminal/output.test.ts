@@ -7,6 +7,7 @@ const system = (code: string): Error => Object.assign(new Error(`${code}: x`), {
 
 test.each([
   [new ServiceError('NotFoundException', ''), 254],
+  [new ServiceError('KeyspanUsage', 'there is no HSM x'), 252],
   [new KeyspanError('ValidationException'), 254],
   [new KeyspanError('KeyspanUsage'), 252],
   [system('ENOENT'), 252],
