@@ -5,22 +5,20 @@ import { KeyspanError } from '../core/errors.js';
 import { findHome } from '../core/system/home.js';
 import { callAdmin } from './admin-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
-import { credentialVariables, endpointVariables } from './commands/env.js';
+import {
+  CALLER_VARIABLES,
+  credentialVariables,
+  endpointVariables,
+  LEFTOVER_VARIABLES,
+} from './commands/env.js';
 
-/** Variables that would change the caller of AWS's SDKs and CLI. */
-const FOREIGN = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE', 'AWS_SESSION_TOKEN', 'AWS_SECURITY_TOKEN'];
-/** Variables that would lead them to another endpoint than AWS_ENDPOINT_URL. */
-const ASTRAY = [
-  'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS',
-  ...['KMS', 'CLOUDHSM_V2', 'IAM', 'STS'].map((service) => `AWS_ENDPOINT_URL_${service}`),
-];
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 const PASSED = [...FROM_TERMINAL, 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
 
 /** The environment for programs that use an installation by its variables, and nothing else. */
 export function environmentWith(variables: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
   const env = { ...process.env };
-  for (const name of [...FOREIGN, ...ASTRAY]) delete env[name];
+  for (const name of LEFTOVER_VARIABLES) delete env[name];
   return { ...env, ...variables };
 }
 
@@ -38,7 +36,7 @@ export async function awsEnvironment({
   const env = { ...process.env, ...endpointVariables(status) };
   // the AWS CLI finds the caller itself, in its own order: an access key, a profile, ...
   if (as === ENVIRONMENT) return { endpoint, env };
-  for (const name of FOREIGN) delete env[name];
+  for (const name of CALLER_VARIABLES) delete env[name];
   const key =
     as === undefined
       ? (await callAdmin(home, 'Credentials')).rootAccessKey

@@ -1,6 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process';
-import { accessSync, closeSync, constants, mkdirSync, openSync, readFileSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
@@ -12,6 +11,7 @@ import type { Home } from '../core/system/home.js';
 import { isPermanent } from '../core/system/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import type { StatusDocument } from '../protocol/keyspan/admin.js';
+import { DaemonFile } from './files/daemon-file.js';
 import { loadModules } from './requirements.js';
 
 /** The file descriptor on which the daemon reports the result of its start. */
@@ -117,15 +117,11 @@ export const startTimeoutMs = ({ timeout }: StartOptions): number =>
   timeout === undefined ? LIMITS.up_timeout_ms : timeout * 1_000;
 
 /**
- * Resolves the path of the seed, since the daemon has another working directory.
- * @throws when the file does not exist
+ * The seed file, if one is given, at a path that the daemon can open.
+ * @throws FileError, InputError
  */
-export function withSeed<T extends StartOptions>(options: T): T {
-  if (options.seed === undefined) return options;
-  const seed = resolve(options.seed);
-  accessSync(seed, constants.R_OK);
-  return { ...options, seed };
-}
+export const openSeed = ({ seed }: StartOptions): DaemonFile | undefined =>
+  seed === undefined ? undefined : DaemonFile.forInput(seed, LIMITS.seed_file_max_bytes);
 
 /**
  * An ephemeral installation deletes its home at the end, so an existing persistent one is refused.

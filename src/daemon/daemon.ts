@@ -468,6 +468,7 @@ export class Daemon implements AsyncDisposable {
       own: this.#clusters.own,
       clusters: this.#control.present(),
       nowMs: this.#clock.civil(),
+      eniMode: this.#ownEnis.mode,
       endpoints: {
         websocket: this.#ownEnis.urls(),
         ...(this.#aws?.endpoints ?? { aws: '' }),

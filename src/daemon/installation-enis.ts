@@ -41,6 +41,10 @@ export class InstallationEnis implements AsyncDisposable {
     return this.#doors?.inflight ?? 0;
   }
 
+  get mode(): Block['mode'] {
+    return this.#options.block.mode;
+  }
+
   urls(): string[] {
     return this.#doors?.urls() ?? [];
   }

@@ -20,18 +20,22 @@ export interface StatusSources {
   /** all clusters */
   readonly clusters: readonly RunningCluster[];
   readonly endpoints: InstallationStatus['endpoints'];
+  /** that of the home, which keeps the mode of its first start */
+  readonly eniMode: DaemonConfig['eniMode'];
   /** civil time, in milliseconds since 1970 */
   readonly nowMs: number;
 }
 
 /** What `keyspan status` shows. */
 export async function statusOf(parts: StatusSources): Promise<InstallationStatus> {
-  const { config, version, own, nowMs, endpoints } = parts;
+  const { config, version, own, nowMs, endpoints, eniMode } = parts;
   const others = parts.clusters.filter((one) => one !== own);
   const [cluster, clusters] = await Promise.all([
     own && clusterStatus(own, nowMs),
     Promise.all(others.map((one) => clusterStatus(one, nowMs))),
   ]);
+  const { faults, timeScale, bind, names, auth, pkcs11Group } = config;
+  const checkPrincipals = config.kms.checkPrincipals ?? false;
   return {
     state: stateOf(parts.state, cluster?.hsms),
     version,
@@ -42,6 +46,7 @@ export async function statusOf(parts: StatusSources): Promise<InstallationStatus
     account: cluster?.account ?? config.account,
     ...(own && cluster && { cluster: { ...cluster, ...healthOf(own) } }),
     clusters,
+    settings: { faults, timeScale, eniMode, bind, names, auth, checkPrincipals, pkcs11Group },
     endpoints,
   };
 }

@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { keyspan, type Outcome } from '../support/command.js';
 import { quickKeyspan } from '../support/quick-command.js';
+import { inShell } from '../support/shell.js';
 import { useForeignInstallation } from '../support/foreign-installation.js';
 
 const place = useForeignInstallation();
@@ -52,6 +53,30 @@ describe('a running installation', () => {
     expect(shell).toContain(String.raw`export AWS_SECRET_ACCESS_KEY='it'\''s'` + '\n');
     const github = (await run(['env', '--github'])).stdout.toString();
     expect(github).toContain(`\nKEYSPAN_ENDPOINTS=${place.eni.endpoint}\n`);
+  });
+
+  test('env clears what an earlier AWS login left, in every format', async () => {
+    place.admin = () => CREDENTIALS;
+    const left = { AWS_SESSION_TOKEN: 'old', AWS_ENDPOINT_URL_KMS: 'old', AWS_PROFILE: 'old' };
+    const env = { ...left, KEYSPAN_HOME: place.home.root };
+    const shell = await inShell('eval "$(keyspan env)"; env | grep ^AWS_', { env });
+    expect(shell.stdout).toContain('AWS_ACCESS_KEY_ID=AKIDEXAMPLE');
+    expect(shell.stdout).not.toMatch(/SESSION_TOKEN|URL_KMS|PROFILE/);
+    const github = await quickKeyspan(['env', '--github'], { env });
+    expect(github.stdout.toString()).toMatch(/^AWS_SESSION_TOKEN=\nAWS_ENDPOINT_URL_KMS=\n/);
+    const document = await quickKeyspan(['env', '--json'], { env });
+    expect(json(document)).toMatchObject({ AWS_SESSION_TOKEN: '', AWS_ENDPOINT_URL_KMS: '' });
+    // the AWS CLI fails with an empty profile
+    for (const { stdout, stderr } of [github, document]) {
+      expect(stdout.toString()).not.toContain('AWS_PROFILE');
+      expect(stderr).toContain('cannot unset AWS_PROFILE');
+    }
+  });
+
+  test('up says that it cannot compare the options of an older daemon', async () => {
+    const { code, stderr } = await run(['up', '--faults', '--region', 'us-east-1']);
+    expect(code).toBe(0);
+    expect(stderr).toMatch(/^Warning: --faults is ignored: an older version is running.*\n$/);
   });
 
   test('env --tls', async () => {

@@ -17,6 +17,7 @@ import { findHome } from '../../src/core/system/home.js';
 import { findRunning, startTime } from '../../src/core/system/process-identity.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import { keyspan, type Outcome } from '../support/command.js';
+import { inShell } from '../support/shell.js';
 
 let folder: string;
 let home: string;
@@ -69,6 +70,41 @@ describe('a running installation', () => {
     expect(down.stdout.toString()).toMatch(/^Stopped/);
     expect(findHome(home).root).toBe(home);
     expect(existsSync(join(home, 'secrets'))).toBe(false);
+  });
+
+  test('warns about each option of up that differs, and about no other', async () => {
+    const same = '--faults --auth any --name a.test --metrics 0 --time-scale 0 --eni-mode ports';
+    statusIn(await run([...UP, ...same.split(' ')]));
+    statusIn(await run([...UP, ...same.split(' '), '--bind', '127.0.0.1']));
+    const differing = [
+      ...['--hsms 2', '--no-cluster', '--ephemeral', '--region eu-west-1'],
+      ...['--account 111122223333', '--port 1', '--metrics 1', '--xks-port 0', '--time-scale 1'],
+      ...['--eni-mode addresses', '--bind 127.0.0.2', '--name b.test', '--auth verify'],
+      ...['--check-principals', '--pkcs11-group staff'],
+    ];
+    const ignored = async (options: readonly string[]): Promise<string[]> => {
+      const { code, stderr } = await run(['up', '--detach', ...options.join(' ').split(' ')]);
+      expect(code).toBe(0);
+      return stderr.match(/(?<=^Warning: ).*(?= is ignored: )/gm) ?? [];
+    };
+    expect(await ignored(differing)).toEqual(differing);
+    await run(['down']);
+    // a restart does not change these either
+    const lasting = ['--hsms 2', '--region eu-west-1', '--eni-mode addresses'];
+    expect(await ignored([...lasting, '--port 0'])).toEqual(lasting);
+  });
+
+  test('reads a seed from a pipe, as a starting one does', async () => {
+    const key = (digit: number): string =>
+      `<(echo 'keys: [{id: 1234abcd-12ab-34cd-56ef-12345678900${digit}}]')`;
+    const script = `keyspan ${UP.join(' ')} --seed ${key(1)} > /dev/null
+      keyspan up --seed ${key(2)} > /dev/null
+      keyspan call ListKeys | grep -c KeyId
+      echo 'keys: 1' | keyspan up --seed /dev/stdin || ls "$TMPDIR" | grep keyspan-run`;
+    const env = { KEYSPAN_HOME: home, TMPDIR: inFolder('t') };
+    const { stdout, stderr } = await inShell(script, { env });
+    expect(stdout).toBe('2\n');
+    expect(stderr).toContain('The seed /dev/stdin cannot be used');
   });
 
   test('can be stopped after its sockets were deleted', async () => {

@@ -1,8 +1,9 @@
 import type { Credentials } from '../../client/client.js';
+import { readVariable } from '../../core/system/environment.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import type { CredentialsDocument, InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
-import { EXIT, print, printJson, printRaw } from '../terminal/output.js';
+import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
 import { addressOf, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule } from '../pkcs11/own-module.js';
 import type { SharedOptions } from '../global-options.js';
@@ -26,6 +27,23 @@ export const VARIABLES = [
   'KEYSPAN_P11_PIN',
 ] as const;
 
+const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
+
+/** Variables that would change the caller of AWS's SDKs and CLI, or spoil its access key. */
+export const CALLER_VARIABLES = [
+  ...PROFILE_VARIABLES,
+  'AWS_SESSION_TOKEN',
+  'AWS_SECURITY_TOKEN',
+  'AWS_CREDENTIAL_EXPIRATION',
+];
+
+/** Those, and variables that would lead them to another endpoint than AWS_ENDPOINT_URL. */
+export const LEFTOVER_VARIABLES = [
+  ...CALLER_VARIABLES,
+  'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS',
+  ...['KMS', 'CLOUDHSM_V2', 'IAM', 'STS'].map((service) => `AWS_ENDPOINT_URL_${service}`),
+];
+
 export interface EnvOptions extends SharedOptions {
   readonly github?: boolean;
   /** HTTPS for the AWS endpoint */
@@ -44,9 +62,25 @@ export async function env(options: EnvOptions): Promise<number> {
   const home = findHome(options.home);
   const found = await readVariables(home);
   const variables = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
-  if (options.json) printJson(variables);
-  else printRaw(formatVariables(variables, options.github ? 'github' : 'shell'));
+  if (options.json) printJson({ ...blankLeftovers(), ...variables });
+  else if (options.github)
+    printRaw(formatVariables({ ...blankLeftovers(), ...variables }, 'github'));
+  else printRaw(`unset ${LEFTOVER_VARIABLES.join(' ')}\n${formatVariables(variables, 'shell')}`);
   return EXIT.ok;
+}
+
+/**
+ * For formats that cannot unset a variable: empty values for the leftovers in this environment. An
+ * empty profile makes the AWS CLI fail, so a profile gets a warning instead.
+ */
+function blankLeftovers(): Record<string, string> {
+  const blanks: Record<string, string> = {};
+  for (const name of LEFTOVER_VARIABLES.filter((one) => readVariable(one) !== undefined)) {
+    if (!PROFILE_VARIABLES.includes(name)) blanks[name] = '';
+    else
+      note(`Warning: this format cannot unset ${name}. Unset it, or clients may use that profile.`);
+  }
+  return blanks;
 }
 
 /** The variables for clients of a running installation, and its status. @throws as `callAdmin` */

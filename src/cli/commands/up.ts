@@ -6,11 +6,11 @@ import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import {
   checkEphemeral,
+  openSeed,
   startDaemon,
   startTimeoutMs,
   startWithin,
   stopDaemon,
-  withSeed,
   type StartOptions,
 } from '../daemon-process.js';
 import {
@@ -23,6 +23,8 @@ import {
 } from '../terminal/output.js';
 import { ownCommand, shellWord } from '../own-command.js';
 import { checkRequirements } from '../requirements.js';
+import { describeIgnoredOptions } from '../ignored-options.js';
+import type { DaemonFile } from '../files/daemon-file.js';
 import type { SharedOptions } from '../global-options.js';
 import { statusText } from '../status-text.js';
 
@@ -40,7 +42,8 @@ export interface UpOptions extends SharedOptions, StartOptions {
  * status.
  */
 export async function up(given: UpOptions): Promise<number> {
-  const options = withSeed(given);
+  using seed = openSeed(given);
+  const options = { ...given, ...(seed && { seed: seed.path }) };
   const timeoutMs = startTimeoutMs(options);
   const deadline = deadlineIn(timeoutMs);
   for (let tries = 1; ; tries += 1) {
@@ -48,24 +51,23 @@ export async function up(given: UpOptions): Promise<number> {
     const home = findHome(options.home);
     const running = await awaitRunning(home, deadline);
     if (running) {
-      await applySeed(home, options);
+      if (seed) await applySeed(home, seed);
       announce(home, running, { ...options, already: true });
       return EXIT.ok;
     }
     if (options.ephemeral) await checkEphemeral(home);
     checkRequirements(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
-    const code = await start(home, options, { timeoutMs, mayWait });
+    const code = await start(home, options, { timeoutMs, mayWait, seed });
     if (code !== undefined) return code;
     await pause(POLL_MS * tries);
   }
 }
 
 /** Applies a seed to a running daemon, which creates what is missing. */
-async function applySeed(home: Home, { seed }: UpOptions): Promise<void> {
-  if (seed === undefined) return;
+async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
   const { callLongRunning } = await import('../admin-client.js');
-  const { made, present } = await callLongRunning(home, 'Seed', { path: seed });
+  const { made, present } = await seed.during(callLongRunning(home, 'Seed', { path: seed.path }));
   note(`Applied the seed. Keys: ${made} created, ${present} already present.`);
 }
 
@@ -94,11 +96,17 @@ async function awaitRunning(
   return status;
 }
 
+interface Attempt {
+  readonly timeoutMs: number;
+  readonly mayWait: boolean;
+  readonly seed: DaemonFile | undefined;
+}
+
 /** @returns the exit code; undefined if another daemon was faster and the caller may retry */
 async function start(
   home: Home,
   options: UpOptions,
-  { timeoutMs, mayWait }: { readonly timeoutMs: number; readonly mayWait: boolean },
+  { timeoutMs, mayWait, seed }: Attempt,
 ): Promise<number | undefined> {
   const detached = options.detach ?? false;
   const { child, ready } = startDaemon(home, options, { detached });
@@ -109,7 +117,9 @@ async function start(
   // the foreground process lives as long as the daemon, not the reader of its output
   if (!detached) ignoreOutputErrors();
   try {
-    const status = await startWithin(ready, timeoutMs);
+    const status = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
+    // in the foreground, this function returns only when the daemon stops
+    seed?.[Symbol.dispose]();
     announce(home, status, options);
   } catch (error) {
     await stopDaemon(child);
@@ -117,7 +127,7 @@ async function start(
     if (mayWait && isKeyspanError(error) && error.code === 'StoreInUse') return undefined;
     for (const line of lastLines(home, LOG_LINES)) note(line);
     note(JSON.stringify(describeError(error)));
-    return EXIT.failed;
+    return isKeyspanError(error, 'KeyspanUsage') ? EXIT.usage : EXIT.failed;
   }
   if (detached) {
     release();
@@ -161,6 +171,7 @@ function announce(
   status: InstallationStatus,
   options: UpOptions & { readonly already?: boolean },
 ): void {
+  for (const warning of describeIgnoredOptions(options, status)) note(warning);
   if (options.json) {
     printJson(status);
     return;

@@ -1,30 +1,25 @@
 import type { ChildProcess } from 'node:child_process';
-import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome, HSM_PID_FILE, newHome, ownUserId, type Home } from '../../core/system/home.js';
+import { findHome, HSM_PID_FILE, newHome, type Home } from '../../core/system/home.js';
 import { isHome, removeHome } from '../../core/system/home-contents.js';
 import { LIMITS } from '../../core/limits.js';
-import { findRunning, isRunning, readIdentity } from '../../core/system/process-identity.js';
-import { FileError } from '../../core/text/input-file.js';
+import { findRunning, readIdentity } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { readVariables } from '../commands/env.js';
 import {
   checkEphemeral,
+  openSeed,
   startDaemon,
   startTimeoutMs,
   startWithin,
   stopDaemon,
-  withSeed,
   type StartOptions,
 } from '../daemon-process.js';
+import { createTemporaryFolder, findAbandonedFolders } from '../files/temporary-folder.js';
 import { checkRequirements } from '../requirements.js';
-
-const PREFIX = 'keyspan-run-';
-/** after this time, a home without the mark of a daemon belongs to nobody */
-const ABANDONED_MS = 3_600_000;
 
 /**
  * An installation that belongs to this process: it stops and is deleted when it is disposed, and
@@ -39,7 +34,7 @@ export class EphemeralInstallation implements AsyncDisposable {
 
   private constructor(given: string | undefined) {
     this.#isTemporary = given === undefined;
-    this.home = newHome(given ?? temporaryHome());
+    this.home = newHome(given ?? createTemporaryFolder());
   }
 
   /**
@@ -62,15 +57,17 @@ export class EphemeralInstallation implements AsyncDisposable {
 
   /**
    * Starts it on a free port, unless one is given.
+   * @param opened the seed, which is disposed of afterwards
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
-  async start(given: StartOptions): Promise<InstallationStatus> {
-    const options = withSeed({ port: 0, ...given, ephemeral: true });
+  async start(given: StartOptions, opened = openSeed(given)): Promise<InstallationStatus> {
+    using seed = opened;
+    const options = { port: 0, ...given, ...(seed && { seed: seed.path }), ephemeral: true };
     const settings = { detached: true, lifeline: true };
     const { child, ready, lifeline } = startDaemon(this.home, options, settings);
     this.#child = child;
     this.#lifeline = lifeline;
-    const status = await startWithin(ready, startTimeoutMs(options));
+    const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     // this process may end while the installation runs
     child.unref();
     lifeline?.unref();
@@ -113,32 +110,13 @@ export class EphemeralInstallation implements AsyncDisposable {
 /** Removes what is left of installations whose daemon was killed together with its owner. */
 function removeAbandoned(): void {
   try {
-    const names = readdirSync(tmpdir()).filter((name) => name.startsWith(PREFIX));
-    for (const path of names.map((name) => join(tmpdir(), name)).filter(isAbandoned)) {
+    for (const path of findAbandonedFolders()) {
       const home = findHome(path);
       endHsms(home);
       for (const folder of [home.runtime, path]) rmSync(folder, { recursive: true, force: true });
     }
   } catch {
     // another process removes it, or the next one does
-  }
-}
-
-/** A daemon marks its home at once, and removes the mark last. */
-function isAbandoned(path: string): boolean {
-  const status = lstatSync(path, { throwIfNoEntry: false });
-  if (!status?.isDirectory() || status.uid !== ownUserId()) return false;
-  const mark = readIdentity(findHome(path).ephemeralMark);
-  return mark ? !isRunning(mark) : Date.now() - status.mtimeMs > ABANDONED_MS;
-}
-
-/** @throws FileError when the temporary directory cannot be used */
-function temporaryHome(): string {
-  const place = tmpdir();
-  try {
-    return mkdtempSync(join(place, PREFIX));
-  } catch (error) {
-    throw new FileError(place, 'written', (error as NodeJS.ErrnoException).code ?? '', error);
   }
 }
 

@@ -15,7 +15,7 @@ import type { Home } from '../../core/system/home.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { attend, endedBy, environmentWith, type Ended } from '../child.js';
-import type { StartOptions } from '../daemon-process.js';
+import { openSeed, type StartOptions } from '../daemon-process.js';
 import { EphemeralInstallation } from './ephemeral-installation.js';
 import { EXIT, exitCodeOf, printError } from '../terminal/output.js';
 
@@ -60,25 +60,29 @@ export async function run(options: RunOptions & { readonly command: Words }): Pr
 
 async function runToEnd(options: RunOptions & { readonly command: Words }): Promise<Ended> {
   const { command, home, keepLogs, ...start } = options;
-  const obstacle = findObstacle(command[0] ?? '');
-  if (obstacle) return obstacle;
+  const path = findProgram(command[0] ?? '');
+  if (typeof path !== 'string') return path;
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
+  // reading a pipe can block, so signals must still end this process
+  using seed = openSeed(start);
   using _signals = holdSignals();
   await using installation = await EphemeralInstallation.prepare(home);
-  const ended = await runOn(installation, command, start).catch(endWith);
+  const ended = await runOn(installation, { path, command }, () =>
+    installation.start(start, seed),
+  ).catch(endWith);
   if (ended.code !== 0 && logs !== undefined) copyLogs(installation.home, logs);
   return ended;
 }
 
 async function runOn(
   installation: EphemeralInstallation,
-  [program = '', ...args]: Words,
-  start: StartOptions,
+  { path, command: [argv0, ...args] }: { readonly path: string; readonly command: Words },
+  start: () => Promise<unknown>,
 ): Promise<Ended> {
   return await attend(async () => {
-    const starting = installation.start(start).then(() => installation.variables());
+    const starting = start().then(() => installation.variables());
     const env = environmentWith(await unlessInterrupted(starting));
-    return spawn(program, args, { env, stdio: 'inherit' });
+    return spawn(path, args, { argv0, env, stdio: 'inherit' });
   });
 }
 
@@ -125,18 +129,30 @@ function fail(code: number, sentence: string): Ended {
   return { code };
 }
 
-/** Finds out before the start whether there is such a program. */
-function findObstacle(program: string): Ended | undefined {
+/**
+ * Finds the program before the cluster starts. Like a shell, it skips PATH entries that cannot be
+ * searched.
+ * @returns its path, or how this process ends without it
+ */
+function findProgram(program: string): string | Ended {
   const folders = (readVariable('PATH') ?? '').split(delimiter);
   const isPath = program.includes('/');
-  const places = isPath ? [program] : folders.map((folder) => join(folder, program));
-  const files = places.filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
+  const places = isPath ? [program] : folders.map((folder) => resolve(folder, program));
+  const files = places.filter((path) => mayBeFile(path, { ifDenied: isPath }));
   if (program === '' || files.length === 0) {
     const where = isPath ? '' : ' on the PATH';
     return fail(NOT_FOUND, line`There is no program ${program}${where}.`);
   }
-  if (files.some(isExecutable)) return undefined;
-  return fail(NOT_EXECUTABLE, line`${files[0] ?? ''} is not executable.`);
+  const found = files.find(isExecutable);
+  return found ?? fail(NOT_EXECUTABLE, line`${files[0] ?? ''} is not executable.`);
+}
+
+function mayBeFile(path: string, { ifDenied }: { readonly ifDenied: boolean }): boolean {
+  try {
+    return statSync(path).isFile();
+  } catch (error) {
+    return ifDenied && (error as NodeJS.ErrnoException).code === 'EACCES';
+  }
 }
 
 function isExecutable(path: string): boolean {

@@ -1,5 +1,13 @@
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  watch,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -134,6 +142,39 @@ test('what a killed daemon left is removed by the next run', async () => {
   expect(place.left()).not.toEqual([]);
   expect(await place.run([...ONE, 'true'])).toMatchObject({ code: 0, stderr: '' });
   expect(place.left()).toEqual([]);
+});
+
+const STOP_AFTER_MKDTEMP = `
+const fs = require('node:fs');
+const { mkdtempSync } = fs;
+fs.mkdtempSync = (prefix) => [mkdtempSync(prefix), process.kill(process.pid, 'SIGSTOP')][0];
+`;
+
+test('a folder that no daemon has marked yet is removed only if its run has ended', async () => {
+  const watcher = watch(place.path);
+  const created = once(watcher, 'change');
+  const preload = join(temporaryDirectory(), 'stop.cjs');
+  writeFileSync(preload, STOP_AFTER_MKDTEMP);
+  const first = place.start([...ONE, 'true'], { NODE_OPTIONS: `--require ${preload}` });
+  const [, folder] = (await created) as [string, string];
+  watcher.close();
+  try {
+    await place.run([...ONE, 'true']);
+    expect(readdirSync(place.path)).toEqual([folder]);
+  } finally {
+    first.killGroup();
+  }
+  await first.ended;
+  await place.run([...ONE, 'true']);
+  expect(place.left()).toEqual([]);
+});
+
+test('PATH entries that cannot be searched are skipped', async () => {
+  const loop = join(temporaryDirectory(), 'loop');
+  symlinkSync(loop, loop);
+  const PATH = [loop, '/etc/passwd', `/${'x'.repeat(300)}`, process.env['PATH']].join(':');
+  const outcome = await place.run([...ONE, 'sh', '-c', 'echo $0'], { PATH });
+  expect(outcome).toMatchObject({ code: 0, stdout: 'sh\n', stderr: '' });
 });
 
 describe('a run that cannot begin says why in one line, and leaves nothing behind', () => {
