@@ -18,6 +18,7 @@ import type { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import { endLeftover } from '../../hsm/supervision/process.js';
 import { applicationSocketOf } from '../../hsm/supervision/launch.js';
+import { permitFilePath } from '../../hsm/supervision/permit-file.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
 import type { ClusterRecords } from '../records/cluster-records.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
@@ -294,7 +295,8 @@ export class Membership {
     await endLeftover(directory);
     await rm(directory, { recursive: true, force: true });
     const socket = join(this.#options.home.runtime, `${id}.sock`);
-    for (const path of [socket, applicationSocketOf(socket)]) await rm(path, { force: true });
+    const paths = [socket, applicationSocketOf(socket), permitFilePath(socket)];
+    for (const path of paths) await rm(path, { force: true });
     await this.#options.step?.('member.erased');
     await this.#options.facts.forgetRemoved(id);
   }

@@ -12,6 +12,7 @@ import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { Session } from '../authority/authority.js';
 import { cipherData, signSinglePart, verifySinglePart } from '../operations/p11-operations.js';
 import type { Machine } from '../state/machine.js';
+import { PermitFile } from '../supervision/permit-file.js';
 
 type WholeCall = keyof typeof WHOLE_CALLS;
 
@@ -25,17 +26,19 @@ const isWhole = (call: string | undefined): call is WholeCall =>
  */
 export class DirectService {
   readonly #machine: Machine;
+  readonly #permits: PermitFile;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
 
-  private constructor(machine: Machine) {
+  private constructor(machine: Machine, permits: PermitFile) {
     this.#machine = machine;
+    this.#permits = permits;
     this.#server = createServer((socket) => this.#accept(socket));
     this.#server.maxConnections = LIMITS.p11_connections_max;
   }
 
   static async listen(machine: Machine, path: string): Promise<DirectService> {
-    const service = new DirectService(machine);
+    const service = new DirectService(machine, new PermitFile(path));
     await listenPrivately(service.#server, path);
     return service;
   }
@@ -44,18 +47,20 @@ export class DirectService {
   close(): void {
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
+    this.#permits[Symbol.dispose]();
   }
 
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    DirectLine.serve(this.#machine, socket);
+    DirectLine.serve(this.#machine, this.#permits, socket);
   }
 }
 
 /** The connection of one application. */
 class DirectLine {
   readonly #machine: Machine;
+  readonly #permits: PermitFile;
   readonly #socket: Socket;
   readonly #reader = new P11FrameReader();
   readonly #busyWait = new BusyWait();
@@ -64,13 +69,14 @@ class DirectLine {
   /** the Init of the next call */
   #init: P11Request | undefined;
 
-  private constructor(machine: Machine, socket: Socket) {
+  private constructor(machine: Machine, permits: PermitFile, socket: Socket) {
     this.#machine = machine;
+    this.#permits = permits;
     this.#socket = socket;
   }
 
-  static serve(machine: Machine, socket: Socket): void {
-    const line = new DirectLine(machine, socket);
+  static serve(machine: Machine, permits: PermitFile, socket: Socket): void {
+    const line = new DirectLine(machine, permits, socket);
     socket.setTimeout(LIMITS.frame_hello_timeout_ms, () => socket.destroy());
     socket.on('data', (chunk) => line.#receive(chunk));
     socket.on('drain', () => socket.resume());
@@ -121,7 +127,8 @@ class DirectLine {
     const { call } = request;
     try {
       if (session && isWhole(call) && init?.call === WHOLE_CALLS[call].init) {
-        const values = perform(this.#machine, session, { call, init, request });
+        const step = { call, init, request, permits: this.#permits };
+        const values = perform(this.#machine, session, step);
         if (values) {
           this.#machine.directUses.count += 1;
           return writeReply(code, call, values, P11_DIALECT);
@@ -138,11 +145,12 @@ interface Step {
   readonly call: WholeCall;
   readonly init: P11Request;
   readonly request: P11Request;
+  readonly permits: PermitFile;
 }
 
 /** The values of a successful call; undefined if it is not for this HSM. */
 function perform(machine: Machine, session: Session, step: Step): [] | [Uint8Array] | undefined {
-  const { call, init, request } = step;
+  const { call, init, request, permits } = step;
   const [, mechanism, handle] = init.args as [number, P11Mechanism | null, number];
   const { purpose } = WHOLE_CALLS[call];
   if (!mechanism) return undefined;
@@ -155,7 +163,8 @@ function perform(machine: Machine, session: Session, step: Step): [] | [Uint8Arr
   if (!use || !converted || data.length > (use.dataMax ?? LIMITS.p11_chunk_max_bytes)) {
     return undefined;
   }
-  const { keyId } = use;
+  const { keyId, generation } = use;
+  if (generation !== undefined && !permits.isValid(generation)) return undefined;
   if (purpose === 'verify') {
     const fields = { keyId, mechanism: converted, data, signature: last as Uint8Array };
     return verifySinglePart(machine, session, fields).valid ? [] : undefined;

@@ -18,6 +18,7 @@ import {
   type HsmOperation,
   type HsmResults,
 } from '../../protocol/hsm/frames.js';
+import { DirectPermits } from './direct-permits.js';
 
 interface Pending {
   readonly resolve: (value: never) => void;
@@ -59,12 +60,15 @@ export class Channel {
   readonly #closed = new AbortController();
   readonly #traced: boolean;
   readonly #busyWait = new BusyWait();
+  readonly #permits: DirectPermits;
   #requested = 0;
   #sweep: NodeJS.Timeout | undefined;
   #greeting: { resolve: (peer: Hello) => void; reject: (error: Error) => void } | undefined;
   #peer: Hello | undefined;
 
-  private constructor(socket: Socket, traced: boolean) {
+  private constructor(path: string, traced: boolean) {
+    const socket = createConnection(path);
+    this.#permits = new DirectPermits(path);
     this.#socket = socket;
     this.#traced = traced;
     this.#writer = new FrameWriter((bytes) => {
@@ -89,7 +93,7 @@ export class Channel {
     traced?: boolean;
   }): Promise<Channel> {
     const { path, hsm, cluster, deadline, traced = false } = options;
-    const channel = new Channel(createConnection(path), traced);
+    const channel = new Channel(path, traced);
     try {
       const peer = await within(channel.#greet(hsm, cluster), deadline, 'hello');
       if (peer.hsm !== hsm || peer.cluster !== cluster) throw new KeyspanError('HsmProtocol');
@@ -128,10 +132,11 @@ export class Channel {
   request<Op extends HsmOperation>(request: ChannelRequest<Op>): Promise<HsmResults[Op]> {
     return new Promise((resolve, reject) => {
       if (this.#closed.signal.aborted) return reject(channelLost());
+      const { operation, deadline, session = 0, epoch = 0 } = request;
+      const fields = this.#permits.prepare(operation, request.fields);
       if (this.#pending.size >= LIMITS.channel_inflight_max) {
         return reject(new KeyspanError('HsmBusy'));
       }
-      const { operation, fields, deadline, session = 0, epoch = 0 } = request;
       // integers are shorter in CBOR
       const timeoutMs = Math.ceil(remainingMs(deadline));
       if (timeoutMs <= 0) return reject(new KeyspanError('HsmDeadlineExceeded'));
@@ -160,6 +165,7 @@ export class Channel {
   /** Closes the channel. Pending requests fail with KeyspanConnection. */
   close(): void {
     if (this.#closed.signal.aborted) return;
+    this.#permits.revoke();
     this.#closed.abort();
     this.#socket.destroy();
     clearInterval(this.#sweep);

@@ -72,6 +72,8 @@ export const cryptoFields = {
     keyId,
     /** the most data of one operation, in bytes */
     dataMax: optional(int({ min: 0 })),
+    /** set by the channel: the use also ends when the permit file no longer has this value */
+    generation: optional(int({ min: 0 })),
   }),
   /** a single-part encryption or decryption; needs the key's attribute `encrypt` or `decrypt` */
   p11Cipher: object({

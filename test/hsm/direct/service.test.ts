@@ -1,23 +1,18 @@
 import { createHash, generateKeyPairSync, randomBytes, verify } from 'node:crypto';
-import { once } from 'node:events';
 import { statSync } from 'node:fs';
-import { createConnection, type Socket } from 'node:net';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 import type { HsmFields } from '../../../src/protocol/hsm/frames.js';
-import type { P11Args } from '../../../src/protocol/p11/calls.js';
-import { P11FrameReader } from '../../../src/protocol/p11/frames.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { CryptoFixture } from '../../support/crypto-fixture.js';
-import { soon } from '../../support/hsm-host.js';
+import { DirectApplication, HANDLE } from '../../support/direct-application.js';
 import { passwordOf } from '../../support/hsm-machine.js';
-import { readReply, writeRequest, type P11Reply } from '../../support/p11-client-codec.js';
+import { writeRequest } from '../../support/p11-client-codec.js';
 import { quietRequest } from '../../support/quiet-request.js';
 
-const HANDLE = 77;
 const AES = randomBytes(32);
 const DATA = Buffer.from('an order of ten');
 
@@ -42,75 +37,9 @@ const permit = (use: Partial<Use>): Promise<{ socket: string; ticket: string }> 
   return crypto.alice('direct-use', fields);
 };
 
-/** An application with a ticket. */
-class Application implements Disposable {
-  readonly #socket: Socket;
-  readonly #frames = new P11FrameReader();
-  readonly #replies: P11Reply[] = [];
-
-  constructor(path: string, first: string) {
-    this.#socket = createConnection(path);
-    this.#socket.on('error', () => undefined);
-    this.#socket.on('data', (chunk: Buffer) => {
-      const frames = this.#frames.push(chunk);
-      this.#replies.push(...frames.map(({ body }) => readReply(body, P11_DIALECT)));
-    });
-    this.#socket.write(first);
-  }
-
-  static async with(use: Partial<Use> = {}): Promise<Application> {
-    const { socket, ticket } = await permit(use);
-    return new Application(socket, ticket);
-  }
-
-  write(...parts: Buffer[]): void {
-    this.#socket.write(Buffer.concat(parts));
-  }
-
-  /** Whether the application reads what comes. */
-  set reads(reads: boolean) {
-    if (reads) this.#socket.resume();
-    else this.#socket.pause();
-  }
-
-  /** What the HSM has not taken yet. */
-  get waitingBytes(): number {
-    return this.#socket.writableLength;
-  }
-
-  async reply(): Promise<P11Reply> {
-    while (this.#replies.length === 0) await soon(once(this.#socket, 'data'), 'a reply');
-    return this.#replies.shift() as P11Reply;
-  }
-
-  async closed(): Promise<void> {
-    if (!this.#socket.closed) await soon(once(this.#socket, 'close'), 'the end');
-  }
-
-  /** An operation as the module sends it. */
-  send(
-    call: 'C_Encrypt' | 'C_Decrypt' | 'C_Sign',
-    mechanism: P11Mechanism,
-    data: Uint8Array,
-    { room = 4_096, handle = HANDLE }: { room?: P11Args<'C_Sign'>[2]; handle?: number } = {},
-  ): void {
-    const init = quietRequest(1, `${call}Init`, [9, mechanism, handle]);
-    this.write(init, writeRequest(2, call, [9, data, room], P11_DIALECT));
-  }
-
-  async result(): Promise<Buffer | number> {
-    const { rv, values } = await this.reply();
-    return rv === CKR.OK ? Buffer.from(values[0] as Uint8Array) : rv;
-  }
-
-  run(...operation: Parameters<Application['send']>): Promise<Buffer | number> {
-    this.send(...operation);
-    return this.result();
-  }
-
-  [Symbol.dispose](): void {
-    this.#socket.destroy();
-  }
+async function connect(use: Partial<Use> = {}): Promise<DirectApplication> {
+  const { socket, ticket } = await permit(use);
+  return new DirectApplication(socket, ticket);
 }
 
 const ECB = { type: CKM.AES_ECB, parameter: undefined };
@@ -118,7 +47,7 @@ const BLOCK = Buffer.alloc(16, 3);
 
 describe('an application with a ticket', () => {
   test('encrypts as the daemon does, with a parameter of its own each time', async () => {
-    using application = await Application.with({ mechanism: CKM.AES_GCM });
+    using application = await connect({ mechanism: CKM.AES_GCM });
     for (const iv of [randomBytes(12), randomBytes(12)]) {
       const gcm = { kind: 'gcm', iv, ivBits: 96, aad: DATA, tagBits: 128 } as const;
       const made = await application.run('C_Encrypt', { type: CKM.AES_GCM, parameter: gcm }, DATA);
@@ -128,8 +57,8 @@ describe('an application with a ticket', () => {
   });
 
   test('is not read while it reads no replies, and gets them all in the end', async () => {
-    using idle = await Application.with();
-    using busy = await Application.with();
+    using idle = await connect();
+    using busy = await connect();
     idle.reads = false;
     const data = Buffer.alloc(65_536, 7);
     const first = await busy.run('C_Encrypt', ECB, data, { room: data.length });
@@ -145,7 +74,7 @@ describe('an application with a ticket', () => {
     const uses = { secret: ['sign'], open: ['verify'] };
     const { secret, open, publicKey } = await crypto.createPair(made, uses);
     const mechanism = CKM.ECDSA;
-    using application = await Application.with({
+    using application = await connect({
       purpose: 'sign',
       mechanism,
       keyId: secret,
@@ -167,7 +96,7 @@ describe('an application with a ticket', () => {
   });
 
   test('is sent to the daemon with whatever was not permitted', async () => {
-    using application = await Application.with({ dataMax: 16 });
+    using application = await connect({ dataMax: 16 });
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
     const refused = [
       application.run('C_Encrypt', ECB, BLOCK, { handle: HANDLE + 9 }),
@@ -188,7 +117,7 @@ describe('an application with a ticket', () => {
 
   test('loses a key with any change of it, and all with its login', async () => {
     const { fixture } = crypto;
-    using application = await Application.with();
+    using application = await connect();
     const change = { usage: { decrypt: false } };
     await crypto.alice('record-prepare', { keyId: aes, change });
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
@@ -209,16 +138,16 @@ describe('the socket', () => {
 
   test('ends connections without a ticket, or with anything but frames', async () => {
     const { socket, ticket } = await permit({});
-    using stranger = new Application(socket, 'x'.repeat(LIMITS.direct_ticket_chars));
+    using stranger = new DirectApplication(socket, 'x'.repeat(LIMITS.direct_ticket_chars));
     await stranger.closed();
-    using noisy = new Application(socket, ticket);
+    using noisy = new DirectApplication(socket, ticket);
     noisy.write(randomBytes(64).fill(0, 0, 4));
     await noisy.closed();
   });
 
   test('takes a ticket in pieces', async () => {
     const { socket, ticket } = await permit({});
-    using application = new Application(socket, ticket.slice(0, 5));
+    using application = new DirectApplication(socket, ticket.slice(0, 5));
     await new Promise((resolve) => setTimeout(resolve, 20));
     application.write(Buffer.from(ticket.slice(5)));
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));

@@ -1,0 +1,58 @@
+import { KeyspanError } from '../../core/errors.js';
+import type { HsmOperation } from '../../protocol/hsm/frames.js';
+import { PermitFile } from './permit-file.js';
+
+/** Operations that can take away a right, and may be acknowledged before this HSM has run them. */
+const REVOKING: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
+  'discard',
+  'record-apply',
+  'user-change-mfa',
+  'user-change-password',
+  'user-delete',
+  'users-apply',
+]);
+
+/**
+ * The permits for direct use that were issued over one channel. They end when a revoking operation
+ * is sent or the channel closes. Later permits are safe, because the HSM reads them after that
+ * operation.
+ */
+export class DirectPermits {
+  readonly #socket: string;
+  /** undefined while no permit is valid */
+  #issued: { readonly file: PermitFile; readonly generation: number } | undefined;
+
+  constructor(socket: string) {
+    this.#socket = socket;
+  }
+
+  /**
+   * Call it before each request is sent.
+   * @returns the fields to send
+   * @throws KeyspanError HsmUsageRefused if the permit file cannot be written
+   */
+  prepare(operation: HsmOperation, fields: object): object {
+    if (operation === 'direct-use') return { ...fields, generation: this.#issue() };
+    if (this.#issued && REVOKING.has(operation)) this.revoke();
+    return fields;
+  }
+
+  #issue(): number {
+    if (this.#issued) return this.#issued.generation;
+    let file: PermitFile | undefined;
+    try {
+      file = new PermitFile(this.#socket);
+      this.#issued = { file, generation: file.renew() };
+      return this.#issued.generation;
+    } catch (cause) {
+      file?.[Symbol.dispose]();
+      throw new KeyspanError('HsmUsageRefused', 'applications cannot connect', { cause });
+    }
+  }
+
+  revoke(): void {
+    using file = this.#issued?.file;
+    this.#issued = undefined;
+    file?.clear();
+  }
+}
