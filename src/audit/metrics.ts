@@ -1,4 +1,5 @@
 import { LIMITS } from '../core/limits.js';
+import { SharedRead } from '../core/tasks/shared-read.js';
 import type { Exposition, Labels, Sample } from './prometheus.js';
 
 /**
@@ -140,7 +141,7 @@ export class Metrics {
   readonly #sources: Source[] = [];
   #readings: readonly MetricReading[] = [];
   #exposition: Exposition | undefined;
-  #reading: Promise<MetricsText> | undefined;
+  readonly #reading = new SharedRead<MetricsText>();
 
   /** Finds or creates a counter. Hot paths keep the returned object. */
   counter(name: CounterName, labels: Labels = {}): Counter {
@@ -157,12 +158,9 @@ export class Metrics {
     this.#sources.push(source);
   }
 
-  /** All metrics in Prometheus's text format. Concurrent callers get the same text. */
+  /** All metrics in Prometheus's text format. Concurrent callers may share a text. */
   text(): Promise<MetricsText> {
-    this.#reading ??= this.#read().finally(() => {
-      this.#reading = undefined;
-    });
-    return this.#reading;
+    return this.#reading.run(() => this.#read());
   }
 
   async #read(): Promise<MetricsText> {

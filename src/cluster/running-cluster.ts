@@ -162,7 +162,8 @@ export class RunningCluster implements AsyncDisposable {
     const { users } = this;
     const hsmsWithout = (key: HsmKeyId): ReadonlySet<HsmId> | undefined =>
       replicator.hsmsWithout(key);
-    this.logins = new Logins({ users, members, hsmsWithout, report, log });
+    const hsmsBehind = (): ReadonlySet<HsmId> => new Set(replicator.missingKeys().keys());
+    this.logins = new Logins({ users, members, hsmsWithout, hsmsBehind, report, log });
     const session = this.logins.open(USERS.kms, parts.kms ?? '');
     this.holdsKmsKeys = parts.kms !== null;
     if (!this.holdsKmsKeys) this.logins.logout(session);

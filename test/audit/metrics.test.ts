@@ -43,12 +43,13 @@ test('sources are read each time', async () => {
   let asked = 0;
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: (asked += 1) }]);
   metrics.addSource(async () => [{ name: 'keyspan_hsm_keys', labels: { hsm: 'h' }, value: 7 }]);
-  const both = await Promise.all([metrics.text(), metrics.text()]);
-  expect(asked).toBe(1);
+  // callers that arrive during a reading share the next one
+  const [, ...both] = await Promise.all([metrics.text(), metrics.text(), metrics.text()]);
+  expect(asked).toBe(2);
   expect(both[0]).toBe(both[1]);
   expect(both[0].contentType).toMatch(/^text\/plain; version=0\.0\.4/);
   const samples = await read(metrics);
-  expect(samples.get('keyspan_inflight_requests')).toBe(2);
+  expect(samples.get('keyspan_inflight_requests')).toBe(3);
   expect(samples.get('keyspan_hsm_keys{hsm="h"}')).toBe(7);
 });
 
@@ -62,6 +63,16 @@ test('a failing source affects only that reading', async () => {
   await expect(metrics.text()).rejects.toThrow('not now');
   failing = false;
   expect((await read(metrics)).get('keyspan_inflight_requests')).toBe(1);
+});
+
+test('a reader sees what changed before it, even while an earlier reader waits', async () => {
+  const metrics = new Metrics();
+  let value = 1;
+  metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value }]);
+  const earlier = read(metrics);
+  value = 2;
+  expect((await read(metrics)).get('keyspan_inflight_requests')).toBe(2);
+  await earlier;
 });
 
 test("includes the process's own metrics", async () => {

@@ -133,6 +133,14 @@ export class Replicator {
       .map(([id]) => id);
   }
 
+  /** The live keys that each HSM may lack, without HSMs that lack none. */
+  missingKeys(): ReadonlyMap<HsmId, readonly HsmKeyId[]> {
+    const { members, ledger } = this.#options;
+    const isLive = (id: HsmKeyId): boolean => ledger.get(id)?.state === 'live';
+    const all = members().map(({ id }) => [id, this.keysMissingOn(id).filter(isLive)] as const);
+    return new Map(all.filter(([, keys]) => keys.length > 0));
+  }
+
   /** Records that an HSM now has these keys. */
   markPresent(member: HsmId, ids: readonly HsmKeyId[]): void {
     for (const id of ids) this.#markPresent(id, member);

@@ -80,7 +80,7 @@ export class RecordChanges {
     call: Call,
     approval?: Approval,
   ): Promise<void> {
-    await this.#inTurn(id, () => this.#decide(session, id, { change, approval }, call));
+    await this.inTurn(id, () => this.#decide(session, id, { change, approval }, call));
   }
 
   /**
@@ -91,7 +91,7 @@ export class RecordChanges {
   async takeBack(id: HsmKeyId, masked: Uint8Array, call: Call): Promise<number> {
     const { ledger, age } = this.#options;
     let revision = 0;
-    await this.#inTurn(id, async () => {
+    await this.inTurn(id, async () => {
       for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
         const from = await ledger.liveEntry(id);
         revision = from.entry.revision + 1;
@@ -108,7 +108,8 @@ export class RecordChanges {
     return revision;
   }
 
-  async #inTurn(id: HsmKeyId, work: () => Promise<void>): Promise<void> {
+  /** Runs other work on a key, such as its deletion, between the changes of its record. */
+  async inTurn(id: HsmKeyId, work: () => Promise<void>): Promise<void> {
     try {
       await this.#turns.run(id, work);
     } finally {
@@ -156,7 +157,7 @@ export class RecordChanges {
   }
 
   async #distribute(id: HsmKeyId, record: AuthenticatedRecord, call: Call): Promise<void> {
-    const { members, replicator, needed } = this.#options;
+    const { ledger, members, replicator, needed } = this.#options;
     const having = new Set<HsmId>();
     const targets = members().filter((member) => member.isReachable);
     let enough = (): void => undefined;
@@ -171,6 +172,8 @@ export class RecordChanges {
     });
     const settled = Promise.race([reached, Promise.all(all)]);
     await within(settled, call.deadline, 'a change of a record').catch(() => undefined);
+    // a restore has deleted the key since the commit, so no HSM needs the record
+    if (ledger.get(id)?.state !== 'live') return;
     // before the answer, so that no HSM uses the old record
     const behind = members().filter((member) => !having.has(member.id) && isServing(member));
     for (const member of behind) replicator.markMissing(member.id, [id]);

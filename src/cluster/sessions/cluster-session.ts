@@ -30,6 +30,8 @@ export interface ClusterSessionOptions {
   readonly members: () => readonly Member[];
   /** HSMs that may lack this key */
   readonly hsmsWithout: (key: HsmKeyId) => ReadonlySet<HsmId> | undefined;
+  /** HSMs that may lack any key, which a search avoids */
+  readonly hsmsBehind?: (() => ReadonlySet<HsmId>) | undefined;
   /** reports an HSM that lacks a live key or fails with it */
   readonly report: (member: Member, reason: string, requestId: string) => void;
   /** the user owns all its keys, so HsmKeyNotFound means that an HSM lacks the key */
@@ -245,7 +247,7 @@ export class ClusterSession {
     let failure: unknown;
     let without: MemberLogin | undefined;
     let ended: MemberLogin | undefined;
-    let avoid = this.#hsmsWithout(key, second);
+    let avoid = operation === 'key-find' ? this.#hsmsBehind() : this.#hsmsWithout(key, second);
     let failed: MemberLogin[] | undefined;
     const only = this.#pinned(operation, key, second);
     const isFree = goesAnywhere(operation, fields, this.#sessionKeys.size > 0);
@@ -312,6 +314,12 @@ export class ClusterSession {
   #hsmsWithout(key?: HsmKeyId, second?: HsmKeyId): ReadonlySet<HsmId> | undefined {
     const avoid = key === undefined ? undefined : this.#options.hsmsWithout(key);
     return second === undefined ? avoid : union(avoid, this.#options.hsmsWithout(second));
+  }
+
+  /** HSMs that may lack any key, unless there are no others. */
+  #hsmsBehind(): ReadonlySet<HsmId> | undefined {
+    const behind = this.#options.hsmsBehind?.();
+    return this.#serving().some(({ id }) => !behind?.has(id)) ? behind : undefined;
   }
 
   /** Waits for a starting HSM, if no other can run the operation. */
@@ -455,7 +463,7 @@ export class ClusterSession {
    */
   #endOthers({ username }: AffectedUser): void {
     for (const other of this.#options.sessions?.() ?? []) {
-      if (other !== this && other.username === username) other.logout();
+      if (other !== this && other.username.toLowerCase() === username) other.logout();
     }
   }
 

@@ -25,7 +25,7 @@ export const isRefusedLogin = (error: unknown): boolean =>
 
 export interface LoginsOptions extends Pick<
   ClusterSessionOptions,
-  'members' | 'hsmsWithout' | 'report'
+  'members' | 'hsmsWithout' | 'hsmsBehind' | 'report'
 > {
   readonly users: UserTable;
   readonly log: Logger;
@@ -49,7 +49,7 @@ export class Logins {
 
   /** A session that logs in on each HSM that starts from now on, until `logout`. */
   open(...[username, password, mfa]: UserLogin): ClusterSession {
-    const { users, members, hsmsWithout, report } = this.#options;
+    const { users, members, hsmsWithout, hsmsBehind, report } = this.#options;
     const session = new ClusterSession({
       username,
       password,
@@ -60,6 +60,7 @@ export class Logins {
       sessions: () => this.#sessions,
       members,
       hsmsWithout,
+      hsmsBehind,
       report,
     });
     this.#sessions.push(session);

@@ -3,7 +3,7 @@ import { hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
-import type { ClusterSession } from './cluster-session.js';
+import type { ClusterSession, ClusterSessionOptions } from './cluster-session.js';
 import { waitForAnyHsm } from './wait-for-hsm.js';
 import type { Member } from '../records/member.js';
 import { RETRYABLE, moreDecisive, isRefusal } from './failures.js';
@@ -17,10 +17,15 @@ export type OperationRunner = Pick<ClusterSession, 'run' | 'runOn'> &
  */
 export class PublicSession implements OperationRunner {
   readonly #members: () => readonly Member[];
+  readonly #hsmsWithout: ClusterSessionOptions['hsmsWithout'] | undefined;
   #next = 0;
 
-  constructor(members: () => readonly Member[]) {
+  constructor(
+    members: () => readonly Member[],
+    hsmsWithout?: ClusterSessionOptions['hsmsWithout'],
+  ) {
     this.#members = members;
+    this.#hsmsWithout = hsmsWithout;
   }
 
   /** As in ClusterSession. @throws KeyspanError VaultUnavailable when no HSM serves */
@@ -28,10 +33,11 @@ export class PublicSession implements OperationRunner {
     operation: Op,
     fields: HsmFields<Op>,
     call: Call,
-    _key?: HsmKeyId,
+    key?: HsmKeyId,
   ): Promise<HsmResults[Op]> {
     await waitForAnyHsm(this.#members, call.deadline);
-    const serving = this.#members().filter(({ channel }) => channel !== undefined);
+    const without = key && this.#hsmsWithout?.(key);
+    const serving = this.#members().filter(({ id, channel }) => channel && !without?.has(id));
     this.#next += 1;
     let failure: unknown = new KeyspanError('VaultUnavailable');
     for (let i = 0; i < serving.length; i += 1) {

@@ -88,9 +88,20 @@ export class UserTable {
   });
   /** as last read or written; read before each HSM starts to serve */
   #table: Table | undefined;
+  readonly #listeners = new Set<(username: string | undefined) => void>();
 
   constructor(options: UserTableOptions) {
     this.#options = options;
+  }
+
+  /**
+   * @param listener called before a change of a user is acknowledged, or with undefined when all
+   * users are restored. It must not throw
+   * @returns a function that removes the listener
+   */
+  onChange(listener: (username: string | undefined) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** HSMs that missed changes of this user. */
@@ -298,6 +309,8 @@ export class UserTable {
       ({ id, isReachable }) => isReachable && table.hsms[id]?.stamp === stamp,
     );
     await Promise.all(targets.map(give));
+    if (!change.username && !change.taken) return;
+    for (const listener of this.#listeners) listener(change.username);
   }
 
   /** @param below applied only if the token's stamp is lower than this */

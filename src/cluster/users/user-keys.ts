@@ -334,14 +334,26 @@ export class UserKeys {
   }
 
   async deleteById(session: ClusterSession, id: HsmKeyId, call: Call): Promise<void> {
-    const { ledger, replicator, store } = this.#options;
+    const { ledger, records, replicator, store } = this.#options;
     if (session.isSessionKey(id)) {
       await session.run('key-drop', { keyId: id }, call, id);
       return session.removeSessionKey(id);
     }
-    await session.run('key-destroyable', { keyId: id }, call, id);
-    await ledger.refresh();
-    const revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));
+    let revision = 0;
+    const commit = async (): Promise<void> => {
+      for (let attempt = 1; revision === 0; attempt += 1) {
+        await session.run('key-destroyable', { keyId: id }, call, id);
+        await ledger.refresh();
+        try {
+          revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));
+        } catch (error) {
+          // a restore changed the key's entry
+          const isConflict = isKeyspanError(error, 'StoreConflict');
+          if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
+        }
+      }
+    };
+    await records.inTurn(id, commit).catch(asKeyNotFound);
     const discarded = ledger.reached(revision).then(() => replicator.discardCopies(id));
     await within(discarded, call.deadline, 'the deletion of copies').catch(() => undefined);
   }
@@ -364,7 +376,9 @@ export class UserKeys {
     call: Call,
   ): Promise<void> {
     if (!session.isSessionKey(id)) {
-      return await this.#options.records.change(session, id, change, call, approval);
+      return await this.#options.records
+        .change(session, id, change, call, approval)
+        .catch(asKeyNotFound);
     }
     await session.run('record-prepare', { keyId: id, change, approval }, call, id);
   }
@@ -415,6 +429,12 @@ export class UserKeys {
     session.cacheId(reference, key.id);
     return key.id;
   }
+}
+
+/** A key that another request has just deleted is as unknown as one that never existed. */
+function asKeyNotFound(error: unknown): never {
+  if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
+  throw new KeyspanError('HsmKeyNotFound', undefined, { cause: error });
 }
 
 /** The existing keys that the operation uses, which the HSM must have. */

@@ -4,7 +4,8 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
-import type { ClusterSession } from '../sessions/cluster-session.js';
+import { ClusterSession } from '../sessions/cluster-session.js';
+import type { OperationRunner } from '../sessions/public-session.js';
 import { OBJECT_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
 import type { RecordChanges } from '../repair/record-changes.js';
 import type { Replicator } from '../keys/replicator.js';
@@ -36,6 +37,10 @@ export interface PageRequest {
   readonly after?: string | undefined;
   readonly limit: number;
 }
+
+/** The session keys of a login; public access has none. */
+const sessionKeys = (session: OperationRunner): ClusterSession | undefined =>
+  session instanceof ClusterSession ? session : undefined;
 
 const NONE: ObjectPage = { objects: [], more: false };
 
@@ -77,8 +82,10 @@ export class UserObjects {
    * Finds the login's objects on one HSM. Objects that it lacks, and session objects on other HSMs,
    * are requested from those.
    */
-  async find(session: ClusterSession, page: PageRequest, call: Call): Promise<ObjectPage> {
-    const { limit, ids } = page;
+  async find(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage> {
+    const { limit } = page;
+    // the HSMs that are known to lack a deleted key may be all of them
+    const ids = page.ids?.filter((id) => this.#isLive(session, id));
     let { after } = page;
     for (;;) {
       const request = { after, limit };
@@ -86,32 +93,35 @@ export class UserObjects {
         ? await this.#findByIds(session, ids, request, call)
         : await this.#findAll(session, request, call);
       const { objects, more } = mergePages(pages, limit);
-      const living = objects.filter((one) => this.#isLive(session, one));
+      const living = objects.filter(({ id }) => this.#isLive(session, id));
       // a page may contain only copies of keys that are not live
       if (living.length > 0 || !more) return { objects: living, more };
       after = objects.at(-1)?.object.reference;
     }
   }
 
-  #isLive(session: ClusterSession, { id }: KeyInfo): boolean {
-    return session.isSessionKey(id) || this.#options.ledger.get(id)?.state === 'live';
+  #isLive(session: OperationRunner, id: HsmKeyId): boolean {
+    if (sessionKeys(session)?.isSessionKey(id)) return true;
+    return this.#options.ledger.get(id)?.state === 'live';
   }
 
-  async #findAll(session: ClusterSession, page: PageRequest, call: Call): Promise<ObjectPage[]> {
-    const entry = call.entry ?? session.sessionKeyHsm;
+  async #findAll(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage[]> {
+    const entry = call.entry ?? sessionKeys(session)?.sessionKeyHsm;
     const own: Call = entry ? { ...call, entry } : { ...call };
+    // read first, because a copy may arrive just after the HSM has answered without it
+    const missing = this.#options.replicator.missingKeys();
     const first = await session.run('object-find', page, own);
     copyOutcome(call, own);
     const { servedBy } = own;
-    const lacked = servedBy ? this.#options.replicator.keysMissingOn(servedBy) : [];
-    const elsewhere = [...lacked, ...session.sessionKeysElsewhere(servedBy)];
+    const lacked = (servedBy && missing.get(servedBy)) ?? [];
+    const elsewhere = [...lacked, ...(sessionKeys(session)?.sessionKeysElsewhere(servedBy) ?? [])];
     if (elsewhere.length === 0) return [first];
     return [first, ...(await this.#findByIds(session, elsewhere, page, call))];
   }
 
   /** Finds objects by id, each on an HSM that has it. */
   async #findByIds(
-    session: ClusterSession,
+    session: OperationRunner,
     ids: readonly HsmKeyId[],
     page: PageRequest,
     call: Call,
@@ -132,19 +142,19 @@ export class UserObjects {
   }
 
   /** A name for the set of HSMs that have a key. */
-  #locationOf(session: ClusterSession, id: HsmKeyId): string {
+  #locationOf(session: OperationRunner, id: HsmKeyId): string {
     const lacking = this.#options.replicator.hsmsWithout(id);
-    return session.hsmOfSessionKey(id) ?? [...(lacking ?? [])].sort().join(' ');
+    return sessionKeys(session)?.hsmOfSessionKey(id) ?? [...(lacking ?? [])].sort().join(' ');
   }
 
   async #findPart(
-    session: ClusterSession,
+    session: OperationRunner,
     ids: readonly HsmKeyId[],
     page: PageRequest,
     call: Call,
   ): Promise<ObjectPage> {
     const [one] = ids;
-    const isOwn = one !== undefined && session.isSessionKey(one);
+    const isOwn = one !== undefined && sessionKeys(session)?.isSessionKey(one);
     try {
       return await session.run('object-find', { ...page, ids }, call, one);
     } catch (error) {

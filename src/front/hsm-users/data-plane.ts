@@ -184,6 +184,10 @@ function clientError(error: unknown): unknown {
   if (isKeyspanError(error, 'KeyspanConnection')) {
     return new KeyspanError('VaultUnavailable', undefined, { cause: error });
   }
+  // session keys are lost with their HSM
+  if (isKeyspanError(error, 'VaultKeyMissing')) {
+    return new KeyspanError('HsmKeyNotFound', error.message, { cause: error });
+  }
   if (!isKeyspanError(error, 'KeyspanUsage')) return error;
   return new KeyspanError('ValidationException', error.message, { cause: error });
 }

@@ -3,6 +3,7 @@ import type { Call } from '../../core/call.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKA } from '../../core/pkcs11.js';
+import { SharedRead } from '../../core/tasks/shared-read.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import { hasFlag } from '../../protocol/hsm/objects.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
@@ -21,39 +22,39 @@ const indexKeyOf = (value: Uint8Array): string =>
 
 /**
  * A cache of the token objects that one HSM user can see, or that are public. The key ledger
- * reports changes, and changed objects are read again before the next search. The cache has no
+ * reports changes, and changed objects are read again before the next use of the cache. It has no
  * secret values, and each HSM authorizes each use of a key itself.
  */
 export class Catalog {
   readonly #objects = new Map<HsmKeyId, KnownObject>();
+  readonly #references = new Map<string, KnownObject>();
   readonly #indexes = new Map<number, AttributeIndex>(INDEXED.map((type) => [type, new Map()]));
   /** to be read again before the next search */
   #changed = new Set<HsmKeyId>();
   #isLoaded = false;
-  #refreshing: Promise<void> | undefined;
+  readonly #read = new SharedRead<void>();
 
   /** Marks objects as changed. */
   changed(ids: Iterable<HsmKeyId>): void {
-    if (!this.#isLoaded && !this.#refreshing) return;
+    if (!this.#isLoaded && !this.#read.isRunning) return;
     for (const id of ids) this.#changed.add(id);
   }
 
-  /** Reloads everything before the next search. */
-  forget(): void {
-    this.#isLoaded = false;
-  }
-
-  /** Updates the cache. @returns undefined if it is up to date */
+  /**
+   * Updates the cache with every change that was reported before this call.
+   * @returns undefined if it is up to date
+   */
   refresh(source: ObjectSource, call: Call): Promise<void> | undefined {
-    if (this.#isLoaded && this.#changed.size === 0) return undefined;
-    this.#refreshing ??= this.#refresh(source, call).finally(() => {
-      this.#refreshing = undefined;
-    });
-    return this.#refreshing;
+    if (this.#isLoaded && this.#changed.size === 0 && !this.#read.isRunning) return undefined;
+    return this.#read.run(() => this.#refresh(source, call));
   }
 
   get(id: HsmKeyId): KnownObject | undefined {
     return this.#objects.get(id);
+  }
+
+  withReference(reference: string): KnownObject | undefined {
+    return this.#references.get(reference);
   }
 
   get size(): number {
@@ -71,15 +72,13 @@ export class Catalog {
 
   async #refresh(source: ObjectSource, call: Call): Promise<void> {
     if (!this.#isLoaded) await this.#load(source, call);
-    while (this.#changed.size > 0) {
-      const ids = [...this.#changed];
-      this.#changed = new Set();
-      try {
-        await this.#ask(source, ids, call);
-      } catch (error) {
-        for (const id of ids) this.#changed.add(id);
-        throw error;
-      }
+    const ids = [...this.#changed];
+    this.#changed = new Set();
+    try {
+      await this.#ask(source, ids, call);
+    } catch (error) {
+      for (const id of ids) this.#changed.add(id);
+      throw error;
     }
   }
 
@@ -119,6 +118,7 @@ export class Catalog {
     if (known) this.#drop(facts.id);
     const object = new KnownObject(facts);
     this.#objects.set(facts.id, object);
+    this.#references.set(facts.object.reference, object);
     for (const [type, index] of this.#indexes) {
       const value = attributeOf(object, type);
       if (!(value instanceof Uint8Array)) continue;
@@ -133,6 +133,8 @@ export class Catalog {
     const object = this.#objects.get(id);
     if (!object) return;
     this.#objects.delete(id);
+    const { reference } = object.facts.object;
+    if (this.#references.get(reference) === object) this.#references.delete(reference);
     for (const [type, index] of this.#indexes) {
       const value = attributeOf(object, type);
       if (!(value instanceof Uint8Array)) continue;

@@ -52,6 +52,26 @@ const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
   'C_DeriveKey2',
 ]);
 
+/** Calls that read cached objects, so the cache must be up to date first. */
+const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
+  'C_CopyObject',
+  'C_DecryptInit',
+  'C_DeriveKey',
+  'C_DeriveKey2',
+  'C_DestroyObject',
+  'C_DigestKey',
+  'C_DirectUse',
+  'C_EncryptInit',
+  'C_FindObjectsInit',
+  'C_GetAttributeValue',
+  'C_GetObjectSize',
+  'C_SetAttributeValue',
+  'C_SignInit',
+  'C_UnwrapKey',
+  'C_VerifyInit',
+  'C_WrapKey',
+]);
+
 /**
  * One connection of p11-kit's protocol, which is one PKCS #11 application. Calls of one session run
  * in order. Calls of different sessions run concurrently, and responses are sent as they finish.
@@ -203,7 +223,8 @@ export class P11Connection {
     );
   }
 
-  #perform({ call, args, refusal }: P11Request): unknown {
+  #perform(request: P11Request): unknown {
+    const { call, args, refusal } = request;
     const application = this.#application as Application;
     if (!application.isInitialized && call !== 'C_Initialize') {
       throw fail('CRYPTOKI_NOT_INITIALIZED');
@@ -214,6 +235,9 @@ export class P11Connection {
     const handler = isUnsupported || isExcluded ? undefined : HANDLERS[call];
     if (!handler) throw fail('FUNCTION_NOT_SUPPORTED');
     if (refusal !== undefined) throw new P11Failure(refusal);
+    const session = READS_OBJECTS.has(call as P11CallName) ? this.#sessionOf(request) : undefined;
+    const refreshing = session?.view.refresh(application.call());
+    if (refreshing) return refreshing.then(() => handler(application, args));
     return handler(application, args);
   }
 

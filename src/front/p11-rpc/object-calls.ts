@@ -138,19 +138,14 @@ export const OBJECT_CALLS: Handlers = {
   },
   C_GetAttributeValue: (application, [handle, at, rooms]) => {
     const { view } = application.session(handle);
-    const call = application.call();
-    const look = (): [P11Attribute[], number] | Promise<[P11Attribute[], number]> => {
-      const object = objectAt(view, at);
-      // an empty response would crash the application: p11-kit's client asserts
-      if (rooms.length === 0) throw fail('ARGUMENTS_BAD');
-      const needsContent = rooms.some(({ type }) => attributeOf(object, type) === 'content');
-      if (!needsContent) return answer(object, rooms, { version: application.version });
-      return contentOf(view, object, call).then((content) =>
-        answer(object, rooms, { version: application.version, content }),
-      );
-    };
-    const refreshing = view.refresh(call);
-    return refreshing ? refreshing.then(look) : look();
+    const object = objectAt(view, at);
+    // an empty response would crash the application: p11-kit's client asserts
+    if (rooms.length === 0) throw fail('ARGUMENTS_BAD');
+    const needsContent = rooms.some(({ type }) => attributeOf(object, type) === 'content');
+    if (!needsContent) return answer(object, rooms, { version: application.version });
+    return contentOf(view, object, application.call()).then((content) =>
+      answer(object, rooms, { version: application.version, content }),
+    );
   },
   C_SetAttributeValue: async (application, [handle, at, attributes]) => {
     const session = application.session(handle);
@@ -175,20 +170,15 @@ export const OBJECT_CALLS: Handlers = {
     const values = new Map<number, P11Value>(
       [...template.types].map((one) => [one, template.value(one)]),
     );
-    const call = application.call();
-    const look = (): [] | Promise<[]> => {
-      const { found, undecided } = view.find(values);
-      const begin = (all: readonly KnownObject[]): [] => {
-        operations.find = { handles: all.map(({ id }) => view.handleOf(id)), at: 0 };
-        return [];
-      };
-      if (undecided.length === 0) return begin(found);
-      return filterByContent(view, undecided, values, call).then((more) =>
-        begin([...found, ...more]),
-      );
+    const { found, undecided } = view.find(values);
+    const begin = (all: readonly KnownObject[]): [] => {
+      operations.find = { handles: all.map(({ id }) => view.handleOf(id)), at: 0 };
+      return [];
     };
-    const refreshing = view.refresh(call);
-    return refreshing ? refreshing.then(look) : look();
+    if (undecided.length === 0) return begin(found);
+    return filterByContent(view, undecided, values, application.call()).then((more) =>
+      begin([...found, ...more]),
+    );
   },
   C_FindObjects: (application, [handle, room]) => {
     const session = application.session(handle);

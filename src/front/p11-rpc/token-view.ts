@@ -48,7 +48,10 @@ export class TokenView {
     this.cluster = cluster;
     this.#hasLastingHandles = hasLastingHandles;
     this.#catalogs = catalogs;
-    this.#public = new PublicSession(() => cluster.members);
+    this.#public = new PublicSession(
+      () => cluster.members,
+      (key) => cluster.replicator.hsmsWithout(key),
+    );
     this.#open = catalogs.open(cluster.id, undefined);
   }
 
@@ -126,9 +129,7 @@ export class TokenView {
 
   /** Reads objects from the HSMs. */
   objects(page: PageRequest, call: Call): Promise<ObjectPage> {
-    const login = this.#login;
-    if (!login) return this.#public.run('object-find', page, call);
-    return this.cluster.objects.find(login.session, page, call);
+    return this.cluster.objects.find(this.#login?.session ?? this.#public, page, call);
   }
 
   /** Marks objects that this connection changed, without waiting for the ledger. */

@@ -16,6 +16,14 @@ import type { XksAnswers } from '../../protocol/xks/answers.js';
 type Health = XksAnswers['GetHealthStatus'];
 type HsmHealth = Health['ekmFleetDetails'][number]['healthStatus'];
 
+interface Result {
+  readonly health: Promise<Health>;
+  readonly at: number;
+  readonly session: ClusterSession;
+  /** the HSMs and their states at that time */
+  readonly states: string;
+}
+
 /**
  * The health of the HSMs for one crypto-user. Each HSM makes a key for this login alone, encrypts
  * and decrypts with it, and drops it.
@@ -24,7 +32,7 @@ export class HealthCheck {
   readonly #members: () => readonly Member[];
   readonly #version: string;
   readonly #log: Logger;
-  #latest: { readonly health: Promise<Health>; readonly at: number } | undefined;
+  #latest: Result | undefined;
 
   constructor(options: {
     readonly members: () => readonly Member[];
@@ -37,12 +45,16 @@ export class HealthCheck {
     this.#log = options.log;
   }
 
-  /** The health, at most `xks_health_age_ms` old. */
+  /** The health, at most `xks_health_age_ms` old, and newer than any HSM's change of state. */
   health(session: ClusterSession): Promise<Health> {
     const { xks_health_age_ms: age } = LIMITS;
-    if (!this.#latest || monotonic() - this.#latest.at > age) {
-      this.#latest = { health: this.#check(session), at: monotonic() };
-    }
+    const states = this.#members()
+      .map(({ id, supervisor }) => `${id} ${supervisor.state}`)
+      .join();
+    const latest = this.#latest;
+    const isSame = latest?.states === states && latest.session === session;
+    if (isSame && monotonic() - latest.at <= age) return latest.health;
+    this.#latest = { health: this.#check(session), at: monotonic(), session, states };
     return this.#latest.health;
   }
 

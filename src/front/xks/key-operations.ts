@@ -37,9 +37,7 @@ const metadataOf = (key: KnownObject): Uint8Array =>
 
 /** @throws XksRefusal KeyNotFoundException */
 async function keysNamed({ user, keyId, call }: NamedKey): Promise<readonly KnownObject[]> {
-  const session = await user.session(call);
-  await user.keys.refresh(session, call);
-  const found = user.keys.named(keyId);
+  const found = await user.keysNamed(keyId, call);
   if (found.length > 0) return found;
   const whose = 'The crypto-user of this path has no AES key';
   const sentence = `${whose} with the label or reference ${keyId}.`;

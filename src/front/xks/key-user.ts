@@ -5,10 +5,11 @@ import { within } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
+import type { KnownObject } from '../p11-rpc/known-object.js';
 import { TenantKeys } from './tenant-keys.js';
 
 export interface KeyUserOptions {
-  readonly cluster: Pick<RunningCluster, 'login' | 'logout' | 'objects'>;
+  readonly cluster: Pick<RunningCluster, 'login' | 'logout' | 'objects' | 'users'>;
   /** in lower case */
   readonly username: string;
   /** the present password */
@@ -18,21 +19,35 @@ export interface KeyUserOptions {
 /** The crypto-user of tenants: its login, which lasts, and its keys. */
 export class KeyUser implements Disposable {
   readonly #options: KeyUserOptions;
-  readonly keys: TenantKeys;
+  readonly #keys: TenantKeys;
+  readonly #unwatch: () => void;
   #session: ClusterSession | undefined;
   #opening: Promise<ClusterSession> | undefined;
-  /** is not tried again: after five wrong passwords the HSMs lock the user */
+  /** not tried again until the user changes: after five wrong passwords the HSMs lock the user */
   #refused: { readonly password: string; readonly error: KeyspanError } | undefined;
+  /** counts changes of the user, which may make a refused password right */
+  #changes = 0;
   #isOver = false;
 
   constructor(options: KeyUserOptions) {
     this.#options = options;
-    this.keys = new TenantKeys(options.cluster, options.username);
+    this.#keys = new TenantKeys(options.cluster, options.username);
+    this.#unwatch = options.cluster.users.onChange((username) => {
+      if (username !== undefined && username !== options.username) return;
+      this.#changes += 1;
+      this.#refused = undefined;
+    });
   }
 
   /** Logs in and reads the keys, so that the first request need not wait. */
   async prepare(call: Call): Promise<void> {
-    await this.keys.refresh(await this.session(call), call);
+    await this.#withSession(call, (session) => this.#keys.refresh(session, call));
+  }
+
+  /** The keys with this label or reference, the newest first. */
+  async keysNamed(id: string, call: Call): Promise<readonly KnownObject[]> {
+    await this.prepare(call);
+    return this.#keys.named(id);
   }
 
   /** @throws KeyspanError the HSMs' refusal of the user; KeyspanDeadlineExceeded */
@@ -49,31 +64,38 @@ export class KeyUser implements Disposable {
     const { cluster, username } = this.#options;
     const password = await this.#options.password();
     if (this.#refused?.password === password) throw this.#refused.error;
+    const changes = this.#changes;
     try {
       const session = await cluster.login(username, password);
       if (this.#isOver) cluster.logout(session);
       else this.#session = session;
       return session;
     } catch (error) {
-      if (isKeyspanError(error, 'HsmCredentialsRefused')) this.#refused = { password, error };
+      const isRefused = isKeyspanError(error, 'HsmCredentialsRefused');
+      if (isRefused && changes === this.#changes) this.#refused = { password, error };
       throw error;
     }
   }
 
-  /** Runs an operation with a key. After a change of the password it logs in again. */
-  async run<Op extends HsmOperation>(
+  /** Runs an operation with a key. */
+  run<Op extends HsmOperation>(
     operation: Op,
     fields: HsmFields<Op>,
     call: Call,
     key: HsmKeyId,
   ): Promise<HsmResults[Op]> {
+    return this.#withSession(call, (session) => session.run(operation, fields, call, key));
+  }
+
+  /** Logs in again if the HSMs have ended the login, as after a change of the password. */
+  async #withSession<T>(call: Call, work: (session: ClusterSession) => T): Promise<Awaited<T>> {
     const session = await this.session(call);
     try {
-      return await session.run(operation, fields, call, key);
+      return await work(session);
     } catch (error) {
       if (!isKeyspanError(error, 'HsmNotLoggedIn')) throw error;
       this.#leave(session);
-      return await (await this.session(call)).run(operation, fields, call, key);
+      return await work(await this.session(call));
     }
   }
 
@@ -86,6 +108,7 @@ export class KeyUser implements Disposable {
   [Symbol.dispose](): void {
     this.#isOver = true;
     if (this.#session) this.#leave(this.#session);
-    this.keys[Symbol.dispose]();
+    this.#unwatch();
+    this.#keys[Symbol.dispose]();
   }
 }

@@ -1,7 +1,6 @@
 import type { ClusterSession } from '../../cluster/sessions/cluster-session.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Call } from '../../core/call.js';
-import { LIMITS } from '../../core/limits.js';
 import { CKA } from '../../core/pkcs11.js';
 import { isKeyReference } from '../../protocol/hsm/objects.js';
 import { Catalog } from '../p11-rpc/catalog.js';
@@ -18,16 +17,12 @@ export class TenantKeys implements Disposable {
   readonly #cluster: Cluster;
   readonly #user: string;
   readonly #catalog = new Catalog();
-  readonly #known = new Map<string, readonly KnownObject[]>();
   readonly #unwatch: () => void;
 
   constructor(cluster: Cluster, user: string) {
     this.#cluster = cluster;
     this.#user = user;
-    this.#unwatch = cluster.objects.onChange((id) => {
-      this.#catalog.changed([id]);
-      this.#known.clear();
-    });
+    this.#unwatch = cluster.objects.onChange((id) => this.#catalog.changed([id]));
   }
 
   /** Reads what changed. @returns undefined if everything is known */
@@ -40,20 +35,9 @@ export class TenantKeys implements Disposable {
 
   /** The keys with this id, the newest first. Several have one label after a rotation. */
   named(id: string): readonly KnownObject[] {
-    const known = this.#known.get(id);
-    if (known) return known;
-    const found = this.#find(id);
-    if (this.#known.size >= LIMITS.key_names_max) this.#known.clear();
-    // an unknown id costs memory only while it is asked for
-    if (found.length > 0) this.#known.set(id, found);
-    return found;
-  }
-
-  #find(id: string): readonly KnownObject[] {
     if (isKeyReference(id)) {
-      return [...this.#catalog.candidates(new Map())].filter(
-        (one) => isAesKey(one) && referenceOf(one) === id,
-      );
+      const key = this.#catalog.withReference(id);
+      return key && isAesKey(key) ? [key] : [];
     }
     const label = new Map([[CKA.LABEL, Buffer.from(id)]]);
     const own = [...this.#catalog.candidates(label)].filter(

@@ -1,6 +1,8 @@
 import { createDecipheriv, createHash, randomBytes } from 'node:crypto';
 import { Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
+import { changePassword } from '../../../src/cluster/users/user-changes.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { newCall } from '../../support/parts-fixture.js';
 import { METADATA, type XksCaller, type XksResponse } from '../../support/xks-caller.js';
@@ -62,6 +64,20 @@ describe('Encrypt and Decrypt', () => {
       toDecrypt(sealed, { additionalAuthenticatedData }),
     );
     expect(back).toEqual({ status: 200, json: { plaintext } });
+  });
+
+  test('uses the new key for all requests right after a rotation', async () => {
+    const encryptAtOnce = (): Promise<XksResponse[]> =>
+      Promise.all([1, 2, 3, 4].map(() => kms.onKey('rotating', 'encrypt', { plaintext })));
+    // opens four connections
+    await encryptAtOnce();
+    for (let rotation = 0; rotation < 10; rotation += 1) {
+      const key = randomBytes(32);
+      await fixture.bringKey('rotating', key);
+      for (const sealed of [...(await encryptAtOnce()), ...(await encryptAtOnce())]) {
+        expect(opened(sealed, key, '')).toBe('Hello World!');
+      }
+    }
   });
 
   test('hashes what it answers, if asked', async () => {
@@ -319,6 +335,16 @@ describe('users', () => {
     }
     expect((await ask()).status).toBe(200);
   });
+
+  test('try a refused password again after the user has changed', async () => {
+    const ask = (): Promise<XksResponse> => kms.onKey('orders', 'metadata');
+    const session = fixture.sessions.get('alice') as ClusterSession;
+    const user = { username: 'alice', role: 'crypto-user' } as const;
+    await changePassword(session, { ...user, password: 'for-a-moment' });
+    expect(refusal(await ask())).toMatch(/^400 InvalidStateException: /);
+    await changePassword(session, { ...user, password: PASSWORD });
+    expect((await ask()).status).toBe(200);
+  });
 });
 
 describe('HSMs', () => {
@@ -373,6 +399,16 @@ describe('HSMs', () => {
         healthStatus: 'ACTIVE',
       })),
     );
+  });
+
+  test('are reported as unavailable as soon as they were paused', async () => {
+    const { cluster } = fixture.hsms;
+    const [first = ''] = cluster.members.map(({ id }) => id);
+    await until('ACTIVE ACTIVE');
+    await cluster.setIntent(first, 'pause');
+    expect((await health()).at(-1)).toMatchObject({ id: first, healthStatus: 'UNAVAILABLE' });
+    await cluster.setIntent(first, 'run');
+    await until('ACTIVE ACTIVE');
   });
 
   test('that hang or die fail no request while another one is left', async () => {
