@@ -32,6 +32,15 @@ function guessHsms(): number {
   }
 }
 
+/** The path of the log, for a start that may have failed before its settings were read. */
+function findLog(): string | undefined {
+  try {
+    return findHome(valueOf('--home')).daemonLog;
+  } catch {
+    return undefined;
+  }
+}
+
 function report(message: object): void {
   const fd = Number(valueOf('--ready-fd') ?? -1);
   if (fd < 0) return;
@@ -60,7 +69,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
     import('./daemon.js'),
     import('../core/system/log.js'),
   ]);
-  const log = openLog({ name: 'daemon' });
+  const log = openLog({ name: 'daemon', path: config.home.daemonLog });
   const ending = new AbortController();
   const end = (): void => ending.abort();
   process.once('SIGTERM', end).once('SIGINT', end);
@@ -93,7 +102,10 @@ async function main(): Promise<number> {
     const message = error instanceof Error ? error.message : 'unknown';
     report({ failed: { code, message } });
     const { openLog } = await import('../core/system/log.js');
-    openLog({ name: 'daemon' }).fatal({ err: error }, 'the daemon could not start');
+    openLog({ name: 'daemon', path: findLog() }).fatal(
+      { err: error },
+      'the daemon could not start',
+    );
     return 1;
   }
 }

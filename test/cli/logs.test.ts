@@ -1,6 +1,8 @@
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { LIMITS } from '../../src/core/limits.js';
+import { removeHome } from '../../src/core/system/home-contents.js';
 import { findHome } from '../../src/core/system/home.js';
 import { keyspan } from '../support/command.js';
 import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
@@ -88,4 +90,23 @@ test('successful requests are not logged at level info', async () => {
   const { stdout } = await keyspan(['logs', '--json'], { home: daemon.home.root });
   expect(stdout.toString()).toContain('the daemon is ready');
   expect(stdout.toString()).not.toContain('requestId');
+});
+
+test('the daemon and its HSMs rotate full logs, and the command shows the older files', async () => {
+  const daemon = DaemonFixture.ofTest();
+  const { id } = (await daemon.up({ hsms: 1, port: 0 })).cluster.hsms[0] ?? expect.unreachable();
+  await daemon.down();
+  const logs = [daemon.home.daemonLog, join(daemon.home.logs, `${id}.log`)];
+  const filler = `${'x'.repeat(1_023)}\n`.repeat(LIMITS.log_file_max_bytes / 1_024);
+  for (const path of logs) appendFileSync(path, `an old line\n${filler}`);
+  await daemon.up({ port: 0, env: { KEYSPAN_LOG_LEVEL: 'debug' } });
+  await (await daemon.client()).kms.createKey();
+  for (const path of logs) await expect.poll(() => statSync(path).size).toBeLessThan(1 << 20);
+  const count = async (text: string): Promise<number> => {
+    const { stdout } = await keyspan(['logs', '--request', text], { home: daemon.home.root });
+    return stdout.toString().split(text).length - 1;
+  };
+  expect([await count('an old line'), await count('the daemon is ready')]).toEqual([2, 2]);
+  await daemon.down();
+  expect(removeHome(daemon.home)).toEqual([]);
 });

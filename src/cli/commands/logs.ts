@@ -1,15 +1,14 @@
 import { readdirSync } from 'node:fs';
-import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { printable } from '../../core/text/printable-text.js';
+import { LogReader } from '../../core/system/log-reader.js';
 import { EXIT, print } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
 const POLL_MS = 200;
-const READ_BYTES = 64 * 1024;
 
 export interface LogsOptions extends SharedOptions {
   readonly follow?: boolean;
@@ -19,9 +18,9 @@ export interface LogsOptions extends SharedOptions {
 
 /** Prints the logs of the daemon and all HSMs, merged by time. */
 export async function logs(options: LogsOptions): Promise<number> {
-  await using files = new LogFiles(findHome(options.home));
+  const files = new LogFiles(findHome(options.home));
   for (;;) {
-    await files.open();
+    files.open();
     for await (const line of merge(files.read(options.follow ?? false))) {
       if (isWanted(line, options)) print(options.json ? line.text : formatLine(line.text));
     }
@@ -44,7 +43,7 @@ function isWanted({ text, file }: Line, { hsm, request }: LogsOptions): boolean 
 }
 
 /** Reads the log files of a home incrementally. */
-class LogFiles implements AsyncDisposable {
+class LogFiles {
   readonly #home: Home;
   readonly #open = new Map<string, LogFile>();
 
@@ -56,12 +55,12 @@ class LogFiles implements AsyncDisposable {
    * Opens new log files.
    * @throws KeyspanError KeyspanNotRunning when there are no logs
    */
-  async open(): Promise<void> {
+  open(): void {
     const { logs: folder } = this.#home;
     try {
       for (const name of readdirSync(folder).filter((one) => one.endsWith('.log'))) {
         if (this.#open.has(name)) continue;
-        this.#open.set(name, new LogFile(await open(join(folder, name), 'r'), name));
+        this.#open.set(name, new LogFile(folder, name));
       }
     } catch (cause) {
       throw new KeyspanError('KeyspanNotRunning', `there are no logs in ${folder}`, { cause });
@@ -74,30 +73,23 @@ class LogFiles implements AsyncDisposable {
   read(more: boolean): AsyncGenerator<Line>[] {
     return [...this.#open.values()].map((file) => file.lines({ more }));
   }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    for (const file of this.#open.values()) await file.close();
-  }
 }
 
 class LogFile {
-  readonly #file: FileHandle;
+  readonly #reader: LogReader;
   readonly #name: string;
-  readonly #buffer = Buffer.alloc(READ_BYTES);
   #rest = Buffer.alloc(0);
   #time = '';
 
-  constructor(file: FileHandle, name: string) {
-    this.#file = file;
+  constructor(folder: string, name: string) {
+    this.#reader = new LogReader(join(folder, name));
     this.#name = name;
   }
 
   /** @param options.more whether an incomplete last line may still be completed */
   async *lines(options: { more: boolean }): AsyncGenerator<Line> {
-    for (;;) {
-      const { bytesRead } = await this.#file.read(this.#buffer, 0, this.#buffer.length);
-      if (bytesRead === 0) break;
-      let rest = Buffer.concat([this.#rest, this.#buffer.subarray(0, bytesRead)]);
+    for await (const chunk of this.#reader.read()) {
+      let rest = Buffer.concat([this.#rest, chunk]);
       for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
         const line = rest.subarray(0, end);
         rest = rest.subarray(end + 1);
@@ -112,10 +104,6 @@ class LogFile {
     const text = bytes.toString('utf8');
     this.#time = /"time":"([^"]+)"/.exec(text)?.[1] ?? this.#time;
     return { text, time: this.#time, file: this.#name };
-  }
-
-  close(): Promise<void> {
-    return this.#file.close();
   }
 }
 

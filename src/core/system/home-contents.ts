@@ -17,6 +17,7 @@ const matching =
     pattern.test(name);
 const stem = (name: string): string => name.slice(0, name.indexOf('.'));
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
+const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 
 const LOGS = 'logs';
@@ -28,7 +29,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['hsms', isHsmId],
   ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],
-  [LOGS, (name) => name === 'daemon.log' || (name.endsWith('.log') && isHsmId(stem(name)))],
+  [LOGS, (name) => LOG.test(name) && (stem(name) === 'daemon' || isHsmId(stem(name)))],
 ]);
 
 const OWN_FILES =

@@ -1,5 +1,6 @@
 import { pino, type Logger } from 'pino';
 import { readVariable } from './environment.js';
+import { LogRotation } from './log-rotation.js';
 import { LIMITS } from '../limits.js';
 
 export type { Logger } from 'pino';
@@ -9,10 +10,18 @@ const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
 /**
  * A structured log (one JSON object per line) on a file descriptor. Never log key material,
  * passwords, PINs or plaintext; the redacted paths below are only a second line of defence.
+ * @param options.path the file that the descriptor appends to, which is rotated when it is full
  */
-export function openLog(options: { name: string; level?: string; fd?: number }): Logger {
+export function openLog(options: {
+  name: string;
+  level?: string;
+  fd?: number;
+  path?: string | undefined;
+}): Logger {
+  const { fd = 2, path } = options;
+  const rotation = path === undefined ? undefined : new LogRotation(path, fd);
   const destination = pino.destination({
-    dest: options.fd ?? 2,
+    dest: fd,
     sync: true,
     maxLength: LIMITS.log_waiting_max_bytes,
   });
@@ -27,6 +36,11 @@ export function openLog(options: { name: string; level?: string; fd?: number }):
       base: { pid: process.pid },
       timestamp: pino.stdTimeFunctions.isoTime,
     },
-    destination,
+    {
+      write(line) {
+        rotation?.check();
+        destination.write(line);
+      },
+    },
   );
 }

@@ -15,7 +15,7 @@ export function deferredLog(path: string, members: object = {}): HsmLog {
   let opening: Promise<Logger> | undefined;
   const open = async (): Promise<Logger> => {
     const { openLog } = await import('../../core/system/log.js');
-    return openLog({ name: 'hsm', fd: openSync(path, 'a', 0o600) }).child(members);
+    return openLog({ name: 'hsm', path, fd: openSync(path, 'a', 0o600) }).child(members);
   };
   const at = (level: keyof HsmLog) => (fields: object, text: string) => {
     opening ??= open();

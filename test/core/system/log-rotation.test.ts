@@ -1,0 +1,84 @@
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
+import { LogReader } from '../../../src/core/system/log-reader.js';
+import { openLog, type Logger } from '../../../src/core/system/log.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+const FILLER = `${'x'.repeat(1_023)}\n`;
+
+/** `fill` writes past the logger, as a process writes to its standard error. */
+function openFile(): { path: string; log: Logger; fill: (files?: number) => void } {
+  const path = join(temporaryDirectory(), 'daemon.log');
+  const fd = openSync(path, 'a');
+  onTestFinished(() => closeSync(fd));
+  const fill = (files = 1): void =>
+    void writeSync(fd, FILLER.repeat((files * LIMITS.log_file_max_bytes) / FILLER.length));
+  return { path, log: openLog({ name: 'daemon', level: 'info', fd, path }), fill };
+}
+
+async function messages(reader: LogReader): Promise<string[]> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of reader.read()) chunks.push(chunk);
+  return (
+    Buffer.concat(chunks)
+      .toString()
+      .match(/(?<="msg":")\w+/g) ?? []
+  );
+}
+
+test('a full log is rotated, the oldest file is deleted, and a reader gets the rest', async () => {
+  const { path, log, fill } = openFile();
+  for (const message of ['one', 'two', 'three', 'four']) {
+    log.info(message);
+    fill();
+  }
+  log.info('five');
+  const names = ['daemon.log', 'daemon.log.1', 'daemon.log.2', 'daemon.log.3'];
+  expect(readdirSync(dirname(path)).sort()).toEqual(names);
+  expect(statSync(`${path}.1`).mode & 0o777).toBe(0o600);
+  expect(JSON.parse(readFileSync(path, 'utf8'))).toMatchObject({ msg: 'five' });
+  expect(await messages(new LogReader(path))).toEqual(['two', 'three', 'four', 'five']);
+});
+
+test('a reader that follows gets each line once, however many rotations it missed', async () => {
+  const { path, log, fill } = openFile();
+  const reader = new LogReader(path);
+  let count = 0;
+  for (const rotations of [0, 1, 0, 2, 3]) {
+    const written = Array.from({ length: rotations + 1 }, () => `line${(count += 1)}`);
+    for (const [at, message] of written.entries()) {
+      if (at > 0) fill();
+      log.info(message);
+    }
+    expect(await messages(reader)).toEqual(written);
+  }
+  expect(await messages(reader)).toEqual([]);
+});
+
+test('only the last whole lines of a huge log of an earlier release are kept', () => {
+  const { path, log, fill } = openFile();
+  fill(3);
+  log.info('new');
+  const kept = readFileSync(`${path}.1`, 'utf8');
+  expect(kept.length).toBeLessThanOrEqual(LIMITS.log_file_max_bytes);
+  expect(kept.startsWith(FILLER)).toBe(true);
+});
+
+test('a rotation that fails loses no line', async () => {
+  const { path, log, fill } = openFile();
+  mkdirSync(`${path}.new`);
+  log.info('one');
+  fill();
+  log.info('two');
+  expect(await messages(new LogReader(path))).toEqual(['one', 'two']);
+});
