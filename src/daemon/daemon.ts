@@ -278,7 +278,8 @@ export class Daemon implements AsyncDisposable {
     const civil = (): number => this.#clock.civil();
     const cloudHsm = new CloudHsmConnector({ clusters, civil });
     const connectors = { AWS_CLOUDHSM: cloudHsm, EXTERNAL_KEY_STORE: external };
-    return { connectors, timeScale: this.#config.timeScale };
+    const isStarted = (): boolean => this.#state === 'READY';
+    return { connectors, timeScale: this.#config.timeScale, isStarted };
   }
 
   /** Runs while the HSM processes start, so that it does not delay the start. */

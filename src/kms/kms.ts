@@ -106,7 +106,9 @@ export interface KmsDependencies {
   /** absent: none */
   readonly attestationRoots?: KmsContext['attestationRoots'] | undefined;
   /** absent: custom key stores are not supported */
-  readonly keyStores?: Pick<ConnectionsOptions, 'connectors' | 'timeScale'> | undefined;
+  readonly keyStores?:
+    | Pick<ConnectionsOptions, 'connectors' | 'timeScale' | 'isStarted'>
+    | undefined;
   /** when jobs pause */
   readonly jobs?: Pick<KeyJobsOptions, 'isHeld'> | undefined;
   /** called after each step, for fault injection */

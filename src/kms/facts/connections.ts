@@ -23,6 +23,7 @@ import type { Facts } from './facts.js';
 const STEP_TIMES_MS = { connect: 300_000, disconnect: 60_000 } as const;
 /** the longest pause, because civil time can be moved */
 const POLL_MS = 500;
+const START_POLL_MS = 100;
 
 /** Points right after steps of the work, where faults can be injected. */
 export type KeyStoreStep =
@@ -42,6 +43,11 @@ export interface ConnectionsOptions {
   readonly connectors: KeyStoreConnectors;
   /** factor for the durations of AWS's steps: 0 for none, 1 for the same */
   readonly timeScale: number;
+  /**
+   * Whether the daemon has started. No store is connected earlier, because it may be backed by the
+   * daemon's own XKS proxy or clusters.
+   */
+  readonly isStarted?: (() => boolean) | undefined;
   readonly step?: ((name: KeyStoreStep) => Promise<void>) | undefined;
 }
 
@@ -215,8 +221,8 @@ export class Connections implements AsyncDisposable {
       const store = current();
       if (!store || signal.aborted) return false;
       const leftMs = (store.dueMs ?? 0) - this.#options.clock.civil();
-      if (leftMs <= 0) return true;
-      await pause(Math.min(leftMs, POLL_MS), signal);
+      if (leftMs <= 0 && this.#options.isStarted?.() !== false) return true;
+      await pause(leftMs > 0 ? Math.min(leftMs, POLL_MS) : START_POLL_MS, signal);
     }
   }
 

@@ -1,6 +1,7 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { callAdmin } from '../../../src/cli/admin-client.js';
 import type { StatusDocument, XksCredentialDocument } from '../../../src/protocol/keyspan/admin.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
 import { quickKeyspan } from '../../support/quick-command.js';
@@ -54,6 +55,35 @@ test('credentials change without a restart, and survive one', async () => {
   expect((await ask(daemon, status, second)).status).toBe(200);
   const { RawSecretAccessKey: secret } = second.XksProxyAuthenticationCredential;
   expect(daemon.log()).not.toContain(secret);
+});
+
+test('a key store on this proxy that was connecting when the daemon was killed connects', async () => {
+  const daemon = DaemonFixture.ofTest();
+  // a busy test machine needs more than the 250 ms that AWS gives a proxy
+  writeFileSync(daemon.home.config, 'keyStoreTimeoutMs: 10000\n');
+  const options = { hsms: 1, port: 0, faults: true };
+  const url = (await daemon.up({ ...options, xksPort: 0 })).endpoints.xks ?? '';
+  const created = await quickKeyspan(['xks', 'credential', 'create'], { home: daemon.home.root });
+  const { kms } = await daemon.client();
+  const store = await kms.createCustomKeyStore({
+    ...(JSON.parse(created.stdout.toString()) as XksCredentialDocument),
+    CustomKeyStoreName: 'own',
+    CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
+    XksProxyConnectivity: 'PUBLIC_ENDPOINT',
+    XksProxyUriEndpoint: url,
+  });
+  const crash = { when: 'after', nth: 1, times: 1, action: { do: 'crash' } };
+  const rule = { operation: 'key-store.opened', ...crash };
+  await callAdmin(daemon.home, 'FaultAdd', { hsm: 'daemon', rule });
+  void kms.connectCustomKeyStore(store).catch(() => undefined);
+  await daemon.noProcesses();
+  await daemon.kill();
+  await daemon.up({ ...options, xksPort: Number(new URL(url).port) });
+  const client = await daemon.client();
+  const state = async (): Promise<unknown> =>
+    (await client.kms.describeCustomKeyStores(store)).CustomKeyStores[0]?.ConnectionState;
+  await expect.poll(state).not.toBe('CONNECTING');
+  expect(await state()).toBe('CONNECTED');
 });
 
 test('a path can have a crypto-user of its own, and a policy', async () => {
