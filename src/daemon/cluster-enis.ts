@@ -16,6 +16,7 @@ import { WebSocketDoor } from '../front/websocket/websocket.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
 import { ENDPOINTS_EVENT } from '../protocol/keyspan/client-frames.js';
 import type { ClientServices } from './kms-services.js';
+import { stateOf } from './status.js';
 
 export interface ClusterEnisOptions {
   readonly cluster: RunningCluster;
@@ -42,11 +43,14 @@ export class ClusterEnis implements AsyncDisposable {
   readonly #turns = new Map<HsmId, Promise<void>>();
   /** the ENIs that were last published */
   #published: string;
+  /** the `cluster` event that was last published, as JSON */
+  #health: string;
   #closing = false;
 
   constructor(options: ClusterEnisOptions) {
     this.#options = options;
     this.#published = this.urls().join();
+    this.#health = JSON.stringify(describeHealth(options.cluster));
     const { served, dataPlane, pkcs11, events, log, cluster } = options;
     this.#door = new WebSocketDoor({
       kms: served.kms,
@@ -77,6 +81,7 @@ export class ClusterEnis implements AsyncDisposable {
   /** Opens or closes the ENI of an HSM whose state changed, and notifies subscribers. */
   changed(hsm: HsmId, state: HsmState | undefined): void {
     this.#broadcast.publish('hsm', { id: hsm, state: state ?? 'REMOVED' });
+    this.#publishHealth();
     this.#publishEndpoints();
     this.#follow(hsm).catch((error: unknown) => {
       this.#options.log.error({ err: error, hsm }, 'could not open an ENI');
@@ -87,6 +92,15 @@ export class ClusterEnis implements AsyncDisposable {
     for (const { id } of this.#options.cluster.members) {
       if (id !== hsm) this.#follow(id).catch(() => undefined);
     }
+  }
+
+  /** Publishes the cluster's health if it changed. */
+  #publishHealth(): void {
+    const data = describeHealth(this.#options.cluster);
+    const health = JSON.stringify(data);
+    if (health === this.#health) return;
+    this.#health = health;
+    this.#broadcast.publish('cluster', data);
   }
 
   /** Publishes the ENIs if HSMs were added or removed. */
@@ -170,4 +184,11 @@ export class ClusterEnis implements AsyncDisposable {
     await this.#door[Symbol.asyncDispose]();
     for (const listener of this.#listeners.values()) listener.destroy();
   }
+}
+
+/** The data of the `cluster` event. */
+function describeHealth({ id, members }: RunningCluster): Record<string, unknown> {
+  const hsms = members.map(({ supervisor }) => ({ state: supervisor.state }));
+  const activeHsms = hsms.filter(({ state }) => state === 'ACTIVE').length;
+  return { id, state: stateOf('READY', hsms), hsms: hsms.length, activeHsms };
 }

@@ -64,9 +64,9 @@ const healthOf = (
   ...(own.isStoreBehind && { storeBehind: true }),
 });
 
-function stateOf(
+export function stateOf(
   state: StatusSources['state'],
-  hsms: readonly HsmStatus[] | undefined,
+  hsms: readonly Pick<HsmStatus, 'state'>[] | undefined,
 ): InstallationStatus['state'] {
   if (state !== 'READY' || !hsms) return state;
   const active = hsms.filter((hsm) => hsm.state === 'ACTIVE').length;

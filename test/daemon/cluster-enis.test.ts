@@ -70,6 +70,22 @@ test('HSMs that do not start do not delay the one that does', async () => {
   await daemon.allActive();
 });
 
+test("subscribers learn of changes of the cluster's health", async () => {
+  const [first, , last] = await daemon.allActive();
+  const { cluster } = await daemon.status();
+  const client = await daemon.client({ endpoints: [await daemon.endpoint(first?.id ?? '')] });
+  const events: unknown[] = [];
+  await client.subscribe(['cluster'], (_event, data) => void events.push(data));
+  await callAdmin(daemon.home, 'HsmStop', { id: last?.id ?? '' });
+  await callAdmin(daemon.home, 'HsmStart', { id: last?.id ?? '' });
+  await expect
+    .poll(() => events)
+    .toEqual([
+      { id: cluster.id, state: 'DEGRADED', hsms: 3, activeHsms: 2 },
+      { id: cluster.id, state: 'READY', hsms: 3, activeHsms: 3 },
+    ]);
+});
+
 test('a client learns of new ENIs, and survives the loss of its own', async () => {
   const [first, ...others] = await daemon.allActive();
   const id = first?.id ?? '';
