@@ -9,6 +9,7 @@ import { deadlineIn, within } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import type { AccessKeys } from '../../iam/callers/credentials.js';
@@ -23,6 +24,7 @@ import {
   type AwsService,
 } from './service.js';
 import { Listener, type ListenerOptions } from './listener.js';
+import { refuseOtherService, signingNameOf, type OtherRequest } from './other-services.js';
 import { isPublicRequest, servePublicFile } from './public-files.js';
 import type { QueryDoor } from './query-door.js';
 import { readBody } from './request-body.js';
@@ -56,6 +58,7 @@ interface VerifiedRequest {
 /** AWS JSON 1.1 */
 const CONTENT_TYPE = 'application/x-amz-json-1.1';
 const TARGET = /^(\w+)\.(\w+)$/;
+const TARGET_PREFIX = /^[\w.]{1,128}$/;
 /** the access key and the region in an `Authorization` header */
 const CREDENTIAL = /Credential=(\w{1,128})\/\d{8}\/([a-z0-9-]{1,64})\//;
 const TOO_LARGE = `A request has at most ${LIMITS.request_size_max_bytes} bytes.`;
@@ -74,12 +77,13 @@ export class AwsDoor implements AsyncDisposable {
     const server = createServer(
       {
         maxHeaderSize: LIMITS.aws_header_max_bytes,
-        headersTimeout: LIMITS.handshake_timeout_ms,
-        requestTimeout: LIMITS.handshake_timeout_ms,
+        ...HTTP_TIMEOUTS,
         keepAliveTimeout: LIMITS.aws_keep_alive_ms,
-        connectionsCheckingInterval: LIMITS.close_grace_ms,
       },
-      (request, response) => void this.#serve(request, response),
+      limitPipelining((request, response) => void this.#serve(request, response), {
+        __type: 'ThrottlingException',
+        message: 'Rate exceeded',
+      }),
     );
     server.maxConnections = LIMITS.aws_connections_max;
     this.#listener = new Listener({ server, identity: options.identity, log: options.log });
@@ -120,8 +124,19 @@ export class AwsDoor implements AsyncDisposable {
       const head = headOf(request);
       if (allowLocalPage(head, response)) return;
       const isQuery = isQueryRequest(head);
+      const form = isQuery ? await readBody(request, LIMITS.request_size_max_bytes) : undefined;
+      const other = this.#findOtherService(head, form);
+      if (other) {
+        this.#refuseOther(request, response, {
+          ...other,
+          headers: head.headers,
+          isQuery,
+          requestId,
+        });
+        return;
+      }
       const { status, body } = isQuery
-        ? await this.#answerQuery(request, requestId)
+        ? await this.#answerQuery(request, form, requestId)
         : await this.#answer(request, head, requestId);
       // a flat array: node:http need not convert it
       response.writeHead(status, [
@@ -151,9 +166,12 @@ export class AwsDoor implements AsyncDisposable {
     requestId: string,
   ): Promise<AwsAnswer> {
     const body = await readBody(request, LIMITS.request_size_max_bytes);
-    await this.#turns.next();
+    // a request beyond the limit is refused without queueing
+    const isFull = this.#inflight > LIMITS.aws_inflight_max;
+    if (!isFull) await this.#turns.next();
+    const received = { head, body, requestId, isFull };
     try {
-      const { service, action, params, caller } = this.#admit(request, { head, body, requestId });
+      const { service, action, params, caller } = this.#admit(request, received);
       const loaded = service.load();
       // awaiting even a resolved promise costs a turn of the event loop
       const operations = loaded instanceof Promise ? await loaded : loaded;
@@ -169,8 +187,49 @@ export class AwsDoor implements AsyncDisposable {
     }
   }
 
-  async #answerQuery(request: IncomingMessage, requestId: string): Promise<AwsAnswer> {
-    const body = await readBody(request, LIMITS.request_size_max_bytes);
+  /**
+   * The service that a request is for, if Keyspan lacks it.
+   * @param form the body of a request of the Query protocol
+   */
+  #findOtherService(
+    head: RequestHead,
+    form: Uint8Array | undefined,
+  ): Pick<OtherRequest, 'service' | 'code'> | undefined {
+    const { services, queryServices = [] } = this.#options;
+    const target = targetOf(head);
+    const prefix = target.slice(0, Math.max(target.lastIndexOf('.'), 0));
+    if (services.some((one) => one.target === prefix)) return undefined;
+    const signed = signingNameOf(head.headers, head.target);
+    // some actions of other services, such as Cognito's logins, are not signed
+    const name = signed ?? TARGET_PREFIX.exec(prefix)?.[0];
+    const isOwn = [...services, ...queryServices].some((one) => one.signingName === name);
+    if (name === undefined || isOwn) return undefined;
+    const text = form ? `${queryOf(head.target)}&${asBuffer(form).toString('latin1')}` : '';
+    const version = new URLSearchParams(text).get('Version');
+    if (queryServices.some((one) => one.version === version)) return undefined;
+    const code = signed ? 'UnknownOperationException' : 'MissingAuthenticationTokenException';
+    return { service: name, code };
+  }
+
+  /** The signature is not verified: services sign in their own ways, and this reveals nothing. */
+  #refuseOther(request: IncomingMessage, response: ServerResponse, other: OtherRequest): void {
+    const { status, headers, body } = refuseOtherService(other);
+    this.#refused(request, other.requestId, new KeyspanError(other.code));
+    const send = (): void => {
+      const length = Buffer.byteLength(body);
+      const common = { 'x-amzn-RequestId': other.requestId, 'content-length': length };
+      response.writeHead(status, { ...headers, ...common }).end(body);
+    };
+    // many clients read no response before their upload is complete
+    if (request.readableEnded) send();
+    else request.once('end', send).resume();
+  }
+
+  async #answerQuery(
+    request: IncomingMessage,
+    body: Uint8Array | undefined,
+    requestId: string,
+  ): Promise<AwsAnswer> {
     const door = await (this.#queries ??= this.#openQueries());
     return await door.answer(request, body, {
       requestId,
@@ -196,7 +255,7 @@ export class AwsDoor implements AsyncDisposable {
   }
 
   /** Verifies the signature before anything else, so that unauthenticated callers learn nothing. */
-  #read({ socket }: IncomingMessage, { head, body }: ReceivedRequest): VerifiedRequest {
+  #read({ socket }: IncomingMessage, { head, body, isFull }: ReceivedRequest): VerifiedRequest {
     const { services, keys, clock, trustServiceHeader = false } = this.#options;
     const { method, target: url, headers: values } = head;
     refuseForeignPage(values);
@@ -204,9 +263,7 @@ export class AwsDoor implements AsyncDisposable {
       throw new KeyspanError('UnknownOperationException');
     }
     if (!body) throw new KeyspanError('RequestEntityTooLargeException', TOO_LARGE);
-    if (this.#inflight > LIMITS.aws_inflight_max) {
-      throw new KeyspanError('ThrottlingException', 'Rate exceeded');
-    }
+    if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
     const [, target, action = ''] = TARGET.exec(targetOf(head)) ?? [];
     const service = services.find((one) => one.target === target);
     const { key, region } = verifySignature(
@@ -245,6 +302,8 @@ interface ReceivedRequest {
   readonly head: RequestHead;
   readonly body: Uint8Array | undefined;
   readonly requestId: string;
+  /** the limit of requests in progress is reached */
+  readonly isFull: boolean;
 }
 
 const headOf = ({ method = '', url: target = '', rawHeaders }: IncomingMessage): RequestHead => ({

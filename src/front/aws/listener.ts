@@ -59,9 +59,7 @@ export class Listener implements AsyncDisposable {
     await listenOn(server, { port, host: first });
     const { port: used } = server.address() as AddressInfo;
     if (address === first) return used;
-    const second = createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
-      this.#accept(socket),
-    );
+    const second = createServer({ noDelay: true }, (socket) => this.#accept(socket));
     second.maxConnections = server.maxConnections;
     try {
       await listenOn(second, { port: used, host: address });
@@ -84,6 +82,8 @@ export class Listener implements AsyncDisposable {
   /** Waits for the first byte of a connection, which tells its protocol. */
   #accept(socket: Socket): void {
     const end = (): void => void socket.destroy();
+    // otherwise a connection that the client closes before its first request would stay open
+    socket.allowHalfOpen = false;
     this.#others.add(socket);
     socket.once('close', () => this.#others.delete(socket));
     socket.once('error', end);

@@ -2,6 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Metrics } from '../../audit/metrics.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { closeHttp, listenPrivately } from '../../core/system/server.js';
 import {
@@ -33,8 +34,12 @@ export class AdminDoor {
     this.#handlers = options.handlers;
     this.#metrics = options.metrics;
     this.#log = options.log;
-    this.#server = createServer((request, response) => void this.#serve(request, response));
-    this.#server.requestTimeout = LIMITS.handshake_timeout_ms;
+    const serve = limitPipelining(
+      (request, response) => void this.#serve(request, response),
+      failure(new KeyspanError('ThrottlingException')),
+    );
+    this.#server = createServer(HTTP_TIMEOUTS, serve);
+    this.#server.maxConnections = LIMITS.admin_connections_max;
   }
 
   async listen(path: string): Promise<void> {

@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import type { Metrics } from '../../audit/metrics.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { listen } from '../../core/system/server.js';
 
@@ -34,11 +35,11 @@ export class MetricsDoor {
   readonly #server: Server;
 
   constructor(metrics: Metrics, log: Logger) {
-    this.#server = createServer((request, response) => {
+    const serve = limitPipelining((request, response) => {
       if (isMetricsRequest(request)) void serveMetrics(response, metrics, log);
       else response.writeHead(404).end();
     });
-    this.#server.requestTimeout = LIMITS.handshake_timeout_ms;
+    this.#server = createServer(HTTP_TIMEOUTS, serve);
     this.#server.maxConnections = LIMITS.metrics_connections_max;
   }
 

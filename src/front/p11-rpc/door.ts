@@ -48,6 +48,8 @@ export class P11Door implements AsyncDisposable {
    */
   accept(stream: Duplex, cluster?: string): void {
     if (this.#served) return this.#served.accept(stream, cluster);
+    // the client may leave while the server loads
+    stream.on('error', () => stream.destroy());
     this.#server ??= this.#load();
     this.#server.then(
       (server) => server.accept(stream, cluster),

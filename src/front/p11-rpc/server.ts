@@ -37,7 +37,7 @@ export class P11Server implements Disposable {
    * @param cluster the only visible one, for a stream from the network; absent: all are visible
    */
   accept(stream: Duplex, cluster?: string): void {
-    if (this.#connections.size >= LIMITS.p11_connections_max) {
+    if (stream.destroyed || this.#connections.size >= LIMITS.p11_connections_max) {
       stream.destroy();
       return;
     }

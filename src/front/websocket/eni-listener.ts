@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { LIMITS } from '../../core/limits.js';
+import { HTTP_TIMEOUTS } from '../../core/system/http-limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { listen } from '../../core/system/server.js';
 import { isClientOf } from './client-certificate.js';
@@ -48,8 +49,7 @@ export class EniListener {
       // certificate
       rejectUnauthorized: false,
       handshakeTimeout: LIMITS.handshake_timeout_ms,
-      headersTimeout: LIMITS.handshake_timeout_ms,
-      requestTimeout: LIMITS.handshake_timeout_ms,
+      ...HTTP_TIMEOUTS,
     });
     this.#server.on('connection', (socket: Socket) => this.#count(socket));
     this.#server.on('secureConnection', (socket) => this.#accept(socket));

@@ -30,6 +30,8 @@ export class WebSocketDoor {
   readonly #server: WebSocketServer;
   readonly #connections = new Set<Connection>();
   readonly #applications = new Set<WebSocket>();
+  /** applications that have not answered the last ping */
+  readonly #silent = new WeakSet<WebSocket>();
   readonly #streams = new ApplicationStreams((stream) => this.#options.pkcs11?.(stream));
   readonly #load: RequestLoad = { inflight: 0 };
   readonly #ping: NodeJS.Timeout;
@@ -73,6 +75,7 @@ export class WebSocketDoor {
     const offered = request.headers['sec-websocket-protocol'] ?? '';
     if (!offered.split(/ *, */).some(isSubprotocol)) return refuse(socket, 400, 'Bad Request');
     this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
+      limitPongs(webSocket);
       const connection = new Connection({
         ...this.#options,
         webSocket,
@@ -127,6 +130,8 @@ export class WebSocketDoor {
     const carry = isResumable ? this.#streams.find(request.headers, principal) : undefined;
     if (isResumable && !carry) return refuse(socket, 410, 'Gone');
     this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
+      limitPongs(webSocket);
+      webSocket.on('pong', () => this.#silent.delete(webSocket));
       this.#applications.add(webSocket);
       webSocket.once('close', () => this.#applications.delete(webSocket));
       if (carry) carry(webSocket);
@@ -161,8 +166,24 @@ export class WebSocketDoor {
     this.#pingedAt += sinceMs;
     if (sinceMs > 1.5 * LIMITS.ping_interval_ms) return;
     for (const connection of this.#connections) connection.ping();
-    for (const webSocket of this.#applications) webSocket.ping();
+    for (const webSocket of this.#applications) this.#pingApplication(webSocket);
   }
+
+  /** A client that stops in the middle of a frame cannot answer, and is cut off. */
+  #pingApplication(webSocket: WebSocket): void {
+    // while the daemon does not read from it, its answer cannot arrive
+    if (webSocket.isPaused) this.#silent.delete(webSocket);
+    else if (this.#silent.has(webSocket)) return webSocket.terminate();
+    else this.#silent.add(webSocket);
+    webSocket.ping();
+  }
+}
+
+/** ws answers each ping, even if the client reads none of the answers. */
+function limitPongs(webSocket: WebSocket): void {
+  webSocket.on('ping', () => {
+    if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) webSocket.terminate();
+  });
 }
 
 /** The name or address of this machine in a client's request. */

@@ -5,6 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { closeHttp, listen, originAt } from '../../core/system/server.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
@@ -55,12 +56,12 @@ export class XksDoor implements AsyncDisposable {
         ...(clients && { ca: clients.ca, requestCert: true, rejectUnauthorized: true }),
         maxHeaderSize: LIMITS.aws_header_max_bytes,
         handshakeTimeout: LIMITS.handshake_timeout_ms,
-        headersTimeout: LIMITS.handshake_timeout_ms,
-        requestTimeout: LIMITS.handshake_timeout_ms,
+        ...HTTP_TIMEOUTS,
         keepAliveTimeout: LIMITS.xks_keep_alive_ms,
-        connectionsCheckingInterval: LIMITS.close_grace_ms,
       },
-      (request, response) => void this.#serve(request, response),
+      limitPipelining((request, response) => void this.#serve(request, response), {
+        errorName: 'ThrottlingException',
+      }),
     );
     this.#server.maxConnections = LIMITS.xks_connections_max;
     const commonName = clients?.commonName;
@@ -117,8 +118,8 @@ export class XksDoor implements AsyncDisposable {
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<Answer> {
     if (request.method !== 'POST') return this.#answerWithoutBody(request, response);
     const body = await readBody(request, LIMITS.xks_body_max_bytes);
-    await this.#turns.next();
     const isFull = this.#inflight > LIMITS.xks_inflight_max;
+    if (!isFull) await this.#turns.next();
     try {
       const answer = await this.#options.proxy.perform({ request, body, isFull });
       const text = writeXksBody(answer);

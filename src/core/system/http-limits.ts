@@ -1,0 +1,67 @@
+import type { RequestListener, ServerOptions, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { LIMITS } from '../limits.js';
+
+/** Options of an HTTP server that close connections whose request does not arrive in time. */
+export const HTTP_TIMEOUTS = {
+  headersTimeout: LIMITS.handshake_timeout_ms,
+  requestTimeout: LIMITS.handshake_timeout_ms,
+  connectionsCheckingInterval: LIMITS.close_grace_ms,
+} as const satisfies ServerOptions;
+
+/**
+ * Serves the requests of a connection one at a time, so that a client that pipelines them gets no
+ * more of the server than any other. Requests beyond the limit are refused with 429.
+ *
+ * The refusals are also the backpressure: node:http stops reading from a connection while enough
+ * finished responses wait behind an unfinished one, and has no other public way to do so.
+ * @param refusal the JSON body of a refusal
+ */
+export function limitPipelining(serve: RequestListener, refusal: object = {}): RequestListener {
+  const body = JSON.stringify(refusal);
+  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
+  const backlog = new Backlog();
+  return (request, response) => {
+    // a response gets the socket when all earlier ones have been sent
+    if (response.socket) return serve(request, response);
+    const { socket } = request;
+    if (socket.destroyed) return;
+    if (backlog.size >= LIMITS.pipelined_responses_max) return void socket.destroy();
+    if (backlog.add(socket, response) > LIMITS.pipelined_requests_max) {
+      request.resume();
+      response.writeHead(429, headers).end(body);
+      return;
+    }
+    response.once('socket', () => queueMicrotask(() => serve(request, response)));
+  };
+}
+
+/** Counts the responses that wait for their connection. */
+class Backlog {
+  readonly #counts = new Map<Socket, number>();
+  /** on all connections */
+  size = 0;
+
+  /** @returns how many wait on this connection now */
+  add(socket: Socket, response: ServerResponse): number {
+    if (!this.#counts.has(socket)) {
+      this.#counts.set(socket, 0);
+      socket.once('close', () => {
+        this.size -= this.#counts.get(socket) ?? 0;
+        this.#counts.delete(socket);
+      });
+    }
+    // node:http then closes a connection whose client does not read
+    socket.setTimeout(LIMITS.pipelined_stall_ms);
+    response.once('socket', () => this.#change(socket, -1));
+    return this.#change(socket, 1);
+  }
+
+  #change(socket: Socket, by: number): number {
+    const count = this.#counts.get(socket);
+    if (count === undefined) return 0;
+    this.#counts.set(socket, count + by);
+    this.size += by;
+    return count + by;
+  }
+}

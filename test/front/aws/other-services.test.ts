@@ -1,0 +1,69 @@
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { decodeCborItem } from '../../../src/core/cbor.js';
+import { awsCli } from '../../support/aws-cli.js';
+import { DaemonFixture } from '../../support/daemon-fixture.js';
+import { awsEnvironment } from '../../support/kms-client.js';
+
+let daemon: DaemonFixture;
+let env: Record<string, string>;
+
+beforeAll(async () => {
+  daemon = await DaemonFixture.start({ cluster: false, port: 0 });
+  const variables = await awsEnvironment(daemon);
+  env = { ...variables, HOME: daemon.home.root, AWS_EC2_METADATA_DISABLED: 'true' };
+  writeFileSync(join(daemon.home.root, 'upload'), Buffer.alloc(6 << 20));
+});
+afterAll(() => daemon?.[Symbol.asyncDispose]());
+
+const lacks = (service: string): string => `Keyspan does not emulate the AWS service "${service}"`;
+
+test.each([
+  ['secretsmanager list-secrets', 'secretsmanager', 'UnknownOperationException'],
+  ['dynamodb list-tables', 'dynamodb', 'UnknownOperationException'],
+  ['lambda list-functions', 'lambda', 'UnknownOperationException'],
+  ['sns list-topics', 'sns', 'InvalidAction'],
+  ['ec2 describe-spot-price-history', 'ec2', 'InvalidAction'],
+  ['route53 list-hosted-zones', 'route53', 'InvalidAction'],
+  ['s3api list-buckets', 's3', 'NotImplemented'],
+  ['s3api put-object --bucket orders --key a --body upload', 's3', 'NotImplemented'],
+  [
+    'cognito-idp initiate-auth --auth-flow USER_PASSWORD_AUTH --client-id a',
+    'AWSCognitoIdentityProviderService',
+    'MissingAuthenticationTokenException',
+  ],
+])('aws %s says that Keyspan lacks the service', async (command, service, code) => {
+  const aws = join(await awsCli(), 'aws');
+  const stderr = await new Promise<string>((resolve) => {
+    const options = { env, cwd: daemon.home.root };
+    execFile(aws, command.split(' '), options, (_error, _stdout, text) => resolve(text));
+  });
+  expect(stderr).toContain(`An error occurred (${code})`);
+  expect(stderr).toContain(`operation: ${lacks(service)}`);
+});
+
+const scope = (service: string): string => `test/20300101/us-east-1/${service}/aws4_request`;
+
+test('a client of Smithy RPC v2 gets the error in CBOR', async () => {
+  const path = '/service/GraniteServiceVersion20100801/operation/ListMetrics';
+  const response = await fetch(`${env['AWS_ENDPOINT_URL']}${path}`, {
+    method: 'POST',
+    headers: {
+      authorization: `AWS4-HMAC-SHA256 Credential=${scope('monitoring')}, Signature=0`,
+      'smithy-protocol': 'rpc-v2-cbor',
+    },
+  });
+  expect([response.status, response.headers.get('smithy-protocol')]).toEqual([400, 'rpc-v2-cbor']);
+  expect(decodeCborItem(new Uint8Array(await response.arrayBuffer()))).toEqual({
+    __type: 'UnknownOperationException',
+    message: expect.stringContaining(lacks('monitoring')) as string,
+  });
+});
+
+test('a presigned URL names its service, too', async () => {
+  const query = `X-Amz-Credential=${encodeURIComponent(scope('s3'))}&X-Amz-Signature=0`;
+  const response = await fetch(`${env['AWS_ENDPOINT_URL']}/orders/a?${query}`);
+  expect(await response.text()).toMatch(/<Error><Code>NotImplemented<\/Code><Message>Keyspan/);
+});
