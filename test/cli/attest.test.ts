@@ -57,3 +57,15 @@ test('refuses a root without its key', async () => {
     /must have a certificate and its P-384 key/,
   );
 });
+
+test('first commands that run at the same time share one root', async () => {
+  const shared = join(folder, 'shared.pem');
+  const outputs = [1, 2, 3].map((n) => join(folder, `document${n}`));
+  await Promise.all(
+    outputs.map((one) => makeAttestation({ ...common, root: shared, output: one })),
+  );
+  const roots = [new X509Certificate(readFileSync(shared))];
+  for (const one of outputs) {
+    expect(() => verifyAttestation(readFileSync(one), roots, Date.now())).not.toThrow();
+  }
+});

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { formatBase64 } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { createExclusively } from '../../core/system/exclusive-file.js';
 import { findHome } from '../../core/system/home.js';
-import { readInputFile, withFileAsync } from '../../core/text/input-file.js';
+import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';
 import { attest, makeRoot } from '../attestation.js';
@@ -66,14 +66,15 @@ function readEnclaveKey(bytes: Buffer): Buffer {
 }
 
 /** Reads the root, or makes it. */
-async function rootOf(path: string): Promise<string | Buffer> {
-  if (existsSync(path))
-    return readInputFile(path, LIMITS.certificate_file_max_bytes, (bytes) => bytes);
-  const root = await makeRoot();
-  await withFileAsync(path, 'written', async () => {
-    await mkdir(dirname(path), { recursive: true });
-    await writeFile(path, root, { mode: 0o600, flag: 'wx' });
-  });
-  note(`made the root ${path}`);
-  return root;
+async function rootOf(path: string): Promise<Buffer> {
+  if (!existsSync(path)) {
+    const root = await makeRoot();
+    // another command may be faster; then its root counts
+    const isCreated = withFile(path, 'written', () => {
+      mkdirSync(dirname(path), { recursive: true });
+      return createExclusively(path, root);
+    });
+    if (isCreated) note(`made the root ${path}`);
+  }
+  return readInputFile(path, LIMITS.certificate_file_max_bytes, (bytes) => bytes);
 }
