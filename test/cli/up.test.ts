@@ -76,12 +76,9 @@ describe('a running installation', () => {
     const same = '--faults --auth any --name a.test --metrics 0 --time-scale 0 --eni-mode ports';
     statusIn(await run([...UP, ...same.split(' ')]));
     statusIn(await run([...UP, ...same.split(' '), '--bind', '127.0.0.1']));
-    const differing = [
-      ...['--hsms 2', '--no-cluster', '--ephemeral', '--region eu-west-1'],
-      ...['--account 111122223333', '--port 1', '--metrics 1', '--xks-port 0', '--time-scale 1'],
-      ...['--eni-mode addresses', '--bind 127.0.0.2', '--name b.test', '--auth verify'],
-      ...['--check-principals', '--pkcs11-group staff'],
-    ];
+    const differing = `--hsms 2 --no-cluster --ephemeral --region eu-west-1 --account 111122223333
+      --port 1 --metrics 1 --xks-port 0 --time-scale 1 --eni-mode addresses --bind 127.0.0.2
+      --name b.test --auth verify --check-principals --pkcs11-group staff`.split(/\s+(?=--)/);
     const ignored = async (options: readonly string[]): Promise<string[]> => {
       const { code, stderr } = await run(['up', '--detach', ...options.join(' ').split(' ')]);
       expect(code).toBe(0);

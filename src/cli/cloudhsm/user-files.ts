@@ -1,6 +1,6 @@
-import { closeSync, fchmodSync, fstatSync, openSync, writeFileSync } from 'node:fs';
 import { parseBase64 } from '../../core/bytes.js';
-import { readChunks, withFile } from '../../core/text/input-file.js';
+import { readChunks } from '../../core/text/input-file.js';
+import { writeOutputFile } from '../files/file-target.js';
 import { usageError } from './context.js';
 
 /**
@@ -8,16 +8,7 @@ import { usageError } from './context.js';
  * @throws FileError
  */
 export function writePrivateFile(path: string, content: string | Uint8Array): void {
-  withFile(path, 'written', () => {
-    const file = openSync(path, 'w', 0o600);
-    try {
-      // an existing file keeps its mode unless changed; a device keeps it
-      if (fstatSync(file).isFile()) fchmodSync(file, 0o600);
-      writeFileSync(file, content);
-    } finally {
-      closeSync(file);
-    }
-  });
+  writeOutputFile(path, content, { isPrivate: true });
 }
 
 /** Data as a base64 option, or in a file. */

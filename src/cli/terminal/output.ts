@@ -20,7 +20,7 @@ export const EXIT = {
 } as const;
 
 const UNREACHED = new Set(['KeyspanConnection', 'KeyspanNotRunning', 'KeyspanDeadlineExceeded']);
-const ABSENT = new Set(['ENOENT', 'EISDIR', 'EACCES', 'ENOTDIR', 'EPERM']);
+const ABSENT = new Set(['ENOENT', 'EISDIR', 'EACCES', 'ENOTDIR', 'EPERM', 'EBADF']);
 
 /** The exit code for an error. */
 export function exitCodeOf(error: unknown): number {

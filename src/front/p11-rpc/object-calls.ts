@@ -1,4 +1,5 @@
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
+import { splitLabel } from '../../protocol/hsm/labels.js';
 import { CKA, CKR } from '../../core/pkcs11.js';
 import type { Call } from '../../core/call.js';
 import {
@@ -24,7 +25,6 @@ import {
   isToken,
   newObjectAttributes,
   requireExtraSize,
-  splitLabel,
 } from './template.js';
 import type { P11Session } from './session.js';
 import type { TokenView } from './token-view.js';

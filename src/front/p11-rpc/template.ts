@@ -297,8 +297,6 @@ function labelOf(template: Template): { readonly label: string; readonly raw?: U
   return splitLabel(bytes);
 }
 
-export { splitLabel };
-
 /** Nested templates can only contain flags. @throws P11Failure ATTRIBUTE_VALUE_INVALID */
 export function flagTemplate(value: P11Value): FlagTemplate {
   let mask = 0;

@@ -6,7 +6,9 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const place = useForeignInstallation(() => ({
   XksProxyAuthenticationCredential: { AccessKeyId: 'CREDENTIAL' },
-  ...{ privateKey: 'key', certificate: 'certificate', serverCa: 'ca' },
+  privateKey: 'key',
+  certificate: 'certificate',
+  serverCa: 'ca',
 }));
 const run = (script: string): ReturnType<typeof inShell> =>
   inShell(script, { env: { KEYSPAN_HOME: place.home.root }, cwd: temporaryDirectory() });
