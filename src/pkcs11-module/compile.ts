@@ -76,7 +76,12 @@ export async function compileModule(
     await rename(made, path);
     return path;
   } catch (error) {
-    const { stderr } = error as { stderr?: string };
+    const { stderr, killed } = error as { stderr?: string; killed?: boolean };
+    if (killed) {
+      const seconds = LIMITS.module_compile_timeout_ms / 1_000;
+      const message = `${program} timed out after ${seconds} s while compiling the PKCS #11 module`;
+      throw new KeyspanError('KeyspanConfig', message, { cause: error });
+    }
     const [reason = ''] = /\berror: .*/.exec(stderr ?? '') ?? [];
     const sentence = `${program} cannot compile the PKCS #11 module${reason && `: ${reason}`}`;
     throw new KeyspanError('KeyspanConfig', sentence, { cause: error });

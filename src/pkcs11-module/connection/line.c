@@ -1,3 +1,5 @@
+/* with -std=c11, musl hides clock_gettime otherwise */
+#define _GNU_SOURCE
 #include "line.h"
 #include <errno.h>
 #include <stdlib.h>
