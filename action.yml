@@ -2,7 +2,7 @@ name: Keyspan
 description: A CloudHSM and a KMS for the steps of a job
 inputs:
   options:
-    description: Options of `keyspan up`, such as --seed seed.yaml
+    description: Options of `keyspan up`, such as --seed seed.yaml, on one line or several
     default: ''
   run:
     description: >-
@@ -16,14 +16,16 @@ runs:
       shell: bash
       working-directory: ${{ github.action_path }}
       run: |
-        sources=$(find src scripts package-lock.json -type f | LC_ALL=C sort | xargs cat | sha256sum | cut -c 1-32)
+        sources=$(find src scripts package*.json tsconfig.json -type f | LC_ALL=C sort | xargs cat | sha256sum | cut -c 1-32)
+        # the path of a local action has a "./" in it, which actions/cache refuses
+        echo "root=$(pwd -P)" >> "$GITHUB_OUTPUT"
         echo "key=keyspan-$RUNNER_OS-$RUNNER_ARCH-$(node --version)-$sources" >> "$GITHUB_OUTPUT"
     - id: compiled
       uses: actions/cache@v4
       with:
         path: |
-          ${{ github.action_path }}/node_modules
-          ${{ github.action_path }}/dist
+          ${{ steps.cache.outputs.root }}/node_modules
+          ${{ steps.cache.outputs.root }}/dist
         key: ${{ steps.cache.outputs.key }}
     - name: Install Keyspan
       shell: bash
@@ -35,15 +37,20 @@ runs:
         # the checkout is newer than what was compiled from the same sources
         [[ $IS_COMPILED != true ]] || touch node_modules/.package-lock.json "$BUILT"
         ensure_ready
-        echo "$PWD/node_modules/.bin" >> "$GITHUB_PATH"
+        # not node_modules/.bin, whose tsc and vitest would hide those of the job
+        commands=$RUNNER_TEMP/keyspan-bin
+        mkdir -p "$commands"
+        for name in keyspan cloudhsm-cli; do ln -sf "$PWD/dist/cli/$name.cjs" "$commands/$name"; done
+        echo "$commands" >> "$GITHUB_PATH"
     - name: Start Keyspan
       shell: bash
       env:
         OPTIONS: ${{ inputs.options }}
       run: |
         export KEYSPAN_HOME="$RUNNER_TEMP/keyspan"
-        read -ra options <<< "$OPTIONS"
-        keyspan up --detach --ephemeral "${options[@]}"
+        # xargs splits words and removes quotes as a shell does, but expands nothing
+        printf 'up --detach --ephemeral\n%s\n' "$OPTIONS" | tr -d '\r' |
+          sed -e '/^[[:space:]]*#/d' -e 's/\\$//' | xargs keyspan
         keyspan env --github >> "$GITHUB_ENV"
     - if: inputs.run != ''
       name: Run

@@ -1,5 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
@@ -14,6 +22,7 @@ interface Step {
   readonly run?: string;
   readonly if?: string;
   readonly env?: Readonly<Record<string, string>>;
+  readonly with?: { readonly path: string };
 }
 
 interface Job {
@@ -22,6 +31,10 @@ interface Job {
   readonly failed: boolean;
   readonly output: string;
   readonly runtime: string;
+  /** what actions/cache was given */
+  readonly cached: readonly string[];
+  /** the programs that were added to the PATH */
+  readonly commands: readonly string[];
 }
 
 /** Plays GitHub's runner for the steps of action.yml. */
@@ -34,11 +47,19 @@ function runAction(inputs: Readonly<Record<string, string>>): Job {
   for (const file of [environment, path, output]) writeFileSync(file ?? '', '');
   const files = { GITHUB_ENV: environment, GITHUB_PATH: path, GITHUB_OUTPUT: output };
   const runner = { RUNNER_TEMP: temp, RUNNER_OS: 'Linux', RUNNER_ARCH: 'X64', ...files };
-  const valueOf = (text: string): string =>
-    text.replace(/\$\{\{ (\w+)\.([\w.-]+) \}\}/g, (_, context: string, name: string) =>
-      context === 'inputs' ? (inputs[name] ?? '') : '',
-    );
   const lines = (file = ''): string[] => readFileSync(file, 'utf8').split('\n').filter(Boolean);
+  const valueOf = (text: string): string =>
+    text.replace(/\$\{\{ (\w+)\.([\w.-]+) \}\}/g, (_, context: string, name: string) => {
+      if (context === 'inputs') return inputs[name] ?? '';
+      // as for `uses: ./`
+      if (name === 'action_path') return `${packageFile('.')}./`;
+      const prefix = `${name.split('.').at(-1)}=`;
+      return (
+        lines(output)
+          .find((line) => line.startsWith(prefix))
+          ?.slice(prefix.length) ?? ''
+      );
+    });
   const job = { steps: [] as string[], failed: false, output: '' };
   for (const step of runs.steps) {
     const wanted = !step.if?.includes('inputs.run') || (inputs['run'] ?? '') !== '';
@@ -59,7 +80,9 @@ function runAction(inputs: Readonly<Record<string, string>>): Job {
     job.output += ended.stdout + ended.stderr;
     job.failed ||= ended.status !== 0;
   }
-  return { ...job, runtime: findHome(join(temp, 'keyspan')).runtime };
+  const cached = runs.steps.flatMap((step) => valueOf(step.with?.path ?? '').match(/.+/g) ?? []);
+  const commands = lines(path).flatMap((folder) => readdirSync(folder));
+  return { ...job, cached, commands, runtime: findHome(join(temp, 'keyspan')).runtime };
 }
 
 test('the action serves the commands of a step, and stops', () => {
@@ -69,6 +92,17 @@ test('the action serves the commands of a step, and stops', () => {
   expect(job.output).toMatch(/"Plaintext": "[^]*at http:\/\/127/);
   expect(job.steps.slice(-2)).toEqual(['Run', 'Stop Keyspan']);
   expect(existsSync(job.runtime)).toBe(false);
+});
+
+test('it reads options of several lines, caches real paths, and adds only its commands', () => {
+  const seed = join(temporaryDirectory(), 'my seed.yaml');
+  writeFileSync(seed, 'keys: [{ id: 1234abcd-12ab-34cd-56ef-1234567890ab }]');
+  const options = `--hsms 1 \\\n  --port 0\n# the job's keys\n--seed "${seed}"\n`;
+  const job = runAction({ options, run: 'keyspan call ListKeys' });
+  expect(job.output).toContain('"KeyId": "1234abcd-');
+  expect(job.commands).toEqual(['cloudhsm-cli', 'keyspan']);
+  const root = realpathSync(packageFile('.'));
+  expect(job.cached).toEqual([`${root}/node_modules`, `${root}/dist`]);
 });
 
 test('it shows the log when they fail', () => {
