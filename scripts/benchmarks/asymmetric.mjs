@@ -1,8 +1,7 @@
 // Signatures by KMS keys over HTTP and WebSocket, beside two bare processes that sign with the
 // module; and CreateKey of an RSA key, beside what the module needs for one key on three tokens.
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { run } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 import { doorOf, load, newKmsKey } from './kms.mjs';
 
@@ -20,8 +19,6 @@ const KINDS = {
   rsa: { KeySpec: 'RSA_2048', SigningAlgorithm: 'RSASSA_PKCS1_V1_5_SHA_256' },
   ecdsa: { KeySpec: 'ECC_NIST_P256', SigningAlgorithm: 'ECDSA_SHA_256' },
 };
-
-const run = promisify(execFile);
 
 async function bare(directory, mode, amount) {
   const { stdout } = await run(process.execPath, [BARE, mode, directory, String(amount)]);

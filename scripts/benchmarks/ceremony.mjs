@@ -1,11 +1,11 @@
 // From CreateCluster to an active cluster of three HSMs, beside the start of three bare processes.
 // What the operator does with openssl is not counted.
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { callAdmin } from '../../dist/cli/admin-client.js';
 import { findHome } from '../../dist/core/system/home.js';
+import { execFileSync, waitFor } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 
 const HSMS = 3;
@@ -28,11 +28,9 @@ function sign(folder, csr) {
 /** Until the cluster's backup was taken, which is work of its own. */
 async function backedUp(client, ClusterId) {
   const Filters = { clusterIds: [ClusterId], states: ['READY'] };
-  for (;;) {
-    const { Backups } = await client.send(new sdk.DescribeBackupsCommand({ Filters }));
-    if (Backups.length > 0) return;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-  }
+  const isReady = async () =>
+    (await client.send(new sdk.DescribeBackupsCommand({ Filters }))).Backups.length > 0;
+  await waitFor('the backup', isReady, { everyMs: LOOK_MS });
 }
 
 export const ADMIN = { username: 'admin', role: 'admin', password: 'changeme-please' };
@@ -50,14 +48,14 @@ export async function ceremony({ client, home, folder }) {
     const AvailabilityZone = `${REGION}${letter}`;
     return client.send(new sdk.CreateHsmCommand({ ClusterId, AvailabilityZone }));
   };
-  const until = async (active) => {
-    for (;;) {
+  const until = (active) => {
+    const describe = async () => {
       const Filters = { clusterIds: [ClusterId] };
       const { Clusters } = await client.send(new sdk.DescribeClustersCommand({ Filters }));
       const [now] = Clusters;
-      if (now.Hsms.filter(({ State }) => State === 'ACTIVE').length === active) return now;
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-    }
+      return now.Hsms.filter(({ State }) => State === 'ACTIVE').length === active && now;
+    };
+    return waitFor(`${active} active HSMs`, describe, { everyMs: LOOK_MS });
   };
   await create('a');
   const { Certificates } = await until(1);

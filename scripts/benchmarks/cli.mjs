@@ -1,6 +1,6 @@
 // One command of cloudhsm-cli from its start to its end, with a login, beside the start and end of
 // Node itself.
-import { spawnSync } from 'node:child_process';
+import { spawnSync } from './deadlines.mjs';
 import { median } from './figures.mjs';
 
 const CLI = new URL('../../dist/cli/cloudhsm-cli.cjs', import.meta.url).pathname;

@@ -4,11 +4,11 @@ import { CloudHSMV2Client, paginateDescribeClusters } from '@aws-sdk/client-clou
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { waitFor } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 
 const CLUSTERS = 12;
 const ROUNDS = 3;
-const LOOK_MS = 50;
 
 async function makeClusters(endpoint) {
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
@@ -21,14 +21,13 @@ async function makeClusters(endpoint) {
     const { ClusterId } = Cluster;
     await client.send(new sdk.CreateHsmCommand({ ClusterId, AvailabilityZone }));
   }
-  for (;;) {
+  await waitFor(`${CLUSTERS} clusters`, async () => {
     let active = 0;
     for await (const { Clusters } of paginateDescribeClusters({ client }, {})) {
       active += Clusters.filter(({ Hsms }) => Hsms[0]?.State === 'ACTIVE').length;
     }
-    if (active === CLUSTERS) break;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-  }
+    return active === CLUSTERS;
+  });
   client.destroy();
 }
 

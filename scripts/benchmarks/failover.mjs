@@ -4,6 +4,7 @@
 import { callAdmin } from '../../dist/cli/admin-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { LIMITS } from '../../dist/core/limits.js';
+import { waitFor } from './deadlines.mjs';
 
 const BOUND_MS = 250;
 const WORKERS = 8;
@@ -63,13 +64,11 @@ class Load {
   }
 }
 
-async function allActive(home) {
-  for (;;) {
+const allActive = (home) =>
+  waitFor('all HSMs to be active', async () => {
     const { hsms } = (await callAdmin(home, 'Status')).cluster;
-    if (hsms.every(({ state }) => state === 'ACTIVE')) return hsms;
-    await pause(50);
-  }
-}
+    return hsms.every(({ state }) => state === 'ACTIVE') && hsms;
+  });
 
 const longer = (a, b) => (b.ms > a.ms ? b : a);
 

@@ -4,6 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { callAdmin } from '../../dist/cli/admin-client.js';
 import { findHome } from '../../dist/core/system/home.js';
+import { waitFor } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 import { ADMIN, ceremony } from './ceremony.mjs';
 
@@ -29,13 +30,12 @@ async function keyStore({ home, folder, endpoint, client }) {
   };
   const { CustomKeyStoreId } = (await client.call('CreateCustomKeyStore', wanted)).result;
   await client.call('ConnectCustomKeyStore', { CustomKeyStoreId });
-  for (;;) {
+  return await waitFor('the key store to connect', async () => {
     const { result } = await client.call('DescribeCustomKeyStores', { CustomKeyStoreId });
     const [{ ConnectionState, ConnectionErrorCode }] = result.CustomKeyStores;
-    if (ConnectionState === 'CONNECTED') return CustomKeyStoreId;
     if (ConnectionState === 'FAILED') throw new Error(ConnectionErrorCode);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+    return ConnectionState === 'CONNECTED' && CustomKeyStoreId;
+  });
 }
 
 /** @param context `root`; `cli(home, …words)`; `connect(home)`; `rate(client, key, load)` */

@@ -1,10 +1,10 @@
 // Encrypt over HTTP as AWS's SDKs do it: signed with SigV4, decided by policies, audited; beside a
 // bare server of node:http that answers the same bytes to the same requests.
 import { createHash, createHmac } from 'node:crypto';
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { spawn } from './deadlines.mjs';
 import { median, middle } from './figures.mjs';
 
 const LOAD = new URL('./http-load.mjs', import.meta.url).pathname;

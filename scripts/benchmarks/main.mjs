@@ -1,9 +1,9 @@
 // scripts/bench: every figure is a ratio against a reference that is taken in the same run.
-import { execFileSync, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { KeyspanClient } from '../../dist/client/client.js';
+import { execFileSync, run, withDeadline } from './deadlines.mjs';
 import { median, middle } from './figures.mjs';
 import { kmsSignatures, rsaKeys } from './asymmetric.mjs';
 import { ceremonies } from './ceremony.mjs';
@@ -70,21 +70,18 @@ async function rate(client, KeyId, { inflight, milliseconds }) {
   const Plaintext = Buffer.alloc(32, 7);
   const end = performance.now() + milliseconds;
   let count = 0;
-  const run = async () => {
+  const send = async () => {
     while (performance.now() < end) {
       await client.call('Encrypt', { KeyId, Plaintext });
       count += 1;
     }
   };
   const start = performance.now();
-  await Promise.all(Array.from({ length: inflight }, run));
+  await Promise.all(Array.from({ length: inflight }, send));
   return (count * 1000) / (performance.now() - start);
 }
 
-const login = (directory) =>
-  new Promise((resolve) => {
-    spawn(process.execPath, [BARE, 'login', directory]).once('exit', resolve);
-  });
+const login = (directory) => run(process.execPath, [BARE, 'login', directory]);
 
 /** Starts so many bare processes at once, each on a token of its own; milliseconds. */
 async function bareLogins(count) {
@@ -215,7 +212,9 @@ const text = ({ name, unit, value, reference, ratio, above, undisturbed, failed 
 
 cli('up', '--detach');
 for (const name of names.length > 0 ? names : Object.keys(BENCHMARKS)) {
-  for (const figure of [await ALL[name]()].flat()) {
+  const timeoutMs = (name in LONG ? 120 : 20) * 60_000;
+  const figures = await withDeadline(`The benchmark ${name}`, timeoutMs, ALL[name]);
+  for (const figure of [figures].flat()) {
     process.stdout.write(
       `${json ? JSON.stringify(figure) : (figure.lines?.join('\n') ?? text(figure))}\n`,
     );

@@ -1,13 +1,12 @@
 // The PKCS #11 bridge beside what p11-kit itself serves: `p11-kit server` in front of one SoftHSM2
 // token. Both are asked by the same applications: through p11-kit-client.so, and the bridge through
 // its own module too.
-import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 import { compileModule } from '../../dist/pkcs11-module/compile.js';
 import { loadModuleProfile } from '../../dist/token/softhsm.js';
+import { execFileSync, run, spawn, waitFor } from './deadlines.mjs';
 import { median, middle } from './figures.mjs';
 
 const CLIENT = new URL('./pkcs11-client.mjs', import.meta.url).pathname;
@@ -17,8 +16,6 @@ const ROUND_MS = 2_000;
 const WARM_MS = 6_000;
 const ROUNDS = 5;
 const OBJECTS = { few: 20, many: 2_000 };
-
-const run = promisify(execFile);
 
 /** The client of the p11-kit on the PATH. */
 function clientModule() {
@@ -31,7 +28,7 @@ function clientModule() {
 }
 
 /** A server of p11-kit on a token of its own. */
-function stockServer(root) {
+async function stockServer(root) {
   const directory = join(root, 'stock');
   mkdirSync(join(directory, 'tokens'), { recursive: true });
   const configuration = join(directory, 'softhsm2.conf');
@@ -46,8 +43,11 @@ function stockServer(root) {
   const provider = ['--provider', loadModuleProfile().library];
   const words = ['server', '--foreground', '--name', socket, ...provider, 'pkcs11:'];
   const server = spawn('p11-kit', words, { env, stdio: 'ignore' });
-  const isThere = Atomics.wait.bind(Atomics, new Int32Array(new SharedArrayBuffer(4)), 0, 0);
-  while (!existsSync(socket)) isThere(20);
+  await once(server, 'spawn');
+  await waitFor('the socket of p11-kit server', () => {
+    if (server.exitCode !== null) throw new Error(`p11-kit server exited with ${server.exitCode}.`);
+    return existsSync(socket);
+  });
   const end = () => server.kill();
   return { address: `unix:path=${socket}`, pin: USER_PIN, end };
 }
@@ -109,7 +109,7 @@ export async function pkcs11({ root, status, credentials }) {
   const socket = status().endpoints.pkcs11;
   const ours = { address: `unix:path=${socket}`, socket, pin: `${username}:${password}` };
   const own = { ...ours, module: await compileModule(join(root, 'module')) };
-  const stock = stockServer(root);
+  const stock = await stockServer(root);
   try {
     await Promise.all([ask(ours, 'make', 0), ask(stock, 'make', 0)]);
     // what a daemon that has served for a while knows, ours knows too, and V8 has compiled it

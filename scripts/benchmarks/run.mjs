@@ -1,11 +1,11 @@
 // A whole pipeline step around a command that does nothing: `keyspan run -- true`, beside starting
 // an ephemeral cluster and stopping it by two commands. And the time from nothing to the first
 // Encrypt, beside three bare processes that each make a token and open it.
-import { execFile, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { execFileSync, run } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 import { newKmsKey, SignedDoor } from './kms.mjs';
 
@@ -46,7 +46,7 @@ async function bareTokens(root) {
   const begin = performance.now();
   const made = Array.from({ length: HSMS }, async (_, index) => {
     const directory = join(root, `first-${index}`);
-    await once(execFile(process.execPath, [BARE, 'make', directory]), 'exit');
+    await run(process.execPath, [BARE, 'make', directory]);
     rmSync(directory, { recursive: true });
   });
   await Promise.all(made);

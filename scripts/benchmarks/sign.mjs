@@ -1,8 +1,7 @@
 // RSA-2048 signatures through one session of one client, beside two bare processes that sign with
 // the module, one for each core.
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { run } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 
 const BARE = new URL('./bare.mjs', import.meta.url).pathname;
@@ -11,8 +10,6 @@ const IN_FLIGHT = 32;
 const WARM_UP_MS = 6_000;
 const ROUND_MS = 3_000;
 const ROUNDS = 7;
-
-const run = promisify(execFile);
 
 /** Signatures a second of all bare processes, while all of them sign. */
 async function bareRate(root, round) {

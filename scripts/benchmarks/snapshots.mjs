@@ -1,7 +1,7 @@
 // What a test pays for starting from the same state as the others: a snapshot of 100 KMS keys, and
 // restores. The reference is another cluster instead, the only way without them.
-import { execFileSync } from 'node:child_process';
 import { startKeyspan } from '../../dist/testing/testing.js';
+import { execFileSync } from './deadlines.mjs';
 import { median } from './figures.mjs';
 
 const KEYS = 100;

@@ -2,6 +2,7 @@
 // All of it is made on one HSM, which the two others then take over: making it on three would
 // stretch each password three times.
 import { join } from 'node:path';
+import { waitFor } from './deadlines.mjs';
 import { median } from './figures.mjs';
 
 const MANY = { home: 'users-many', users: 1_024, keys: 5_000 };
@@ -47,12 +48,12 @@ async function makeKeys(client, count) {
 }
 
 async function whole(cli, home) {
-  for (;;) {
+  const isWhole = () => {
     const { cluster } = JSON.parse(cli(home, 'status', '--json'));
     const active = cluster.hsms.filter(({ state }) => state === 'ACTIVE').length;
-    if (active === HSMS) return;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-  }
+    return active === HSMS;
+  };
+  await waitFor('all HSMs to be active', isWhole, { everyMs: LOOK_MS });
 }
 
 async function install({ root, cli, connect }, { home: name, users, keys }) {

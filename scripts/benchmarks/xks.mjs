@@ -1,7 +1,7 @@
 // Encrypt at the XKS proxy over TLS, beside a bare server of node:https that answers the same bytes
 // to the same requests; and how many answers come in time at the rate that KMS expects by default.
-import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { execFileSync } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 import { bareServer, load, requestBytes, signedHeaders } from './kms.mjs';
 

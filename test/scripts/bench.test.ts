@@ -1,0 +1,33 @@
+import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
+import { outputIn } from '../support/installed-project.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const FOLDER = packageFile('scripts/benchmarks');
+
+test('the PKCS #11 benchmark fails when p11-kit is missing, instead of waiting', async () => {
+  const PATH = temporaryDirectory();
+  for (const name of ['softhsm2-util', 'sh']) {
+    symlinkSync((await outputIn(PATH, ['which', name])).trim(), join(PATH, name));
+  }
+  const words = [process.execPath, join(FOLDER, 'main.mjs'), 'pkcs11'];
+  await expect(outputIn(PATH, words, { PATH })).rejects.toThrow('spawn p11-kit ENOENT');
+});
+
+test.each([
+  ["waitFor('it', () => false, { timeoutMs: 10 })", 'Waited 0.01 s for it.'],
+  ["withDeadline('It', 10, () => new Promise(() => {}))", 'It did not finish within 0.01 s.'],
+])('%s gives up', async (call, message) => {
+  const program = `await (await import('./deadlines.mjs')).${call}`;
+  const words = [process.execPath, '--input-type=module', '--eval', program];
+  await expect(outputIn(FOLDER, words)).rejects.toThrow(message);
+});
+
+test('benchmarks start programs only through the module that sets deadlines', () => {
+  const starting = readdirSync(FOLDER).filter((name) =>
+    readFileSync(join(FOLDER, name), 'utf8').includes('node:child_process'),
+  );
+  expect(starting).toEqual(['deadlines.mjs']);
+});
