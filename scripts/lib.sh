@@ -69,6 +69,7 @@ package_of() {
     dnf:g++) printf gcc-c++ ;;
     brew:g++ | brew:make) printf gcc ;;
     brew:python3) printf python ;;
+    apt-get:musl-gcc) printf musl-tools ;;
     *:bwrap) printf bubblewrap ;;
     apk:boto3) printf py3-boto3 ;;
     *:boto3) printf python3-boto3 ;;
@@ -215,7 +216,7 @@ BUILT=node_modules/.cache/keyspan/built
 # Compiled code is older than a source.
 build_is_stale() {
   [[ -x dist/cli/keyspan.cjs && -f $BUILT ]] || return 0
-  local sources=(src package.json tsconfig.json scripts/pack.mjs)
+  local sources=(src package.json tsconfig.json scripts/pack*.mjs)
   [[ -n $(find "${sources[@]}" -newer "$BUILT" -print | head -n 1) ]]
 }
 

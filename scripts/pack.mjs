@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { PROLOGUE } from '../dist/core/node-flags.js';
 import { writeSources } from '../dist/pkcs11-module/sources.js';
+import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
 
 /**
  * A module, and the name of what is made of it in its folder: it finds others from there. Then
@@ -22,23 +23,17 @@ const PROGRAMS = [
   ['dist/cli', 'main.js', 'keyspan'],
   ['dist/cli', 'cloudhsm-cli.js', 'cloudhsm-cli'],
 ];
-/** The package for programs that load no ES modules, such as Jest. */
-const LIBRARIES = [
-  ['dist/client', 'client.js', 'client'],
-  ['dist/testing', 'testing.js', 'testing'],
-  ['dist/testing', 'global-setup.js', 'global-setup'],
-];
 /** Compiled packages, and one that loads them; ws uses the last two if they are installed. */
 const NATIVE = /^(pkcs11js|better-sqlite3|graphene-pk11|bufferutil|utf-8-validate)$/;
-/** Libraries leave all packages outside. */
+/** The library leaves all packages outside. */
 const PACKAGES = /^(?!\.|\/|dist\/)/;
 
 const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
 
 /** @returns the files that were written, and those that were read */
-async function pack([dir, file, name, prologue], external) {
+async function pack({ dir, input, chunks, prologue }, external) {
   const bundle = await rolldown({
-    input: { [name]: `${dir}/${file}` },
+    input,
     platform: 'node',
     external,
     // warnings are errors: nothing here is worth one
@@ -49,7 +44,7 @@ async function pack([dir, file, name, prologue], external) {
   const { output } = await bundle.write({
     dir,
     entryFileNames: '[name].cjs',
-    chunkFileNames: `${name}-[name].cjs`,
+    chunkFileNames: `${chunks}-[name].cjs`,
     format: 'cjs',
     banner: ({ isEntry }) => (isEntry && prologue) || '',
     comments: { legal: true, annotation: false, jsdoc: false },
@@ -60,7 +55,7 @@ async function pack([dir, file, name, prologue], external) {
     const path = join(dir, fileName);
     writeFileSync(path, readFileSync(path, 'utf8').replaceAll(/[^\0-\x7f]/g, escaped));
   }
-  chmodSync(`${dir}/${name}.cjs`, 0o755);
+  for (const name of Object.keys(input)) chmodSync(`${dir}/${name}.cjs`, 0o755);
   return {
     written: output.map(({ fileName }) => join(dir, fileName)),
     read: output.flatMap(({ moduleIds = [] }) => moduleIds),
@@ -79,12 +74,17 @@ function licencesOf(modules) {
   });
 }
 
-const programs = await Promise.all(PROGRAMS.map((program) => pack(program, NATIVE)));
-const libraries = await Promise.all(LIBRARIES.map((library) => pack(library, PACKAGES)));
+const programs = await Promise.all(
+  PROGRAMS.map(([dir, file, name, prologue]) =>
+    pack({ dir, input: { [name]: `${dir}/${file}` }, chunks: name, prologue }, NATIVE),
+  ),
+);
+const library = await pack(LIBRARY, PACKAGES);
+writeLibraryEntries();
 const licences = licencesOf(programs.flatMap(({ read }) => read));
 writeFileSync('dist/LICENSES.txt', licences.join(`\n${'-'.repeat(72)}\n\n`));
 
-const written = [...programs, ...libraries].flatMap((bundle) => bundle.written);
+const written = [...programs, library].flatMap((bundle) => bundle.written);
 for (const dir of new Set(written.map(dirname))) {
   const files = readdirSync(dir).map((file) => join(dir, file));
   // parts of earlier bundles

@@ -1,13 +1,15 @@
 """A fixture for pytest: a CloudHSM cluster and a KMS that live as long as the tests."""
 
 import json
+import shutil
 import subprocess
 import sys
 
 import boto3
 import pytest
 
-KEYSPAN = ["npx", "keyspan"]
+# an installed command, or the project's own copy; --no keeps npx from downloading anything
+KEYSPAN = ["keyspan"] if shutil.which("keyspan") else ["npx", "--no", "keyspan"]
 # runs inside `keyspan run`: it hands the variables over, and waits until the tests are done
 HOLD = "import json, os, sys; print(json.dumps(dict(os.environ)), flush=True); sys.stdin.read()"
 

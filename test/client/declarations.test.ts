@@ -117,6 +117,22 @@ const PROGRAMS = {
   `,
 };
 
+test('a CommonJS project has types, and they are those that ES modules get', () => {
+  const project = newProject();
+  const required = `import { startKeyspan } from 'keyspan/testing';
+    export const connect = async () => (await startKeyspan()).client();`;
+  const imported = `import type { KeyspanClient } from 'keyspan';
+    import { connect } from './required.cjs';
+    export const client: KeyspanClient = await connect();`;
+  writeFileSync(join(project, 'required.cts'), required);
+  writeFileSync(join(project, 'imported.mts'), imported);
+  const compiler = packageFile('node_modules/typescript/bin/tsc');
+  const options = ['--strict', '--noEmit', '--module', 'node16', '--types', 'node'];
+  const args = [compiler, ...options, 'imported.mts'];
+  const compiled = spawnSync(process.execPath, args, { cwd: project, encoding: 'utf8' });
+  expect(compiled).toMatchObject({ stdout: '', status: 0 });
+});
+
 test('programs are told by the declarations what is wrong, and nothing else', () => {
   expect(errorsIn(PROGRAMS)).toEqual({
     actions: ['12', '13', '14', '15'],

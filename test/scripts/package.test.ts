@@ -13,6 +13,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
+import { outputIn } from '../support/installed-project.js';
+import { installTool } from '../support/npm-tool.js';
 import { isUnreachable } from '../support/registry.js';
 
 /** Modules that are compiled when they are installed. */
@@ -22,6 +24,7 @@ const INSTALL_MS = 600_000;
 let folder: string;
 let project: string;
 let home: string;
+let tarball: string;
 let isFound = false;
 /** why the package could not be installed here, when it is the network's fault */
 let unreachable: string | undefined;
@@ -55,6 +58,17 @@ function keyspan(...args: string[]): Promise<Outcome> {
   return run(words[0] ?? '', [...words.slice(1), ...args], project);
 }
 
+/** Native modules compile for a minute and a half, so those of this checkout are copied. */
+async function install(into: string, ...flags: string[]): Promise<Outcome> {
+  const quick = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
+  const installed = await run('npm', ['install', ...quick, ...flags, tarball], into);
+  for (const name of installed.code === 0 ? NATIVE : []) {
+    const build = join('node_modules', name, 'build');
+    cpSync(packageFile(build), join(into, build), { recursive: true });
+  }
+  return installed;
+}
+
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'keyspan-package-'));
   project = mkdtempSync(join(folder, 'project-'));
@@ -64,27 +78,10 @@ beforeAll(async () => {
   const pack = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
   const packed = await run('npm', pack, packageFile('.'));
   expect(packed, packed.stderr).toMatchObject({ code: 0 });
-  const tarball = join(folder, packed.stdout.trim().split('\n').at(-1) ?? '');
+  tarball = join(folder, packed.stdout.trim().split('\n').at(-1) ?? '');
   expect(existsSync(tarball)).toBe(true);
-  // native modules compile for a minute and a half: those of this checkout are the same
-  const install = [
-    'install',
-    '--prefer-offline',
-    '--ignore-scripts',
-    '--no-audit',
-    '--no-fund',
-    tarball,
-  ];
-  const installed = await run('npm', install, project);
-  if (installed.code === 0) {
-    for (const name of NATIVE) {
-      const [from, to] = [packageFile('.'), project].map((root) =>
-        join(root, 'node_modules', name, 'build'),
-      );
-      cpSync(from ?? '', to ?? '', { recursive: true });
-    }
-    return;
-  }
+  const installed = await install(project);
+  if (installed.code === 0) return;
   if (!isUnreachable(installed.stderr)) {
     expect.unreachable(installed.stderr);
   }
@@ -173,6 +170,43 @@ describe('the package, installed into an empty folder', () => {
       const args = ['--input-type=module', '--eval', program];
       const outcome = await run(process.execPath, args, project);
       expect(outcome).toMatchObject({ code: 0, stdout: 'true' });
+    },
+    INSTALL_MS,
+  );
+
+  test('has one copy of each class, for all entry points, import and require', async ({ skip }) => {
+    skip(unreachable !== undefined, unreachable);
+    const program = `(async () => {
+      const { KeyspanError } = require('keyspan');
+      for (const testing of [require('keyspan/testing'), await import('keyspan/testing')]) {
+        console.log((await testing.connectKeyspan().catch((error) => error)) instanceof KeyspanError);
+      }
+      console.log((await import('keyspan')).KeyspanError === KeyspanError);
+    })()`;
+    const outcome = await run(process.execPath, ['--eval', program], project);
+    expect(outcome).toMatchObject({ code: 0, stdout: 'true\ntrue\ntrue\n' });
+  });
+
+  test('has the right types for every way to load it', async ({ skip }) => {
+    skip(unreachable !== undefined, unreachable);
+    const attw = await installTool('@arethetypeswrong/cli@0.18.5', 'attw');
+    const { code, stdout } = await run(attw, [tarball], folder);
+    expect(stdout).toContain('No problems found');
+    expect(code).toBe(0);
+  });
+
+  test(
+    'has an example for vitest that works in a copy, as its README says',
+    async ({ skip }) => {
+      skip(unreachable !== undefined, unreachable);
+      const copy = join(folder, 'example');
+      cpSync(join(project, 'node_modules/keyspan/examples/vitest'), copy, { recursive: true });
+      expect(readFileSync(join(copy, 'README.md'), 'utf8')).toMatch(
+        /npm install --save-dev \S+tgz/,
+      );
+      const installed = await install(copy, '--save-dev');
+      expect(installed, installed.stderr).toMatchObject({ code: 0 });
+      expect(await outputIn(copy, ['npm', 'test'])).toMatch(/Tests +2 passed/);
     },
     INSTALL_MS,
   );

@@ -4,7 +4,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
 import { InstalledPackage, outputIn } from '../support/installed-project.js';
-import { jest } from '../support/jest.js';
+import { installTool } from '../support/npm-tool.js';
 import { blocksOf } from '../support/recipes.js';
 import { isUnreachable } from '../support/registry.js';
 
@@ -122,7 +122,7 @@ describe('a program', () => {
 
   test('of Jest shares a cluster by the same line', async ({ skip }) => {
     let program = '';
-    const problem = await jest()
+    const problem = await installTool('jest@30', 'jest')
       .then((path) => ((program = path), ''))
       .catch((error: Error) => error.message);
     skip(isUnreachable(problem), 'the registry cannot be reached');

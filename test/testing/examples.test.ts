@@ -5,11 +5,7 @@ const installed = new InstalledPackage();
 afterAll(() => installed[Symbol.dispose]());
 const env = installed.withoutNpm;
 
-test('the example for vitest passes', async () => {
-  const project = installed.project('examples/vitest');
-  expect(await outputIn(project, ['npx', 'vitest', 'run'], env)).toMatch(/Tests +2 passed/);
-});
-
+// the example for vitest is installed and run by test/scripts/package.test.ts
 test('the example for pytest passes', async () => {
   const project = installed.project('examples/pytest');
   const words = ['/usr/bin/python3', '-m', 'pytest', '-p', 'no:cacheprovider'];

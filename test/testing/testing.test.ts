@@ -125,7 +125,7 @@ test('a global setup serves what the process starts, and restores the environmen
 
 describe('a process that ends without a stop leaves nothing behind', () => {
   const program = (end: string): string => `
-    const { startKeyspan } = require(${JSON.stringify(packageFile('dist/testing/testing.cjs'))});
+    const { startKeyspan } = require(${JSON.stringify(packageFile('dist/library/testing.cjs'))});
     startKeyspan({ hsms: 1 }).then(() => { console.log('ready'); ${end} });`;
 
   test.each([

@@ -1,0 +1,49 @@
+// The package's exports. Their code and types exist once, as CommonJS, which Jest needs. The ES
+// modules only re-export them, so `instanceof` holds across entry points, `import` and `require`.
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join, relative, resolve } from 'node:path';
+
+export const LIBRARY = {
+  dir: 'dist/library',
+  input: {
+    client: 'dist/client/client.js',
+    testing: 'dist/testing/testing.js',
+    'global-setup': 'dist/testing/global-setup.js',
+  },
+  chunks: 'shared',
+};
+const TYPES = join(LIBRARY.dir, 'types');
+
+/** Copies the declarations of `modules`, and all that they import, into a CommonJS folder. */
+function copyDeclarations(modules) {
+  rmSync(TYPES, { recursive: true, force: true });
+  const reached = new Set(modules);
+  for (const module of reached) {
+    const path = module.replace(/\.js$/, '.d.ts');
+    cpSync(path, join(TYPES, relative('dist', path)));
+    for (const [, imported] of readFileSync(path, 'utf8').matchAll(
+      /['"](\.\.?\/[\w./-]+\.js)['"]/g,
+    )) {
+      reached.add(join(dirname(path), imported));
+    }
+  }
+  writeFileSync(join(TYPES, 'package.json'), '{ "type": "commonjs" }\n');
+}
+
+/** Writes the ES module and the declarations beside each bundle of `LIBRARY`. */
+export function writeLibraryEntries() {
+  copyDeclarations(Object.values(LIBRARY.input));
+  for (const [name, module] of Object.entries(LIBRARY.input)) {
+    const write = (extension, text) => writeFileSync(join(LIBRARY.dir, name + extension), text);
+    const exported = createRequire(import.meta.url)(resolve(LIBRARY.dir, `${name}.cjs`));
+    const types = `./types/${relative('dist', module)}`;
+    // a module with only a default export becomes `module.exports = …`
+    const isDefault = typeof exported === 'function';
+    const names = isDefault ? 'default' : Object.keys(exported).join(', ');
+    write('.mjs', `export { ${names} } from './${name}.cjs';\n`);
+    write('.d.mts', `export ${isDefault ? '{ default }' : '*'} from './${name}.cjs';\n`);
+    const main = `declare const main: typeof import('${types}').default;\nexport = main;\n`;
+    write('.d.cts', isDefault ? main : `export * from '${types}';\n`);
+  }
+}
