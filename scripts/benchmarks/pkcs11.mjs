@@ -105,11 +105,11 @@ async function searchTime(server, objects) {
 
 /** @param context `root`; `status()`; `credentials()` */
 export async function pkcs11({ root, status, credentials }) {
+  const stock = await stockServer(root);
   const { username, password } = credentials().cryptoUser;
   const socket = status().endpoints.pkcs11;
   const ours = { address: `unix:path=${socket}`, socket, pin: `${username}:${password}` };
   const own = { ...ours, module: await compileModule(join(root, 'module')) };
-  const stock = await stockServer(root);
   try {
     await Promise.all([ask(ours, 'make', 0), ask(stock, 'make', 0)]);
     // what a daemon that has served for a while knows, ours knows too, and V8 has compiled it

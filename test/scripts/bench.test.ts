@@ -9,11 +9,11 @@ const FOLDER = packageFile('scripts/benchmarks');
 
 test('the PKCS #11 benchmark fails when p11-kit is missing, instead of waiting', async () => {
   const PATH = temporaryDirectory();
-  for (const name of ['softhsm2-util', 'sh']) {
-    symlinkSync((await outputIn(PATH, ['which', name])).trim(), join(PATH, name));
-  }
-  const words = [process.execPath, join(FOLDER, 'main.mjs'), 'pkcs11'];
-  await expect(outputIn(PATH, words, { PATH })).rejects.toThrow('spawn p11-kit ENOENT');
+  const util = await outputIn(PATH, ['which', 'softhsm2-util']);
+  symlinkSync(util.trim(), join(PATH, 'softhsm2-util'));
+  const program = "await (await import('./pkcs11.mjs')).pkcs11({ root: process.env.PATH })";
+  const words = [process.execPath, '--input-type=module', '--eval', program];
+  await expect(outputIn(FOLDER, words, { PATH })).rejects.toThrow('spawn p11-kit ENOENT');
 });
 
 test.each([

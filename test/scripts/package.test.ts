@@ -179,7 +179,8 @@ describe('the package, installed into an empty folder', () => {
     const program = `(async () => {
       const { KeyspanError } = require('keyspan');
       for (const testing of [require('keyspan/testing'), await import('keyspan/testing')]) {
-        console.log((await testing.connectKeyspan().catch((error) => error)) instanceof KeyspanError);
+        const error = await testing.connectKeyspan().catch((error) => error);
+        console.log(error instanceof KeyspanError);
       }
       console.log((await import('keyspan')).KeyspanError === KeyspanError);
     })()`;
