@@ -14,7 +14,8 @@ export const HTTP_TIMEOUTS = {
  * more of the server than any other. Requests beyond the limit are refused with 429.
  *
  * The refusals are also the backpressure: node:http stops reading from a connection while enough
- * finished responses wait behind an unfinished one, and has no other public way to do so.
+ * finished responses wait behind an unfinished one, and has no other public way to do so. Over TLS
+ * it may close the connection instead, when decrypted bytes reach its paused parser.
  * @param refusal the JSON body of a refusal
  */
 export function limitPipelining(serve: RequestListener, refusal: object = {}): RequestListener {

@@ -12,6 +12,8 @@ import { monotonic } from '../../core/clock.js';
 import { newRequestId } from '../../core/ids.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
+import { StallTimer } from '../../core/tasks/stall-timer.js';
+import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import { Application, type P11Options } from './application.js';
 import { CRYPT_CALLS } from './crypt-calls.js';
 import { DIRECT_CALLS } from './direct-calls.js';
@@ -83,16 +85,29 @@ export class P11Connection {
   #application: Application | undefined;
   /** codes of requests that are answered only if they fail */
   readonly #quiet = new Set<number>();
+  readonly #stall: StallTimer;
   #inflight = 0;
+  /** the size of the requests that run or wait */
+  #inflightBytes = 0;
   #out: Buffer[] = [];
   #isReceiving = false;
   #isEnded = false;
   /** the client does not read its responses, so its requests are not read either */
   #isBlocked = false;
+  /** queued calls that wait until the client reads again */
+  #blockedCalls: (() => void)[] = [];
 
   constructor(stream: Duplex, options: P11Options) {
     this.#stream = stream;
     this.#options = options;
+    this.#stall = new StallTimer({
+      onStall: () => this.end(),
+      isPaused: () => stream.isPaused(),
+      // the rest of a frame may come through another ENI, until the application gives up
+      timeoutMs: stream instanceof ResumableStream ? LIMITS.p11_module_timeout_ms : undefined,
+    });
+    // modules send their version as soon as they connect
+    if (options.isLocal) this.#stall.start();
     stream.on('data', (chunk: Buffer) => this.#receive(chunk));
     stream.on('error', () => this.end());
     stream.on('drain', () => this.#unblock());
@@ -103,6 +118,7 @@ export class P11Connection {
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
+    this.#stall.stop();
     this.#application?.end();
     this.#stream.destroy();
   }
@@ -111,7 +127,12 @@ export class P11Connection {
     this.#isReceiving = true;
     try {
       const rest = this.#application ? chunk : this.#greet(chunk);
-      for (const frame of this.#reader.push(rest)) this.#take(frame);
+      const frames = this.#reader.push(rest);
+      this.#stall.received(chunk.length, {
+        frames: frames.length,
+        isPartial: this.#reader.partial,
+      });
+      for (const frame of frames) this.#take(frame);
     } catch (error) {
       if (!(error instanceof P11WireError)) {
         this.#options.log.error({ err: error }, 'a PKCS #11 connection failed');
@@ -139,13 +160,10 @@ export class P11Connection {
     const request = readRequest(frame.body, version);
     if (version === P11_DIALECT && isQuiet(frame)) this.#quiet.add(code);
     const session = this.#sessionOf(request);
-    if (session?.tail) {
-      // queued requests share the memory of their frame
-      this.#queue(session, () => this.#run(code, request));
-      return;
-    }
-    const running = this.#run(code, request);
-    if (running && session) this.#hold(session, running);
+    const running = session?.tail
+      ? this.#queue(session.tail, () => this.#run(code, request))
+      : this.#run(code, request);
+    if (running) this.#track(running, session, frame.body.length);
   }
 
   #sessionOf({ call, args }: P11Request): P11Session | undefined {
@@ -154,26 +172,25 @@ export class P11Connection {
     return typeof handle === 'number' ? this.#application?.sessions.get(handle) : undefined;
   }
 
-  /** Makes later calls of this session wait. */
-  #hold(session: P11Session, running: Promise<void>): void {
+  /** Counts a call until it is answered, and makes later calls of its session wait. */
+  #track(running: Promise<void>, session: P11Session | undefined, bytes: number): void {
+    this.#inflight += 1;
+    this.#inflightBytes += bytes;
+    this.#pace();
     const tail = running.then(() => {
-      if (session.tail === tail) session.tail = undefined;
+      if (session?.tail === tail) session.tail = undefined;
+      this.#inflight -= 1;
+      this.#inflightBytes -= bytes;
+      this.#pace();
     });
-    session.tail = tail;
+    if (session) session.tail = tail;
   }
 
-  #queue(session: P11Session, work: () => Promise<void> | undefined): void {
-    this.#inflight += 1;
-    this.#pace();
-    const tail: Promise<void> = (session.tail ?? Promise.resolve())
-      .then(() => {
-        this.#inflight -= 1;
-        return work();
-      })
-      .then(() => {
-        if (session.tail === tail) session.tail = undefined;
-      });
-    session.tail = tail;
+  /** Runs a call after the previous one, and only while the client reads its responses. */
+  async #queue(previous: Promise<void>, work: () => Promise<void> | undefined): Promise<void> {
+    await previous;
+    if (this.#isBlocked) await new Promise<void>((resume) => this.#blockedCalls.push(resume));
+    await work();
   }
 
   /** @returns undefined if the response was sent at once */
@@ -186,16 +203,10 @@ export class P11Connection {
         this.#answer(code, call as P11CallName, values);
         return undefined;
       }
-      this.#inflight += 1;
-      this.#pace();
       if (MANAGEMENT.has(call as P11CallName)) this.#audit(request, values);
       return values
         .then((all: unknown) => this.#answer(code, call as P11CallName, all))
-        .catch((error: unknown) => this.#refuse(code, call, error))
-        .finally(() => {
-          this.#inflight -= 1;
-          this.#pace();
-        });
+        .catch((error: unknown) => this.#refuse(code, call, error));
     } catch (error) {
       this.#refuse(code, call, error);
       return undefined;
@@ -279,12 +290,16 @@ export class P11Connection {
 
   #unblock(): void {
     this.#isBlocked = false;
+    for (const resume of this.#blockedCalls.splice(0)) resume();
     this.#pace();
   }
 
   /** Stops reading requests while too many are in progress or responses are not read. */
   #pace(): void {
-    const isFull = this.#isBlocked || this.#inflight >= LIMITS.p11_inflight_max;
+    const isFull =
+      this.#isBlocked ||
+      this.#inflight >= LIMITS.p11_inflight_max ||
+      this.#inflightBytes >= LIMITS.p11_inflight_max_bytes;
     if (isFull && !this.#stream.isPaused()) this.#stream.pause();
     else if (!isFull && this.#stream.isPaused()) this.#stream.resume();
   }

@@ -1,8 +1,11 @@
+import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
+import { setImmediate } from 'node:timers/promises';
 import { CKR } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
 import { listenPrivately } from '../../core/system/server.js';
 import { BusyWait } from '../../core/tasks/busy-wait.js';
+import { StallTimer } from '../../core/tasks/stall-timer.js';
 import { WHOLE_CALLS } from '../../protocol/p11/calls.js';
 import { readRequest, writeError, writeReply, type P11Request } from '../../protocol/p11/codec.js';
 import { P11FrameReader, isQuiet, type P11Frame } from '../../protocol/p11/frames.js';
@@ -64,6 +67,7 @@ class DirectLine {
   readonly #socket: Socket;
   readonly #reader = new P11FrameReader();
   readonly #busyWait = new BusyWait();
+  readonly #stall: StallTimer;
   #greeting: Buffer = Buffer.alloc(0);
   #login: number | undefined;
   /** the Init of the next call */
@@ -73,13 +77,17 @@ class DirectLine {
     this.#machine = machine;
     this.#permits = permits;
     this.#socket = socket;
+    this.#stall = new StallTimer({
+      onStall: () => socket.destroy(),
+      isPaused: () => socket.isPaused(),
+    });
+    socket.once('close', () => this.#stall.stop());
   }
 
   static serve(machine: Machine, permits: PermitFile, socket: Socket): void {
     const line = new DirectLine(machine, permits, socket);
     socket.setTimeout(LIMITS.frame_hello_timeout_ms, () => socket.destroy());
     socket.on('data', (chunk) => line.#receive(chunk));
-    socket.on('drain', () => socket.resume());
     socket.on('error', () => undefined);
   }
 
@@ -87,7 +95,12 @@ class DirectLine {
     this.#busyWait.arrived();
     try {
       const rest = this.#login === undefined ? this.#greet(chunk) : chunk;
-      for (const frame of this.#reader.push(rest)) this.#take(frame);
+      const frames = this.#reader.push(rest);
+      this.#stall.received(chunk.length, {
+        frames: frames.length,
+        isPartial: this.#reader.partial,
+      });
+      if (!this.#serveOne(frames)) void this.#serveRest(frames);
     } catch {
       // no such ticket, or no frames: the module asks the daemon
       this.#socket.destroy();
@@ -108,18 +121,36 @@ class DirectLine {
     return bytes.subarray(length);
   }
 
-  #take(frame: P11Frame): void {
-    const request = readRequest(frame.body, P11_DIALECT);
-    if (isQuiet(frame)) {
-      this.#init = request;
-      return;
+  /**
+   * Answers the first call, and removes its frames.
+   * @returns whether the connection is ready for more input
+   */
+  #serveOne(frames: P11Frame[]): boolean {
+    for (let frame = frames.shift(); frame; frame = frames.shift()) {
+      const request = readRequest(frame.body, P11_DIALECT);
+      const init = this.#init;
+      this.#init = isQuiet(frame) ? request : undefined;
+      if (this.#init) continue;
+      const isRead = this.#socket.write(this.#answer(frame.code, init, request));
+      this.#busyWait.expect();
+      return isRead && frames.length === 0;
     }
-    const init = this.#init;
-    this.#init = undefined;
-    const isRead = this.#socket.write(this.#answer(frame.code, init, request));
-    // an application that does not read its replies is not read either
-    if (!isRead) this.#socket.pause();
-    this.#busyWait.expect();
+    return true;
+  }
+
+  /**
+   * Pipelined calls take turns with the HSM's other work, and wait while the application does not
+   * read its replies. Nothing more is read from it meanwhile.
+   */
+  async #serveRest(frames: P11Frame[]): Promise<void> {
+    const socket = this.#socket.pause();
+    try {
+      do await (socket.writableNeedDrain ? once(socket, 'drain') : setImmediate());
+      while (socket.writable && !this.#serveOne(frames));
+      socket.resume();
+    } catch {
+      socket.destroy();
+    }
   }
 
   #answer(code: number, init: P11Request | undefined, request: P11Request): Buffer {

@@ -69,6 +69,28 @@ describe('an application with a ticket', () => {
     for (let i = 0; i < 100; i += 1) expect(await idle.result()).toEqual(first);
   });
 
+  test('takes turns with others when it pipelines its calls', async () => {
+    using flood = await connect();
+    using other = await connect();
+    for (const application of [flood, other]) await application.run('C_Encrypt', ECB, BLOCK);
+    const { directUses } = crypto.fixture.machine;
+    const before = directUses.count;
+    const init = quietRequest(1, 'C_EncryptInit', [9, ECB, HANDLE]);
+    const call = writeRequest(2, 'C_Encrypt', [9, BLOCK, 16], P11_DIALECT);
+    flood.write(...Array.from({ length: 200 }, () => [init, call]).flat());
+    const expected = await other.run('C_Encrypt', ECB, BLOCK);
+    expect(directUses.count - before).toBeLessThan(100);
+    for (let i = 0; i < 200; i += 1) expect(await flood.result()).toEqual(expected);
+  });
+
+  test('is cut off when it stops in the middle of a frame', async () => {
+    using application = await connect();
+    await application.run('C_Encrypt', ECB, BLOCK);
+    const call = writeRequest(2, 'C_Encrypt', [9, BLOCK, 16], P11_DIALECT);
+    application.write(call.subarray(0, -1));
+    await application.closed();
+  });
+
   test('signs, and verifies what is right', async () => {
     const made = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const uses = { secret: ['sign'], open: ['verify'] };
