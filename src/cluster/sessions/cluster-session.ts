@@ -113,6 +113,10 @@ export class ClusterSession {
     return this.#options.username;
   }
 
+  get isLoggedOut(): boolean {
+    return this.#isLoggedOut;
+  }
+
   /** Sets a new password, for HSMs that start later, or refused the former one. */
   setPassword(password: string): void {
     this.#password = password;
@@ -418,7 +422,6 @@ export class ClusterSession {
     operation: Op,
     fieldsOf: FieldsOf<Op>,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
-    if (this.#isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
     const whose: AffectedUser = {};
     const push = (): Promise<ChangeOutcome<Op>[]> => this.#runOnActive(operation, fieldsOf, whose);
     const { users } = this.#options;
@@ -432,7 +435,10 @@ export class ClusterSession {
     whose: AffectedUser,
   ): Promise<ChangeOutcome<Op>[]> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    await waitWhileExpected(this.#options.members, () => this.size > 0, deadline);
+    const isReady = (): boolean => this.size > 0 || this.#isLoggedOut;
+    await waitWhileExpected(this.#options.members, isReady, deadline);
+    // also after the wait for its turn: an earlier change of the user may have ended the login
+    if (this.#isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
     if (operation === 'user-change-quorum') whose.username = this.username;
     const logins = this.#serving();
     const hung = new Set<MemberLogin>();

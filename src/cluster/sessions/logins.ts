@@ -77,8 +77,10 @@ export class Logins {
     const session = this.open(...user);
     const outcomes = await this.complete(session);
     if (session.size > 0) return session;
+    // a change of the password or the user's deletion has ended the login while it began
+    const otherwise = session.isLoggedOut ? 'HsmCredentialsRefused' : 'VaultUnavailable';
     this.logout(session);
-    const refusal = mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
+    const refusal = mostDecisive(outcomes) ?? new KeyspanError(otherwise);
     if (isKeyspanError(refusal, 'HsmCredentialsRefused')) await users.syncLock(user[0]);
     throw refusal;
   }

@@ -131,8 +131,10 @@ async function prepareKeys(
 
 /** @throws StoreConflict when a replica in a further vault was made meanwhile */
 function requireVaults({ facts }: KmsContext, key: KeyRecord, others: readonly string[]): void {
-  const now = facts.storedKey(key.account, key.region, key.id) ?? key;
-  if (otherVaults(facts, now).join() !== others.join()) throw new KeyspanError('StoreConflict');
+  // absent if the key is new, or if a restore has removed it together with its replicas
+  const now = facts.storedKey(key.account, key.region, key.id);
+  const present = now ? otherVaults(facts, now) : [];
+  if (present.join() !== others.join()) throw new KeyspanError('StoreConflict');
 }
 
 /** The part of a commit that adds a material to a key. */
