@@ -2,6 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { cloudhsmCommand, cloudhsmLines, type Printed } from '../support/cloudhsm-lines.js';
 import { useForeignInstallation } from '../support/foreign-installation.js';
+import { rsaPair } from '../support/rsa-pair.js';
 
 /** Requests of the program to a fake daemon, and its output. */
 const place = useForeignInstallation(answer);
@@ -352,7 +353,7 @@ describe('several logins', () => {
 });
 
 describe('a second factor', () => {
-  const pem = '-----BEGIN PUBLIC KEY-----\n';
+  const pem = rsaPair().publicKey.export({ format: 'pem', type: 'spki' }).toString();
   const token = bytes('token of an HSM');
   beforeEach(() => {
     const given = { tokens: [{ hsm: 'hsm-a', token }] };

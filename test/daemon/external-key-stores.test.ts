@@ -182,7 +182,7 @@ describe('a setting', () => {
     [{ keyStoreAddresses: ['localhost'] }, 'keyStoreAddresses.0 is not an address or a block'],
     [{ keyStoreTimeoutMs: 0 }, 'keyStoreTimeoutMs must be a whole number from 1'],
     [{ keyStoreCa: 'absent.pem' }, 'keyStoreCa'],
-    [{ keyStoreCa: 'wrong.pem' }, 'keyStoreCa names a file without a certificate'],
+    [{ keyStoreCa: 'wrong.pem' }, 'it holds no certificate in PEM, DER or base64'],
     [{ keyStoreCertificate: 'wrong.pem' }, 'keyStorePrivateKey are only valid together'],
   ])('%j prevents the start', async (settings, message) => {
     await expect(opened(settings)).rejects.toMatchObject({ code: 'KeyspanConfig' });
