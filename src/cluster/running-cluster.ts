@@ -40,6 +40,7 @@ import { RestoreSource, type OpenedBackup } from './backups/restoring.js';
 import { MemberStartup, type Repair } from './repair/member-startup.js';
 import type { Secrets } from './records/secrets.js';
 import { StoreAge } from './keys/store-age.js';
+import { TokenRepair } from './repair/token-repair.js';
 import { UnknownCopies } from './repair/unknown-copies.js';
 import { Upkeep } from './repair/upkeep.js';
 import { UserKeys } from './users/user-keys.js';
@@ -134,8 +135,11 @@ export class RunningCluster implements AsyncDisposable {
     const age = this.#age;
     const source = new RestoreSource(() => this.#record.restoreFrom, options.openBackup);
     const backup = (): Promise<OpenedBackup | undefined> => source.open();
-    this.users = new UserTable({ ...common, store: options.store, age });
-    const starting = { ...common, replicator, age, progress: this.#progress };
+    const users = new UserTable({ ...common, store: options.store, age });
+    this.users = users;
+    const repairing = { ...common, users, age, progress: this.#progress };
+    const tokens = new TokenRepair({ ...repairing, isLoggedIn: (name) => this.logins.has(name) });
+    const starting = { ...repairing, replicator, tokens };
     const startup = new MemberStartup({ ...starting, changed, repaired, backup });
     const shared = { ...starting, startup };
     const records = new RecordChanges({ ...shared, needed, repair: report });
@@ -159,7 +163,6 @@ export class RunningCluster implements AsyncDisposable {
       applyChange,
       membersChanged,
     });
-    const { users } = this;
     const hsmsWithout = (key: HsmKeyId): ReadonlySet<HsmId> | undefined =>
       replicator.hsmsWithout(key);
     const hsmsBehind = (): ReadonlySet<HsmId> => new Set(replicator.missingKeys().keys());
@@ -335,10 +338,7 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   #prepare(member: Member, channel: Channel): Promise<void> {
-    return this.#startup.start(member, channel, async () => {
-      await this.users.bringUpToDate(member);
-      await this.logins.attach(member, channel);
-    });
+    return this.#startup.start(member, channel, () => this.logins.attach(member, channel));
   }
 
   /**

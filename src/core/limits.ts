@@ -53,6 +53,8 @@ export const LIMITS = {
   key_page_max: 1_000,
   token_disk_reserve_bytes: 1 << 20,
   token_disk_reserve_files: 64,
+  /** the share of its time that an HSM may spend on noting the files of new objects */
+  token_scan_time_share: 0.02,
   /** for a new home: the tokens, keys and logs of the first hours */
   home_disk_reserve_bytes: 8 << 20,
   start_disk_reserve_bytes: 256 << 10,

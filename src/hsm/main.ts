@@ -8,15 +8,7 @@ import { readPasswordCost } from '../core/system/password-cost.js';
 import { startThread } from '../core/system/thread.js';
 import { loadCryptoki } from '../token/cryptoki.js';
 import { fingerprintOf, hasTornFiles } from '../token/keys/files-fingerprint.js';
-import {
-  keepTokenFile,
-  loadModuleProfile,
-  prepareTokenDirectory,
-  quarantineTokens,
-  quarantineTornFiles,
-  restoreTokenFile,
-} from '../token/softhsm.js';
-import { Token } from '../token/token.js';
+import { loadModuleProfile, prepareTokenDirectory, quarantineTornFiles } from '../token/softhsm.js';
 import { HsmAuditLog } from './state/audit-log.js';
 import { newClusterKey } from './state/cluster-key.js';
 import { deferredLog, type HsmLog } from './state/deferred-log.js';
@@ -30,6 +22,7 @@ import {
 } from './supervision/launch.js';
 import { Machine } from './state/machine.js';
 import { readManifest, writeManifest, type ManifestLocation } from './state/manifest.js';
+import { openToken } from './state/open-token.js';
 import { selfTest } from './state/self-test.js';
 import { TELLS_STATES, waitedMs } from './supervision/process-state.js';
 import { Service } from './service.js';
@@ -113,53 +106,10 @@ function preload(): void {
   }
 }
 
-interface Pins {
-  readonly soPin: Buffer;
-  readonly userPin: Buffer;
-}
-
 /** Quarantines torn files. Not needed after a clean stop. */
 function sweep(directory: string, log: HsmLog): void {
   const torn = quarantineTornFiles(directory);
   if (torn.length > 0) log.warn({ torn }, 'torn object files were quarantined');
-}
-
-/** Opens the token that the daemon expects. It never replaces a missing token. */
-function openToken(settings: Launch, pins: Pins, log: HsmLog): Token {
-  const { directory } = settings;
-  if (restoreTokenFile(directory)) {
-    log.warn({ directory }, "the token's torn file was restored from its copy");
-  }
-  const token = Token.open({ profile: loadModuleProfile(), directory });
-  try {
-    return initializeAndLogin(token, settings, pins);
-  } catch (error) {
-    if (settings.serial !== null) throw error;
-    // the daemon stores a token's serial number before its first use, so this one was never used
-    log.warn({ err: error }, 'an unfinished token is quarantined');
-    token[Symbol.dispose]();
-    quarantineTokens(directory);
-    return initializeAndLogin(
-      Token.open({ profile: loadModuleProfile(), directory }),
-      settings,
-      pins,
-    );
-  }
-}
-
-/** Initialises a new token if the daemon expects none, and logs in. */
-function initializeAndLogin(token: Token, settings: Launch, pins: Pins): Token {
-  const { initialized, serial } = token.info;
-  if (settings.serial === null && !initialized) {
-    token.initialize({ label: settings.hsm, ...pins });
-  } else if (!initialized || (settings.serial !== null && serial !== settings.serial)) {
-    const found = initialized ? `the token ${serial}` : 'no token';
-    throw new KeyspanError('HsmDeviceError', `expected token ${settings.serial}, found ${found}`);
-  }
-  // before the login, which writes the file
-  keepTokenFile(settings.directory);
-  token.loginUser(pins.userPin);
-  return token;
 }
 
 /** Lists objects and proves copies in the background, before their first use. */
@@ -194,8 +144,8 @@ function leaveManifest(machine: Machine, place: ManifestLocation, start: StartSt
   const deadline = deadlineIn(LIMITS.hsm_stop_timeout_ms / 2);
   while (machine.member.keyring.listSome(OBJECTS_AT_ONCE) && !hasPassed(deadline));
   const notes = machine.notes();
-  if (notes && !hasTornFiles(directory, start.sweptAt))
-    writeManifest(place, { fingerprint, ...notes });
+  if (!notes || hasTornFiles(directory, start.sweptAt) || machine.findDamage().length > 0) return;
+  writeManifest(place, { fingerprint, ...notes });
 }
 
 /**
@@ -250,7 +200,10 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
     directSocket: applicationSocketOf(settings.socket),
   });
   machine.clusterKey = clusterKey;
-  if (!machine.load(manifest)) machine.unloadMember();
+  const lacking = machine.load(manifest);
+  if (lacking.length > 0 && settings.serial !== null) {
+    log.warn({ lacking }, 'the HSM must join before it serves');
+  }
   const service = new Service({ machine, log });
   await service.listen(settings.socket);
   proveInBackground(machine);

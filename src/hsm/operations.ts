@@ -15,7 +15,7 @@ import { deriveKey } from './operations/derive-operations.js';
 import { decapsulateSecret, encapsulateSecret } from './operations/encapsulation.js';
 import { permitDirectUse } from './direct/permit.js';
 import * as factors from './operations/factor-operations.js';
-import { backup, found, handover, identity, join, joinOffer, leave } from './operations/joining.js';
+import * as joining from './operations/joining.js';
 import * as keys from './operations/key-operations.js';
 import type { Machine } from './state/machine.js';
 import * as travel from './operations/key-transfer.js';
@@ -29,7 +29,7 @@ import * as uses from './operations/signature-operations.js';
 import * as users from './operations/user-operations.js';
 import * as vaults from './operations/vault-operations.js';
 import * as wraps from './operations/wrap-operations.js';
-import { applyUsers, extractUsers } from './operations/user-table.js';
+import { applyUsers, extractUsers, restoreUsers } from './operations/user-table.js';
 import { extractUser, insertUser } from './operations/user-transfer.js';
 
 export interface OperationRequest {
@@ -93,10 +93,11 @@ const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
   'fault-add': addFault,
   'fault-list': listFaults,
   'fault-clear': clearFaults,
-  identity,
-  found,
-  'join-offer': joinOffer,
-  join,
+  identity: joining.identity,
+  found: joining.found,
+  'join-offer': joining.joinOffer,
+  join: joining.join,
+  rejoin: joining.rejoin,
   login: users.login,
   'mfa-challenge': factors.challenge,
   'user-list': users.listUsers,
@@ -105,10 +106,13 @@ const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
 };
 
 const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
-  handover,
-  backup,
+  handover: joining.handover,
+  backup: joining.backup,
+  'token-check': (machine) => ({
+    damage: machine.findDamage().slice(0, LIMITS.check_keys_listed_max),
+  }),
   'backup-keys': keys.backupKeys,
-  leave,
+  leave: joining.leave,
   logout: users.logout,
   activate: users.activate,
   'user-create': users.createUser,
@@ -120,6 +124,7 @@ const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   'user-insert': insertUser,
   'users-extract': extractUsers,
   'users-apply': applyUsers,
+  'users-restore': restoreUsers,
   'token-create': quorum.createToken,
   'token-delete': quorum.deleteTokens,
   'quorum-set': quorum.setValue,

@@ -9,7 +9,6 @@ import {
   readFileSync,
   readSync,
   renameSync,
-  statSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
@@ -18,7 +17,7 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { findModuleLibrary, readModuleProfile } from '../core/system/module-profile.js';
 import { CKR } from '../core/pkcs11.js';
-import { tornReason } from './keys/object-file.js';
+import { GENERATION_BYTES, hasWholeAttributes, tornReason } from './keys/object-file.js';
 
 /** The profile of a PKCS#11 module, from native-config/modules/NAME.json. */
 export interface ModuleProfile {
@@ -48,6 +47,8 @@ const PRIVATE_MODE = 0o700;
 const OBJECT_SUFFIX = '.object';
 const TOKEN_OBJECT = 'token.object';
 const TOKEN_COPY = 'token.copy';
+/** The token's own file and its copy. */
+export const TOKEN_FILES: readonly string[] = [TOKEN_OBJECT, TOKEN_COPY];
 /** larger than most objects; others get a buffer of their own */
 const READ_BUFFER_BYTES = 64 * 1024;
 
@@ -144,10 +145,10 @@ export function tokenFolders(directory: string): string[] {
  * Keeps a copy of the token's own file. SoftHSM writes that file anew at each login, with the same
  * length, so a kill can truncate it. Call it while the file is whole.
  */
-export function keepTokenFile(directory: string): void {
+export function keepTokenFile(directory: string, { replace = false } = {}): void {
   for (const folder of tokenFolders(directory)) {
     const copy = join(folder, TOKEN_COPY);
-    if (existsSync(copy)) continue;
+    if (!replace && existsSync(copy)) continue;
     try {
       writeFileSync(`${copy}.new`, readFileSync(join(folder, TOKEN_OBJECT)), { mode: 0o600 });
       renameSync(`${copy}.new`, copy);
@@ -157,20 +158,41 @@ export function keepTokenFile(directory: string): void {
   }
 }
 
+/** The token's own file or its copy, without the generation, which each login raises. */
+export function readTokenFile(path: string): Buffer | undefined {
+  try {
+    return readFileSync(path).subarray(GENERATION_BYTES);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether the token's own file has a copy with other content. Then one of them is damaged. */
+export const differsFromCopy = (directory: string): boolean =>
+  tokenFolders(directory).some((folder) => {
+    const [now, copy] = TOKEN_FILES.map((name) => readTokenFile(join(folder, name)));
+    return copy !== undefined && now?.equals(copy) !== true;
+  });
+
 /**
- * Restores the token's own file if a killed process truncated it. Call it only before the module is
- * initialised.
+ * Restores the token's own file from a whole copy, if it is missing or torn. The damaged file moves
+ * to `torn/`. Call it only while the module is not initialised.
+ * @param options `failedToOpen`: restore it even if it looks whole
  * @returns whether it did
  */
-export function restoreTokenFile(directory: string): boolean {
-  const torn = tokenFolders(directory).filter((folder) => {
-    const [now, copy] = [TOKEN_OBJECT, TOKEN_COPY].map((name) =>
-      statSync(join(folder, name), { throwIfNoEntry: false }),
-    );
-    return now !== undefined && copy !== undefined && now.size < copy.size;
+export function restoreTokenFile(directory: string, { failedToOpen = false } = {}): boolean {
+  const damaged = tokenFolders(directory).filter((folder) => {
+    const [now, copy] = TOKEN_FILES.map((name) => readTokenFile(join(folder, name)));
+    if (!copy || !hasWholeAttributes(copy)) return false;
+    return failedToOpen || !now || now.length < copy.length || !hasWholeAttributes(now);
   });
-  for (const folder of torn) copyFileSync(join(folder, TOKEN_COPY), join(folder, TOKEN_OBJECT));
-  return torn.length > 0;
+  for (const folder of damaged) {
+    const file = join(folder, TOKEN_OBJECT);
+    const torn = join(resolve(directory), TORN, `${TOKEN_OBJECT}-${Date.now()}`);
+    if (existsSync(file)) renameSync(file, torn);
+    copyFileSync(join(folder, TOKEN_COPY), file);
+  }
+  return damaged.length > 0;
 }
 
 /** Whether a file of a token is an object file. */

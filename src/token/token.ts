@@ -50,7 +50,9 @@ export class Token implements Disposable {
   readonly cryptoki: Cryptoki;
   /** sessions for operations, one at a time in each */
   readonly sessions: SessionPool;
-  readonly #directory: string;
+  readonly directory: string;
+  /** called after this thread has written an object */
+  afterWrite: (() => void) | undefined;
   /** whether this Token initialised the module, and must finalise it */
   readonly #owner: boolean;
   #slot: Handle | undefined;
@@ -62,7 +64,7 @@ export class Token implements Disposable {
   private constructor(cryptoki: Cryptoki, options: TokenOptions & { owner: boolean }) {
     this.cryptoki = cryptoki;
     this.profile = options.profile;
-    this.#directory = options.directory;
+    this.directory = options.directory;
     this.#owner = options.owner;
     this.sessions = new SessionPool(cryptoki, () => this.#initializedSlot());
   }
@@ -101,7 +103,7 @@ export class Token implements Disposable {
    */
   get info(): TokenInfo {
     const slots = this.#initializedSlots();
-    const folders = countTokens(this.#directory);
+    const folders = countTokens(this.directory);
     if (slots.length !== folders || slots.length > 1) {
       throw new KeyspanError(
         'HsmDeviceError',
@@ -211,11 +213,12 @@ export class Token implements Disposable {
       this.destroy(made);
       throw error;
     }
+    this.afterWrite?.();
     return made;
   }
 
   #requireSpace(): void {
-    if (hasFreeSpace(statfsSync(this.#directory))) return;
+    if (hasFreeSpace(statfsSync(this.directory))) return;
     throw new KeyspanError('HsmDeviceError', 'the disk of the token is full');
   }
 

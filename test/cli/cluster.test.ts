@@ -85,6 +85,13 @@ describe('cluster check', () => {
     expect(json(await run('cluster', 'check', '--json'))).toEqual(check);
   });
 
+  test('names the damage to a token', async () => {
+    const damaged = { ...check.hsms[0], tokenDamage: ['user alice is missing'] };
+    place.admin = () => ({ ...check, clean: false, hsms: [damaged] });
+    const { stdout } = await run('cluster', 'check');
+    expect(stdout.toString()).toContain(`damage on ${ID}: user alice is missing\n`);
+  });
+
   test('exits with 1 and gives advice if repair is needed', async () => {
     const away = { id: 'hsm-b', state: 'KILLED', answered: false, held: 0, ...counts } as const;
     const torn = { ...check.hsms[0], missing: 2, unknownKeys: ['a'.repeat(32)] };

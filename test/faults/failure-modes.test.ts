@@ -98,10 +98,22 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'while it runs, and then it is killed',
     ],
   },
-  'another file of the HSM is damaged or deleted': {
-    'faults/token-files': ['an HSM with a damaged file of its own serves rightly or not at all'],
+  'users, quorum values, certificates or other records are lost or damaged': {
+    'faults/token-repair': [
+      'is repaired whichever file is %s, and the other HSM can be replaced',
+      'gets its users and certificates from the store',
+    ],
   },
-  'its token does not load': {
+  'its masking keys are lost or damaged': {
+    'faults/token-repair': ['waits for another HSM when it has lost its masking keys'],
+  },
+  'files are damaged while the HSM runs': {
+    'faults/token-repair': ['is reported and repaired when it is damaged while its HSM runs'],
+  },
+  'the same happens to the last HSM that serves': {
+    'faults/token-repair': ['is not restarted, and hands over what it has in memory'],
+  },
+  'its token does not load, even from `token.copy`': {
     'faults/token-files': [
       'an HSM whose token does not load is wiped, and a new one takes its place',
     ],
@@ -188,6 +200,16 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   },
   'an HSM leaves whose keys others lack': {
     'cluster/repair/membership': ['only if the others have every key'],
+  },
+  "an HSM leaves that alone has a user, or a user's last change": {
+    'faults/token-repair': [
+      'keeps missed changes missed, and the only HSM that has them cannot leave',
+    ],
+  },
+  'an HSM joins while a member is damaged': {
+    'faults/token-repair': [
+      'is passed over as the source of a join when it has lost its masking keys',
+    ],
   },
   'users are changed while an HSM joins': {
     'faults/changed-users': ['an HSM that joins has what changes of users at %s'],

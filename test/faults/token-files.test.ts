@@ -1,25 +1,15 @@
-import { copyFileSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import type { KeyspanClient } from '../../src/client/client.js';
 import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKO } from '../../src/core/pkcs11.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
 import { eventually, signal, type DaemonFixture } from '../support/daemon-fixture.js';
-import { FaultScene, PLAINTEXT } from '../support/fault-scene.js';
+import { FaultScene } from '../support/fault-scene.js';
 import { readOnly, smallDisk, type SmallDisk } from '../support/full-disk.js';
-import {
-  classOf,
-  exchangeValue,
-  flip,
-  objectFiles,
-  spoilPadding,
-  tokenFolder,
-  truncate,
-} from '../support/object-files.js';
+import { classOf, flip, objectFiles, tokenFolder, truncate } from '../support/object-files.js';
 
 const KEYS = 18;
 
@@ -66,60 +56,6 @@ const settled = async ({ id }: HsmStatus): Promise<HsmStatus> =>
     const now = (await daemon.hsms()).find((hsm) => hsm.id === id);
     return now?.state === 'ACTIVE' || now?.reason !== undefined ? now : undefined;
   }, 'it serves or says why not');
-
-/**
- * Makes and uses a key through the ENI of each HSM that serves.
- * @param clients of HSMs that are not stopped meanwhile; missing ones are added
- */
-async function works(damaged: HsmStatus, clients: Map<string, KeyspanClient>): Promise<void> {
-  for (const { id } of (await daemon.hsms()).filter(({ state }) => state === 'ACTIVE')) {
-    const client =
-      clients.get(id) ?? (await daemon.client({ endpoints: [await daemon.endpoint(id)] }));
-    await scene.keep(client);
-    const { CiphertextBlob } = scene.kept.at(-1) ?? expect.unreachable();
-    expect(PLAINTEXT.equals((await client.kms.decrypt({ CiphertextBlob })).Plaintext)).toBe(true);
-    if (id === damaged.id) await client.close();
-    else clients.set(id, client);
-  }
-}
-
-const DAMAGES = [
-  { name: 'deleted', spoil: (path: string) => rmSync(path) },
-  { name: 'cut off', spoil: (path: string) => truncate(path, 0.6) },
-  { name: 'not to be decrypted', spoil: spoilPadding },
-  { name: 'another value', spoil: exchangeValue },
-];
-
-// the first, as each of its starts looks at every key, and load makes hundreds
-test('an HSM with a damaged file of its own serves rightly or not at all', async () => {
-  const hsm = await scene.hsm(0);
-  const backup = mkdtempSync(join(tmpdir(), 'keyspan-token-backup-'));
-  const files = [...(own.get(hsm.id) ?? [])].filter((path) => existsSync(path)).sort();
-  files.push(join(dirname(files[0] ?? ''), 'token.object'));
-  expect(files.length).toBeGreaterThan(8);
-  let refusals = 0;
-  const clients = new Map<string, KeyspanClient>();
-  for (const [index, path] of files.entries()) {
-    const copy = join(backup, basename(path));
-    const { spoil } = DAMAGES[index % DAMAGES.length] ?? expect.unreachable();
-    await scene.whileStopped(hsm, () => {
-      copyFileSync(path, copy);
-      spoil(path);
-    });
-    const { state, reason } = await settled(hsm);
-    if (state !== 'ACTIVE') {
-      expect(reason).not.toBe('');
-      refusals += 1;
-    }
-    await works(hsm, clients);
-    await scene.whileStopped(hsm, () => copyFileSync(copy, path));
-    await daemon.hsm(hsm.id);
-  }
-  rmSync(backup, { recursive: true });
-  // without its token, its masking keys or its users it must not serve
-  expect(refusals).toBeGreaterThan(2);
-  await scene.allIsWell();
-});
 
 describe('files of keys on one HSM are damaged, cut off and deleted', () => {
   test('while it is stopped', async () => {

@@ -35,7 +35,7 @@ const CONNECTIONS = 4;
 const PATIENCE_MS = 50_000;
 const EPOCH = 5;
 /** `found`, `join` and their like: a member refuses them in any form */
-const NEWCOMERS = ['identity', 'found', 'join-offer', 'join'];
+const NEWCOMERS = ['identity', 'found', 'join-offer', 'join', 'rejoin'];
 
 interface Corpus {
   /** keys of alice and of bob, on the token */
@@ -93,6 +93,7 @@ function rightFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'fault-add': () => ({ rule }),
     found: () => ({ ...pages, appUser: user, admin: user }),
     join: () => ({ ...pages, wrapped: { wrap: data, seal: data, auth: data }, users: data }),
+    rejoin: () => pages,
     handover: () => {
       return { hsm: 'hsm-0', ...pages, publicKey: dice.bytes(64), signature: dice.bytes(32) };
     },
@@ -109,6 +110,7 @@ function rightFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'user-extract': () => ({ username, role: 'crypto-user' }),
     'user-insert': () => ({ sealed: dice.bytes(200) }),
     'users-extract': () => ({ stamp: 1 + dice.below(100) }),
+    'users-restore': () => ({ sealed: dice.bytes(200), missed: [username] }),
     'users-apply': () => ({
       stamp: 1 + dice.below(100),
       below: dice.below(100),

@@ -89,7 +89,7 @@ export class MachineFixture implements Disposable {
   restart(manifest?: Manifest): boolean {
     this.tokens.restart();
     this.machine = this.#newMachine();
-    return this.machine.load(manifest);
+    return this.machine.load(manifest).length === 0;
   }
 
   async ask<Op extends HsmOperation>(

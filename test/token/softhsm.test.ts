@@ -211,12 +211,18 @@ test("the token's own file is restored after a kill that truncated it", () => {
   const root = mkdtempSync(join(tmpdir(), 'keyspan-token-'));
   const folder = join(root, 'tokens', 'a');
   mkdirSync(folder, { recursive: true });
+  prepareTokenDirectory(root);
   const file = join(folder, 'token.object');
-  writeFileSync(file, 'whole');
+  // a generation, and one attribute that is a number
+  const whole = Buffer.alloc(32).fill(2, 23, 24);
+  writeFileSync(file, whole);
   keepTokenFile(root);
   expect(restoreTokenFile(root)).toBe(false);
   writeFileSync(file, '');
   expect(restoreTokenFile(root)).toBe(true);
-  expect(readFileSync(file, 'utf8')).toBe('whole');
+  expect(readFileSync(file)).toEqual(whole);
+  // a damaged copy never replaces it
+  writeFileSync(join(folder, 'token.copy'), 'junk', { flag: 'a' });
+  expect(restoreTokenFile(root)).toBe(false);
   rmSync(root, { recursive: true });
 });

@@ -79,6 +79,9 @@ function checkText(check: ClusterCheck): string {
     ...check.hsms.flatMap((hsm) =>
       hsm.unknownKeys.map((key) => line`unknown on ${hsm.id}: ${key}`),
     ),
+    ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
+      tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
+    ),
     clean ? 'All HSMs match the ledger.' : 'Repair is needed: keyspan cluster check --repair',
   ].join('\n');
 }

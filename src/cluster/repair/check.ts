@@ -10,6 +10,8 @@ export interface MemberInspection {
   readonly state: string;
   readonly held: ReadonlySet<HsmKeyId> | undefined;
   readonly differences: Differences | undefined;
+  /** damage to its token, beyond the differences */
+  readonly damage?: readonly string[];
 }
 
 /** The state of each HSM, and the ledger just after. */
@@ -73,7 +75,7 @@ export function summarize(
   return { clean, ...counts, hsms };
 }
 
-function hsmCheck({ id, state, held, differences }: MemberInspection): HsmCheck {
+function hsmCheck({ id, state, held, differences, damage = [] }: MemberInspection): HsmCheck {
   const count = (kind: Difference): number => differences?.[kind].length ?? 0;
   return {
     id,
@@ -88,11 +90,12 @@ function hsmCheck({ id, state, held, differences }: MemberInspection): HsmCheck 
     unknown: count('unknown'),
     toDiscard: count('discard'),
     unknownKeys: differences?.unknown.slice(0, LIMITS.check_keys_listed_max) ?? [],
+    ...(damage.length > 0 && { tokenDamage: damage }),
   };
 }
 
 function isClean({ answered, ...hsm }: HsmCheck): boolean {
   const { missing, damaged, superseded, ahead, conflicting, unknown, toDiscard } = hsm;
   const copies = missing + damaged + superseded + ahead + conflicting + unknown + toDiscard;
-  return !answered || copies === 0;
+  return !hsm.tokenDamage && (!answered || copies === 0);
 }

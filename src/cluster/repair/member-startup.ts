@@ -1,31 +1,18 @@
 import { equalConstantTime } from '../../core/bytes.js';
-import { deadlineIn, hasPassed } from '../../core/deadline.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import type { ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
+import { deadlineIn } from '../../core/deadline.js';
+import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Condition } from '../../core/tasks/condition.js';
-import type { Logger } from '../../core/system/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
-import type {
-  MaskingHandover,
-  HsmFields,
-  HsmOperation,
-  HsmResults,
-} from '../../protocol/hsm/frames.js';
-import { familyOf, type ClusterRecord } from '../records/cluster.js';
-import type { ClusterRecords } from '../records/cluster-records.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import { USERS } from '../records/new-cluster.js';
 import { Member } from '../records/member.js';
 import { compare, type Differences } from '../keys/reconcile.js';
 import { sendRecord, adoptNewerRecord } from '../keys/record-repair.js';
 import type { Replicator, Step } from '../keys/replicator.js';
-import type { OpenedBackup } from '../backups/restoring.js';
-import type { Secrets } from '../records/secrets.js';
 import { readInventory, type InventoryOptions } from './inventory.js';
 import type { StoreAge } from '../keys/store-age.js';
-import { certifyHsm } from '../trust/certificates.js';
+import { Joining, type JoiningOptions } from './joining.js';
 
 const STEP_MS = LIMITS.request_timeout_ms;
 const COPIES_AT_ONCE = 8;
@@ -44,37 +31,29 @@ export interface Repair {
   readonly conflicting: number;
 }
 
-export interface MemberStartupOptions {
-  readonly id: ClusterId;
-  readonly facts: ClusterRecords;
-  readonly secrets: Secrets;
+export interface MemberStartupOptions extends JoiningOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly age: StoreAge;
-  readonly progress: Condition;
-  readonly members: () => readonly Member[];
-  readonly record: () => ClusterRecord;
-  readonly changed: (record: ClusterRecord) => void;
-  /** the backup from which the cluster is being restored */
-  readonly backup: () => Promise<OpenedBackup | undefined>;
   /** called after repairs and for unexpected copies */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
-  readonly log: Logger;
   /** only with fault injection */
   readonly step?: Step | undefined;
 }
 
 /**
  * Brings an HSM into service after its process has started. A new HSM founds or joins the cluster,
- * then each gets the keys and records that it missed.
+ * and a damaged one joins again. Then each gets the users, keys and records that it lacks.
  */
 export class MemberStartup {
   readonly #options: MemberStartupOptions;
+  readonly #joining: Joining;
   /** repairs of one HSM must not run concurrently */
   readonly #turns = new KeyedQueue<Member>({ waiting: 64, refusal: 'HsmBusy' });
 
   constructor(options: MemberStartupOptions) {
     this.#options = options;
+    this.#joining = new Joining(options);
   }
 
   /**
@@ -86,12 +65,9 @@ export class MemberStartup {
     channel: Channel,
     attachSessions: () => Promise<void>,
   ): Promise<void> {
-    const { secrets, id, facts } = this.#options;
+    const { secrets, id, facts, tokens, users } = this.#options;
     member.appliance = undefined;
-    if (channel.peer.phase === 'new') {
-      member.isNew = true;
-      await this.#enter(member, channel);
-    }
+    if (channel.peer.phase === 'new') await this.#joining.enter(member, channel);
     // also after a crash between the join and this commit
     if (!member.record.joined) {
       member.record = await facts.changeHsm(member.id, (hsm) => ({ ...hsm, joined: true }));
@@ -102,81 +78,15 @@ export class MemberStartup {
     await this.#options.age.compare(member.id, appliance);
     member.appliance = appliance;
     await this.#options.step?.('rise.entered');
-    await this.#finishFounding(member, channel);
+    await this.#joining.finishFounding(member, channel);
     this.#options.progress.notify();
-    const [held] = await Promise.all([this.catchUp(member, { recorded: true }), attachSessions()]);
+    const bringUsers = async (): Promise<void> => {
+      await tokens.restoreUsers(member, { recorded: true });
+      await users.bringUpToDate(member);
+      await attachSessions();
+    };
+    const [held] = await Promise.all([this.catchUp(member, { recorded: true }), bringUsers()]);
     await this.#finishRestoring(held);
-  }
-
-  async #enter(member: Member, channel: Channel): Promise<void> {
-    const { record } = this.#options;
-    if (member.record.joined) {
-      const sentence = 'this HSM was a member, and its token is empty now (hsm wipe replaces it)';
-      throw new KeyspanError('KeyspanRefused', sentence);
-    }
-    if (member.id !== record().founder) await this.#join(member, channel);
-    else if (!record().founded) await this.#found(member, channel);
-    else throw new KeyspanError('KeyspanRefused', 'the cluster has its masking keys already');
-  }
-
-  /** The first HSM creates the masking keys and the first users. */
-  async #found(member: Member, channel: Channel): Promise<void> {
-    const { id, secrets, record } = this.#options;
-    const { certificates, root } = await this.#certify(member, channel);
-    const appliance = await secrets.passwordOf(id, USERS.appliance);
-    const admin = await secrets.passwordOf(id, USERS.preCrypto);
-    await ask(channel, 'found', {
-      maskingKeyId: record().maskingKeyId,
-      certificates,
-      root,
-      appUser: { username: USERS.appliance, password: appliance },
-      admin: { username: USERS.admin, password: admin, random: true },
-    });
-  }
-
-  async #certify(
-    member: Member,
-    channel: Channel,
-  ): Promise<{ certificates: string[]; root: string }> {
-    const { secrets } = this.#options;
-    const { publicKey } = await ask(channel, 'identity', {});
-    const hardware = await secrets.authority('hardware');
-    const certificate = certifyHsm({ hardware, hsm: member.id, publicKey });
-    const { certificate: root } = await secrets.authority('manufacturer');
-    return { certificates: [certificate, hardware.certificate], root };
-  }
-
-  /** Other HSMs get the masking keys from a member, which verifies them first. */
-  async #join(member: Member, channel: Channel): Promise<void> {
-    const { certificates, root } = await this.#certify(member, channel);
-    const offer = await ask(channel, 'join-offer', {});
-    const restored = await this.#handoverFromBackup(member, channel, offer);
-    const { maskingKeyId, wrapped, users } =
-      restored ??
-      (await this.#requestHandover(channel, { hsm: member.id, certificates, ...offer }));
-    await ask(channel, 'join', { maskingKeyId, wrapped, certificates, root, users });
-  }
-
-  async #requestHandover(
-    channel: Channel,
-    fields: HsmFields<'handover'>,
-  ): Promise<MaskingHandover> {
-    const source = await this.#waitForSource(channel);
-    return await source.ask('handover', fields, deadlineIn(STEP_MS));
-  }
-
-  /** The handover from the backup, if no HSM has joined yet. */
-  async #handoverFromBackup(
-    { id: hsm }: Member,
-    channel: Channel,
-    offer: HsmResults['join-offer'],
-  ): Promise<MaskingHandover | undefined> {
-    const { members, record, backup } = this.#options;
-    if (record().restoreFrom === null) return undefined;
-    if (members().some((other) => other.id !== hsm && other.record.joined)) return undefined;
-    const opened = await backup();
-    const { publicKey: identity } = await ask(channel, 'identity', {});
-    return await opened?.handOver({ hsm, family: familyOf(record()), identity, ...offer });
   }
 
   /** Ends a restore when an HSM holds every live key. */
@@ -187,70 +97,6 @@ export class MemberStartup {
       state !== 'live' || held.has(id);
     if (![...ledger.all()].every(isHeld)) return;
     changed(await facts.changeCluster((now) => ({ ...now, restoreFrom: null })));
-  }
-
-  /** Waits for a member with the masking keys and all users. */
-  async #waitForSource(channel: Channel): Promise<Member> {
-    const { members, record } = this.#options;
-    const deadline = deadlineIn(LIMITS.hsm_start_timeout_ms);
-    while (!channel.closed.aborted && !hasPassed(deadline)) {
-      const source = members().find((member) => member.isReachable);
-      if (source && record().founded) return source;
-      await this.#options.progress.wait(LIMITS.hsm_recheck_ms);
-    }
-    throw new KeyspanError('KeyspanRefused', 'no member can hand over the masking keys');
-  }
-
-  /** Activates the installation's own cluster and creates its users. Idempotent after a crash. */
-  async #finishFounding(member: Member, channel: Channel): Promise<void> {
-    const { record, facts, changed } = this.#options;
-    if (record().founded || member.id !== record().founder) return;
-    if (record().origin === 'caller') {
-      // its operator claims and activates it
-      return changed(await facts.changeCluster((now) => ({ ...now, founded: true })));
-    }
-    await this.#activate(channel);
-    const admin = await this.#login(channel, USERS.admin, USERS.admin);
-    for (const user of [USERS.cryptoUser, USERS.kms]) await this.#createUser(admin, user);
-    await ask(channel, 'logout', {}, admin.session);
-    changed(await facts.changeCluster((now) => ({ ...now, founded: true, state: 'ACTIVE' })));
-  }
-
-  async #activate(channel: Channel): Promise<void> {
-    const { id, secrets } = this.#options;
-    const { users } = await ask(channel, 'user-list', {});
-    const admin = users.find(({ username }) => username === USERS.admin);
-    if (admin?.role !== 'unactivated-admin') return;
-    const before = await this.#login(channel, USERS.admin, USERS.preCrypto);
-    const password = await secrets.passwordOf(id, USERS.admin);
-    const fields = { password, random: true } as const;
-    await ask(channel, 'activate', fields, before.session, this.#options.record().epoch);
-  }
-
-  async #login(
-    channel: Channel,
-    username: string,
-    secret: string,
-  ): Promise<{ channel: Channel; session: number }> {
-    const { id, secrets } = this.#options;
-    const password = await secrets.passwordOf(id, secret);
-    return await Member.login(channel, { username, password }, deadlineIn(STEP_MS));
-  }
-
-  async #createUser(admin: { channel: Channel; session: number }, username: string): Promise<void> {
-    const { id, secrets, record } = this.#options;
-    const fields = {
-      username,
-      role: 'crypto-user' as const,
-      password: await secrets.passwordOf(id, username),
-      random: true,
-    };
-    try {
-      await ask(admin.channel, 'user-create', fields, admin.session, record().epoch);
-    } catch (error) {
-      // created before a crash
-      if (!isKeyspanError(error, 'HsmAlreadyExists')) throw error;
-    }
   }
 
   /**
@@ -457,15 +303,4 @@ async function filterFailed(
   };
   await Promise.all(Array.from({ length: COPIES_AT_ONCE }, worker));
   return failed;
-}
-
-function ask<Op extends HsmOperation>(
-  channel: Channel,
-  operation: Op,
-  fields: HsmFields<Op>,
-  session = 0,
-  epoch = 0,
-): Promise<HsmResults[Op]> {
-  const deadline = deadlineIn(STEP_MS);
-  return channel.request({ operation, fields, deadline, session, epoch });
 }

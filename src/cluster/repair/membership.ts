@@ -29,6 +29,7 @@ import type { Replicator, Step } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
 import type { Secrets } from '../records/secrets.js';
 import type { StoreAge } from '../keys/store-age.js';
+import type { TokenRepair } from './token-repair.js';
 
 export interface MembershipOptions {
   readonly id: ClusterId;
@@ -38,6 +39,7 @@ export interface MembershipOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly startup: MemberStartup;
+  readonly tokens: TokenRepair;
   readonly age: StoreAge;
   readonly progress: Condition;
   readonly members: () => readonly Member[];
@@ -65,7 +67,7 @@ const AVAILABILITY = 2;
 /**
  * Changes the membership of a cluster, one HSM at a time. Each change is one commit that raises the
  * epoch. An HSM's directory is deleted only after the others have proved that they hold every live
- * key.
+ * key and every user.
  */
 export class Membership {
   readonly #options: MembershipOptions;
@@ -154,7 +156,7 @@ export class Membership {
     });
   }
 
-  /** @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key */
+  /** @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key and user */
   remove(id: HsmId): Promise<void> {
     return this.#turns.run(async () => {
       await this.#leaveInOrder(this.#find(id));
@@ -209,10 +211,13 @@ export class Membership {
    * normal member.
    */
   async #leave(member: Member, change: () => Promise<void>): Promise<void> {
-    const { members, step } = this.#options;
+    const { members, tokens, step } = this.#options;
     this.#requireSource(member);
     await this.#withoutCreates(member, async () => {
-      await this.#proveAllHeld(members().filter((one) => one !== member));
+      const staying = members().filter((one) => one !== member);
+      const sound = await this.#repairTokens(staying);
+      await this.#proveAllHeld(staying, sound);
+      await tokens.requireUsersOn(sound, member);
       await step?.('leave.proved');
       await change();
     });
@@ -232,17 +237,23 @@ export class Membership {
     }
   }
 
+  /** @returns those that serve with a sound token afterwards */
+  async #repairTokens(members: readonly Member[]): Promise<Member[]> {
+    const serving = members.filter(({ channel }) => channel);
+    const isSound = await Promise.all(serving.map((member) => this.#options.tokens.repair(member)));
+    return serving.filter((_, at) => isSound[at]);
+  }
+
   /**
    * Proves that the other HSMs hold all live keys. New keys need no check, because this HSM does
    * not count towards their availability.
    */
-  async #proveAllHeld(staying: readonly Member[]): Promise<void> {
+  async #proveAllHeld(staying: readonly Member[], sound: readonly Member[]): Promise<void> {
     const { startup, ledger, record } = this.#options;
     await ledger.refresh();
     const isLive = (key: HsmKeyId): boolean => ledger.get(key)?.state === 'live';
     const keys = [...ledger.all()].flatMap(([key]) => (isLive(key) ? key : []));
-    const serving = staying.filter(({ channel }) => channel);
-    const holdings = await Promise.all(serving.map((other) => startup.catchUp(other)));
+    const holdings = await Promise.all(sound.map((other) => startup.catchUp(other)));
     // an absent HSM may lack new keys, so it does not reduce the requirement
     const needed = Math.min(record().availability, staying.length);
     const isShort = (key: HsmKeyId): boolean =>

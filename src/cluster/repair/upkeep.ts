@@ -16,12 +16,14 @@ import type { RecordChanges } from './record-changes.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
 import type { StoreAge } from '../keys/store-age.js';
+import type { TokenRepair } from './token-repair.js';
 
 export interface UpkeepOptions {
   readonly members: () => readonly Member[];
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly startup: MemberStartup;
+  readonly tokens: TokenRepair;
   readonly age: StoreAge;
   readonly records: RecordChanges;
   readonly lease: Lease;
@@ -73,11 +75,13 @@ export class Upkeep implements AsyncDisposable {
 
   /** Repairs all active HSMs, and discards deleted keys. */
   async round(): Promise<void> {
-    const { startup, age, members, log } = this.#options;
+    const { startup, tokens, age, members, log } = this.#options;
+    const sound = new Set<Member>();
     for (const member of members()) {
       if (this.#closing.signal.aborted) return;
       if (!member.channel) continue;
       try {
+        if (await tokens.repair(member)) sound.add(member);
         await startup.catchUp(member);
         await age.note(member);
       } catch (error) {
@@ -85,6 +89,7 @@ export class Upkeep implements AsyncDisposable {
       }
     }
     await this.#discardAll();
+    if (members().every((member) => sound.has(member))) await tokens.storeUsers();
   }
 
   /** Requests a repair of an HSM. A report during a repair causes another one. */
@@ -178,11 +183,11 @@ export class Upkeep implements AsyncDisposable {
     const { state } = member.supervisor;
     const nothing = { id, state, held: undefined, differences: undefined };
     if (!member.channel) return nothing;
-    try {
-      return { id, state, ...(await this.#options.startup.examine(member)) };
-    } catch {
-      return nothing;
-    }
+    const { startup, tokens } = this.#options;
+    // separately, because the damage may keep the HSM from listing its keys
+    const damage = await tokens.findDamage(member).catch(() => []);
+    const examined = await startup.examine(member).catch(() => undefined);
+    return { ...nothing, ...examined, damage };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

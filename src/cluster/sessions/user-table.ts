@@ -112,6 +112,22 @@ export class UserTable {
       .flatMap(({ id }) => (this.#table?.hsms[id]?.missed.includes(user) ? [id] : []));
   }
 
+  /** The users of whom an HSM missed changes. */
+  missedOn(hsm: HsmId): readonly string[] {
+    return this.#table?.hsms[hsm]?.missed ?? [];
+  }
+
+  /** The stored users, and the state that an HSM should have. Undefined if none are stored. */
+  async expectedOn(hsm: HsmId): Promise<(MemberState & Pick<Table, 'sealed'>) | undefined> {
+    const { table } = await this.#read();
+    return table && { sealed: table.sealed, ...expectedState(table, hsm) };
+  }
+
+  /** Runs `work` while no user is being changed. */
+  betweenChanges<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(work);
+  }
+
   /**
    * @param run makes the change on each active HSM
    * @param affected set by `run`
@@ -149,7 +165,7 @@ export class UserTable {
     return this.#turns.run(async () => {
       const { table } = await this.#read();
       const stamp = await this.#options.age.now();
-      return await this.#seal(leastMissed(table, this.#serving()), { stamp });
+      return await this.#seal(leastMissed(table, this.#serving()), () => ({ stamp }));
     });
   }
 
@@ -173,15 +189,14 @@ export class UserTable {
   }
 
   /**
-   * Called after the HSMs refused a password. If they locked the user, distributes the lock to HSMs
-   * that return.
+   * Called after the HSMs refused a password. If they locked the user, stores the lock for HSMs
+   * that return or lose the user's record.
    */
   async syncLock(username: string): Promise<void> {
     const { members, log } = this.#options;
     const serving = members().filter(({ channel }) => channel);
     const isLocked = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.username === username && user.locked);
-    if (!members().some((member) => !member.channel && shouldServe(member))) return;
     try {
       const answers = await askEach(serving, 'user-list', {});
       const locking = answers.filter(isLocked);
@@ -198,8 +213,7 @@ export class UserTable {
     if (this.#options.age.isBehind) return;
     const table = (await this.#read()).table;
     if (!table) return;
-    // a new HSM got its users from an HSM that may have missed changes
-    const { stamp, missed } = table.hsms[member.id] ?? { stamp: table.stamp, missed: [] };
+    const { stamp, missed } = expectedState(table, member.id);
     const isTaken = await this.#apply(member, table, stamp);
     if (isTaken && missed.length > 0) await this.#turns.run(() => this.#clearMissed(member.id));
   }
@@ -259,7 +273,12 @@ export class UserTable {
       const stamp = (await age.now()) + 1;
       const { having, taken } = change;
       const sources = leastMissed(before, taken ? this.#serving() : having);
-      const sealed = await this.#seal(sources, { stamp, ...taken });
+      const sealed = await this.#seal(sources, (source) => {
+        // the stored users repair other HSMs, so they must not lose what the source has missed
+        const missed = this.missedOn(source).filter((user) => user !== change.username);
+        if (taken || !before || missed.length === 0) return { stamp, ...taken };
+        return { stamp, earlier: before.sealed, missed };
+      });
       const hsms = members().map((member): [HsmId, MemberState] => [
         member.id,
         stateAfter(before?.hsms[member.id], { ...change, stamp, member }),
@@ -275,14 +294,17 @@ export class UserTable {
     throw new KeyspanError('StoreConflict');
   }
 
-  async #seal(sources: readonly HsmId[], how: HsmFields<'users-extract'>): Promise<Uint8Array> {
+  async #seal(
+    sources: readonly HsmId[],
+    how: (source: HsmId) => HsmFields<'users-extract'>,
+  ): Promise<Uint8Array> {
     let failure: unknown = new KeyspanError('VaultUnavailable');
     for (const id of sources) {
       const member = this.#options.members().find((one) => one.id === id);
       if (!member) continue;
       try {
         const deadline = deadlineIn(LIMITS.request_timeout_ms);
-        return (await member.ask('users-extract', how, deadline)).sealed;
+        return (await member.ask('users-extract', how(id), deadline)).sealed;
       } catch (error) {
         failure = error;
       }
@@ -327,6 +349,10 @@ export class UserTable {
     return isTaken;
   }
 }
+
+/** A new HSM needs the stored users, because its source may have missed changes. */
+const expectedState = (table: Table, hsm: HsmId): MemberState =>
+  table.hsms[hsm] ?? { stamp: table.stamp, missed: [] };
 
 /** HSMs in the order of how many changes they missed. */
 const leastMissed = (table: Table | undefined, hsms: readonly HsmId[]): HsmId[] => {

@@ -11,13 +11,20 @@ import {
 import {
   abandonJoin,
   beginJoin,
+  destroyMaskingKeys,
   findMaskingKeys,
   finishJoin,
   createMaskingKeys,
   wrapForJoiner,
+  type MaskingKeys,
 } from '../../token/keys/masking-keys.js';
 import { destroyObject } from '../../token/objects.js';
-import { findIdentity, makeIdentity, signAsIdentity } from '../../token/cryptography/identity.js';
+import {
+  findIdentity,
+  hasWorkingIdentity,
+  makeIdentity,
+  signAsIdentity,
+} from '../../token/cryptography/identity.js';
 import type { Session } from '../authority/authority.js';
 import { newUser } from './user-operations.js';
 import type { Machine } from '../state/machine.js';
@@ -30,7 +37,11 @@ import { openUsers, sealUsers, replaceUsers } from './user-table.js';
  * the fact `member`; without it the phase stays `new`.
  */
 export function identity(machine: Machine): HsmResults['identity'] {
-  const { publicKey } = findIdentity(machine.token) ?? makeIdentity(machine.token);
+  const { token } = machine;
+  const found = findIdentity(token);
+  if (found && hasWorkingIdentity(token)) return { publicKey: found.publicKey };
+  if (found) destroyObject(token, found.handle);
+  const { publicKey } = makeIdentity(token);
   return { publicKey };
 }
 
@@ -40,6 +51,7 @@ function storeMembership(machine: Machine, root: string, certificates: readonly 
   facts.put('root', Buffer.from(root));
   facts.put('certificates', encodeCbor(certificates));
   facts.put('member', encodeCbor(machine.identity.hsm));
+  machine.watchFiles();
 }
 
 export async function found(
@@ -54,6 +66,8 @@ export async function found(
   // reuse the keys of an interrupted attempt, so that there is only one set
   const made = findMaskingKeys(machine.token);
   if (made && made.id !== fields.maskingKeyId) throw new KeyspanError('HsmPhase');
+  // every member has one
+  identity(machine);
   machine.loadMember(
     made ?? createMaskingKeys(machine.token, { soPin, userPin }, fields.maskingKeyId),
   );
@@ -91,31 +105,66 @@ function asOfficer<T>(machine: Machine, work: () => T): T {
 }
 
 export function join(machine: Machine, fields: HsmFields<'join'>): HsmResults['join'] {
-  const offer = machine.joinKey;
-  if (!offer) throw new KeyspanError('HsmPhase', 'join needs a join-offer first');
-  machine.joinKey = undefined;
-  destroyMaskingKeys(machine);
-  const { userPin } = machine.identity;
-  const { wrapped, maskingKeyId } = fields;
-  machine.loadMember(
-    asOfficer(machine, () => finishJoin(machine.token, offer, wrapped, userPin, maskingKeyId)),
-  );
-  try {
+  machine.loadMember(receiveMaskingKeys(machine, fields));
+  return completeJoin(machine, fields, () => {
     const table = openUsers(machine, fields.users);
     replaceUsers(machine, table);
     machine.raiseEpoch(table.epoch);
-    storeMembership(machine, fields.root, fields.certificates);
+  });
+}
+
+/**
+ * Makes an HSM with a damaged token a member again. It keeps its keys and users; the daemon
+ * restores those that it has lost afterwards.
+ * @throws KeyspanError HsmDeviceError when it needs a handover from another HSM
+ */
+export function rejoin(machine: Machine, fields: HsmFields<'rejoin'>): HsmResults['rejoin'] {
+  const { wrapped, maskingKeyId, unverified, users } = fields;
+  const masking = wrapped
+    ? receiveMaskingKeys(machine, { wrapped, maskingKeyId })
+    : findMaskingKeys(machine.token);
+  const damaged = new KeyspanError('HsmDeviceError', 'its masking keys are lost or damaged');
+  if (masking?.id !== maskingKeyId) throw damaged;
+  machine.loadMember(masking);
+  return completeJoin(machine, fields, () => {
+    const isTrusted = wrapped !== undefined || (unverified && !machine.member.facts.get('masking'));
+    if (!isTrusted && !machine.hasSoundMasking()) throw damaged;
+    const table = users && openUsers(machine, users);
+    if (table) machine.raiseEpoch(table.epoch);
+    if (machine.hasApplianceUser) return;
+    const user = table?.users.find(({ role }) => role === 'appliance-user');
+    if (!user) throw new KeyspanError('HsmDeviceError', 'its appliance user is lost');
+    machine.putUser(user);
+  });
+}
+
+function receiveMaskingKeys(
+  machine: Machine,
+  { wrapped, maskingKeyId }: Pick<HsmFields<'join'>, 'wrapped' | 'maskingKeyId'>,
+): MaskingKeys {
+  const offer = machine.joinKey;
+  if (!offer) throw new KeyspanError('HsmPhase', 'join needs a join-offer first');
+  machine.joinKey = undefined;
+  // damaged ones, or those of an interrupted attempt
+  destroyMaskingKeys(machine.token);
+  const { userPin } = machine.identity;
+  return asOfficer(machine, () => finishJoin(machine.token, offer, wrapped, userPin, maskingKeyId));
+}
+
+/** Stores the membership after `prepare`. After an error the phase is `new` again. */
+function completeJoin(
+  machine: Machine,
+  { root, certificates }: Pick<HsmFields<'join'>, 'root' | 'certificates'>,
+  prepare: () => void,
+): Record<string, never> {
+  try {
+    prepare();
+    storeMembership(machine, root, certificates);
   } catch (error) {
     machine.unloadMember();
     throw error;
   }
   return {};
-}
-
-/** Removes the masking keys of an interrupted attempt, so that there is only one set. */
-function destroyMaskingKeys({ token }: Machine): void {
-  const left = findMaskingKeys(token);
-  if (left) for (const handle of [left.wrap, left.seal, left.auth]) destroyObject(token, handle);
 }
 
 /** Wraps the masking keys for a joining HSM, if its certificate chain ends at this HSM's root. */
@@ -154,6 +203,9 @@ export function backup(
 }
 
 function newHandover(machine: Machine, publicKey: Uint8Array): MaskingHandover {
+  if (!machine.hasSoundMasking()) {
+    throw new KeyspanError('HsmDeviceError', 'the masking keys on this token are damaged');
+  }
   const { masking } = machine.masking;
   return {
     maskingKeyId: masking.id,

@@ -12,6 +12,7 @@ import {
 } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
 import { requireApproval } from './quorum.js';
+import { noteDeletion } from './user-table.js';
 import { withKey, withVersion, type UserRecord } from '../authority/records.js';
 import { isFactorValid, hashOfKey } from '../authority/user-factors.js';
 import { granted, enforce } from '../authority/refusal.js';
@@ -181,7 +182,9 @@ export function deleteUser(
   const user = machine.user(fields.username);
   enforce(checkUserDeletion(session, user, fields.role));
   requireApproval(machine, session, { service: 'user' }, fields.approval);
-  if (user) machine.deleteUser(user.username);
+  if (!user) return {};
+  noteDeletion(machine, user.username);
+  machine.deleteUser(user.username);
   return {};
 }
 

@@ -1,10 +1,16 @@
 import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmResults, UserChange } from '../../protocol/hsm/frames.js';
 import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
 import { openSecret, sealSecret } from '../state/masking.js';
-import { encodeQuorumValues, quorumValues, replaceQuorumValues } from '../state/quorum-values.js';
+import {
+  encodeQuorumValues,
+  quorumValues,
+  replaceQuorumValues,
+  restoreQuorumValues,
+} from '../state/quorum-values.js';
 import {
   decodeUsers,
   encodeUserRecord,
@@ -29,6 +35,8 @@ type Sealed = [users: Uint8Array, epoch: number, quorum?: Uint8Array, stamp?: nu
 
 /** The fact with the stamp of the last change. */
 const FACT = 'users';
+/** The record with the names of the users that were deleted since that change. */
+const DELETED = 'deleted-users';
 
 const nameOf = ({ identity }: Machine): string => `users of ${identity.cluster}`;
 
@@ -90,20 +98,74 @@ export function replaceUsers(machine: Machine, table: UserTable, by?: Session): 
 function storeStamp({ member: { facts } }: Machine, stamp: number): void {
   if (stamp > 0) facts.put(FACT, encodeCbor(stamp));
   else facts.delete(FACT);
+  facts.delete(DELETED);
+}
+
+function deletedUsers({ member }: Machine): string[] {
+  const body = member.facts.get(DELETED);
+  return body ? (decodeCbor(body, 'HsmBadRecord') as string[]) : [];
+}
+
+/** Keeps a repair from taking a deleted user for lost while the store lacks the deletion. */
+export function noteDeletion(machine: Machine, username: string): void {
+  const names = [...deletedUsers(machine).filter((name) => name !== username), username];
+  machine.member.facts.put(DELETED, encodeCbor(names.slice(-LIMITS.hsm_users_max)));
+}
+
+/** The table's users, except that those with these names come from `other`. */
+function combineUsers(
+  table: Iterable<UserRecord>,
+  other: Iterable<UserRecord>,
+  names: readonly string[],
+): UserRecord[] {
+  const named = new Set(names.map((name) => name.toLowerCase()));
+  const isNamed = ({ username }: UserRecord): boolean => named.has(username);
+  return [...[...table].filter((user) => !isNamed(user)), ...[...other].filter(isNamed)];
 }
 
 export function extractUsers(
   machine: Machine,
   _session: Session,
-  { stamp, earlier, unchanged = [] }: HsmFields<'users-extract'>,
+  { stamp, earlier, unchanged = [], missed }: HsmFields<'users-extract'>,
 ): HsmResults['users-extract'] {
   if (!earlier) return { sealed: sealUsers(machine, stamp) };
   const { users, quorum } = openUsers(machine, earlier);
-  const staying = new Set(unchanged.map((name) => name.toLowerCase()));
-  const present = [...machine.users.values()].filter(({ username }) => staying.has(username));
-  const all = [...users.filter(({ username }) => !staying.has(username)), ...present];
-  const values = quorum ?? encodeQuorumValues(quorumValues(machine));
+  const present = machine.users.values();
+  const all = missed
+    ? combineUsers(present, users, missed)
+    : combineUsers(users, present, unchanged);
+  const values = (missed ? undefined : quorum) ?? encodeQuorumValues(quorumValues(machine));
   return { sealed: seal(machine, all, values, stamp) };
+}
+
+const NOTHING_LOST = { users: [], quorum: false, isNewer: false } as const;
+
+/** Adds the users and quorum values that the token has lost. What it has stays as it is. */
+export function restoreUsers(
+  machine: Machine,
+  session: Session,
+  { sealed, missed, stamp, recorded, dryRun = false }: HsmFields<'users-restore'>,
+): HsmResults['users-restore'] {
+  // saves loading the masking keys at the start
+  if (recorded && machine.isFromManifest) return NOTHING_LOST;
+  const table = openUsers(machine, sealed);
+  const known = stampOf(machine);
+  if (stamp !== undefined && known > table.stamp) return { ...NOTHING_LOST, isNewer: true };
+  if (stamp !== undefined && known < stamp) {
+    // `users-apply` brings all users. If only the stamp was lost, missed changes must stay missed
+    if (known === 0 && missed.length > 0 && !dryRun) {
+      const users = combineUsers(table.users, machine.users.values(), missed);
+      replaceUsers(machine, { ...table, users, stamp }, session);
+    }
+    return NOTHING_LOST;
+  }
+  const skipped = new Set([...missed, ...deletedUsers(machine), ...machine.pendingUsers]);
+  const lost = table.users.filter(
+    ({ username }) => !machine.user(username) && !skipped.has(username),
+  );
+  if (!dryRun) for (const user of lost) machine.putUser(user);
+  const quorum = restoreQuorumValues(machine, table.quorum, { dryRun });
+  return { users: lost.map(({ username }) => username), quorum, isNewer: false };
 }
 
 /** Replaces the users, unless this HSM has newer ones. */

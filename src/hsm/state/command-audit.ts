@@ -62,6 +62,7 @@ const RULES: Rules = {
     { opcode: 'CN_CERT_AUTH_STORE_CERT', commandType: 'CN_CERT_AUTH_CMD' },
     { opcode: 'CN_RESTORE_END' },
   ],
+  rejoin: () => [{ opcode: 'CN_RESTORE_END' }],
   handover: () => [{ opcode: 'CN_BACKUP_BEGIN' }, { opcode: 'CN_BACKUP_END' }],
   backup: () => [{ opcode: 'CN_BACKUP_BEGIN' }, { opcode: 'CN_BACKUP_END' }],
   leave: () => [{ opcode: 'END_MARKER_OPCODE' }],
@@ -105,6 +106,11 @@ const RULES: Rules = {
       opcode: what === 'created' ? creationOpcode(role) : USER_OPCODES[what],
       user: { name, role },
     })),
+  'users-restore': ({ machine, fields, result }) =>
+    (result && !fields.dryRun ? result.users : []).flatMap((name) => {
+      const role = machine.user(name)?.role;
+      return role ? { opcode: creationOpcode(role), user: { name, role } } : [];
+    }),
   'token-create': ({ session }) => [{ opcode: 'CN_GET_TOKEN', ...ofSession(session) }],
   'token-delete': ({ session }) => [{ opcode: 'CN_DELETE_TOKEN', ...ofSession(session) }],
   'quorum-set': ({ session }) => [{ opcode: 'CN_SET_M_VALUE', ...ofSession(session) }],

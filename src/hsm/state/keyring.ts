@@ -149,6 +149,11 @@ export class Keyring {
     return this.#entries.size + (this.#unlisted?.size ?? 0);
   }
 
+  /** the number of token objects with keys and their changed records */
+  get objectCount(): number {
+    return this.size + this.#withheld.size + this.#records.size;
+  }
+
   get hotSize(): number {
     return this.#hot.length;
   }

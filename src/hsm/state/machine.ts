@@ -1,16 +1,18 @@
 import { monotonic } from '../../core/clock.js';
 import type { Deadline } from '../../core/deadline.js';
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { FaultRules } from '../../core/fault-rules.js';
 import type { BootId, ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmPhase, HsmRole } from '../../protocol/hsm/frames.js';
+import { hasWorkingIdentity } from '../../token/cryptography/identity.js';
 import { findMaskingKeys, type MaskingKeys } from '../../token/keys/masking-keys.js';
 import type { JoinKey } from '../../token/keys/masking-transport.js';
 import { destroyObject, listAllData } from '../../token/objects.js';
 import type { Token } from '../../token/token.js';
+import { TokenFiles } from '../../token/token-files.js';
 import type { HsmAuditLog } from './audit-log.js';
 import type { newClusterKey } from './cluster-key.js';
 import type { Session } from '../authority/authority.js';
@@ -51,6 +53,12 @@ const APPLICATIONS = {
   users: 'keyspan-user',
   secrets: 'keyspan-secret',
 } as const;
+
+/** The records that every member has (`storeMembership`). */
+const MEMBER_FACTS = ['masking', 'root', 'certificates', 'member'];
+const MASKING_KEYS = 'masking keys';
+/** three masking keys and the identity */
+const OWN_KEYS = 4;
 
 /**
  * Writes a masked key to the token, in another thread.
@@ -117,6 +125,8 @@ export class Machine {
   #masking: MaskingKeys | undefined;
   #users = new Map<string, UserRecord>();
   #hardware: Machine['hardware'] | undefined;
+  #files: TokenFiles | undefined;
+  #isFromManifest = false;
   #epoch = 0;
   #nextSession = 1;
 
@@ -138,7 +148,10 @@ export class Machine {
     this.tokens = new QuorumTokens({ identity, now });
     this.token = options.token;
     this.passwords = new Passwords(options.passwordCost);
-    this.install = options.install;
+    this.install = (masked, deadline) => {
+      const write = (): Promise<Installed> => options.install(masked, deadline);
+      return this.#files?.whileWriting(write) ?? write();
+    };
     this.generateRsa = options.generateRsa;
     this.fips = options.fips === true;
     this.sessionKeys = new SessionKeys(options.token);
@@ -189,16 +202,65 @@ export class Machine {
   }
 
   /**
-   * Loads the state from the token, after the user's login. Returns whether the HSM is a member.
+   * Loads the state from the token, after the user's login. The HSM stays in phase `new` if the
+   * token lacks something that a member needs, or has it damaged.
    * @param manifest the token's content, so that it need not be read
+   * @returns what it lacks
    */
-  load(manifest?: Manifest): boolean {
-    const masking = manifest ? undefined : findMaskingKeys(this.token);
-    if (!masking && !manifest) return false;
+  load(manifest?: Manifest): string[] {
+    const lacking = this.#loadAndVerify(manifest);
+    if (lacking.length > 0) this.unloadMember();
+    else this.watchFiles();
+    this.#isFromManifest = manifest !== undefined && lacking.length === 0;
+    return lacking;
+  }
+
+  #loadAndVerify(manifest: Manifest | undefined): string[] {
+    const masking = manifest ? undefined : unlessDamaged(() => findMaskingKeys(this.token));
+    if (!masking && !manifest) return [MASKING_KEYS];
     this.loadMember(masking, manifest);
+    const lacking = MEMBER_FACTS.filter((name) => !this.member.facts.get(name));
+    if (!this.hasApplianceUser) lacking.push('appliance user');
+    if (manifest) return lacking;
+    if (!this.hasSoundMasking()) lacking.push(MASKING_KEYS);
+    if (!hasWorkingIdentity(this.token)) lacking.push('identity');
+    return lacking;
+  }
+
+  /** Whether the token was unchanged since a clean stop when this process loaded it. */
+  get isFromManifest(): boolean {
+    return this.#isFromManifest;
+  }
+
+  get hasApplianceUser(): boolean {
+    return [...this.#users.values()].some(({ role }) => role === 'appliance-user');
+  }
+
+  /** Tests the masking keys against their witness. */
+  hasSoundMasking(): boolean {
     const witness = this.member.facts.get('masking');
-    if (masking && witness) verifyMasking(this.masking, witness);
-    return this.member.facts.get('member') !== undefined;
+    if (!witness) return false;
+    const test = (): true => {
+      verifyMasking(this.masking, witness);
+      return true;
+    };
+    return unlessDamaged(test) ?? false;
+  }
+
+  /** From now on, changes of the token's files by others count as damage. */
+  watchFiles(): void {
+    const files = new TokenFiles(this.token.directory);
+    this.#files = files;
+    this.token.afterWrite = () => files.noteWrite();
+  }
+
+  /** Describes the damage to the token since it was loaded. A restart repairs it. */
+  findDamage(): string[] {
+    const { facts, users, secrets, keyring } = this.member;
+    const objects = OWN_KEYS + facts.size + users.size + secrets.size + keyring.objectCount;
+    const damage = this.#files?.findDamage(objects) ?? [];
+    if (damage.length > 0 || this.hasSoundMasking()) return damage;
+    return ['the masking keys are damaged'];
   }
 
   /** Loads a member's state. `storeMembership` makes the membership permanent. */
@@ -241,6 +303,7 @@ export class Machine {
     this.#member = undefined;
     this.#masking = undefined;
     this.#users = new Map();
+    this.#epoch = 0;
   }
 
   get users(): ReadonlyMap<string, UserRecord> {
@@ -310,6 +373,16 @@ export class Machine {
   get keyCount(): number {
     if (!this.#member) return 0;
     return this.#member.keyring.size + this.#member.secrets.keyCount;
+  }
+}
+
+/** Undefined if the token fails, as it does in many ways for damaged objects. */
+function unlessDamaged<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (isKeyspanError(error)) return undefined;
+    throw error;
   }
 }
 

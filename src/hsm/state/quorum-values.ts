@@ -29,6 +29,20 @@ export function quorumValues(machine: Machine): HsmQuorumValues {
   return body ? decodeValues(body) : DEFAULTS;
 }
 
+/**
+ * Writes the values if the token has none.
+ * @returns whether it had lost values other than the defaults
+ */
+export function restoreQuorumValues(
+  { member: { facts } }: Machine,
+  body: Uint8Array | undefined,
+  { dryRun }: { dryRun: boolean },
+): boolean {
+  if (!body || facts.get(FACT)) return false;
+  if (!dryRun) facts.put(FACT, body);
+  return !asBuffer(body).equals(encodeQuorumValues(DEFAULTS));
+}
+
 /** The encoding on the token, for joining HSMs and in backups. */
 export const encodeQuorumValues = ({ user, quorum, cluster }: HsmQuorumValues): Uint8Array =>
   encodeCbor([VERSION, user, quorum, cluster]);

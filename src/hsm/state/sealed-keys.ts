@@ -43,6 +43,10 @@ export class SealedKeys {
     this.#store = store;
   }
 
+  get size(): number {
+    return this.#store.size;
+  }
+
   /** the number of keys, without certificates and data */
   get keyCount(): number {
     this.#keyCount ??= [...this.keys()].filter(isKey).length;

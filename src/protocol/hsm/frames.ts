@@ -11,9 +11,10 @@ import {
 import type { ListedFault } from '../../core/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { faultRule } from '../fault.js';
-import { data, keyId, label, masked, stamp, maskingKeyId } from './key-forms.js';
+import { data, keyId, label, masked, stamp } from './key-forms.js';
 import { cryptoFields, type CryptoResults } from './crypto-frames.js';
 import { keyFields, recordChange, type KeyResults } from './key-frames.js';
+import { MEMBER_FIELDS, type MemberResults } from './member-frames.js';
 import { objectFields, type ObjectResults } from './object-frames.js';
 import {
   bytes,
@@ -32,7 +33,6 @@ import {
   QUORUM_FIELDS,
   approval,
   factor,
-  sealedUsers,
   hsmPassword,
   type QuorumResults,
 } from './quorum-frames.js';
@@ -58,7 +58,10 @@ export const isWakeUp = (frame: unknown): boolean =>
   frame !== null &&
   (frame as { soon?: unknown }).soon === WAKE_UP.soon;
 
-/** `new`: without masking keys, before it founds or joins a cluster. `member`: it serves. */
+/**
+ * `new`: without masking keys, before it founds or joins a cluster, or damaged until it rejoins.
+ * `member`: it serves.
+ */
 export type HsmPhase = 'new' | 'member';
 
 const GCM_TAG_BYTES = 16;
@@ -70,10 +73,6 @@ const aad = bytes({ max: LIMITS.hsm_data_max_bytes });
 const iv = bytes({ min: 12, max: 12 });
 /** an AES-256 key */
 const material = bytes({ min: 32, max: 32 });
-const wrappedKey = bytes({ min: 64, max: 1_024 });
-const wrappedKeys = object({ wrap: wrappedKey, seal: wrappedKey, auth: wrappedKey });
-const pem = text({ max: 8_192 });
-const certificates = list(pem, { min: 1, max: 4 });
 const page = {
   after: text({ min: 0, max: 32 }),
   limit: int({ min: 1, max: LIMITS.hsm_inventory_page_max }),
@@ -141,41 +140,15 @@ export const HSM_OPERATIONS = {
   'fault-clear': operation(noFields, 'anyone'),
   // phase `new`
   identity: operation(noFields, 'anyone', joining),
-  found: operation(
-    object({
-      maskingKeyId,
-      certificates,
-      root: pem,
-      appUser: object({ username, password: hsmPassword }),
-      /** the installation's password, until the activation; `random` as in `user-create` */
-      admin: object({ username, password: hsmPassword, random: optional(flag) }),
-    }),
-    'anyone',
-    joining,
-  ),
+  found: operation(MEMBER_FIELDS.found, 'anyone', joining),
   'join-offer': operation(noFields, 'anyone', joining),
-  join: operation(
-    object({
-      maskingKeyId,
-      wrapped: wrappedKeys,
-      certificates,
-      root: pem,
-      users: sealedUsers,
-    }),
-    'anyone',
-    joining,
-  ),
-  handover: operation(
-    object({
-      hsm: id<HsmId>(isHsmId),
-      certificates,
-      publicKey: bytes({ min: 64, max: 2_048 }),
-      signature: bytes({ min: 32, max: 512 }),
-    }),
-    AU,
-  ),
+  join: operation(MEMBER_FIELDS.join, 'anyone', joining),
+  /** like `join`, for a member whose token is damaged; it keeps its users and keys */
+  rejoin: operation(MEMBER_FIELDS.rejoin, 'anyone', joining),
+  handover: operation(MEMBER_FIELDS.handover, AU),
+  'token-check': operation(noFields, AU),
   /** the masking keys and the users, for a certified backup key */
-  backup: operation(object({ certificates }), AU),
+  backup: operation(MEMBER_FIELDS.backup, AU),
   /** keys for a backup, without absent keys and those that fail their proof */
   'backup-keys': operation(
     object({ keyIds: list(keyId, { min: 1, max: LIMITS.backup_batch_keys_max }) }),
@@ -226,6 +199,8 @@ export const HSM_OPERATIONS = {
   /** all users, for HSMs that missed changes */
   'users-extract': operation(QUORUM_FIELDS['users-extract'], AU),
   'users-apply': operation(QUORUM_FIELDS['users-apply'], AU, mutating),
+  /** adds the users and quorum values that the token has lost */
+  'users-restore': operation(MEMBER_FIELDS.usersRestore, AU, mutating),
   // quorum authentication
   'token-create': operation(QUORUM_FIELDS['token-create'], ADMIN_OR_CU),
   'token-list': operation(noFields, 'anyone'),
@@ -414,7 +389,7 @@ export interface Version {
 
 /** The result of each operation. */
 export interface HsmResults
-  extends KeyResults, QuorumResults, ObjectResults, CryptoResults, VaultResults {
+  extends KeyResults, MemberResults, QuorumResults, ObjectResults, CryptoResults, VaultResults {
   info: {
     readonly serial: string;
     readonly device: Device;

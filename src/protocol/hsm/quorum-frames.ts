@@ -58,6 +58,8 @@ export const QUORUM_FIELDS = {
     earlier: optional(sealedUsers),
     /** with `earlier`: users who stay as they are */
     unchanged: optional(list(username, { max: LIMITS.hsm_users_max })),
+    /** with `earlier`: only these users are taken from it, because this HSM missed their changes */
+    missed: optional(list(username, { max: LIMITS.hsm_users_max })),
   }),
   /**
    * Applied only if the token's stamp is lower than `below`. Without `sealed` the HSM has made the

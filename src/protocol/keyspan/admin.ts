@@ -125,6 +125,8 @@ export interface HsmCheck {
   readonly toDiscard: number;
   /** ids of unknown keys, as many as fit into a response */
   readonly unknownKeys: readonly string[];
+  /** damaged files of its token, and lost users; absent if there are none */
+  readonly tokenDamage?: readonly string[];
 }
 
 export interface ClusterCheck {

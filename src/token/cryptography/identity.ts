@@ -1,3 +1,4 @@
+import { createPublicKey, verify } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO, CKM } from '../../core/pkcs11.js';
 import { attempt } from '../ckr.js';
@@ -77,6 +78,19 @@ export function signAsIdentity(token: Token, message: Uint8Array): Uint8Array {
   const r = derInteger(raw.subarray(0, SCALAR_BYTES));
   const s = derInteger(raw.subarray(SCALAR_BYTES));
   return Buffer.concat([Buffer.from([0x30, r.length + s.length]), r, s]);
+}
+
+/** Whether the token has an identity whose signatures match its public key. */
+export function hasWorkingIdentity(token: Token): boolean {
+  try {
+    const identity = findIdentity(token);
+    if (!identity) return false;
+    const key = Buffer.from(identity.publicKey);
+    const publicKey = createPublicKey({ key, format: 'der', type: 'spki' });
+    return verify('sha256', ID_PREFIX, publicKey, signAsIdentity(token, ID_PREFIX));
+  } catch {
+    return false;
+  }
 }
 
 /** An unsigned number of at most 32 bytes as a DER INTEGER. */

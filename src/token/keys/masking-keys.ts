@@ -191,6 +191,13 @@ function persist(
   }
 }
 
+/** Destroys all masking keys on the token, including damaged ones that still have their name. */
+export function destroyMaskingKeys(token: Token): void {
+  for (const set of listSets(token).values()) {
+    for (const handle of Object.values(set)) token.destroy(handle);
+  }
+}
+
 /** A process that was killed while copying leaves a partial set, which nobody has used yet. */
 function destroyPartialSets(token: Token): void {
   for (const set of listSets(token).values()) {

@@ -15,6 +15,7 @@ import { CKA, CKO } from '../../core/pkcs11.js';
 const KIND = { BOOLEAN: 1, NUMBER: 2, BYTES: 3, ATTRIBUTES: 4, MECHANISMS: 5 } as const;
 
 const WORD = 8;
+export const GENERATION_BYTES = WORD;
 const TEMPLATE_DEPTH_MAX = 2;
 /** words are read as doubles; valid values are below 2^53 */
 const HIGH_WORD = 2 ** 32;
@@ -53,6 +54,12 @@ export function tornReason(bytes: Uint8Array): string | undefined {
   if (end !== bytes.length) return 'the file does not consist of whole attributes';
   if (summary.objectClass === undefined) return 'CKA_CLASS is missing';
   return missingPart(summary.objectClass, summary);
+}
+
+/** Whether the part of a file after its generation consists of one or more whole attributes. */
+export function hasWholeAttributes(bytes: Uint8Array): boolean {
+  const file = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return bytes.length > 0 && scanAttributes(file, 0, bytes.length, { depth: 0 }) === bytes.length;
 }
 
 function missingPart(objectClass: number, summary: ObjectSummary): string | undefined {

@@ -368,7 +368,7 @@ backup-keys data-key data-key-pair decrypt digest direct-use encrypt fault-add f
 fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
 key-encapsulate key-find key-renew key-sign key-verify mfa-challenge object-find p11-cipher p11-sign
 p11-verify quorum-values random record-extract reencrypt reencrypt-any store-seen
-stream-close stream-final stream-open stream-update token-list user-list users-extract
+stream-close stream-final stream-open stream-update token-check token-list user-list users-extract
 `;
 
 test('only management commands are wrapped', () => {

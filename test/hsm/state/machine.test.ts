@@ -4,7 +4,7 @@ import { CKO } from '../../../src/core/pkcs11.js';
 import { MachineFixture } from '../../support/hsm-machine.js';
 import { classOf, exchangeValue, objectFiles, spoilPadding } from '../../support/object-files.js';
 
-test('an HSM with damaged masking keys does not start', async () => {
+test('an HSM with damaged masking keys is no member', async () => {
   using fixture = await MachineFixture.founded();
   const { directory } = fixture.tokens;
   expect(fixture.restart()).toBe(true);
@@ -15,7 +15,7 @@ test('an HSM with damaged masking keys does not start', async () => {
     copyFileSync(path, backup);
     // it loads as a key, and is another one
     exchangeValue(path);
-    expect(() => fixture.restart()).toThrow('the masking keys on this token are damaged');
+    expect(fixture.restart()).toBe(false);
     copyFileSync(backup, path);
     spoilPadding(path);
     expect(fixture.restart()).toBe(false);

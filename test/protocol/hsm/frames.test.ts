@@ -37,6 +37,8 @@ const RIGHT: Record<HsmOperation, Record<string, unknown>> = {
     root: 'pem',
     users: bytes(64),
   },
+  rejoin: { maskingKeyId, certificates, root: 'pem' },
+  'token-check': {},
   handover: { hsm: newHsmId(), certificates, publicKey: bytes(294), signature: bytes(70) },
   backup: { certificates },
   'backup-keys': { keyIds: [keyId] },
@@ -58,6 +60,7 @@ const RIGHT: Record<HsmOperation, Record<string, unknown>> = {
   'user-insert': { sealed: bytes(200) },
   'users-extract': { stamp: 1 },
   'users-apply': { stamp: 1, below: 0 },
+  'users-restore': { sealed: bytes(200), missed: ['alice'] },
   'token-create': { service: 'user' },
   'token-list': {},
   'token-delete': { scope: 'user' },
@@ -162,6 +165,8 @@ describe.each(Object.entries(RIGHT))('%s', (name, right) => {
       if (!isOptional) expect(() => fieldsOf(operation, without)).toThrow(member);
       for (const value of [null, undefined, 7.5, [], {}, -1, new Date(0)]) {
         if (value === undefined && isOptional) continue;
+        // this list may be empty
+        if (Array.isArray(value) && member === 'missed') continue;
         expect(() => fieldsOf(operation, { ...right, [member]: value })).toThrow(member);
       }
     }

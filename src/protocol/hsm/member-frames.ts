@@ -1,0 +1,68 @@
+import { isHsmId, type HsmId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { bytes, flag, id, int, list, object, optional, text } from '../form.js';
+import { maskingKeyId } from './key-forms.js';
+import { hsmPassword, sealedUsers } from './quorum-frames.js';
+import { username } from './user-forms.js';
+
+/** The frames by which an HSM becomes a member, and by which a damaged token is repaired. */
+
+const wrappedKey = bytes({ min: 64, max: 1_024 });
+const wrapped = object({ wrap: wrappedKey, seal: wrappedKey, auth: wrappedKey });
+const pem = text({ max: 8_192 });
+const certificates = list(pem, { min: 1, max: 4 });
+const membership = { maskingKeyId, certificates, root: pem };
+
+/** The fields of each operation. */
+export const MEMBER_FIELDS = {
+  found: object({
+    ...membership,
+    appUser: object({ username, password: hsmPassword }),
+    /** the installation's password, until the activation; `random` as in `user-create` */
+    admin: object({ username, password: hsmPassword, random: optional(flag) }),
+  }),
+  join: object({ ...membership, wrapped, users: sealedUsers }),
+  rejoin: object({
+    ...membership,
+    /** from a handover; absent: the masking keys on the token are used if they pass their test */
+    wrapped: optional(wrapped),
+    /** use the masking keys on the token even if their witness is lost */
+    unverified: optional(flag),
+    /** where to take the appliance user from, if it is lost */
+    users: optional(sealedUsers),
+  }),
+  handover: object({
+    hsm: id<HsmId>(isHsmId),
+    certificates,
+    publicKey: bytes({ min: 64, max: 2_048 }),
+    signature: bytes({ min: 32, max: 512 }),
+  }),
+  backup: object({ certificates }),
+  usersRestore: object({
+    /** the users that the HSM should have */
+    sealed: sealedUsers,
+    /** users to leave as they are, because the HSM missed changes of them */
+    missed: list(username, { max: LIMITS.hsm_users_max }),
+    /** if `sealed` comes from the store: the stamp that the token should have */
+    stamp: optional(int({ min: 0 })),
+    /** do nothing if the token is unchanged since a clean stop */
+    recorded: optional(flag),
+    /** report what is lost without restoring it */
+    dryRun: optional(flag),
+  }),
+} as const;
+
+/** The result of each operation. */
+export interface MemberResults {
+  rejoin: Record<string, never>;
+  /** what is wrong with the token's files since the HSM loaded them */
+  'token-check': { readonly damage: readonly string[] };
+  'users-restore': {
+    /** the names of the lost users */
+    readonly users: readonly string[];
+    /** whether the quorum values were lost */
+    readonly quorum: boolean;
+    /** the token has newer users than the store, so nothing was compared */
+    readonly isNewer: boolean;
+  };
+}
