@@ -1,30 +1,31 @@
-import { isHmac, SECRETS } from '../../cluster/sessions/vault-keys.js';
+import { describeMaterial, secretLengths } from '../../cluster/sessions/vault-keys.js';
 import { parseBase64, parseHex } from '../../core/bytes.js';
 import { pairSpecOf, spkiOf } from '../../core/spki.js';
 import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
-import { isPairSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
+import { isPairSpec, type HmacSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
 import { FormError, type Form } from '../../protocol/form.js';
 
-const AES_BYTES = 32;
 const HEX = /^(?:[0-9a-fA-F]{2})+$/;
 
 /** The material of a key as vaults take it, which the caller wipes. Errors never quote it. */
 export const materialOf = (spec: VaultKeySpec): Form<Uint8Array> =>
-  isPairSpec(spec) ? privateKey(spec) : secret(isHmac(spec) ? SECRETS[spec].length : AES_BYTES);
+  isPairSpec(spec) ? privateKey(spec) : secret(spec);
 
 const secret =
-  (length: number): Form<Uint8Array> =>
+  (spec: HmacSpec | 'AES_256'): Form<Uint8Array> =>
   (value) => {
     // `base64` and `xxd -p` break long lines
     const given = typeof value === 'string' ? value.replaceAll(/\s/g, '') : '';
-    const isHex = HEX.test(given);
-    const bytes = isHex && given.length === 2 * length ? parseHex(given) : parseBase64(given);
-    if (bytes?.length === length) return bytes;
-    const found = isHex ? given.length / 2 : bytes?.length;
+    const { min, max } = secretLengths(spec);
+    const base64 = parseBase64(given);
+    // base64 can consist of hex digits too: it counts as base64 if that gives the usual length
+    const bytes = HEX.test(given) && base64?.length !== min ? parseHex(given) : base64;
+    const found = bytes?.length ?? 0;
+    if (bytes && found >= min && found <= max) return bytes;
     // hex digits without letters are parsed as a number
     const hint = typeof value === 'number' ? ', in quotes' : found ? `, but has ${found}` : '';
-    throw new FormError(`must be ${length} bytes in base64 or hex${hint}`);
+    throw new FormError(`must be ${describeMaterial(spec)} in base64 or hex${hint}`);
   };
 
 const privateKey =

@@ -66,6 +66,14 @@ describe('a private key of a seed', () => {
 });
 
 describe('a secret of a seed', () => {
+  test.each(['base64', 'hex'] as const)('has up to 128 bytes for HMAC, in %s', (encoding) => {
+    const bytes = Buffer.alloc(129, 'a secret');
+    const longest = bytes.subarray(1);
+    expect(materialOf('HMAC_256')(longest.toString(encoding))).toEqual(longest);
+    expect(refusal('HMAC_256', bytes.toString(encoding))).toContain('but has 129');
+    expect(refusal('HMAC_256', bytes.toString(encoding, 0, 30))).toContain('but has 30');
+  });
+
   test.each([
     ['AES_256', 32],
     ['HMAC_224', 28],
@@ -76,7 +84,8 @@ describe('a secret of a seed', () => {
     const bytes = Buffer.alloc(length, 'a secret');
     expect(materialOf(spec)(bytes.toString('base64'))).toEqual(bytes);
     expect(materialOf(spec)(bytes.toString('hex'))).toEqual(bytes);
-    const sentence = `must be ${length} bytes in base64 or hex`;
+    const lengths = spec === 'AES_256' ? length : `${length} to 128`;
+    const sentence = `must be ${lengths} bytes in base64 or hex`;
     expect(refusal(spec, bytes.subarray(1).toString('base64'))).toBe(
       `${sentence}, but has ${length - 1}`,
     );

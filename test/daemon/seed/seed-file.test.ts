@@ -211,7 +211,7 @@ describe('errors name the location and the problem', () => {
     ],
     [
       { keySpec: 'HMAC_512', keyUsage: 'GENERATE_VERIFY_MAC', material: HEX },
-      'keys[0].material: must be 64 bytes in base64 or hex',
+      'keys[0].material: must be 64 to 128 bytes in base64 or hex',
     ],
     [
       { keySpec: 'HMAC_256', keyUsage: 'GENERATE_VERIFY_MAC', material: HEX, rotation: 90 },
