@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageFile } from '../../src/core/package-file.js';
+import { condaArguments, installOnce } from './installed-programs.js';
 
 /** Node.js's own builds, with their checksums. */
 const SITE = 'https://nodejs.org/dist';
@@ -16,32 +15,28 @@ const DOWNLOAD = `
 /** curl's exit codes for a host that is not found, or not reached */
 const UNREACHABLE: readonly (number | null)[] = [5, 6, 7, 28];
 
+class SiteUnreachable extends Error {}
+
 /**
  * The program of another Node.js, which stays in `node_modules` for the next run: conda-forge's
  * where there is micromamba, or else one from nodejs.org.
  * @returns undefined if nodejs.org cannot be reached
  */
 export function otherNode(major: number, site = SITE): string | undefined {
-  const cache = packageFile('node_modules/.cache/keyspan');
-  const place = join(cache, `node-${major}`);
-  const program = join(place, 'bin', 'node');
-  if (existsSync(program)) return program;
-  mkdirSync(cache, { recursive: true });
-  // several tests may want the same one
-  const unfinished = mkdtempSync(`${place}-`);
-  try {
-    const conda = ['create', '-y', '-q', '-p', unfinished, '-c', 'conda-forge', `nodejs=${major}`];
+  const install = (folder: string): void => {
+    const conda = condaArguments(folder, [`nodejs=${major}`]);
     const made = spawnSync('micromamba', conda, { encoding: 'utf8' });
-    if (made.status !== 0) {
-      const from = [`${site}/latest-v${major}.x`, `${process.platform}-${process.arch}`];
-      const args = ['-c', DOWNLOAD, 'download', unfinished, ...from];
-      const { status, stderr } = spawnSync('bash', args, { encoding: 'utf8' });
-      if (UNREACHABLE.includes(status)) return undefined;
-      if (status !== 0) throw new Error(`${made.stderr ?? ''}${stderr}`);
-    }
-    if (!existsSync(program)) renameSync(unfinished, place);
-    return program;
-  } finally {
-    rmSync(unfinished, { recursive: true, force: true });
+    if (made.status === 0) return;
+    const from = [`${site}/latest-v${major}.x`, `${process.platform}-${process.arch}`];
+    const args = ['-c', DOWNLOAD, 'download', folder, ...from];
+    const { status, stderr } = spawnSync('bash', args, { encoding: 'utf8' });
+    if (UNREACHABLE.includes(status)) throw new SiteUnreachable();
+    if (status !== 0) throw new Error(`${made.stderr ?? ''}${stderr}`);
+  };
+  try {
+    return join(installOnce(`node-${major}`, install), 'bin', 'node');
+  } catch (error) {
+    if (error instanceof SiteUnreachable) return undefined;
+    throw error;
   }
 }

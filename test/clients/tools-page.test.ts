@@ -1,0 +1,45 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { DaemonFixture } from '../support/daemon-fixture.js';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
+import { OfflineShell } from '../support/offline-shell.js';
+import { recipesOf } from '../support/recipes.js';
+
+const recipe = recipesOf('docs/tools.md');
+
+let prefix: string;
+let daemon: DaemonFixture;
+beforeAll(async () => {
+  prefix = condaPackages('vault', 'cosign=3', 'go-sops', 'opentofu');
+  daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
+}, INSTALL_TIMEOUT_MS);
+afterAll(() => daemon?.[Symbol.asyncDispose]());
+
+async function runRecipe(heading: string): Promise<{ shell: OfflineShell; output: string }> {
+  const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
+  return { shell, output: await shell.run(`${recipe('Before each recipe')}\n${recipe(heading)}`) };
+}
+
+test('Vault unseals itself after a restart', async () => {
+  const { output } = await runRecipe("Vault's auto-unseal");
+  expect(output).toMatch(/^Seal Type +awskms$/m);
+  expect(output).toMatch(/^Sealed +false$/m);
+});
+
+test('cosign signs a file and verifies it', async () => {
+  const { output } = await runRecipe('cosign');
+  expect(output).toMatch(/^Verified OK$/m);
+});
+
+test('sops encrypts a file and decrypts it', async () => {
+  const { shell, output } = await runRecipe('sops');
+  expect(output).toBe('password: swordfish\n');
+  expect(await shell.run('cat secrets.yaml')).toMatch(/^password: ENC\[/);
+});
+
+test('OpenTofu reads the state that it encrypted', async () => {
+  const { shell, output } = await runRecipe("OpenTofu's state encryption");
+  expect(output).toMatch(/^"swordfish"$/m);
+  const state = await shell.run('cat terraform.tfstate');
+  expect(state).toContain('encrypted_data');
+  expect(state).not.toContain('swordfish');
+});
