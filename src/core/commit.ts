@@ -29,6 +29,8 @@ export type Write = Put | Delete;
 export interface CommitPart {
   readonly compares: readonly Compare[];
   readonly writes: readonly Write[];
+  /** allows `store_bulk_writes_max` writes; only for rare changes that cannot be divided */
+  readonly isBulk?: boolean;
 }
 
 export function joinParts(...parts: readonly CommitPart[]): CommitPart {

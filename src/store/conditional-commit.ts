@@ -22,8 +22,7 @@ export function checkKey(key: string): void {
   checkPrefix(key);
 }
 
-function checkCount(count: number, what: string): void {
-  const max = LIMITS.store_commit_writes_max;
+function checkCount(count: number, what: string, max: number): void {
   if (count <= max) return;
   throw new KeyspanError('StoreTooLarge', `A commit has ${count} ${what}; ${max} are allowed.`);
 }
@@ -33,8 +32,9 @@ function checkCount(count: number, what: string): void {
  * @throws StoreTooLarge
  */
 export function checkPart(part: CommitPart): void {
-  checkCount(part.compares.length, 'compares');
-  checkCount(part.writes.length, 'writes');
+  const max = part.isBulk ? LIMITS.store_bulk_writes_max : LIMITS.store_commit_writes_max;
+  checkCount(part.compares.length, 'compares', max);
+  checkCount(part.writes.length, 'writes', max);
   for (const compare of part.compares) checkKey(compare.key);
   const written = new Set<string>();
   for (const write of part.writes) {

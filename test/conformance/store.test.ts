@@ -153,6 +153,18 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect((await store.range('w/')).entries.length).toBe(128);
     });
 
+    test('may be larger if it is a bulk commit, and still makes all writes or none', async () => {
+      const store = await open();
+      const writes = Array.from({ length: 900 }, (_, i) => putOf(`w/${i}`));
+      const compares = writes.map(({ key }) => ({ key, modRevision: null }));
+      const stale = [...compares, { key: 'absent', modRevision: 1 }];
+      await expectCode(store.commit({ compares: stale, writes, isBulk: true }), 'StoreConflict');
+      expect((await store.range('w/')).entries).toEqual([]);
+      const revision = await store.commit({ compares, writes, isBulk: true });
+      const { entries } = await store.range('w/');
+      expect(entries.map(({ modRevision }) => modRevision)).toEqual(writes.map(() => revision));
+    });
+
     test('limits keys and values by their size in bytes', async () => {
       const store = await open();
       const longest = 'é'.repeat(512);

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
+import { LIMITS } from '../../src/core/limits.js';
 import { FaultScene, PLAINTEXT } from '../support/fault-scene.js';
 import { isWhole, killDaemonAt, operate } from '../support/stepped-fault.js';
 
@@ -52,7 +53,35 @@ test.each(['users.kept', 'create.intended', 'create.made', 'create.spread'] as c
     await isOver();
     const client = await scene.client();
     // the key is wholly there or not at all
-    const isThere = (await client.kms.listKeys()).Keys.some(({ KeyId }) => KeyId === letter.KeyId);
+    const isThere = (await client.kms.listKeys()).Keys.some(
+      ({ KeyArn }) => KeyArn === letter.KeyId,
+    );
+    expect(isThere).toBe(step === 'users.kept');
     expect(await open(client).catch(() => false)).toBe(isThere);
   },
 );
+
+test('a restore that is killed leaves all of it or none, however large it is', async () => {
+  const client = await scene.client();
+  const { KeyId } = await client.kms.createKey();
+  ({ id } = await operate(scene, 'SnapshotTake'));
+  await client.call('RotateKeyOnDemand', { KeyId });
+  const grants = 5 * LIMITS.store_commit_writes_max;
+  for (let at = 0; at < grants; at += 20) {
+    const grant = { KeyId, GranteePrincipal: 'arn:aws:iam::123456789012:root' };
+    const create = () => client.call('CreateGrant', { ...grant, Operations: ['Decrypt'] });
+    await Promise.all(Array.from({ length: 20 }, create));
+  }
+  const late = await client.kms.createKey();
+  await client.call('CreateAlias', { AliasName: 'alias/late', TargetKeyId: late.KeyId });
+  // right after the HSMs' users are committed, so everything else must be committed too
+  await killDaemonAt(scene, 'users.kept', () => operate(scene, 'SnapshotRestore', { id }));
+  await isOver();
+  const { kms } = await scene.client();
+  expect((await kms.listGrants({ KeyId })).Grants).toEqual([]);
+  expect((await kms.listKeys()).Keys.map((key) => key.KeyId)).not.toContain(late.KeyId);
+  expect((await kms.listAliases({})).Aliases.map((one) => one.AliasName)).not.toContain(
+    'alias/late',
+  );
+  await kms.encrypt({ KeyId, Plaintext: PLAINTEXT });
+});

@@ -1,3 +1,4 @@
+import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
@@ -61,6 +62,8 @@ interface Change extends Readonly<AffectedUser> {
   /** earlier users, which all HSMs get */
   readonly taken?: Pick<HsmFields<'users-extract'>, 'earlier' | 'unchanged'>;
 }
+
+type Commit = (part: CommitPart) => Promise<void>;
 
 export interface UserTableOptions {
   readonly store: Store;
@@ -173,12 +176,13 @@ export class UserTable {
    * Gives every HSM the users that `save` returned, also those that the operator stopped. Logins of
    * unchanged users continue.
    * @param unchanged users who stay as they are
+   * @param commit commits the users together with the rest of the snapshot
    * @throws as `change`; VaultUnavailable
    */
-  takeBack(earlier: Uint8Array, unchanged: readonly string[]): Promise<void> {
+  takeBack(earlier: Uint8Array, unchanged: readonly string[], commit: Commit): Promise<void> {
     return this.#turns.run(async () => {
       const change = { having: [], taken: { earlier, unchanged } };
-      const table = await this.#store(change);
+      const table = await this.#store(change, commit);
       await this.#options.step?.('users.kept');
       await this.#distribute(table, change);
     });
@@ -225,13 +229,14 @@ export class UserTable {
     return { table: this.#table, modRevision: entry?.modRevision ?? null };
   }
 
-  async #write(table: Table, modRevision: number | null): Promise<void> {
+  async #write(table: Table, modRevision: number | null, commit?: Commit): Promise<void> {
     const { store, record } = this.#options;
     const key = KEYSPACE.userTable(record().id);
     const { stamp, sealed, hsms } = table;
     const value = encodeValue(VERSION, { stamp, sealed, hsms });
     const compares = [{ key, modRevision }];
-    await store.commit({ compares, writes: [{ op: 'put', key, value }] });
+    const part: CommitPart = { compares, writes: [{ op: 'put', key, value }] };
+    await (commit ? commit(part) : store.commit(part));
     this.#table = table;
   }
 
@@ -262,7 +267,7 @@ export class UserTable {
     }
   }
 
-  async #store(change: Change): Promise<Table> {
+  async #store(change: Change, commit?: Commit): Promise<Table> {
     const { age, members } = this.#options;
     for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
       if (age.isBehind) {
@@ -285,7 +290,7 @@ export class UserTable {
       ]);
       const table = { stamp, sealed, hsms: Object.fromEntries(hsms) };
       try {
-        await this.#write(table, modRevision);
+        await this.#write(table, modRevision, commit);
         return table;
       } catch (error) {
         if (!isKeyspanError(error, 'StoreConflict')) throw error;

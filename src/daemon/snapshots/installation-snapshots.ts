@@ -6,6 +6,7 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { waitForAnyHsm } from '../../cluster/sessions/wait-for-hsm.js';
 import { KeyRestore } from '../../cluster/snapshots/key-restore.js';
 import { copyKeys, liveKeysIn, type SavedCluster } from '../../cluster/snapshots/saved-cluster.js';
+import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterId } from '../../core/ids.js';
@@ -17,7 +18,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { RETURNING_PREFIXES, StateMirror, type StateImage } from '../../store/state-image.js';
 import type { Store } from '../../store/store.js';
 import { clustersOfKeyStores, requireKeyStores } from './key-stores.js';
-import { restoreRecords } from './restore-records.js';
+import { findChanges, restoreRecords } from './restore-records.js';
 
 export interface InstallationSnapshotsOptions {
   readonly store: Store;
@@ -36,7 +37,7 @@ interface TakenSnapshot extends SnapshotStatus {
 /**
  * Snapshots of what users changed, and restores between tests. They are in this daemon's memory:
  * copies of the store's records, and masked users and keys of the HSMs. A restore writes the
- * differences back as new commits, so everything that follows the store follows it.
+ * differences back as a new commit, so everything that follows the store follows it.
  */
 export class InstallationSnapshots implements AsyncDisposable {
   readonly #options: InstallationSnapshotsOptions;
@@ -160,30 +161,35 @@ export class InstallationSnapshots implements AsyncDisposable {
       const now = await this.#read();
       requireKeyStores(image, now);
       this.#options.kms.forget();
-      const connected = clustersOfKeyStores(now);
-      // before the keys, whose owners must exist
-      await Promise.all(
-        saved.map(({ cluster, users }) =>
-          // KMS changes the password of this user when it connects
-          cluster.users.takeBack(users, connected.has(cluster.id) ? [USERS.kms] : []),
-        ),
-      );
-      await this.#restoreKeys(image, saved);
+      await this.#takeBack(image, saved, clustersOfKeyStores(now));
       this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });
       return { id, created };
     });
   }
 
-  async #restoreKeys(
+  /** @param connected the clusters of key stores */
+  async #takeBack(
     earlier: StateImage,
     saved: readonly (SavedCluster & { readonly cluster: RunningCluster })[],
+    connected: ReadonlySet<string>,
   ): Promise<void> {
     const keys = new Map<ClusterId, KeyRestore>(
       saved.map((one) => [one.id, new KeyRestore(one.cluster, one.keys)]),
     );
     try {
       const { store, kms } = this.#options;
-      await restoreRecords({ store, earlier, keys, read: () => this.#read() });
+      const records = { store, earlier, keys, read: () => this.#read() };
+      // copying keys takes time, and changes of users wait during the commit
+      await findChanges(records);
+      /** Each cluster adds its users to the one commit, and gives them to its HSMs afterwards. */
+      const commit = (parts: readonly CommitPart[]): Promise<void> => {
+        const next = saved[parts.length];
+        if (!next) return restoreRecords(records, parts);
+        // KMS changes the password of this user when it connects
+        const unchanged = connected.has(next.id) ? [USERS.kms] : [];
+        return next.cluster.users.takeBack(next.users, unchanged, (own) => commit([...parts, own]));
+      };
+      await commit([]);
       const present = await this.#read();
       kms.settle();
       for (const [id, restore] of keys) await restore.takeBackRecords(liveKeysIn(present, id));
