@@ -92,7 +92,7 @@ test('successful requests are not logged at level info', async () => {
   expect(stdout.toString()).not.toContain('requestId');
 });
 
-test('the daemon and its HSMs rotate full logs, and the command shows the older files', async () => {
+test('the daemon and its HSMs rotate full logs, and the older files are shown', async () => {
   const daemon = DaemonFixture.ofTest();
   const { id } = (await daemon.up({ hsms: 1, port: 0 })).cluster.hsms[0] ?? expect.unreachable();
   await daemon.down();

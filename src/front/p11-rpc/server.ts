@@ -1,6 +1,7 @@
 import type { Duplex } from 'node:stream';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { LIMITS } from '../../core/limits.js';
+import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { P11Options, Slot } from './application.js';
 import { Catalogs } from './catalog.js';
 import { P11Connection } from './connection.js';
@@ -14,7 +15,7 @@ export type P11ServerOptions = Omit<P11Options, 'slots' | 'catalogs' | 'isLocal'
 /** Serves the protocol of p11-kit-client.so over authorized streams. */
 export class P11Server implements Disposable {
   readonly #options: P11Options;
-  readonly #connections = new Set<P11Connection>();
+  readonly #connections = new Map<Duplex, P11Connection>();
   readonly #slots = new Map<string, Slot>();
   readonly #catalogs = new Catalogs();
   readonly #clusters: () => readonly RunningCluster[];
@@ -37,13 +38,24 @@ export class P11Server implements Disposable {
    * @param cluster the only visible one, for a stream from the network; absent: all are visible
    */
   accept(stream: Duplex, cluster?: string): void {
-    if (stream.destroyed || this.#connections.size >= LIMITS.p11_connections_max) {
+    if (stream.destroyed || !this.#makeRoom()) {
       stream.destroy();
       return;
     }
     const connection = new P11Connection(stream, this.#optionsFor(cluster));
-    this.#connections.add(connection);
-    stream.once('close', () => this.#connections.delete(connection));
+    this.#connections.set(stream, connection);
+    stream.once('close', () => this.#connections.delete(stream));
+  }
+
+  /** At the limit, a stream that only waits for its client to resume it gives up its slot. */
+  #makeRoom(): boolean {
+    if (this.#connections.size < LIMITS.p11_connections_max) return true;
+    for (const [stream, connection] of this.#connections) {
+      if (!(stream instanceof ResumableStream && stream.isDetached)) continue;
+      connection.end();
+      return this.#connections.delete(stream);
+    }
+    return false;
   }
 
   #optionsFor(cluster: string | undefined): P11Options {
@@ -55,7 +67,7 @@ export class P11Server implements Disposable {
 
   [Symbol.dispose](): void {
     for (const unwatch of this.#unwatch) unwatch();
-    for (const connection of this.#connections) connection.end();
+    for (const connection of this.#connections.values()) connection.end();
   }
 
   /** Clusters keep their slot ids. */

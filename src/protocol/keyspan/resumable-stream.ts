@@ -55,6 +55,11 @@ export class ResumableStream extends Duplex {
     this.#broken = broken;
   }
 
+  /** whether no connection carries the stream at the moment */
+  get isDetached(): boolean {
+    return this.#carrier === undefined;
+  }
+
   /** Continues over a connection that has just been opened. */
   attach(carrier: Carrier): void {
     this.#carrier?.terminate();

@@ -21,12 +21,12 @@ async function start(): Promise<{ server: Server; served: string[]; open: () => 
     }),
   );
   await listen(server, { port: 0, host: '127.0.0.1' });
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
   return { server, served, open: () => connect(port, '127.0.0.1').on('error', () => undefined) };
 }
 
-test('pipelined requests are served in order up to the limit, and the rest is refused', async () => {
+test('pipelined requests are served in order up to the limit, and then refused', async () => {
   const { served, open } = await start();
   const paths = Array.from({ length: LIMITS.pipelined_requests_max + 11 }, (_, at) => `/${at}`);
   const socket = open();

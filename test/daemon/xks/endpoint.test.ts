@@ -57,7 +57,7 @@ test('credentials change without a restart, and survive one', async () => {
   expect(daemon.log()).not.toContain(secret);
 });
 
-test('a key store on this proxy that was connecting when the daemon was killed connects', async () => {
+test('a key store on this proxy finishes connecting after the daemon was killed', async () => {
   const daemon = DaemonFixture.ofTest();
   // a busy test machine needs more than the 250 ms that AWS gives a proxy
   writeFileSync(daemon.home.config, 'keyStoreTimeoutMs: 10000\n');
