@@ -139,7 +139,7 @@ describe('a token of a cluster with two HSMs', () => {
     const hsm = member(0);
     const user = await createWithFile(hsm, 'alice');
     const folder = tokenFolder(directoryOf(hsm));
-    const damages = [
+    const damages: (() => unknown)[] = [
       () => rmSync(user),
       async () => (await filesAddedBy(hsm, () => fixture.makeKeyEverywhere())).forEach(corrupt),
       () => filesOfClass(hsm, CKO.SECRET_KEY).forEach((path) => truncate(path, 0.5)),
