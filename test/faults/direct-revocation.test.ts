@@ -54,7 +54,7 @@ async function permitFor({ username }: Share) {
   const [handle = 0] = await client.find(session, template({ [CKA.LABEL]: username }));
   const init = P11_CALLS.C_SignInit.id;
   const values = await client.call('C_DirectUse', [session, init, HMAC.type, handle]);
-  const [socket = '', ticket = ''] = values.map((value) => String(value).trim());
+  const [socket = '', ticket = ''] = values.map((value) => value.trim());
   return { socket, ticket, handle, hsm: basename(socket, '.app') };
 }
 

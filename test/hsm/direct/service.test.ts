@@ -5,7 +5,6 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { CKM, CKR } from '../../../src/core/pkcs11.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 import type { HsmFields } from '../../../src/protocol/hsm/frames.js';
-import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { CryptoFixture } from '../../support/crypto-fixture.js';
 import { DirectApplication, HANDLE } from '../../support/direct-application.js';
