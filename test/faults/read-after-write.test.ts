@@ -80,6 +80,19 @@ describe('while one HSM lacks a new object', () => {
       await user.deleteKey(key);
     }));
 
+  test('its owner finds it beside a session key, which only one HSM has', async () => {
+    const key = { label: 'of the session', attributes: {} };
+    const own = await user.generateKey({ spec, key, sessionKey: true });
+    await withEachHsmFailing(async () => {
+      const label = newLabel();
+      await generate(label);
+      for (const attributes of [{ label }, { label: key.label }]) {
+        expect((await user.find({ filter: { attributes } })).keys).toMatchObject([{ attributes }]);
+      }
+    });
+    await user.deleteKey(own['key-reference']);
+  });
+
   test('an application without a login finds it, if it is public', async () => {
     const [owner, visitor] = [await fixture.open(), await fixture.open({})];
     await withEachHsmFailing(async () => {

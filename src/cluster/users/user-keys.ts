@@ -123,7 +123,18 @@ export class UserKeys {
     page: { readonly filter: Filter; readonly after?: string | undefined; readonly limit: number },
     call: Call,
   ): Promise<HsmResults['key-find']> {
-    return await session.run('key-find', { ...page, verbose: false }, call);
+    const home = session.sessionKeyHsm;
+    if (!home || !this.#options.replicator.missingKeys().has(home)) {
+      return await session.run('key-find', { ...page, verbose: false }, call);
+    }
+    // only one HSM has the session keys, and it lacks keys that the others have
+    const { keys, total, more } = await this.compare(session, page);
+    const brief = keys.map(({ id, described: { attributes, 'key-reference': reference } }) => ({
+      id,
+      reference,
+      label: String(attributes['label']),
+    }));
+    return { keys: brief, total: Math.max(total, brief.length), more };
   }
 
   /** Like `find`, but compares all HSMs and shows differences. */
