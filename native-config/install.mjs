@@ -1,11 +1,11 @@
-// npm runs this where the package is installed: it compiles the PKCS #11 module for this machine, in
-// a second. Without a compiler, or where npm runs no scripts, `keyspan pkcs11 env` does it or says
-// what is missing. So nothing here makes an installation fail.
+// npm runs this on installation to compile the PKCS #11 module for this machine, which takes about
+// a second. If there is no compiler, or npm does not run scripts, `keyspan pkcs11 env` compiles it
+// later or reports what is missing. A failure here therefore never fails the installation.
 import { existsSync } from 'node:fs';
 
 const compiler = new URL('../dist/pkcs11-module/compile.js', import.meta.url);
 if (existsSync(compiler)) {
   const { compileModule, findModule } = await import(compiler.href);
-  // npx runs this too, in a checkout
+  // npx also runs this script in a checkout
   if (findModule() === undefined) await compileModule().catch(() => undefined);
 }

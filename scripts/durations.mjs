@@ -1,4 +1,5 @@
-// Notes how long test files took: durations.mjs REPORT, which is vitest's in JSON.
+// Records how long each test file took. Usage: durations.mjs REPORT, where REPORT is vitest's JSON
+// report.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';

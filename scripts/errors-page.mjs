@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { ERRORS } from '../dist/core/errors.js';
 
-/** IAM's and STS's own, whose names end otherwise. */
+/** IAM and STS error codes that do not end in "Exception". */
 const QUERY = [
   'DeleteConflict',
   'EntityAlreadyExists',

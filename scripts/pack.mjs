@@ -1,7 +1,7 @@
-// Makes one file of what each program begins with: a daemon loads that instead of a hundred and
-// twenty modules and two hundred files of packages, an HSM instead of sixty; they were a quarter of
-// the CPU of its start. It is CommonJS, which Node begins sooner with. What is loaded later stands
-// beside it.
+// Bundles the startup code of each program into one file. Otherwise the daemon loads 120 modules
+// and 200 package files and an HSM loads 60, which took a quarter of the startup CPU time. The
+// bundles are CommonJS, which Node starts faster. Lazily loaded code goes into chunks next to the
+// bundle.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -11,8 +11,8 @@ import { writeSources } from '../dist/pkcs11-module/sources.js';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
 
 /**
- * A module, and the name of what is made of it in its folder: it finds others from there. Then
- * what it begins with.
+ * Each entry has the folder, the entry module, the bundle name and an optional prologue. A bundle
+ * stays in its module's folder because it locates other files relative to itself.
  */
 const PROGRAMS = [
   ['dist/daemon', 'main.js', 'program', PROLOGUE],
@@ -23,7 +23,7 @@ const PROGRAMS = [
   ['dist/cli', 'main.js', 'keyspan'],
   ['dist/cli', 'cloudhsm-cli.js', 'cloudhsm-cli'],
 ];
-/** Compiled packages, and one that loads them; ws uses the last two if they are installed. */
+/** Native packages, and one that loads them. ws uses the last two if they are installed. */
 const NATIVE = /^(pkcs11js|better-sqlite3|graphene-pk11|bufferutil|utf-8-validate)$/;
 /** The library leaves all packages outside. */
 const PACKAGES = /^(?!\.|\/|dist\/)/;
@@ -36,7 +36,7 @@ async function pack({ dir, input, chunks, prologue }, external) {
     input,
     platform: 'node',
     external,
-    // warnings are errors: nothing here is worth one
+    // treat every warning as an error
     onwarn: (warning) => {
       throw new Error(warning.message);
     },
@@ -50,7 +50,7 @@ async function pack({ dir, input, chunks, prologue }, external) {
     comments: { legal: true, annotation: false, jsdoc: false },
   });
   await bundle.close();
-  // V8 needs twice the memory and time for a source with any other character
+  // V8 needs twice the memory and time for source code with non-ASCII characters
   for (const { fileName } of output) {
     const path = join(dir, fileName);
     writeFileSync(path, readFileSync(path, 'utf8').replaceAll(/[^\0-\x7f]/g, escaped));
@@ -62,7 +62,7 @@ async function pack({ dir, input, chunks, prologue }, external) {
   };
 }
 
-/** The licences of the packages that are in bundles. */
+/** Collects the licences of the bundled packages. */
 function licencesOf(modules) {
   const found = modules.map((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0]);
   const folders = new Set(found.filter(Boolean));
@@ -87,7 +87,7 @@ writeFileSync('dist/LICENSES.txt', licences.join(`\n${'-'.repeat(72)}\n\n`));
 const written = [...programs, library].flatMap((bundle) => bundle.written);
 for (const dir of new Set(written.map(dirname))) {
   const files = readdirSync(dir).map((file) => join(dir, file));
-  // parts of earlier bundles
+  // remove chunks left over from earlier builds
   for (const file of files) if (file.endsWith('.cjs') && !written.includes(file)) rmSync(file);
 }
 rmSync('dist/cache', { recursive: true, force: true });

@@ -1,9 +1,12 @@
-// npm runs this in a checkout: after `npm ci`, before `npm pack`, and where a project installs the
-// package from a git URL. Without the packages of development there is nothing to compile with.
+// npm runs this in a checkout: after `npm ci`, before `npm pack`, and when a project installs the
+// package from a git URL. The build is skipped if the development dependencies are not installed.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
-/** npx runs this too, the first time: a running cluster must not lose its code meanwhile. */
+/**
+ * Builds only if the build is stale. npx also runs this script on first use, and a running cluster
+ * must not lose its code during a rebuild.
+ */
 function build() {
   const isCurrent = spawnSync('bash', ['-c', 'source scripts/lib.sh && ! build_is_stale']);
   if (isCurrent.status === 0) return 0;

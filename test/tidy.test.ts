@@ -50,7 +50,7 @@ const WALLS: Readonly<Record<string, Wall>> = {
   iam: wall('core protocol store'),
   audit: wall('core', 'prom-client'),
   token: wall('core', 'graphene-pk11 pkcs11js @noble/curves @noble/post-quantum'),
-  // the daemon's side of an HSM sees neither its other side nor the token
+  // the daemon's side of an HSM imports neither the HSM process's code nor the token
   'hsm/supervision': wall('core protocol'),
   hsm: wall('core protocol audit token'),
   cluster: wall('core protocol store hsm/supervision audit', '@peculiar/x509 reflect-metadata'),
@@ -66,8 +66,8 @@ const WALLS: Readonly<Record<string, Wall>> = {
 };
 
 /**
- * Programs that tests start as processes, and folders that are driven as a whole, with the test
- * that does.
+ * Maps programs that tests start as processes, and folders that are tested as a whole, to their
+ * test.
  */
 const PROGRAMS: Readonly<Record<string, string>> = {
   'src/cli/main.ts': 'test/cli/main.test.ts',
@@ -92,19 +92,19 @@ const REMINDERS = /\b(?:FIXME|XXX|TODO)\b/;
 const PLACES = /\.\.\/shared(?![\w-])|(?<![\w.])\/(?:work|root|Users|home\/(?!runner))\b\/?/;
 
 describe('the project', () => {
-  test('keeps its walls', () => expect(wallViolations(source, WALLS)).toEqual([]));
+  test('follows its import rules', () => expect(wallViolations(source, WALLS)).toEqual([]));
 
-  test('has no circles of imports', () => {
+  test('has no import cycles', () => {
     expect(cycles(source)).toEqual([]);
     expect(roomCircles(source)).toEqual([]);
   });
 
-  test('has no folder that is too long to read', () => {
+  test('has no folder with too many files', () => {
     const all = everything.filter(({ path }) => path.startsWith('src/'));
     expect(crowded(all, 25)).toEqual([]);
   });
 
-  test('keeps its sizes', () => {
+  test('stays within its limits on file length and line width', () => {
     const bounds = { lines: 500, columns: 100, exempt: [] };
     expect(sizeViolations([...source, ...tests, ...scripts], bounds)).toEqual([]);
   });
@@ -118,7 +118,7 @@ describe('the project', () => {
     expect(wideLines(design, { prose: 120, other: 200 })).toEqual([]);
   });
 
-  test('has a short map', () => {
+  test('has a short architecture overview', () => {
     const map = markdown.find(({ path }) => path === 'src/ARCHITECTURE.md');
     expect(Buffer.byteLength(map?.text ?? '')).toBeGreaterThan(1_000);
     expect(Buffer.byteLength(map?.text ?? '')).toBeLessThanOrEqual(10_000);
@@ -131,14 +131,14 @@ describe('the project', () => {
     expect(lostReferences([...design, ...source, ...scripts], all)).toEqual([]);
   });
 
-  test('names files for what they are', () => {
+  test('has meaningful file names and no barrel files', () => {
     const named = [...source, ...tests].map(({ path }) => path);
     expect(nameViolations(named)).toEqual([]);
     const face = ['src/client/client.ts'];
     expect(barrels(source, face)).toEqual([]);
   });
 
-  test('says what it means', () => {
+  test('contains no banned words or constructs', () => {
     const own = (path: string): boolean => /tidy(?:\.test)?\.ts$/.test(path);
     const written = [...everything, ...pages].filter(({ path }) => !own(path));
     expect(wordViolations(written, { banned: REMINDERS, inComments: true })).toEqual([]);
@@ -166,11 +166,11 @@ describe('the project', () => {
   });
 });
 
-/** Each checker is shown what it must not let pass. */
+/** Gives each checker an input that it must reject. */
 describe('the checks', () => {
   const file = (path: string, text: string): SourceFile => ({ path, text });
 
-  test('see every form of import, and no comment', () => {
+  test('find every kind of import, and ignore comments', () => {
     const text = `
       import 'a';
       import type { B } from 'b';
@@ -187,7 +187,7 @@ describe('the checks', () => {
     expect(withoutComments('a // b\n/* c */ "x://y"')).toBe('a \n "x://y"');
   });
 
-  test('see an import through a wall', () => {
+  test('find an import that breaks a rule', () => {
     const walls = { a: wall('b', 'ws @x/y'), b: wall('') };
     const files = [
       file(
@@ -205,7 +205,7 @@ describe('the checks', () => {
     ]);
   });
 
-  test('see a circle', () => {
+  test('find an import cycle', () => {
     const files = [
       file('src/a/one.ts', "import './two.js';"),
       file('src/a/two.ts', "import '../b/three.js';"),
@@ -215,7 +215,7 @@ describe('the checks', () => {
     expect(cycles(files)).toEqual(['src/a/one.ts > src/a/two.ts > src/b/three.ts > src/a/one.ts']);
   });
 
-  test('see rooms in a circle, and no circle through what stands beside them', () => {
+  test('find a cycle between subfolders, but none through files outside them', () => {
     const files = [
       file('src/a/x/one.ts', "import '../y/two.js';\nimport '../top.js';"),
       file('src/a/y/two.ts', ''),
@@ -228,7 +228,7 @@ describe('the checks', () => {
     expect(crowded(files, 1)).toEqual(['a/x: 2 files', 'a/y: 2 files']);
   });
 
-  test('see a room that looks out of its own wall', () => {
+  test('find a subfolder that breaks its own import rule', () => {
     const walls = { a: wall('b'), 'a/x': wall(''), b: wall(''), c: wall('a/x') };
     const files = [
       file('src/a/x/one.ts', "import './two.js';\nimport '../y/three.js';\nimport '../../b/f.js';"),
@@ -242,7 +242,7 @@ describe('the checks', () => {
     ]);
   });
 
-  test('see what is too long', () => {
+  test('find files and lines that are too long', () => {
     const bounds = { lines: 2, columns: 3, exempt: ['table.ts'] };
     const files = [
       file('a.ts', 'abc\nabcd\n'),
@@ -252,7 +252,7 @@ describe('the checks', () => {
     expect(sizeViolations(files, bounds)).toEqual(['a.ts:2: 4 columns', 'b.ts: 3 lines']);
   });
 
-  test('see wide lines of a page', () => {
+  test('find wide lines in a page', () => {
     const text = ['12345', '| 345 |', '```sh', '12345678', '```', '1234', '    5678'].join('\n');
     expect(wideLines([file('a.md', text)], { prose: 4, other: 7 })).toEqual([
       'a.md:1: 5 columns',
@@ -261,7 +261,7 @@ describe('the checks', () => {
     ]);
   });
 
-  test('see a reference to what is not there', () => {
+  test('find a broken reference', () => {
     const all = [file('src/a/one.ts', ''), file('src/a/DESIGN.md', '## A key, and more\n')];
     const page = file(
       'src/MAP.md',
@@ -279,18 +279,18 @@ describe('the checks', () => {
     ]);
   });
 
-  test('see a name that says nothing', () => {
+  test('find a meaningless file name', () => {
     const good = ['src/a/key-ledger.ts', 'test/a/key-ledger.test.ts', 'src/cli/commands/up.ts'];
     const bad = ['src/a/utils.ts', 'src/a/keyLedger.ts', 'src/a/index.ts', 'src/a/b/c/d.ts'];
     expect(nameViolations(good)).toEqual([]);
     expect(nameViolations(bad)).toHaveLength(bad.length);
   });
 
-  test('see words that are banned', () => {
+  test('find banned words', () => {
     const files = [file('a.ts', '// TODO later\nconst x: any = 1;\n// x: any')];
     expect(wordViolations(files, { banned: REMINDERS, inComments: true })).toHaveLength(1);
     expect(wordViolations(files, { banned: /: any/, inComments: false })).toHaveLength(1);
-    // put together here, so that this file names no such place itself
+    // assembled at run time, so that this file does not itself contain such a path
     const roots = ['work', 'root', 'home'].map((name) => `/${name}/x`);
     const places = [`see ${['..', 'shared', 'x'].join('/')}`, ...roots.map((path) => `at ${path}`)];
     for (const text of places) expect(PLACES.test(text)).toBe(true);
@@ -298,7 +298,7 @@ describe('the checks', () => {
       expect(PLACES.test(text)).toBe(false);
   });
 
-  test('see a barrel', () => {
+  test('find a barrel file', () => {
     const files = [
       file('src/a/one.ts', "export * from './two.js';"),
       file('src/a/two.ts', "export type { L } from './three.js';\nexport const x = 1;"),
@@ -311,7 +311,7 @@ describe('the checks', () => {
     expect(barrels(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts', 'src/a/four.ts']);
   });
 
-  test('see an export that nothing uses', () => {
+  test('find an unused export', () => {
     const names = ['imported', 'packed', 'inner', 'idle'];
     const exported = names.map((name) => `export const ${name} = 1;`).join('\n');
     const files = [
@@ -323,7 +323,7 @@ describe('the checks', () => {
     expect(unusedExports(files, ['src/a/face.ts'])).toEqual(['src/a/one.ts: idle']);
   });
 
-  test('see a file without a test', () => {
+  test('find a file without a test', () => {
     const sources = [
       file('src/a/one.ts', "import './two.js';\nimport '../b/four.js';"),
       file('src/a/two.ts', 'export const a = 1;'),
@@ -348,7 +348,7 @@ describe('the checks', () => {
     expect(untested(sources, driver, folders)).toEqual(['src/a/three.ts']);
   });
 
-  test('see an error that is not documented, or not so', () => {
+  test('find an error that is undocumented or documented differently', () => {
     const page = '| `A` | one |\n| `B` | other |\n| `Gone` | x |\n';
     expect(undocumented({ A: 'one', B: 'two', C: 'three' }, page)).toEqual(['B', 'C', 'Gone']);
   });

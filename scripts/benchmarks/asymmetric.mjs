@@ -1,5 +1,6 @@
-// Signatures by KMS keys over HTTP and WebSocket, beside two bare processes that sign with the
-// module; and CreateKey of an RSA key, beside what the module needs for one key on three tokens.
+// Measures KMS signatures over HTTP and WebSocket against two bare processes that sign directly
+// with the PKCS #11 module. Also measures CreateKey for an RSA key against the time the module
+// needs to put one key on three tokens.
 import { join } from 'node:path';
 import { run } from './deadlines.mjs';
 import { middle } from './figures.mjs';
@@ -8,7 +9,7 @@ import { doorOf, load, newKmsKey } from './kms.mjs';
 const BARE = new URL('./bare.mjs', import.meta.url).pathname;
 const BARE_PROCESSES = 2;
 const IN_FLIGHT = 32;
-/** V8 goes on compiling for seconds. */
+/** V8 keeps optimizing for several seconds. */
 const WARM_UP_MS = 8_000;
 const ROUND_MS = 2_000;
 const ROUNDS = 5;
@@ -25,7 +26,7 @@ async function bare(directory, mode, amount) {
   return JSON.parse(stdout);
 }
 
-/** Signatures a second of all bare processes, while all of them sign. */
+/** Total signatures per second with all bare processes signing concurrently. */
 async function bareRate(root, kind) {
   const rates = Array.from({ length: BARE_PROCESSES }, async (_, index) => {
     const mode = kind === 'rsa' ? 'sign' : 'sign-ec';

@@ -1,5 +1,5 @@
-// The reference: a bare in-process loop over the PKCS#11 module, without anything of Keyspan.
-// Run as a process of its own: bare.mjs MODE DIRECTORY [MILLISECONDS]
+// The reference measurement: an in-process loop that calls the PKCS #11 module directly, without
+// Keyspan. Run it as a separate process: bare.mjs MODE DIRECTORY [MILLISECONDS]
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import pkcs11 from 'pkcs11js';
@@ -45,7 +45,10 @@ function generate({ module, session }, onToken) {
   ]);
 }
 
-/** C_EncryptInit and C_Encrypt of 32 bytes with a session key: microseconds each, rate. */
+/**
+ * Measures the latency (microseconds) and rate of C_EncryptInit plus C_Encrypt on 32 bytes with a
+ * session key.
+ */
 function encryptLoop(token, milliseconds) {
   const { module, session } = token;
   const key = generate(token, false);
@@ -70,7 +73,7 @@ function encryptLoop(token, milliseconds) {
   return { perSecond, medianUs: samples[samples.length >> 1] };
 }
 
-/** Milliseconds to make one token key. */
+/** Measures the milliseconds needed to generate one token key. */
 function createLoop(token, count) {
   const samples = [];
   for (let i = 0; i < count; i += 1) {
@@ -84,7 +87,7 @@ function createLoop(token, count) {
 
 const P256 = Buffer.from('06082a8648ce3d030107', 'hex');
 
-/** What makes a key pair of each kind, and signs with it. */
+/** The key generation and signing mechanisms for each key type. */
 const PAIRS = {
   rsa: {
     make: pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN,
@@ -113,7 +116,7 @@ const generatePair = ({ module, session }, { make, parameters }, onToken = false
     ],
   ).privateKey;
 
-/** C_SignInit and C_Sign with a session key of 32 bytes: the rate. */
+/** Measures the rate of C_SignInit plus C_Sign on 32 bytes with a session key. */
 function signLoop(token, milliseconds, kind) {
   const { module, session } = token;
   const privateKey = generatePair(token, kind);
@@ -129,7 +132,7 @@ function signLoop(token, milliseconds, kind) {
   return { perSecond: (count * 1000) / (performance.now() - start) };
 }
 
-/** Means: to make an RSA-2048 key in memory, and to copy one to the token. */
+/** Measures the mean time to generate an RSA-2048 key in memory and to copy it to the token. */
 function rsaLoop(token, count) {
   const { module, session } = token;
   const keys = [];

@@ -1,5 +1,5 @@
-// From CreateCluster to an active cluster of three HSMs, beside the start of three bare processes.
-// What the operator does with openssl is not counted.
+// Measures the time from CreateCluster to an active cluster of three HSMs against the startup of
+// three bare processes. The operator's openssl steps are not counted.
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const ROUNDS = 3;
 const LOOK_MS = 5;
 const REGION = 'us-east-1';
 
-/** The operator's CA, and the cluster's certificate signed by it. */
+/** Creates the operator's CA and signs the cluster certificate with it. */
 function sign(folder, csr) {
   const openssl = (...args) => execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' });
   writeFileSync(join(folder, 'cluster.csr'), csr);
@@ -25,7 +25,7 @@ function sign(folder, csr) {
   return { SignedCert: read('cluster.crt'), TrustAnchor: read('ca.crt') };
 }
 
-/** Until the cluster's backup was taken, which is work of its own. */
+/** Waits until the cluster has been backed up, which happens in the background. */
 async function backedUp(client, ClusterId) {
   const Filters = { clusterIds: [ClusterId], states: ['READY'] };
   const isReady = async () =>
@@ -35,7 +35,10 @@ async function backedUp(client, ClusterId) {
 
 export const ADMIN = { username: 'admin', role: 'admin', password: 'changeme-please' };
 
-/** @returns the milliseconds that were not the operator's, the cluster, and its certificate */
+/**
+ * @returns the elapsed milliseconds excluding the operator's steps, the cluster id and its trust
+ * anchor
+ */
 export async function ceremony({ client, home, folder }) {
   const begin = performance.now();
   const wanted = {
@@ -71,7 +74,10 @@ export async function ceremony({ client, home, folder }) {
   return { value: performance.now() - begin - operatorMs, ClusterId, anchor: signed.TrustAnchor };
 }
 
-/** @param context `root`; `cli(home, …words)`; `bareLogins(count)`, the milliseconds they take */
+/**
+ * @param context `root`; `cli(home, …args)`; `bareLogins(count)`, which returns elapsed
+ * milliseconds
+ */
 export async function ceremonies({ root, cli, bareLogins }) {
   const at = join(root, 'ceremony');
   mkdirSync(at);

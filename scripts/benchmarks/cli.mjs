@@ -1,5 +1,5 @@
-// One command of cloudhsm-cli from its start to its end, with a login, beside the start and end of
-// Node itself.
+// Measures one complete cloudhsm-cli command, including login, against the time Node itself takes
+// to start and exit.
 import { spawnSync } from './deadlines.mjs';
 import { median } from './figures.mjs';
 
@@ -14,7 +14,10 @@ function timed(words, env) {
   return ms;
 }
 
-/** A user whose password somebody chose: HSMs take their time for it, unlike for our own. */
+/**
+ * Creates a user with a human-chosen password. HSMs deliberately verify these more slowly than the
+ * passwords Keyspan generates.
+ */
 async function makeUser(connect, credentials) {
   const user = { username: 'bench', role: 'crypto-user', password: 'password-of-bench' };
   const client = await connect();

@@ -1,5 +1,5 @@
-// Twelve clusters of one HSM each: how long they take to start again, beside as many bare processes
-// that load the module and log in.
+// Measures the restart of twelve single-HSM clusters against twelve bare processes that load the
+// module and log in.
 import { CloudHSMV2Client, paginateDescribeClusters } from '@aws-sdk/client-cloudhsm-v2';
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -31,7 +31,10 @@ async function makeClusters(endpoint) {
   client.destroy();
 }
 
-/** @param context `root`; `cli(home, …words)`; `bareLogins(count)`, the milliseconds they take */
+/**
+ * @param context `root`; `cli(home, …args)`; `bareLogins(count)`, which returns elapsed
+ * milliseconds
+ */
 export async function clusters({ root, cli, bareLogins }) {
   const home = join(root, 'clusters');
   mkdirSync(home);

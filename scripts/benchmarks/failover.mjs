@@ -1,6 +1,6 @@
-// The longest request while an HSM is killed, and while one stands still, beside their bounds. One
-// client is on the ENI of another HSM and tries nothing twice; one is on its own ENI, and goes
-// elsewhere when that closes.
+// Compares the slowest request with its allowed bound while an HSM is killed and while one hangs.
+// One client connects to another HSM's ENI and never retries. The other connects to the affected
+// HSM's ENI and fails over when it closes.
 import { callAdmin } from '../../dist/cli/admin-client.js';
 import { findHome } from '../../dist/core/system/home.js';
 import { LIMITS } from '../../dist/core/limits.js';
@@ -9,13 +9,13 @@ import { waitFor } from './deadlines.mjs';
 const BOUND_MS = 250;
 const WORKERS = 8;
 const BEFORE_MS = 1_000;
-/** longer than it takes to see that an HSM stands still */
+/** longer than it takes to detect a hung HSM */
 const STILL_MS = 2 * (LIMITS.heartbeat_missed_ms + BOUND_MS);
 const TIMEOUT_MS = 10_000;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Steady work: encrypts, decrypts and makes keys, and remembers the longest request. */
+/** A steady load that encrypts, decrypts and creates keys, and records the slowest request. */
 class Load {
   longest = { ms: 0, action: '' };
   failed = 0;
@@ -72,7 +72,7 @@ const allActive = (home) =>
 
 const longer = (a, b) => (b.ms > a.ms ? b : a);
 
-/** The longest request of one fault after another, each HSM in turn. */
+/** Applies the fault to each HSM in turn and reports the slowest request. */
 async function worst({ home, connect, newKey }, fault) {
   const sum = { longest: { ms: 0, action: '' }, undisturbed: 0, failed: 0 };
   for (let index = 0; index < 3; index += 1) {
@@ -114,7 +114,10 @@ function figure(name, reference, { longest, undisturbed, failed }) {
   return { name, unit: `ms ${action}`, value, reference, ratio, undisturbed, failed };
 }
 
-/** @param context `root`, a home that runs; `connect(entry)` to an ENI; `newKey(client)` */
+/**
+ * @param context `root`, a running home; `connect(entry)`, which connects to an ENI;
+ * `newKey(client)`
+ */
 export async function failover({ root, ...parts }) {
   const context = { home: findHome(root), ...parts };
   const healthMs = LIMITS.heartbeat_missed_ms + BOUND_MS;

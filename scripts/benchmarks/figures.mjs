@@ -1,4 +1,4 @@
-// What a benchmark says of its rounds, in each of which the reference was taken as well.
+// Summarizes the rounds of a benchmark. Each round also measures the reference.
 
 export const median = (samples) => [...samples].sort((a, b) => a - b)[samples.length >> 1];
 

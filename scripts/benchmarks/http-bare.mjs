@@ -1,5 +1,7 @@
-// What node:http itself can do, for scripts/bench: it reads each request and answers the bytes that
-// it was given. http-bare.mjs [KEY CERTIFICATE] < body; prints its port. The files make it HTTPS.
+// A bare node:http server, used as a reference by scripts/bench. It reads each request, responds
+// with a fixed body, and prints its port on startup.
+// Usage: http-bare.mjs [KEY CERTIFICATE] < body
+// With a key and a certificate it serves HTTPS.
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';

@@ -1,7 +1,8 @@
-// A light load of HTTP for scripts/bench: http-load.mjs SETTINGS < requests
-// The bytes of requests in base64, as a list in JSON: each connection sends the next as soon as one
-// is answered. SETTINGS in JSON: `port`, `connections`, `milliseconds`; `ca`: a PEM file, for TLS;
-// `rate`: requests a second, whose latency then includes the wait for a free connection.
+// A lightweight HTTP load generator for scripts/bench: http-load.mjs SETTINGS < requests
+// The input is a JSON list of raw requests in base64. Each connection sends the next request as
+// soon as it has a response. SETTINGS is JSON with `port`, `connections`, `milliseconds`, `ca` (a
+// PEM file, enables TLS) and `rate` (requests per second; latency then includes the wait for a free
+// connection).
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -14,11 +15,11 @@ const HEAD_END = Buffer.from('\r\n\r\n');
 const samples = [];
 let isOver = false;
 let failed;
-/** with `rate`: connections that wait for requests, and due times of requests that wait for them */
+/** with `rate`: idle connections, and the due times of requests waiting for a connection */
 const idle = [];
 const due = [];
 
-/** @returns the bytes of the first whole answer in `bytes`, if it is whole */
+/** @returns the length of the first response in `bytes`, or undefined if it is incomplete */
 function answerLength(bytes) {
   const head = bytes.indexOf(HEAD_END);
   if (head < 0) return undefined;
@@ -71,7 +72,7 @@ let arrivals = 0;
 let opened = 0;
 let clock;
 
-/** Begins when all connections are open, whose handshakes do not count. */
+/** Starts measuring once all connections are open, so that handshakes are not counted. */
 function start() {
   begin = performance.now();
   samples.length = 0;

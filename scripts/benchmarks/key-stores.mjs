@@ -1,4 +1,5 @@
-// Encrypt with a key of a CloudHSM key store, beside a key of KMS's own cluster of the same size.
+// Measures Encrypt with a key in a CloudHSM key store against a key in KMS's own cluster of the
+// same size.
 import * as hsm from '@aws-sdk/client-cloudhsm-v2';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +13,10 @@ const ROUNDS = 5;
 const LOAD = { inflight: 64, milliseconds: 2_000 };
 const PASSWORD = 'kmsPswd1';
 
-/** A connected key store on a cluster of three HSMs. @returns its id */
+/**
+ * Creates and connects a key store backed by a cluster of three HSMs.
+ * @returns its id
+ */
 async function keyStore({ home, folder, endpoint, client }) {
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
   const account = new hsm.CloudHSMV2Client({ endpoint, region: 'us-east-1', credentials });

@@ -1,5 +1,6 @@
-// Encrypt over HTTP as AWS's SDKs do it: signed with SigV4, decided by policies, audited; beside a
-// bare server of node:http that answers the same bytes to the same requests.
+// Measures Encrypt over HTTP as the AWS SDKs call it: signed with SigV4, authorized by policies and
+// audited. The reference is a bare node:http server that returns the same response to the same
+// requests.
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -46,7 +47,7 @@ export function requestBytes(path, signed, body) {
   return Buffer.from(`POST ${path} HTTP/1.1\r\n${lines.join('')}\r\n${body}`);
 }
 
-/** A client of one installation's AWS door, which signs by itself. */
+/** A client for an installation's AWS endpoint that signs its requests without an SDK. */
 export class SignedDoor {
   constructor({ url, accessKeyId, secretAccessKey, region }) {
     Object.assign(this, { url: new URL(url), accessKeyId, secretAccessKey, region });
@@ -72,7 +73,10 @@ export class SignedDoor {
     return requestBytes('/', this.#headers(action, body), body);
   }
 
-  /** @returns the text of the answer. @throws when it is an error */
+  /**
+   * @returns the response body
+   * @throws if the response is an error
+   */
   async call(action, params) {
     const body = JSON.stringify(params);
     const { host: _, ...headers } = this.#headers(action, body);
@@ -84,8 +88,8 @@ export class SignedDoor {
 }
 
 /**
- * @param requests the bytes of one, or of several that are sent in turn
- * @param settings others of `http-load.mjs`
+ * @param requests one raw request, or several that are sent in turn
+ * @param settings additional settings for `http-load.mjs`
  * @returns `{perSecond, medianMs, under50}`
  */
 export async function load(port, requests, settings) {
@@ -111,7 +115,7 @@ export async function bareServer(body, files = []) {
   return { port: Number(String(port)), end: () => child.kill() };
 }
 
-/** The door of an installation whose `env` this is. */
+/** Creates a client from an installation's environment variables. */
 export const doorOf = (env) =>
   new SignedDoor({
     url: env.AWS_ENDPOINT_URL,
@@ -123,7 +127,7 @@ export const doorOf = (env) =>
 export const newKmsKey = async (door, params = {}) =>
   JSON.parse(await door.call('CreateKey', params)).KeyMetadata.KeyId;
 
-/** @param context `env()`: what `keyspan env --json` says */
+/** @param context `env()`: the output of `keyspan env --json` */
 export async function http({ env }) {
   const door = doorOf(env());
   const KeyId = await newKmsKey(door);
@@ -154,7 +158,7 @@ export async function http({ env }) {
   }
 }
 
-/** Encrypt over HTTPS to the same over HTTP, on connections that are kept. */
+/** Measures Encrypt over HTTPS against HTTP, on keep-alive connections. */
 export async function https({ env, ca }) {
   const door = doorOf(env());
   const params = {
@@ -184,8 +188,8 @@ const MANAGED = 10;
 const INLINE = 10;
 
 /**
- * A key policy as large as it may be: statements for other users, and in every fifth place one
- * about everybody, under a condition that is looked at for each request.
+ * Builds a key policy of the maximum size. Most statements name other users; every fifth applies to
+ * everyone and has a condition that must be evaluated on each request.
  */
 function largePolicy() {
   const texts = (at, count) => Array.from({ length: count }, (_, n) => `tenant-${at}-${n}`);
@@ -214,7 +218,10 @@ function largePolicy() {
   return whole(count);
 }
 
-/** A seed of two users who may encrypt: one by a single policy, one by the last of twenty. */
+/**
+ * Seed data with two users who may encrypt: one has a single policy, the other has twenty and is
+ * allowed only by the last.
+ */
 function usersSeed() {
   const may = documentOf(statement(['kms:Encrypt', 'kms:Decrypt', 'kms:DescribeKey']));
   const other = (at) =>
@@ -249,9 +256,9 @@ async function each(count, step) {
 }
 
 /**
- * A user with twenty policies and a key with a large policy and many grants, beside a user with one
- * policy and a key with the default one.
- * @param context `{root, cli(...words), env()}`
+ * Measures a user with twenty policies and a key with a large policy and many grants, against a
+ * user with one policy and a key with the default policy.
+ * @param context `{root, cli(...args), env()}`
  */
 export async function policies({ root, cli, env }) {
   const seed = join(root, 'policies.json');
@@ -297,7 +304,10 @@ const UP_SECONDS = 600;
 const keyId = (at) => `00000000-0000-4000-8000-${String(at).padStart(12, '0')}`;
 const aliasName = (at) => `alias/key-${String(at).padStart(5, '0')}`;
 
-/** A home with so many keys, each with an alias. @returns its door */
+/**
+ * Starts a home with `count` keys, each with an alias.
+ * @returns the home and a client for it
+ */
 function homeOf(count, { root, cli }) {
   const home = join(root, `keys-${count}`);
   const seed = join(root, `keys-${count}.json`);
@@ -311,12 +321,12 @@ function homeOf(count, { root, cli }) {
   return { home, door: doorOf(JSON.parse(cli(home, 'env', '--json'))) };
 }
 
-/** The same requests, about ten keys that lie wide apart, in a home of so many. */
+/** Builds requests for ten keys spread evenly across a home with `count` keys. */
 function requestsTo(door, count) {
   const places = Array.from({ length: FEW }, (_, at) => Math.floor((at * count) / FEW));
   const Plaintext = Buffer.alloc(32, 7).toString('base64');
   return {
-    // a page of ten in both homes: as much is answered, wherever the page begins
+    // a page of ten, so that the response has the same size in both homes
     'keys list': [door.request('ListKeys', { Limit: FEW })],
     'keys describe': places.map((at) => door.request('DescribeKey', { KeyId: keyId(at) })),
     'keys by alias': places.map((at) =>
@@ -326,8 +336,9 @@ function requestsTo(door, count) {
 }
 
 /**
- * 10,000 keys and aliases beside ten of each: the median latency of one request in flight.
- * @param context `{root, cli(home, ...words)}`
+ * Compares the median latency of sequential requests with 10,000 keys and aliases against ten of
+ * each.
+ * @param context `{root, cli(home, ...args)}`
  */
 export async function manyKeys({ root, cli }) {
   const [few, many] = [FEW, MANY].map((count) => homeOf(count, { root, cli }));

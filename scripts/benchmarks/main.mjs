@@ -1,4 +1,5 @@
-// scripts/bench: every figure is a ratio against a reference that is taken in the same run.
+// The entry point of scripts/bench. Every result is a ratio against a reference measured in the
+// same run.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -21,7 +22,7 @@ import { soak } from './soak.mjs';
 import { users } from './users.mjs';
 import { xks } from './xks.mjs';
 
-// Node reads these certificates whenever it starts, which takes longer than the rest of its start
+// Node reads these certificates on every start, which takes longer than the rest of its startup
 delete process.env.NODE_EXTRA_CA_CERTS;
 
 const CLI = new URL('../../dist/cli/keyspan.cjs', import.meta.url).pathname;
@@ -65,7 +66,7 @@ async function connect(entry, at = home) {
 
 const newKey = async (client) => (await client.call('CreateKey', {})).result.KeyMetadata.KeyId;
 
-/** Requests a second with `inflight` of them in flight. */
+/** Measures requests per second with `inflight` concurrent requests. */
 async function rate(client, KeyId, { inflight, milliseconds }) {
   const Plaintext = Buffer.alloc(32, 7);
   const end = performance.now() + milliseconds;
@@ -83,7 +84,10 @@ async function rate(client, KeyId, { inflight, milliseconds }) {
 
 const login = (directory) => run(process.execPath, [BARE, 'login', directory]);
 
-/** Starts so many bare processes at once, each on a token of its own; milliseconds. */
+/**
+ * Starts `count` bare processes concurrently, each on a separate token, and returns the elapsed
+ * milliseconds.
+ */
 async function bareLogins(count) {
   const directories = Array.from({ length: count }, (_, n) => join(root, `login-${n}`));
   for (const directory of directories) {
@@ -95,7 +99,7 @@ async function bareLogins(count) {
 }
 
 const BENCHMARKS = {
-  /** Encrypt of 32 bytes over WSS, 64 in flight, to a bare loop on one core. */
+  /** Encrypt of 32 bytes over WSS with 64 in flight, compared with a bare loop on one core. */
   async encrypt() {
     const client = await connect();
     const KeyId = await newKey(client);
@@ -110,7 +114,7 @@ const BENCHMARKS = {
     return middle('encrypt', 'operations/s', rounds);
   },
 
-  /** One Encrypt in flight: what it takes above the bare call, in milliseconds. */
+  /** The latency that a single Encrypt adds to the bare call, in milliseconds. */
   async latency() {
     const client = await connect();
     const KeyId = await newKey(client);
@@ -128,7 +132,7 @@ const BENCHMARKS = {
     return { name: 'latency', unit: 'ms', value, reference, ratio: value / reference, above };
   },
 
-  /** CreateKey on three HSMs to one bare C_GenerateKey of a token key. */
+  /** CreateKey on three HSMs, compared with one bare C_GenerateKey of a token key. */
   async create() {
     const client = await connect();
     const rounds = [];
@@ -147,7 +151,10 @@ const BENCHMARKS = {
     return middle('create', 'ms', rounds);
   },
 
-  /** `up --detach` on an existing home to three bare processes that load the module and log in. */
+  /**
+   * `up --detach` on an existing home, compared with three bare processes that load the module and
+   * log in.
+   */
   async start() {
     const rounds = [];
     for (let i = 0; i < 5; i += 1) {
@@ -184,7 +191,7 @@ BENCHMARKS.sign = () => signatures({ root, connect, credentials });
 BENCHMARKS['kms-sign'] = () => kmsSignatures({ root, connect, env });
 BENCHMARKS['create-rsa'] = () => rsaKeys({ root, connect });
 
-/** Takes minutes: only when it is named. */
+/** These take minutes, so they run only when requested by name. */
 const LONG = {
   keys: () => manyKeys({ root, cli: cliAt }),
   scale: () => scale({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),

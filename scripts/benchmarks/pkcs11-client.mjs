@@ -18,13 +18,13 @@ function open() {
   return session;
 }
 
-/** Says with an empty line that this application is ready, and waits for the end of its input. */
+/** Prints an empty line to signal readiness, then waits for stdin to close. */
 function awaitStart() {
   writeSync(1, '\n');
   readFileSync(0);
 }
 
-/** How often a second `work` is done, and the median of one, in microseconds. */
+/** Measures calls of `work` per second and their median duration in microseconds. */
 function rate(work) {
   awaitStart();
   const warm = performance.now() + milliseconds / 4;
@@ -70,7 +70,10 @@ function signing(label, mechanism, length) {
   });
 }
 
-/** Encrypts 4 KB with a session key. @param prepare is called before each time */
+/**
+ * Encrypts 4 KB with a session key.
+ * @param prepare called before each encryption
+ */
 function encrypting(session, mechanism, prepare = () => undefined) {
   const key = module.C_GenerateKey(session, { mechanism: pkcs11.CKM_AES_KEY_GEN }, [
     { type: pkcs11.CKA_TOKEN, value: false },
@@ -92,7 +95,7 @@ const RSA_KEY = [
 const P256 = [{ type: pkcs11.CKA_EC_PARAMS, value: Buffer.from('06082a8648ce3d030107', 'hex') }];
 
 const MODES = {
-  /** Makes the keys that the others work with. */
+  /** Creates the keys that the other modes use. */
   make() {
     const session = open();
     for (const [label, mechanism, attributes] of [
@@ -136,14 +139,14 @@ const MODES = {
     const buffer = Buffer.alloc(32);
     return rate(() => module.C_GenerateRandom(session, buffer));
   },
-  /** A connection from its beginning to its end. */
+  /** Measures a complete connection, from C_Initialize to C_Finalize. */
   connect: () =>
     rate(() => {
       initialize();
       module.C_GetSlotList(true);
       module.C_Finalize();
     }),
-  /** The login alone, of a connection of its own each time. */
+  /** Measures only the login, on a new connection each time. */
   login() {
     const samples = [];
     const end = performance.now() + milliseconds;
@@ -162,7 +165,7 @@ const MODES = {
     const session = open();
     return rate(() => find(session, 'bench-ec'));
   },
-  /** So many secret keys more. */
+  /** Adds secret keys. In this mode the MILLISECONDS argument is the number of keys. */
   fill() {
     const session = open();
     for (let i = 0; i < milliseconds; i += 1) {

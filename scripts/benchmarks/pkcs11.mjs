@@ -1,6 +1,6 @@
-// The PKCS #11 bridge beside what p11-kit itself serves: `p11-kit server` in front of one SoftHSM2
-// token. Both are asked by the same applications: through p11-kit-client.so, and the bridge through
-// its own module too.
+// Measures the PKCS #11 bridge against a stock `p11-kit server` in front of one SoftHSM2 token. The
+// same applications call both through p11-kit-client.so. The bridge is also measured through
+// Keyspan's native module.
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -17,7 +17,7 @@ const WARM_MS = 6_000;
 const ROUNDS = 5;
 const OBJECTS = { few: 20, many: 2_000 };
 
-/** The client of the p11-kit on the PATH. */
+/** Finds the client module of the p11-kit on the PATH. */
 function clientModule() {
   const program = execFileSync('which', ['p11-kit'], { encoding: 'utf8' }).trim();
   const places = [join(dirname(program), '../lib/pkcs11'), '/usr/lib64/pkcs11'];
@@ -27,7 +27,7 @@ function clientModule() {
   return found;
 }
 
-/** A server of p11-kit on a token of its own. */
+/** Starts a stock p11-kit server on a separate token. */
 async function stockServer(root) {
   const directory = join(root, 'stock');
   mkdirSync(join(directory, 'tokens'), { recursive: true });
@@ -53,8 +53,9 @@ async function stockServer(root) {
 }
 
 /**
- * Runs one mode of the application, so often at once. They log in one after the other, and then
- * begin together: SoftHSM2 rewrites its token's file at a login, which fails another one's login.
+ * Runs `count` concurrent instances of the application in one mode. They log in one at a time and
+ * then start together, because SoftHSM2 rewrites the token file on login, which makes a concurrent
+ * login fail.
  */
 async function ask(server, mode, amount, count = 1) {
   const env = {
@@ -79,7 +80,7 @@ async function ask(server, mode, amount, count = 1) {
 
 const sum = (figures) => figures.reduce((all, { perSecond }) => all + perSecond, 0);
 
-/** The median of rounds, in each of which both were asked. */
+/** Measures both servers in each round and returns the median round. */
 async function compare({ ours, stock }, about) {
   const { name, unit, mode, count = 1, read, reference: other = mode } = about;
   const rounds = [];
@@ -93,7 +94,7 @@ async function compare({ ours, stock }, about) {
 
 const microseconds = ([{ medianUs }]) => medianUs;
 
-/** The median of rounds of searches after so many more objects were made, in microseconds. */
+/** Adds `objects` more objects and returns the median search time in microseconds. */
 async function searchTime(server, objects) {
   await ask(server, 'fill', objects);
   const rounds = [];
@@ -112,11 +113,11 @@ export async function pkcs11({ root, status, credentials }) {
   const own = { ...ours, module: await compileModule(join(root, 'module')) };
   try {
     await Promise.all([ask(ours, 'make', 0), ask(stock, 'make', 0)]);
-    // what a daemon that has served for a while knows, ours knows too, and V8 has compiled it
+    // warm up, so that the daemon's caches are filled and V8 has optimized its code
     for (const mode of ['info', 'rsa', 'ec']) await ask(ours, mode, WARM_MS);
     const both = { ours, stock };
     const [perSecond, us] = ['calls/s', 'us'];
-    // p11-kit-client.so has AES-GCM from 0.25 on
+    // p11-kit-client.so supports AES-GCM from version 0.25
     const cipher = await ask(stock, 'gcm', 1).then(
       () => 'gcm',
       () => 'ecb',

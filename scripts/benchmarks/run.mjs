@@ -1,6 +1,6 @@
-// A whole pipeline step around a command that does nothing: `keyspan run -- true`, beside starting
-// an ephemeral cluster and stopping it by two commands. And the time from nothing to the first
-// Encrypt, beside three bare processes that each make a token and open it.
+// Measures a whole pipeline step around a no-op command (`keyspan run -- true`) against starting
+// and stopping an ephemeral cluster with two commands. Also measures the time from a cold start to
+// the first Encrypt against three bare processes that each create and open a token.
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -19,7 +19,7 @@ function timed(work) {
   return performance.now() - begin;
 }
 
-/** @param context `root`: a directory; `program`: the command line's file */
+/** @param context `root`: a directory; `program`: the path of the CLI */
 export function runs({ root, program }) {
   const home = join(root, 'run');
   const keyspan = (...words) => execFileSync(process.execPath, [program, ...words]);
@@ -53,7 +53,7 @@ async function bareTokens(root) {
   return performance.now() - begin;
 }
 
-/** @param context as of `runs` */
+/** @param context the same as for `runs` */
 export async function firstEncrypt({ root, program }) {
   const home = join(root, 'first');
   const rounds = [];

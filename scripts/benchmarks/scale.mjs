@@ -1,5 +1,5 @@
-// What 10,000 keys cost: throughput with keys drawn uniformly, beside 10 keys of the same cluster,
-// and the start of their home, beside that of a home with 10. Making them takes minutes.
+// Measures the cost of 10,000 keys: throughput with uniformly chosen keys against 10 keys of the
+// same cluster, and startup time against a home with 10 keys. Creating the keys takes minutes.
 import { join } from 'node:path';
 import { median, middle } from './figures.mjs';
 
@@ -11,7 +11,7 @@ const ROUND_MS = 4_000;
 const ROUNDS = 7;
 const STARTS = 5;
 
-/** Runs `step` with so many in flight until `more` says no. */
+/** Keeps IN_FLIGHT calls of `step` running until `more` returns false. */
 async function lanes(more, step) {
   const lane = async () => {
     while (more()) await step();
@@ -29,7 +29,7 @@ async function makeKeys(client, count) {
   return keys;
 }
 
-/** Encrypts a second, each with a key drawn from these. */
+/** Measures encryptions per second, each with a random key from `keys`. */
 async function rate(client, keys, milliseconds) {
   const Plaintext = Buffer.alloc(32, 7);
   const begin = performance.now();
@@ -63,7 +63,7 @@ async function throughput(client, keys) {
   return middle(`${KEYS} keys`, 'operations/s', rounds);
 }
 
-/** Starts the two homes in turn, each alone. */
+/** Starts the two homes alternately, never both at the same time. */
 function starts(cli, { many, few }) {
   const startOf = (home) => {
     const begin = performance.now();

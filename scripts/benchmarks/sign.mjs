@@ -1,5 +1,5 @@
-// RSA-2048 signatures through one session of one client, beside two bare processes that sign with
-// the module, one for each core.
+// Measures RSA-2048 signatures through one client session against two bare processes, one per core,
+// that sign directly with the module.
 import { join } from 'node:path';
 import { run } from './deadlines.mjs';
 import { middle } from './figures.mjs';
@@ -11,7 +11,7 @@ const WARM_UP_MS = 6_000;
 const ROUND_MS = 3_000;
 const ROUNDS = 7;
 
-/** Signatures a second of all bare processes, while all of them sign. */
+/** Total signatures per second with all bare processes signing concurrently. */
 async function bareRate(root, round) {
   const rates = Array.from({ length: BARE_PROCESSES }, async (_, index) => {
     const directory = join(root, `sign-${round}-${index}`);

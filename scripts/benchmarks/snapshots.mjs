@@ -1,11 +1,11 @@
-// What a test pays for starting from the same state as the others: a snapshot of 100 KMS keys, and
-// restores. The reference is another cluster instead, the only way without them.
+// Measures what it costs to start every test from the same state: taking and restoring a snapshot
+// of 100 KMS keys. The reference is starting a new cluster, the only alternative to snapshots.
 import { startKeyspan } from '../../dist/testing/testing.js';
 import { execFileSync } from './deadlines.mjs';
 import { median } from './figures.mjs';
 
 const KEYS = 100;
-/** made by a test, and as many destroyed */
+/** the number of keys that a test creates, and also destroys */
 const CHANGED = 5;
 const ROUNDS = 5;
 const WEEK = '7d1h';
@@ -21,7 +21,7 @@ async function destroy({ kms }, clock, ids) {
   await clock.advance(WEEK);
 }
 
-/** @param context `program`: the command line's file */
+/** @param context `program`: the path of the CLI */
 export async function snapshots({ program }) {
   const rounds = Array.from({ length: 3 }, () => {
     const begin = performance.now();

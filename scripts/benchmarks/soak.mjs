@@ -1,4 +1,4 @@
-// A long run of mixed operations: what grows by the request, however little, shows in the end.
+// A long run of mixed operations, which reveals even small per-request leaks.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deadlineIn } from '../../dist/core/deadline.js';
@@ -6,12 +6,15 @@ import { findHome } from '../../dist/core/system/home.js';
 import { Channel } from '../../dist/hsm/supervision/channel.js';
 
 const OPERATIONS = 300_000;
-/** before them: the daemon's heap begins with room, which has to be full once */
+/**
+ * operations before measuring starts: the daemon's initial heap has spare capacity that must fill
+ * up once
+ */
 const WARM_UP = 240_000;
 const IN_FLIGHT = 64;
 const GROWTH_MAX = 1.2;
 const KEYS = 10;
-/** what waits for a collection or a late answer has this long before anything is measured */
+/** time for garbage collection and late responses to finish before measuring */
 const SETTLE_MS = 5_000;
 const PATIENCE_MS = 10_000;
 
@@ -27,7 +30,7 @@ async function infoOf(home, cluster, { id }) {
   return info;
 }
 
-/** Memory of the daemon and its HSMs, and what each HSM holds. */
+/** Measures the memory of the daemon and its HSMs, and counts each HSM's sessions and keys. */
 async function measure(home, status) {
   await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
   const { pid, cluster } = status();
@@ -39,7 +42,9 @@ async function measure(home, status) {
   return [daemon, ...(await Promise.all(hsms))];
 }
 
-/** One operation of the mix: most work with keys, some change something, some must fail. */
+/**
+ * Runs one operation of the mix. Most use keys, some change state, and some are expected to fail.
+ */
 async function step(client, keys, count) {
   const KeyId = keys[count % keys.length];
   const EncryptionContext = { count: String(count % 7) };
@@ -90,7 +95,7 @@ async function step(client, keys, count) {
   }
 }
 
-/** The clients take turns: each HSM has its share. */
+/** Alternates between the clients so that every HSM gets a share of the load. */
 async function run(clients, keys, from, to) {
   let next = from;
   const lane = async (client) => {
@@ -121,7 +126,7 @@ async function prepare(client) {
   return keys;
 }
 
-/** What is wrong, in words; none when all is as it was. */
+/** Describes each problem found. The list is empty if nothing leaked or restarted. */
 function complaints(before, after) {
   return after.flatMap((now, at) => {
     const then = before[at];
@@ -132,7 +137,7 @@ function complaints(before, after) {
     if (now.sessions !== then.sessions) {
       found.push(`${now.name} holds ${now.sessions} sessions, before ${then.sessions}`);
     }
-    // a created key is proved, never used: it must not take the place of a hot one
+    // a new key is only verified, never used, so it must not displace a hot key
     if (now.hotKeys > then.hotKeys + (now.keys - then.keys)) {
       found.push(`${now.name} keeps ${now.hotKeys} hot keys, before ${then.hotKeys}`);
     }
@@ -141,8 +146,8 @@ function complaints(before, after) {
 }
 
 /**
- * Runs the soak on a home whose daemon is up.
- * @returns figures, a text of several lines, and whether something grew
+ * Runs the soak test on a home whose daemon is running.
+ * @returns the measurements, a multi-line report and any problems found
  */
 export async function soak({ root, connect, status }) {
   const home = findHome(root);

@@ -1,6 +1,6 @@
-// What 1,024 users with 5,000 keys cost, beside 10 users with 50: logins, and the search of a key.
-// All of it is made on one HSM, which the two others then take over: making it on three would
-// stretch each password three times.
+// Measures logins and key searches with 1,024 users and 5,000 keys against 10 users and 50 keys.
+// Everything is created on one HSM and then copied to the other two, because creating users on
+// three HSMs would hash each password three times.
 import { join } from 'node:path';
 import { waitFor } from './deadlines.mjs';
 import { median } from './figures.mjs';
@@ -11,14 +11,14 @@ const HSMS = 3;
 const IN_FLIGHT = 32;
 const LOOK_MS = 100;
 const PATIENCE_MS = 120_000;
-/** of which one is looked at, by turns on both installations */
+/** samples per measurement, alternating between the two installations */
 const SAMPLES = 61;
 const PASSWORD = 'password-of-all';
 
 const nameOf = (index) => `user_${index}`;
 const labelOf = (index) => `key-${index}`;
 
-/** Runs `step` for each number below `count`, many at once. */
+/** Runs `step` concurrently for each number below `count`. */
 async function each(count, step) {
   let begun = 0;
   const lane = async () => {
@@ -75,7 +75,7 @@ async function timed(work) {
   return performance.now() - begin;
 }
 
-/** Both installations by turns, so that what the machine does besides is in both. */
+/** Alternates between the two installations so that background load affects both equally. */
 async function compare(name, { many, few }, measure) {
   const rounds = [];
   for (let sample = 0; sample < SAMPLES; sample += 1) {
@@ -114,7 +114,7 @@ export async function users(context) {
     const few = await install(context, FEW);
     const many = await install(context, MANY);
     const both = { many, few };
-    // the first login after an HSM's start stretches the password; each further one is quick
+    // the first login after an HSM starts runs the slow password hash; later logins are fast
     for (const one of [few, many]) {
       await each(Math.min(SAMPLES, one.made), (index) => loginOf(one, index));
     }

@@ -1,5 +1,6 @@
-// Encrypt at the XKS proxy over TLS, beside a bare server of node:https that answers the same bytes
-// to the same requests; and how many answers come in time at the rate that KMS expects by default.
+// Measures Encrypt at the XKS proxy over TLS against a bare node:https server that returns the same
+// response to the same requests. Also measures how many responses arrive in time at KMS's default
+// request rate.
 import { join } from 'node:path';
 import { execFileSync } from './deadlines.mjs';
 import { middle } from './figures.mjs';
@@ -7,11 +8,11 @@ import { bareServer, load, requestBytes, signedHeaders } from './kms.mjs';
 
 const ROUNDS = 5;
 const WARM_MS = 4_000;
-/** requests a second; AWS's default quota of an external key store */
+/** requests per second; AWS's default quota for an external key store */
 const RATE = 1_800;
 const RATE_MS = 5_000;
 
-/** A self-signed certificate for 127.0.0.1, of the proxy's kind. */
+/** Creates a self-signed certificate for 127.0.0.1 with the same key type as the proxy's. */
 function selfSigned(root) {
   const files = [join(root, 'bare.key'), join(root, 'bare.crt')];
   const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
@@ -70,7 +71,7 @@ class Proxy {
     return requestBytes(path, headers, body);
   }
 
-  /** The body of one answer. */
+  /** Fetches the body of one response. */
   answer() {
     const { path, headers, body } = this.signed();
     const lines = Object.entries(headers).flatMap(([name, value]) => ['-H', `${name}: ${value}`]);

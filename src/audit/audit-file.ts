@@ -12,14 +12,16 @@ import {
 import { LIMITS } from '../core/limits.js';
 
 const NEWLINE = 0x0a;
-/** how much of the end is searched for the last seal before the whole file is read */
+/**
+ * how many bytes at the end of the file to search for the last seal before reading the whole file
+ */
 const TAIL_BYTES = 65_536;
 
-/** The end of a file as found when it was opened. */
+/** The state of the end of a file at the time it was opened. */
 export interface FileTail {
-  /** its last seal, or the one that its first line refers to */
+  /** the file's last seal or, if it has none, the seal that its first line refers to */
   readonly head: ChainHead;
-  /** the highest sequence number in it */
+  /** the highest sequence number in the file */
   readonly sequence: number;
   /** the bytes after the last seal */
   readonly unsealed: Buffer;
@@ -33,7 +35,7 @@ export interface FileTail {
 export const auditPath = (directory: string, age: number): string =>
   join(directory, age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
 
-/** The current file of an audit log. It grows only by whole writes. */
+/** The current file of an audit log. Each append is all or nothing. */
 export class AuditFile {
   readonly #path: string;
   readonly #inode: number;
@@ -74,7 +76,7 @@ export class AuditFile {
   }
 
   /**
-   * Whether the file is still in its place with the expected length. If it was moved, removed,
+   * Whether the file is still at its path and has the expected length. If it was moved, removed,
    * replaced or truncated, further writes would be lost.
    */
   async isInPlace(): Promise<boolean> {
@@ -131,7 +133,7 @@ async function readFrom(file: FileHandle, from: number, size: number): Promise<B
   return bytes.subarray(0, length);
 }
 
-/** The last complete seal, and the offset after it. */
+/** Finds the last complete seal and the offset after it. */
 function lastSeal(bytes: Buffer): { head: ChainHead; end: number } | undefined {
   const until = bytes.lastIndexOf(NEWLINE) + 1;
   const whole = bytes.subarray(0, until);
@@ -161,8 +163,8 @@ export async function rotate(directory: string, filesMax: number): Promise<void>
 }
 
 /**
- * Whether any of the files contains this seal. The recorded seal is in one of the two newest,
- * unless it comes from an old copy of the store.
+ * Whether any log file contains this seal. The recorded seal is normally in one of the two newest
+ * files, unless it comes from an old copy of the store.
  */
 export async function hasSeal(directory: string, { sequence, hash }: ChainHead): Promise<boolean> {
   for (let age = 0; age < LIMITS.audit_files_max; age += 1) {

@@ -18,14 +18,14 @@ import { WriteBuffer } from './write-buffer.js';
 
 /** A record of the audit log. */
 export interface AuditRecord {
-  /** civil time as ISO 8601 in UTC */
+  /** simulated time as ISO 8601 in UTC */
   readonly time: string;
   /** the event, as `noun.verb` */
   readonly event: string;
   readonly [member: string]: unknown;
 }
 
-/** Keeps the newest seal outside the log's directory. */
+/** Stores the newest seal outside the log directory. */
 export interface AuditAnchor {
   /** the last recorded seal; undefined if there is none */
   read(): Promise<ChainHead | undefined>;
@@ -36,7 +36,9 @@ export interface AuditLogOptions {
   readonly fileMaxBytes?: number;
   /** the number of files, including the current one */
   readonly filesMax?: number;
-  /** without an anchor, files that were truncated or rewritten between two starts go unnoticed */
+  /**
+   * without an anchor, truncating or rewriting the files while the daemon is stopped goes unnoticed
+   */
   readonly anchor?: AuditAnchor | undefined;
 }
 
@@ -62,10 +64,10 @@ const NOTHING = new Uint8Array();
 const NEWLINE = 0x0a;
 
 /**
- * An audit log of bounded size: JSON lines chained by seals (src/core/audit-seal.ts). Writing never
- * blocks and never fails. Lines wait in memory for a few milliseconds and are then written
- * together, with a seal over them. When the disk is full, lines are dropped, and a later line
- * reports how many.
+ * A size-limited audit log of JSON lines chained by seals (src/core/audit-seal.ts). Writing never
+ * blocks or fails. Lines are buffered for a few milliseconds and then written together, followed by
+ * a seal that covers them. When the disk is full, lines are dropped and a later line reports how
+ * many.
  */
 export class AuditLog implements AsyncDisposable {
   readonly #directory: string;
@@ -83,7 +85,7 @@ export class AuditLog implements AsyncDisposable {
   /** what the next write must report about the log itself */
   #found: Found = {};
   #lines = new PendingLines();
-  /** collects new lines while others are written */
+  /** collects new lines while the previous batch is being written */
   #spare = new PendingLines();
   #chars = 0;
   /** dropped lines that were not reported yet */
@@ -119,7 +121,7 @@ export class AuditLog implements AsyncDisposable {
     return this.#droppedTotal;
   }
 
-  /** a recorded seal is missing from the files, and no line reports this yet */
+  /** whether a recorded seal is missing from the files and this has not been logged yet */
   get isBroken(): boolean {
     return this.#found.lost !== undefined;
   }
@@ -135,8 +137,8 @@ export class AuditLog implements AsyncDisposable {
 
   /**
    * A faster `write` for hot paths.
-   * @param line a non-empty JSON object without its closing brace, newlines, or more than the
-   * maximum length
+   * @param line a non-empty JSON object without its closing brace; it must not contain newlines or
+   * exceed the maximum length
    */
   writeLine(line: string, time: string): void {
     this.#lastTime = time;
@@ -160,7 +162,8 @@ export class AuditLog implements AsyncDisposable {
 
   async #flush(): Promise<void> {
     while (this.#lines.count > 0) {
-      // writes run in a thread pool: one call per line would cost more than the line
+      // batch the lines: writes go through the thread pool, which is too expensive to do for each
+      // line
       await pause(LIMITS.audit_flush_ms, this.#closing.signal);
       await this.#writeWaiting();
     }
@@ -190,7 +193,7 @@ export class AuditLog implements AsyncDisposable {
     this.#droppedTotal += lines;
   }
 
-  /** @param dropped the number of dropped lines before these */
+  /** @param dropped the number of lines dropped before this batch */
   async #append(lines: PendingLines, dropped: number): Promise<void> {
     if ((await this.#file?.isInPlace()) === false) await this.#closeFile();
     let file = this.#file ?? (await this.#openFile());
@@ -238,7 +241,7 @@ export class AuditLog implements AsyncDisposable {
 
   /**
    * Opens the file and finds the end of the chain.
-   * @param kept the newest seal that the anchor knows, else the last written one
+   * @param kept the anchor's newest seal; defaults to the last seal written
    */
   async #openFile(kept?: ChainHead): Promise<AuditFile> {
     const file = await AuditFile.open(this.#directory);
@@ -279,8 +282,8 @@ export class AuditLog implements AsyncDisposable {
   }
 
   /**
-   * Records the newest seal with the anchor. A failure only delays this: the chain does not depend
-   * on it.
+   * Saves the newest seal in the anchor. A failure only postpones this, because the chain does not
+   * depend on the anchor.
    */
   async #recordHead(): Promise<void> {
     clearTimeout(this.#anchorTimer);
@@ -288,7 +291,7 @@ export class AuditLog implements AsyncDisposable {
     if (this.#head.sequence > 0) await this.#anchor?.keep(this.#head).catch(() => undefined);
   }
 
-  /** The lines about the log itself. */
+  /** Builds the lines that report events of the log itself. */
   #logEvents(dropped: number): string[] {
     const { continued, resumed, lost } = this.#found;
     const lines: string[] = [];
@@ -305,7 +308,10 @@ export class AuditLog implements AsyncDisposable {
   }
 }
 
-/** Long data is hashed in the thread pool: on many machines that takes longer than all else. */
+/**
+ * Hashes large inputs in the thread pool, because on many machines hashing is the slowest part of a
+ * write.
+ */
 async function sha256(data: Uint8Array): Promise<string> {
   if (data.length < HASHED_HERE_BYTES) return createHash('sha256').update(data).digest('hex');
   return Buffer.from(await webcrypto.subtle.digest('SHA-256', data)).toString('hex');
@@ -321,7 +327,8 @@ function toLine(record: AuditRecord): string {
 }
 
 /**
- * Whether a line is within the maximum length. Most are so short that their bytes need no counting.
+ * Whether a line is within the maximum length. Most lines are short enough to skip counting their
+ * bytes.
  */
 export function fitsLine(line: string): boolean {
   const max = LIMITS.audit_line_max_bytes;

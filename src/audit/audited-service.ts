@@ -5,18 +5,18 @@ import type { Logger } from '../core/system/log.js';
 import type { ApiCaller, ApiCallEvent } from './api-call.js';
 import type { Events } from './events.js';
 
-/** The part of a valid request that its audit line shows. */
+/** The parts of a valid request that appear in its audit line. */
 export interface ServiceRequest {
   readonly params: object;
   /** the ARN of the resource, set as soon as it is known */
   readonly resource?: string | undefined;
   /** the ARN of the key, if the resource is an alias */
   readonly key?: string | undefined;
-  /** the enclave that alone can read the answer */
+  /** the enclave for which the response is encrypted */
   readonly recipient?: Readonly<Record<string, string>> | undefined;
 }
 
-/** A request from its arrival to its audit line. */
+/** The state of a request from its arrival until its audit line is written. */
 export interface Arrival<C extends ApiCaller, R> {
   readonly action: string;
   readonly caller: C;
@@ -28,10 +28,10 @@ export interface Arrival<C extends ApiCaller, R> {
   request: R | undefined;
 }
 
-/** The steps that depend on the service. */
+/** The service-specific steps of request processing. */
 export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A extends object> {
   readonly service: ApiCallEvent['service'];
-  /** Unknown actions share one counter: callers could invent names without limit. */
+  /** Unknown actions share one counter, because callers could invent any number of names. */
   readonly isKnown: (action: string) => boolean;
   readonly isReadOnly: (action: string) => boolean;
   /** the caller's unique id, if known; must not throw */
@@ -44,15 +44,18 @@ export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A e
   /** absent if each operation does its own authorization */
   readonly authorize?: ((request: R) => Promise<void> | void) | undefined;
   readonly run: (request: R) => Promise<A>;
-  /** Returns the error for the caller. An internal error becomes its cause, for the log. */
+  /**
+   * Returns the error to send to the caller. An internal error is attached as its cause, for
+   * logging.
+   */
   readonly publicError: (error: unknown, arrival: Arrival<C, R>) => Error;
-  /** an explanation that only the audit line contains */
+  /** an explanation that appears only in the audit line */
   readonly reason?: ((error: KeyspanError, request: R) => string | undefined) | undefined;
   /** Called with the number of the audit record after it was written. */
   readonly recorded?: ((request: R, record: number, arrival: Arrival<C, R>) => void) | undefined;
 }
 
-/** Errors of the service itself, which are logged with their cause. */
+/** Internal failures of the service, which are logged with their cause. */
 const FAULTS: ReadonlySet<string> = new Set<ErrorCode>([
   'CloudHsmInternalFailureException',
   'InternalFailure',
@@ -60,8 +63,8 @@ const FAULTS: ReadonlySet<string> = new Set<ErrorCode>([
 ]);
 
 /**
- * Processes the requests of an AWS service: validates, authorizes and runs them, and writes one
- * audit line for each, also when it fails.
+ * Validates, authorizes and runs the requests of an AWS service. Writes one audit line for each
+ * request, even if it fails.
  */
 export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A extends object> {
   readonly #steps: ServiceSteps<C, R, A>;
@@ -80,8 +83,8 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
   }
 
   /**
-   * Processes a request. KMS handles tens of thousands a second here: add no await and no
-   * allocation.
+   * Processes a request. This is a hot path (tens of thousands of KMS requests per second), so do
+   * not add awaits or allocations.
    * @throws the service's public error
    */
   async perform(

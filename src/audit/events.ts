@@ -17,7 +17,7 @@ import { Metrics, type Counter, type CounterName, type Histogram } from './metri
 import type { Labels } from './prometheus.js';
 import { serviceRecord, type ServiceEvent } from './service-event.js';
 
-/** A completed request at an endpoint other than AWS's. Calls of AWS APIs are ApiCallEvents. */
+/** A completed request that is not an AWS API call. AWS API calls use ApiCallEvent. */
 export interface RequestEvent extends Pick<
   ApiCallEvent,
   | 'requestId'
@@ -81,7 +81,7 @@ export interface RepairEvent {
   readonly conflicting: number;
 }
 
-/** An action of the operator on the admin socket. */
+/** An operator action on the admin socket. */
 export interface OperatorEvent {
   readonly action: string;
   readonly target?: string | undefined;
@@ -98,7 +98,7 @@ export interface DaemonEvent {
 interface RequestTemplate {
   readonly of: RequestEvent;
   readonly series: RequestSeries;
-  // parts of the line, in JSON:
+  // JSON fragments of the line:
   /** from the request id to the resource */
   readonly subject: string;
   /** from the resource to the latency */
@@ -107,7 +107,7 @@ interface RequestTemplate {
   readonly end: string;
 }
 
-/** Formats the line. Members appear in this order; absent ones are omitted. */
+/** Formats the log line of a request. Fields appear in this order, and absent ones are omitted. */
 function requestLine(event: RequestEvent, template: RequestTemplate, time: string): string {
   const { requestId, resource, latencyMs } = event;
   const { subject, outcome, end } = template;
@@ -124,7 +124,7 @@ const sharesTemplate = (one: RequestEvent, other: RequestEvent): boolean =>
 
 /** The cached template of similar API calls. */
 interface CachedCall {
-  /** without parameters and response */
+  /** a sample event, without its parameters and response */
   readonly of: ApiCallEvent;
   readonly series: RequestSeries;
   readonly template: CallTemplate;
@@ -145,8 +145,8 @@ function count(series: RequestSeries, { latencyMs, decideMs, hsmMs }: Timings): 
 }
 
 /**
- * Caches the latest results by action and principal; several of each, because an HSM user's
- * requests go to all HSMs in turn.
+ * Caches the latest values by action and principal. It keeps several for each pair, because an HSM
+ * user's requests rotate through all HSMs.
  */
 class LatestCache<T> {
   readonly #known = new Map<string, Map<string, T[]>>();
@@ -174,8 +174,8 @@ interface RequestSeries {
 }
 
 /**
- * Records events. There is one function per event, which writes the audit line and updates the
- * metrics together, so that neither can be forgotten.
+ * Records events. Each event has one method that both writes the audit line and updates the
+ * metrics, so that neither can be forgotten.
  */
 export class Events {
   readonly #log: AuditLog;
@@ -204,8 +204,8 @@ export class Events {
   }
 
   /**
-   * Records a call of an AWS API. It is cheap, and neither blocks nor throws.
-   * @returns the number of its record, for `eventIdOf`
+   * Records an AWS API call. It is cheap and never blocks or throws.
+   * @returns the record number, for `getEventId`
    */
   apiCallEvent(event: ApiCallEvent): number {
     const { series, template } = this.#callLike(event);
@@ -215,7 +215,7 @@ export class Events {
     return this.#records.last;
   }
 
-  /** The eventID of a record of this run of the daemon. */
+  /** Returns the eventID of a record from the current daemon run. */
   eventIdOf(record: number): string {
     return this.#records.idOf(record);
   }
@@ -225,7 +225,7 @@ export class Events {
     return this.#second;
   }
 
-  /** As `apiCallEvent`, for requests of HSM users and PKCS #11 applications. */
+  /** Like `apiCallEvent`, but for requests from HSM users and PKCS #11 applications. */
   requestEvent(event: RequestEvent): void {
     const template = this.#templateOf(event);
     count(template.series, event);
@@ -248,8 +248,8 @@ export class Events {
   }
 
   /**
-   * Most requests differ from an earlier one only in time, id and latency, and there are tens of
-   * thousands a second: everything else is cached.
+   * Returns the cached template for a request. There are tens of thousands of requests per second,
+   * and most differ from an earlier one only in time, id and latency.
    */
   #templateOf(event: RequestEvent): RequestTemplate {
     const { action, principal } = event;
@@ -325,8 +325,8 @@ export class Events {
   }
 
   /**
-   * The current time in ISO 8601, formatted at most once per millisecond: that costs more than the
-   * rest of an event.
+   * The current time in ISO 8601. It is formatted at most once per millisecond, because formatting
+   * costs more than the rest of an event.
    */
   #now(): string {
     const ms = Math.floor(this.#clock.civil());
@@ -358,7 +358,7 @@ export class Events {
       decide: duration('decide'),
       hsm: duration('hsm'),
     };
-    // beyond the registry's limit series are shared, so they are not cached
+    // once the series limit is reached, new label sets share one series and are not cached
     if (this.#requests.size < LIMITS.metrics_series_max) this.#requests.set(id, series);
     return series;
   }

@@ -5,10 +5,10 @@ export const quoteJson = (text: string): string =>
   PLAIN.test(text) ? `"${text}"` : JSON.stringify(text);
 
 /**
- * The members of requests and responses that records include, as in CloudTrail ("Logging AWS KMS
- * API calls with AWS CloudTrail"). This is an allow-list, so that no plaintext, ciphertext,
- * message, signature, key material, grant token or password can ever be logged just because it is
- * new.
+ * The request and response fields that audit records include, as in CloudTrail ("Logging AWS KMS
+ * API calls with AWS CloudTrail"). This is an allow-list, so a newly added field cannot leak
+ * plaintext, ciphertext, messages, signatures, key material, grant tokens or passwords into the
+ * log.
  */
 const LOGGED = `
   AliasName BypassPolicyLockoutSafetyCheck CloudHsmClusterId Constraints CustomerMasterKeySpec
@@ -40,7 +40,7 @@ const LOGGED = `
   AccessKey AssumedRoleUser Credentials PackedPolicySize Role User
 `;
 
-/** Never logged, also within logged members. */
+/** Never logged, even when nested inside a logged field. */
 const HIDDEN: ReadonlySet<string> = new Set([
   'Certificates',
   'PreCoPassword',
@@ -48,7 +48,7 @@ const HIDDEN: ReadonlySet<string> = new Set([
   'SessionToken',
 ]);
 
-/** Defaults that AWS logs when a request omits the member. */
+/** Defaults that AWS logs when a request omits the field. */
 const DEFAULTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   CreateKey: {
     Description: '',
@@ -79,7 +79,9 @@ const DATES: ReadonlySet<string> = new Set([
 ]);
 const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 
-/** CloudTrail's name: `keyId` for KeyId, but AWSAccountId is unchanged. */
+/**
+ * Formats a field name as CloudTrail does: KeyId becomes `keyId`, but AWSAccountId is unchanged.
+ */
 const labelOf = (name: string): string =>
   `${quoteJson(/^[A-Z]{2}/.test(name) ? name : name.charAt(0).toLowerCase() + name.slice(1))}:`;
 
@@ -92,7 +94,8 @@ const LABELS: ReadonlyMap<string, string> = new Map(
 type Members = Readonly<Record<string, unknown>>;
 
 /**
- * The logged members of a request or response in JSON, with CloudTrail's names; `null` for none.
+ * Formats the logged fields of a request or response as JSON with CloudTrail's names, or `null` if
+ * there are none.
  */
 export function loggedMembers(members: Members, action?: string): string {
   let text = '';
@@ -131,7 +134,7 @@ function inJson(name: string, value: unknown): string {
     .join(',')}}`;
 }
 
-/** Formats an encryption context, whose keys are the caller's. */
+/** Formats an encryption context. Its keys come from the caller and are left unchanged. */
 function pairsInJson(pairs: ReadonlyMap<string, unknown>): string {
   let text = '';
   for (const [key, value] of pairs) {

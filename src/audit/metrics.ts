@@ -3,14 +3,14 @@ import { SharedRead } from '../core/tasks/shared-read.js';
 import type { Exposition, Labels, Sample } from './prometheus.js';
 
 /**
- * Upper bounds of the buckets of duration histograms, in milliseconds; one more bucket holds the
- * rest.
+ * Upper bounds of the duration histogram buckets, in milliseconds. An extra bucket holds larger
+ * values.
  */
 const DURATION_BUCKETS_MS = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000,
 ] as const;
 
-/** All metrics. Labels have few values: never keys or principals. */
+/** All metrics. Labels must have low cardinality, so never use keys or principals as labels. */
 const METRICS = {
   keyspan_requests_total: {
     type: 'counter',
@@ -131,10 +131,10 @@ export interface MetricsText {
 }
 
 /**
- * The daemon's metrics. Counters are plain numbers, since they change with each request;
- * Prometheus's library is loaded, and its text made, only when the metrics are read. There are at
- * most LIMITS.metrics_series_max series; beyond that, values are counted under their name without
- * labels.
+ * The daemon's metrics. Counters are plain numbers because they change on every request. The
+ * Prometheus library is loaded and the text is rendered only when the metrics are read. There are
+ * at most LIMITS.metrics_series_max series; beyond that, values are counted under the metric name
+ * without labels.
  */
 export class Metrics {
   readonly #series = new Map<string, MetricSeries>();
@@ -153,7 +153,7 @@ export class Metrics {
     return this.#find(name, labels, () => new Histogram()) as Histogram;
   }
 
-  /** Adds a source that is read whenever the metrics are. */
+  /** Adds a source that is queried every time the metrics are read. */
   addSource(source: Source): void {
     this.#sources.push(source);
   }

@@ -1,8 +1,8 @@
 import { WriteBuffer } from './write-buffer.js';
 
 /**
- * Lines that wait to be written, as bytes. A string built from many pieces consists of as many
- * objects, which each garbage collection would copy until the lines are written.
+ * Lines waiting to be written, stored as bytes. A concatenated string is a tree of many objects,
+ * which every garbage collection would have to copy until the lines are written.
  */
 export class PendingLines {
   readonly #buffer = new WriteBuffer();
@@ -28,7 +28,7 @@ export class PendingLines {
 
   /**
    * Copies the lines to `target` and numbers them.
-   * @param sequence the number of the line before
+   * @param sequence the number of the preceding line
    * @returns the number of the last line
    */
   writeTo(target: WriteBuffer, sequence: number): number {

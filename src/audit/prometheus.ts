@@ -1,6 +1,6 @@
 import { Gauge, Registry, collectDefaultMetrics } from 'prom-client';
 
-/** The labels of a series. They have few values, never ids of keys or principals. */
+/** The labels of a series. They must have low cardinality, so never use key ids or principals. */
 export type Labels = Readonly<Record<string, string>>;
 
 export interface Sample {
@@ -21,8 +21,8 @@ export interface Family {
 type Answer = Awaited<ReturnType<Gauge['get']>>;
 
 /**
- * Exposes values that are counted elsewhere. Only the library's registry is used: its own counters
- * would cost more per call than a whole event may.
+ * Exposes values that are counted elsewhere. Only the library's registry is used, because updating
+ * the library's counters would exceed the time budget of a whole event.
  */
 class FamilyGauge extends Gauge {
   readonly #family: Family;

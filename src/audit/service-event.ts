@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 
-/** An automatic action of KMS on a key, without an API call. */
+/** An action that KMS performs on a key automatically, without an API call. */
 export interface ServiceEvent {
   readonly action: 'DeleteExpiredKeyMaterial' | 'DeleteKey' | 'RotateKey';
   readonly key: {
@@ -19,7 +19,7 @@ const ITSELF = 'AWS Internal';
 /**
  * Builds a record in the format of CloudTrail's AWS service events ("Logging AWS KMS API calls with
  * AWS CloudTrail", DeleteKey and RotateKey), without its closing brace.
- * @param time to the second
+ * @param time the event time, with one-second precision
  */
 export function serviceRecord(
   { action, key, details, additional }: ServiceEvent,

@@ -4,7 +4,7 @@ import { LIMITS } from '../core/limits.js';
 const BYTES_PER_UNIT = 3;
 
 /**
- * A reusable buffer for text: allocating memory for each write of the log would cost more than its
+ * A reusable text buffer. Allocating memory for every log write would cost more than formatting the
  * lines.
  */
 export class WriteBuffer {

@@ -8,13 +8,13 @@ import { LIMITS } from '../core/limits.js';
 import { findRunning } from '../core/system/process-identity.js';
 import type { AdminAction, AdminResults } from '../protocol/keyspan/admin.js';
 
-/** System errors that mean that no daemon listens. */
+/** System error codes that mean no daemon is listening. */
 const NOBODY = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
 
 /**
- * Calls the daemon of a home through its unix socket.
- * @throws ServiceError when it refuses, KeyspanError (KeyspanNotRunning, KeyspanConnection,
- * KeyspanDeadlineExceeded) when it does not respond
+ * Calls a home's daemon through its unix socket.
+ * @throws ServiceError if the daemon rejects the request; KeyspanError (KeyspanNotRunning,
+ * KeyspanConnection, KeyspanDeadlineExceeded) if it does not respond
  */
 export async function callAdmin<A extends AdminAction>(
   home: Home,
@@ -35,8 +35,8 @@ export async function callAdmin<A extends AdminAction>(
 }
 
 /**
- * As `callAdmin`, for actions whose time grows with the number of keys: it waits as long as the
- * daemon still reports its status.
+ * Like `callAdmin`, but for actions whose duration grows with the number of keys. It keeps waiting
+ * as long as the daemon responds to status requests.
  */
 export async function callLongRunning<A extends AdminAction>(
   home: Home,
@@ -59,7 +59,7 @@ export async function callLongRunning<A extends AdminAction>(
 async function unanswered(home: Home, probeMs: number, ended: AbortSignal): Promise<never> {
   for (;;) {
     await pause(probeMs, ended);
-    // never observed: the awaited work is done
+    // nobody sees this error, because the call has already finished
     if (ended.aborted) throw new KeyspanError('KeyspanConnection');
     await callAdmin(home, 'Status');
   }
@@ -75,7 +75,10 @@ export async function findStatus(home: Home): Promise<AdminResults['Status'] | u
   }
 }
 
-/** The daemon's metrics in Prometheus's text format. @throws as `callAdmin` */
+/**
+ * Fetches the daemon's metrics in Prometheus's text format.
+ * @throws the same errors as `callAdmin`
+ */
 export async function fetchMetrics(home: Home): Promise<string> {
   const signal = AbortSignal.timeout(LIMITS.admin_timeout_ms);
   try {
@@ -121,7 +124,8 @@ async function exchange(
       'content-type': 'application/json',
       'content-length': Buffer.byteLength(sent),
     };
-    // without a server name Node would spend milliseconds on finding out whether it is an address
+    // an empty server name saves the milliseconds Node would spend checking whether the host is an
+    // IP address
     const to = { socketPath, servername: '', path };
     const options = { ...to, method, headers, agent: false as const };
     request({ ...options, signal }, resolve)
@@ -143,7 +147,7 @@ function explain(
     return new KeyspanError('KeyspanDeadlineExceeded', message, { cause });
   }
   const code = (cause as { code?: unknown }).code;
-  // the daemon died before it responded; Node.js reports this without a system call
+  // the daemon died before responding; Node.js reports this error without a `syscall` property
   const isCut = code === 'ECONNRESET';
   if (typeof code !== 'string' || !(isCut || 'syscall' in (cause as object))) {
     if (!(cause instanceof SyntaxError)) return cause;

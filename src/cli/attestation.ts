@@ -22,13 +22,13 @@ import {
   type AttestationDocument,
 } from '../protocol/aws/attestation-document.js';
 
-/** Makes attestation documents like those of Nitro enclaves, under a root for tests. */
+/** Creates attestation documents like those of Nitro enclaves, signed under a test root. */
 cryptoProvider.set(webcrypto as never);
 
 const EC = { name: 'ECDSA', namedCurve: 'P-384', hash: 'SHA-384' } as const;
 const HOUR_MS = 3_600_000;
 const ROOT_HOURS = 30 * 365 * 24;
-/** as at AWS */
+/** the same lifetime as on AWS */
 const SIGNER_HOURS = 3;
 /** tolerance for clocks that are behind */
 const SKEW_MS = 300_000;
@@ -66,7 +66,7 @@ async function certify(
 const newPair = (): Promise<webcrypto.CryptoKeyPair> =>
   webcrypto.subtle.generateKey(EC, true, ['sign', 'verify']);
 
-/** A new root: its certificate and its private key, PEM. */
+/** Creates a root and returns its certificate and private key in PEM. */
 export async function makeRoot(): Promise<string> {
   const { publicKey, privateKey } = await newPair();
   const by = { hours: ROOT_HOURS, key: privateKey };
@@ -94,10 +94,10 @@ async function readRoot(root: KeyInput): Promise<Issuer> {
   return { certificate: new X509Certificate(own.raw), key };
 }
 
-/** The content of a document that the enclave decides. */
+/** The fields of an attestation document that the enclave supplies. */
 export type Attested = Pick<AttestationDocument, 'module_id' | 'pcrs' | 'public_key'>;
 
-/** An attestation document of an enclave, signed under a root that `makeRoot` made. */
+/** Creates an enclave attestation document, signed under a root from `makeRoot`. */
 export async function attest(root: KeyInput, attested: Attested): Promise<Buffer> {
   const issuer = await readRoot(root);
   const { publicKey, privateKey } = await newPair();

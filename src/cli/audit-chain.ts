@@ -19,14 +19,14 @@ export interface AuditText {
 }
 
 /**
- * The first place where the chain is broken, and why. A break that a daemon recorded is reported
- * only if there is no other: everything before and after it is intact.
+ * Where the chain first breaks, and why. A break that a daemon already recorded is reported only if
+ * there is no other, because the chain is intact before and after it.
  */
 export interface ChainBreak {
   readonly kind: 'altered' | 'removed' | 'moved' | 'cut off' | 'made anew' | 'found broken';
   readonly file: string;
   /**
-   * counted from 1; the place of the break or, for altered lines, the first of a range up to
+   * the 1-based line of the break or, for altered lines, the start of a range that ends at
    * `lastLine`
    */
   readonly line: number;
@@ -45,7 +45,7 @@ export interface ChainReport {
   readonly anchored: boolean;
   /** dropped lines, for example on a full disk */
   readonly dropped: number;
-  /** lines without a seal that a later start found and sealed */
+  /** unsealed lines that the daemon found and sealed on a later start */
   readonly resumed: number;
   /** lines at the end that are not sealed yet */
   readonly unsealed: number;
@@ -59,7 +59,7 @@ interface Portion {
   /** offset in the file */
   readonly from: number;
   readonly firstLine: number;
-  /** the first sequence number out of order */
+  /** the first out-of-order sequence number */
   odd?: { line: number; expected: number; found: number };
 }
 
@@ -152,8 +152,8 @@ class ChainCheck {
   }
 
   /**
-   * Checks the sequence number. A line without one is incomplete or older than seals; the next seal
-   * reveals it.
+   * Checks the sequence number. A line without one is either incomplete or predates sealing; the
+   * next seal shows which.
    */
   #number(line: string): void {
     const found = readSequence(line);
@@ -183,7 +183,7 @@ class ChainCheck {
     this.#portion = { from: end + 1, firstLine: this.#line + 1 };
   }
 
-  /** Explains an invalid seal from the sequence numbers. */
+  /** Uses the sequence numbers to explain why a seal is invalid. */
   #explain(isWhole: boolean): void {
     const { odd, firstLine } = this.#portion;
     if (odd) {
@@ -217,7 +217,7 @@ function memberOf(line: string, name: string): number {
 /**
  * Checks the seals of an audit log (src/core/audit-seal.ts).
  * @param files all files, oldest first
- * @param anchor the newest seal of a running daemon, from before the files were read; without it, a
+ * @param anchor the running daemon's newest seal, fetched before the files were read; without it, a
  * truncated end or a recomputed chain goes unnoticed
  */
 export function verifyChain(files: readonly AuditText[], anchor?: ChainHead): ChainReport {

@@ -4,18 +4,19 @@ import type { Home } from '../core/system/home.js';
 import { callAdmin } from './admin-client.js';
 import type { SharedOptions } from './global-options.js';
 
-/** Options of commands with a caller: the account's root unless `as` names another. */
+/** Options of commands that act as a principal. The default is the account's root. */
 export interface CallerOptions extends SharedOptions {
   /** a user's name, `role/NAME`, an ARN, or `env` */
   readonly as?: string;
 }
 
-/** The value of `--as` for the access key in the environment. */
+/** The `--as` value that selects the access key in the environment. */
 export const ENVIRONMENT = 'env';
 
 /**
- * The credentials of the caller that `--as` names. A long command may request new ones.
- * @throws KeyspanError KeyspanUsage when the environment has none
+ * Returns the credentials of the caller named by `--as`. A long-running command can use the source
+ * to refresh them.
+ * @throws KeyspanError KeyspanUsage if the environment has no credentials
  */
 export function credentialsOf(home: Home, as: string): CredentialSource {
   if (as === ENVIRONMENT) return environmentCredentials(process.env);

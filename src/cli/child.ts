@@ -15,7 +15,10 @@ import {
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 const PASSED = [...FROM_TERMINAL, 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
 
-/** The environment for programs that use an installation by its variables, and nothing else. */
+/**
+ * Builds a child environment with an installation's variables, removing any that would override
+ * them.
+ */
 export function environmentWith(variables: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
   const env = { ...process.env };
   for (const name of LEFTOVER_VARIABLES) delete env[name];
@@ -23,8 +26,8 @@ export function environmentWith(variables: Readonly<Record<string, string>>): No
 }
 
 /**
- * The environment for the AWS CLI; needs a running daemon.
- * @throws KeyspanError KeyspanUsage when `as` names no known caller
+ * Builds the environment for the AWS CLI. Requires a running daemon.
+ * @throws KeyspanError KeyspanUsage if `as` names an unknown caller
  */
 export async function awsEnvironment({
   home: given,
@@ -34,7 +37,7 @@ export async function awsEnvironment({
   const status = await callAdmin(home, 'Status');
   const endpoint = status.endpoints.aws;
   const env = { ...process.env, ...endpointVariables(status) };
-  // the AWS CLI finds the caller itself, in its own order: an access key, a profile, ...
+  // let the AWS CLI resolve credentials in its usual order: access key, profile, ...
   if (as === ENVIRONMENT) return { endpoint, env };
   for (const name of CALLER_VARIABLES) delete env[name];
   const key =
@@ -51,13 +54,15 @@ export interface ChildOptions {
   readonly missing: string;
 }
 
-/** How a program ended: with an exit code, or by a signal, for which shells have the code too. */
+/**
+ * How a program exited. If a signal killed it, `code` is the exit code that a shell would report.
+ */
 export interface Ended {
   readonly code: number;
   readonly signal?: NodeJS.Signals;
 }
 
-/** How shells report the end by a signal. */
+/** Converts a signal to the exit status that a shell would report. */
 export const endedBy = (signal: NodeJS.Signals): Ended => ({
   code: 128 + constants.signals[signal],
   signal,
@@ -81,16 +86,16 @@ export async function runChild(
 }
 
 /**
- * Waits for the end of a child, and passes the signals that this process gets on to it, except
- * those that a terminal sends to both. The child decides on the exit code.
- * @throws what `start` throws, and the system's error when there is no such program
+ * Waits for a child to exit and forwards this process's signals to it, except those that the
+ * terminal already sends to both. The child determines the exit code.
+ * @throws any error from `start`, or the system error if the program does not exist
  */
 export async function attend(start: () => ChildProcess | Promise<ChildProcess>): Promise<Ended> {
   let child: ChildProcess | undefined;
   const pass = (signal: NodeJS.Signals): void => {
     if (!(FROM_TERMINAL.has(signal) && isInForeground())) child?.kill(signal);
   };
-  // the child may cause a signal as soon as it runs
+  // install the handlers first, because the child may trigger a signal as soon as it starts
   for (const signal of PASSED) process.on(signal, pass);
   try {
     child = await start();
@@ -109,7 +114,7 @@ function endOf(child: ChildProcess): Promise<Ended> {
   });
 }
 
-/** Whether Ctrl-C of the terminal reaches this process and its children. */
+/** Whether Ctrl-C in the terminal reaches this process and its children. */
 function isInForeground(): boolean {
   try {
     const stat = readFileSync('/proc/self/stat', 'utf8');

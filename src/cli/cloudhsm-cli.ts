@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The program `cloudhsm-cli`, for scripts that call it by CloudHSM's name.
+// The `cloudhsm-cli` executable, for scripts that invoke CloudHSM's CLI by that name.
 import { argv } from 'node:process';
 import { cacheCompiledCode } from '../core/system/code-cache.js';
 

@@ -10,9 +10,8 @@ import { openInput } from './file-stream.js';
 import { withProgress } from './terminal/progress.js';
 
 /**
- * Connects to the cluster of a home, as the owner of the home's certificate or as the caller that
- * `--as` names.
- * @throws what `callAdmin` and `KeyspanClient.connect` throw, KeyspanError (KeyspanConfig) when the
+ * Connects to a home's cluster, using the home's client certificate or the caller named by `--as`.
+ * @throws any error from `callAdmin` or `KeyspanClient.connect`; KeyspanError KeyspanConfig if the
  * certificates cannot be read, KeyspanUsage for an unknown caller
  */
 export async function connectToCluster(
@@ -35,8 +34,8 @@ export async function connectToCluster(
 }
 
 /**
- * Runs `work` with the client of a cluster and the content of a file.
- * @throws as `connectToCluster` and `openInput`, and what `work` throws
+ * Runs `work` with a KMS client and the contents of a file.
+ * @throws any error from `connectToCluster`, `openInput` or `work`
  */
 export async function sendFile<T>(
   options: CallerOptions & { readonly file: string },
@@ -61,7 +60,7 @@ async function readPems(
     );
     return { ca, certificate, privateKey };
   } catch (cause) {
-    // if no daemon is running, that is the better explanation
+    // if no daemon is running, report that instead
     await callAdmin(home, 'Status');
     throw new KeyspanError('KeyspanConfig', `${home.root}: the certificates cannot be read`, {
       cause,

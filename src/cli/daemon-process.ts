@@ -14,9 +14,9 @@ import type { StatusDocument } from '../protocol/keyspan/admin.js';
 import { DaemonFile } from './files/daemon-file.js';
 import { loadModules } from './requirements.js';
 
-/** The file descriptor on which the daemon reports the result of its start. */
+/** The file descriptor on which the daemon reports whether it started. */
 const READY_FD = 3;
-/** The file descriptor by which the daemon notices the end of the process that it belongs to. */
+/** The file descriptor through which the daemon detects that its owning process has exited. */
 const LIFELINE_FD = 4;
 const POLL_MS = 50;
 const CHECK_AFTER_MS = 3_000;
@@ -30,7 +30,7 @@ export interface DaemonOptions {
   readonly account?: string;
   readonly eniMode?: string;
   readonly bind?: string;
-  /** further names in the certificates of the daemon */
+  /** additional names for the daemon's certificates */
   readonly name?: readonly string[];
   /** port of the AWS endpoint */
   readonly port?: number;
@@ -46,7 +46,7 @@ export interface DaemonOptions {
   readonly xksPort?: number;
   /** the group that may use the PKCS #11 socket */
   readonly pkcs11Group?: string;
-  /** false: without the installation's own cluster */
+  /** false to start without the installation's own cluster */
   readonly cluster?: boolean;
   /** duration of CloudHSM operations relative to AWS: 0 (default) to 1 */
   readonly timeScale?: number;
@@ -58,10 +58,10 @@ export interface StartOptions extends DaemonOptions {
 }
 
 /**
- * The shell command that becomes the daemon. It disables core dumps, so that neither the daemon nor
- * its children write their memory to a file when they crash; Node.js cannot set limits. Core
- * handlers behind a pipe may ignore the limit, so on Linux the dump filter also excludes all
- * memory.
+ * The shell command that execs the daemon. It disables core dumps, so that neither the daemon nor
+ * its children write their memory to a file when they crash. A shell is needed because Node.js
+ * cannot set resource limits. Piped core handlers may ignore the limit, so on Linux the dump filter
+ * also excludes all memory.
  */
 const WITHOUT_CORES =
   'ulimit -c 0; { echo 0 > /proc/self/coredump_filter; } 2>/dev/null; exec "$0" "$@"';
@@ -70,17 +70,17 @@ const WITHOUT_CORES =
 export interface DaemonProcess {
   readonly child: ChildProcess;
   /**
-   * its status once it is ready; rejects with the daemon's error, or KeyspanConfig when it exited
-   * without one
+   * resolves to the daemon's status once it is ready; rejects with its error, or with KeyspanConfig
+   * if it exited without reporting one
    */
   readonly ready: Promise<StatusDocument>;
-  /** the daemon stops when this is destroyed, or when this process ends, however it does */
+  /** the daemon stops when this socket is destroyed or this process exits for any reason */
   readonly lifeline?: Socket;
 }
 
 /**
- * Starts the daemon in its own process and appends its output to the home's log. Detached, it has a
- * session of its own, and outlives this process unless there is a lifeline.
+ * Starts the daemon in a new process and appends its output to the home's log. A detached daemon
+ * runs in its own session and outlives this process unless it has a lifeline.
  */
 export function startDaemon(
   home: Home,
@@ -96,16 +96,16 @@ export function startDaemon(
     if (settings.lifeline) program.push('--lifeline-fd', String(LIFELINE_FD));
     const child = spawn('/bin/sh', ['-c', WITHOUT_CORES, ...program], {
       detached: settings.detached,
-      // Node.js keeps this end of a pipe from all other child processes
+      // Node.js does not let other child processes inherit our end of a pipe
       stdio: ['ignore', log, log, 'pipe', ...(settings.lifeline ? ['pipe' as const] : [])],
       cwd: home.root,
     });
     const ready = readReady(child);
-    // the failure is reported to those who await `ready`
+    // callers that await `ready` still see the failure
     ready.catch(() => undefined);
     if (!settings.lifeline) return { child, ready };
     const lifeline = child.stdio[LIFELINE_FD] as Socket;
-    // the daemon may end first
+    // the daemon may exit first
     lifeline.on('error', () => undefined);
     return { child, ready, lifeline };
   } finally {
@@ -124,7 +124,8 @@ export const openSeed = ({ seed }: StartOptions): DaemonFile | undefined =>
   seed === undefined ? undefined : DaemonFile.forInput(seed, LIMITS.seed_file_max_bytes);
 
 /**
- * An ephemeral installation deletes its home at the end, so an existing persistent one is refused.
+ * Refuses to start an ephemeral installation in a persistent home, because it would delete the home
+ * when it stops.
  * @throws KeyspanError KeyspanRefused
  */
 export async function checkEphemeral(home: Home): Promise<void> {
@@ -135,7 +136,10 @@ export async function checkEphemeral(home: Home): Promise<void> {
   );
 }
 
-/** Waits for the start. If it takes long, checks whether it can succeed at all. */
+/**
+ * Waits for the daemon to start. If that is slow, checks that the native modules can be loaded at
+ * all.
+ */
 export async function startWithin<T>(ready: Promise<T>, timeoutMs: number): Promise<T> {
   const what = `the start of the cluster within ${timeoutMs / 1_000} s (--timeout gives it more)`;
   return await within(checkWhenSlow(ready), deadlineIn(timeoutMs), what);
@@ -172,7 +176,7 @@ export function daemonArgs(home: Home, options: DaemonOptions): string[] {
   ];
 }
 
-/** Waits for the daemon's status line, or for its exit without one. */
+/** Waits until the daemon reports its status, or exits without doing so. */
 async function readReady(child: ChildProcess): Promise<StatusDocument> {
   const pipe = child.stdio[READY_FD] as Readable;
   try {
@@ -223,8 +227,8 @@ export async function stopDaemon(
 }
 
 /**
- * Waits until a process has ended.
- * @returns false when it is still running after `timeoutMs`
+ * Waits for a process to exit.
+ * @returns false if it is still running after `timeoutMs`
  */
 export async function waitForExit(pid: number, timeoutMs: number): Promise<boolean> {
   const deadline = deadlineIn(timeoutMs);
@@ -235,7 +239,10 @@ export async function waitForExit(pid: number, timeoutMs: number): Promise<boole
   return true;
 }
 
-/** Counts zombies as gone: in a container their exit status may never be collected. */
+/**
+ * Whether a process has exited. Zombies count as exited, because in a container they may never be
+ * reaped.
+ */
 function isGone(pid: number): boolean {
   try {
     process.kill(pid, 0);

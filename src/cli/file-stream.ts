@@ -19,7 +19,7 @@ export interface Input {
   readonly totalBytes: number | undefined;
 }
 
-/** An input in messages. */
+/** The name of an input as shown in messages. */
 export const inputName = (file: string): string => (file === '-' ? 'standard input' : file);
 
 /** Opens a file, or standard input for `-`. */
@@ -33,7 +33,7 @@ export async function openInput(file: string): Promise<Input> {
   return { stream: read(file), totalBytes: found.isFile() ? found.size : undefined };
 }
 
-/** Opens the file when it is first read, so that it is not left open before. */
+/** Opens the file lazily on the first read, so that an unused stream holds no file descriptor. */
 async function* read(file: string): AsyncGenerator<Uint8Array> {
   try {
     yield* createReadStream(file, { highWaterMark: READ_BYTES }) as AsyncIterable<Uint8Array>;
@@ -45,7 +45,7 @@ async function* read(file: string): AsyncGenerator<Uint8Array> {
 export const isStandardOutput = (output: string | undefined): boolean =>
   output === undefined || output === '-' || reachesStandardOutput(output);
 
-/** @throws KeyspanUsage when `what` would go to a terminal */
+/** @throws KeyspanUsage if `what` would be written to a terminal */
 export function refuseTerminal(output: string | undefined, what: string): void {
   if (output !== undefined || !process.stdout.isTTY) return;
   throw new KeyspanError('KeyspanUsage', `refusing to write ${what} to a terminal; use -o`);
@@ -74,7 +74,8 @@ export async function writeOutput(source: Chunks, output: string | undefined): P
 }
 
 /**
- * Attributes errors to the output file, but not those of the source.
+ * Runs `work` and reports its errors as errors of the output file. Reading the source must happen
+ * outside it.
  * @throws FileError
  */
 const written = <T>(output: string, work: () => Promise<T>): Promise<T> =>

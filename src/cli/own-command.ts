@@ -7,8 +7,9 @@ const PROGRAM = 'keyspan';
 const BINARIES = join('node_modules', '.bin');
 
 /**
- * How to call this program from a shell in `folder`. `npx keyspan` is suggested only where a
- * project has it: elsewhere npx would run whatever package the registry has under this name.
+ * Returns the command that runs this program from a shell in `folder`. It suggests `npx keyspan`
+ * only inside a project that has Keyspan installed, because elsewhere npx would download whatever
+ * package has that name in the registry.
  */
 export function ownCommand(folder: string = process.cwd(), env: Environment = process.env): string {
   if (isInProject(folder)) return `npx ${PROGRAM}`;

@@ -41,7 +41,7 @@ function kmsAction(text: string): string {
   throw new InvalidArgumentError(`It must be one KMS action with its prefix, such as kms:${name}.`);
 }
 
-/** Collects pairs, as an option's parser. */
+/** An option parser that collects name=value pairs, allowing one value per name. */
 export function onePair(
   text: string,
   before: Readonly<Record<string, string>>,
@@ -51,7 +51,7 @@ export function onePair(
   return { ...before, [name]: value };
 }
 
-/** Collects several values per key. */
+/** An option parser that collects name=value pairs, allowing several values per name. */
 function severalPairs(
   text: string,
   before: Readonly<Record<string, readonly string[]>>,

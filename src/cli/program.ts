@@ -62,7 +62,10 @@ function toUsageError({ code, message }: CommanderError): KeyspanError {
   return new KeyspanError('KeyspanUsage', message.replace(/^error: /, '').replaceAll('\n', ' '));
 }
 
-/** What adds commands, with their names. Completion and the manual page need all others. */
+/**
+ * The functions that register commands, with the command names they register. Completion and the
+ * man page need all other commands to be registered.
+ */
 const COMMANDS: readonly (readonly [names: string, add: (program: Command, act: Act) => void])[] = [
   ['up', (program, act) => addUp(program, act, withShared)],
   ['run', addRun],
@@ -92,8 +95,8 @@ const COMMANDS: readonly (readonly [names: string, add: (program: Command, act: 
 const withCaller = (command: Command): Command => withShared(command).addOption(caller());
 
 /**
- * @param args the command line: if it begins with a command, no other one is defined, since all
- * together take longer than most commands do
+ * @param args the command line. If it starts with a known command, only that one is registered,
+ * because registering all of them takes longer than most commands take to run.
  */
 function buildProgram(act: Act, args: readonly string[]): Command {
   const program = new Command('keyspan')
@@ -101,7 +104,7 @@ function buildProgram(act: Act, args: readonly string[]): Command {
     .version(readVersion())
     .exitOverride()
     .configureOutput({ writeErr: (text) => (wantsJson(args) ? undefined : note(text.trimEnd())) })
-    // arguments after `aws` may look like options of keyspan
+    // arguments after `aws` may look like keyspan's options
     .enablePositionalOptions()
     .configureHelp({ showGlobalOptions: false });
   const [first = ''] = args;
@@ -167,7 +170,7 @@ function addInformation(program: Command, act: Act): void {
     });
 }
 
-/** All further arguments belong to the AWS CLI, including options and `help`. */
+/** All remaining arguments go to the AWS CLI, including options and `help`. */
 function addAws(program: Command, act: Act): void {
   program
     .command('aws')
@@ -199,7 +202,7 @@ function addCeremony(program: Command, act: Act): void {
     });
 }
 
-/** All further arguments belong to `cloudhsm-cli`. */
+/** All remaining arguments go to `cloudhsm-cli`. */
 function addCloudhsmCli(program: Command, act: Act): void {
   program
     .command('cloudhsm-cli')
@@ -420,7 +423,7 @@ function addAudit(program: Command, act: Act): void {
     });
 }
 
-/** For commands that call AWS APIs. */
+/** The `--as` option of commands that call AWS APIs. */
 const caller = (): Option =>
   new Option(
     '--as <who>',

@@ -16,11 +16,11 @@ import { findModuleLibrary } from '../core/system/module-profile.js';
 
 /** SQLite's limit for paths, minus the bytes that Keyspan appends: `/store/store.db-journal`. */
 const HOME_PATH_MAX_BYTES = 512 - 23;
-/** Characters with a meaning in SoftHSM's configuration: `name = path # comment`. */
+/** Characters that are special in SoftHSM's configuration syntax: `name = path # comment`. */
 const UNREADABLE = /[=#\p{Cc}]/u;
 const NAMES_MAX = 5;
 
-/** Packages with native modules, and the file that their installation builds. */
+/** Packages with native modules, and the file that each builds on installation. */
 const NATIVE = {
   ...(hasBuiltInSqlite() ? {} : { 'better-sqlite3': 'build/Release/better_sqlite3.node' }),
   pkcs11js: 'build/Release/pkcs11.node',
@@ -49,7 +49,10 @@ function checkPath({ root }: Home): void {
   throw new KeyspanError('KeyspanConfig', `${sentence}: ${JSON.stringify(root)}`);
 }
 
-/** In a container, the home directory of a user without a name is often `/`. */
+/**
+ * Checks that the home is writable. In a container, a user without a passwd entry often has `/` as
+ * the home directory.
+ */
 function checkRights(home: Home): void {
   const place = nearestFolder(home.root);
   try {
@@ -61,7 +64,7 @@ function checkRights(home: Home): void {
   }
 }
 
-/** Refuses a folder with other files, which would get mixed up with the home. */
+/** Refuses a folder that contains unrelated files, which would get mixed up with the home's. */
 function checkFolder(home: Home): void {
   const foreign = foreignEntries(home);
   if (foreign.length === 0) return;
@@ -77,8 +80,9 @@ function checkFolder(home: Home): void {
 const locate = createRequire(import.meta.url);
 
 /**
- * The expected file of each native module.
- * @throws KeyspanError KeyspanConfig for one that npm left out, as it may an optional package
+ * Lists the expected file of each native module.
+ * @throws KeyspanError KeyspanConfig if a package is missing, which can happen because npm may skip
+ * optional packages
  */
 export const nativeParts = (
   modules: Readonly<Record<string, string>> = NATIVE,
@@ -106,7 +110,7 @@ export function checkModules(parts: readonly (readonly [string, string])[] = nat
 }
 
 /**
- * Loads the native modules. This takes a while, but is the only way to find modules built for
+ * Loads the native modules. This is slow, but it is the only way to detect modules built for
  * another version of Node.js.
  * @throws KeyspanError KeyspanConfig with the command that rebuilds them
  */

@@ -25,10 +25,10 @@ const MESSAGE_MAX_BYTES = LIMITS.kms_plaintext_max_bytes;
 type Kms = Pick<KmsActions, 'describeKey' | 'getPublicKey'>;
 
 /**
- * Reads a file to its end, and returns what Sign and Verify take for it. That is a digest, so that
- * files of any size can be signed, unless the algorithm needs the file itself.
- * @throws KeyspanError InvalidKeyUsageException; KeyspanUsage for a file that is too long for the
- * algorithm; what DescribeKey and GetPublicKey throw
+ * Reads a whole file and returns the Sign or Verify parameters for it. The message is a digest, so
+ * that files of any size can be signed, unless the algorithm needs the raw file.
+ * @throws KeyspanError InvalidKeyUsageException, or KeyspanUsage if the file is too long for the
+ * algorithm; any error from DescribeKey or GetPublicKey
  */
 export async function readSignedFile(
   kms: Kms,
@@ -50,7 +50,7 @@ export async function readSignedFile(
   throw new KeyspanError('KeyspanUsage', sentence);
 }
 
-/** The algorithms of a key, the default first. */
+/** Fetches the signing algorithms of a key, with the default first. */
 async function algorithmsOf(kms: Kms, key: string): Promise<readonly [Algorithm, ...Algorithm[]]> {
   const { Arn, KeyUsage, SigningAlgorithms = [] } = await kms.describeKey(key);
   const [first, ...others] = SigningAlgorithms;
@@ -61,13 +61,15 @@ async function algorithmsOf(kms: Kms, key: string): Promise<readonly [Algorithm,
   return SigningAlgorithms.includes(DEFAULT_FOR_RSA) ? [DEFAULT_FOR_RSA] : [first, ...others];
 }
 
-/** The hash whose digest ML-DSA signs with this key. */
+/** Creates the hash that computes ML-DSA's message representative μ for this key. */
 async function muHashOf(kms: Kms, key: string): Promise<Hash> {
   const { PublicKey } = await kms.getPublicKey({ KeyId: key });
   return muHash(pointOf(PublicKey));
 }
 
-/** The digest of a stream, and the stream itself if KMS takes it as a message. */
+/**
+ * Returns the digest of a stream, and also its contents if KMS would accept them as a raw message.
+ */
 async function readMessage(
   source: AsyncIterable<Uint8Array>,
   hash: Hash,

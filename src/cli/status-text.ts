@@ -19,7 +19,7 @@ export function hsmTable(hsms: readonly HsmStatus[]): string {
   );
 }
 
-/** A reason may contain the output of another program. */
+/** Collapses a reason to one line, because it may contain another program's output. */
 const inOneLine = (text: string): string => text.replace(/[\p{C}\p{Z}]+/gu, ' ');
 
 /** Formats the status. */

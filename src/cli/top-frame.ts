@@ -3,7 +3,7 @@ import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { MetricSample } from './metrics-text.js';
 import { table } from './terminal/output.js';
 
-/** The daemon's status and metrics at one time. */
+/** The daemon's status and metrics at one point in time. */
 export interface Observation {
   /** monotonic time in milliseconds */
   readonly at: number;

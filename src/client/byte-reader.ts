@@ -1,6 +1,6 @@
 import { asBuffer } from '../core/bytes.js';
 
-/** A block of a stream; `last` if none follows. */
+/** A block of a stream. `last` is true for the final block. */
 export interface Block {
   /** valid until the next block is read */
   readonly bytes: Buffer;
@@ -31,8 +31,9 @@ export class ByteReader {
   }
 
   /**
-   * Yields the rest of the stream in blocks of `size` bytes. The last may be shorter; an empty rest
-   * yields one empty block. A full block is yielded only once it is known whether another follows.
+   * Yields the rest of the stream in blocks of `size` bytes. The last block may be shorter, and if
+   * nothing is left, one empty block is yielded. A full block is held back until it is known
+   * whether another follows.
    */
   async *blocks(size: number): AsyncGenerator<Block> {
     const bytes = Buffer.alloc(size);

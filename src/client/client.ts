@@ -43,11 +43,11 @@ export type * from './hsm-session.js';
 export { HsmSession, joinTokens } from './hsm-session.js';
 export type * from '../protocol/hsm/session.js';
 
-/** Which cluster to connect to, and how. `ClientIdentity` says as whom. */
+/** Which cluster to connect to, and how. `ClientIdentity` holds the credentials. */
 export interface ConnectOptions {
   /**
-   * `wss://ADDRESS:PORT/v1/REGION` of each ENI; the first reachable one is used. A connected client
-   * learns further ones from the daemon.
+   * `wss://ADDRESS:PORT/v1/REGION` of each ENI; the first reachable one is used. Once connected,
+   * the client learns additional ENIs from the daemon.
    */
   readonly endpoints: readonly string[];
   /** PEM or DER: the CA that signed the cluster's certificate (`customerCA.crt`) */
@@ -58,7 +58,7 @@ export interface ConnectOptions {
   readonly requestTimeoutMs?: number;
   /** how long `connect` keeps trying; 10 s by default. Every endpoint is tried at least once. */
   readonly connectTimeoutMs?: number;
-  /** an ENI that is silent for this long is given up; 3 s by default */
+  /** the client abandons an ENI that is silent for this long; 3 s by default */
   readonly silenceMs?: number;
   /** the exact common name that the cluster's certificate must have */
   readonly hsmName?: string;
@@ -67,16 +67,16 @@ export interface ConnectOptions {
 export type ClientOptions = ConnectOptions & ClientIdentity;
 
 /**
- * A client of one cluster. It uses one WebSocket to one ENI, with many requests in flight, and
- * switches to another ENI when that one is lost. Requests in flight are then sent again until their
- * deadline; those that change something carry an idempotency token.
+ * A client for one cluster. It keeps one WebSocket to one ENI with many requests in flight, and
+ * fails over to another ENI when the connection is lost. In-flight requests are then resent until
+ * their deadline; mutating requests carry an idempotency token.
  *
  * The server is trusted if its certificate chains to `ca` and its common name begins with `HSM:`.
- * The address is not compared, because a cluster's certificate may have no subjectAltName (see
+ * The address is not checked, because a cluster's certificate may have no subjectAltName (see
  * `checkHsmIdentity`).
  */
 export class KeyspanClient {
-  /** the KMS API, typed */
+  /** the typed KMS API */
   readonly kms: KmsActions;
   readonly #options: ConnectionOptions;
   readonly #requestTimeoutMs: number;
@@ -86,7 +86,7 @@ export class KeyspanClient {
   readonly #subscriptions: Subscriptions;
   readonly #closing = new AbortController();
   #connection: Connection | undefined;
-  /** one timer for all deadlines; active while there are requests */
+  /** one timer for all deadlines; runs only while there are requests */
   #sweeper: NodeJS.Timeout | undefined;
 
   private constructor(options: ClientOptions) {
@@ -107,8 +107,8 @@ export class KeyspanClient {
 
   /**
    * Connects to the first reachable ENI.
-   * @throws ServiceError when the service refuses this client, KeyspanError (KeyspanConnection)
-   * when no ENI is reachable
+   * @throws ServiceError if the service rejects this client; KeyspanError (KeyspanConnection) if no
+   * ENI is reachable
    */
   static async connect(options: ClientOptions): Promise<KeyspanClient> {
     if (options.endpoints.length === 0) {
@@ -131,9 +131,9 @@ export class KeyspanClient {
 
   /**
    * Sends a request. With CBOR, blobs are Uint8Arrays in both directions.
-   * @throws ServiceError when the service refuses it; KeyspanError (KeyspanConnection,
-   * KeyspanDeadlineExceeded, ValidationException, ThrottlingException) when the client does; the
-   * reason of an aborted `signal`
+   * @throws ServiceError if the service rejects the request; KeyspanError (KeyspanConnection,
+   * KeyspanDeadlineExceeded, ValidationException, ThrottlingException) if it fails in the client;
+   * the abort reason if `signal` is aborted
    */
   call(action: string, params: object = {}, options: CallOptions = {}): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
@@ -157,24 +157,24 @@ export class KeyspanClient {
   }
 
   /**
-   * Lists the HSM users of a cluster; needs no login.
-   * @param cluster by default the cluster of the ENIs
+   * Lists the HSM users of a cluster. No login is required.
+   * @param cluster by default the cluster that this client is connected to
    */
   async users(cluster?: string, options?: CallOptions): Promise<readonly ListedUser[]> {
     return (await askDataPlane(this, 'UserList', { cluster }, options)).users;
   }
 
   /**
-   * Lists the active HSMs of a cluster; needs no login.
-   * @param cluster by default the cluster of the ENIs
+   * Lists the active HSMs of a cluster. No login is required.
+   * @param cluster by default the cluster that this client is connected to
    */
   async hsmInfo(cluster?: string, options?: CallOptions): Promise<readonly HsmInfo[]> {
     return (await askDataPlane(this, 'HsmInfo', { cluster }, options)).hsms;
   }
 
   /**
-   * Subscribes to events (`hsm`, `cluster`, ...) until the returned subscription is disposed. It
-   * survives a switch to another ENI, but events in between are lost.
+   * Subscribes to events (`hsm`, `cluster`, ...) until the returned subscription is disposed. The
+   * subscription survives a failover, but events that occur during the failover are lost.
    */
   async subscribe(events: readonly string[], listener: EventListener): Promise<AsyncDisposable> {
     return await this.#subscriptions.add(events, listener);
@@ -225,7 +225,7 @@ export class KeyspanClient {
     };
   }
 
-  /** Cancels a request when `signal` aborts, and removes the listener when the request ends. */
+  /** Cancels a request when `signal` aborts, and removes the listener when the request settles. */
   #watch(request: Request<Connection>, settlement: Settlement, signal: AbortSignal): void {
     const { resolve, reject } = settlement;
     const abort = (): void => {
@@ -259,7 +259,7 @@ export class KeyspanClient {
 
   #received(connection: Connection, message: unknown): void {
     const { id, result, hsm, error, event, data } = message as Record<string, unknown>;
-    // sent unasked, so it does not prove that this ENI works
+    // the endpoints event is unsolicited, so it does not prove that this ENI can serve requests
     if (event === ENDPOINTS_EVENT) this.#updateEndpoints(connection, data);
     else this.#failover.succeeded();
     if (typeof event === 'string') {
@@ -279,8 +279,8 @@ export class KeyspanClient {
   }
 
   /**
-   * Updates the endpoints after an HSM joined or left, so that a client survives the replacement of
-   * all ENIs that it was configured with.
+   * Updates the endpoints after an HSM joins or leaves, so that the client keeps working even if
+   * all its configured ENIs are replaced.
    */
   #updateEndpoints({ endpoint }: Connection, data: unknown): void {
     const endpoints = (data as { Endpoints?: unknown } | undefined)?.Endpoints;
@@ -288,7 +288,7 @@ export class KeyspanClient {
       this.#failover.setEndpoints(knownEndpoints(this.#configured, endpoints, endpoint));
   }
 
-  /** Retries a refused request if the error is transient, else fails it. */
+  /** Retries a rejected request if the error is transient, and fails it otherwise. */
   #refused(request: Request<Connection>, error: unknown): void {
     const refusal = readServiceError(error);
     if (isTransient(refusal.code) && canRetry(request)) {
@@ -313,14 +313,14 @@ export class KeyspanClient {
     if (connection !== this.#connection) return;
     this.#connection = undefined;
     this.#failover.failed({ fatal: isFatal(reason) });
-    // it never rejects: without a deadline it retries until it connects or the client is closed
+    // never rejects: without a deadline it retries until it connects or the client is closed
     void this.#connect(undefined);
   }
 
   /**
-   * Tries one endpoint after the other. Without a deadline it continues until it connects or the
-   * client is closed. Requests wait meanwhile, until their own deadlines or until every ENI has
-   * refused this client.
+   * Tries each endpoint in turn. Without a deadline it continues until it connects or the client is
+   * closed. Meanwhile requests wait until their own deadlines pass or every ENI has rejected this
+   * client.
    */
   async #connect(deadline: Deadline | undefined): Promise<void> {
     while (!this.#closing.signal.aborted) {

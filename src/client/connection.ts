@@ -32,13 +32,13 @@ export type ClientIdentity =
       readonly privateKey?: undefined;
     };
 
-/** The client's identity, and whom it trusts. */
+/** The client's identity and the servers it trusts. */
 export interface ConnectionOptions {
   readonly tls: TlsOptions;
   readonly identity: ClientIdentity;
   readonly subprotocol: Subprotocol;
   readonly hsmName?: string;
-  /** a peer that is silent for this long is given up */
+  /** the connection is dropped if the peer is silent for this long */
   readonly silenceMs: number;
   readonly handshakeTimeoutMs: number;
 }
@@ -50,9 +50,9 @@ export interface ConnectionOwner {
   lost(connection: Connection, reason: Error): void;
 }
 
-/** Heartbeats a peer may miss; the interval is a third of `silenceMs`. */
+/** How many heartbeats a peer may miss. The interval is a third of `silenceMs`. */
 const HEARTBEATS_MISSED_MAX = 3;
-/** Codes of TLS errors about certificates: a retry would fail the same way. */
+/** Matches TLS certificate error codes, for which a retry would fail the same way. */
 const TLS_REFUSAL = /^(?:ERR_SSL_|ERR_TLS_CERT|CERT_|UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/;
 
 /** Whether a retry would fail the same way. */
@@ -122,7 +122,7 @@ export class Connection {
     return await opened(socket, endpoint, (stream) => new Connection(socket, stream, setup));
   }
 
-  /** Sends a message. The messages of one turn of the event loop are written together. */
+  /** Sends a message. Messages sent in the same event loop turn are written together. */
   send(message: Uint8Array | string): void {
     const isText = typeof message === 'string';
     this.#writer.push(isText ? message : { bytes: message, length: message.length });
@@ -158,8 +158,8 @@ export class Connection {
   }
 
   /**
-   * Sends a ping at each heartbeat, and gives the connection up after too many without a sign of
-   * life.
+   * Sends a ping on each heartbeat, and drops the connection after too many heartbeats without a
+   * response.
    */
   #check(): void {
     if (this.#heard) {
@@ -203,8 +203,8 @@ function socketOptions(options: ConnectionOptions): ClientOptions {
 }
 
 /**
- * Waits for the end of the handshake, which `handshakeTimeout` limits.
- * @param take called at once, since the first message may have arrived with the handshake
+ * Waits for the handshake to finish, within `handshakeTimeout`.
+ * @param take called synchronously, because the first message may have arrived with the handshake
  */
 async function opened(
   socket: WebSocket,
@@ -233,7 +233,7 @@ async function opened(
   });
 }
 
-/** Maps a refused upgrade to an error. */
+/** Converts a rejected upgrade to an error. */
 function refusal(endpoint: string, status: number, body: Buffer): Error {
   if (status !== 401 && status !== 403) {
     return connectionLost(endpoint, undefined, `answered ${status}`);
@@ -242,7 +242,7 @@ function refusal(endpoint: string, status: number, body: Buffer): Error {
     const { error } = JSON.parse(body.toString('utf8')) as { error?: unknown };
     if (error !== undefined) return readServiceError(error);
   } catch {
-    // fall back to the status
+    // fall back to the status code
   }
   const code = status === 401 ? 'UnrecognizedClientException' : 'AccessDeniedException';
   return new ServiceError(code, 'the server does not accept this client');

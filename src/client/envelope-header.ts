@@ -22,7 +22,7 @@ export interface EnvelopeHeader {
 export interface EnvelopeKeys {
   /** AES-256 key for the chunks of this file; the caller wipes it */
   readonly chunkKey: Uint8Array;
-  /** proves that the data key belongs to the header */
+  /** proves that the data key matches the header */
   readonly commitment: Uint8Array;
 }
 
@@ -45,8 +45,8 @@ export function formatHeader(header: EnvelopeHeader): Buffer {
 }
 
 /**
- * Encodes the context canonically: pairs are in the byte order of their names, so that equal
- * contexts give equal bytes.
+ * Encodes the context canonically: pairs are sorted by the bytes of their names, so that equal
+ * contexts produce equal bytes.
  */
 function formatContext(context: Readonly<Record<string, string>>): Buffer {
   const pairs = Object.entries(context).map(
@@ -78,8 +78,8 @@ export function parseContext(bytes: Buffer): Record<string, string> {
 }
 
 /**
- * Derives the keys of one file. The hash of the header is HKDF's salt, so no chunk can be decrypted
- * after a change of the header.
+ * Derives the keys for one file. The header's hash is the HKDF salt, so no chunk can be decrypted
+ * if the header is changed.
  * @param dataKey 32 bytes
  */
 export function deriveKeys(dataKey: Uint8Array, header: Uint8Array): EnvelopeKeys {

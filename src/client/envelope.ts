@@ -25,9 +25,9 @@ const COUNTER_MAX = 0xffffffff;
 export type ByteSource = AsyncIterable<Uint8Array>;
 
 /**
- * Encrypts a stream of any length under a new data key of `keyId`. It needs memory for a few chunks
- * only, and applies backpressure to the source.
- * @throws what GenerateDataKey throws
+ * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
+ * memory and applies backpressure to the source.
+ * @throws any error from GenerateDataKey
  */
 export async function* encryptStream(
   kms: Pick<KmsActions, 'generateDataKey'>,
@@ -49,12 +49,12 @@ export async function* encryptStream(
 }
 
 /**
- * Decrypts the output of `encryptStream`. It yields only authenticated data, but a truncated file
- * is detected only at the end: do not use the output before the stream ends without an error.
- * `options.context` is merged over the context in the file, so KMS refuses the file if a pair is
- * not in it; `keyId` refuses files of other keys.
- * @throws KeyspanError (KeyspanFileFormat) when the file is foreign or was changed, and what
- * Decrypt throws
+ * Decrypts the output of `encryptStream`. It yields only authenticated data, but truncation is
+ * detected only at the end, so do not use the output until the stream has ended without an error.
+ * `options.context` is merged over the file's context, so KMS rejects the file if it lacks one of
+ * those pairs. With `keyId`, files encrypted under other keys are rejected.
+ * @throws KeyspanError (KeyspanFileFormat) if the file has another format or was modified; any
+ * error from Decrypt
  */
 export async function* decryptStream(
   kms: Pick<KmsActions, 'decrypt'>,
@@ -100,8 +100,9 @@ export async function* sealEnvelope(
 }
 
 /**
- * Decodes one file. `unseal` returns the data key for its header, which is wiped here.
- * @throws KeyspanError (KeyspanFileFormat), and what `unseal` throws
+ * Decodes one file. `unseal` returns the data key for the file's header; this function wipes the
+ * key afterwards.
+ * @throws KeyspanError (KeyspanFileFormat), or any error from `unseal`
  */
 export async function* openEnvelope(
   source: ByteSource,
@@ -139,8 +140,8 @@ function deriveDataKey(dataKey: Uint8Array, head: Uint8Array): ReturnType<typeof
 }
 
 /**
- * The nonce of the STREAM construction: seven zero bytes, the chunk's number, and 1 for the last
- * chunk.
+ * Builds the nonce of the STREAM construction: seven zero bytes, the chunk number, and a flag byte
+ * that is 1 for the last chunk.
  */
 function nonceOf(counter: number, last: boolean): Buffer {
   if (counter > COUNTER_MAX) throw new KeyspanError('KeyspanFileFormat', 'the file is too long');
@@ -171,7 +172,7 @@ function openChunk(key: Uint8Array, nonce: Buffer, sealed: Buffer): Buffer {
   return plaintext;
 }
 
-/** Reads the header; `head` is its encoding, for the derivation of the keys. */
+/** Reads the header. `head` is its raw bytes, which key derivation needs. */
 async function readHeader(reader: ByteReader): Promise<{ header: EnvelopeHeader; head: Buffer }> {
   const start = await readExactly(reader, ENVELOPE_MAGIC.length + 1);
   if (!start.subarray(0, -1).equals(ENVELOPE_MAGIC)) {

@@ -1,9 +1,9 @@
 import { LIMITS } from '../core/limits.js';
 
 /**
- * Decides which ENI to try next, and after what delay; it has no clock or socket. Endpoints are
- * tried in turn. The first round has no delay; each further round doubles the back-off, with
- * jitter, so that the clients of a lost HSM do not reconnect all at once.
+ * Decides which ENI to try next and how long to wait first. It uses no clock or socket. Endpoints
+ * are tried in turn: the first round has no delay, and each later round doubles the back-off.
+ * Jitter keeps the clients of a lost HSM from all reconnecting at the same moment.
  */
 export class Failover {
   #endpoints: readonly string[];
@@ -21,7 +21,10 @@ export class Failover {
     this.#random = random;
   }
 
-  /** Replaces the endpoints (at least one). The next one tried is the successor of the last. */
+  /**
+   * Replaces the endpoints (at least one). The next attempt continues after the endpoint that was
+   * tried last.
+   */
   setEndpoints(endpoints: readonly string[]): void {
     const last = this.#endpoints[this.#current];
     this.#endpoints = endpoints;
@@ -34,13 +37,16 @@ export class Failover {
     return this.#endpoints[this.#current] ?? '';
   }
 
-  /** A connection works: resets the failures. */
+  /** Records that a connection works, which resets the failure counts. */
   succeeded(): void {
     this.#failures = 0;
     this.#fatal = 0;
   }
 
-  /** A connection failed or was lost; `fatal` when a retry would fail the same way. */
+  /**
+   * Records that a connection failed or was lost. `fatal` means that a retry would fail the same
+   * way.
+   */
   failed(options: { fatal: boolean }): void {
     this.#failures += 1;
     this.#fatal = options.fatal ? this.#fatal + 1 : 0;

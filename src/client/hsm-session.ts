@@ -29,7 +29,7 @@ export interface SessionOptions {
   readonly password: string;
   /** `crypto-user` by default */
   readonly role?: CliRole;
-  /** the cluster of the ENIs by default */
+  /** by default the cluster that the client is connected to */
   readonly cluster?: string;
   /**
    * For a user with a second factor: signs a token with the user's key (RSA PKCS #1 v1.5 with
@@ -62,7 +62,7 @@ export interface FoundKeys<K> {
   readonly keys: readonly K[];
   /** the total number of matching keys */
   readonly total: number;
-  /** more keys follow: pass the last reference as `after` to get them */
+  /** whether more keys follow; pass the last reference as `after` to get them */
   readonly more: boolean;
 }
 
@@ -88,8 +88,8 @@ export function askDataPlane<A extends HsmSessionAction>(
 }
 
 /**
- * Adds an idempotency token to requests that must not be performed twice: those that change
- * something, and those with an approval, which can be used once.
+ * Adds an idempotency token to requests that must not run twice: mutating requests, and requests
+ * with a single-use approval.
  */
 function onceOnly(
   action: HsmSessionAction,
@@ -100,7 +100,7 @@ function onceOnly(
   return isNamed ? options : { ...options, token: randomUUID() };
 }
 
-/** Concatenates the tokens of an approval: each approver signs the result with SHA-256. */
+/** Concatenates the tokens for an approval. Each approver signs the result with SHA-256. */
 export const joinTokens = (tokens: readonly UnsignedToken[]): Uint8Array =>
   Buffer.concat(tokens.map(({ token }) => token));
 
@@ -119,12 +119,13 @@ const isRefusal = (error: unknown): boolean =>
   error instanceof ServiceError && !isTransient(error.code);
 
 /**
- * The login of an HSM user on all HSMs of a cluster, independent of the ENI in use. When the login
- * has ended (after half an hour without use, or a restart of the daemon), a session without second
- * factor logs in again and continues; its session keys are lost then. It does not retry a refused
- * password.
+ * An HSM user's login on all HSMs of a cluster, independent of the ENI in use. If the login expires
+ * (after half an hour of inactivity, or when the daemon restarts), a session without a second
+ * factor logs in again automatically, but its session keys are lost. A rejected password is never
+ * retried.
  *
- * Every method throws what `KeyspanClient.call` throws. Keys are identified by their references.
+ * Every method throws the same errors as `KeyspanClient.call`. Keys are identified by their
+ * references.
  */
 export class HsmSession implements AsyncDisposable {
   readonly username: string;
@@ -134,12 +135,12 @@ export class HsmSession implements AsyncDisposable {
   readonly #caller: SessionCaller;
   readonly #options: SessionOptions;
   #password: string;
-  /** the daemon's id of the login */
+  /** the id that the daemon assigned to the login */
   #loginId = '';
   #isLoggedOut = false;
   /** a pending login, shared by all requests that wait for it */
   #pendingLogin: Promise<void> | undefined;
-  /** why it must not log in again */
+  /** the error that prevents this session from logging in again */
   #refusal: unknown;
 
   private constructor(caller: SessionCaller, options: SessionOptions) {
@@ -158,7 +159,9 @@ export class HsmSession implements AsyncDisposable {
     return session;
   }
 
-  /** Finds keys: the user's own, those shared with the user, and public keys, in order. */
+  /**
+   * Finds the user's own keys, keys shared with the user, and public keys. The results are sorted.
+   */
   find(
     request: FindRequest & { readonly verbose: true },
     options?: CallOptions,
@@ -175,7 +178,7 @@ export class HsmSession implements AsyncDisposable {
     return (await this.#call('KeyGenerate', request, options)).key;
   }
 
-  /** Generating a large RSA key takes seconds. */
+  /** Generates a key pair. This can take seconds for a large RSA key. */
   generateKeyPair(request: GenerateKeyPairRequest, options: CallOptions = {}): Promise<KeyPair> {
     const patient = { timeoutMs: LIMITS.client_key_pair_timeout_ms, ...options };
     return this.#call('KeyGeneratePair', request, patient);
@@ -186,12 +189,12 @@ export class HsmSession implements AsyncDisposable {
     return (await this.#call('KeyImport', request, options)).key;
   }
 
-  /** @returns the public half in PEM (SubjectPublicKeyInfo) */
+  /** @returns the public key in PEM (SubjectPublicKeyInfo) */
   async publicKey(reference: string, options?: CallOptions): Promise<string> {
     return (await this.#call('KeyPublic', { key: reference }, options)).pem;
   }
 
-  /** @returns the wrapped key; with GCM also the IV */
+  /** @returns the wrapped key and, for GCM, the IV */
   async wrapKey(
     request: WrapKeyRequest,
     options?: CallOptions,
@@ -253,7 +256,8 @@ export class HsmSession implements AsyncDisposable {
   }
 
   deleteUser(request: DeleteUserRequest, options?: CallOptions): Promise<ChangedUser> {
-    // callers may pass the object that created the user, which has the password too
+    // pick the fields, because callers may pass the object used to create the user, which includes
+    // the password
     const { username, role, approval } = request;
     const user = { username, role, ...(approval && { approval }) };
     return this.#call('UserDelete', user, options);
@@ -275,26 +279,26 @@ export class HsmSession implements AsyncDisposable {
       if (isOwn) this.#password = request.password;
       return changed;
     } catch (error) {
-      // some HSMs may have the new password: neither is retried automatically
+      // some HSMs may already have the new password, so do not log in automatically with either one
       if (isOwn && mayHaveSucceeded(error)) this.#refusal ??= error;
       throw error;
     }
   }
 
   /**
-   * Registers a key as second factor, with signed tokens of `quorum.generate('registration')`, or
-   * removes it.
+   * Registers or removes a key as the second factor. Registering needs signed tokens from
+   * `quorum.generate('registration')`.
    */
   changeMfa(request: ChangeMfaRequest, options?: CallOptions): Promise<ChangedUser> {
     return this.#call('UserChangeMfa', request, options);
   }
 
-  /** Registers the key that the user approves with, with signed tokens as for `changeMfa`. */
+  /** Registers the user's key for approvals. It needs signed tokens, like `changeMfa`. */
   changeQuorum(request: ChangeQuorumRequest, options?: CallOptions): Promise<CliUser> {
     return this.#call('UserChangeQuorum', request, options);
   }
 
-  /** Ends the login and deletes its session keys. */
+  /** Logs out and deletes the session keys. */
   async logout(options?: CallOptions): Promise<void> {
     if (this.#isLoggedOut) return;
     this.#isLoggedOut = true;
@@ -305,7 +309,7 @@ export class HsmSession implements AsyncDisposable {
     }
   }
 
-  /** As `logout`. If that fails, the login expires later. */
+  /** Calls `logout`. If that fails, the login is left to expire. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.logout({ timeoutMs: LIMITS.close_grace_ms }).catch(() => undefined);
   }
@@ -317,7 +321,7 @@ export class HsmSession implements AsyncDisposable {
   ): Promise<HsmSessionResults[A]> {
     if (this.#isLoggedOut) return Promise.reject(loggedOut());
     const name = this.#loginId;
-    // the token stays the same, so a request that was performed before a restart is not repeated
+    // reuse the idempotency token, so that a request that ran before a restart is not repeated
     // after the new login
     const once = onceOnly(action, request, options);
     return this.#ask(action, request, once).catch(async (error: unknown) => {
@@ -327,7 +331,7 @@ export class HsmSession implements AsyncDisposable {
     });
   }
 
-  /** As `#call`, for two logins, of which either may have ended. */
+  /** Like `#call`, but for an action that uses two logins, either of which may have expired. */
   async #callTo<A extends HsmSessionAction>(
     action: A,
     to: HsmSession,
@@ -341,7 +345,8 @@ export class HsmSession implements AsyncDisposable {
       return await ask();
     } catch (error) {
       if (!hasEnded(error)) throw error;
-      // renews only the ended login: the other would lose its session keys
+      // probe both so that only the expired login is renewed; renewing the other would lose its
+      // session keys
       await this.#call('HsmInfo', {});
       await to.#call('HsmInfo', {});
       return await ask();
@@ -364,7 +369,7 @@ export class HsmSession implements AsyncDisposable {
 
   /**
    * Logs in again, unless another request already did.
-   * @throws ended when it must not
+   * @throws the `ended` error if the session cannot log in again automatically
    */
   async #renew(name: string, ended: unknown): Promise<void> {
     this.#current();
@@ -419,8 +424,8 @@ export class HsmQuorum {
   }
 
   /**
-   * Generates a token of each HSM, valid for ten minutes and this login. Approvers sign
-   * `joinTokens` of them; an approval is `{ data: joinTokens(tokens), signatures }`. For a
+   * Generates one token per HSM, valid for ten minutes and only for this login. Approvers sign
+   * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. For a
    * registration, each token is signed separately.
    */
   async generate(
@@ -439,7 +444,7 @@ export class HsmQuorum {
     return this.#call('QuorumListValues', {}, options);
   }
 
-  /** Sets how many admins must approve the operations of a service; only for admins. */
+  /** Sets how many admins must approve the operations of a service. Admins only. */
   async setValue(request: ActionParams<'QuorumSetValue'>, options?: CallOptions): Promise<void> {
     await this.#call('QuorumSetValue', request, options);
   }

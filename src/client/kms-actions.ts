@@ -7,10 +7,13 @@ import type { Answer, CallOptions } from './requests.js';
 
 export type { KmsAction } from '../protocol/aws/kms.js';
 
-/** One object type instead of an intersection, which editors show in full. */
+/** Flattens an intersection into one object type, so that editors show its fields. */
 type Flat<T> = { [K in keyof T]: T[K] };
 
-/** Only the simulation of a request goes without a ciphertext, through `KeyspanClient.call`. */
+/**
+ * Makes the ciphertext required. Only a dry run may omit it, and must then use
+ * `KeyspanClient.call`.
+ */
 type WithCiphertext<A> = A extends 'Decrypt' | 'ReEncrypt'
   ? { readonly CiphertextBlob: Uint8Array }
   : unknown;
@@ -30,7 +33,7 @@ export interface KeyMetadata extends Metadata {
   readonly [member: string]: unknown;
 }
 
-/** Any text is accepted for spec and usage, and the service decides. */
+/** KeySpec and KeyUsage accept any string; the service validates them. */
 export type CreateKeyRequest = Omit<KmsRequest<'CreateKey'>, 'KeySpec' | 'KeyUsage'> & {
   readonly KeySpec?: KmsRequest<'CreateKey'>['KeySpec'] | (string & {});
   readonly KeyUsage?: KmsRequest<'CreateKey'>['KeyUsage'] | (string & {});
@@ -85,7 +88,7 @@ interface ShortForms {
 export type KmsActions = Omit<Methods, keyof ShortForms | 'createKey'> & {
   readonly [M in keyof ShortForms]: ShortForms[M] & Methods[M];
 } & {
-  /** The metadata is there twice: as at AWS in `KeyMetadata`, and its members themselves. */
+  /** Returns the metadata twice: under `KeyMetadata`, as AWS does, and as top-level fields. */
   readonly createKey: (
     request?: CreateKeyRequest,
     options?: CallOptions,
@@ -128,7 +131,7 @@ const SHORT_FORMS: { readonly [A in KmsAction]?: ShortForm } = {
 const isShort = (request: unknown): boolean =>
   typeof request !== 'object' || (request !== null && 'targetKeyId' in request);
 
-/** The methods of all actions, on one client. */
+/** Builds the methods for all actions on one client. */
 export function kmsActions(caller: Caller): KmsActions {
   const actions = Object.keys(KMS_ANSWERS) as KmsAction[];
   const methods = actions.map((action) => {
@@ -159,7 +162,10 @@ function methodOf(
 const blobMembers = (members: Members): [string, Member][] =>
   Object.entries(members).filter(([, { kind }]) => kind === 'blob');
 
-/** With a `Recipient` the plaintext is empty, whether the service sends it or not. */
+/**
+ * Decodes the blobs of a result. With a `Recipient`, a plaintext that the service omits becomes
+ * empty.
+ */
 function readBlobs(blobs: readonly [string, Member][], result: Result): Result {
   const read: Record<string, unknown> = { ...result };
   for (const [name, { required }] of blobs) {
@@ -171,7 +177,7 @@ function readBlobs(blobs: readonly [string, Member][], result: Result): Result {
 
 const EMPTY = new Uint8Array();
 
-/** Converts a blob of a response: bytes with CBOR, base64 with JSON. */
+/** Decodes a blob in a response, which is bytes with CBOR and base64 with JSON. */
 export function blobOf(value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value;
   const bytes = typeof value === 'string' ? parseBase64(value) : undefined;

@@ -1,6 +1,6 @@
 import { LIMITS } from '../core/limits.js';
 
-/** Address and port of a WebSocket URL; undefined for anything else. */
+/** Returns the address and port of a WebSocket URL, or undefined for any other value. */
 function hostOf(endpoint: unknown): string | undefined {
   if (typeof endpoint !== 'string' || !URL.canParse(endpoint)) return undefined;
   const { protocol, host } = new URL(endpoint);
@@ -8,13 +8,13 @@ function hostOf(endpoint: unknown): string | undefined {
 }
 
 /**
- * The ENIs that a client tries, in order, after the daemon reported the existing ones. If these
- * include the one in use, the client sees the daemon's addresses directly, and configured ENIs that
- * are not reported are tried last. Otherwise (for example behind a forwarded port) the configured
- * ones come first.
+ * Orders the ENIs to try after the daemon has reported which ones exist. If the report includes the
+ * ENI in use, the client can reach the daemon's addresses directly, so configured ENIs that were
+ * not reported go last. Otherwise (for example behind a forwarded port) the configured ENIs come
+ * first.
  * @param given the configured endpoints
- * @param told what the daemon reported, not validated
- * @param used the endpoint in use; its path contains the region, which stays
+ * @param reported the endpoints that the daemon reported, not yet validated
+ * @param used the endpoint in use; its path, which contains the region, is reused for new endpoints
  */
 export function knownEndpoints(
   given: readonly string[],

@@ -24,13 +24,14 @@ export interface Pkcs11StreamOptions {
   readonly privateKey: string;
 }
 
-/** What ws says when an ENI refuses the client, which it would do again. */
+/** Matches the ws error for a 4xx response, which a retry would get again. */
 const REFUSAL = /response: 4\d\d$/;
 
 /**
- * Opens the stream of one PKCS #11 application to a cluster on another machine. It speaks p11-kit's
- * protocol, like the daemon's local socket. When its ENI goes, it continues at another.
- * @throws KeyspanError KeyspanUsage for an invalid endpoint, KeyspanConnection when none responds
+ * Opens one PKCS #11 application's stream to a remote cluster. The stream speaks p11-kit's
+ * protocol, like the daemon's local socket. If its ENI goes away, it resumes on another.
+ * @throws KeyspanError KeyspanUsage for an invalid endpoint, KeyspanConnection if no endpoint
+ * responds
  */
 export async function openPkcs11Stream(options: Pkcs11StreamOptions): Promise<Duplex> {
   const line = new Line(options);
@@ -38,14 +39,14 @@ export async function openPkcs11Stream(options: Pkcs11StreamOptions): Promise<Du
   return line.stream;
 }
 
-/** Connects a stream to one ENI after the other. */
+/** Keeps a stream connected, trying each ENI in turn. */
 class Line {
   readonly stream = new ResumableStream(() => void this.#resume());
   readonly #options: Pkcs11StreamOptions;
-  /** the next to try comes first */
+  /** ordered with the next one to try first */
   readonly #urls: URL[];
   readonly #id = randomBytes(32).toString('base64url');
-  /** a daemon has this stream, or refused it */
+  /** `known` once a daemon has accepted this stream; `refused` if it later declined to resume it */
   #state: 'new' | 'known' | 'refused' = 'new';
 
   constructor(options: Pkcs11StreamOptions) {
@@ -73,7 +74,7 @@ class Line {
     throw failure;
   }
 
-  /** Runs until an ENI responds, or the daemon no longer has the stream. */
+  /** Keeps reconnecting until an ENI responds or the daemon no longer has the stream. */
   async #resume(): Promise<void> {
     const deadline = deadlineIn(LIMITS.p11_resume_timeout_ms);
     let waitMs: number = LIMITS.client_backoff_first_ms;
@@ -111,7 +112,7 @@ class Line {
       socket.once('open', () => {
         this.#state = 'known';
         endInSilence(socket);
-        // at once, since the first message may have come with the handshake
+        // attach synchronously, because the first message may have arrived with the handshake
         this.stream.attach(socket);
         resolve();
       });
@@ -119,7 +120,7 @@ class Line {
   }
 }
 
-/** The URL for PKCS #11 applications at an ENI. TLS is required, since PINs are sent. */
+/** Builds an ENI's URL for PKCS #11 applications. TLS is required because PINs are sent over it. */
 function applicationsUrl(endpoint: string): URL {
   const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
   if (url?.protocol !== 'wss:') {
@@ -129,7 +130,7 @@ function applicationsUrl(endpoint: string): URL {
   return url;
 }
 
-/** Ends a connection whose daemon no longer pings it. */
+/** Terminates the connection if the daemon stops pinging it. */
 function endInSilence(socket: WebSocket): void {
   const timer = setTimeout(() => socket.terminate(), LIMITS.client_p11_silence_ms).unref();
   socket.on('ping', () => timer.refresh());

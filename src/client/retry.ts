@@ -6,7 +6,7 @@ const TRANSIENT = new Set([
   'KeyUnavailableException',
   'KMSInternalException',
   'ThrottlingException',
-  // of the data plane
+  // data plane errors
   'HsmBusy',
   'VaultBusy',
   'VaultTimeout',
@@ -25,8 +25,8 @@ const READ_ONLY = /^(?:Describe|List|Get|Generate|Encrypt|Decrypt|ReEncrypt|Sign
 const CONNECTION = new Set(['Subscribe', 'Unsubscribe']);
 
 /**
- * Whether a request needs an idempotency token, so that it can be sent again through another ENI.
- * Unknown actions are assumed to change something.
+ * Whether a request needs an idempotency token so that it can be resent through another ENI.
+ * Unknown actions are assumed to be mutating.
  */
 export const needsToken = (action: string): boolean =>
   !READ_ONLY.test(action) &&

@@ -5,11 +5,11 @@ import { KeyspanError } from '../core/errors.js';
 export const HSM_NAME_PREFIX = 'HSM:';
 
 /**
- * Checks a certificate whose chain is already verified. It replaces Node's own check, which
- * requires the address as a subjectAltName: a cluster's certificate that was signed as AWS's
- * documentation says has no v3 extensions at all. This checks that the certificate belongs to a
- * cluster and, with `hsmName`, to this one. Since the operator's CA signs only clusters, the chain
- * identifies the server, and the address adds nothing.
+ * Checks that a certificate, whose chain is already verified, belongs to a cluster and, with
+ * `hsmName`, to this particular one. It replaces Node's check, which requires the address in a
+ * subjectAltName; a cluster certificate signed as AWS documents has no v3 extensions at all. The
+ * operator's CA signs only clusters, so the chain already identifies the server and checking the
+ * address would add nothing.
  */
 export function checkHsmIdentity(
   certificate: Pick<PeerCertificate, 'subject'>,

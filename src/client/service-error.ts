@@ -1,7 +1,7 @@
 /**
- * An error response of the service. `code` is the API's own name (`InvalidCiphertextException`,
- * `AccessDeniedException`, ...): compare it, not the message. Failures that the client itself
- * detects (no connection, a deadline, a damaged file) are KeyspanErrors.
+ * An error response from the service. `code` is the API's error name (`InvalidCiphertextException`,
+ * `AccessDeniedException`, ...); compare that, not the message. Failures that the client detects
+ * itself (no connection, a deadline, a damaged file) are KeyspanErrors.
  */
 export class ServiceError extends Error {
   override readonly name = 'ServiceError';

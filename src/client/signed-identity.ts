@@ -6,16 +6,16 @@ import { signingHeaders, type Credentials } from '../protocol/aws/signing.js';
  */
 export type CredentialSource = Credentials | (() => Credentials | Promise<Credentials>);
 
-/** For an endpoint without a region: the installation's default. */
+/** The installation's default region, used if an endpoint names none. */
 const DEFAULT_REGION = 'us-east-1';
 
-/** The region in an endpoint, `wss://ADDRESS:PORT/v1/REGION`. */
+/** Extracts the region from an endpoint, `wss://ADDRESS:PORT/v1/REGION`. */
 export const regionOf = ({ pathname }: URL): string =>
   /^\/v1\/([a-z0-9-]+)/.exec(pathname)?.[1] ?? DEFAULT_REGION;
 
 /**
- * Signs the upgrade to a WebSocket, which replaces a client certificate.
- * @throws what the source of the credentials throws
+ * Signs the WebSocket upgrade request, as an alternative to a client certificate.
+ * @throws any error from the credential source
  */
 export async function signUpgrade(
   endpoint: string,

@@ -52,7 +52,10 @@ export class Subscriptions {
     this.#caller.call('Subscribe', { Events: [...events] }).catch(() => undefined);
   }
 
-  /** Passes an event to those who subscribed to it or to its family (`hsm` includes `hsm.lost`). */
+  /**
+   * Delivers an event to the listeners that subscribed to it or to its family (`hsm` includes
+   * `hsm.lost`).
+   */
   notify(event: string, data: Readonly<Record<string, unknown>>): void {
     const family = event.split('.', 1)[0] ?? event;
     for (const { events, listener } of this.#all) {

@@ -15,12 +15,12 @@ export interface ClustersOptions extends Pick<
   'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs'
 > {
   readonly block: Block;
-  /** clusters that hold keys of KMS, beside the installation's own */
+  /** clusters other than the installation's own that hold KMS keys */
   readonly regional?: ReadonlySet<string> | undefined;
-  /** an HSM's state changed; undefined: it left the cluster */
+  /** called when an HSM's state changes; the state is undefined if the HSM left the cluster */
   readonly changed: (cluster: ClusterId, hsm: HsmId, state: HsmState | undefined) => void;
   readonly repaired: (cluster: ClusterId, hsm: HsmId, repair: Repair) => void;
-  /** an HSM joined or left a cluster that has other HSMs */
+  /** called when an HSM joins or leaves a cluster that has other HSMs */
   readonly membersChanged: (cluster: ClusterId) => void;
 }
 
@@ -40,7 +40,7 @@ export class Clusters implements AsyncDisposable {
     try {
       const ids = await listClusters(options.store);
       const opened = await Promise.allSettled(ids.map((id) => clusters.#open(id)));
-      // in the store's order
+      // add them in the store's order
       for (const one of opened) if (one.status === 'fulfilled') clusters.#add(one.value);
       for (const one of opened) if (one.status === 'rejected') throw one.reason;
       return clusters;
@@ -83,7 +83,7 @@ export class Clusters implements AsyncDisposable {
     return [...this.#running.values()];
   }
 
-  /** The cluster for KMS keys, if there is one. */
+  /** The installation's own cluster, which holds KMS keys, if there is one. */
   get own(): RunningCluster | undefined {
     return this.all.find(({ record }) => record.origin === 'installation');
   }
@@ -92,7 +92,7 @@ export class Clusters implements AsyncDisposable {
     return this.#running.get(id as ClusterId);
   }
 
-  /** The cluster of an HSM. */
+  /** Finds the cluster that an HSM belongs to. */
   withHsm(hsm: string): RunningCluster | undefined {
     return this.all.find(({ members }) => members.some(({ id }) => id === hsm));
   }
@@ -104,7 +104,8 @@ export class Clusters implements AsyncDisposable {
   }
 
   /**
-   * @throws KeyspanError KeyspanRefused when `more` HSMs would exceed the limit of the installation
+   * @throws KeyspanError KeyspanRefused if `more` additional HSMs would exceed the installation's
+   * limit
    */
   checkRoom(more = 1): void {
     const max = LIMITS.hsms_per_installation_max;
@@ -115,7 +116,7 @@ export class Clusters implements AsyncDisposable {
     throw new KeyspanError('KeyspanRefused', sentence);
   }
 
-  /** Deletes a cluster without HSMs. */
+  /** Deletes a cluster, which must have no HSMs. */
   async erase(id: ClusterId): Promise<void> {
     const cluster = this.#running.get(id);
     if (!cluster) return;
@@ -134,7 +135,10 @@ export class Clusters implements AsyncDisposable {
 
 const WRITES_PER_COMMIT = 100;
 
-/** Deletes the cluster's record last, so that the deletion is repeated after a crash. */
+/**
+ * Deletes everything stored about a cluster. The cluster record goes last, so that the deletion is
+ * retried after a crash.
+ */
 async function eraseFacts(store: RunningClusterOptions['store'], id: ClusterId): Promise<void> {
   const prefixes = [
     KEYSPACE.ledger(id),
@@ -152,7 +156,7 @@ async function eraseFacts(store: RunningClusterOptions['store'], id: ClusterId):
   }
 }
 
-/** The members of a cluster for its description. */
+/** Builds the view of a cluster and its HSMs that descriptions are made from. */
 export const viewOf = ({ record, members }: RunningCluster): ClusterView => ({
   record,
   members: members.map(({ record: hsm, supervisor, isLeaving, isNew }) => ({

@@ -47,7 +47,7 @@ import { UserKeys } from './users/user-keys.js';
 import { UserTable } from './sessions/user-table.js';
 import { UserObjects } from './users/user-objects.js';
 
-/** The factor for the waiting time while too few HSMs serve for new keys. */
+/** How many times longer startup waits when too few HSMs are active to create keys. */
 const SCARCE_FACTOR = 3;
 
 export interface RunningClusterOptions {
@@ -55,23 +55,26 @@ export interface RunningClusterOptions {
   readonly store: Store;
   readonly secrets: Secrets;
   readonly log: Logger;
-  /** an HSM's state changed; undefined: it left the cluster */
+  /** called when an HSM's state changes; the state is undefined if the HSM left the cluster */
   readonly changed: (hsm: HsmId, state: HsmState | undefined) => void;
-  /** an HSM was repaired, or has unexpected copies */
+  /** called when an HSM was repaired or has unexpected copies */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
-  /** the time between rounds of repairs */
+  /** the time between repair rounds */
   readonly syncMs?: number | undefined;
   /** allow fault injection, for tests */
   readonly faults: boolean;
   /** opens the backup from which the cluster is restored */
   readonly openBackup: (id: BackupId) => Promise<OpenedBackup>;
-  /** an HSM joined or left, so a backup is due */
+  /** called when an HSM joins or leaves, which makes a backup due */
   readonly membersChanged: () => void;
   /** finds a free ENI */
   readonly freeEni: (taken: readonly Eni[]) => Promise<Eni>;
   /** shared with other clusters */
   readonly joinQueue?: KeyedMutex | undefined;
-  /** it holds keys of KMS, beside the installation's own cluster, whose backup it came from */
+  /**
+   * whether this cluster also holds KMS keys; it was restored from a backup of the installation's
+   * own cluster
+   */
   readonly holdsKmsKeys?: boolean | undefined;
 }
 
@@ -98,9 +101,9 @@ export class RunningCluster implements AsyncDisposable {
   readonly faults: FaultInjector | undefined;
   readonly #upkeep: Upkeep;
   readonly #age: StoreAge;
-  /** an HSM changed its state, or can hand over the masking keys */
+  /** notified when an HSM changes state or becomes able to hand over the masking keys */
   readonly #progress = new Condition();
-  /** the stamp of a store revision, for keys' records */
+  /** converts a store revision to a watermark, for key records */
   readonly stampAt: (revision: number) => number;
   #members: readonly Member[] = [];
   /** intents that an earlier daemon left in the store */
@@ -182,7 +185,7 @@ export class RunningCluster implements AsyncDisposable {
     const [hsms, ledger, kms] = await Promise.all([
       facts.hsms(),
       KeyLedger.open(options.store, id, (ids) => hear(ids)),
-      // a backup has the user with its password
+      // a cluster restored from a backup has the same KMS user and password as the original
       isForKms ? options.secrets.passwordOf(familyOf(record), USERS.kms) : null,
     ]);
     const cluster = new RunningCluster(options, { record, facts, ledger, kms });
@@ -199,7 +202,7 @@ export class RunningCluster implements AsyncDisposable {
     return this.#upkeep.leads();
   }
 
-  /** The current stamp of the store, for keys' records. */
+  /** The store's current watermark, for key records. */
   stamp(): Promise<number> {
     return this.#age.now();
   }
@@ -217,7 +220,10 @@ export class RunningCluster implements AsyncDisposable {
     return this.replicator.depth;
   }
 
-  /** Starts the HSMs that the operator wants to run, and kills leftover processes of the others. */
+  /**
+   * Starts the HSMs that the operator wants running, and kills any leftover processes of the
+   * others.
+   */
   async start(): Promise<void> {
     const { home } = this.#options;
     const resting = this.#members.filter(({ supervisor }) => supervisor.intent !== 'run');
@@ -229,11 +235,11 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   /**
-   * Waits until all HSMs serve that should run, or `settleMs` after enough do. Does not wait for
-   * HSMs that fail repeatedly. Returns also with too few HSMs for new keys, because existing keys
-   * can be used.
-   * @throws KeyspanError KeyspanDeadlineExceeded when no HSM serves by the deadline, KeyspanRefused
-   * when all fail repeatedly or `signal` is aborted
+   * Waits until every HSM that should be running is active, or for at most `settleMs` once enough
+   * are. HSMs that fail repeatedly are not waited for. It returns even if too few HSMs are active
+   * to create keys, because existing keys are still usable.
+   * @throws KeyspanError KeyspanDeadlineExceeded if no HSM is active by the deadline;
+   * KeyspanRefused if all fail repeatedly or `signal` is aborted
    */
   async ready(options: {
     timeoutMs: number;
@@ -250,7 +256,7 @@ export class RunningCluster implements AsyncDisposable {
       const isScarce = active < this.#record.availability;
       const isHopeless = ({ supervisor }: Member): boolean =>
         supervisor.failures >= HOPELESS_FAILURES;
-      // a cluster without its key must generate it, which needs enough HSMs
+      // a cluster that has no key yet must generate one, which requires enough HSMs
       if (active > 0 && !(isScarce && this.#record.clusterKey === null)) {
         if (wanted.every((member) => member.channel ?? isHopeless(member))) return;
         const patienceMs = isScarce ? SCARCE_FACTOR * settleMs : settleMs;
@@ -342,8 +348,9 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   /**
-   * Keeps copies of these keys on the HSMs when they are deleted, hidden from everybody.
-   * @returns ends it, so that they are destroyed
+   * Makes the HSMs hide their copies of these keys instead of destroying them when the keys are
+   * deleted.
+   * @returns a function that ends this, after which the hidden copies are destroyed
    */
   withhold(keys: ReadonlyMap<HsmKeyId, unknown>): () => void {
     const { snapshots } = this.replicator;
@@ -354,12 +361,12 @@ export class RunningCluster implements AsyncDisposable {
     };
   }
 
-  /** See Logins. */
+  /** See `Logins.login`. */
   login(...user: UserLogin): Promise<ClusterSession> {
     return this.logins.login(...user);
   }
 
-  /** See Logins. */
+  /** See `Logins.logout`. */
   logout(session: ClusterSession): void {
     this.logins.logout(session);
   }
@@ -369,19 +376,23 @@ export class RunningCluster implements AsyncDisposable {
     return this.#upkeep.check(repair);
   }
 
-  /** Whether an HSM answers requests. */
+  /** Whether any HSM is active. */
   get isServing(): boolean {
     return this.members.some(({ channel }) => channel !== undefined);
   }
 
-  /** The store is an old copy. Nothing is repaired or destroyed until the operator adopts it. */
+  /**
+   * Whether the store is an old copy. If so, nothing is repaired or destroyed until the operator
+   * adopts it.
+   */
   get isStoreBehind(): boolean {
     return this.#age.isBehind;
   }
 
   /**
-   * Adopts an old copy of the store. Keys that it does not know stay on the tokens as unknown. Its
-   * intents may have been committed later, so they are dropped without destroying copies.
+   * Adopts an old copy of the store. Keys missing from it stay on the tokens as unknown copies. Its
+   * intents may have been committed after the copy was made, so they are dropped without destroying
+   * any copies.
    */
   async adoptStore(): Promise<void> {
     for (const id of this.#leftIntents) await this.ledger.dropIntent(id);
@@ -393,8 +404,8 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   /**
-   * Abandons the intents of an earlier daemon. Not while the store is an old copy, because they may
-   * have been committed later.
+   * Abandons the intents that an earlier daemon left behind. Does nothing while the store is an old
+   * copy, because those intents may have been committed later.
    */
   async abandonLeftIntents(): Promise<void> {
     await this.#age.settled();
@@ -427,8 +438,8 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   /**
-   * Sets the state that the operator wants for an HSM. Stored first, so that it survives the
-   * daemon.
+   * Sets the state that the operator wants an HSM to be in. It is stored first, so that it survives
+   * a daemon restart.
    */
   async setIntent(id: string, intent: Intent): Promise<void> {
     const member = this.member(id);
@@ -444,7 +455,7 @@ export class RunningCluster implements AsyncDisposable {
     return await Promise.all(this.#members.map((member) => statusOf(member)));
   }
 
-  /** Writes the current stamp to all reachable tokens. */
+  /** Writes the current watermark to all reachable tokens. */
   async #noteAge(): Promise<void> {
     const reachable = this.#members.filter((member) => member.isReachable);
     const notes = Promise.allSettled(reachable.map((member) => this.#age.note(member)));
@@ -454,7 +465,7 @@ export class RunningCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#noteAge();
-    // repairs end when their channels close
+    // running repairs stop when their channels close
     const upkeep = this.#upkeep[Symbol.asyncDispose]();
     await Promise.all(this.#members.map(({ supervisor }) => supervisor[Symbol.asyncDispose]()));
     await upkeep;
@@ -462,7 +473,7 @@ export class RunningCluster implements AsyncDisposable {
   }
 }
 
-/** The number of consecutive failures after which an HSM is not waited for. */
+/** After this many consecutive failures, startup no longer waits for an HSM. */
 const HOPELESS_FAILURES = 3;
 
 const NO_NEW_KEYS = 'Masking keys are never made anew over a cluster that exists.';

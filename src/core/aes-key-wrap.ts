@@ -1,14 +1,16 @@
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { wipe } from './bytes.js';
 
-/** AES key wrap with padding (RFC 5649) with OpenSSL, for keys that are known to this process. */
+/**
+ * AES key wrap with padding (RFC 5649) using OpenSSL, for keys that this process holds in memory.
+ */
 
 /** The alternative initial value of RFC 5649. */
 const IV = Buffer.from('a65959a6', 'hex');
 
 const nameFor = (key: Uint8Array): string => `id-aes${key.length * 8}-wrap-pad`;
 
-/** @param key of 16, 24 or 32 bytes */
+/** @param key 16, 24 or 32 bytes */
 export function wrapPadded(key: Uint8Array, payload: Uint8Array): Buffer {
   const cipher = createCipheriv(nameFor(key), key, IV);
   return Buffer.concat([cipher.update(payload), cipher.final()]);

@@ -21,7 +21,7 @@ export function parseArn(text: string): Arn | undefined {
   return { partition, service, region, account, resource };
 }
 
-/** `name` of `arn:…:user/team/name`, and of paths. */
+/** Returns the part after the last slash of an ARN or path: `name` for `arn:…:user/team/name`. */
 export const lastPart = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 
 /** Whether `text` is an AWS account id: twelve digits. */

@@ -4,9 +4,9 @@ export class AssertionError extends Error {
 }
 
 /**
- * Checks an invariant. In an endpoint a failed assertion ends the connection, in an HSM the
- * process.
- * @throws AssertionError when `condition` is false
+ * Checks an invariant. A failed assertion closes the connection in an endpoint, and terminates the
+ * process in an HSM.
+ * @throws AssertionError if `condition` is false
  */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);

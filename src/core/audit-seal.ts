@@ -1,8 +1,8 @@
 /**
- * The audit log's hash chain. Each write ends with a seal: a line with the SHA-256 of all bytes
- * since the end of the previous seal (or the beginning of the file), up to and including its own
- * `,"hash":`. The hash of the previous seal is among these bytes. The last member of every line is
- * its sequence number, one more than that of the line before; a seal's hash follows it.
+ * The audit log's hash chain. Each write ends with a seal: a line that holds the SHA-256 of all
+ * bytes from the end of the previous seal (or the start of the file) up to and including its own
+ * `,"hash":`. Those bytes include the previous seal's hash. The last field of every line is its
+ * sequence number, one higher than the previous line's; only a seal's hash comes after it.
  */
 export interface ChainHead {
   /** the sequence number of the seal */
@@ -22,7 +22,7 @@ export interface Seal extends ChainHead {
 /** The beginning of the chain: the first seal has no predecessor. */
 export const CHAIN_BEGIN: ChainHead = { sequence: 0, hash: '' };
 
-/** Lines about the log itself begin with these; no other line does. */
+/** The prefixes of lines about the log itself. No other line starts with one of these. */
 export const SEAL_START = '{"event":"audit.seal",';
 export const CONTINUED_START = '{"event":"audit.continued",';
 export const RESUMED_START = '{"event":"audit.resumed",';
@@ -34,7 +34,7 @@ const HASH_BYTES = ',"hash":""}'.length + 64;
 const CONTINUED = /"previous":"([0-9a-f]{64})?","sequence":(\d{1,15})\}$/;
 const SEQUENCE = /,"sequence":(\d{1,15})(?:,"hash":"[0-9a-f]{64}")?\}$/;
 
-/** The seal's line up to its hash. */
+/** Formats a seal line up to its hash. */
 export function sealStart(seal: {
   readonly time: string;
   /** how many lines it covers */
@@ -47,12 +47,12 @@ export function sealStart(seal: {
   return `${SEAL_START}${about},"previous":"${previous}","sequence":${sequence}`;
 }
 
-/** The rest of the line, with its newline. */
+/** Formats the rest of a seal line, including the newline. */
 export const sealEnd = (hash: string): string => `,"hash":"${hash}"}\n`;
 
 /**
- * @param line without its newline
- * @returns undefined when the line is no seal
+ * @param line the line without its newline
+ * @returns undefined if the line is not a seal
  */
 export function readSeal(line: string): Seal | undefined {
   if (!line.startsWith(SEAL_START)) return undefined;
@@ -62,14 +62,17 @@ export function readSeal(line: string): Seal | undefined {
   return { sequence: Number(sequence), hash, previous, hashedBytes };
 }
 
-/** The last seal of the previous file, which the first line of a rotated file names. */
+/** Parses the first line of a file after a rotation, which names the previous file's last seal. */
 export function readContinued(line: string): ChainHead | undefined {
   if (!line.startsWith(CONTINUED_START)) return undefined;
   const [, hash = '', sequence] = CONTINUED.exec(line) ?? [];
   return sequence === undefined ? undefined : { sequence: Number(sequence) - 1, hash };
 }
 
-/** The sequence number of a line; undefined for a torn line, or one of a log without seals. */
+/**
+ * Parses a line's sequence number. Returns undefined for an incomplete line, or one from a log
+ * without seals.
+ */
 export function readSequence(line: string): number | undefined {
   const digits = SEQUENCE.exec(line)?.[1];
   return digits === undefined ? undefined : Number(digits);

@@ -17,7 +17,7 @@ export function equalConstantTime(a: Uint8Array, b: Uint8Array): boolean {
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** Standard base64 with padding (RFC 4648 §4); `undefined` when `text` is anything else. */
+/** Decodes standard base64 with padding (RFC 4648 §4). Returns `undefined` for any other input. */
 export function parseBase64(text: string): Uint8Array | undefined {
   return BASE64.test(text) ? Buffer.from(text, 'base64') : undefined;
 }

@@ -2,7 +2,7 @@ import type { Completion } from './completion.js';
 import type { Deadline } from './deadline.js';
 import type { HsmId } from './ids.js';
 
-/** What a caller asked KMS for. A vault that somebody else runs is told. */
+/** What a caller requested from KMS. It is passed on to vaults that a third party operates. */
 export interface CallPurpose {
   /** the action of the KMS API */
   readonly action: string;
@@ -13,14 +13,14 @@ export interface CallPurpose {
     | undefined;
 }
 
-/** One request while the daemon handles it. */
+/** The context of one request while the daemon handles it. */
 export interface Call {
   /** appears in logs, audit lines and errors */
   readonly requestId: string;
   readonly deadline: Deadline;
-  /** the HSM whose ENI received the request; it serves the request while it can */
+  /** the HSM whose ENI received the request, which is preferred for serving it */
   readonly entry?: HsmId;
-  /** set by KMS; absent for its own work */
+  /** set by KMS for callers' requests; absent for its background work */
   purpose?: CallPurpose;
   /** the HSM that served the request; set by the vault */
   servedBy?: HsmId;

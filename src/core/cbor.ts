@@ -1,11 +1,12 @@
 /**
  * The subset of CBOR (RFC 8949) that messages, records and stored values need: numbers, strings,
- * bytes, arrays, maps with string keys, true, false, null and undefined. Integer keys are written
- * from a Map and read as strings. A peer cannot make the decoder do work out of proportion to its
- * input: there are no shared values or classes, tags are accepted only before maps and short
- * integers, and the nesting is bounded. Full CBOR libraries act on tags with which a short message
- * takes minutes, so each message needed a check first; the two together took a quarter of a
- * request's time.
+ * bytes, arrays, maps with string keys, true, false, null and undefined. Integer keys can be
+ * written from a Map and are read back as strings.
+ *
+ * A peer cannot make the decoder do work out of proportion to the input: there are no shared values
+ * or classes, tags are accepted only on maps and short integers, and nesting is limited. Full CBOR
+ * libraries support tags that let a short message take minutes to decode, so each message had to be
+ * checked first, and checking plus decoding took a quarter of a request's time.
  */
 
 /** Maximum nesting of arrays and maps; Keyspan's own messages need five levels. */
@@ -20,8 +21,8 @@ const BREAK = 0xff;
 /** The tag that other encoders put before a JavaScript Map. */
 const MAP_TAG = 259;
 /**
- * Integers beyond 64 bits, up to this length in bytes: decoded, so that the request is refused for
- * its type.
+ * Integers wider than 64 bits are decoded up to a maximum length, so that the request fails with a
+ * type error instead of a parse error.
  */
 const BIG_INTEGER_TAG = 2;
 const BIG_NEGATIVE_TAG = 3;
@@ -39,7 +40,10 @@ export function decodeCborItem(bytes: Uint8Array): unknown {
   return item;
 }
 
-/** Decoded map keys by a hash of their bytes, since few distinct keys make up most messages. */
+/**
+ * A cached map key. Keys are cached by a hash of their bytes, because most messages use the same
+ * few.
+ */
 interface KnownName {
   readonly bytes: Uint8Array;
   readonly name: string;
@@ -91,7 +95,7 @@ class Reader {
 
   /**
    * Advances by `length` bytes.
-   * @returns the offset before
+   * @returns the previous offset
    */
   #skip(length: number): number {
     const start = this.at;
@@ -112,7 +116,7 @@ class Reader {
     return Number.isSafeInteger(value) ? value : this.#bytes.readBigUInt64BE(start);
   }
 
-  /** A length beyond the input fails later, as a truncated item. */
+  /** Reads a length. One that exceeds the input fails later as a truncated item. */
   #length(info: number): number {
     if (info === INDEFINITE) throw new Error('a length is missing');
     return Number(this.#argument(info));
@@ -180,7 +184,10 @@ class Reader {
     return String(name);
   }
 
-  /** Map keys are never secret, unlike values, so they may be cached. */
+  /**
+   * Reads a map key through the cache. Unlike values, keys are never secret, so caching them is
+   * safe.
+   */
   #knownName(length: number): string {
     const start = this.#skip(length);
     const bytes = this.#bytes;
@@ -243,21 +250,21 @@ function float16(bits: number): number {
 }
 
 const SCRATCH_BYTES = 32_768;
-/** spare room for a head and for small items, which are written without a bounds check */
+/** spare capacity for a head and small items, which are written without a bounds check */
 const MARGIN_BYTES = 16;
-/** Strings up to this length are first tried as ASCII, without a call out of JavaScript. */
+/** Strings up to this length are first tried as ASCII, which avoids a call into native code. */
 const ASCII_MAX_CHARS = 96;
 const SHORT_BYTES = 32;
 
 /**
- * Encodes items into its own buffer, which the next item overwrites: callers copy each item to its
- * output buffer, so encoding allocates nothing.
+ * Encodes items into an internal buffer, which the next item overwrites. Callers copy each item to
+ * their output buffer, so encoding allocates nothing.
  */
 export class CborWriter {
   #bytes: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #at = 0;
 
-  /** the buffer; it begins with the last item */
+  /** the internal buffer, which starts with the most recently written item */
   get bytes(): Buffer {
     return this.#bytes;
   }
@@ -267,7 +274,7 @@ export class CborWriter {
    * @throws TypeError for functions, symbols, dates and other unsupported values
    */
   write(item: unknown): number {
-    // a buffer that grew for one large item is not kept
+    // release a buffer that grew for one large item
     if (this.#bytes.length > 8 * SCRATCH_BYTES) this.#bytes = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
     this.#at = 0;
     this.#item(item, 0);
@@ -362,7 +369,7 @@ export class CborWriter {
     this.#at += this.#bytes.write(text, this.#at, 'utf8');
   }
 
-  /** @returns false, and writes nothing, when the text is not all ASCII */
+  /** @returns false, without writing anything, if the string is not all ASCII */
   #ascii(text: string, length: number): boolean {
     const start = this.#at;
     if (start + length + MARGIN_BYTES > this.#bytes.length) this.#grow(length + MARGIN_BYTES);
@@ -430,7 +437,10 @@ export class CborWriter {
   }
 }
 
-/** Whether an object is a plain one or an instance of an application's class, not a built-in. */
+/**
+ * Whether an object is a plain object or an instance of an application class, as opposed to a
+ * built-in type.
+ */
 function isRecord(item: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(item);
   if (prototype === Object.prototype || prototype === null) return true;
@@ -440,8 +450,8 @@ function isRecord(item: object): boolean {
 const writer = new CborWriter();
 
 /**
- * Encodes one item into its own buffer.
- * @throws TypeError as `CborWriter.write`
+ * Encodes one item into a new buffer.
+ * @throws TypeError for unsupported values, like `CborWriter.write`
  */
 export function encodeCborItem(item: unknown): Buffer {
   const length = writer.write(item);

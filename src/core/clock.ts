@@ -1,34 +1,37 @@
 /**
- * Three clocks (src/ARCHITECTURE.md, "Promises"). Whatever needs the time gets them passed in;
- * nothing else reads it.
+ * Keyspan's three clocks (src/ARCHITECTURE.md, "Promises"). Code that needs the time receives a
+ * Clock and never reads the system time directly.
  */
 export interface Clock {
   /**
-   * Civil time in milliseconds since 1970: deletion, expiry, rotation, backups, policy dates. The
-   * operator can move it.
+   * Simulated time in milliseconds since 1970, used for deletion, expiry, rotation, backups and
+   * dates in policies. The operator can move it.
    */
   civil(): number;
   /** Real time in milliseconds since 1970, for signatures and certificates. */
   wire(): number;
-  /** Monotonic time in milliseconds from an arbitrary start: deadlines, lockouts, sessions. */
+  /**
+   * Monotonic time in milliseconds from an arbitrary origin, used for deadlines, lockouts and
+   * sessions.
+   */
   monotonic(): number;
 }
 
-/** Milliseconds, with fractions, of a clock that never goes back. */
+/** Reads the monotonic clock, in fractional milliseconds. */
 export const monotonic = (): number => performance.now();
 
-/** As `monotonic`, but with the same origin in all threads of the process. */
+/** Like `monotonic`, but with the same origin in all threads of the process. */
 export const monotonicOfProcess = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 /** The machine's clocks. */
 export const systemClock = (): Clock => new MovableClock();
 
-/** The machine's clocks, with an adjustable civil time. */
+/** The machine's clocks, with an adjustable simulated time. */
 export class MovableClock implements Clock {
   readonly #listeners = new Set<() => void>();
   #offsetMs: number;
 
-  /** @param offsetMs how far civil time is ahead of the machine's clock */
+  /** @param offsetMs how far simulated time is ahead of the machine's clock */
   constructor(offsetMs = 0) {
     this.#offsetMs = offsetMs;
   }
@@ -45,12 +48,12 @@ export class MovableClock implements Clock {
     return monotonic();
   }
 
-  /** how far civil time is ahead of the machine's clock, in milliseconds */
+  /** how far simulated time is ahead of the machine's clock, in milliseconds */
   get offsetMs(): number {
     return this.#offsetMs;
   }
 
-  /** Sets the offset of civil time and notifies the listeners. */
+  /** Sets the offset of the simulated clock and notifies the listeners. */
   move(offsetMs: number): void {
     if (offsetMs === this.#offsetMs) return;
     this.#offsetMs = offsetMs;

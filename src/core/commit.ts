@@ -1,7 +1,7 @@
 /**
- * The parts of a conditional commit (src/ARCHITECTURE.md, "Promises"). They are in core because a
- * vault returns a part that its caller completes: one commit then makes an HSM key live together
- * with the KMS key that refers to it.
+ * The parts of a conditional commit (src/ARCHITECTURE.md, "Promises"). These types are in core
+ * because a vault returns a part that its caller adds to, so that a single commit makes an HSM key
+ * live and stores the KMS key that refers to it.
  */
 
 /** A precondition: the key still has this mod-revision, or is still absent (`null`). */
@@ -25,7 +25,7 @@ export interface Delete {
 
 export type Write = Put | Delete;
 
-/** If all compares hold, all writes are made; otherwise none. */
+/** If all compares hold, all writes are applied; otherwise none are. */
 export interface CommitPart {
   readonly compares: readonly Compare[];
   readonly writes: readonly Write[];

@@ -1,12 +1,12 @@
 import type { CommitPart } from './commit.js';
 
-/** What is needed to repeat the answer to a request: a few names and numbers, no secrets. */
+/** The data needed to rebuild the response to a request: a few names and numbers, never secrets. */
 export type CompletionResult = Readonly<Record<string, string | number>>;
 
 /**
- * Makes a request idempotent: the commit that performs it also records that it was performed. A
- * client that got no answer sends the request again, perhaps to a restarted daemon, and gets the
- * answer without the work being repeated.
+ * Makes a request idempotent: the commit that performs the request also records that it was
+ * performed. A client that got no response can resend the request, even to a restarted daemon, and
+ * gets the response without the work being repeated.
  */
 export interface Completion {
   /**
@@ -15,16 +15,19 @@ export interface Completion {
    */
   readonly result: CompletionResult | undefined;
   /**
-   * The part that records the request, to be added to the commit that performs it.
-   * @throws KeyspanError VaultBusy when the same request was performed just now: retry to get its
-   * answer
+   * Returns the part that records the request, to be added to the commit that performs it.
+   * @throws KeyspanError VaultBusy if the same request has only just been performed; a retry gets
+   * its response
    */
   part(result: CompletionResult): CommitPart;
 }
 
 const NOTHING: CommitPart = { compares: [], writes: [] };
 
-/** The part that records the request of a call; empty when the call has no idempotency token. */
+/**
+ * Returns the commit part that records a call's request, or an empty part if the call has no
+ * idempotency token.
+ */
 export const completionPart = (
   { completion }: { readonly completion?: Completion | undefined },
   result: CompletionResult = {},

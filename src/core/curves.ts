@@ -25,18 +25,18 @@ export const CURVES: Readonly<Record<Curve, CurveFacts>> = {
   secp384r1: curve('secp384r1', '06052b81040022', 48),
   secp256k1: curve('secp256k1', '06052b8104000a', 32),
   secp521r1: curve('secp521r1', '06052b81040023', 66),
-  // SoftHSM's form: the curve's name as a PrintableString
+  // SoftHSM's encoding: the curve's name as a PrintableString
   ed25519: curve('ed25519', '130c656477617264733235353139', 32),
 };
 export const CURVE_NAMES = Object.keys(CURVES) as readonly Curve[];
 
 export const isCurve = (name: string): name is Curve => Object.hasOwn(CURVES, name);
 
-/** The curve with this name in node:crypto. */
+/** Finds a curve by its node:crypto name. */
 export const curveNamed = (openssl: string | undefined): Curve | undefined =>
   CURVE_NAMES.find((name) => CURVES[name].openssl === openssl);
 
-/** The ECDSA curve with this name in node:crypto. */
+/** Finds an ECDSA curve by its node:crypto name. */
 export function ecCurveNamed(openssl: string | undefined): EcCurve | undefined {
   const name = curveNamed(openssl);
   return name === 'ed25519' ? undefined : name;

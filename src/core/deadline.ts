@@ -2,8 +2,8 @@ import { monotonic } from './clock.js';
 import { KeyspanError, type ErrorCode } from './errors.js';
 
 /**
- * A point in monotonic time, in milliseconds. A plain number, so that a request in flight costs no
- * timer.
+ * A point in monotonic time, in milliseconds. It is a plain number so that a request in flight
+ * needs no timer.
  */
 export type Deadline = number;
 
@@ -12,8 +12,8 @@ export const remainingMs = (deadline: Deadline): number => deadline - monotonic(
 export const hasPassed = (deadline: Deadline): boolean => monotonic() >= deadline;
 
 /**
- * Waits for `promise` until `deadline`. This does not cancel the work behind it: pass the deadline
- * on.
+ * Waits for `promise` until `deadline`. This does not cancel the underlying work, so pass the
+ * deadline on to it as well.
  * @throws KeyspanError with `code` when the deadline passes
  */
 export async function within<T>(

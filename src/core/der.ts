@@ -8,14 +8,14 @@ export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Buffer.from([tag, ...size]), ...parts.map(asBuffer)]);
 }
 
-/** An OBJECT IDENTIFIER, from the hexadecimal form of its value. */
+/** Encodes an OBJECT IDENTIFIER whose value is given in hex. */
 export const objectId = (hex: string): Buffer => der(0x06, Buffer.from(hex, 'hex'));
 export const sequence = (...parts: readonly Uint8Array[]): Buffer => der(0x30, ...parts);
 /** A BIT STRING of whole bytes. */
 export const bitString = (value: Uint8Array): Buffer => der(0x03, Buffer.of(0), value);
 export const octetString = (value: Uint8Array): Buffer => der(0x04, value);
 
-/** A text with DER in base64 (RFC 7468). */
+/** Encodes DER as PEM (RFC 7468). */
 export function pemOf(label: string, content: Uint8Array): string {
   const lines = asBuffer(content)
     .toString('base64')
@@ -23,11 +23,11 @@ export function pemOf(label: string, content: Uint8Array): string {
   return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`;
 }
 
-/** The opposite of `pemOf`, for a text that this code wrote. */
+/** The inverse of `encodePem`. Use it only for PEM that this code wrote. */
 export const contentOfPem = (pem: string): Buffer =>
   Buffer.from(pem.replaceAll(/^-----.*-----$/gm, ''), 'base64');
 
-/** The elements in a well-formed element, each with its header. */
+/** Splits a well-formed element into its child elements, each including its header. */
 export function elementsOf(element: Uint8Array): Buffer[] {
   const bytes = asBuffer(element);
   const found: Buffer[] = [];
@@ -47,7 +47,7 @@ export function valueStart(bytes: Uint8Array, at: number): number {
   return at + 2 + (length < 0x80 ? 0 : length & 0x7f);
 }
 
-/** The shortest form of a positive number. */
+/** Encodes a positive number as an INTEGER of minimal length. */
 function integer(value: Buffer): Buffer {
   let from = 0;
   while (from < value.length - 1 && value[from] === 0) from += 1;
@@ -57,8 +57,8 @@ function integer(value: Buffer): Buffer {
 }
 
 /**
- * An ECDSA signature in DER, `SEQUENCE { r INTEGER, s INTEGER }` (RFC 3279, 2.2.3), from r and s,
- * each as long as a coordinate.
+ * Converts an ECDSA signature from r and s, each as long as a coordinate, to DER: `SEQUENCE { r
+ * INTEGER, s INTEGER }` (RFC 3279, 2.2.3).
  */
 export function ecdsaToDer(signature: Uint8Array): Buffer {
   const half = signature.length / 2;
@@ -67,9 +67,9 @@ export function ecdsaToDer(signature: Uint8Array): Buffer {
 }
 
 /**
- * The opposite of `ecdsaToDer`.
+ * The inverse of `ecdsaToDer`.
  * @param bytes the length of a coordinate
- * @returns undefined unless the signature is in DER, whole, and fits the curve
+ * @returns undefined unless the signature is complete, valid DER and fits the curve
  */
 export function ecdsaFromDer(signature: Uint8Array, bytes: number): Buffer | undefined {
   const given = asBuffer(signature);
@@ -83,6 +83,6 @@ export function ecdsaFromDer(signature: Uint8Array, bytes: number): Buffer | und
     digits.copy(all, (part + 1) * bytes - digits.length);
     at = end;
   }
-  // DER has one form for each signature
+  // DER has exactly one encoding for each signature, so re-encoding validates it
   return ecdsaToDer(all).equals(given) ? all : undefined;
 }

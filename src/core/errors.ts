@@ -1,8 +1,8 @@
 /**
- * Every error code of Keyspan. Codes are stable, since clients compare them; the message is public
- * and the cause is for the log only. Codes of AWS APIs are spelled as AWS spells them. Codes of an
- * HSM begin with `Hsm`, of a vault with `Vault`, of the store with `Store`, and of this
- * installation with `Keyspan`.
+ * All of Keyspan's error codes. Codes are stable because clients compare them. An error's message
+ * is public, while its cause is only logged. AWS API codes are spelled as AWS spells them. HSM
+ * codes begin with `Hsm`, vault codes with `Vault`, store codes with `Store`, and installation
+ * codes with `Keyspan`.
  */
 export const ERRORS = {
   // AWS: common to all services
@@ -88,7 +88,7 @@ export const ERRORS = {
   XksProxyUriUnreachableException:
     'the external key store proxy cannot be reached, or all its key managers are unavailable',
   XksProxyVpcEndpointServiceNotFoundException: 'there are no VPC endpoint services',
-  // HSM: what an HSM's authority answers
+  // HSM: errors returned by an HSM's authority
   HsmAlreadyExists: 'the HSM already has a user or key with this name',
   HsmAttributeRefused: 'a key attribute cannot have this value',
   HsmBadFrame: 'the frame is malformed',
@@ -116,7 +116,7 @@ export const ERRORS = {
   HsmUsageRefused: "the key's attributes do not allow this",
   HsmUserLocked: 'the user is locked after too many wrong passwords',
   HsmUserNotFound: 'unknown user',
-  // vault: what a vault answers to KMS
+  // vault: errors that a vault returns to KMS
   VaultBusy: 'the queues of all HSMs are full',
   VaultDataInvalid: 'the data or its authentication tag is wrong',
   VaultKeyMissing: 'no HSM holds this key',
@@ -135,7 +135,7 @@ export const ERRORS = {
   StoreSessionLost: 'the store session ended, and its entries were deleted',
   StoreTooLarge: 'a key, a value or a commit exceeds its limit',
   StoreVersion: 'the store was written by a newer version of Keyspan',
-  // this installation
+  // the installation
   KeyspanBackupRefused: 'the backup is truncated, altered, or encrypted with another key',
   KeyspanConfig: 'the configuration or the home cannot be used',
   KeyspanConnection: 'the connection failed or was lost',
@@ -148,7 +148,10 @@ export const ERRORS = {
 
 export type ErrorCode = keyof typeof ERRORS;
 
-/** An expected failure: a stable code, a message for the caller, and a cause for the log only. */
+/**
+ * An expected failure, with a stable code, a message for the caller, and a cause that is only
+ * logged.
+ */
 export class KeyspanError extends Error {
   override readonly name = 'KeyspanError';
   readonly code: ErrorCode;
@@ -164,10 +167,10 @@ export function isKeyspanError(value: unknown, code?: ErrorCode): value is Keysp
   return value instanceof KeyspanError && (code === undefined || value.code === code);
 }
 
-/** Whether a code is only for the log: callers of an AWS API never see it. */
+/** Whether a code is only for the log and is never shown to callers of an AWS API. */
 export const isInternal = (code: ErrorCode): boolean => /^(Hsm|Vault|Store|Keyspan)/.test(code);
 
-/** Whether `code` is in the table. Codes that a peer sent are checked with this. */
+/** Whether `code` is a known error code. Use it to validate codes received from a peer. */
 export function isErrorCode(code: unknown): code is ErrorCode {
   return typeof code === 'string' && Object.hasOwn(ERRORS, code);
 }

@@ -3,9 +3,9 @@ export type FaultAction =
   | { readonly do: 'delay'; readonly ms: number }
   /** `ckr`: the name of a PKCS#11 return value, as if the token had returned it */
   | { readonly do: 'error'; readonly ckr: string }
-  /** the operation is never answered */
+  /** the operation never gets a response */
   | { readonly do: 'drop' }
-  /** kill -9 of the process */
+  /** the process is killed with SIGKILL */
   | { readonly do: 'crash' };
 
 export interface FaultRule {
@@ -13,7 +13,7 @@ export interface FaultRule {
   readonly operation: string;
   /** before the work, or between the token's work and the reply */
   readonly when: 'before' | 'after';
-  /** the first match that triggers it, from 1 */
+  /** the first match that triggers it, counting from 1 */
   readonly nth: number;
   /** how many times it triggers */
   readonly times: number;
@@ -33,7 +33,10 @@ export interface ListedFault extends FaultRule {
   readonly seen: number;
 }
 
-/** The pending faults of one process. It only decides and counts. */
+/**
+ * The pending faults of one process. This class only matches and counts; the caller carries out the
+ * action.
+ */
 export class FaultRules {
   #armed: Armed[] = [];
   #nextId = 1;
@@ -53,7 +56,7 @@ export class FaultRules {
     this.#armed = [];
   }
 
-  /** Returns the fault for this operation, if any, and removes a rule that is used up. */
+  /** Returns the fault for this operation, if any, and removes the rule once it is used up. */
   take(operation: string, when: FaultRule['when']): FaultAction | undefined {
     let match: Armed | undefined;
     for (const armed of this.#armed) {
@@ -63,7 +66,8 @@ export class FaultRules {
       if (armed.seen >= rule.nth) match ??= armed;
     }
     if (!match) return undefined;
-    // a rule that lost to an earlier one still triggers `times` times
+    // count only the rule that fires, so that one shadowed by an earlier rule still triggers
+    // `times` times
     match.triggered += 1;
     const { rule, triggered } = match;
     if (triggered >= rule.times) this.#armed = this.#armed.filter((other) => other !== match);

@@ -8,9 +8,9 @@ interface HashFacts {
   readonly bytes: number;
   /** the bytes before the digest in a DigestInfo (RFC 8017, 9.2) */
   readonly prefix: Buffer;
-  /** CKG_MGF1_ */
+  /** the CKG_MGF1_ constant */
   readonly mgf: number;
-  /** CKD_ of a key derivation function (ANSI X9.63) */
+  /** the CKD_ constant of the key derivation function (ANSI X9.63) */
   readonly kdf: number;
   /** CKM_ numbers of the digest itself and of mechanisms that hash their input with it */
   readonly digest: number;
@@ -20,7 +20,7 @@ interface HashFacts {
   readonly hmac: number;
   /** a truncated HMAC */
   readonly hmacGeneral: number;
-  /** HashML-DSA, which SHA-1 is too weak for */
+  /** HashML-DSA; absent for SHA-1, which is too weak for it */
   readonly mlDsa?: number;
 }
 
@@ -99,18 +99,18 @@ const BY_DIGEST = named('digest');
 const BY_MGF = named('mgf');
 const BY_KDF = named('kdf');
 
-/** The hash of a digest's CKM_ number. */
+/** Finds a hash by the CKM_ number of its digest mechanism. */
 export const hashNamed = (digest: number | undefined): HashName | undefined =>
   BY_DIGEST.get(digest);
-/** The hash of a CKG_MGF1_ function. */
+/** Finds the hash that a CKG_MGF1_ function uses. */
 export const hashOfMgf = (mgf: number | undefined): HashName | undefined => BY_MGF.get(mgf);
-/** The hash of a CKD_ function. */
+/** Finds the hash that a CKD_ function uses. */
 export const hashOfKdf = (kdf: number): HashName | undefined => BY_KDF.get(kdf);
 
 /** The object identifier of a hash in DER. */
 export function oidOf(hash: HashName): Buffer {
   const { prefix: info } = HASHES[hash];
-  // after the tags and lengths of the DigestInfo and its AlgorithmIdentifier
+  // skip the tags and lengths of the DigestInfo and its AlgorithmIdentifier
   return info.subarray(4, 6 + (info[5] ?? 0));
 }
 

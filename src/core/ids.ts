@@ -7,7 +7,10 @@ type Branded<Name extends string> = string & { readonly [brand]: Name };
 export type ClusterId = Branded<'ClusterId'>;
 /** `hsm-` and 11 characters of [2-7a-z] (CloudHSM V2 API, HsmId) */
 export type HsmId = Branded<'HsmId'>;
-/** 32 hex digits: one attempt to create a key, the same on every HSM, never reused */
+/**
+ * 32 hex digits. It identifies one attempt to create a key, is the same on every HSM, and is never
+ * reused.
+ */
 export type HsmKeyId = Branded<'HsmKeyId'>;
 /** A UUID, the last part of a KMS key's ARN (`mrk-` and 32 hex digits for multi-Region keys) */
 export type KmsKeyId = Branded<'KmsKeyId'>;
@@ -22,7 +25,8 @@ export type BootId = Branded<'BootId'>;
 /** `backup-` and 11 characters of [2-7a-z] (CloudHSM V2 API, BackupId) */
 export type BackupId = Branded<'BackupId'>;
 /**
- * 32 hex digits: the three masking keys that a cluster shares with those restored from its backups
+ * 32 hex digits. It identifies the three masking keys that a cluster shares with the clusters
+ * restored from its backups.
  */
 export type MaskingKeyId = Branded<'MaskingKeyId'>;
 
@@ -47,7 +51,7 @@ export const newHsmId = (): HsmId => `hsm-${base32(11)}` as HsmId;
 export const newBackupId = (): BackupId => `backup-${base32(11)}` as BackupId;
 export const newHsmKeyId = (): HsmKeyId => randomBytes(16).toString('hex') as HsmKeyId;
 export const newKmsKeyId = (): KmsKeyId => randomUUID() as string as KmsKeyId;
-/** 32 hex digits of a UUID, as at AWS */
+/** `mrk-` and the 32 hex digits of a UUID, as on AWS */
 export const newMultiRegionKeyId = (): KmsKeyId =>
   `${MULTI_REGION}${randomUUID().replaceAll('-', '')}` as KmsKeyId;
 export const newMaterialId = (): MaterialId => randomBytes(32).toString('hex') as MaterialId;
@@ -56,7 +60,7 @@ export const newKeyStoreId = (): KeyStoreId =>
   `cks-${randomBytes(9).toString('hex').slice(0, 17)}` as KeyStoreId;
 export const newBootId = (): BootId => randomBytes(16).toString('hex') as BootId;
 export const newMaskingKeyId = (): MaskingKeyId => randomBytes(16).toString('hex') as MaskingKeyId;
-/** `eni-` and 17 hex digits, as EC2 writes it */
+/** `eni-` and 17 hex digits, as in EC2 */
 export const newEniId = (): string => `eni-${randomBytes(9).toString('hex').slice(0, 17)}`;
 /** An IAM id: a prefix of four letters for its type, then [A-Z2-7] */
 const iamId = (kind: string, length: number): string => kind + base32(length).toUpperCase();
@@ -70,7 +74,7 @@ export const newAccessKeyId = (): string => iamId('AKIA', 16);
 export const newSessionKeyId = (): string => iamId('ASIA', 16);
 /** The access key id of an external key store: 20 to 30 characters of [A-Z2-7]. */
 export const newXksAccessKeyId = (): string => base32(26).toUpperCase();
-/** 40 characters of base64, as AWS's secret access keys are */
+/** 40 base64 characters, like AWS's secret access keys */
 export const newSecretAccessKey = (): string => randomBytes(30).toString('base64');
 /** The UUID of one request, as in AWS's `x-amzn-RequestId` */
 export const newRequestId = (): string => randomUUID();

@@ -1,5 +1,6 @@
 /**
- * Every limit of Keyspan (src/ARCHITECTURE.md, "Promises"). The unit is the last part of the name.
+ * All of Keyspan's limits (src/ARCHITECTURE.md, "Promises"). The last part of each name is its
+ * unit.
  */
 export const LIMITS = {
   // HSM frames
@@ -9,9 +10,12 @@ export const LIMITS = {
   channel_inflight_max: 4_096,
   hsm_connections_max: 256,
   batch_frames_max: 12,
-  /** answers wait for the rest of their batch this long, and for the operation that runs then */
+  /**
+   * how long responses wait for the rest of their batch, plus the time to finish the operation
+   * running then
+   */
   answer_hold_ms: 4,
-  /** requests of KMS in flight at one HSM before the next HSM gets any */
+  /** KMS requests in flight at one HSM before the next HSM gets any */
   vault_inflight_per_hsm_max: 32,
   batch_messages_max: 32,
   hsm_sessions_max: 4_096,
@@ -24,28 +28,28 @@ export const LIMITS = {
   hsm_hash_concurrent_max: 4,
   hsm_record_max_bytes: 4_096,
   hsm_data_max_bytes: 16_384,
-  /** a masked key between HSMs: its record, and the wrapped key or a reference to it */
+  /** a masked key sent between HSMs: its record, plus the wrapped key or a reference to it */
   masked_max_bytes: 40_960,
   hsm_random_max_bytes: 1_024,
   hsm_token_sessions_max: 64,
-  /** user changes run one after the other */
+  /** user changes run one at a time, and this many may wait */
   user_changes_waiting_max: 1_024,
-  /** quorum tokens that an HSM keeps; expired ones are removed when it is full */
+  /** quorum tokens per HSM; expired ones are removed when the limit is reached */
   quorum_tokens_max: 1_024,
   quorum_token_ttl_ms: 600_000,
-  /** used second factors, remembered against replay */
+  /** used MFA tokens that are remembered to prevent replay */
   mfa_tokens_used_max: 4_096,
-  /** M of M-of-N, and the signatures of one approval */
+  /** the largest M in M-of-N, and the most signatures in one approval */
   quorum_approvals_max: 8,
-  /** session keys of one session; each is on one HSM */
+  /** session keys per session; each exists on one HSM */
   session_keys_max: 1_024,
-  /** key references that a daemon reserves at once */
+  /** key references that a daemon reserves at a time */
   key_references_block: 64,
-  /** key references that a login caches */
+  /** key references cached per login */
   key_names_max: 8_192,
-  /** a new key waits this long for the HSMs beyond those that it needs */
+  /** how long creating a key waits for the remaining HSMs once enough have it */
   key_settle_ms: 2_000,
-  /** RSA keys take up to seconds */
+  /** generating an RSA key can take seconds */
   key_generation_timeout_ms: 30_000,
   hsm_hot_secrets_max: 256,
   attribute_value_max_chars: 1_024,
@@ -55,28 +59,39 @@ export const LIMITS = {
   token_disk_reserve_files: 64,
   /** the share of its time that an HSM may spend on noting the files of new objects */
   token_scan_time_share: 0.02,
-  /** for a new home: the tokens, keys and logs of the first hours */
+  /** free space for a new home: enough for the tokens, keys and logs of the first few hours */
   home_disk_reserve_bytes: 8 << 20,
   start_disk_reserve_bytes: 256 << 10,
   hsm_inventory_page_max: 2_000,
   request_id_max_chars: 64,
   // supervision of HSM processes
-  /** how often the daemon looks at an HSM's process */
+  /** how often the daemon checks an HSM's process */
   heartbeat_interval_ms: 100,
-  /** for an HSM whose process /proc shows; others send one in each interval */
+  /**
+   * the heartbeat interval of an HSM that the daemon can watch through /proc; others send a
+   * heartbeat every heartbeat_interval_ms
+   */
   heartbeat_slow_ms: 1_000,
   heartbeat_missed_ms: 600,
-  /** from when an HSM listens; its heartbeat thread starts after the other threads */
+  /**
+   * counted from when an HSM starts listening, because its heartbeat thread starts after the other
+   * threads
+   */
   heartbeat_begin_ms: 1_000,
   heartbeat_first_ms: 2_000,
-  /** for an HSM that gets no CPU time while others answer, which then do its work */
+  /**
+   * applies to an HSM that gets no CPU time while others are responsive and can take over its work
+   */
   heartbeat_starved_max_ms: 5_000,
-  /** whoever waits for an HSM hears of its progress at once, and of all else within this time */
+  /**
+   * code that waits for an HSM is notified of its progress immediately, and rechecks everything
+   * else this often
+   */
   hsm_recheck_ms: 100,
   hsm_busy_max_ms: 15_000,
   hsm_start_timeout_ms: 20_000,
   hsm_stop_timeout_ms: 3_000,
-  /** on an overloaded machine */
+  /** the stop timeout on an overloaded machine */
   hsm_stop_busy_max_ms: 12_000,
   hung_restart_ms: 10_000,
   fault_delay_max_ms: 600_000,
@@ -84,10 +99,10 @@ export const LIMITS = {
   restart_backoff_first_ms: 100,
   restart_backoff_max_ms: 10_000,
   hsms_per_cluster_max: 28,
-  /** each is a process of this machine */
+  /** each HSM is a process on this machine */
   hsms_per_installation_max: 64,
   subnets_per_cluster_max: 10,
-  /** without any copied key */
+  /** how long a joining HSM may go without receiving a key */
   join_timeout_ms: 60_000,
   repair_interval_ms: 30_000,
   store_compare_wait_ms: 3_000,
@@ -101,16 +116,19 @@ export const LIMITS = {
   check_keys_listed_max: 100,
   discard_keys_max: 1_000,
   backup_batch_keys_max: 32,
-  /** an HSM ends a batch of keys at this size */
+  /** an HSM closes a batch of keys when it reaches this size */
   backup_batch_max_bytes: 524_288,
   backup_file_max_bytes: 512 << 20,
-  /** per cluster; the oldest backup that may expire is deleted before a new one */
+  /**
+   * per cluster; at the limit, the oldest backup that is allowed to expire is deleted before a new
+   * one is taken
+   */
   backups_per_cluster_max: 1_000,
   backup_poll_interval_ms: 5_000,
   /** a cluster is backed up after this long without a change */
   backup_quiet_ms: 1_000,
   backup_quiet_poll_ms: 200,
-  /** a cluster whose HSMs are still joining is backed up without them after this long */
+  /** after this long, a cluster is backed up without waiting for HSMs that are still joining */
   backup_joining_wait_ms: 30_000,
   backup_retry_first_ms: 1_000,
   backup_retry_max_ms: 300_000,
@@ -133,7 +151,7 @@ export const LIMITS = {
   close_grace_ms: 2_000,
   idempotency_entries_max: 10_000,
   idempotency_ttl_ms: 600_000,
-  /** how often expired entries in the store are removed */
+  /** how often expired idempotency records are removed from the store */
   idempotency_sweep_ms: 60_000,
   admin_body_max_bytes: 1 << 20,
   admin_connections_max: 1_024,
@@ -151,45 +169,45 @@ export const LIMITS = {
   /** data per frame to an HSM */
   p11_chunk_max_bytes: 983_040,
   p11_aad_max_bytes: 16_384,
-  /** each part of the data from which a key is derived */
+  /** each piece of input data for a key derivation */
   p11_kdf_data_max_bytes: 16_384,
-  /** all attributes that are stored as given */
+  /** the total size of the attributes that are stored verbatim */
   p11_extra_max_bytes: 2_048,
-  /** a certificate, a data object */
+  /** a certificate or data object */
   p11_object_max_bytes: 32_768,
   p11_object_page_max: 500,
-  /** object descriptions per frame */
+  /** the size of the object descriptions in one frame */
   p11_page_max_bytes: 786_432,
   /** multi-part digests and MACs per login and HSM, and in total */
   p11_streams_max: 64,
   p11_streams_total_max: 1_024,
-  /** MACs; each occupies a session of the token */
+  /** multi-part MACs, each of which occupies a token session */
   p11_mac_streams_max: 32,
   /** a user's object catalog is kept this long for the next connection */
   p11_catalog_idle_ms: 60_000,
   p11_connections_max: 512,
-  /** of one login on one HSM */
+  /** direct uses per login and HSM */
   direct_uses_max: 1_024,
   direct_ticket_chars: 32,
-  /** of a socket's path (sockaddr_un) */
+  /** the length of a socket path (sockaddr_un) */
   direct_path_max_bytes: 108,
-  /** an application repeats an operation so often before it asks for a way past the daemon */
+  /** how often an application repeats an operation before it requests a direct HSM connection */
   direct_after_uses: 8,
-  /** bytes under way to an application on another machine, and from it */
+  /** bytes in flight in each direction to a remote application */
   p11_window_bytes: 1 << 20,
-  /** objects that `pkcs11 show` lists, for each token */
+  /** objects that `pkcs11 show` lists per token */
   p11_shown_objects_max: 10_000,
-  /** how long a module may take that is examined */
+  /** how long examining a module may take */
   p11_examination_timeout_ms: 120_000,
-  /** how long an application on another machine may take to connect to another ENI */
+  /** how long a remote application may take to reconnect to another ENI */
   p11_resume_timeout_ms: 30_000,
   p11_sessions_max: 1_024,
   /** pending calls per connection */
   p11_inflight_max: 1_024,
   p11_inflight_max_bytes: 64 << 20,
-  /** input that a multi-part operation keeps, to restart on another HSM */
+  /** input that a multi-part operation retains so that it can restart on another HSM */
   p11_replay_max_bytes: 16 << 20,
-  /** all operations of a connection */
+  /** the total input of all operations on one connection */
   p11_connection_input_max_bytes: 64 << 20,
   p11_random_max_bytes: 1 << 20,
   // AWS endpoint
@@ -201,28 +219,30 @@ export const LIMITS = {
   aws_keep_alive_ms: 30_000,
   public_file_max_bytes: 1 << 20,
   signature_skew_max_ms: 300_000,
-  /** parsed credentials, dates and lists of signed headers */
+  /** cache size for parsed credentials, dates and lists of signed headers */
   signing_cache_max: 64,
   signing_keys_max: 32,
-  /** for a signature in the query string */
+  /** the longest validity of a presigned URL */
   presigned_max_s: 604_800,
   /** parameters per request of the Query protocol */
   query_parameters_max: 1_000,
   // XKS proxy
   xks_tenants_max: 256,
-  /** valid at the same time, so that a store can change to the next one */
+  /** credentials valid at the same time, so that a key store can rotate to the next one */
   xks_credentials_max: 2,
   xks_policy_max_chars: 32_768,
-  /** twice what the specification asks for, with four ARNs */
+  /** twice what the specification requires, including four ARNs */
   xks_body_max_bytes: 65_536,
   xks_connections_max: 1_024,
-  /** requests in progress; more are refused at once, because KMS waits for 250 ms */
+  /**
+   * requests in progress; additional ones are rejected immediately, because KMS waits only 250 ms
+   */
   xks_inflight_max: 512,
   /** KMS keeps connections open between requests */
   xks_keep_alive_ms: 120_000,
-  /** the test of an HSM, within the 250 ms that KMS waits */
+  /** the timeout of an HSM health check, which must fit in the 250 ms that KMS waits */
   xks_health_timeout_ms: 150,
-  /** a result of these tests is repeated for so long */
+  /** how long the result of a health check is reused */
   xks_health_age_ms: 2_000,
   // IAM and STS (their quotas)
   iam_users_max: 5_000,
@@ -233,17 +253,17 @@ export const LIMITS = {
   iam_access_keys_per_user_max: 2,
   iam_attached_policies_max: 10,
   iam_tags_max: 50,
-  /** all inline policies of one principal, without white space */
+  /** the total size of one principal's inline policies, excluding whitespace */
   iam_user_policies_max_chars: 2_048,
   iam_role_policies_max_chars: 10_240,
   iam_managed_policy_max_chars: 6_144,
   iam_trust_policy_max_chars: 2_048,
-  /** one policy as sent */
+  /** one policy document as submitted */
   iam_document_max_chars: 131_072,
   iam_inline_policies_max: 1_000,
   /** content of a session token, which is sent in a header */
   session_content_max_bytes: 4_096,
-  /** decrypted session tokens */
+  /** cache size for decrypted session tokens */
   session_cache_max: 1_024,
   /** unknown access keys that were accepted with `--auth any` */
   unknown_access_keys_max: 1_024,
@@ -254,9 +274,9 @@ export const LIMITS = {
   /** per list, including nested templates */
   p11_attributes_max: 256,
   p11_template_depth_max: 8,
-  /** of CKA_ALLOWED_MECHANISMS */
+  /** entries in CKA_ALLOWED_MECHANISMS */
   p11_mechanisms_max: 1_024,
-  /** of a call of the PKCS #11 module: longer than any in the daemon */
+  /** the timeout of a call in the PKCS #11 module, longer than any timeout in the daemon */
   p11_module_timeout_ms: 60_000,
   module_compile_timeout_ms: 60_000,
   // client library
@@ -279,7 +299,10 @@ export const LIMITS = {
   client_answer_max_bytes: 4 << 20,
   // operator's tools
   admin_timeout_ms: 10_000,
-  /** for commands whose time grows with the number of keys, while the daemon responds */
+  /**
+   * for commands whose duration grows with the number of keys, as long as the daemon stays
+   * responsive
+   */
   admin_long_timeout_ms: 86_400_000,
   /** passwords set with cloudhsm-cli */
   cli_password_min_chars: 8,
@@ -345,9 +368,9 @@ export const LIMITS = {
   kms_plaintext_max_bytes: 4_096,
   kms_ciphertext_max_bytes: 6_144,
   kms_context_max_bytes: 8_192,
-  /** of an enclave, with its signature */
+  /** an enclave's attestation document, including its signature */
   attestation_document_max_bytes: 16_384,
-  /** from an enclave's certificate to the root */
+  /** the length of the chain from an enclave's certificate to the root */
   attestation_certificates_max: 8,
   kms_tags_max: 50,
   kms_policy_max_bytes: 32_768,
@@ -360,14 +383,17 @@ export const LIMITS = {
   explained_values_max: 64,
   kms_keys_max: 100_000,
   kms_aliases_per_key_max: 50,
-  /** of an account in a region */
+  /** per account and region */
   kms_key_stores_max: 10,
-  /** how long HSMs may take to return while a key store connects */
+  /** how long connecting a key store waits for HSMs to come back */
   key_store_connect_timeout_ms: 30_000,
-  /** regions with a replica of one key: a change of what they share is one commit */
+  /**
+   * regions with a replica of one key; limited because their shared properties change in a single
+   * commit
+   */
   kms_replicas_max: 50,
   kms_on_demand_rotations_max: 25,
-  /** materials that one commit can copy into the cluster of another region */
+  /** key materials that one commit can copy to the cluster of another region */
   kms_copied_materials_max: 50,
   kms_change_attempts_max: 16,
   /** the longest pause before a conflicting change is retried */
@@ -378,12 +404,12 @@ export const LIMITS = {
   kms_deletion_window_min_days: 7,
   kms_deletion_window_max_days: 30,
   kms_rotation_period_max_days: 2_560,
-  /** writes per commit of a key's deletion; larger ones take several commits */
+  /** writes per commit when deleting a key; larger deletions take several commits */
   kms_removal_writes_max: 64,
   kms_import_token_days: 1,
   /** imported HMAC material, as at AWS */
   kms_hmac_material_max_bytes: 128,
-  /** making a wrapping key may outlast its request, which a client repeats */
+  /** generating a wrapping key may outlast its request, which the client then retries */
   kms_wrapping_key_timeout_ms: 60_000,
   kms_material_validity_max_days: 365,
   /** the clock is checked this often, in case the machine slept or its clock was set */
@@ -392,16 +418,16 @@ export const LIMITS = {
   kms_jobs_concurrent_max: 16,
   kms_jobs_retry_first_ms: 1_000,
   kms_jobs_retry_max_ms: 300_000,
-  /** delay before keys' last uses are written to the store */
+  /** delay before the last-used times of keys are written to the store */
   kms_usage_write_ms: 60_000,
-  /** keys per such commit; small, because the store's history keeps whole commits */
+  /** keys per usage commit; kept small because the store's history retains whole commits */
   kms_usage_writes_max: 16,
   kms_usage_commits_max: 8,
-  /** how far the operator can move civil time, either way: 50 years */
+  /** how far the operator can move the simulated clock in either direction: 50 years */
   civil_offset_max_ms: 1_577_880_000_000,
-  // snapshots of the installation, in the daemon's memory
+  // snapshots of the installation, which are held in the daemon's memory
   snapshots_max: 100,
-  /** passes of a restore, if requests change the same things meanwhile */
+  /** attempts that a restore makes when concurrent requests change the same records */
   restore_attempts_max: 16,
   // seeds
   seed_file_max_bytes: 16 << 20,
@@ -419,20 +445,23 @@ export const LIMITS = {
   /** encryption context pairs in a grant's constraints */
   kms_grant_pairs_max: 8,
   kms_grant_pair_max_chars: 384,
-  /** the longest simulated delay until a grant takes effect, and until its end does */
+  /** the longest simulated delay before creating or ending a grant takes effect */
   kms_grant_delay_max_ms: 3_600_000,
-  /** ended grants that are removed together with another change */
+  /** retired or revoked grants that are cleaned up as part of another change */
   kms_ended_grants_max: 32,
   // external key stores
-  /** an answer of a proxy to 4,300 bytes has less than 7 KB */
+  /** a proxy's response to 4,300 bytes of input is smaller than 7 KB */
   key_store_answer_max_bytes: 65_536,
-  /** to one proxy; more requests wait within their deadline */
+  /** connections per proxy; additional requests wait until their deadline */
   key_store_connections_max: 64,
-  /** handshakes at once: a burst of them takes longer than requests may */
+  /** concurrent handshakes; a larger burst would take longer than the request timeout */
   key_store_connecting_max: 8,
   key_store_idle_ms: 30_000,
-  /** a late answer is awaited and dropped: a new connection would cost more than it */
+  /**
+   * how long to wait for a late response and discard it, which is cheaper than opening a new
+   * connection
+   */
   key_store_late_ms: 2_000,
-  /** "every few minutes" at AWS */
+  /** AWS checks "every few minutes" */
   key_store_health_ms: 120_000,
 } as const;

@@ -1,6 +1,6 @@
 /**
- * Caches a value computed from a text. The cache is emptied when it reaches `max` entries.
- * Exceptions of `make` are not cached.
+ * Caches values computed from strings. The cache is cleared when it reaches `max` entries. Errors
+ * thrown by `make` are not cached.
  */
 export class Memo<T extends object> {
   readonly #make: (text: string) => T;

@@ -1,14 +1,14 @@
 /**
- * Flags for Node.js in the processes that Keyspan starts. Parallel garbage collection of young
- * objects costs a tenth of the daemon's time when all cores are busy: its threads wait for each
- * other.
+ * Node.js flags for the processes that Keyspan starts. Parallel collection of the young generation
+ * is disabled because its threads wait for each other, which costs a tenth of the daemon's time
+ * when all cores are busy.
  */
 const COMMON_FLAGS: readonly string[] = ['--no-parallel-scavenge'];
 
 /**
- * Sizes in MiB. The daemon keeps what it reads of thousands of keys at its start: an old space that
- * has room for it from the beginning is not collected again and again while it fills. The space for
- * young objects is fixed: left alone it doubles under load, without a gain.
+ * Heap sizes in MiB. On startup the daemon loads and keeps data about thousands of keys, so the old
+ * space starts large enough to avoid repeated collections while it fills. The young generation has
+ * a fixed size, because it would otherwise double under load with no benefit.
  */
 export const DAEMON_FLAGS: readonly string[] = [
   ...COMMON_FLAGS,
@@ -17,7 +17,10 @@ export const DAEMON_FLAGS: readonly string[] = [
   '--initial-old-space-size=64',
 ];
 
-/** An HSM process keeps next to nothing between operations; a smaller space slows its start. */
+/**
+ * An HSM process retains almost nothing between operations, but an even smaller young generation
+ * would slow its startup.
+ */
 export const HSM_FLAGS: readonly string[] = [
   ...COMMON_FLAGS,
   '--min-semi-space-size=4',
@@ -25,10 +28,11 @@ export const HSM_FLAGS: readonly string[] = [
 ];
 
 /**
- * Begins the programs that start with these flags (scripts/pack.mjs). The heap has its sizes by
- * then. Up to Node.js 22, V8 takes Node's own modules in their compiled form only while the flags
- * that make up its version tag have their defaults; compiling them was an eighth of an HSM's start.
- * Those versions still offer the binding of `node:v8`, which itself would compile 25 of them.
+ * Code prepended to the programs that run with these flags (scripts/pack.mjs). It resets the flags,
+ * which is safe because the heap has already been sized. Up to Node.js 22, V8 uses Node's
+ * precompiled built-in modules only while the flags in its version tag have their default values,
+ * and compiling those modules took an eighth of an HSM's startup. These versions still expose the
+ * internal binding, which is preferred because loading `node:v8` would itself compile 25 modules.
  */
 export const PROLOGUE = `{
   const { noDeprecation } = process;
@@ -45,6 +49,9 @@ export const PROLOGUE = `{
   }
 }`;
 
-/** Threads have heaps of their own. Their young space is three times the size of such a flag. */
+/**
+ * Each thread has a separate heap. The young generation is three times the semi-space size that the
+ * flags above set.
+ */
 export const DAEMON_THREAD_LIMITS = { maxYoungGenerationSizeMb: 24 } as const;
 export const HSM_THREAD_LIMITS = { maxYoungGenerationSizeMb: 12 } as const;

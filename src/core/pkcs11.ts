@@ -241,7 +241,7 @@ export const CKM = {
   AES_KEY_WRAP_PKCS7: 0x210c,
   HKDF_DERIVE: 0x402a,
   HKDF_DATA: 0x402b,
-  // of CloudHSM (cloudhsm_pkcs11_vendor_defs.h)
+  // CloudHSM's vendor-defined mechanisms (cloudhsm_pkcs11_vendor_defs.h)
   CLOUDHSM_SP800_108_COUNTER_KDF: 0x8000_0001,
   CLOUDHSM_EDDSA: 0x8000_1057,
   CLOUDHSM_AES_GCM: 0x8000_1087,

@@ -2,37 +2,40 @@ import { createHash, type Hash } from 'node:crypto';
 import { bitString, der, octetString, sequence } from './der.js';
 import { oidOf, type HashName } from './hashes.js';
 
-/** Keys of ML-DSA (FIPS 204) and ML-KEM (FIPS 203), their encodings, and what ML-DSA signs. */
+/**
+ * ML-DSA (FIPS 204) and ML-KEM (FIPS 203) keys, their encodings, and the message representative
+ * that ML-DSA signs.
+ */
 
 export type MlDsaSet = 'ML_DSA_44' | 'ML_DSA_65' | 'ML_DSA_87';
 export type MlKemSet = 'ML_KEM_512' | 'ML_KEM_768' | 'ML_KEM_1024';
-/** The parameter sets, with the names of KMS and, after `CKP_`, of PKCS #11. */
+/** The parameter sets, named as in KMS. PKCS #11 uses the same names prefixed with `CKP_`. */
 export type ParameterSet = MlDsaSet | MlKemSet;
 
 interface SetFacts {
   readonly type: 'ml-dsa' | 'ml-kem';
   /** CKP_ number (PKCS #11 3.2) */
   readonly ckp: number;
-  /** in bytes */
+  /** the seed length in bytes */
   readonly seed: number;
   /** AlgorithmIdentifier in DER */
   readonly algorithm: Buffer;
-  /** what precedes the key in a SubjectPublicKeyInfo (RFC 9881, RFC 9935) */
+  /** the bytes that precede the key in a SubjectPublicKeyInfo (RFC 9881, RFC 9935) */
   readonly spki: Buffer;
   /** the length of a SubjectPublicKeyInfo in bytes */
   readonly spkiBytes: number;
-  /** what precedes the seed in PKCS #8, in the seed form of the same RFCs */
+  /** the bytes that precede the seed in the seed-only PKCS #8 format of the same RFCs */
   readonly pkcs8: Buffer;
 }
 
 /** All object identifiers begin with 2.16.840.1.101.3.4. */
 const NIST = '60864801650304';
-/** the version of PKCS #8 */
+/** the PKCS #8 version field */
 const VERSION = Buffer.of(0x02, 0x01, 0x00);
-/** the choice `seed` of a private key */
+/** the tag of the `seed` choice in a private key */
 const SEED = 0x80;
 
-/** @param arcs the last two of the object identifier */
+/** @param arcs the last two arcs of the object identifier */
 function facts(
   type: SetFacts['type'],
   arcs: string,
@@ -61,22 +64,28 @@ export const seedBytes = (set: ParameterSet): number => SETS[set].seed;
 export const isMlDsa = (set: ParameterSet | undefined): set is MlDsaSet =>
   set !== undefined && SETS[set].type === 'ml-dsa';
 
-/** SubjectPublicKeyInfo in DER of an encoded public key. */
+/** Wraps an encoded public key in a DER SubjectPublicKeyInfo. */
 export const setSpki = (set: ParameterSet, publicKey: Uint8Array): Buffer =>
   Buffer.concat([SETS[set].spki, publicKey]);
 
-/** PKCS #8 in DER of a seed. The caller wipes it. */
+/** Wraps a seed in DER PKCS #8. The caller wipes the result. */
 export const seedPkcs8 = (set: ParameterSet, seed: Uint8Array): Buffer =>
   Buffer.concat([SETS[set].pkcs8, seed]);
 
 const begins = (data: Uint8Array, prefix: Buffer): boolean =>
   prefix.equals(data.subarray(0, prefix.length));
 
-/** The parameter set of a SubjectPublicKeyInfo in DER. Undefined for other keys and data. */
+/**
+ * Finds the parameter set of a DER SubjectPublicKeyInfo. Returns undefined for any other key or
+ * data.
+ */
 export const setOfSpki = (spki: Uint8Array): ParameterSet | undefined =>
   PARAMETER_SETS.find((set) => spki.length === SETS[set].spkiBytes && begins(spki, SETS[set].spki));
 
-/** The parameter set and seed of a PKCS #8 private key. Undefined for other keys and forms. */
+/**
+ * Extracts the parameter set and seed from a PKCS #8 private key. Returns undefined for any other
+ * key or format.
+ */
 export function seedOfPkcs8(
   pkcs8: Uint8Array,
 ): { readonly set: ParameterSet; readonly seed: Uint8Array } | undefined {
@@ -88,15 +97,18 @@ export function seedOfPkcs8(
   return undefined;
 }
 
-/** What only ML-DSA has. */
+/** Properties specific to ML-DSA. */
 interface MlDsaFacts {
-  /** in bytes */
+  /** the signature length in bytes */
   readonly signature: number;
-  /** in bytes */
+  /** the length of the expanded private key in bytes */
   readonly expanded: number;
-  /** what precedes the seed in PKCS #8 with both keys (RFC 9881, section 6) */
+  /**
+   * the bytes that precede the seed in PKCS #8 that holds both the seed and the expanded key (RFC
+   * 9881, section 6)
+   */
   readonly beforeSeed: Buffer;
-  /** what precedes the expanded key there */
+  /** the bytes that precede the expanded key in that format */
   readonly beforeExpanded: Buffer;
 }
 
@@ -133,13 +145,13 @@ const shake256 = (): Hash => createHash('shake256', { outputLength: 64 });
 export interface SignatureContext {
   /** up to 255 bytes */
   readonly context?: Uint8Array | undefined;
-  /** HashML-DSA: the hash whose digest takes the message's place */
+  /** for HashML-DSA, the hash whose digest replaces the message */
   readonly hash?: HashName | undefined;
 }
 
 /**
- * The hash that makes a message's representative μ (FIPS 204, algorithms 2, 4 and 7).
- * @param publicKey encoded
+ * Starts the hash that computes the message representative μ (FIPS 204, algorithms 2, 4 and 7).
+ * @param publicKey the encoded public key
  */
 export function muHash(
   publicKey: Uint8Array,
@@ -152,20 +164,23 @@ export function muHash(
   return hash ? mu.update(oidOf(hash)) : mu;
 }
 
-/** A private key in both of its forms. */
+/** A private key as both seed and expanded key. */
 export interface MlDsaKeys {
   readonly set: MlDsaSet;
   readonly seed: Uint8Array;
   readonly expanded: Uint8Array;
 }
 
-/** PKCS #8 in DER of both forms, as OpenSSL writes it. The caller wipes it. */
+/**
+ * Encodes the seed and the expanded key in DER PKCS #8, as OpenSSL does. The caller wipes the
+ * result.
+ */
 export function pkcs8OfKeys({ set, seed, expanded }: MlDsaKeys): Buffer {
   const { beforeSeed, beforeExpanded } = ML_DSA[set];
   return Buffer.concat([beforeSeed, seed, beforeExpanded, expanded]);
 }
 
-/** The opposite of `pkcs8OfKeys`. Undefined for other keys and forms. */
+/** The inverse of `pkcs8OfKeys`. Returns undefined for any other key or format. */
 export function keysOfPkcs8(pkcs8: Uint8Array): MlDsaKeys | undefined {
   for (const set of ML_DSA_SETS) {
     const { beforeSeed, expanded: length } = ML_DSA[set];

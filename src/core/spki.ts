@@ -8,14 +8,14 @@ import type { EcSpec, PairSpec } from './vault.js';
 /** Reads a SubjectPublicKeyInfo in DER (RFC 5280) as OpenSSL writes it. */
 
 /**
- * The point of an EC key, or the 32 bytes of an Ed25519 key: the content of the BIT STRING. A JWK
- * would not do: JWK has no P-224.
+ * Extracts the content of the BIT STRING: the point of an EC key, or the 32 bytes of an Ed25519
+ * key. Exporting a JWK would not work, because JWK does not support P-224.
  */
 export function pointOf(spki: Uint8Array): Buffer {
   const outer = valueStart(spki, 0);
   const algorithm = valueStart(spki, outer);
   const bits = algorithm + (spki[algorithm - 1] ?? 0);
-  // after the count of unused bits
+  // skip the count of unused bits
   return asBuffer(spki).subarray(valueStart(spki, bits) + 1);
 }
 
@@ -23,11 +23,11 @@ export function pointOf(spki: Uint8Array): Buffer {
 export const keyIdentifierOf = (spki: Uint8Array): Buffer =>
   createHash('sha1').update(pointOf(spki)).digest();
 
-/** @throws Error of OpenSSL */
+/** @throws OpenSSL's error if the key is invalid */
 export const publicKeyOf = (spki: Uint8Array): KeyObject =>
   createPublicKey({ key: asBuffer(spki), format: 'der', type: 'spki' });
 
-/** Undefined for anything but a public key. */
+/** Parses a public key. Returns undefined for anything else. */
 export function parsePublicKey(spki: Uint8Array): KeyObject | undefined {
   try {
     return publicKeyOf(spki);
@@ -43,13 +43,16 @@ export function rsaPartsOf(spki: Uint8Array): { readonly n: Buffer; readonly e: 
   return { n: Buffer.from(n, 'base64url'), e: Buffer.from(e, 'base64url') };
 }
 
-/** The public key of a private key, which is PKCS #8 in DER. @throws Error of OpenSSL */
+/**
+ * Derives the SubjectPublicKeyInfo from a private key in DER PKCS #8.
+ * @throws OpenSSL's error if the key is invalid
+ */
 export function spkiOf(pkcs8: Uint8Array): Buffer {
   const key = createPrivateKey({ key: asBuffer(pkcs8), format: 'der', type: 'pkcs8' });
   return createPublicKey(key).export({ format: 'der', type: 'spki' });
 }
 
-/** The curves of pairs that vaults hold. */
+/** The curves of the key pairs that vaults can hold. */
 export const EC_CURVES: Readonly<Record<EcSpec, Curve>> = {
   ECC_NIST_P256: 'secp256r1',
   ECC_NIST_P384: 'secp384r1',
@@ -63,7 +66,10 @@ const RSA_SPECS = new Map<number | undefined, PairSpec>([
   [4_096, 'RSA_4096'],
 ]);
 
-/** The kind of a public key. Undefined for kinds that vaults do not hold, and for other data. */
+/**
+ * Determines the key spec of a public key. Returns undefined if vaults do not support it or it is
+ * not a key.
+ */
 export function pairSpecOf(spki: Uint8Array): PairSpec | undefined {
   const set = setOfSpki(spki);
   if (set) return set;

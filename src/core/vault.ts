@@ -14,7 +14,7 @@ export type EcSpec =
   | 'ECC_NIST_EDWARDS25519';
 export type PairSpec = RsaSpec | EcSpec | ParameterSet;
 export type HmacSpec = 'HMAC_224' | 'HMAC_256' | 'HMAC_384' | 'HMAC_512';
-/** The kinds of keys that a vault can hold. KMS has the same names, except for AES keys. */
+/** The key specs that a vault can hold. The names match those in KMS, except for AES keys. */
 export type VaultKeySpec = 'AES_256' | HmacSpec | PairSpec;
 
 export const MODULUS_BYTES: Readonly<Record<RsaSpec, number>> = {
@@ -25,7 +25,10 @@ export const MODULUS_BYTES: Readonly<Record<RsaSpec, number>> = {
 
 export const isPairSpec = (spec: VaultKeySpec): spec is PairSpec => /^(RSA|ECC|ML)_/.test(spec);
 
-/** The only purpose of a key. `decrypt`, `unwrap`: RSA. `agree`: ECDH. `encapsulate`: ML-KEM. */
+/**
+ * The single purpose of a key. `decrypt` and `unwrap` are for RSA, `agree` for ECDH, and
+ * `encapsulate` for ML-KEM.
+ */
 export type KeyPurpose =
   | 'encrypt'
   | 'decrypt'
@@ -38,15 +41,15 @@ export type KeyPurpose =
 export interface VaultKeyKind {
   readonly spec: VaultKeySpec;
   readonly purpose: KeyPurpose;
-  /** what only custom key stores need */
+  /** extra data that only custom key stores need */
   readonly inKeyStore?: KeyStoreKey | undefined;
 }
 
 /** A new key in a custom key store. */
 export interface KeyStoreKey {
-  /** the ARN of the KMS key, which the owner of the HSMs sees as the label */
+  /** the ARN of the KMS key, which the owner of the HSMs sees as the key's label */
   readonly label: string;
-  /** the key of the external key manager that is to be used */
+  /** the id of the key to use in the external key manager */
   readonly xksKey?: string | undefined;
 }
 
@@ -55,7 +58,7 @@ export const SYMMETRIC = { spec: 'AES_256', purpose: 'encrypt' } as const satisf
 
 /**
  * The output of AES-256-GCM with a 12-byte IV and a 16-byte tag (NIST SP 800-38D). In an external
- * key store the ciphertext is encrypted once more, and longer.
+ * key store the ciphertext is encrypted a second time, which makes it longer.
  */
 export interface Sealed {
   readonly iv: Uint8Array;
@@ -74,17 +77,17 @@ export interface PreparedKey {
   readonly publicKey?: Uint8Array | undefined;
   /** makes the key live in the ledger */
   readonly part: CommitPart;
-  /** the commit succeeded: the key may be used */
+  /** call after the commit succeeds; the key may then be used */
   committed(): void;
-  /** the commit failed: the copies of the key are destroyed */
+  /** call after the commit fails; the key's copies are then destroyed */
   abandon(): void;
 }
 
 /**
- * Holds HSM keys for KMS and uses them. Every vault can do this much; further abilities have an
- * interface each. It throws KeyspanErrors whose code begins with `Vault`. That of an external key
- * store also throws AWS's exceptions, which name what its proxy did.
- * Every call ends by `call.deadline` and records the HSM that served it in `call.servedBy`.
+ * Holds and uses HSM keys for KMS. Every vault supports these operations; each optional capability
+ * has a separate interface. A vault throws KeyspanErrors whose codes begin with `Vault`, and an
+ * external key store's vault also throws the AWS exceptions that describe proxy failures. Every
+ * call finishes by `call.deadline` and records the HSM that served it in `call.servedBy`.
  */
 export interface Vault {
   /** the id of the cluster or of the external key store */
@@ -103,66 +106,75 @@ export interface Vault {
   /** @throws VaultDataInvalid when the tag does not match the data, the IV, the AAD or the key */
   decrypt(key: HsmKeyId, input: DecryptInput, call: Call): Promise<Uint8Array>;
   /**
-   * Decrypts with one key and encrypts with another inside one HSM: the plaintext does not leave
-   * it.
+   * Decrypts with one key and encrypts with another inside a single HSM, so that the plaintext
+   * never leaves it.
    */
   reencrypt(from: OpenStep, to: SealStep, call: Call): Promise<Sealed>;
-  /** Generates `length` random bytes in an HSM and encrypts them; `plaintext` only on request. */
+  /**
+   * Generates `length` random bytes in an HSM and encrypts them. The plaintext is returned only if
+   * requested.
+   */
   dataKey(key: HsmKeyId, input: DataKeyInput, call: Call): Promise<DataKey>;
-  /** `length` random bytes (1 to 1024) from a token. */
+  /** Generates `length` random bytes (1 to 1024) on a token. */
   random(length: number, call: Call): Promise<Uint8Array>;
 }
 
 /** The ability to import key material. */
 export interface ImportingVault {
   /**
-   * As `createKey`, with this material: an AES or HMAC key, or a private key as PKCS #8 in DER. The
-   * caller keeps ownership of it and wipes it.
-   * @throws as createKey; VaultDataInvalid for material of another kind
+   * Like `createKey`, but with the given material: an AES or HMAC key, or a private key in DER PKCS
+   * #8. The caller keeps ownership of the material and wipes it.
+   * @throws the same errors as `createKey`; VaultDataInvalid if the material does not match `kind`
    */
   importKey(kind: VaultKeyKind, material: Uint8Array, call: Call): Promise<PreparedKey>;
 }
 
-/** The ability to import key material that was encrypted for it, and that only HSMs see. */
+/** The ability to import wrapped key material, which only the HSMs see in plaintext. */
 export interface UnwrappingVault {
   /**
-   * As `createKey`, with material that a key of purpose `unwrap` opens.
-   * @throws as createKey; VaultDataInvalid, without the reason, when it does not open or is not a
-   * key of this kind
+   * Like `createKey`, but with material that a key of purpose `unwrap` decrypts.
+   * @throws the same errors as `createKey`; VaultDataInvalid, without a reason, if the material
+   * cannot be decrypted or does not match `kind`
    */
   unwrapKey(kind: VaultKeyKind, wrapped: WrappedKey, call: Call): Promise<UnwrappedKey>;
 }
 
-/** The ability to take over keys of a related vault. */
+/** The ability to copy keys from a related vault. */
 export interface CopyingVault {
   /**
-   * As `createKey`, with the material of a key in another vault, also one that is not live yet. It
-   * travels from HSM to HSM, encrypted.
-   * @throws as createKey; VaultUnsupported when the vaults are not related
+   * Like `createKey`, but with the material of a key in another vault, which need not be live yet.
+   * The material moves from HSM to HSM in encrypted form.
+   * @throws the same errors as `createKey`; VaultUnsupported if the vaults are not related
    */
   copyKey(from: Vault, key: HsmKeyId, call: Call): Promise<PreparedKey>;
 }
 
 /** The ability to use key pairs. */
 export interface PairVault {
-  /** @returns for ECDSA r and s, each as long as a coordinate */
+  /** @returns the signature; for ECDSA, r and s, each as long as a coordinate */
   sign(key: HsmKeyId, input: SignInput, call: Call): Promise<Uint8Array>;
   verify(key: HsmKeyId, input: VerifyInput, call: Call): Promise<boolean>;
-  /** RSAES-OAEP with the public key. @throws VaultDataInvalid when the data is too long */
+  /**
+   * RSAES-OAEP with the public key.
+   * @throws VaultDataInvalid when the data is too long
+   */
   rsaEncrypt(key: HsmKeyId, input: RsaInput, call: Call): Promise<Uint8Array>;
-  /** @throws VaultDataInvalid, without the reason */
+  /** @throws VaultDataInvalid, which deliberately gives no reason */
   rsaDecrypt(key: HsmKeyId, input: RsaInput, call: Call): Promise<Uint8Array>;
   /**
-   * As `reencrypt`, also from or to an RSA key. @returns for an RSA key the bare ciphertext
-   * @throws VaultDataInvalid when it does not open, or its data is too long for the other key
+   * Like `reencrypt`, but either key may be an RSA key.
+   * @returns the raw ciphertext if the destination is an RSA key
+   * @throws VaultDataInvalid if the input cannot be decrypted or the plaintext is too long for the
+   * destination key
    */
   reencryptAny(from: AnyOpenStep, to: AnySealStep, call: Call): Promise<Sealed | Uint8Array>;
   /**
-   * ECDH: the x-coordinate of the shared point.
-   * @param point of the other party. @throws VaultDataInvalid when it is not on the key's curve
+   * Performs ECDH and returns the x-coordinate of the shared point.
+   * @param point the other party's public point
+   * @throws VaultDataInvalid if the point is not on the key's curve
    */
   agree(key: HsmKeyId, point: Uint8Array, call: Call): Promise<Uint8Array>;
-  /** Generates a key pair in an HSM and encrypts its private key, PKCS #8 in DER. */
+  /** Generates a key pair in an HSM and encrypts its private key, which is in DER PKCS #8. */
   dataKeyPair(key: HsmKeyId, input: DataKeyPairInput, call: Call): Promise<DataKeyPair>;
 }
 
@@ -170,13 +182,14 @@ export interface PairVault {
 export interface KemVault {
   encapsulate(key: HsmKeyId, call: Call): Promise<Encapsulated>;
   /**
-   * The secret of a ciphertext; of a wrong one, a different secret.
-   * @throws VaultDataInvalid for a ciphertext of a wrong length
+   * Recovers the shared secret from a ciphertext. An invalid ciphertext yields a different secret,
+   * not an error.
+   * @throws VaultDataInvalid if the ciphertext has the wrong length
    */
   decapsulate(key: HsmKeyId, ciphertext: Uint8Array, call: Call): Promise<Uint8Array>;
 }
 
-/** A shared secret, for the caller and for the holder of the private key. */
+/** A shared secret for the caller, and its ciphertext for the holder of the private key. */
 export interface Encapsulated {
   readonly secret: Uint8Array;
   readonly ciphertext: Uint8Array;
@@ -214,13 +227,14 @@ export interface SealStep {
   readonly aad: Uint8Array;
 }
 
-/** As `OpenStep`, also for an RSA key. */
+/** Like `OpenStep`, but also allows an RSA key. */
 export type AnyOpenStep = OpenStep | { readonly key: HsmKeyId; readonly rsa: RsaInput };
-/** As `SealStep`, also for an RSA key, which takes a hash and no additional data. */
+/** Like `SealStep`, but also allows an RSA key, which takes a hash and no additional data. */
 export type AnySealStep = SealStep | { readonly key: HsmKeyId; readonly rsa: HashName };
 
 /**
- * A signature scheme; `hash` for all but Ed25519 and ML-DSA. A PSS salt is as long as the digest.
+ * A signature scheme. `hash` is set for all but Ed25519 and ML-DSA. A PSS salt is as long as the
+ * digest.
  */
 export interface SignatureScheme {
   readonly name: 'rsa-pkcs' | 'rsa-pkcs-pss' | 'ecdsa' | 'ed25519' | 'ed25519ph' | 'ml-dsa';
@@ -230,7 +244,7 @@ export interface SignatureScheme {
 export interface SignInput {
   readonly scheme: SignatureScheme;
   readonly data: Uint8Array;
-  /** `data` is the digest of the message; for ML-DSA its representative μ */
+  /** whether `data` is the message's digest or, for ML-DSA, its representative μ */
   readonly digested: boolean;
 }
 
@@ -239,7 +253,7 @@ export interface VerifyInput extends SignInput {
 }
 
 export interface RsaInput {
-  /** of the padding and its mask */
+  /** the hash for both the padding and the mask */
   readonly hash: HashName;
   readonly data: Uint8Array;
 }
@@ -249,19 +263,22 @@ export interface MacInput {
   readonly data: Uint8Array;
 }
 
-/** Key material as `importKey` takes it, encrypted. */
+/** Encrypted key material. The plaintext has the format that `importKey` takes. */
 export interface WrappedKey {
-  /** the key that opens it */
+  /** the key that decrypts it */
   readonly wrappingKey: HsmKeyId;
-  /** RSAES-OAEP, or under it an AES key that wraps the material (RFC 5649) */
+  /** either RSAES-OAEP directly, or RSAES-OAEP of an AES key that wraps the material (RFC 5649) */
   readonly mechanism: { readonly name: 'rsa-oaep' | 'rsa-aes'; readonly hash: HashName };
   readonly data: Uint8Array;
-  /** what a new secret key computes an HMAC-SHA-256 of, for an id that follows from the material */
+  /**
+   * the data over which a new secret key computes an HMAC-SHA-256, to derive an id from the
+   * material
+   */
   readonly label: Uint8Array;
 }
 
 export interface UnwrappedKey extends PreparedKey {
-  /** of `label`, under the new key; absent for pairs */
+  /** the HMAC of `label` under the new key; absent for key pairs */
   readonly mac?: Uint8Array | undefined;
 }
 
@@ -288,7 +305,7 @@ export interface DataKeyPair extends DataKey {
 }
 
 export interface VaultDirectory {
-  /** the vault for new keys of KMS's own key store in a region */
+  /** the vault for a region's new keys in KMS's default key store */
   own(region: string): Vault;
   /** @throws VaultUnavailable when no vault has this id */
   byId(id: string): Vault;

@@ -45,7 +45,7 @@ class StoredAnchor implements AuditAnchor {
   }
 }
 
-/** Opens the daemon's audit log. An unreadable seal does not prevent the start. */
+/** Opens the daemon's audit log. An unreadable stored seal does not prevent startup. */
 export async function openAudit(parts: {
   readonly home: Home;
   readonly store: Store;

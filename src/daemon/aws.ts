@@ -27,7 +27,7 @@ import { KNOWN_ACCESS_KEY, type AccessKeyPair } from '../iam/callers/access-keys
 import type { Callers } from './callers.js';
 import { newServerIdentity, type ServerNames } from './tls.js';
 
-/** The default port, which another installation may occupy. */
+/** The default port. Another installation may already be using it. */
 const DEFAULT_PORT = 4_599;
 
 export interface AwsOptions extends ServerNames {
@@ -41,15 +41,15 @@ export interface AwsOptions extends ServerNames {
   readonly events: Events;
   readonly log: Logger;
   readonly secrets: Pick<Secrets, 'authority'>;
-  /** whether the start is complete, with its seed, and an HSM serves */
+  /** whether startup has finished, including the seed, and an HSM is active */
   readonly isReady: () => boolean;
-  /** undefined: the default port, or any free one if it is taken */
+  /** if undefined, the default port, or any free port if that is taken */
   readonly port?: number | undefined;
-  /** see AwsDoorOptions */
+  /** see AwsServerOptions */
   readonly trustServiceHeader: boolean;
 }
 
-/** The AWS door of the installation, with all its services. */
+/** The installation's AWS endpoint, with all its services. */
 export class AwsEndpoint implements AsyncDisposable {
   readonly endpoints: AwsEndpoints;
   readonly #callers: Callers;
@@ -102,15 +102,16 @@ export class AwsEndpoint implements AsyncDisposable {
 
 type AwsEndpoints = Pick<InstallationStatus['endpoints'], 'aws' | 'awsRemote' | 'awsNotice'>;
 
-/** Who can reach the door: this machine, and others through `address`. */
+/** Who can reach the endpoint: always this machine, and other machines through `address`. */
 interface Reach {
   readonly address?: string;
   readonly notice?: string;
 }
 
 /**
- * Other machines cannot use an access key that everybody knows. The HSMs and the XKS proxy, which
- * have credentials of their own, listen on `bind` all the same.
+ * Decides whether the AWS endpoint listens on `bind`. It is not exposed to other machines while the
+ * root has the well-known default access key. The HSMs and the XKS proxy have separate credentials
+ * and listen on `bind` regardless.
  */
 async function reachOf({ bind, callers, log }: AwsOptions): Promise<Reach> {
   const address = isIP(bind) === 0 ? await addressOf(bind) : bind;
@@ -128,7 +129,10 @@ const NOTICE =
   'Other machines cannot reach the AWS endpoint, because everybody knows its access key: ' +
   'set accessKeyId and secretAccessKey, or start with --auth any.';
 
-/** The address of a name; listening on an unknown name fails with a clear sentence. */
+/**
+ * Resolves a host name. An unknown name is returned as it is, so that listening on it fails with a
+ * clear message.
+ */
 const addressOf = async (name: string): Promise<string> =>
   await lookup(name).then(
     ({ address }) => address,
@@ -145,8 +149,8 @@ function remoteOf({ address, notice }: Reach, url: string): Partial<AwsEndpoints
 const portForm = object({ v: oneOf(1), port: int({ min: 1, max: 65_535 }) });
 
 /**
- * Several installations can run side by side: the later one uses another port, keeps it, and
- * `keyspan env` prints it.
+ * Listens on the saved or default port, or on any free one if that is taken, so that several
+ * installations can run side by side. The new port is saved, and `keyspan env` prints it.
  */
 async function listenOnAnyPort(
   listenOn: (port: number) => Promise<string>,

@@ -10,13 +10,15 @@ export interface CallersOptions {
   readonly sealer: Sealer;
   /** the account whose root initially has an access key */
   readonly account: string;
-  /** the region of unsigned requests, with `auth: any` */
+  /** the region assumed for unsigned requests when `auth` is `any` */
   readonly region: string;
   /** the root's access key, if configured */
   readonly accessKey?: AccessKeyPair | undefined;
-  /** `any`: unknown access keys and unsigned requests are root, without verification */
+  /**
+   * with `any`, unknown access keys and unsigned requests are treated as root without verification
+   */
   readonly auth: 'verify' | 'any';
-  /** wire time in milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   readonly wire: () => number;
 }
 

@@ -29,9 +29,9 @@ export interface ClusterEnisOptions {
 }
 
 /**
- * The ENIs of a cluster. Each listens while its HSM serves, since the ENI of a failed HSM would not
- * respond either. While no HSM serves, the ENIs of HSMs that are starting accept clients, which
- * wait for them.
+ * The ENIs of a cluster. Each listens only while its HSM is active, just as the ENI of a failed HSM
+ * on AWS would not respond. While no HSM is active, the ENIs of starting HSMs accept clients and
+ * make them wait.
  */
 export class ClusterEnis implements AsyncDisposable {
   readonly #options: ClusterEnisOptions;
@@ -85,10 +85,11 @@ export class ClusterEnis implements AsyncDisposable {
     this.#publishEndpoints();
     this.#follow(hsm).catch((error: unknown) => {
       this.#options.log.error({ err: error, hsm }, 'could not open an ENI');
-      // the address may become free
+      // retry, because the address may become free
       setTimeout(() => this.#retry(hsm), LIMITS.eni_retry_ms).unref();
     });
-    // it may have been the last HSM that served, or be the first again
+    // update the other ENIs too, because this may have been the last active HSM or the first to
+    // come back
     for (const { id } of this.#options.cluster.members) {
       if (id !== hsm) this.#follow(id).catch(() => undefined);
     }
@@ -108,7 +109,8 @@ export class ClusterEnis implements AsyncDisposable {
     const urls = this.urls().join();
     if (urls === this.#published) return;
     this.#published = urls;
-    // each connection adds the URLs, with the host that its client uses
+    // the event has no data here: each connection fills in the URLs with the host that its client
+    // uses
     this.#broadcast.publish(ENDPOINTS_EVENT, {});
   }
 
@@ -166,8 +168,9 @@ export class ClusterEnis implements AsyncDisposable {
   }
 
   /**
-   * The URLs for clients, including those of HSMs that do not serve now.
-   * @param host where a client reached this machine: there it finds what listens on all addresses
+   * Lists the URLs for clients, including those of HSMs that are not currently active.
+   * @param host the host through which a client reached this machine; it replaces a wildcard listen
+   * address
    */
   urls(host?: string): string[] {
     const { members, record } = this.#options.cluster;

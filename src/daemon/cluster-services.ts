@@ -22,9 +22,9 @@ export interface ClusterServicesOptions extends Pick<ClustersOptions, 'changed' 
   readonly store: Store;
   readonly secrets: Secrets;
   readonly sealer: Sealer;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
-  /** called when a cluster got its certificate */
+  /** called when a cluster receives its certificate */
   readonly claimed: (cluster: ClusterId) => void;
   readonly log: Logger;
 }

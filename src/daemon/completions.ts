@@ -22,9 +22,11 @@ const keptValue = (value: unknown): string | number => {
 };
 const schema = object({
   v: oneOf(VERSION),
-  /** a digest of the request, which cannot be compared with guesses without the token */
+  /**
+   * a digest of the request and its token, so that the request cannot be guessed without the token
+   */
   request: bytes({ min: DIGEST_BYTES, max: DIGEST_BYTES }),
-  /** wire time in seconds since 1970 */
+  /** real time in seconds since 1970 */
   at: int({ min: 0 }),
   kept: mapOf(keptValue),
 });
@@ -40,8 +42,8 @@ export interface CompletionsOptions {
 }
 
 /**
- * Completed requests in the store, with the same lifetime and maximum number as in memory. Expired
- * ones are deleted from time to time, in separate commits.
+ * The stored records of completed requests, with the same lifetime and maximum count as the
+ * in-memory ones. Expired records are deleted periodically, in separate commits.
  */
 export class Completions implements AsyncDisposable {
   readonly #options: CompletionsOptions;
@@ -80,7 +82,9 @@ export class Completions implements AsyncDisposable {
     return completions;
   }
 
-  /** Looks up a request, and returns what its commit must add. */
+  /**
+   * Looks up a request and returns its Completion, which supplies the part to add to its commit.
+   */
   of({ principal, token, request }: RequestIdentity): Completion {
     const path = KEYSPACE.completion(digestOf(principal, token).toString('base64url'));
     const digest = digestOf(token, request);
@@ -123,7 +127,10 @@ export class Completions implements AsyncDisposable {
     return done && !this.#isExpired(done) ? done : undefined;
   }
 
-  /** Treats records from the future as expired, after the machine's clock was set back. */
+  /**
+   * Records far in the future also count as expired, which happens if the machine's clock is set
+   * back.
+   */
   #isExpired({ at }: CompletedRequest): boolean {
     return Math.abs(this.#options.clock.wire() - at * 1_000) >= LIMITS.idempotency_ttl_ms;
   }
@@ -153,7 +160,7 @@ export class Completions implements AsyncDisposable {
       const expired = this.#oldestExpired();
       if (expired.length === 0) return;
       const revision = await this.#options.store.commit({
-        // keeps records whose token was reused meanwhile
+        // the compares protect records whose token was reused in the meantime
         compares: expired,
         writes: expired.map(({ key }) => ({ op: 'delete', key })),
       });

@@ -33,26 +33,29 @@ import { isAddressRange, LOOPBACK } from '../xks/allowed-addresses.js';
 import type { AccessKeyPair } from '../iam/callers/access-keys.js';
 
 /**
- * The configuration of a daemon. The command line takes precedence over the home's `keyspan.yaml`,
- * and that over the defaults.
+ * The daemon's configuration. The command line overrides the home's `keyspan.yaml`, which overrides
+ * the defaults.
  */
 export interface DaemonConfig {
   readonly home: Home;
-  /** for a new cluster; an existing one keeps its HSMs */
+  /** the number of HSMs in a new cluster; an existing cluster is left unchanged */
   readonly hsms: number;
   readonly hsmsGiven: boolean;
   readonly ephemeral: boolean;
-  /** interval between comparisons of the HSMs (CloudHSM's is not published) */
+  /** the interval between HSM comparisons (CloudHSM does not publish its interval) */
   readonly syncMs: number;
   /** fault injection is allowed */
   readonly faults: boolean;
   readonly region: string;
-  /** the clusters for KMS keys, by region; the installation's own holds those of all others */
+  /**
+   * the clusters that hold KMS keys, by region; all other regions use the installation's own
+   * cluster
+   */
   readonly regions: Readonly<Record<string, string>>;
   readonly account: string;
-  /** false: creates no cluster of its own; an existing one is kept */
+  /** if false, the installation's own cluster is not created, but an existing one is kept */
   readonly ownCluster: boolean;
-  /** scales the durations of CloudHSM's steps at AWS: 0 to 1 */
+  /** scales the durations that CloudHSM's steps take on AWS, from 0 to 1 */
   readonly timeScale: number;
   /** quotas per account and region, as in CloudHSM */
   readonly clustersPerRegion: number;
@@ -60,67 +63,82 @@ export interface DaemonConfig {
   /** allows new clusters of type hsm1.medium, which AWS refuses */
   readonly allowHsm1: boolean;
   readonly eniMode: 'addresses' | 'ports';
-  /** where the AWS door, the XKS proxy and, with `ports`, the HSMs listen */
+  /** the address on which the AWS endpoint, the XKS proxy and, in `ports` mode, the HSMs listen */
   readonly bind: string;
-  /** further names and addresses in the certificates of the AWS door and the XKS proxy */
+  /** additional names and addresses for the certificates of the AWS endpoint and the XKS proxy */
   readonly names: readonly string[];
   readonly startTimeoutMs: number;
-  /** port of the AWS door; 0: any; undefined: 4599, or any if it is taken */
+  /**
+   * the port of the AWS endpoint; 0 for any free port; if undefined, 4599, or any free port if that
+   * is taken
+   */
   readonly port?: number | undefined;
-  /** the access key of the account's root; undefined: the existing one */
+  /** the access key of the account's root; if undefined, the existing key is kept */
   readonly accessKey?: AccessKeyPair | undefined;
   /**
-   * `any`: an unknown access key is the root of the account that it names, or of this one, without
-   * verification
+   * with `any`, an unknown access key is accepted without verification as the root of the account
+   * it names, or else of this account
    */
   readonly auth: 'verify' | 'any';
-  /** port of http://127.0.0.1/metrics; 0: any; undefined: metrics only on the admin socket */
+  /**
+   * the port of http://127.0.0.1/metrics; 0 for any free port; if undefined, metrics are served
+   * only on the admin socket
+   */
   readonly metricsPort?: number | undefined;
-  /** port of the XKS proxy, on `bind`; 0: any; undefined: there is none */
+  /**
+   * the port of the XKS proxy on `bind`; 0 for any free port; if undefined, the proxy is disabled
+   */
   readonly xksPort?: number | undefined;
-  /** a further name of the proxy in its own certificate */
+  /** an additional host name for the proxy's generated certificate */
   readonly xksHostname?: string | undefined;
   /** absolute paths of PEM files: the proxy's certificate with its chain, and its key */
   readonly xksCertificate?: string | undefined;
   readonly xksPrivateKey?: string | undefined;
-  /** absolute path of the CAs of clients, which then need a certificate */
+  /** absolute path of the client CAs; if set, clients must present a certificate */
   readonly xksClientCa?: string | undefined;
-  /** the common name that these certificates must have */
+  /** the common name that client certificates must have */
   readonly xksClientName?: string | undefined;
-  /** addresses and blocks of them where proxies of external key stores may be */
+  /** the addresses and CIDR blocks at which external key store proxies may be reached */
   readonly keyStoreAddresses: readonly string[];
-  /** absolute path of a CA for their certificates, besides those that everybody trusts */
+  /**
+   * absolute path of a CA for the proxies' certificates, in addition to the publicly trusted CAs
+   */
   readonly keyStoreCa?: string | undefined;
-  /** absolute paths of PEM files: the certificate that KMS shows them, and its key */
+  /**
+   * absolute paths of PEM files: the client certificate that KMS presents to proxies, and its key
+   */
   readonly keyStoreCertificate?: string | undefined;
   readonly keyStorePrivateKey?: string | undefined;
-  /** the time that they have for an answer */
+  /** how long a proxy has to respond */
   readonly keyStoreTimeoutMs: number;
-  /** accepts a header that names the service through which a request comes (kms:ViaService) */
+  /** whether to trust a header that names the service a request came through (kms:ViaService) */
   readonly trustServiceHeader: boolean;
   /** AWS behaviour that slows tests down or makes them fail; off by default */
   readonly kms: KmsSettings;
   /** the features for PKCS #11 applications: the standard, or the subset of AWS's client SDK 5 */
   readonly pkcs11Profile: 'pkcs11' | 'cloudhsm';
   /**
-   * The crypto-user of a PIN without a user name (KEYSPAN_P11_USER takes precedence); undefined: on
-   * the installation's own cluster the one that `up` creates
+   * The crypto-user for a PIN that has no username (KEYSPAN_P11_USER takes precedence). If
+   * undefined, the installation's own cluster uses the user that `up` creates.
    */
   readonly pkcs11User?: string | undefined;
   /**
-   * the group that may open the PKCS #11 socket, by name or number; undefined: only the daemon's
-   * user
+   * the name or number of the group that may open the PKCS #11 socket; if undefined, only the
+   * daemon's user may
    */
   readonly pkcs11Group?: string | undefined;
   /** absolute path of the seed file */
   readonly seed?: string | undefined;
-  /** delay until grants of KMS, and their end, take effect without a token */
+  /**
+   * the delay before a new KMS grant (when used without its token), or the end of a grant, takes
+   * effect
+   */
   readonly grantDelayMs: number;
-  /** absolute path of the roots to which attestation documents of enclaves may chain */
+  /** absolute path of the roots that enclave attestation documents may chain to */
   readonly attestationRoots: string;
 }
 
-/** An integer, also as a string from the command line. */
+/** An integer, which may be given as a string on the command line. */
 function count(range: { min: number; max: number }): Form<number> {
   const form = int(range);
   return (value) => form(typeof value === 'string' && value !== '' ? Number(value) : value);
@@ -132,7 +150,7 @@ function factor(value: unknown): number {
   throw new FormError('is not a number from 0 to 1');
 }
 
-/** @param what the message if the check fails */
+/** @param what the error message if the check fails */
 const checked =
   (check: (value: string) => boolean, what: string): Form<string> =>
   (value) => {
@@ -140,7 +158,7 @@ const checked =
     throw new FormError(what);
   };
 
-/** A group of the operating system. In YAML it may be a number. */
+/** An operating system group. In YAML it may be a number. */
 function group(value: unknown): string {
   const name = typeof value === 'number' ? String(value) : value;
   if (typeof name === 'string' && /^[\w][^\s:/]{0,255}$/.test(name)) return name;
@@ -250,7 +268,7 @@ export const OPTIONS = {
   'start-timeout': { type: 'string' },
 } as const;
 
-/** The option that sets a setting. */
+/** The command-line option for each setting that has one. */
 export const SETTING_OPTIONS = {
   hsms: 'hsms',
   region: 'region',
@@ -269,18 +287,18 @@ export const SETTING_OPTIONS = {
   startTimeoutSeconds: 'start-timeout',
 } as const satisfies Partial<Record<keyof typeof SETTINGS, keyof typeof OPTIONS>>;
 
-/** The environment variable that sets a setting. */
+/** The environment variable for each setting that has one. */
 export const SETTING_VARIABLES = {
   accessKeyId: 'KEYSPAN_ACCESS_KEY_ID',
   secretAccessKey: 'KEYSPAN_SECRET_ACCESS_KEY',
   pkcs11User: 'KEYSPAN_P11_USER',
 } as const satisfies Partial<Record<keyof typeof SETTINGS, string>>;
 
-/** @throws KeyspanError KeyspanConfig with a sentence that names the setting */
+/** @throws KeyspanError KeyspanConfig with a message that names the setting */
 export async function readConfig(argv: readonly string[]): Promise<DaemonConfig> {
   const { values } = parse(argv);
   const home = newHome(values.home);
-  // HSMs read it themselves; a wrong one is refused before anything is made
+  // the HSMs read this themselves, but validate it here before anything is created
   readPasswordCost();
   const byOption = Object.entries(SETTING_OPTIONS).map(([name, option]) => [name, values[option]]);
   const byVariable = Object.entries(SETTING_VARIABLES).map(([name, variable]) => [
@@ -323,7 +341,7 @@ const PEM_FILES = [
 ] as const;
 type PemFiles = Pick<DaemonConfig, (typeof PEM_FILES)[number]>;
 
-/** The absolute paths of the files of the XKS proxy, and of KMS's external key stores. */
+/** Resolves the paths of the PEM files for the XKS proxy and for KMS's external key stores. */
 function pemFiles(home: Home, read: PemFiles): PemFiles {
   for (const owner of ['xks', 'keyStore'] as const) {
     const pair = [`${owner}Certificate`, `${owner}PrivateKey`] as const;

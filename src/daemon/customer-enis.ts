@@ -23,8 +23,8 @@ export interface CustomerEnisOptions {
 }
 
 /**
- * The ENIs of clusters that customers created. They need the certificate that the customer signed,
- * so they open once it exists.
+ * The ENIs of customer-created clusters. They need the certificate that the customer signs, so they
+ * open only once it exists.
  */
 export class CustomerEnis implements AsyncDisposable {
   readonly #options: CustomerEnisOptions;
@@ -42,7 +42,7 @@ export class CustomerEnis implements AsyncDisposable {
     return [...this.#opened].reduce((sum, { inflight }) => sum + inflight, 0);
   }
 
-  /** A cluster got its certificate. */
+  /** Called when a cluster receives its certificate. */
   claimed(id: ClusterId): void {
     this.#follow(id);
   }
@@ -64,7 +64,10 @@ export class CustomerEnis implements AsyncDisposable {
     this.#doors.set(id, this.#open(cluster));
   }
 
-  /** Closes the ENIs of a cluster that was deleted, or that lost its key with its only HSM. */
+  /**
+   * Closes the ENIs of a cluster that was deleted, or that lost its key when its only HSM was
+   * removed.
+   */
   #forget(id: ClusterId): void {
     const doors = this.#doors.get(id);
     this.#doors.delete(id);
@@ -84,7 +87,7 @@ export class CustomerEnis implements AsyncDisposable {
       await this.#close(doors);
       log.error({ err: error, cluster: cluster.id }, 'could not open the ENIs of a cluster');
       this.#doors.delete(cluster.id);
-      // the address may become free, or the HSM may return
+      // retry, because the address may become free or the HSM may come back
       setTimeout(() => this.#again(cluster.id), LIMITS.eni_retry_ms).unref();
       return undefined;
     }

@@ -51,7 +51,7 @@ import { seedHandlers, applySeed, type SeedTarget } from './seed/apply-seed.js';
 import { snapshotHandlers, type SnapshotHandlers } from './snapshots/snapshot-handlers.js';
 import { ownUsers, statusOf } from './status.js';
 
-/** How long `up` waits for the other HSMs after enough of them serve. */
+/** How long `up` waits for the remaining HSMs once enough are active. */
 const SETTLE_MS = 5_000;
 
 /** The daemon, which creates and connects all services. */
@@ -85,9 +85,9 @@ export class Daemon implements AsyncDisposable {
   }
 
   /**
-   * Starts the daemon, and returns when it serves requests.
-   * @param ending aborted to stop the daemon, by itself or by others
-   * @param opening the home, if it is being opened already
+   * Starts the daemon and returns once it is serving requests.
+   * @param ending aborted to stop the daemon, either by the daemon or by the caller
+   * @param opening the home, if the caller has already started opening it
    */
   static async start(
     config: DaemonConfig,
@@ -129,12 +129,12 @@ export class Daemon implements AsyncDisposable {
     await this.#openAdmin(store);
     await this.#openPkcs11();
     const served = await this.#openKms({ store, sealer, clock });
-    // with a seed, clients are accepted once it is applied
+    // with a seed, clients are accepted only after it has been applied
     if (!seed) this.#acceptClients(served);
     const others = this.#otherClustersReady();
     if (this.#clusters.own) await this.#ready(this.#clusters.own);
     if (seed) {
-      // its keys may belong into the cluster of a region
+      // the seed's keys may belong in a region's cluster
       if (Object.keys(config.regions).length > 0) await others;
       await applySeed(seed, this.#seedTarget(served));
       this.#acceptClients(served);
@@ -186,7 +186,10 @@ export class Daemon implements AsyncDisposable {
     });
   }
 
-  /** Accepts clients: opens the ENIs of all HSMs that serve, without waiting for the others. */
+  /**
+   * Starts accepting clients by opening the ENIs of all active HSMs, without waiting for the
+   * others.
+   */
   #acceptClients(served: ClientServices): void {
     this.#services = served;
     const doors = this.#ownEnis;
@@ -211,7 +214,7 @@ export class Daemon implements AsyncDisposable {
     await cluster.abandonLeftIntents();
   }
 
-  /** Waits for the other clusters. Their failures do not prevent the start. */
+  /** Waits for the other clusters. Their failures do not prevent startup. */
   async #otherClustersReady(): Promise<void> {
     const others = this.#clusters.all.filter((cluster) => cluster !== this.#clusters.own);
     const outcomes = await Promise.allSettled(others.map((cluster) => this.#ready(cluster)));
@@ -227,7 +230,10 @@ export class Daemon implements AsyncDisposable {
     return { ...parts, clock: this.#clock, signal, log: this.#log, events: this.#events };
   }
 
-  /** The cluster that backs KMS. @throws KeyspanError KeyspanRefused if there is none */
+  /**
+   * The cluster that backs KMS.
+   * @throws KeyspanError KeyspanRefused if there is none
+   */
   get #cluster(): RunningCluster {
     const { own } = this.#clusters;
     if (own) return own;
@@ -272,7 +278,7 @@ export class Daemon implements AsyncDisposable {
   /** the last reported state of each HSM */
   readonly #shown = new Map<HsmId, HsmState>();
 
-  /** How KMS connects custom key stores, by their type. */
+  /** Builds KMS's connectors for each type of custom key store. */
   #keyStores(external: ExternalKeyStores): NonNullable<KmsDependencies['keyStores']> {
     const clusters = (): readonly RunningCluster[] => this.#control.present();
     const civil = (): number => this.#clock.civil();
@@ -282,7 +288,7 @@ export class Daemon implements AsyncDisposable {
     return { connectors, timeScale: this.#config.timeScale, isStarted };
   }
 
-  /** Runs while the HSM processes start, so that it does not delay the start. */
+  /** Opens KMS while the HSM processes are starting, so that it does not delay startup. */
   async #openKms(parts: { store: Store; sealer: Sealer; clock: Clock }): Promise<ClientServices> {
     const vaults = this.#vaults();
     const { certificate: ownCa } = await this.#secrets.authority('operator');

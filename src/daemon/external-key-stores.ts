@@ -10,11 +10,14 @@ export interface ExternalKeyStoreParts {
   readonly store: Store;
   readonly vaults: VaultDirectory;
   readonly log: Logger;
-  /** PEM: of the XKS proxy that this installation may have itself */
+  /** the CA of this installation's own XKS proxy, if it runs one, in PEM */
   readonly ownCa: string;
 }
 
-/** How KMS connects external key stores. @throws KeyspanError KeyspanConfig */
+/**
+ * Creates KMS's connector for external key stores.
+ * @throws KeyspanError KeyspanConfig
+ */
 export function openExternalKeyStores(
   config: DaemonConfig,
   { ownCa, ...parts }: ExternalKeyStoreParts,

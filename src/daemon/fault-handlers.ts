@@ -8,8 +8,8 @@ interface FaultyCluster {
 }
 
 /**
- * The operator's fault injection.
- * @param own the cluster that backs KMS, for faults of the daemon and of the next HSM
+ * The admin handlers for fault injection.
+ * @param own the cluster that backs KMS, which holds the faults for `daemon` and `next`
  */
 export function faultHandlers(
   own: () => FaultyCluster,

@@ -12,9 +12,10 @@ import type { DaemonConfig } from './config.js';
 const FOLDER_MODE = 0o2710;
 
 /**
- * The PKCS #11 socket of a group has a directory of its own, so that the runtime directory with the
- * operator's socket stays private. It cannot be in the user's runtime directory, which is closed to
- * others. For root it is in `/run`, because many services have a private `/tmp`.
+ * Returns the directory for a group-accessible PKCS #11 socket. It is separate so that the runtime
+ * directory, which holds the admin socket, stays private. It cannot be under the user's runtime
+ * directory, which others cannot enter. For root it is in `/run`, because many services have a
+ * private `/tmp`.
  */
 function groupFolder(home: Home): string {
   const base = ownUserId() === 0 && existsSync('/run') ? '/run' : '/tmp';
@@ -26,10 +27,9 @@ export const pkcs11SocketOf = ({ home, pkcs11Group }: DaemonConfig): string =>
   pkcs11Group === undefined ? home.pkcs11Socket : join(groupFolder(home), 'pkcs11.sock');
 
 /**
- * Creates the directory for the group's socket, if a group is configured, and replaces what a
- * killed daemon left.
- * @throws KeyspanError KeyspanConfig for an unknown group, or one that the daemon's user cannot
- * assign
+ * Creates the directory for the group's socket if a group is configured, replacing any left by a
+ * killed daemon.
+ * @throws KeyspanError KeyspanConfig if the group is unknown or the daemon's user cannot assign it
  */
 export function openGroupFolder({ home, pkcs11Group: group }: DaemonConfig): void {
   const folder = groupFolder(home);
@@ -43,7 +43,8 @@ export function openGroupFolder({ home, pkcs11Group: group }: DaemonConfig): voi
     throw new KeyspanError('KeyspanConfig', sentence, { cause });
   }
   try {
-    // chgrp accepts numbers, and names from any source of the system
+    // use chgrp, because it accepts numbers and resolves names through all of the system's name
+    // services
     execFileSync('chgrp', ['--', group, folder], { stdio: ['ignore', 'ignore', 'pipe'] });
     chmodSync(folder, FOLDER_MODE);
   } catch (cause) {

@@ -21,7 +21,7 @@ export interface InstallationEnisOptions extends Omit<
 }
 
 /**
- * The ENIs of the installation's own cluster. They open with the first HSM that serves, without
+ * The ENIs of the installation's own cluster. They open as soon as the first HSM is active, without
  * waiting for the others.
  */
 export class InstallationEnis implements AsyncDisposable {
@@ -49,7 +49,7 @@ export class InstallationEnis implements AsyncDisposable {
     return this.#doors?.urls() ?? [];
   }
 
-  /** Accepts clients from now on. */
+  /** Starts accepting clients. */
   admit(required: RequiredServices): void {
     this.#requiredServices = required;
     this.#openEarly();
@@ -62,8 +62,8 @@ export class InstallationEnis implements AsyncDisposable {
   }
 
   /**
-   * Opens the ENIs if an HSM serves, and creates the cluster's key if it is missing.
-   * @throws KeyspanError KeyspanConfig when an ENI cannot listen
+   * Opens the ENIs if an HSM is active, creating the cluster's key if it is missing.
+   * @throws KeyspanError KeyspanConfig if an ENI cannot listen
    */
   async open(): Promise<void> {
     await this.#opening?.catch(() => undefined);
@@ -76,8 +76,8 @@ export class InstallationEnis implements AsyncDisposable {
   }
 
   /**
-   * Starts early: the first HSM that serves can release the cluster's key while the others start. A
-   * cluster without a key creates it when enough HSMs serve.
+   * Opens the ENIs early: the first active HSM can supply the cluster's key while the others are
+   * starting. A cluster without a key must wait until enough HSMs are active to create one.
    */
   #openEarly(): void {
     const cluster = this.#serving;
@@ -114,12 +114,12 @@ export class InstallationEnis implements AsyncDisposable {
     try {
       await doors.open();
     } catch (error) {
-      // frees the addresses for another attempt
+      // free the addresses for another attempt
       await doors[Symbol.asyncDispose]();
       throw error;
     }
     this.#doors = doors;
-    // applies state changes from meanwhile
+    // apply any state changes that happened in the meantime
     await doors.open();
   }
 

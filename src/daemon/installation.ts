@@ -38,21 +38,21 @@ const YEARS_10_DAYS = 3652;
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
 
 /**
- * Creates the directories. An ephemeral home is emptied first.
- * @throws KeyspanError KeyspanConfig, StoreInUse when another daemon uses the home
+ * Creates the home's directories. An ephemeral home is emptied first.
+ * @throws KeyspanError KeyspanConfig, or StoreInUse if another daemon is using the home
  */
 export async function prepareHome(config: DaemonConfig): Promise<void> {
   const { home, ephemeral } = config;
   const marked = exists(home.ephemeralMark);
   if (ephemeral && !marked && exists(home.store)) {
-    // otherwise another daemon has just replaced the mark
+    // if it is not persistent after all, another daemon has just replaced the marker file
     if (!(await isPermanent(home))) throw inUse(home);
     const sentence = `${home.root} contains a permanent installation. Choose another --home.`;
     throw new KeyspanError('KeyspanConfig', sentence);
   }
   mkdirSync(home.root, { recursive: true, mode: 0o700 });
   if (marked) removeStaleMark(home);
-  // first of all, because the mark tells others that the home is ephemeral
+  // do this first, because the marker tells other processes that the home is ephemeral
   if (marked || ephemeral) markEphemeral(home);
   if (marked) await clearLeftovers(home);
   if (marked && !ephemeral) rmSync(home.ephemeralMark);
@@ -62,14 +62,17 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
   prepareRuntime(home);
 }
 
-/** The mark names its daemon, because the in-memory store of an ephemeral home cannot be locked. */
+/**
+ * Writes the marker file. It names its daemon, because the in-memory store of an ephemeral home
+ * cannot be locked.
+ */
 function markEphemeral(home: Home): void {
   if (!createExclusively(home.ephemeralMark, JSON.stringify(ownIdentity()))) throw inUse(home);
 }
 
 /**
- * Removes the mark of a killed daemon. If several daemons start at once, only one succeeds: the
- * others find no mark, or that of a running daemon.
+ * Removes the marker file of a killed daemon. If several daemons start concurrently, only one
+ * succeeds; the others find either no marker or that of a running daemon.
  * @throws KeyspanError StoreInUse
  */
 function removeStaleMark(home: Home): void {
@@ -84,7 +87,7 @@ function removeStaleMark(home: Home): void {
   }
   const found = readIdentity(taken);
   if (!found || !isRunning(found)) return rmSync(taken);
-  // another daemon created it meanwhile
+  // a running daemon created this marker in the meantime, so put it back
   renameSync(taken, home.ephemeralMark);
   throw inUse(home);
 }
@@ -106,7 +109,7 @@ const inUse = (home: Home): KeyspanError =>
 
 /**
  * Records the running daemon and its sockets in the home. Only the owner of the store may do this.
- * The sockets' directory is created again, because a previous daemon may just have removed it.
+ * The socket directory is recreated, because a previous daemon may just have removed it.
  */
 export function recordDaemon(home: Home): void {
   prepareRuntime(home);
@@ -120,7 +123,10 @@ export function recordDaemon(home: Home): void {
   }
 }
 
-/** Others could have created the directory of the sockets, so it must be ours and private. */
+/**
+ * Creates the socket directory and checks that it is ours and private, because someone else could
+ * have created it first.
+ */
 function prepareRuntime(home: Home): void {
   mkdirSync(home.runtime, { recursive: true, mode: 0o700 });
   const { uid, mode } = statSync(home.runtime);
@@ -139,7 +145,7 @@ export function exists(path: string): boolean {
   }
 }
 
-/** The installation's block of addresses, chosen at the first start. */
+/** Loads the installation's address block, choosing one on the first start. */
 export async function addressesOf(
   store: Store,
   config: DaemonConfig,
@@ -161,8 +167,8 @@ export async function addressesOf(
 }
 
 /**
- * Creates missing certificate authorities: the emulated roots of AWS and of the manufacturer, the
- * hardware CA below the latter, the operator's CA (`customerCA.crt`), the clients' CA, and the root
+ * Creates whichever of these are missing: the emulated AWS and manufacturer roots, the hardware CA
+ * under the manufacturer root, the operator's CA (`customerCA.crt`), the client CA, and the root
  * principal's client certificate. Publishes both roots.
  */
 export async function ensureAuthorities(
@@ -199,13 +205,13 @@ async function makeAuthorities(
   await store.commit(joinParts(...parts));
 }
 
-/** For installations from before this root existed. */
+/** Adds the emulated AWS root to an installation created before that root existed. */
 async function makeAwsRoot(store: Store, secrets: Secrets): Promise<void> {
   const aws = makeAuthority(AWS_ROOT);
   await store.commit(secrets.newAuthority('aws', aws));
 }
 
-/** Publishes the roots with the names in CloudHSM's documentation. */
+/** Publishes the roots under the file names used in CloudHSM's documentation. */
 async function publishRoots(
   secrets: Secrets,
   home: Home,
@@ -215,7 +221,7 @@ async function publishRoots(
   for (const [name, path] of Object.entries(roots)) {
     if (!options.anew && exists(path)) continue;
     const { certificate } = await secrets.authority(name);
-    // atomically, because an existing file is not written again
+    // write atomically, because an existing file is never rewritten
     writeFileSync(`${path}.new`, certificate, { mode: 0o644 });
     renameSync(`${path}.new`, path);
   }

@@ -8,7 +8,7 @@ import { Completions } from './completions.js';
 /** The functions that close the services, called in reverse order. */
 type Cleanup = (() => PromiseLike<void> | void)[];
 
-/** The services that the ENIs of clusters offer. */
+/** The services offered on a cluster's ENIs. */
 export interface ClientServices {
   readonly kms: Kms;
   readonly callers: Callers;
@@ -19,7 +19,10 @@ export interface KmsServices extends ClientServices {
   readonly aws: AwsEndpoint;
 }
 
-/** Opens KMS and the AWS door. @throws as AwsEndpoint.open */
+/**
+ * Opens KMS and the AWS endpoint.
+ * @throws the same errors as AwsEndpoint.open
+ */
 export async function openKmsServices(
   options: Omit<AwsOptions, 'kms' | 'callers'> &
     Omit<CallersOptions, 'wire'> &
@@ -30,7 +33,7 @@ export async function openKmsServices(
   cleanup: Cleanup,
 ): Promise<KmsServices> {
   const { clock, kms: settings, attestationRoots: path, ...others } = options;
-  // a file that cannot be read prevents the start
+  // read it once now, so that an unreadable file fails startup
   readAttestationRoots(path);
   const attestationRoots = (): ReturnType<typeof readAttestationRoots> =>
     readAttestationRoots(path);

@@ -10,8 +10,8 @@ import type { DaemonConfig } from './config.js';
 import type { OpenedHome } from './open-home.js';
 
 /**
- * The entry point of the daemon. It loads little code itself and starts the HSM processes first, so
- * that they start while the daemon's own code loads.
+ * The daemon's entry point. It loads very little and launches the HSM processes first, so that they
+ * start up while the rest of the daemon's code loads.
  */
 const argv = process.argv.slice(2);
 
@@ -48,13 +48,13 @@ function report(message: object): void {
     writeSync(fd, `${JSON.stringify(message)}\n`);
     closeSync(fd);
   } catch {
-    // the parent process has ended
+    // the parent process has exited
   }
 }
 
 /**
- * Stops the daemon when the process that it belongs to closes its end of the lifeline. The system
- * does that for a process that is killed.
+ * Stops the daemon when its owning process closes its end of the lifeline. The operating system
+ * also closes it if that process is killed.
  */
 function watchLifeline(end: () => void): void {
   const fd = Number(valueOf('--lifeline-fd') ?? -1);
@@ -110,5 +110,5 @@ async function main(): Promise<number> {
   }
 }
 
-// no top-level await, because scripts/pack.mjs makes CommonJS
+// no top-level await, because scripts/pack.mjs builds CommonJS
 void main().then((code) => process.exit(code));

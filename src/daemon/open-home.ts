@@ -9,7 +9,7 @@ import type { Seed } from './seed/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './group-socket.js';
 import { prepareHome, recordDaemon } from './installation.js';
 
-/** The opened home, or the error, and how to close it. */
+/** The result of opening a home (its parts or an error), and the functions that close it. */
 export interface OpenedHome {
   readonly parts:
     | { readonly key: InstallationKey; readonly store: Store; readonly seed: Seed | undefined }
@@ -19,15 +19,15 @@ export interface OpenedHome {
 }
 
 /**
- * Prepares the home, and opens its key and store. This needs little code and mostly waits for the
- * disk, so the daemon loads its other code meanwhile. It never rejects.
+ * Prepares the home and opens its key and store. This needs little code and mostly waits for the
+ * disk, so the daemon loads the rest of its code in the meantime. It never rejects.
  */
 export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
   const cleanup: (() => PromiseLike<void> | void)[] = [];
   try {
     await prepareHome(config);
     if (config.ephemeral) cleanup.push(() => void removeHome(config.home));
-    // first, so that an invalid seed leaves nothing behind
+    // read the seed first, so that an invalid one leaves nothing behind
     const seed = config.seed === undefined ? undefined : await readSeedOf(config.seed);
     const opened = await open(config, cleanup);
     cleanup.push(() => removeGroupFolder(config.home));
@@ -38,7 +38,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
   }
 }
 
-/** Loaded only when needed, because seeds are rare. */
+/** Reads the seed. The parser is loaded lazily, because seeds are rare. */
 const readSeedOf = async (path: string): Promise<Seed> =>
   (await import('./seed/seed-file.js')).readSeed(path);
 

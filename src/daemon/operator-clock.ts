@@ -15,7 +15,7 @@ const clockRecord = object({ v: oneOf(VERSION), offsetMs: int({ min: -max, max }
 const decode = ({ value }: Pick<Entry, 'value'>): number =>
   decodeValue(value, clockRecord).offsetMs;
 
-/** The clock of a daemon. The offset of civil time is in the store. */
+/** The daemon's clock. The offset of the simulated time is kept in the store. */
 export class OperatorClock extends MovableClock implements AsyncDisposable {
   readonly #store: Store;
   #entry!: Snapshot<number>;
@@ -46,15 +46,18 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
   }
 
   /**
-   * Moves civil time by `byMs` milliseconds, with effect at once.
-   * @throws KeyspanError KeyspanRefused without `force` when time would go back, or beyond
-   * LIMITS.civil_offset_max_ms
+   * Moves the simulated clock by `byMs` milliseconds, effective immediately.
+   * @throws KeyspanError KeyspanRefused if time would go back and `force` is not set, or if the
+   * offset would exceed LIMITS.simulated_offset_max_ms
    */
   async advance({ byMs, force }: { byMs: number; force: boolean }): Promise<ClockStatus> {
     return await this.#change((offsetMs) => offsetMs + byMs, force);
   }
 
-  /** Resets civil time to the machine's. @throws as `advance` */
+  /**
+   * Resets the simulated clock to the machine's clock.
+   * @throws the same errors as `advance`
+   */
   async reset({ force }: { force: boolean }): Promise<ClockStatus> {
     return await this.#change(() => 0, force);
   }

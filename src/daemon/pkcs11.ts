@@ -9,7 +9,7 @@ import { storeShownPassword } from '../front/hsm-users/user-change.js';
 import type { DaemonConfig } from './config.js';
 import { pkcs11SocketOf } from './group-socket.js';
 
-/** Opens the PKCS #11 door, with a slot for each cluster in state ACTIVE. */
+/** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
 export async function openPkcs11(parts: {
   readonly config: DaemonConfig;
   readonly clusters: () => readonly RunningCluster[];
@@ -17,7 +17,7 @@ export async function openPkcs11(parts: {
   readonly events: Events;
   readonly log: Logger;
   readonly version: string;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
 }): Promise<P11Door> {
   const { config, clusters, secrets, events, log, version, civil } = parts;

@@ -4,9 +4,9 @@ import { KeyspanError } from '../core/errors.js';
 import type { Store } from '../store/store.js';
 
 /**
- * Checks the clusters that hold the KMS keys of a region. Keys must be able to travel to them from
- * the installation's own cluster.
- * @param regions the setting: ids of clusters by region
+ * Checks the clusters configured to hold a region's KMS keys. It must be possible to copy keys to
+ * them from the installation's own cluster.
+ * @param regions the setting, which maps regions to cluster ids
  * @throws KeyspanError KeyspanConfig
  */
 export async function requireRelated(

@@ -22,11 +22,11 @@ export interface StatusSources {
   readonly endpoints: InstallationStatus['endpoints'];
   /** that of the home, which keeps the mode of its first start */
   readonly eniMode: DaemonConfig['eniMode'];
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly nowMs: number;
 }
 
-/** What `keyspan status` shows. */
+/** Collects the data that `keyspan status` shows. */
 export async function statusOf(parts: StatusSources): Promise<InstallationStatus> {
   const { config, version, own, nowMs, endpoints, eniMode } = parts;
   const others = parts.clusters.filter((one) => one !== own);
@@ -74,7 +74,7 @@ export function stateOf(
   return active === hsms.length ? 'READY' : 'DEGRADED';
 }
 
-/** The users that `up` made on the installation's own cluster. */
+/** The users that `up` created on the installation's own cluster. */
 export async function ownUsers(
   { id }: RunningCluster,
   secrets: Pick<Secrets, 'passwordOf'>,

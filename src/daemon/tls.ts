@@ -12,8 +12,9 @@ import type { TlsIdentity } from '../front/websocket/eni-listener.js';
 import type { DaemonConfig } from './config.js';
 
 /**
- * The TLS key and certificate of a cluster's ENIs. The key is stored in the HSMs and loaded into
- * the daemon's memory. The operator's CA signs the certificate. Creates both if they are missing.
+ * Loads the TLS key and certificate for a cluster's ENIs, creating them if they are missing. The
+ * key is stored in the HSMs and loaded into the daemon's memory. The operator's CA signs the
+ * certificate.
  */
 export async function tlsOf(
   cluster: RunningCluster,
@@ -42,7 +43,10 @@ export async function tlsOf(
   }
 }
 
-/** Signs the installation's own cluster, which operators of other clusters do themselves. */
+/**
+ * Signs the certificate of the installation's own cluster. For other clusters, their operators do
+ * this.
+ */
 async function certify(
   cluster: RunningCluster,
   secrets: Secrets,
@@ -53,7 +57,7 @@ async function certify(
     operator,
     cluster: cluster.id,
     privateKey: subject.privateKey,
-    // including addresses of HSMs that are added later
+    // includes the addresses of HSMs that may be added later
     addresses: [...new Set(subject.enis.map(({ ip }) => ip))],
   });
   const trustAnchor = operator.certificate;
@@ -64,8 +68,8 @@ async function certify(
 export type ServerNames = Pick<DaemonConfig, 'bind' | 'names' | 'xksHostname'>;
 
 /**
- * The TLS identity of the AWS endpoint and the XKS proxy: a new one at each start, signed by the
- * installation's CA.
+ * Creates the TLS identity of the AWS endpoint and the XKS proxy. It is new on each start and
+ * signed by the installation's CA.
  */
 export async function newServerIdentity(
   config: ServerNames,
@@ -80,7 +84,7 @@ export async function newServerIdentity(
   }
 }
 
-/** The names and addresses under which clients may reach this machine. */
+/** Lists the names and addresses that clients may use to reach this machine. */
 function namesOf({ bind, names, xksHostname }: ServerNames): readonly [string, ...string[]] {
   const first = xksHostname ?? 'localhost';
   const addresses = Object.values(networkInterfaces()).flatMap((list = []) =>

@@ -2,15 +2,17 @@ import { writeSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 
 /**
- * Sends the daemon a heartbeat every `intervalMs`, from a thread that never calls PKCS #11, because
- * a token that works for seconds is slow, not hung. Only for systems that do not tell the state of
- * a process, such as macOS. `a`: the main thread's event loop turned since the last heartbeat; `b`:
- * it did not. The main thread sends `c` until this thread runs.
+ * Sends the daemon a heartbeat every `intervalMs`. It runs in a thread that never calls PKCS #11,
+ * so that a token operation that takes seconds is not mistaken for a hang. Used only on systems
+ * that do not expose process states, such as macOS.
+ *
+ * The heartbeat is `a` if the main thread's event loop ran since the last one, and `b` if it did
+ * not. The main thread sends `c` until this thread has started.
  */
 interface Settings {
   readonly fd: number;
   readonly intervalMs: number;
-  /** [0] counts the turns of the main thread */
+  /** element 0 counts the main thread's event loop iterations */
   readonly turns: Int32Array;
 }
 
@@ -24,7 +26,7 @@ function beat(): void {
   try {
     writeSync(fd, mark);
   } catch (error) {
-    // a full pipe: the daemon is not reading now; any other error: the daemon ended
+    // a full pipe means the daemon is not reading right now; any other error means it has exited
     if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') process.kill(process.pid, 'SIGKILL');
   }
 }

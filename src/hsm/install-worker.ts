@@ -11,8 +11,8 @@ import { writeCopy } from './state/write-copy.js';
 import { generateWrappedRsa } from '../token/keys/key-generation.js';
 
 /**
- * Writes token objects in a thread of its own, which takes milliseconds while the main thread
- * serves. It shares the process's login, so it needs no PIN.
+ * A worker thread that writes token objects. Each write takes milliseconds, during which the main
+ * thread keeps handling requests. The worker shares the process's login, so it needs no PIN.
  */
 interface Settings {
   readonly directory: string;
@@ -46,5 +46,5 @@ parentPort?.on('message', ({ id, masked, make, until }: Task) => {
     parentPort?.postMessage({ id, code, text });
   }
 });
-// it is ready
+// signal that the worker is ready
 parentPort?.postMessage({ id: 0 });

@@ -27,21 +27,24 @@ import { selfTest } from './state/self-test.js';
 import { TELLS_STATES, waitedMs } from './supervision/process-state.js';
 import { Service } from './service.js';
 
-/** An HSM process, the only one that uses its token. `program.ts` loads this. */
+/** The main module of an HSM process, loaded by `program.ts`. No other process uses its token. */
 
-/** Writes to a pipe of the daemon. */
+/** Writes to a pipe that the daemon reads. */
 function tell(fd: number, text: string): void {
   try {
     writeSync(fd, text);
   } catch {
-    // the daemon has ended, which the end of standard input reports too, or is not reading now
+    // the daemon is not reading right now, or has exited, which closing standard input also signals
   }
 }
 
 const STDOUT_FD = 1;
 const report = (line: Launched): void => tell(STDOUT_FD, `${JSON.stringify(line)}\n`);
 
-/** Standard input stays open after this line: its end means that the daemon has ended. */
+/**
+ * Reads the launch line. Standard input stays open afterwards; when it closes, the daemon has
+ * exited.
+ */
 async function readLaunch(): Promise<Launch> {
   let bytes = Buffer.alloc(0);
   await new Promise<void>((resolve, reject) => {
@@ -57,8 +60,9 @@ async function readLaunch(): Promise<Launch> {
 }
 
 /**
- * Sends heartbeats from this thread, which show that its event loop turns. The daemon sees the rest
- * in the state of the process. Where the system does not tell it, a thread takes over.
+ * Sends heartbeats from the main thread, to show that its event loop is running. The daemon reads
+ * everything else from the process state. On systems that do not expose it, a worker thread takes
+ * over the heartbeats.
  */
 function startHeartbeat(): void {
   const mark = TELLS_STATES ? 'a' : 'c';
@@ -67,7 +71,8 @@ function startHeartbeat(): void {
   const { heartbeat_interval_ms, heartbeat_slow_ms } = LIMITS;
   const beats = setInterval(beat, TELLS_STATES ? heartbeat_slow_ms : heartbeat_interval_ms);
   if (TELLS_STATES) return;
-  // later, because the thread takes a third of the CPU time of a start, and other HSMs are starting
+  // delayed, because starting the thread takes a third of the startup CPU time, and other HSMs are
+  // starting too
   setTimeout(() => beatInThread(() => clearInterval(beats)), LIMITS.heartbeat_begin_ms);
 }
 
@@ -80,11 +85,14 @@ function beatInThread(running: () => void): void {
   worker.once('message', running).unref();
 }
 
-/** Other HSMs that are starting, and the first requests, have priority. */
+/**
+ * Background work waits this long, so that other starting HSMs and the first requests have
+ * priority.
+ */
 const IDLE_AFTER_MS = 3_000;
-/** file times can be behind the clock */
+/** file timestamps can lag behind the clock */
 const FILE_TIME_LAG_MS = 1_000;
-/** takes about 5 ms */
+/** a batch of this size takes about 5 ms */
 const OBJECTS_AT_ONCE = 64;
 /** shorter waits are ignored */
 const FRACTION_MS = 100;
@@ -93,26 +101,26 @@ const FRACTION_MS = 100;
 interface StartState {
   /** the fingerprint in the manifest; undefined without a valid manifest */
   readonly fingerprint: string | undefined;
-  /** civil time; files that have not changed since were not torn */
+  /** simulated time; files that have not changed since then are known not to be torn */
   readonly sweptAt: number;
 }
 
-/** Loads the module while waiting for the launch line. Opening the token reports errors. */
+/** Loads the PKCS #11 module while waiting for the launch line. */
 function preload(): void {
   try {
     loadCryptoki(loadModuleProfile().library);
   } catch {
-    // opening the token reports it
+    // the error is reported when the token is opened
   }
 }
 
-/** Quarantines torn files. Not needed after a clean stop. */
+/** Quarantines torn (partially written) files. Not needed after a clean stop. */
 function sweep(directory: string, log: HsmLog): void {
   const torn = quarantineTornFiles(directory);
   if (torn.length > 0) log.warn({ torn }, 'torn object files were quarantined');
 }
 
-/** Lists objects and proves copies in the background, before their first use. */
+/** Lists objects and verifies key copies in the background, ahead of their first use. */
 function proveInBackground(machine: Machine): void {
   const step = (): void => {
     if (machine.phase !== 'member') return;
@@ -128,7 +136,7 @@ function loadMasking(machine: Machine): void {
   try {
     void machine.masking;
   } catch (error) {
-    // their first use reports it
+    // the error is reported when the keys are first used
     if (!isKeyspanError(error)) throw error;
   }
 }
@@ -149,8 +157,8 @@ function leaveManifest(machine: Machine, place: ManifestLocation, start: StartSt
 }
 
 /**
- * Exits after `ms`, extended by the time that this thread waited for a processor.
- * @param waited that waiting time at the beginning, in milliseconds
+ * Exits after `ms`, plus any time that this thread spends waiting for a CPU.
+ * @param waited the thread's total CPU wait time so far, in milliseconds
  */
 function exitAfter(ms: number, waited: number, spentMs = 0): void {
   const look = (): void => {
@@ -244,5 +252,5 @@ async function main(): Promise<void> {
   }
 }
 
-// no top-level await, because scripts/pack.mjs creates CommonJS
+// no top-level await, because scripts/pack.mjs builds CommonJS
 void main();

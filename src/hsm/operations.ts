@@ -35,10 +35,10 @@ import { extractUser, insertUser } from './operations/user-transfer.js';
 export interface OperationRequest {
   readonly operation: string;
   readonly epoch: number;
-  /** 0: without a session */
+  /** 0 if the request has no session */
   readonly session: number;
   readonly fields: unknown;
-  /** how long the caller still waits; work does not start after that */
+  /** how much longer the caller will wait; work is not started after that */
   readonly timeoutMs: number;
 }
 
@@ -186,7 +186,7 @@ type AnyAnonymousHandler = (machine: Machine, fields: unknown, timeoutMs: number
 const OPERATIONS = Object.keys(HSM_OPERATIONS) as HsmOperation[];
 const isOperation = (name: string): name is HsmOperation => Object.hasOwn(HSM_OPERATIONS, name);
 
-/** The handler of an operation. Only management commands are wrapped for the audit log. */
+/** Builds the handler of an operation. Only management commands are wrapped for audit logging. */
 function handlerOf(operation: HsmOperation): Handler {
   const open = ANONYMOUS[operation] as AnyAnonymousHandler | undefined;
   const work: Handler = open
@@ -200,8 +200,8 @@ const HANDLERS = Object.fromEntries(OPERATIONS.map((name) => [name, handlerOf(na
 >;
 
 /**
- * Runs an operation: admission, form of the fields, then the handler. Returns the result or a
- * promise of it.
+ * Runs an operation: checks that it is allowed, validates its fields, then calls the handler.
+ * Returns the result or a promise of it.
  * @throws KeyspanError with a code that begins with `Hsm`
  */
 export function perform(machine: Machine, request: OperationRequest): unknown {

@@ -21,7 +21,7 @@ import { strike } from './state/faults.js';
 import { perform, type OperationRequest } from './operations.js';
 
 /**
- * Serves the frame protocol on a unix socket. A session ends with the connection that logged in.
+ * Serves the frame protocol on a unix socket. A session closes with the connection that opened it.
  */
 export class Service {
   readonly #machine: Machine;
@@ -40,7 +40,7 @@ export class Service {
     await listenPrivately(this.#server, path);
   }
 
-  /** Stops accepting requests and waits for those that run. */
+  /** Stops accepting requests and waits for running ones to finish. */
   async drain(): Promise<void> {
     this.#server.close();
     await Promise.allSettled([...this.#connections].map((connection) => connection.idle()));
@@ -221,7 +221,7 @@ class Connection {
   }
 }
 
-/** A request that waits for its answer. */
+/** A request that has not been answered yet. */
 interface PendingRequest {
   readonly id: number;
   readonly operation: string;
@@ -244,13 +244,16 @@ function isRequest(frame: unknown): frame is Request {
   );
 }
 
-/** An HSM stores the newest epoch permanently, so it refuses values that a cluster cannot reach. */
+/**
+ * An HSM stores the newest epoch permanently, so it rejects values that a cluster could never
+ * reach.
+ */
 const isEpoch = (value: number): boolean => value >= 0 && value <= LIMITS.epoch_max;
 
 const isRequestId = (value: unknown): boolean =>
   typeof value === 'string' && value.length > 0 && value.length <= LIMITS.request_id_max_chars;
 
-/** Code and message for the peer, without the cause. */
+/** Returns the error code and message to send to the peer, without the cause. */
 function publicError(error: unknown): [ErrorCode, string] {
   if (error instanceof KeyspanError && isErrorCode(error.code)) return [error.code, error.message];
   return ['HsmDeviceError', 'the HSM failed'];

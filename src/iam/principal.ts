@@ -13,8 +13,8 @@ export interface Principal {
   /** twelve digits */
   readonly account: string;
   /**
-   * Every ARN that can name this principal in a policy, derived from its own ARN. For a session
-   * this includes its role's ARN without the path, which only the role's account knows.
+   * Every ARN that can refer to this principal in a policy, derived from its own ARN. For a session
+   * this includes its role's ARN, but without the path, which only the role's account knows.
    */
   readonly names: readonly string[];
   /** the account root, which represents the whole account */
@@ -25,7 +25,7 @@ export interface Principal {
 
 /** The attributes of temporary credentials, fixed when they are issued. */
 export interface Session {
-  /** the id of its user or role; for a root its account */
+  /** the id of the session's user or role; for a root, its account id */
   readonly of: string;
   /** session policies: the session has no permissions beyond them */
   readonly policies: readonly string[];
@@ -33,11 +33,11 @@ export interface Session {
   readonly policyArns: readonly string[];
   /** added to the role's tags */
   readonly tags: ReadonlyMap<string, string>;
-  /** keys of the tags that sessions assumed from this one inherit */
+  /** the keys of the tags that pass on to sessions assumed from this one */
   readonly transitive?: readonly string[] | undefined;
-  /** the original user, which all sessions assumed from this one inherit */
+  /** the original user, which passes on to all sessions assumed from this one */
   readonly sourceIdentity?: string | undefined;
-  /** wire time in milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   readonly issuedAtMs: number;
 }
 

@@ -1,4 +1,4 @@
-/** How a request reached the door, for policy conditions. */
+/** How a request reached the endpoint, for policy conditions. */
 export interface RequestOrigin {
   /** aws:SourceIp */
   readonly sourceIp?: string | undefined;
@@ -6,9 +6,12 @@ export interface RequestOrigin {
   readonly isSecure?: boolean | undefined;
   /** aws:UserAgent */
   readonly userAgent?: string | undefined;
-  /** kms:ViaService: the service that calls for its user, as in s3.us-east-1.amazonaws.com */
+  /**
+   * kms:ViaService: the service that calls on behalf of its user, such as
+   * s3.us-east-1.amazonaws.com
+   */
   readonly viaService?: string | undefined;
-  /** aws:SourceArn: the resource for which that service calls */
+  /** aws:SourceArn: the resource on whose behalf that service calls */
   readonly sourceArn?: string | undefined;
   /** aws:SourceVpc */
   readonly sourceVpc?: string | undefined;

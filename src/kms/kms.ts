@@ -98,18 +98,20 @@ export interface KmsDependencies {
   readonly log: Logger;
   /** encrypts grant tokens */
   readonly sealer: Sealer;
-  /** civil time in milliseconds until changes of grants take effect; absent: none */
+  /**
+   * the delay until grant changes take effect, in milliseconds of simulated time; default: no delay
+   */
   readonly grantDelayMs?: number | undefined;
-  /** absent: only account roots exist */
+  /** if absent, only account roots exist */
   readonly identities?: Identities | undefined;
   readonly settings?: KmsSettings | undefined;
-  /** absent: none */
+  /** if absent, no roots are trusted */
   readonly attestationRoots?: KmsContext['attestationRoots'] | undefined;
-  /** absent: custom key stores are not supported */
+  /** if absent, custom key stores are not supported */
   readonly keyStores?:
     | Pick<ConnectionsOptions, 'connectors' | 'timeScale' | 'isStarted'>
     | undefined;
-  /** when jobs pause */
+  /** determines when jobs pause */
   readonly jobs?: Pick<KeyJobsOptions, 'isHeld'> | undefined;
   /** called after each step, for fault injection */
   readonly step?: KmsContext['step'];
@@ -180,26 +182,26 @@ const OPERATIONS: { readonly [A in KmsAction]?: Operation<A> } = {
   VerifyMac: verifyMac,
 };
 
-/** The table matches the request's type, because action and params are parsed together. */
+/** The cast is safe, because a request's action and params are parsed together. */
 const operationOf = (action: KmsAction): Operation<KmsAction> | undefined =>
   OPERATIONS[action] as unknown as Operation<KmsAction> | undefined;
 
-/** What KMS knows that is not in the store, or not in effect yet. */
+/** KMS's in-memory state that is not in the store yet, or not in effect yet. */
 export interface KmsMemory {
   /** Writes the last uses of keys to the store. */
   write(): Promise<void>;
-  /** Forgets those that are not written. */
+  /** Forgets the uses that have not been written. */
   forget(): void;
-  /** Lets delayed changes take effect now. */
+  /** Makes delayed changes take effect now. */
   settle(): void;
 }
 
-/** The door of seeded keys in audit lines. */
+/** The `door` label of seeded keys in audit records. */
 const SEED = 'seed';
 
 /**
- * The AWS KMS API for every door. Each request returns a result or an AWS error, and writes one
- * audit line.
+ * The AWS KMS API, shared by all endpoints. Each request returns a result or an AWS error, and
+ * writes one audit record.
  */
 export class Kms implements AsyncDisposable {
   readonly #parts: KmsContext;
@@ -207,7 +209,7 @@ export class Kms implements AsyncDisposable {
   readonly #quotas: RequestQuotas | undefined;
   readonly #conflicts = new KeyedMutex();
 
-  /** scheduled deletion and rotation of keys, once started */
+  /** runs scheduled key deletions and rotations, once started */
   readonly jobs: KeyJobs;
 
   private constructor(dependencies: KmsDependencies, parts: KmsContext, jobs: KeyJobs) {
@@ -223,7 +225,7 @@ export class Kms implements AsyncDisposable {
       principalId: ({ principal }: KmsCaller) => userIdOf(parts.identities, principal),
       parse: (arrival: KmsArrival, params: unknown, encoding: Encoding) =>
         this.#parse(arrival, params, encoding),
-      // operations authorize themselves, after they found the key and its policy
+      // each operation does its own authorization, after finding the key and its policy
       authorize: undefined,
       run: (request: KmsRequest) => this.#serve(request),
       publicError,
@@ -283,9 +285,9 @@ export class Kms implements AsyncDisposable {
   /**
    * Runs one request. Afterwards the caller owns all blobs of the request and the result; the
    * plaintext of an Encrypt request is wiped.
-   * @param params as received, validated here
-   * @param door the interface, for the audit line
-   * @throws KeyspanError with an AWS code; AssertionError when an invariant is broken
+   * @param params as received; they are validated here
+   * @param door the endpoint, for the audit record
+   * @throws KeyspanError with an AWS code; AssertionError if an invariant is broken
    */
   perform(
     action: string,
@@ -298,15 +300,18 @@ export class Kms implements AsyncDisposable {
     return this.#service.perform(action, params, encoding, caller, call, door);
   }
 
-  /** Explains to the operator how a request would be decided. @throws as explainAccess */
+  /**
+   * Explains to the operator how a request would be decided.
+   * @throws the errors of `explainAccess`
+   */
   explain(question: PolicyQuestion, caller: KmsCaller): Promise<PolicyExplanation> {
     return explainAccess(this.#parts, operationOf, question, caller);
   }
 
   /**
-   * Creates a key of a seed as its account's root. An existing key is left unchanged and writes no
-   * audit line.
-   * @throws KeyspanError with an AWS code, KeyspanConfig when another key has the id
+   * Creates a seeded key, acting as its account's root. An existing key is left unchanged, and no
+   * audit record is written for it.
+   * @throws KeyspanError with an AWS code, or KeyspanConfig if another key has the id
    */
   async seedKey(seed: KeySeed, call: Call): Promise<'made' | 'present'> {
     const parts = this.#parts;
@@ -329,7 +334,7 @@ export class Kms implements AsyncDisposable {
     }
   }
 
-  /** What a snapshot of the store needs to know of this memory. */
+  /** The in-memory state that taking or restoring a snapshot has to handle. */
   get memory(): KmsMemory {
     const { usage, facts } = this.#parts;
     return {
@@ -388,7 +393,7 @@ export class Kms implements AsyncDisposable {
     throw new KeyspanError('UnsupportedOperationException', sentence);
   }
 
-  /** Repeats the result of a completed request. */
+  /** Runs a mutating request, or replays its result if it has already completed. */
   async #once(request: KmsRequest): Promise<Answer> {
     const { call } = request;
     const kept = call.completion?.result;
@@ -397,8 +402,8 @@ export class Kms implements AsyncDisposable {
   }
 
   /**
-   * Runs a change again after a commit conflict, including its authorization. Changes that conflict
-   * over one key then run one at a time, so that each succeeds.
+   * Runs a change, and retries it, including its authorization, after a commit conflict. Changes
+   * that conflict over one key then run one at a time, so that each succeeds.
    */
   async #change<T>(request: KmsRequest, run: () => Promise<T>): Promise<T> {
     try {
@@ -419,20 +424,20 @@ export class Kms implements AsyncDisposable {
       } catch (error) {
         const isConflict = isKeyspanError(error, 'StoreConflict');
         if (!isConflict || attempt >= LIMITS.kms_change_attempts_max) throw error;
-        // another daemon may retry at the same time: a random pause lets one of them be first
+        // another daemon may retry at the same time, so a random pause lets one of them go first
         await pause(Math.random() * LIMITS.kms_conflict_pause_ms);
       }
     }
   }
 
-  /** Records what a request did in another region, as a call of KMS for the same caller. */
+  /** Audits what a request did in another region, as a call that KMS made for the same caller. */
   #recordRelated({ request, answer }: RelatedCall, arrival: KmsArrival): void {
     const { action, caller: there } = request;
     const caller = { ...there, origin: { ...there.origin, viaService: 'kms' } };
     this.#service.answered({ ...arrival, action, caller, request }, answer);
   }
 
-  /** For GetKeyLastUsage, which returns the id of the audit record. */
+  /** Records the use for GetKeyLastUsage, which returns the id of the audit record. */
   #noteUse({ action, call, used, usedSource }: KmsRequest, record: number): void {
     const { usage } = this.#parts;
     if (usedSource) usage.note(usedSource, action, call.requestId, record);
@@ -440,7 +445,10 @@ export class Kms implements AsyncDisposable {
   }
 }
 
-/** A seed that contradicts an existing key keeps its code, because the operator reads it. */
+/**
+ * An error about a seed that conflicts with an existing key keeps its code, because it is meant for
+ * the operator.
+ */
 function publicError(error: unknown, { action, door, request }: KmsArrival): Error {
   if (door === SEED && isKeyspanError(error, 'KeyspanConfig')) return error;
   return toKmsError(error, { action, resource: request?.resource });

@@ -12,10 +12,10 @@ import { isOnPath, readVariable } from '../core/system/environment.js';
 /** The module's file name. */
 export const MODULE_NAME = 'libkeyspan_pkcs11.so';
 
-/** The folder of the C sources, and of the module that was compiled last. */
+/** The folder that holds the C sources and the most recently compiled module. */
 export const moduleFolder = (): string => packageFile('dist/pkcs11-module');
 
-/** The compiled module, unless its sources are newer. */
+/** Finds the compiled module, unless its sources are newer. */
 export function findModule(among: readonly string[] = [moduleFolder()]): string | undefined {
   const sources = moduleFolder();
   if (!existsSync(sources)) return undefined;
@@ -33,7 +33,7 @@ const FLAGS =
   '-std=c11 -O2 -fPIC -shared -pthread -fvisibility=hidden -Wall -Wextra ' +
   '-D_FORTIFY_SOURCE=2 -fstack-protector-strong';
 
-/** macOS has another linker, and finds the parts of libc by itself. */
+/** macOS has a different linker, which needs none of these flags. */
 const LINKER_FLAGS =
   process.platform === 'darwin' ? [] : ['-Wl,-z,relro,-z,now,-z,noexecstack,-z,defs'];
 
@@ -51,10 +51,10 @@ function compiler(): string {
 }
 
 /**
- * Compiles `libkeyspan_pkcs11.so`, in about a second. Applications that have an older one loaded
- * keep it.
- * @param directory where the module is put; it is created
- * @param flags more flags for the compiler
+ * Compiles `libkeyspan_pkcs11.so`, which takes about a second. Applications that have already
+ * loaded an older one keep using it.
+ * @param directory where to put the module; created if missing
+ * @param flags additional compiler flags
  * @returns the module's path
  * @throws KeyspanError KeyspanConfig if there is no C compiler, or if it fails
  */

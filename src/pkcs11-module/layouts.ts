@@ -1,19 +1,23 @@
 import type { ParameterKind } from '../protocol/p11/parameter.js';
 
 /**
- * Where the members of a parameter are in a C struct, in the order of its form:
- * `ulMember` a number or flag, `pMember:ulMemberLen` bytes or a list with their length, `member[]`
- * bytes within the struct, `*` the whole parameter, `-` a member that this struct lacks. `~` after
- * bytes: the HSM may choose them. `!ulMember`, in addition: it must be 0.
+ * Maps the fields of a parameter, in the order of its schema, to the members of a C struct.
+ * `ulMember`: a number or flag.
+ * `pMember:ulMemberLen`: bytes or a list, with its length.
+ * `member[]`: bytes inside the struct.
+ * `*`: the whole parameter.
+ * `-`: a field that this struct lacks.
+ * `~` after bytes: the HSM may choose them.
+ * `!ulMember`: an additional member that must be 0.
  */
 export interface Layout {
   readonly struct: string;
   readonly members: string;
   /** the layout of a struct that a member points to */
   readonly inner?: Layout;
-  /** the layouts of the items of a list, by the item's form */
+  /** the layouts of a list's items, one for each type of item */
   readonly items?: readonly ItemLayout[];
-  /** the items have an order of their own, with a zero byte after the second */
+  /** whether the items are put in a fixed order, with a zero byte after the second */
   readonly isLabelled?: boolean;
 }
 
@@ -21,9 +25,9 @@ export interface Layout {
 export interface ItemLayout {
   /** the item's type in C */
   readonly number: number;
-  /** the variant in the form of the list */
+  /** the matching variant in the list's schema */
   readonly type: string;
-  /** absent: the value is bytes */
+  /** absent if the value is plain bytes */
   readonly struct?: string;
   readonly members: string;
 }
@@ -61,9 +65,10 @@ const CLOUDHSM_LENGTH = {
 } as const;
 
 /**
- * CloudHSM's own structs, from before PKCS #11 had such a mechanism. All is big-endian. Its library
- * wants each part once, in any order. It makes the input that NIST SP 800-108 recommends of them:
- * in this order, with a zero byte after the label (AWS's sample hmac_kdf.c).
+ * CloudHSM's own structs, from before PKCS #11 had such a mechanism. Everything is big-endian.
+ * CloudHSM's library expects each part once, in any order. From them it builds the input that NIST
+ * SP 800-108 recommends: in the order listed here, with a zero byte after the label (AWS's sample
+ * hmac_kdf.c).
  */
 const CLOUDHSM_KDF_INPUTS: readonly ItemLayout[] = [
   { number: 4, ...CLOUDHSM_COUNTER },
@@ -73,10 +78,10 @@ const CLOUDHSM_KDF_INPUTS: readonly ItemLayout[] = [
 ];
 
 /**
- * The types of the counter, the length and bytes, which CloudHSM's library also takes in the
- * application's order (AWS's sample aes_cmac_kdf.c). AWS publishes the numbers of the first row.
- * The sample has other names, whose numbers are assumed: those that CloudHSM had left free, or
- * those of PKCS #11.
+ * The type numbers of the counter, length and bytes items that CloudHSM's library also accepts in
+ * the application's own order (AWS's sample aes_cmac_kdf.c). AWS publishes the numbers in the first
+ * row. The sample uses other names, whose numbers we assume to be either those that CloudHSM had
+ * left free or those of PKCS #11.
  */
 const CLOUDHSM_ORDERED_TYPES = [
   [4, 7, 8],
@@ -90,8 +95,8 @@ const CLOUDHSM_KDF = {
 } as const;
 
 /**
- * The C structs of each parameter. Those of one parameter differ in size, or in the types of the
- * items in their list.
+ * The C structs of each parameter. Structs for the same parameter differ in size, or in the types
+ * of the items in their list.
  */
 export const LAYOUTS: Readonly<Record<ParameterKind, readonly Layout[]>> = {
   pss: [{ struct: 'CK_RSA_PKCS_PSS_PARAMS', members: 'hashAlg mgf sLen' }],
@@ -109,7 +114,7 @@ export const LAYOUTS: Readonly<Record<ParameterKind, readonly Layout[]>> = {
       struct: 'CK_GCM_PARAMS',
       members: 'pIv:ulIvLen~ ulIvBits pAAD:ulAADLen ulTagBits',
     },
-    // of PKCS #11 2.40's first edition, which Java tries too
+    // from the first edition of PKCS #11 2.40, which Java also tries
     {
       struct: 'CK_GCM_PARAMS_WITHOUT_BITS',
       members: 'pIv:ulIvLen~ - pAAD:ulAADLen ulTagBits',

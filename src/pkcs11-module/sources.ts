@@ -5,11 +5,11 @@ import { tablesHeader, tablesSource } from './tables.js';
 const isSource = (name: string): boolean => /\.[ch]$/.test(name);
 
 /**
- * Puts the module's C sources into one folder, where they find each other by their names, with the
- * tables that are made for them. Only what changed is written, since another process may be
+ * Copies the module's C sources into one flat folder, so that they can include each other by name,
+ * and adds the generated tables. Only changed files are written, since another process may be
  * compiling.
- * @param from the folder of the sources, with its rooms
- * @param version of the package
+ * @param from the source folder, with its subfolders
+ * @param version the package version
  */
 export function writeSources(from: string, to: string, version: string): void {
   const paths = readdirSync(from, { recursive: true, encoding: 'utf8' }).filter(isSource);

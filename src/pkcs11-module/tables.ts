@@ -17,13 +17,19 @@ import {
 import { P11_DIALECT } from '../protocol/p11/wire.js';
 import { LAYOUTS, type ItemLayout, type Layout } from './layouts.js';
 
-/** The module's C tables: what both ends of the protocol must know is written in TypeScript. */
+/**
+ * Generates the module's C tables, so that everything both ends of the protocol must know is
+ * defined once, in TypeScript.
+ */
 
 const NOTICE = '/* Written by src/pkcs11-module/tables.ts. */\n';
 const NAMES = Object.keys(P11_CALLS) as P11CallName[];
 const hex = (value: number): string => `0x${value.toString(16)}UL`;
 
-/** `tables.h`: constants and the numbers of calls. @param version of the package */
+/**
+ * Generates `tables.h`: constants and call numbers.
+ * @param version the package version
+ */
 export function tablesHeader(version: string): string {
   const [major = '0', minor = '0'] = version.split('.');
   const define = (name: string, value: string | number): string => `#define ${name} ${value}`;
@@ -40,7 +46,7 @@ export function tablesHeader(version: string): string {
     define('ATTRIBUTES_MAX', LIMITS.p11_attributes_max),
     define('TEMPLATE_DEPTH_MAX', LIMITS.p11_template_depth_max),
     define('TICKET_CHARS', LIMITS.direct_ticket_chars),
-    // a hung HSM is given up as soon as by the daemon
+    // give up on a hung HSM as quickly as the daemon does
     define('DIRECT_TIMEOUT_MS', LIMITS.heartbeat_missed_ms),
     define('DIRECT_PATH_BYTES', LIMITS.direct_path_max_bytes),
     define('DIRECT_DATA_MAX', LIMITS.p11_chunk_max_bytes),
@@ -60,7 +66,7 @@ export function tablesHeader(version: string): string {
   ].join('\n');
 }
 
-/** `tables.c`: signatures of calls, kinds of attributes, forms of parameters. */
+/** Generates `tables.c`: call signatures, attribute kinds and parameter layouts. */
 export function tablesSource(): string {
   return [
     NOTICE,
@@ -126,7 +132,7 @@ interface Row {
   readonly name: string;
 }
 
-/** One `struct layout`. What it refers to is added to `declared`. */
+/** Generates one `struct layout`. The tables that it refers to are added to `declared`. */
 function layoutRow({ layout, members, code, name }: Row, declared: string[]): string {
   const places = layout.members.split(' ');
   const zeros = places.filter((place) => place.startsWith('!'));
@@ -141,14 +147,20 @@ function layoutRow({ layout, members, code, name }: Row, declared: string[]): st
   return `{${number}, ${size}, ${code}, ${rows.length}, ${name}}`;
 }
 
-/** Layouts of one struct differ in the types of their items. */
+/**
+ * The name includes the item types, because one struct can have several layouts that differ only in
+ * those.
+ */
 const nameOf = ({ struct, items = [] }: Layout): string =>
   [struct, ...items.map(({ number }) => number)].join('_');
 
 const offset = ({ struct }: Layout | ItemLayout, member: string): string =>
   struct ? `offsetof(${struct}, ${member})` : '0';
 
-/** One `struct member`: its form, its place, that of its length, and what it refers to. */
+/**
+ * Generates one `struct member`: its kind, its offset, the offset of its length, and the layout
+ * that it refers to.
+ */
 function memberRow(
   layout: Layout | ItemLayout,
   member: P11Member,
@@ -193,7 +205,7 @@ function innerTable({ inner }: Layout, members: readonly P11Member[], declared: 
   return declare(`${inner.struct}_INNER`, [row], declared);
 }
 
-/** The layouts of a list's items; one of number 0 ends them. */
+/** Generates the layouts of a list's items, terminated by an entry with number 0. */
 function itemTable(layout: Layout, variants: readonly P11Variant[], declared: string[]): string {
   const rows = (layout.items ?? []).map((item) => {
     const variant = variants.find(({ type }) => type === item.type);

@@ -6,7 +6,10 @@ import { FormError, int, object, oneOf, text, type Form } from './form.js';
 
 const delay = object({ do: oneOf('delay'), ms: int({ min: 1, max: LIMITS.fault_delay_max_ms }) });
 const name = text({ max: 64 });
-/** One that PKCS#11 has: a name of nothing would be found out only when the fault strikes. */
+/**
+ * A valid PKCS #11 return value. Without this check, an unknown name would be noticed only when the
+ * fault fires.
+ */
 const ckr: Form<string> = (value) => {
   const known = name(value);
   if (known.startsWith('CKR_') && Object.hasOwn(CKR, known.slice(4))) return known;
@@ -25,7 +28,7 @@ const action: Form<FaultRule['action']> = (value) => {
   return form(value);
 };
 
-/** A fault as it crosses a wire. */
+/** The schema of a fault rule. */
 export const faultRule: Form<FaultRule> = object({
   operation: text({ max: 64 }),
   when: oneOf('before', 'after'),
@@ -34,7 +37,7 @@ export const faultRule: Form<FaultRule> = object({
   action,
 });
 
-/** @throws KeyspanError ValidationException with what is wrong */
+/** @throws KeyspanError ValidationException that says what is wrong */
 export function readFaultRule(rule: unknown): FaultRule {
   try {
     return faultRule(rule);

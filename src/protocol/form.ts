@@ -1,21 +1,25 @@
 import { parseBase64 } from '../core/bytes.js';
 
 /**
- * Forms of what crosses a wire, stands on a token or in the store. A small set of our own, because
- * loading a schema library costs a process more time than all that it loads besides, at each start
- * of the daemon and of every HSM; and a store of thousands of keys is read in half the time.
+ * Schemas for everything that is sent between processes or kept on a token or in the store. This is
+ * a small library of our own, because loading a third-party one would take longer than loading
+ * everything else, at every start of the daemon and of each HSM. It also reads a store with
+ * thousands of keys in half the time.
  */
 
-/** Checks a value and types it. @throws FormError that says where the value is wrong */
+/**
+ * Validates a value and gives it a type.
+ * @throws SchemaError that says where the value is invalid
+ */
 export type Form<T> = (value: unknown) => T;
 
-/** The type that a form gives. */
+/** The type that a schema produces. */
 export type FormOf<F> = F extends Form<infer T> ? T : never;
 
-/** A value that has not the form it must have. */
+/** A value that failed validation. */
 export class FormError extends Error {
   override readonly name = 'FormError';
-  /** the members on the way to the wrong one, outermost first */
+  /** the path to the invalid field, outermost first */
   readonly path: readonly string[];
 
   constructor(what: string, path: readonly string[] = []) {
@@ -31,7 +35,7 @@ export class FormError extends Error {
   }
 }
 
-/** A form that a value may also lack. */
+/** A schema for a value that may be absent. */
 export interface Optional<T> extends Form<T | undefined> {
   readonly optional: true;
 }
@@ -41,7 +45,7 @@ export function optional<T>(form: Form<T>): Optional<T> {
   return Object.assign(check, { optional: true as const });
 }
 
-/** A form whose absent value reads as another. */
+/** A schema with a default for an absent value. */
 export interface Fallback<T> extends Form<T> {
   readonly fallback: T;
 }
@@ -55,7 +59,7 @@ type ObjectOf<M> = {
   readonly [K in Exclude<keyof M, OptionalKeys<M>>]: M[K] extends Form<infer T> ? T : never;
 } & { readonly [K in OptionalKeys<M>]?: M[K] extends Form<infer T> ? T : never };
 
-/** An object with these members and no others. */
+/** An object with these fields and no others. */
 export function object<M extends Record<string, Form<unknown>>>(members: M): Form<ObjectOf<M>> {
   const forms = Object.entries(members).map(([name, form]) => memberForm(name, form));
   return (value) => {
@@ -71,7 +75,7 @@ export function object<M extends Record<string, Form<unknown>>>(members: M): For
       if (member !== undefined || Object.hasOwn(given, name)) count += 1;
       const known = member === undefined ? absent(one) : inside(name, one.form, member);
       if (known === member) continue;
-      // most members are what they were: only a changed one costs a copy
+      // most fields are unchanged, so copy the object only when one changes
       if (read === given) read = { ...given };
       read[name] = known;
     }
@@ -80,7 +84,7 @@ export function object<M extends Record<string, Form<unknown>>>(members: M): For
   };
 }
 
-/** An object with at least these members; it is read without the others. */
+/** An object with at least these fields. Any others are dropped. */
 export function open<M extends Record<string, Form<unknown>>>(members: M): Form<ObjectOf<M>> {
   const form = object(members);
   const names = Object.keys(members);
@@ -92,7 +96,7 @@ export function open<M extends Record<string, Form<unknown>>>(members: M): Form<
   };
 }
 
-/** A member's form, with what its absence means worked out once. */
+/** A field's schema, with the handling of its absence precomputed. */
 interface MemberForm {
   readonly name: string;
   readonly form: Form<unknown>;
@@ -105,7 +109,7 @@ function memberForm(name: string, form: Form<unknown>): MemberForm {
   return { name, form, mayLack: 'optional' in form || 'fallback' in form, fallback };
 }
 
-/** How many members of its own an object has. */
+/** Counts an object's own properties. */
 export function countMembers(given: object): number {
   let count = 0;
   for (const name in given) if (Object.hasOwn(given, name)) count += 1;
@@ -125,7 +129,7 @@ function inside(name: string, form: Form<unknown>, value: unknown): unknown {
   }
 }
 
-/** A list of at most `max` items of one form. */
+/** A list of at most `max` items that all match one schema. */
 export function list<T>(form: Form<T>, range: { min?: number; max: number }): Form<readonly T[]> {
   return (value) => {
     const { min = 0, max } = range;
@@ -138,7 +142,7 @@ export function list<T>(form: Form<T>, range: { min?: number; max: number }): Fo
 
 type TupleOf<F> = { -readonly [K in keyof F]: F[K] extends Form<infer T> ? T : never };
 
-/** A list of just these items. */
+/** A list of exactly these items. */
 export function tuple<F extends readonly Form<unknown>[]>(...forms: F): Form<TupleOf<F>> {
   return (value) => {
     if (!Array.isArray(value) || value.length !== forms.length) {
@@ -148,7 +152,7 @@ export function tuple<F extends readonly Form<unknown>[]>(...forms: F): Form<Tup
   };
 }
 
-/** Characters are UTF-16 code units. */
+/** A string. Its length is counted in UTF-16 code units. */
 export function text(range: { min?: number; max: number; pattern?: RegExp }): Form<string> {
   const { min = 1, max, pattern } = range;
   return (value) => {
@@ -170,7 +174,7 @@ export function bytes(range: { min?: number; max: number }): Form<Uint8Array> {
   };
 }
 
-/** Bytes that stand in a text as standard Base64. */
+/** Bytes encoded as a standard Base64 string. */
 export function base64(range: { min?: number; max: number }): Form<Uint8Array> {
   const decoded = bytes(range);
   return (value) => {
@@ -180,7 +184,7 @@ export function base64(range: { min?: number; max: number }): Form<Uint8Array> {
   };
 }
 
-/** A whole number. */
+/** An integer. */
 export function int(range: { min: number; max?: number }): Form<number> {
   const { min, max = Number.MAX_SAFE_INTEGER } = range;
   return (value) => {
@@ -191,13 +195,13 @@ export function int(range: { min: number; max?: number }): Form<number> {
   };
 }
 
-/** A number that is finite. */
+/** A finite number. */
 export const number: Form<number> = (value) => {
   if (!Number.isFinite(value)) throw new FormError('is not a number');
   return value as number;
 };
 
-/** A text that is itself checked elsewhere, or whose names have no form here. */
+/** A string whose content is validated elsewhere, or whose valid values are not listed here. */
 export const named =
   <T extends string>(max = 1_024): Form<T> =>
   (value) => {
@@ -206,7 +210,7 @@ export const named =
     return value as T;
   };
 
-/** An object of any members, all of one form. */
+/** An object with arbitrary keys, whose values all match one schema. */
 export function mapOf<T>(form: Form<T>): Form<Record<string, T>> {
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
@@ -217,7 +221,7 @@ export function mapOf<T>(form: Form<T>): Form<Record<string, T>> {
   };
 }
 
-/** What is checked where it is used. */
+/** Any value. It is validated where it is used. */
 export const anything: Form<unknown> = (value) => value;
 
 export const flag: Form<boolean> = (value) => {
@@ -235,7 +239,7 @@ export function oneOf<const T extends string | number | boolean | null>(
   };
 }
 
-/** A text that a check of core/ids accepts. */
+/** A string that one of the checks in core/ids accepts. */
 export function id<T extends string>(check: (value: string) => value is T): Form<T> {
   return (value) => {
     if (typeof value !== 'string' || !check(value)) throw new FormError('is not an id of its kind');
@@ -243,12 +247,12 @@ export function id<T extends string>(check: (value: string) => value is T): Form
   };
 }
 
-/** `null` or a value of the form. */
+/** `null`, or a value that matches the schema. */
 export function nullable<T>(form: Form<T>): Form<T | null> {
   return (value) => (value === null ? null : form(value));
 }
 
-/** The value, or `undefined` when it has another form. */
+/** Returns the validated value, or `undefined` if it does not match the schema. */
 export function accept<T>(form: Form<T>, value: unknown): T | undefined {
   try {
     return form(value);

@@ -7,10 +7,11 @@ import type { Entry, Store } from './store.js';
 const mutexes = new WeakMap<Store, KeyedMutex>();
 
 /**
- * Changes one value in a conditional commit, and retries when another daemon changed it meanwhile.
- * @param to computes the new value; it gets undefined when the key is absent
+ * Changes one value in a conditional commit, and retries if another daemon changed it in the
+ * meantime.
+ * @param to computes the new value; it gets undefined if the key is absent
  * @returns the revision of the change
- * @throws KeyspanError StoreConflict when every attempt met a conflict, or what `to` throws
+ * @throws KeyspanError StoreConflict if every attempt conflicts, or whatever `to` throws
  */
 export function changeValue(
   store: Store,

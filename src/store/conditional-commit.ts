@@ -64,10 +64,10 @@ function assertHolds(table: EntryTable, compare: Compare): void {
 }
 
 /**
- * Makes the writes of a checked commit if all its compares hold. Every store uses this function.
+ * Applies the writes of a checked commit if all its compares hold. Every store uses this function.
  * @param revision the revision of the commit, if it changes anything
  * @returns what changed
- * @throws StoreConflict when a compare does not hold; nothing is written then
+ * @throws StoreConflict if a compare fails, in which case nothing is written
  */
 export function applyPart(table: EntryTable, part: CommitPart, revision: number): WatchEvent[] {
   for (const compare of part.compares) assertHolds(table, compare);

@@ -2,8 +2,8 @@ import { LIMITS } from '../core/limits.js';
 import type { RangeOptions } from './store.js';
 
 /**
- * Moves the surrogates after all other code units: only there does the order of UTF-16 differ from
- * that of UTF-8.
+ * Moves surrogates after all other code units, which is the only way in which UTF-16 order differs
+ * from UTF-8 order.
  */
 function rank(unit: number): number {
   if (unit >= 0xe000) return unit - 0x800;

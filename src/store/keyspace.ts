@@ -2,21 +2,21 @@ import type { BackupId, ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
 import type { GrantId, KeyStoreId, KmsKeyId, MaterialId } from '../core/ids.js';
 
 /**
- * The keys of the store. A prefix ends with a slash, so that a range over it matches nothing else.
- * Values are CBOR maps whose first member is a version.
+ * The keys of the store. Prefixes end with a slash, so that a range over one matches nothing else.
+ * Values are CBOR maps whose first field is a version.
  */
 export const KEYSPACE = {
   /** the schema version of the store */
   schema: 'meta/schema',
   /** the installation's id and block of addresses */
   installation: 'meta/installation',
-  /** how far civil time is ahead of the machine's clock */
+  /** how far the simulated clock is ahead of the machine's */
   clock: 'meta/clock',
   /** the AWS endpoint's port, if the default one was taken */
   awsPort: 'meta/aws-port',
   /** encrypted: the last recorded seal of the audit log */
   auditSeal: 'meta/audit-seal',
-  /** the emulated certificate authorities: certificates in clear, keys encrypted */
+  /** the emulated certificate authorities: certificates in plaintext, keys encrypted */
   authority: (name: string): string => `meta/authority/${name}`,
 
   /** which daemon may add items that are subject to quotas */
@@ -108,9 +108,9 @@ export const KEYSPACE = {
   kmsKeyStoreKeys: (store: KeyStoreId): string => `kms-key-store-key/${store}/`,
   kmsKeyStoreKey: (store: KeyStoreId, key: KmsKeyId): string => `kms-key-store-key/${store}/${key}`,
 
-  /** the key in an external key manager that an HSM key stands for */
+  /** the key in an external key manager that an HSM key represents */
   xksKey: (keyStore: string, key: HsmKeyId): string => `xks-key/${keyStore}/${key}`,
-  /** the one HSM key that stands for such a key */
+  /** the reverse mapping: the one HSM key that represents an external key */
   xksKeyUse: (keyStore: string, externalKey: string): string =>
     `xks-key-use/${keyStore}/${externalKey}`,
 
@@ -119,12 +119,12 @@ export const KEYSPACE = {
    * daemon watches
    */
   kmsDue: 'kms-due/',
-  /** `atMs`: civil time, in milliseconds since 1970 */
+  /** `atMs`: simulated time, in milliseconds since 1970 */
   kmsDueKey: (atMs: number, account: string, region: string, id: KmsKeyId): string =>
     `kms-due/${String(atMs).padStart(16, '0')}/${account}/${region}/${id}`,
   kmsDueWrappingKey: (atMs: number, vault: string, spec: string, id: HsmKeyId): string =>
     `kms-due/${String(atMs).padStart(16, '0')}/${vault}/${spec}/${id}`,
-  /** the newest key under which users encrypt material to import */
+  /** the newest wrapping key, with which users encrypt material to import */
   kmsWrappingKey: (vault: string, spec: string): string => `kms-wrapping-key/${vault}/${spec}`,
   /** a key's last use; not under `kms/`, which every daemon watches */
   kmsUsage: (account: string, region: string, id: KmsKeyId): string =>

@@ -9,15 +9,15 @@ interface Lease {
   readonly ttlMs: number;
   readonly lost: AbortController;
   readonly timer: NodeJS.Timeout;
-  /** monotonic time; without a renewal the lease ends then */
+  /** when the lease expires unless it is renewed, in monotonic time */
   deadline: number;
   ended: boolean;
 }
 
 /**
- * The sessions of an embedded store. Holder and store are in one process, so a lease expires only
- * when the whole process was suspended for longer than its TTL. Others may then assume that it is
- * gone, so it must not continue as if nothing had happened.
+ * The sessions of an embedded store. The holder and the store are in one process, so a lease
+ * expires only if the whole process was suspended for longer than its TTL. Others may then assume
+ * that the holder is gone, so it must not continue as if nothing had happened.
  */
 export class LeaseTable {
   readonly #now: () => number;
@@ -53,7 +53,7 @@ export class LeaseTable {
     };
   }
 
-  /** @throws StoreSessionLost when the commit uses an ended lease */
+  /** @throws StoreSessionLost if the commit uses a lease that has expired or was released */
   check(part: CommitPart): void {
     for (const write of part.writes) {
       if (write.op !== 'put' || write.lease === undefined) continue;
@@ -91,7 +91,7 @@ export class LeaseTable {
     this.#leases.delete(lease.id);
   }
 
-  /** Ends all sessions: the store is closed. */
+  /** Ends all sessions, because the store is closing. */
   close(): void {
     this.#closed = true;
     for (const lease of this.#leases.values()) {

@@ -47,7 +47,7 @@ class MemoryTable {
   }
 }
 
-/** Callers may reuse their buffers after a commit. */
+/** Copies the value, because callers may reuse their buffers after a commit. */
 function ownValue(write: Write): Write {
   return write.op === 'put' ? { ...write, value: new Uint8Array(write.value) } : write;
 }

@@ -11,7 +11,7 @@ export interface QuotaItem {
   /** the store key of the new item */
   readonly path: string;
   readonly max: number;
-  /** the number of items that the snapshot shows */
+  /** the number of items that the cache shows */
   readonly count: () => number;
   /** whether `count` includes the item with this store key */
   readonly isCounted: (path: string) => boolean;
@@ -22,10 +22,10 @@ export interface QuotaItem {
 const VERSION = 1;
 
 /**
- * Enforces quotas on store entries under concurrent commits. A daemon knows what its own commits
- * are about to add. No other daemon can add anything meanwhile, because ownership of one entry is
- * needed: every commit that adds an item compares that entry, and its owner has read everything
- * that was added before. So commits need not wait for one another.
+ * Enforces quotas on store entries under concurrent commits. Only the daemon that owns a designated
+ * entry may add items: every commit that adds one compares that entry's revision. The owner has
+ * read everything that was added before it took over, and knows what its own commits are about to
+ * add, so its commits need not wait for one another.
  */
 export class Quotas {
   readonly #store: Store;
@@ -38,7 +38,7 @@ export class Quotas {
 
   /**
    * @param key the entry whose owner may add items
-   * @param waitFor waits until the snapshot shows a revision
+   * @param waitFor waits until the cache has reached a revision
    */
   constructor(store: Store, key: string, waitFor: (revision: number) => Promise<unknown>) {
     this.#store = store;
@@ -47,8 +47,8 @@ export class Quotas {
   }
 
   /**
-   * The compare for a commit that adds an item. When it resolves, the snapshot shows what other
-   * daemons added.
+   * Returns the compare for a commit that adds an item. By the time it resolves, the cache includes
+   * what other daemons added.
    */
   async guard(): Promise<CommitPart> {
     this.#owned ??= this.#takeOwnership();
@@ -56,7 +56,7 @@ export class Quotas {
     return { compares: [{ key: this.#key, modRevision }], writes: [] };
   }
 
-  /** Checks the ownership after a conflict: another daemon may have taken it. */
+  /** Rechecks ownership after a conflict, because another daemon may have taken over. */
   async refresh(): Promise<void> {
     const owned = this.#owned;
     const [entry, own] = await Promise.all([this.#store.get(this.#key), owned]);
@@ -65,8 +65,8 @@ export class Quotas {
 
   /**
    * Runs a commit that adds one item.
-   * @param commit resolves when the snapshot shows the item
-   * @throws `item.exceeded()`, and what `commit` throws
+   * @param commit resolves once the cache shows the item
+   * @throws `item.exceeded()`, and whatever `commit` throws
    */
   async add<T>(item: QuotaItem, commit: (guard: CommitPart) => Promise<T>): Promise<T> {
     const guard = await this.guard();
@@ -114,8 +114,8 @@ export class Quotas {
 }
 
 /**
- * Checks that there is room for one more item. Pending items for the same key count once.
- * @param pending items of pending commits
+ * Checks that the quota allows one more item. Pending items with the same store key count once.
+ * @param pending the items of pending commits
  * @throws `item.exceeded()`
  */
 export function requireQuota(item: QuotaItem, pending: Iterable<QuotaItem> = []): void {

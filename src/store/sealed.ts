@@ -18,7 +18,8 @@ const TAG_BYTES = 16;
 const SALT_BYTES = 16;
 
 /**
- * The first byte of the key file: whether the key follows in clear or encrypted with a passphrase.
+ * The first byte of the key file says whether the key is in plaintext or encrypted with a
+ * passphrase.
  */
 const FILE_CLEAR = 1;
 const FILE_SEALED = 2;
@@ -78,7 +79,10 @@ export class InstallationKey {
   }
 }
 
-/** A sealer with a key from a passphrase (scrypt, RFC 7914), for data that leaves the home. */
+/**
+ * Creates a sealer with a key derived from a passphrase (scrypt, RFC 7914), for data that leaves
+ * the home directory.
+ */
 export async function sealerFromPassphrase(passphrase: string, salt: Uint8Array): Promise<Sealer> {
   const key = await passphraseKey(passphrase, salt);
   try {
@@ -103,8 +107,8 @@ export class Sealer {
   }
 
   /**
-   * The caller wipes the plaintext.
-   * @throws StoreCorrupt when the value was changed, or encrypted by another installation or for
+   * Decrypts a value. The caller wipes the plaintext.
+   * @throws StoreCorrupt if the value was altered, or was encrypted by another installation or for
    * another store key
    */
   open(sealed: Uint8Array, storeKey: string): Uint8Array {
@@ -143,7 +147,7 @@ async function openFile(file: Uint8Array, path: string, passphrase: string): Pro
   }
 }
 
-/** Creates the key file atomically; an existing file stays as it is. */
+/** Creates the key file atomically. An existing file is left unchanged. */
 async function createFile(path: string, passphrase: string | undefined): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const key = randomBytes(KEY_BYTES);
@@ -201,10 +205,9 @@ async function unlock(file: Buffer, path: string, passphrase?: string): Promise<
 }
 
 /**
- * Reads the installation key or creates it: a file with mode 0600 in a directory with 0700,
- * encrypted with scrypt if there is a passphrase.
- * @throws KeyspanConfig when the file is unusable, or the passphrase is wrong, missing or
- * unexpected
+ * Reads the installation key, or creates it. It is a file with mode 0600 in a directory with mode
+ * 0700, encrypted with an scrypt-derived key if there is a passphrase.
+ * @throws KeyspanConfig if the file is unusable, or the passphrase is wrong, missing or unexpected
  */
 export async function loadInstallationKey(options: {
   path: string;

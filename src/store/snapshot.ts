@@ -13,11 +13,11 @@ export interface SnapshotEntry<T> {
 
 export interface SnapshotOptions {
   /**
-   * Called with the keys that were put or deleted, once the snapshot shows the change. Not called
-   * for the entries that `open` reads. It must not throw.
+   * Called with the keys that were put or deleted, once the cache shows the change. Not called for
+   * the entries that `open` reads. It must not throw.
    */
   readonly onChange?: (keys: readonly string[]) => void;
-  /** Called with each entry before the snapshot shows it. It must not throw. */
+  /** Called with each entry before the cache shows it. It must not throw. */
   readonly onEntry?: ((entry: Entry) => void) | undefined;
 }
 
@@ -29,8 +29,8 @@ type Parsed<T> =
   | { readonly value: undefined; readonly modRevision: number; readonly error: KeyspanError };
 
 /**
- * An entry of the snapshot. It is decoded when it is first read, since most entries of a large
- * prefix are not read for a long time.
+ * An entry in the cache. It is decoded on first read, since most entries under a large prefix are
+ * rarely read.
  */
 class CachedEntry<T> {
   readonly modRevision: number;
@@ -62,17 +62,20 @@ function parse<T>(entry: Entry, decode: (entry: Entry) => T): Parsed<T> {
   }
 }
 
-/** All snapshots of a store that are open. */
+/** All open caches of each store. */
 const opened = new WeakMap<StoreReader, Set<Snapshot<unknown>>>();
 
-/** Waits until every snapshot of a store shows a revision. @throws as Snapshot.waitFor */
+/**
+ * Waits until every cache of a store has reached a revision.
+ * @throws the errors of `WatchCache.waitFor`
+ */
 export async function allSnapshotsShow(store: StoreReader, revision: number): Promise<void> {
   const all = opened.get(store) ?? new Set();
   const wait = async (snapshot: Snapshot<unknown>): Promise<void> => {
     try {
       await snapshot.waitFor(revision);
     } catch (error) {
-      // disposed meanwhile, with what it belongs to
+      // ignore a cache that was disposed in the meantime, along with its owner
       if (all.has(snapshot)) throw error;
     }
   };
@@ -96,14 +99,14 @@ class Image<T> {
   readonly entries = new Map<string, CachedEntry<T>>();
   /** the revision up to which all changes are included */
   revision = 0;
-  /** the image is inconsistent until `revision` reaches that of its last page */
+  /** the revision of the last page; the image is inconsistent until `revision` reaches it */
   consistentFrom = 0;
 }
 
 /**
  * A decoded copy of all entries under a prefix, kept current by a watch. Reading it costs no I/O.
- * When the watch fails, every read throws until the prefix has been read again: a copy that may be
- * stale must not authorize anything.
+ * When the watch fails, every read throws until the prefix has been read again, because a copy that
+ * may be stale must not authorize anything.
  */
 export class Snapshot<T> implements AsyncDisposable {
   readonly #store: StoreReader;
@@ -115,7 +118,7 @@ export class Snapshot<T> implements AsyncDisposable {
   readonly #disposed = new AbortController();
   #image = new Image<T>();
   #waiters: Waiter[] = [];
-  /** why the snapshot cannot be read at the moment */
+  /** why the cache cannot be read at the moment */
   #failure: KeyspanError | undefined = new KeyspanError('StoreCompacted', 'Not read yet.');
   #following: Promise<void> = Promise.resolve();
 
@@ -152,21 +155,21 @@ export class Snapshot<T> implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the store is closed for good or the snapshot is disposed. Reads and `waitFor` then
+   * Aborted when the store is permanently closed or the cache is disposed. Reads and `waitFor` then
    * throw its error.
    */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** the revision up to which the snapshot shows every change */
+  /** the revision up to which the cache shows every change */
   get revision(): number {
     return this.#image.revision;
   }
 
   /**
-   * The revision of what is read now.
-   * @throws as `get` while the watch is broken
+   * The revision that reads currently see.
+   * @throws the watch's error while it is broken, like `get`
    */
   readRevision(): number {
     if (this.#failure) throw this.#failure;
@@ -183,7 +186,7 @@ export class Snapshot<T> implements AsyncDisposable {
 
   /**
    * Entries in key order, optionally under a longer prefix; `after` and `limit` select a page.
-   * @throws as `get`
+   * @throws the errors of `get`
    */
   entries(
     prefix: string = this.#prefix,
@@ -200,9 +203,9 @@ export class Snapshot<T> implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the snapshot shows every change up to `revision`. A writer waits for this before
-   * it acknowledges.
-   * @throws the store's error when it is closed for good
+   * Resolves when the cache shows every change up to `revision`. A writer waits for this before it
+   * acknowledges a change.
+   * @throws the store's error if it is permanently closed
    */
   async waitFor(revision: number): Promise<void> {
     if (!this.#failure && this.#image.revision >= revision) return;
@@ -250,7 +253,7 @@ export class Snapshot<T> implements AsyncDisposable {
     }
   }
 
-  /** Retries when a compaction comes between reading and watching. */
+  /** Retries if a compaction happens between reading and watching. */
   async #loadFirst(): Promise<Watch> {
     for (let attempt = 1; ; attempt += 1) {
       try {

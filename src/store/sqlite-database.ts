@@ -42,7 +42,7 @@ const toBytes = (key: string): Buffer => Buffer.from(key, 'utf8');
 const toKey = (bytes: Uint8Array): string => asBuffer(bytes).toString('utf8');
 
 const EMPTY = Buffer.alloc(1).subarray(1);
-/** Node's SQLite takes empty bytes without an address for NULL. */
+/** Node's SQLite treats an empty buffer without an address as NULL. */
 const toBlob = (value: Uint8Array): Uint8Array => (value.length === 0 ? EMPTY : value);
 
 /**
@@ -114,7 +114,7 @@ function openError(error: unknown, directory: string): unknown {
 }
 
 /**
- * The SQLite file of a store: synchronous, and owned by one thread. Reads and commits happen
+ * The SQLite file of a store. It is synchronous, and owned by one thread. Reads and commits happen
  * between `begin` and `end`, which makes them durable together with one fsync.
  */
 export class SqliteDatabase {
@@ -128,8 +128,8 @@ export class SqliteDatabase {
   #forgotten = 0;
 
   /**
-   * Opens or creates the store, and ends every lease: the store has one owner, so all holders
-   * belonged to a process that is gone.
+   * Opens or creates the store, and ends every lease. The store has a single owner, so all lease
+   * holders belonged to a process that has exited.
    * @throws StoreInUse, StoreVersion, StoreCorrupt
    */
   constructor(directory: string) {
@@ -172,7 +172,7 @@ export class SqliteDatabase {
     try {
       this.#db.exec('ROLLBACK');
     } catch {
-      // SQLite has done so itself, as it may on a full disk
+      // SQLite already rolled back, as it may on a full disk
     }
     this.#reload();
   }
@@ -215,7 +215,7 @@ export class SqliteDatabase {
     this.#trim();
   }
 
-  /** Also merges the write-ahead log into the file. */
+  /** Closes the database, which also merges the write-ahead log into the file. */
   close(): void {
     this.#db.close();
   }

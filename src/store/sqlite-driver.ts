@@ -9,7 +9,10 @@ export interface Statement<Parameters extends SqlValue[], Row> {
   run(...parameters: Parameters): unknown;
 }
 
-/** What the store uses of SQLite: Node's own, or else the package better-sqlite3. */
+/**
+ * The part of SQLite's API that the store uses, from Node's built-in module or else from
+ * better-sqlite3.
+ */
 export interface Database {
   exec(sql: string): unknown;
   prepare<Parameters extends SqlValue[], Row>(sql: string): Statement<Parameters, Row>;
@@ -20,13 +23,15 @@ type DatabaseClass = new (file: string, options: { readonly timeout: number }) =
 
 const load = createRequire(import.meta.url);
 
-/** Opens a database, which does not wait for other processes. */
+/** Opens a database. It fails instead of waiting if another process holds the lock. */
 export function openDatabase(file: string): Database {
   const Driver = hasBuiltInSqlite() ? builtIn() : (load('better-sqlite3') as DatabaseClass);
   return new Driver(file, { timeout: 0 });
 }
 
-/** Without the warning that it is experimental, which would stand in the daemon's log. */
+/**
+ * Loads Node's SQLite without its "experimental" warning, which would end up in the daemon's log.
+ */
 function builtIn(): DatabaseClass {
   const emitWarning = process.emitWarning.bind(process);
   process.emitWarning = () => undefined;
@@ -37,7 +42,7 @@ function builtIn(): DatabaseClass {
   }
 }
 
-/** SQLite's result codes that are not simply failures (sqlite.org/rescode.html). */
+/** The SQLite result codes that get special handling (sqlite.org/rescode.html). */
 const RESULTS: Readonly<Record<number, string>> = {
   5: 'SQLITE_BUSY',
   11: 'SQLITE_CORRUPT',

@@ -36,7 +36,7 @@ function createTables(db: Database): void {
   insert.run('forgotten', 0);
 }
 
-/** Migration n leads from schema n to n + 1. Released migrations never change: only append. */
+/** Migration n takes schema n to n + 1. Never change a released migration; only append new ones. */
 export const MIGRATIONS: readonly Migration[] = [createTables];
 
 const versionOf = (db: Database): number =>

@@ -34,7 +34,7 @@ export type WorkerAnswer =
 export type WorkerMessage =
   | { readonly type: 'opened'; readonly storeId: string; readonly openedAt: number }
   | { readonly type: 'refused'; readonly failure: WorkerFailure }
-  /** a durable transaction: its commits in order, and the answers */
+  /** a durable transaction: its commits in order, and the responses */
   | {
       readonly type: 'done';
       readonly batches: readonly WatchBatch[];

@@ -27,8 +27,8 @@ const toError = (failure: WorkerFailure): KeyspanError =>
   new KeyspanError(failure.code, failure.message);
 
 /**
- * Copies views, because posting one to the worker copies all the memory behind it, perhaps a whole
- * pool.
+ * Copies a value that is a view, because posting a view to the worker copies all the memory behind
+ * it, possibly a whole pool.
  */
 function ownValue(write: Write): Write {
   if (write.op === 'delete' || write.value.byteLength === write.value.buffer.byteLength) {
@@ -142,7 +142,7 @@ export class SqliteStore implements Store {
     await this.#ask({ op: 'compact', revision });
   }
 
-  /** Requests that were made before still complete. */
+  /** Closes the store. Requests that were already made still complete. */
   [Symbol.asyncDispose](): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -188,7 +188,7 @@ export class SqliteStore implements Store {
     else waiter?.resolve(answer.result);
   }
 
-  /** Fails all requests and watches: the worker has ended. */
+  /** Fails all requests and watches, because the worker has exited. */
   #fail(error: KeyspanError): void {
     this.#closed ??= error;
     for (const waiter of this.#waiting.values()) waiter.reject(this.#closed);

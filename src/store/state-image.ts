@@ -5,10 +5,10 @@ import { allSnapshotsShow, Snapshot } from './snapshot.js';
 import type { Store } from './store.js';
 
 /**
- * The entries that a snapshot of the installation brings back: what its users change through KMS
- * and IAM (src/store/DESIGN.md, "Snapshots of the installation"). Keys and users on the HSMs
- * return in a way of their own. The entries of clusters, HSMs and backups stay, and so do those of
- * Keyspan itself, whose counters, leases and seals must never go back.
+ * The entries that restoring a snapshot brings back: everything that users change through KMS and
+ * IAM (src/store/DESIGN.md, "Snapshots of the installation"). Keys and users on the HSMs are
+ * restored separately. The entries of clusters, HSMs and backups are left alone, and so are
+ * Keyspan's own, whose counters, leases and seals must never go backwards.
  */
 export const RETURNING_PREFIXES = [
   KEYSPACE.clock,
@@ -53,11 +53,11 @@ export class StateMirror implements AsyncDisposable {
     return new StateMirror(store, await Snapshot.open(store, '', ({ value }) => value));
   }
 
-  /** The present entries under these prefixes. All snapshots in memory show them as well. */
+  /** Reads the current entries under these prefixes, once all caches have caught up with them. */
   async read(prefixes: readonly string[]): Promise<StateImage> {
     const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
     await allSnapshotsShow(this.#store, revision);
-    // no await from here on, so that all entries are of one revision
+    // no await from here on, so that all entries come from one revision
     const found = prefixes.flatMap((prefix) => this.#entries.entries(prefix));
     return new Map(found.map((entry) => [entry.key, entry]));
   }
@@ -89,13 +89,15 @@ export function differences(earlier: StateImage, present: StateImage): EntryChan
 const isSame = (one: ImageEntry, other: ImageEntry): boolean =>
   one.modRevision === other.modRevision || asBuffer(one.value).equals(other.value);
 
-/** Whether a change is of an entry that a restore takes back, and not only read for it. */
+/** Whether a restore reverts this entry. Other entries are only read during a restore. */
 export const isReturning = ({ earlier, present }: EntryChange): boolean => {
   const key = (earlier ?? present)?.key ?? '';
   return RETURNING_PREFIXES.some((prefix) => key.startsWith(prefix));
 };
 
-/** The part of a commit that takes an entry back. It fails if the entry has changed meanwhile. */
+/**
+ * The part of a commit that reverts an entry. It fails if the entry has changed in the meantime.
+ */
 export function takeBackPart({ earlier, present }: EntryChange): CommitPart {
   const key = (earlier ?? present)?.key ?? '';
   const write: Write = earlier ? { op: 'put', key, value: earlier.value } : { op: 'delete', key };

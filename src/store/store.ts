@@ -1,18 +1,18 @@
 import type { CommitPart } from '../core/commit.js';
 
 /**
- * A stored entry. Revisions are a single counter of the store: each commit that writes takes the
+ * A stored entry. Revisions come from a single counter per store: each commit that writes takes the
  * next number.
  */
 export interface Entry {
   readonly key: string;
   /** shared with the store and its watches: do not modify */
   readonly value: Uint8Array;
-  /** the revision that created the key; it is new when a deleted key is put again */
+  /** the revision that created the key; putting a deleted key again gives it a new one */
   readonly createRevision: number;
   /** the revision that last changed the key */
   readonly modRevision: number;
-  /** the store session with which the entry is deleted */
+  /** the store session that owns the entry; the entry is deleted when it ends */
   readonly lease?: string;
 }
 
@@ -47,9 +47,9 @@ export type WatchEvent =
   | { readonly type: 'delete'; readonly key: string };
 
 /**
- * Batches in the order of their revisions, each once, for one reader. It ends when disposed. It
- * fails with StoreClosed when the store closes, and with StoreCompacted when more than
- * LIMITS.store_history_max batches wait for a slow reader.
+ * Delivers batches to one reader, in revision order and each exactly once. It ends when disposed.
+ * It fails with StoreClosed when the store closes, and with StoreCompacted when more than
+ * LIMITS.store_history_max batches are waiting for a slow reader.
  */
 export interface Watch extends AsyncIterable<WatchBatch>, AsyncDisposable {}
 
@@ -77,17 +77,18 @@ export interface StoreReader {
 export interface Store extends StoreReader, AsyncDisposable {
   /** random, created with the store; tokens record it */
   readonly id: string;
-  /** the revision that it had when this process opened it */
+  /** the store's revision when this process opened it */
   readonly openedAt: number;
   /**
-   * Makes all writes or none; they are durable when it resolves. No two writes may have the same
-   * key. A commit without effect (no writes, or deletes of absent keys) takes no revision.
-   * @returns the revision of the commit, or the current one when nothing changed
-   * @throws StoreConflict when a compare does not hold, StoreTooLarge, StoreSessionLost,
-   * StoreClosed, StoreFailed
+   * Applies all writes or none; they are durable when it resolves. No two writes may have the same
+   * key. A commit without effect (no writes, or only deletes of absent keys) does not use up a
+   * revision.
+   * @returns the revision of the commit, or the current one if nothing changed
+   * @throws StoreConflict if a compare fails, StoreTooLarge, StoreSessionLost, StoreClosed,
+   * StoreFailed
    */
   commit(part: CommitPart): Promise<number>;
-  /** @param ttlMs how long the session survives without a sign of life */
+  /** @param ttlMs how long the session survives without being renewed */
   session(ttlMs: number): Promise<StoreSession>;
   /** Deletes the history up to `revision`. Watches from before it fail with StoreCompacted. */
   compact(revision: number): Promise<void>;

@@ -4,12 +4,12 @@ import { KeyspanError } from '../core/errors.js';
 /** Validates a decoded value and gives it a type. It throws when the value is malformed. */
 export type Schema<T> = (value: unknown) => T;
 
-/** Encodes a CBOR map (RFC 8949) whose first member, `v`, is the version of its format. */
+/** Encodes a CBOR map (RFC 8949) whose first field, `v`, is the version of its format. */
 export function encodeValue(version: number, members: object): Uint8Array {
   return encodeCborItem({ v: version, ...members });
 }
 
-/** The members with these names, without absent ones. */
+/** Picks the fields with these names, omitting absent ones. */
 export function membersOf(record: object, names: readonly string[]): object {
   const members = names.map((name) => [name, record[name as keyof typeof record]] as const);
   return Object.fromEntries(members.filter(([, value]) => value !== undefined));

@@ -63,7 +63,8 @@ class QueuedWatch implements Watch {
       reader.resolve({ done: false, value: batch });
       return;
     }
-    // progress without events is reported once, so that an idle prefix costs a slow reader nothing
+    // consecutive progress-only batches are merged, so that an idle prefix costs a slow reader
+    // nothing
     if (batch.events.length === 0 && this.#queue.at(-1)?.events.length === 0) this.#queue.pop();
     this.#queue.push(batch);
     if (this.#queue.length <= LIMITS.store_history_max) return;
@@ -130,7 +131,7 @@ export class WatchHub {
     for (const watch of this.#watches) watch.publish(batch);
   }
 
-  /** Every watch fails with `error`. */
+  /** Fails every watch with `error`. */
   close(error: KeyspanError): void {
     for (const watch of this.#watches) watch.fail(error);
   }

@@ -4,7 +4,7 @@ import type { Home } from '../core/system/home.js';
 import type { ClockStatus } from '../protocol/keyspan/admin.js';
 
 /**
- * The installation's civil time, which decides on deletion, rotation and dates in policies.
+ * The installation's simulated clock, which governs key deletion, rotation and dates in policies.
  * Signatures and certificates use the machine's clock.
  */
 export class CivilClock {
@@ -19,20 +19,20 @@ export class CivilClock {
   }
 
   /**
-   * Moves on, and returns when everything due by then is done.
-   * @param by `30d`, `12h` or `1w2d`; `-1d` moves back
-   * @throws KeyspanError KeyspanUsage for anything else
+   * Advances the clock, and returns when everything that became due has been processed.
+   * @param by a duration such as `30d`, `12h` or `1w2d`; `-1d` moves the clock back
+   * @throws KeyspanError KeyspanUsage for an invalid duration
    */
   async advance(by: string): Promise<Date> {
     return await this.#move(durationMs(by));
   }
 
-  /** Moves to a date, as `advance`. */
+  /** Like `advance`, but moves the clock to a given date. */
   async set(date: Date): Promise<Date> {
     return await this.#move(date.getTime() - (await this.now()).getTime());
   }
 
-  /** Returns to the machine's clock. */
+  /** Resets the clock to the machine's time. */
   async reset(): Promise<Date> {
     return dateOf(await callLongRunning(this.#home, 'ClockReset', { force: true }));
   }

@@ -1,8 +1,9 @@
 import { shareKeyspan } from './testing.js';
 
 /**
- * The global setup of vitest and Jest, with the defaults of `startKeyspan`. Vitest calls what it
- * returns at the end; Jest does not, and the installation ends with Jest's process.
+ * A global setup for Vitest and Jest, with the defaults of `startKeyspan`. Vitest calls the
+ * returned function at the end. Jest does not, so there the installation stops when Jest's process
+ * exits.
  */
 const setup = (): Promise<() => Promise<void>> => shareKeyspan();
 

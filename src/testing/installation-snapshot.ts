@@ -1,7 +1,10 @@
 import { callAdmin } from '../cli/admin-client.js';
 import type { Home } from '../core/system/home.js';
 
-/** What users had changed at some moment; `keyspan.restore` brings it back, any number of times. */
+/**
+ * The state that users had created at some point in time. `keyspan.restore` brings it back, any
+ * number of times.
+ */
 export class InstallationSnapshot implements AsyncDisposable {
   readonly id: string;
   readonly #home: Home;
@@ -11,7 +14,7 @@ export class InstallationSnapshot implements AsyncDisposable {
     this.id = id;
   }
 
-  /** Frees its memory in the daemon. */
+  /** Deletes the snapshot, which frees its memory in the daemon. */
   async delete(): Promise<void> {
     await callAdmin(this.#home, 'SnapshotDelete', { id: this.id });
   }

@@ -14,7 +14,7 @@ import { CivilClock } from './civil-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
 import { TestHsm } from './test-hsm.js';
 
-/** The configuration of a client of AWS's SDK: `new KMSClient(keyspan.aws)`. */
+/** The configuration for an AWS SDK client: `new KMSClient(keyspan.aws)`. */
 export interface AwsAccess {
   readonly endpoint: string;
   readonly region: string;
@@ -26,7 +26,7 @@ export interface TestAccount {
   /** twelve digits */
   readonly id: string;
   readonly aws: AwsAccess;
-  /** environment variables for programs of this account */
+  /** environment variables for programs that use this account */
   readonly env: Readonly<Record<string, string>>;
 }
 
@@ -38,7 +38,7 @@ export interface TestFault extends Partial<FaultSettings> {
 /** A running installation, for tests. */
 export class Keyspan implements AsyncDisposable {
   readonly home: string;
-  /** the account's root */
+  /** the AWS SDK configuration for the account's root */
   readonly aws: AwsAccess;
   /** the installation's account, twelve digits */
   readonly accountId: string;
@@ -74,9 +74,9 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * An installation that runs.
+   * Connects to a running installation.
    * @param end what `stop` does after it has closed the clients
-   * @throws as `callAdmin`
+   * @throws the errors of `callAdmin`
    */
   static async at(home: Home, end = async (): Promise<void> => undefined): Promise<Keyspan> {
     const { status, variables } = await readVariables(home);
@@ -113,7 +113,7 @@ export class Keyspan implements AsyncDisposable {
     return client;
   }
 
-  /** Makes an account of its own for a test or a worker, whose keys no other one sees. */
+  /** Creates a separate account for a test or a worker. No other account can see its keys. */
   async account(): Promise<TestAccount> {
     const id = String(randomInt(1e11, 1e12));
     const credentials = { accessKeyId: newAccessKeyId(), secretAccessKey: newSecretAccessKey() };
@@ -124,7 +124,7 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Creates the accounts and keys of a seed that are missing.
+   * Creates those accounts and keys of a seed that do not exist yet.
    * @param seed the path of a seed file (docs/ci.md), or its content
    */
   async seed(seed: string | object): Promise<void> {
@@ -143,15 +143,16 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Remembers keys, policies, users, HSM users with their keys, and civil time, for `restore`.
-   * @throws KeyspanError KeyspanRefused when there are too many snapshots
+   * Takes a snapshot of keys, policies, users, HSM users with their keys, and the simulated time,
+   * for `restore`.
+   * @throws KeyspanError KeyspanRefused if there are too many snapshots
    */
   async snapshot(): Promise<InstallationSnapshot> {
     const { id } = await callLongRunning(this.#home, 'SnapshotTake', {});
     return new InstallationSnapshot(this.#home, id);
   }
 
-  /** Undoes everything since a snapshot. What was destroyed works again. */
+  /** Undoes everything since a snapshot. Keys that were destroyed in the meantime work again. */
   async restore({ id }: Pick<InstallationSnapshot, 'id'>): Promise<void> {
     await callLongRunning(this.#home, 'SnapshotRestore', { id });
   }

@@ -7,7 +7,7 @@ import type { HsmState, HsmStatus } from '../protocol/keyspan/admin.js';
 
 const POLL_MS = 20;
 
-/** One HSM of the cluster, to take away and give back. */
+/** One HSM of the cluster, which a test can take down and bring back. */
 export class TestHsm {
   readonly #home: Home;
   readonly #name: string;
@@ -35,22 +35,22 @@ export class TestHsm {
     await this.#change('HsmKill', 'KILLED');
   }
 
-  /** Stops it in good order until `start`. */
+  /** Stops it cleanly. It stays down until `start`. */
   async stop(): Promise<void> {
     await this.#change('HsmStop', 'STOPPED');
   }
 
-  /** Suspends it, like a machine that hangs, until `start`. */
+  /** Suspends it until `start`, to simulate a machine that hangs. */
   async pause(): Promise<void> {
     await this.#change('HsmPause', 'PAUSED');
   }
 
-  /** Kills its process, which then starts again by itself. */
+  /** Kills its process, which then restarts automatically. */
   async crash(): Promise<void> {
     await callAdmin(this.#home, 'HsmCrash', { id: (await this.status()).id });
   }
 
-  /** Starts or resumes it, and returns when it serves again. */
+  /** Starts or resumes it, and returns when it is back in service. */
   async start(): Promise<void> {
     await this.#change('HsmStart', 'ACTIVE');
   }

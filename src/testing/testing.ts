@@ -9,17 +9,18 @@ export type { CivilClock } from './civil-clock.js';
 export type { InstallationSnapshot } from './installation-snapshot.js';
 export type { TestHsm } from './test-hsm.js';
 
-/** As the options of `keyspan run`; with faults, unless they are switched off. */
+/** The same options as `keyspan run`, except that fault injection is on by default. */
 export interface KeyspanOptions extends Omit<StartOptions, 'seed' | 'ephemeral'> {
   /** the path of a seed file, or its content */
   readonly seed?: string | object;
-  /** civil time at the start: a date, or how far it is ahead, such as `30d` */
+  /** the simulated time at the start: a date, or an offset such as `30d` */
   readonly clock?: Date | string;
 }
 
 /**
- * Starts an installation that ends with `stop`, or with this process, however that ends.
- * @throws KeyspanError with what prevents it; nothing is left behind then
+ * Starts an installation that runs until `stop` is called or this process exits, for whatever
+ * reason.
+ * @throws KeyspanError if it cannot start; nothing is left behind then
  */
 export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspan> {
   const { seed, clock, ...start } = options;
@@ -38,8 +39,8 @@ export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspa
 }
 
 /**
- * The installation that the environment names, which `keyspan run`, `shareKeyspan` or `keyspan up`
- * started. Its `stop` only closes the clients.
+ * Connects to the installation named by the environment, which `keyspan run`, `shareKeyspan` or
+ * `keyspan up` started. Its `stop` only closes the clients.
  * @throws KeyspanError KeyspanNotRunning
  */
 export async function connectKeyspan(): Promise<Keyspan> {
@@ -49,15 +50,15 @@ export async function connectKeyspan(): Promise<Keyspan> {
 interface Shared {
   readonly starting: Promise<Keyspan>;
   users: number;
-  /** gives the environment its earlier variables */
+  /** restores the previous environment variables */
   restore?: () => void;
 }
 let shared: Shared | undefined;
 
 /**
- * For the global setup of a test runner: starts one installation for all workers, and puts its
- * variables into the environment that they get. Repeated calls share it.
- * @returns ends it after the last user
+ * For the global setup of a test runner: starts one installation for all workers, and adds its
+ * variables to the environment that they inherit. Repeated calls share the installation.
+ * @returns a function that releases it; the last release stops it
  */
 export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => Promise<void>> {
   const mine = (shared ??= { starting: startKeyspan(options), users: 0 });
@@ -79,7 +80,10 @@ export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => 
   }
 }
 
-/** Replaces the variables of this process. @returns undoes it */
+/**
+ * Replaces the environment variables of this process.
+ * @returns a function that restores them
+ */
 function setEnvironment(wanted: NodeJS.ProcessEnv): () => void {
   const before = { ...process.env };
   for (const name of Object.keys(before)) if (!(name in wanted)) delete process.env[name];

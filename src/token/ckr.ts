@@ -14,7 +14,9 @@ export class CkrFailure extends Error {
   }
 }
 
-/** The error code that the HSM's client gets for a return value. All others are device errors. */
+/**
+ * Maps return values to the error codes that the HSM's client gets. All others are device errors.
+ */
 const ERROR_CODES: ReadonlyMap<number, ErrorCode> = new Map([
   [CKR.ENCRYPTED_DATA_INVALID, 'HsmDataInvalid'],
   [CKR.ENCRYPTED_DATA_LEN_RANGE, 'HsmDataInvalid'],
@@ -49,15 +51,17 @@ export function ckrOf(error: unknown): number | undefined {
   if (error instanceof KeyspanError) return ckrOf(error.cause);
   if (error instanceof CkrFailure) return error.ckr;
   if (!(error instanceof Error)) return undefined;
-  // the whole binding gives most errors a `code`; its addon only says CKR_NAME:number
+  // the full binding gives most errors a `code`; the bare addon only has the message
+  // CKR_NAME:number
   if ('code' in error && typeof error.code === 'number' && error.code !== 0) return error.code;
   const match = /^CKR_\w+:(\d+)/.exec(error.message);
   return match ? Number(match[1]) : undefined;
 }
 
 /**
- * Maps an error of a PKCS#11 call to a KeyspanError. Other errors are bugs and pass unchanged.
- * @param call the C_ function or its purpose; no secrets
+ * Maps an error of a PKCS#11 call to a KeyspanError. Other errors are bugs and pass through
+ * unchanged.
+ * @param call the C_ function or its purpose; must not contain secrets
  */
 export function tokenError(error: unknown, call: string): unknown {
   if (error instanceof KeyspanError) return error;
@@ -72,8 +76,8 @@ export function tokenError(error: unknown, call: string): unknown {
 const INVALID_KEY = Buffer.alloc(0);
 
 /**
- * SoftHSM uses the OpenSSL of this process. Its errors stay in the thread's queue, and the next key
- * that Node reads would seem invalid. Reading an invalid key empties the queue.
+ * SoftHSM shares this process's OpenSSL. Its errors stay in the thread's error queue, which would
+ * make the next key that Node parses seem invalid. Parsing an invalid key empties the queue.
  */
 function clearOpensslErrors(): void {
   try {

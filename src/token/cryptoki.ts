@@ -4,21 +4,25 @@ import { KeyspanError } from '../core/errors.js';
 
 const load = createRequire(import.meta.url);
 /**
- * The compiled part of pkcs11js, whose version is fixed. The JavaScript around it copies 658
- * constants and wraps each function up to three times, which took a fifteenth of an HSM's start.
+ * The native addon of pkcs11js, whose version is pinned. Its JavaScript wrapper is skipped, because
+ * it copies 658 constants and wraps each function up to three times, which took a fifteenth of an
+ * HSM's startup time.
  */
 const addon = load('pkcs11js/build/Release/pkcs11.node') as typeof pkcs11js;
 
-/** A PKCS#11 module with all that pkcs11js offers, as graphene-pk11 needs it. */
+/** A PKCS#11 module with the full pkcs11js API, as graphene-pk11 needs it. */
 export type WholeBinding = pkcs11js.PKCS11;
 
-/** Functions that work only in the whole binding. */
+/** Functions that work only in the full binding. */
 type LeftOut =
   | `${string}${'Async' | 'Callback' | 'Recover'}`
   | `C_Digest${string}`
   | `${string}crypt${string}${'Update' | 'Final'}`;
 
-/** A loaded PKCS#11 module: its C_ functions, all synchronous. Errors say CKR_NAME:number. */
+/**
+ * A loaded PKCS#11 module: its C_ functions, all synchronous. Error messages have the format
+ * CKR_NAME:number.
+ */
 export type Cryptoki = Omit<WholeBinding, LeftOut>;
 /** An object, session or slot handle: 8 bytes in native byte order, valid in all threads. */
 export type Handle = Buffer;
@@ -34,7 +38,7 @@ export const PARAMS = {
   ECDH: addon.CK_PARAMS_EC_DH,
 } as const;
 
-/** The addon returns the length of a result, whatever the package's types say. */
+/** The addon returns the length of the result, although the package's types say otherwise. */
 const filled = (output: Buffer, length: unknown): Buffer => output.subarray(0, length as number);
 
 class Module extends addon.PKCS11 {
@@ -65,7 +69,7 @@ class Module extends addon.PKCS11 {
  */
 export const loadCryptoki = (library: string): Cryptoki => loadInto(new Module(), library);
 
-/** @throws as `loadCryptoki` */
+/** @throws the errors of `loadCryptoki` */
 export function loadWholeBinding(library: string): WholeBinding {
   const { PKCS11 } = load('pkcs11js') as typeof pkcs11js;
   return loadInto(new PKCS11(), library);

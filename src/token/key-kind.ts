@@ -1,6 +1,8 @@
 import type { EcCurve } from '../core/curves.js';
 
-/** The kinds of keys that are key objects of the token. Others are stored as data objects. */
+/**
+ * The kinds of keys that are stored as key objects on the token. Others are stored as data objects.
+ */
 export type KeyKind =
   | { readonly class: 'secret-key'; readonly type: 'aes'; readonly lengthBytes: 16 | 24 | 32 }
   | { readonly class: 'private-key'; readonly type: 'rsa' }

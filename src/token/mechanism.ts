@@ -2,7 +2,7 @@ import { asBuffer } from '../core/bytes.js';
 import { CKM } from '../core/pkcs11.js';
 import { PARAMS, type Mechanism } from './cryptoki.js';
 
-/** AES-GCM here: 12-byte IV and 16-byte tag (NIST SP 800-38D). */
+/** Keyspan's own AES-GCM uses a 12-byte IV and a 16-byte tag (NIST SP 800-38D). */
 export const GCM_IV_BYTES = 12;
 export const GCM_TAG_BYTES = 16;
 
@@ -31,8 +31,8 @@ export const RSA_OAEP_SHA1: Mechanism = { mechanism: CKM.RSA_PKCS_OAEP, paramete
 const EMPTY_NON_NULL = Buffer.alloc(16).subarray(0, 0);
 
 /**
- * Data for the module. An empty Buffer reaches it as a NULL pointer, which SoftHSM refuses, and the
- * session would stay blocked.
+ * Prepares data for the module. An empty Buffer would reach it as a NULL pointer, which SoftHSM
+ * rejects, leaving the session blocked.
  */
 export const nonNullBuffer = (bytes: Uint8Array): Buffer =>
   bytes.length === 0 ? EMPTY_NON_NULL : asBuffer(bytes);
@@ -48,8 +48,9 @@ const gcmParameter = {
 const gcmMechanism: Mechanism = { mechanism: CKM.AES_GCM, parameter: gcmParameter };
 
 /**
- * The AES-GCM mechanism for the next call only. All calls of a thread share one object, because an
- * HSM makes tens of thousands a second. The module copies the parameters.
+ * Returns the AES-GCM mechanism, valid only for the next call. All calls in a thread share one
+ * object, because an HSM makes tens of thousands of them a second. The module copies the
+ * parameters.
  */
 export function aesGcm(iv: Buffer, aad: Buffer): Mechanism {
   gcmParameter.iv = iv;

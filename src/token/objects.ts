@@ -21,8 +21,8 @@ export interface ListedData {
 }
 
 /**
- * The prefix of CKA_ID of the HSM's own keys (masking keys, identity). CKA_ID of users' keys is a
- * record, which begins with its version, so users may choose any label.
+ * The CKA_ID prefix of the HSM's own keys (masking keys and identity). It cannot clash with users'
+ * keys, whose CKA_ID is a record that begins with its version, so users may choose any label.
  */
 export const OWN_KEY_PREFIX = 'keyspan:';
 
@@ -88,9 +88,9 @@ function tryReadExisting(
 }
 
 /**
- * All secret and private keys of users on the token, without the HSM's own keys and session
- * objects. All keys on a token are sensitive, so one search finds both classes. Takes 75 µs for
- * each key, when it is read. Unreadable keys have an empty record and label.
+ * Iterates over all of the users' secret and private keys on the token, skipping the HSM's own keys
+ * and session objects. All keys on a token are sensitive, so one search finds both classes. Reading
+ * each key takes 75 µs. Unreadable keys have an empty record and label.
  */
 export function* iterateKeys(token: Token): Generator<ListedKey> {
   const own = Buffer.from(OWN_KEY_PREFIX);
@@ -128,9 +128,9 @@ export function createData(
 export type DataByApplication = ReadonlyMap<string, readonly ListedData[]>;
 
 /**
- * All readable data objects of the token, in one search, because a search takes time for each
- * object on the token. Applications are compared here, because one damaged object makes a search by
- * private attributes fail.
+ * Lists all readable data objects on the token in one search, because every search takes time
+ * proportional to the number of objects. They are grouped by application here, because one damaged
+ * object makes any search by private attributes fail.
  */
 export function listAllData(token: Token): DataByApplication {
   const template = [

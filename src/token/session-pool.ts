@@ -9,8 +9,8 @@ const BLOCKING_ERRORS: ReadonlySet<number> = new Set([CKR.OPERATION_ACTIVE, CKR.
 const NO_ERRORS: ReadonlySet<number> = new Set();
 
 /**
- * A pool of read-write sessions. They stay open, because closing a session while other threads work
- * is unsafe in SoftHSM. So a retired session is closed only when the limit is reached.
+ * A pool of read-write sessions. They stay open, because in SoftHSM it is unsafe to close a session
+ * while other threads are working. A retired session is closed only when the limit is reached.
  */
 export class SessionPool {
   readonly #cryptoki: Cryptoki;
@@ -40,7 +40,7 @@ export class SessionPool {
     return this.#free.pop() ?? this.#openSession();
   }
 
-  /** Returns a session in which no operation is active. */
+  /** Returns a session to the pool. It must have no active operation. */
   release(session: Handle): void {
     this.#free.push(session);
   }
@@ -51,8 +51,8 @@ export class SessionPool {
   }
 
   /**
-   * Runs one operation in a session of its own: `init` calls C_…Init, `finish` ends the operation.
-   * The session is retired unless `finish` fails with a `harmless` return value.
+   * Runs one operation in its own session: `init` calls C_…Init, and `finish` completes the
+   * operation. If `finish` fails, the session is retired unless the return value is in `harmless`.
    */
   operate<T>(
     call: string,

@@ -49,7 +49,7 @@ const TOKEN_OBJECT = 'token.object';
 const TOKEN_COPY = 'token.copy';
 /** The token's own file and its copy. */
 export const TOKEN_FILES: readonly string[] = [TOKEN_OBJECT, TOKEN_COPY];
-/** larger than most objects; others get a buffer of their own */
+/** larger than most objects; bigger ones get their own buffer */
 const READ_BUFFER_BYTES = 64 * 1024;
 
 /**
@@ -70,9 +70,9 @@ export function loadModuleProfile(name?: string): ModuleProfile {
 }
 
 /**
- * Creates a token's directory (softhsm/README.md describes it) and writes the module's
- * configuration. Existing files stay.
- * @throws KeyspanError KeyspanConfig when the module's configuration cannot contain the path
+ * Creates a token's directory (described in softhsm/README.md) and writes the module's
+ * configuration. Existing files are kept.
+ * @throws KeyspanError KeyspanConfig if the path cannot be expressed in the module's configuration
  */
 export function prepareTokenDirectory(directory: string, module?: string): void {
   const root = resolve(directory);
@@ -106,8 +106,8 @@ export interface DiskSpace {
 }
 
 /**
- * Whether a disk has room for an object. On a full disk SoftHSM returns CKR_OK, the object works
- * from memory, and its file is truncated.
+ * Whether a disk has enough space for an object. On a full disk SoftHSM returns CKR_OK and the
+ * object works from memory, but its file is truncated.
  */
 export function hasFreeSpace({ bavail, bsize, files, ffree }: DiskSpace): boolean {
   const isCounted = files > 0;
@@ -142,8 +142,8 @@ export function tokenFolders(directory: string): string[] {
 }
 
 /**
- * Keeps a copy of the token's own file. SoftHSM writes that file anew at each login, with the same
- * length, so a kill can truncate it. Call it while the file is whole.
+ * Keeps a copy of the token's own file. SoftHSM rewrites that file at each login, with the same
+ * length, so killing the process can truncate it. Call this while the file is intact.
  */
 export function keepTokenFile(directory: string, { replace = false } = {}): void {
   for (const folder of tokenFolders(directory)) {
@@ -153,7 +153,7 @@ export function keepTokenFile(directory: string, { replace = false } = {}): void
       writeFileSync(`${copy}.new`, readFileSync(join(folder, TOKEN_OBJECT)), { mode: 0o600 });
       renameSync(`${copy}.new`, copy);
     } catch {
-      // the disk is full or read-only; the HSM serves without a copy
+      // the disk is full or read-only, so the HSM runs without a copy
     }
   }
 }
@@ -200,7 +200,7 @@ export const isObjectFile = (name: string): boolean =>
   name.endsWith(OBJECT_SUFFIX) && name !== TOKEN_OBJECT;
 
 /**
- * Moves torn object files, which a killed process left, to `torn/`, so that SoftHSM does not load
+ * Moves torn object files, left by a killed process, to `torn/`, so that SoftHSM does not load
  * them. Call it only before the module is initialised.
  * @returns the names of the files moved
  */

@@ -23,9 +23,9 @@ interface TokenKey {
 }
 
 /**
- * The template of a user's key on the token. Whatever users see, the key is sensitive, extractable,
- * and wrapped only by trusted keys, so that only `mask-wrap` can wrap it. The HSM's authority
- * decides what users may do with the key.
+ * The template of a user's key on the token. Regardless of the attributes that users see, the key
+ * is sensitive, extractable, and wrappable only by trusted keys, so that only `mask-wrap` can wrap
+ * it. The HSM's authority decides what users may do with the key.
  */
 function storedTemplate({ class: of, type, uses }: TokenKey, key: StoredKey): Template {
   const template: Template = [
@@ -80,13 +80,13 @@ export const withLength = (template: Template, lengthBytes: number): Template =>
   { type: CKA.VALUE_LEN, value: lengthBytes },
 ];
 
-/** For a temporary session object that any key may wrap. */
+/** Adapts a template for a temporary session object that any key may wrap. */
 export const withoutTrustedWrapping = (template: Template): Template =>
   template.filter(({ type }) => type !== CKA.WRAP_WITH_TRUSTED);
 
 /**
- * For working copies. SoftHSM encrypts the values of private objects in memory and decrypts them at
- * each use.
+ * Adapts a template for a working copy. It is public because SoftHSM encrypts the values of private
+ * objects in memory and decrypts them on every use.
  */
 export const asPublicObject = (template: Template): Template =>
   template.map((attribute) =>

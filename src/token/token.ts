@@ -40,15 +40,15 @@ const LABEL_BYTES = 32;
 const IV_BLOCK_BYTES = 256 * GCM_IV_BYTES;
 
 /**
- * The token of this process. All threads share its handles and login. Each thread has a Token of
- * its own, with its own sessions.
+ * This process's token. All threads share its handles and login, but each thread has its own Token,
+ * with its own sessions.
  *
  * Session objects belong to the anchor session, which stays open until the Token is disposed.
  */
 export class Token implements Disposable {
   readonly profile: ModuleProfile;
   readonly cryptoki: Cryptoki;
-  /** sessions for operations, one at a time in each */
+  /** sessions for operations; each runs one operation at a time */
   readonly sessions: SessionPool;
   readonly directory: string;
   /** called after this thread has written an object */
@@ -130,7 +130,8 @@ export class Token implements Disposable {
 
   /**
    * Initialises the directory's token.
-   * @param o `label`: up to 32 bytes; PINs: printable ASCII, since the binding takes text
+   * @param o `label` is up to 32 bytes; the PINs must be printable ASCII, since the binding takes
+   * strings
    */
   initialize(o: { label: string; soPin: Uint8Array; userPin: Uint8Array }): { serial: string } {
     if (this.info.initialized)
@@ -184,14 +185,14 @@ export class Token implements Disposable {
     if (!Number.isInteger(length) || length < 1 || length > LIMITS.hsm_random_max_bytes) {
       throw new KeyspanError('HsmBadFrame', 'the number of random bytes is out of range');
     }
-    // pooled, because V8 frees small buffers with memory of their own late
+    // use the buffer pool, because V8 is slow to free small buffers that have their own memory
     return this.#fillRandom(Buffer.allocUnsafe(length));
   }
 
-  /** A new IV: 12 random bytes from the token, which are read ahead in blocks. */
+  /** Returns a new IV: 12 random bytes from the token, which are fetched in blocks. */
   iv(): Buffer {
     if (this.#ivNext >= this.#ivBlock.length) {
-      // not reused, because callers still hold IVs of the old block
+      // allocate a new block, because callers may still hold IVs from the old one
       this.#ivBlock = this.#fillRandom(Buffer.alloc(IV_BLOCK_BYTES));
       this.#ivNext = 0;
     }
@@ -270,7 +271,7 @@ export class Token implements Disposable {
   }
 }
 
-/** @returns whether this call initialised the module: another thread may have done it */
+/** @returns whether this call initialised the module; false if another thread already had */
 function initialize(cryptoki: Cryptoki): boolean {
   try {
     // without this flag SoftHSM does not lock, and crashes with threads

@@ -4,7 +4,7 @@ import { XksFailure } from './failure.js';
 
 export const LOOPBACK: readonly string[] = ['127.0.0.0/8', '::1'];
 
-/** The addresses to which proxies may be connected: loopback unless others are named. */
+/** The addresses at which KMS may connect to proxies. Only loopback is allowed by default. */
 export class AllowedAddresses {
   readonly #list = new BlockList();
 
@@ -21,7 +21,7 @@ export class AllowedAddresses {
   }
 
   /**
-   * Refuses an address that stands in a URL itself, for which no name is resolved.
+   * Checks an IP address that appears literally in a URL, since no name lookup happens for it.
    * @throws XksFailure
    */
   requireHost(host: string): void {
@@ -29,8 +29,8 @@ export class AllowedAddresses {
   }
 
   /**
-   * Resolves a name for one connection, to allowed addresses only. What the name means at another
-   * time does not count.
+   * Resolves a name for one connection, keeping only allowed addresses. What the name resolves to
+   * at any other time is irrelevant.
    */
   readonly lookup: LookupFunction = (host, options, callback) => {
     resolveName(host, { ...options, all: true }, (error, found) => {
@@ -50,7 +50,7 @@ const familyOf = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 
 const refused = (host: string, addresses: readonly string[]): XksFailure =>
   new XksFailure('AddressRefused', `${host} is ${addresses.join(', ')}, which is not allowed`);
 
-/** Whether a text is an address, or a block of them such as 10.0.0.0/8. */
+/** Whether a string is an IP address, or a CIDR block such as 10.0.0.0/8. */
 export function isAddressRange(text: string): boolean {
   const [address = '', prefix, ...more] = text.split('/');
   const family = isIP(address);

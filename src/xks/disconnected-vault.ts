@@ -7,7 +7,7 @@ import type { ExternalKeys } from './external-keys.js';
 interface DisconnectedVaultParts {
   readonly id: string;
   readonly keys: ExternalKeys;
-  /** with the installation's HSMs */
+  /** the vaults on the installation's HSMs */
   readonly vaults: VaultDirectory;
 }
 
@@ -16,7 +16,7 @@ const unavailable = async (): Promise<never> => {
 };
 
 /**
- * The vault of a key store that is not connected, of any type. It can only destroy what keys of
+ * The vault of a disconnected key store of any type. All it can do is destroy the HSM keys that
  * external key stores have on the installation's HSMs.
  */
 export class DisconnectedVault implements Vault {

@@ -2,15 +2,15 @@ import { KeyspanError, type ErrorCode } from '../core/errors.js';
 import type { ConnectionErrorCode } from '../core/key-stores/connection-failure.js';
 import { XksFailure, type XksFault } from './failure.js';
 
-/** What KMS answers when a proxy fails. */
+/** What KMS returns when a proxy fails. */
 interface Consequence {
-  /** to CreateCustomKeyStore and UpdateCustomKeyStore */
+  /** the error of CreateCustomKeyStore and UpdateCustomKeyStore */
   readonly store: ErrorCode;
-  /** to CreateKey. Cryptographic operations always get KMSInvalidStateException */
+  /** the error of CreateKey. Cryptographic operations always get KMSInvalidStateException */
   readonly key: ErrorCode;
-  /** of a store that could not be connected */
+  /** the error code of a key store that could not be connected */
   readonly connection: ConnectionErrorCode;
-  /** the message of each */
+  /** the message for all of these */
   readonly sentence: string;
 }
 
@@ -151,7 +151,7 @@ const CONSEQUENCES: Readonly<Record<XksFault, Consequence>> = {
 /** The operation that needed the proxy. */
 export type NeededBy = 'store' | 'key' | 'cryptography';
 
-/** Another error passes unchanged. */
+/** Converts an XksFailure to AWS's exception. Other errors pass through unchanged. */
 export function toException(error: unknown, by: NeededBy): unknown {
   if (!(error instanceof XksFailure)) return error;
   const { sentence, ...codes } = CONSEQUENCES[error.fault];
@@ -162,7 +162,7 @@ export function toException(error: unknown, by: NeededBy): unknown {
 export const connectionError = ({ fault }: XksFailure): ConnectionErrorCode =>
   CONSEQUENCES[fault].connection;
 
-/** The proxy decrypted something else than KMS had encrypted. */
+/** The error for a proxy that decrypted to something other than what KMS had encrypted. */
 export const foreignPlaintext = (cause: unknown): KeyspanError =>
   new KeyspanError(
     'KMSInvalidStateException',

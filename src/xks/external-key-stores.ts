@@ -24,24 +24,27 @@ import { ProxyClient, type ProxySettings } from './proxy-client.js';
 export interface ExternalKeyStoresOptions {
   readonly store: Store;
   readonly log: Logger;
-  /** with the installation's HSMs */
+  /** the vaults on the installation's HSMs */
   readonly vaults: VaultDirectory;
   readonly settings: ProxySettings;
 }
 
 type ProxyStore = Pick<KeyStore<ProxyPlace>, 'id' | 'region' | 'place'>;
 
-/** Connects KMS to external key stores by their proxies. */
+/** Connects KMS to external key stores through their proxies. */
 export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposable {
   readonly #options: ExternalKeyStoresOptions;
-  /** what ends with the connection of a store */
+  /** what to dispose when each key store is disconnected */
   readonly #open = new Map<Vault, Disposable>();
 
   constructor(options: ExternalKeyStoresOptions) {
     this.#options = options;
   }
 
-  /** Asks a new proxy for its health. Connecting does so in the background. */
+  /**
+   * Checks the health of a new or changed proxy. When connecting, that check runs in the background
+   * instead.
+   */
   async check(store: KeyStoreCheck<ProxyPlace>): Promise<void> {
     const { place, others, step, secret } = store;
     if (step === 'connect') return;
@@ -90,7 +93,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposa
   }
 
   /**
-   * The directory, with vaults of key stores that are not connected. These can only destroy the
+   * Extends a vault directory with vaults for disconnected key stores. These can only destroy the
    * keys that external key stores have on the installation's HSMs.
    */
   directory(vaults: VaultDirectory): VaultDirectory {
@@ -129,7 +132,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposa
     return vault;
   }
 
-  /** Ends all connections. */
+  /** Closes all connections. */
   [Symbol.dispose](): void {
     for (const vault of this.#open.keys()) this.disconnect(vault);
   }
@@ -142,7 +145,7 @@ type Health = XksAnswers['GetHealthStatus'];
 const askHealth = (client: ProxyClient, kmsOperation: string): Promise<Health> =>
   client.health({ requestMetadata: { kmsRequestId: randomUUID(), kmsOperation } });
 
-/** @throws XksFailure, also when all key managers are unavailable */
+/** @throws XksFailure if the request fails or all key managers are unavailable */
 async function requireHealth(client: ProxyClient, action: string): Promise<void> {
   const { ekmFleetDetails } = await askHealth(client, action);
   if (ekmFleetDetails.some(({ healthStatus }) => healthStatus !== 'UNAVAILABLE')) return;

@@ -12,7 +12,7 @@ const VERSION = 1;
 
 const record = object({
   v: oneOf(VERSION),
-  /** its id at the proxy */
+  /** the key's id at the proxy */
   externalKey: text({ max: 128 }),
   /** the ARN of the KMS key */
   kmsKey: text({ max: XKS_BOUNDS.arn_chars }),
@@ -20,7 +20,7 @@ const record = object({
   vault: text({ max: 64 }),
 });
 
-/** What an HSM key of an external key store stands for. */
+/** The external key that an HSM key of an external key store is paired with. */
 export type ExternalKey = Omit<FormOf<typeof record>, 'v'>;
 
 /** The keys of one external key store. Their records never change. */
@@ -53,7 +53,7 @@ export class ExternalKeys {
     );
   }
 
-  /** The part of a commit that adds a key. It fails when the external key has got another use. */
+  /** The part of a commit that adds a key. It fails if the external key is already in use. */
   addPart(key: HsmKeyId, external: ExternalKey): CommitPart {
     const path = KEYSPACE.xksKey(this.#keyStore, key);
     const use = KEYSPACE.xksKeyUse(this.#keyStore, external.externalKey);
@@ -67,8 +67,8 @@ export class ExternalKeys {
   }
 
   /**
-   * The part of a commit that destroys an HSM key. The external key stays, and may get another use.
-   * @param vaults with the installation's HSMs
+   * The part of a commit that destroys an HSM key. The external key is kept, and may be used again.
+   * @param vaults the vaults on the installation's HSMs
    * @throws VaultKeyMissing
    */
   async destroyPart(key: HsmKeyId, vaults: VaultDirectory): Promise<CommitPart> {

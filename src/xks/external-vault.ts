@@ -32,18 +32,18 @@ interface ExternalVaultParts {
   readonly region: string;
   readonly client: ProxyClient;
   readonly keys: ExternalKeys;
-  /** with the installation's HSMs */
+  /** the vaults on the installation's HSMs */
   readonly vaults: VaultDirectory;
 }
 
 const AES_GCM = { encryptionAlgorithm: 'AES_GCM' } as const;
 
 /**
- * Keys in an external key manager. Everything is encrypted twice: first by a key in the
- * installation's HSMs, so that the proxy never sees a plaintext, then by the external key, so that
- * the HSMs alone open nothing. The id of an HSM key stands for both.
+ * Keys in an external key manager. Everything is encrypted twice: first with a key in the
+ * installation's HSMs, so that the proxy never sees plaintext, then with the external key, so that
+ * the HSMs alone cannot decrypt anything. The id of the HSM key identifies both keys.
  *
- * It throws AWS's exceptions for what the proxy did, and errors of vaults for what the HSMs did.
+ * Failures of the proxy are thrown as AWS's exceptions, and failures of the HSMs as vault errors.
  */
 export class ExternalVault implements Vault {
   readonly id: string;
@@ -54,7 +54,7 @@ export class ExternalVault implements Vault {
     this.#parts = parts;
   }
 
-  /** @throws XksKeyAlreadyInUseException, and AWS's other exceptions of CreateKey */
+  /** @throws XksKeyAlreadyInUseException, and AWS's other exceptions for CreateKey */
   async createKey({ spec, purpose, inKeyStore }: VaultKeyKind, call: Call): Promise<PreparedKey> {
     const { xksKey: externalKey, label: kmsKey } = inKeyStore ?? {};
     if (spec !== SYMMETRIC.spec || purpose !== SYMMETRIC.purpose || !kmsKey || !externalKey) {
@@ -78,7 +78,7 @@ export class ExternalVault implements Vault {
   async #requireUsable(externalKey: string, call: Call): Promise<void> {
     const { client } = this.#parts;
     try {
-      // the KMS key has no ARN yet that a proxy could know
+      // the KMS key does not exist yet, so there is no ARN to send
       const { kmsKeyArn: _, ...requestMetadata } = metadataOf(call, '');
       const content = { requestMetadata };
       const found = await client.ask('GetKeyMetadata', externalKey, content, call.deadline);
@@ -134,7 +134,7 @@ export class ExternalVault implements Vault {
     return encodeOuter(outer);
   }
 
-  /** @throws VaultDataInvalid for what no proxy can have made */
+  /** @throws VaultDataInvalid for a ciphertext that no proxy could have produced */
   async decrypt(key: HsmKeyId, input: DecryptInput, call: Call): Promise<Uint8Array> {
     const external = await this.#parts.keys.get(key);
     const outer = decodeOuter(input.ciphertext);
@@ -183,16 +183,19 @@ export class ExternalVault implements Vault {
     }
   }
 
-  /** External key managers have no random bytes for KMS, as at AWS. @throws VaultUnsupported */
+  /**
+   * As in AWS, external key managers do not provide random bytes to KMS.
+   * @throws VaultUnsupported
+   */
   async random(): Promise<Uint8Array> {
     throw new KeyspanError('VaultUnsupported');
   }
 }
 
-/** An encryption context is none of the proxy's business, so it gets a digest. */
+/** The proxy gets only a digest, because the encryption context may be confidential. */
 const digestOf = (aad: Uint8Array): Uint8Array => createHash('sha256').update(aad).digest();
 
-/** What AWS writes for its own calls. */
+/** The value that AWS sends for its own calls. */
 const INTERNAL = 'AWS Internal';
 
 function metadataOf(

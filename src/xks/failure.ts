@@ -1,16 +1,16 @@
 import type { XksErrorName } from '../protocol/xks/errors.js';
 
-/** What went wrong with a proxy, when it did not say so itself by an error of its API. */
+/** A proxy failure for which the proxy returned no error of its API. */
 export type ConnectionFault =
   /** the configuration does not allow its address */
   | 'AddressRefused'
   /** no TCP connection */
   | 'Unreachable'
-  /** no TLS connection: its certificate, or ours */
+  /** no TLS connection, because the proxy's certificate or ours was rejected */
   | 'TlsRefused'
-  /** no complete answer in time */
+  /** no complete response in time */
   | 'TimedOut'
-  /** an answer that the API does not have */
+  /** a response that does not conform to the API */
   | 'Malformed';
 
 export type XksFault = XksErrorName | ConnectionFault;

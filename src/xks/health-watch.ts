@@ -3,7 +3,7 @@ import type { Logger } from '../core/system/log.js';
 import type { XksAnswers } from '../protocol/xks/answers.js';
 import { XksFailure } from './failure.js';
 
-/** Asks a connected proxy for its health every so often, and logs each change. */
+/** Periodically checks the health of a connected proxy, and logs each change. */
 export class HealthWatch implements Disposable {
   readonly #ask: () => Promise<XksAnswers['GetHealthStatus']>;
   readonly #keyStore: string;
@@ -35,7 +35,7 @@ export class HealthWatch implements Disposable {
   }
 }
 
-/** ACTIVE, or each key manager that is not. */
+/** Returns ACTIVE, or lists the key managers that are not active. */
 function summaryOf({ ekmFleetDetails }: XksAnswers['GetHealthStatus']): string {
   const ill = ekmFleetDetails.filter(({ healthStatus }) => healthStatus !== 'ACTIVE');
   return ill.map(({ id, healthStatus }) => `${id} ${healthStatus}`).join(', ') || 'ACTIVE';

@@ -12,7 +12,9 @@ import { LIMITS } from '../core/limits.js';
 import type { AllowedAddresses } from './allowed-addresses.js';
 import { XksFailure, type ConnectionFault } from './failure.js';
 
-/** Those that a proxy must support one of ("API content type"); OpenSSL's names. */
+/**
+ * A proxy must support at least one of these ciphers ("API content type"). The names are OpenSSL's.
+ */
 const CIPHERS = [
   'TLS_AES_256_GCM_SHA384',
   'TLS_CHACHA20_POLY1305_SHA256',
@@ -23,15 +25,15 @@ const CIPHERS = [
 /** How KMS connects to proxies. */
 export interface LineSettings {
   readonly addresses: AllowedAddresses;
-  /** PEM: trusted besides the CAs that everybody trusts */
+  /** PEM: CAs to trust in addition to the public ones */
   readonly ca?: string | undefined;
-  /** PEM: shown to a proxy that asks for a certificate */
+  /** PEM: presented to a proxy that requests a client certificate */
   readonly identity?: { readonly cert: string; readonly key: string } | undefined;
 }
 
 export interface HttpRequest {
   readonly method: string;
-  /** the path, sent as it is */
+  /** the path, sent unchanged */
   readonly target: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
@@ -45,7 +47,7 @@ export interface HttpAnswer {
 
 let last: (Omit<LineSettings, 'addresses'> & { readonly context: SecureContext }) | undefined;
 
-/** A daemon's lines share one context, because reading all CAs blocks it for 30 ms. */
+/** A daemon's connections share one TLS context, because loading all CAs blocks it for 30 ms. */
 function contextOf({ ca, identity }: LineSettings): SecureContext {
   if (last && last.ca === ca && last.identity === identity) return last.context;
   const context = createSecureContext({
@@ -59,8 +61,8 @@ function contextOf({ ca, identity }: LineSettings): SecureContext {
 }
 
 /**
- * Kept HTTPS connections to one proxy. Each request ends by its deadline, with an answer of limited
- * size. Redirects are answers like others.
+ * Keep-alive HTTPS connections to one proxy. Each request finishes by its deadline, and responses
+ * are limited in size. Redirects are not followed.
  */
 export class HttpsLine implements Disposable {
   /** the Host header */
@@ -71,8 +73,8 @@ export class HttpsLine implements Disposable {
   #established = 0;
 
   /**
-   * @param endpoint as in `https://localhost:8443`
-   * @throws XksFailure for a name or port that cannot exist
+   * @param endpoint for example `https://localhost:8443`
+   * @throws XksFailure for an invalid host name or port
    */
   constructor(endpoint: string, settings: LineSettings) {
     const { addresses } = settings;
@@ -103,7 +105,7 @@ export class HttpsLine implements Disposable {
     return this.#url.hostname.replace(/^\[|\]$/g, '');
   }
 
-  /** @returns `stale` when the proxy had closed the kept connection */
+  /** @returns `stale` if the proxy had already closed the keep-alive connection */
   #attempt(
     { method, target, headers, body }: HttpRequest,
     deadline: Deadline,
@@ -144,7 +146,10 @@ export class HttpsLine implements Disposable {
     });
   }
 
-  /** Lets the agent make as many connections more as there may be handshakes. */
+  /**
+   * Lets the agent open more connections, beyond the established ones, up to the limit on
+   * concurrent handshakes.
+   */
   #connected(socket: Socket): void {
     const count = (more: number): void => {
       this.#established += more;
@@ -155,18 +160,18 @@ export class HttpsLine implements Disposable {
     socket.once('close', () => count(-1));
   }
 
-  /** Ends all connections. Requests in progress fail. */
+  /** Closes all connections. Requests in progress fail. */
   [Symbol.dispose](): void {
     this.#agent.destroy();
   }
 }
 
-/** How far a request came, which tells what an error of its socket means. */
+/** How far a request got, which determines what an error on its socket means. */
 class Progress {
   #step: 'waiting' | 'connecting' | 'securing' | 'asking' = 'waiting';
   answers = false;
 
-  /** @param connected called if the socket is new, when its connection is made */
+  /** @param connected called when a new socket has finished connecting */
   follow(socket: Socket, connected: () => void): void {
     if (!socket.connecting && (socket as TLSSocket).getCipher?.() !== undefined) {
       this.#step = 'asking';
@@ -180,12 +185,12 @@ class Progress {
     });
   }
 
-  /** Whether it has a connection, which others can use afterwards. */
+  /** Whether the request has a connection, which others can reuse afterwards. */
   get isSent(): boolean {
     return this.#step !== 'waiting';
   }
 
-  /** @param isReached others have connections */
+  /** @param isReached whether other requests have connections to the proxy */
   whenLate(isReached: boolean): ConnectionFault {
     const isWaiting = this.#step === 'connecting' || this.#step === 'waiting';
     return isWaiting && !isReached ? 'Unreachable' : 'TimedOut';
@@ -198,7 +203,7 @@ class Progress {
 
   #faultOf(error: Error): ConnectionFault {
     const code = codeOf(error);
-    // with TLS 1.3 a proxy refuses our certificate after it accepted the connection
+    // with TLS 1.3, a proxy rejects our certificate only after it has accepted the connection
     if (this.#step === 'securing' || code.startsWith('ERR_SSL_')) return 'TlsRefused';
     if (code.startsWith('HPE_') || this.answers) return 'Malformed';
     return 'Unreachable';

@@ -2,7 +2,7 @@ import { asBuffer } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import { XKS_BOUNDS } from '../protocol/xks/bounds.js';
 
-/** What a proxy answered to an Encrypt, and needs again to decrypt. */
+/** A proxy's response to Encrypt, which it needs back to decrypt. */
 export interface OuterCiphertext {
   readonly ciphertext: Uint8Array;
   readonly initializationVector: Uint8Array;
@@ -11,10 +11,10 @@ export interface OuterCiphertext {
 }
 
 const VERSION = 1;
-/** in place of the length of metadata that the proxy did not give */
+/** stored instead of the metadata length if the proxy returned no metadata */
 const NO_METADATA = 0xff;
 
-/** Encodes it for a ciphertext blob; docs/formats.md has the layout. */
+/** Encodes a proxy's ciphertext for a ciphertext blob; docs/formats.md has the layout. */
 export function encodeOuter(outer: OuterCiphertext): Uint8Array {
   const { ciphertextMetadata: metadata, initializationVector: iv } = outer;
   const head = Buffer.of(VERSION, iv.length, metadata ? metadata.length : NO_METADATA);

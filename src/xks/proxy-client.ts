@@ -16,7 +16,7 @@ import { signedRequest, type ProxyAccess } from './signed-request.js';
 
 /** How KMS calls proxies. */
 export interface ProxySettings extends LineSettings {
-  /** the time that a proxy has for each answer, including the connection */
+  /** how long a proxy has for each response, including the time to connect */
   readonly answerMs: number;
 }
 
@@ -64,7 +64,7 @@ export class ProxyClient implements Disposable {
     return readAnswer(answer, XKS_ANSWERS[operation] as Form<XksAnswers[O]>);
   }
 
-  /** Ends all connections, and forgets the secret. Requests in progress fail. */
+  /** Closes all connections and wipes the secret. Requests in progress fail. */
   [Symbol.dispose](): void {
     this.#line[Symbol.dispose]();
     wipe(this.#access.secretAccessKey);
@@ -87,7 +87,7 @@ function readAnswer<T>({ status, body }: HttpAnswer, form: Form<T>): T {
   throw new XksFailure(named.errorName, named.errorMessage ?? '');
 }
 
-/** `undefined` for what is no JSON, which no form accepts. */
+/** Returns `undefined`, which no schema accepts, if the body is not JSON. */
 export function parseJson(body: Buffer): unknown {
   try {
     return JSON.parse(body.toString('utf8'));

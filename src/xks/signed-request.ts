@@ -2,15 +2,15 @@ import { signingHeaders } from '../protocol/aws/signing.js';
 import { XKS_SERVICE } from '../protocol/xks/operations.js';
 import type { HttpRequest } from './https-line.js';
 
-/** A proxy, and how KMS proves itself to it. */
+/** A proxy, and the credentials with which KMS authenticates to it. */
 export interface ProxyAccess {
-  /** as in `https://proxy.example.com` */
+  /** for example `https://proxy.example.com` */
   readonly endpoint: string;
   /** ends with /kms/xks/v1 */
   readonly uriPath: string;
   readonly region: string;
   readonly accessKeyId: string;
-  /** a client copies it; the caller wipes its own */
+  /** the client makes a copy, so the caller wipes its own */
   readonly secretAccessKey: Uint8Array;
 }
 
@@ -21,7 +21,10 @@ interface Unsigned {
   readonly body: Uint8Array;
 }
 
-/** A request as KMS signs it. @param nowMs wire time */
+/**
+ * Builds a request, signed as KMS signs it.
+ * @param nowMs real time
+ */
 export function signedRequest(
   access: Pick<ProxyAccess, 'region' | 'accessKeyId' | 'secretAccessKey'>,
   { host, target, body }: Unsigned,

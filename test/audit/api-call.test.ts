@@ -52,7 +52,8 @@ function recordOf(event: ApiCallEvent): Record<string, unknown> {
 }
 
 test('records match the example in the AWS documentation', () => {
-  // "Logging AWS KMS API calls with AWS CloudTrail", Decrypt; ours: the rest of additionalEventData
+  // The Decrypt example in "Logging AWS KMS API calls with AWS CloudTrail". Keyspan adds the other
+  // fields of additionalEventData.
   expect(recordOf(DECRYPT)).toEqual({
     eventVersion: '1.11',
     userIdentity: {
@@ -102,14 +103,14 @@ test('an error has a code and a message, but no response', () => {
   expect(silent).not.toHaveProperty('errorMessage');
 });
 
-test('messages that quote a secret are cut before it', () => {
+test('an error message that quotes a secret is truncated before the secret', () => {
   const value = "Value '[marked]' at 'grantTokens' failed to satisfy constraint: Member must …";
   const message = `1 validation error detected: ${value}`;
   const record = recordOf({ ...DECRYPT, code: 'ValidationException', message });
   expect(record['errorMessage']).toBe('1 validation error detected');
 });
 
-test('a change includes its response and the key', () => {
+test('the record of a mutating call includes its response and the key', () => {
   const alias: ApiCallEvent = {
     ...DECRYPT,
     action: 'CreateAlias',
@@ -119,7 +120,7 @@ test('a change includes its response and the key', () => {
     resource: ALIAS,
     key: KEY,
   };
-  // ibid., CreateAlias
+  // the CreateAlias example on the same page of the AWS documentation
   expect(recordOf(alias)).toMatchObject({
     requestParameters: { aliasName: 'alias/ExampleAlias', targetKeyId: KEY },
     responseElements: { keyId: KEY },
@@ -150,7 +151,7 @@ test('ReEncrypt lists both keys, the source first', () => {
   });
 });
 
-test('each kind of identity has its own form', () => {
+test('each kind of identity has its own format', () => {
   const identity = (caller: ApiCallEvent['caller'], principalId?: string): unknown =>
     recordOf({ ...DECRYPT, caller, principalId })['userIdentity'];
   const root = `arn:aws:iam::${ACCOUNT}:root`;
@@ -221,7 +222,7 @@ test('calls share a template only if all its parts are equal', () => {
   expect(different.map((one) => shareTemplate(DECRYPT, one))).toEqual(different.map(() => false));
 });
 
-test('a call by an unidentified caller includes its claims', () => {
+test('the record of an unidentified caller includes the identity that it claimed', () => {
   const line = refusalRecord(
     {
       requestId: 'r',

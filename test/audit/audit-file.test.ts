@@ -36,20 +36,23 @@ test('finds the last seal and the lines after it', async () => {
   expect(half).toMatchObject({ head, sequence: 4, unsealedLines: 0, isTorn: true });
 });
 
-test('finds the last seal before many unsealed lines', async () => {
+test('finds the last seal when many unsealed lines follow it', async () => {
   const many = Array.from({ length: 2_000 }, (_, n) => line(5 + n, 'x'.repeat(100))).join('');
   const ending = await endingOf(line(3) + seal(4) + many);
   expect(ending).toMatchObject({ head: { sequence: 4 }, sequence: 2_004, unsealedLines: 2_000 });
 });
 
-test('a file without seals begins the chain, or continues from a named seal', async () => {
-  expect(await endingOf('')).toMatchObject({ head: CHAIN_BEGIN, unsealedLines: 0 });
-  const old = await endingOf('{"time":"t","event":"request"}\n');
-  expect(old).toMatchObject({ head: CHAIN_BEGIN, sequence: 0, unsealedLines: 1 });
-  const first = `{"event":"audit.continued","previous":"${hashOf(9)}","sequence":10}\n`;
-  const next = await endingOf(first);
-  expect(next).toMatchObject({ head: { sequence: 9, hash: hashOf(9) }, sequence: 10 });
-});
+test(
+  'a file without seals starts the chain, ' + 'or continues from the seal that it names',
+  async () => {
+    expect(await endingOf('')).toMatchObject({ head: CHAIN_BEGIN, unsealedLines: 0 });
+    const old = await endingOf('{"time":"t","event":"request"}\n');
+    expect(old).toMatchObject({ head: CHAIN_BEGIN, sequence: 0, unsealedLines: 1 });
+    const first = `{"event":"audit.continued","previous":"${hashOf(9)}","sequence":10}\n`;
+    const next = await endingOf(first);
+    expect(next).toMatchObject({ head: { sequence: 9, hash: hashOf(9) }, sequence: 10 });
+  },
+);
 
 test('files grow by appending, and rotate', async () => {
   const directory = temporaryDirectory();

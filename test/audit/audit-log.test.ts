@@ -34,7 +34,7 @@ async function open(directory: string, options?: AuditLogOptions): Promise<Audit
 }
 
 const linesOf = (path: string): string[] => readFileSync(path, 'utf8').split('\n').slice(0, -1);
-/** The records in a file, without the members of the chain. */
+/** Reads the records in a file, without the fields of the hash chain. */
 const recordsIn = (path: string): Record<string, unknown>[] =>
   linesOf(path)
     .filter((line) => !line.startsWith(SEAL_START))
@@ -72,7 +72,7 @@ test('a long burst is written completely and in order', async () => {
   expect(log.droppedTotal).toBe(0);
 });
 
-test('a reopened log appends, also after an incomplete line', async () => {
+test('a reopened log appends, even after an incomplete line', async () => {
   const directory = temporaryDirectory();
   const path = join(directory, 'audit.jsonl');
   for (const n of [0, 1]) {
@@ -124,7 +124,7 @@ test('files rotate within their limits, without splitting a line', async () => {
 });
 
 test.skipIf(!existsSync('/dev/full'))(
-  'a full disk stops nobody, and a later line tells what is missing',
+  'a full disk blocks no caller, and a later line reports how many lines were dropped',
   async () => {
     const directory = temporaryDirectory();
     const path = join(directory, 'audit.jsonl');
@@ -183,7 +183,7 @@ test('an unusable directory is reported on opening', async () => {
   await expect(AuditLog.open(directory)).rejects.toThrow('EISDIR');
 });
 
-/** An anchor in memory. */
+/** An in-memory audit anchor. */
 class KeptSeal implements AuditAnchor {
   kept: ChainHead | undefined;
   read = async (): Promise<ChainHead | undefined> => this.kept;
@@ -213,7 +213,7 @@ test('the anchor reveals a truncated log, which is reported once', async () => {
   expect(anchor.kept?.sequence).toBe(4);
   writeFileSync(join(directory, 'audit.jsonl'), shorter);
   await writeTo(directory, { anchor }, 3);
-  // line 3 follows the number of the lost line
+  // record 3 comes after the entry that reports the lost sequence number
   expect(eventsIn(directory)).toEqual([1, 4, 3]);
   await writeTo(directory, { anchor }, 4);
   expect(eventsIn(directory)).toEqual([1, 4, 3, 4]);
@@ -243,7 +243,7 @@ test('an anchor from an old copy of the store is not an error', async () => {
   expect(eventsIn(directory)).toEqual(['audit.continued', 5]);
 });
 
-test('deleted files are reported, too', async () => {
+test('deleted log files are reported', async () => {
   const directory = temporaryDirectory();
   const anchor = new KeptSeal();
   await writeTo(directory, { anchor }, 1);
@@ -266,7 +266,7 @@ test('after a crash during rotation the chain continues from the older file', as
 test.each<[string, (path: string) => void, unknown[]]>([
   ['removed', (path) => unlinkSync(path), ['audit.continued', 2, 2]],
   ['emptied', (path) => truncateSync(path), ['audit.continued', 2, 2]],
-  // as editors do, which replace the file
+  // many editors save a file by replacing it
   ['replaced', replace, [1, 2]],
 ])('a file that is %s while the daemon runs loses no further lines', async (_, harm, expected) => {
   const directory = temporaryDirectory();

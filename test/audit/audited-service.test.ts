@@ -23,7 +23,7 @@ const CALLER: ApiCaller = {
   region: 'eu-central-1',
 };
 
-/** A service that greets whom a request names, but for mallory. */
+/** A service that greets the user named in the request, and refuses mallory. */
 const STEPS: Steps = {
   service: 'iam',
   isKnown: (action) => action === 'GetGreeting',
@@ -86,7 +86,7 @@ test('each request writes one line, whatever its outcome', async () => {
   expect(logged).toBe('');
 });
 
-test('only the log has the cause of an internal error', async () => {
+test('the cause of an internal error appears only in the log', async () => {
   const run = (): Promise<object> => Promise.reject(new Error('a secret of the inside'));
   const { answers, audited, logged } = await outcomes({ ...STEPS, run }, [['GetGreeting', 'bob']]);
   expect(answers).toEqual(['InternalFailure']);

@@ -6,7 +6,7 @@ import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 const shown = (members: Record<string, unknown>, action?: string): unknown =>
   JSON.parse(loggedMembers(members, action));
 
-/** Members that records must not contain: bytes and secrets. */
+/** Fields that audit records must not contain: binary data and secrets. */
 const SECRET = new Set([
   'AttestationDocument',
   'Ciphertext',
@@ -26,7 +26,7 @@ const SECRET = new Set([
   'XksProxyAuthenticationCredential',
 ]);
 
-test('each member of each action is either logged or a known secret', () => {
+test('each field of each action is either logged or a known secret', () => {
   const members = [KMS_ACTIONS, CLOUDHSM_REQUESTS].flatMap((actions) =>
     Object.values(actions).flatMap((action: object) => Object.keys(action)),
   );
@@ -36,7 +36,7 @@ test('each member of each action is either logged or a known secret', () => {
   expect(names.filter((name) => isLogged(name) === SECRET.has(name))).toEqual([]);
 });
 
-test('members have their CloudTrail names', () => {
+test('fields have their CloudTrail names', () => {
   const context = new Map([
     ['Department', 'Engineering'],
     ['quo"ted', 'é\n'],
@@ -51,7 +51,7 @@ test('members have their CloudTrail names', () => {
   expect(shown({ Plaintext: Buffer.of(1), GrantTokens: ['t'], New: 'member' })).toBe(null);
 });
 
-test('defaults of omitted members are logged, as by AWS', () => {
+test('the defaults of omitted fields are logged, as in AWS', () => {
   expect(shown({ CiphertextBlob: Buffer.of(1) }, 'Decrypt')).toEqual({
     encryptionAlgorithm: 'SYMMETRIC_DEFAULT',
   });
@@ -69,7 +69,7 @@ test('defaults of omitted members are logged, as by AWS', () => {
   });
 });
 
-test('nested members are renamed, dates are formatted, secrets are omitted', () => {
+test('nested fields are renamed, dates are formatted, and secrets are omitted', () => {
   const at = (text: string): number => Date.parse(text) / 1_000;
   expect(
     shown({
@@ -101,7 +101,7 @@ test('nested members are renamed, dates are formatted, secrets are omitted', () 
   });
 });
 
-test('any text can be quoted', () => {
+test('any string is quoted as valid JSON', () => {
   const texts = ['', 'plain', '"', '\\', '\n', '\u2028', '\ud800', 'é', '[]!#$~ ', '\u007f'];
   for (const text of texts) expect(quoteJson(text)).toBe(JSON.stringify(text));
 });

@@ -6,7 +6,7 @@ import { parseMetrics, type Samples } from '../support/metrics-text.js';
 const read = async (metrics: Metrics): Promise<Samples> =>
   parseMetrics((await metrics.text()).body);
 
-test('labels with any text distinguish counters', async () => {
+test('counters are distinguished by labels, which may contain any characters', async () => {
   const metrics = new Metrics();
   metrics.counter('keyspan_daemon_steps_total').value += 2;
   const labels = { door: 'x"y\\z\n', code: '2' };
@@ -38,7 +38,7 @@ test('histograms are cumulative, with inclusive bounds in seconds', async () => 
   expect(samples.has(`${name}_count{stage="never"}`)).toBe(false);
 });
 
-test('sources are read each time', async () => {
+test('sources are read on every scrape', async () => {
   const metrics = new Metrics();
   let asked = 0;
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: (asked += 1) }]);
@@ -53,7 +53,7 @@ test('sources are read each time', async () => {
   expect(samples.get('keyspan_hsm_keys{hsm="h"}')).toBe(7);
 });
 
-test('a failing source affects only that reading', async () => {
+test('a failing source affects only the current scrape', async () => {
   const metrics = new Metrics();
   let failing = true;
   metrics.addSource(() => {
@@ -81,7 +81,7 @@ test("includes the process's own metrics", async () => {
   expect(samples.has('nodejs_eventloop_lag_p99_seconds')).toBe(true);
 });
 
-test('series are limited: further ones are counted without labels', async () => {
+test('series beyond the limit are counted without labels', async () => {
   const metrics = new Metrics();
   const count = LIMITS.metrics_series_max + 100;
   for (let i = 0; i < count; i += 1) {

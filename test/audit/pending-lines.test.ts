@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { PendingLines } from '../../src/audit/pending-lines.js';
 import { WriteBuffer } from '../../src/audit/write-buffer.js';
 
-test('lines are written in order with their numbers, repeatedly if needed', () => {
+test('lines are written in order with their sequence numbers, and can be written again', () => {
   const lines = new PendingLines();
   for (const line of ['{"gone":1', '{"gone":2', '{"gone":3']) lines.push(line);
   lines.clear();

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { WriteBuffer } from '../../src/audit/write-buffer.js';
 import { LIMITS } from '../../src/core/limits.js';
 
-test('appends texts of any length in UTF-8', () => {
+test('appends strings of any length as UTF-8', () => {
   const buffer = new WriteBuffer();
   const texts = ['a', 'é€😀', 'x'.repeat(LIMITS.audit_slab_bytes), '', 'é'.repeat(300_000), 'z'];
   for (const turn of [1, 2]) {
@@ -13,7 +13,7 @@ test('appends texts of any length in UTF-8', () => {
   }
 });
 
-test('is empty after a reset, also of a large buffer', () => {
+test('is empty after a reset, even if it had grown large', () => {
   const buffer = new WriteBuffer();
   buffer.push('x'.repeat(LIMITS.audit_slab_kept_bytes + 1));
   buffer.reset();

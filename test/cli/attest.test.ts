@@ -15,7 +15,7 @@ writeFileSync(key, publicKey.export({ format: 'pem', type: 'spki' }));
 const [root, output] = [join(folder, 'sub', 'root.pem'), join(folder, 'document')];
 const common = { publicKey: key, root, output };
 
-test('makes a root once, and documents under it', async () => {
+test('creates a root certificate once, and signs attestation documents under it', async () => {
   await makeAttestation({ ...common, pcr: { 0: 'ab'.repeat(48), 8: `0x${'CD'.repeat(48)}` } });
   const made = readFileSync(root, 'utf8');
   expect(statSync(root).mode & 0o777).toBe(0o600);
@@ -50,7 +50,7 @@ test('takes a key in DER, and a root whose key comes first', async () => {
   expect(Buffer.from(document.public_key ?? [])).toEqual(spki);
 });
 
-test('refuses a root without its key', async () => {
+test('refuses a root certificate without its private key', async () => {
   const bare = join(folder, 'bare.pem');
   writeFileSync(bare, new X509Certificate(readFileSync(root)).toString());
   await expect(makeAttestation({ ...common, root: bare })).rejects.toThrow(

@@ -28,7 +28,7 @@ async function write(
   return head ?? { sequence: 0, hash: '' };
 }
 
-/** Oldest first. */
+/** Reads the log files in the directory, oldest first. */
 function filesIn(directory: string): AuditText[] {
   const age = (name: string): number => Number(/\d+/.exec(name)?.[0] ?? 0);
   const names = readdirSync(directory).toSorted((one, other) => age(other) - age(one));
@@ -37,7 +37,10 @@ function filesIn(directory: string): AuditText[] {
 
 type Change = (lines: string[]) => string[];
 
-/** The report about a file with lines 1, 2, seal 3, line 4, seal 5, line 6, seal 7. */
+/**
+ * Applies `change` to a log and verifies it. The log has lines 1 and 2, seal 3, line 4, seal 5,
+ * line 6 and seal 7.
+ */
 async function changed(change: Change, anchor?: ChainHead): Promise<ChainReport> {
   const directory = temporaryDirectory();
   await write(directory, [['a', 'b'], ['c'], ['d']]);
@@ -75,7 +78,7 @@ test('finds a changed line', async () => {
       lines.with(number - 1, (lines[number - 1] ?? '').replace(TIME, TIME.replace('2030', '2031')));
   expect((await changed(alter(1))).break).toMatchObject({ kind: 'altered', line: 1, lastLine: 3 });
   expect((await changed(alter(4))).break).toMatchObject({ kind: 'altered', line: 4, lastLine: 5 });
-  // a seal itself
+  // the altered line is itself a seal
   expect((await changed(alter(5))).break).toMatchObject({ kind: 'altered', line: 4, lastLine: 5 });
 });
 
@@ -115,14 +118,14 @@ test('the anchor reveals a truncated end and a recomputed chain', async () => {
   expect((await changed(same, anchor)).break).toMatchObject({ kind: 'made anew' });
   const none = { kind: 'cut off', file: 'audit.jsonl', line: 1 };
   expect(verifyChain([], anchor).break).toMatchObject(none);
-  // recomputed seals are found only with the anchor
+  // recomputed seals can be detected only with the anchor
   const forged = temporaryDirectory();
   await write(forged, [['a'], ['x']]);
   expect(verifyChain(filesIn(forged)).whole).toBe(true);
   expect(verifyChain(filesIn(forged), head).break).toMatchObject({ kind: 'made anew' });
 });
 
-test('the chain continues over files, and a missing file is found', async () => {
+test('the chain continues across files, and a missing file is detected', async () => {
   const directory = temporaryDirectory();
   const portions = Array.from({ length: 12 }, (_, n) => [`${n}`.repeat(100)]);
   const head = await write(directory, portions, { fileMaxBytes: 1_500, filesMax: 4 });
@@ -142,7 +145,7 @@ test('the chain continues over files, and a missing file is found', async () => 
   expect(verifyChain(cut, head).break).toMatchObject({ kind: 'cut off' });
 });
 
-test('unsealed lines after a crash are sealed by the next start, and reported', async () => {
+test('lines left unsealed by a crash are sealed at the next start, and reported', async () => {
   const directory = temporaryDirectory();
   await write(directory, [['a']]);
   const [file] = filesIn(directory);

@@ -33,7 +33,7 @@ const linesOf = ({ stdout }: Outcome): string[] => stdout.toString().trimEnd().s
 const verify = (home: Home, ...more: string[]): Promise<Outcome> =>
   quickKeyspan(['audit', 'verify', ...more], { home: home.root });
 
-/** A copy of the log, in a home without a daemon. */
+/** Copies the log into a home that has no daemon. */
 function copyOfLog(): { home: Home; path: string } {
   const home = findHome(join(temporaryDirectory(), 'home'));
   mkdirSync(home.root);
@@ -88,7 +88,7 @@ describe('audit verify', () => {
     expect((await verify(home)).stdout.toString()).toMatch(/^BROKEN at lines? \d+/);
   });
 
-  test('needs a log', async () => {
+  test('fails if there is no log', async () => {
     const home = findHome(join(temporaryDirectory(), 'home'));
     expect((await verify(home)).code).toBe(252);
     expect((await quickKeyspan(['audit', 'tail'], { home: home.root })).code).toBe(252);

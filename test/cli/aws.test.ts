@@ -8,7 +8,10 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 const rootAccessKey = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'secret' };
 const place = useForeignInstallation(() => ({ rootAccessKey }));
 
-/** Runs `keyspan` with a script as `aws`, or without one. */
+/**
+ * Runs `keyspan` with `script` standing in for the `aws` program, or with no `aws` on the PATH if
+ * `script` is undefined.
+ */
 async function run(script: string | undefined, args: string[], input = ''): Promise<Outcome> {
   const folder = join(temporaryDirectory(), 'bin');
   mkdirSync(folder);
@@ -62,7 +65,7 @@ describe('keyspan aws', () => {
   });
 
   test.each(['--endpoint-url=http://127.0.0.1:2', '--endpoint-url'])(
-    'lets another endpoint be meant: %s',
+    'lets the user choose another endpoint with %s',
     async (option) => {
       const args = [option, 'http://127.0.0.1:3', 'kms'];
       expect(linesOf(await run(ARGUMENTS, ['aws', ...args]))).toEqual(args);
@@ -71,7 +74,7 @@ describe('keyspan aws', () => {
 
   test("signs as this installation's root, whatever the environment contains", async () => {
     const outcome = await run('/usr/bin/env | /usr/bin/grep ^AWS_ | /usr/bin/sort', ['aws']);
-    // other variables of the machine do not affect the caller
+    // the machine's other AWS variables do not affect the caller's identity
     expect(linesOf(outcome).filter((line) => !line.startsWith('AWS_CA_'))).toEqual([
       'AWS_ACCESS_KEY_ID=AKIDEXAMPLE',
       'AWS_DEFAULT_REGION=us-east-1',
@@ -81,23 +84,26 @@ describe('keyspan aws', () => {
     ]);
   });
 
-  test('signs as the caller in --as; env uses the environment', async () => {
-    const issued = { accessKeyId: 'ASIAEXAMPLE', secretAccessKey: 'own', sessionToken: 'sealed' };
-    place.admin = (action, params) => (action === 'IssueCredentials' ? issued : { params });
-    const script = '/usr/bin/env | /usr/bin/grep -E "^AWS_(PROFILE|.*_(KEY|ID|TOKEN))="';
-    const named = await run(`${script} | /usr/bin/sort`, ['aws', '--as', 'alice', 'kms', 'x']);
-    expect(linesOf(named)).toEqual([
-      'AWS_ACCESS_KEY_ID=ASIAEXAMPLE',
-      'AWS_SECRET_ACCESS_KEY=own',
-      'AWS_SESSION_TOKEN=sealed',
-    ]);
-    expect(place.calls.at(-1)).toEqual({
-      action: 'IssueCredentials',
-      params: { principal: 'alice' },
-    });
-    const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
-    expect(linesOf(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
-  });
+  test(
+    'signs as the caller given by --as, ' + "and with the environment's credentials for --as env",
+    async () => {
+      const issued = { accessKeyId: 'ASIAEXAMPLE', secretAccessKey: 'own', sessionToken: 'sealed' };
+      place.admin = (action, params) => (action === 'IssueCredentials' ? issued : { params });
+      const script = '/usr/bin/env | /usr/bin/grep -E "^AWS_(PROFILE|.*_(KEY|ID|TOKEN))="';
+      const named = await run(`${script} | /usr/bin/sort`, ['aws', '--as', 'alice', 'kms', 'x']);
+      expect(linesOf(named)).toEqual([
+        'AWS_ACCESS_KEY_ID=ASIAEXAMPLE',
+        'AWS_SECRET_ACCESS_KEY=own',
+        'AWS_SESSION_TOKEN=sealed',
+      ]);
+      expect(place.calls.at(-1)).toEqual({
+        action: 'IssueCredentials',
+        params: { principal: 'alice' },
+      });
+      const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
+      expect(linesOf(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
+    },
+  );
 
   test('passes streams and the exit code through', async () => {
     const outcome = await run('cat; echo wrong >&2; exit 254', ['aws', 'x'], 'input');

@@ -63,14 +63,14 @@ describe('backup', () => {
     expect(lines[1]).toContain(`${backup.id}  READY`);
   });
 
-  test('export writes a file that only the passphrase opens', async () => {
+  test('export writes a file that only the passphrase can decrypt', async () => {
     const home = here.home.root;
     const made = await quickKeyspan(['call', 'CreateKey', '{}'], { home });
     const KeyId = (JSON.parse(text(made)) as { KeyMetadata: { KeyId: string } }).KeyMetadata.KeyId;
     const params = JSON.stringify({ KeyId, Plaintext: PLAINTEXT.toString('base64') });
     const answer = JSON.parse(text(await quickKeyspan(['call', 'Encrypt', params], { home })));
     ciphertext = Buffer.from((answer as { CiphertextBlob: string }).CiphertextBlob, 'base64');
-    // a membership change triggers the backup with the key
+    // a membership change triggers a backup that contains the key
     const hsm = await callAdmin(here.home, 'HsmAdd', {}, 60_000);
     const backups = await eventually(async () => {
       const all = (await callAdmin(here.home, 'BackupList')).backups;
@@ -127,7 +127,7 @@ describe('backup', () => {
     const damaged = join(folder, 'damaged');
     writeFileSync(damaged, readFileSync(exported).subarray(0, -1));
     const { home } = there.daemon;
-    // automatic backups of this cluster go on meanwhile
+    // this cluster's automatic backups continue in the meantime
     const { id } = (await here.status()).cluster;
     const imported = async (): Promise<BackupStatus[]> =>
       (JSON.parse(text(await run(['list', '--json'], home))) as BackupStatus[]).filter(

@@ -36,7 +36,7 @@ describe('the command', () => {
   const run = (...args: readonly string[]): Promise<Outcome> =>
     quickKeyspan(['clock', ...args], { home: place.home.root });
 
-  test('shows civil time', async () => {
+  test('shows the simulated time', async () => {
     const outcome = await run('show');
     expect([outcome.code, outcome.stdout.toString()]).toEqual([
       0,

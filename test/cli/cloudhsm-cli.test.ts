@@ -44,7 +44,7 @@ async function one(
   return document;
 }
 
-/** As `one`, without a process of its own. */
+/** Like `one`, but runs the command in this process. */
 async function quick(
   args: readonly string[],
   options: { env?: Record<string, string>; input?: readonly string[] } = {},
@@ -67,7 +67,7 @@ async function listed(name: string): Promise<ListedUser | undefined> {
   return users.find(({ username }) => username === name);
 }
 
-describe('one command', () => {
+describe('a single command', () => {
   test('cluster hsm-info lists every HSM', async () => {
     const { error_code, data } = await one(['cluster', 'hsm-info']);
     expect(error_code).toBe(0);
@@ -114,7 +114,7 @@ describe('one command', () => {
     expect(other).toEqual({ error_code: 1, data: 'there is no cluster cluster-aaaaaaaaaaa' });
   });
 
-  test('logs in the user in the environment', async () => {
+  test('logs in as the user named in the environment', async () => {
     const { admin, cryptoUser } = credentials;
     for (const command of [['user', 'list'], ['cluster', 'hsm-info'], ['logout']]) {
       const good = await quick(command, asUser('ADMIN', admin.password, 'admin'));
@@ -145,14 +145,14 @@ describe('one command', () => {
     expect(await quick(['user', 'list'], { env })).toEqual({ error_code: 1, data });
   });
 
-  test('does not log in with only a PIN, as keyspan env prints it', async () => {
+  test('does not log in when only the PIN is set, as keyspan env sets it', async () => {
     const env = { CLOUDHSM_PIN: 'admin:x' };
     expect(await quick(['user', 'list'], { env })).toMatchObject({ error_code: 0 });
     const data = 'CLOUDHSM_ROLE and CLOUDHSM_PIN are needed together';
     expect(await quick(['key', 'list'], { env })).toEqual({ error_code: 1, data });
   });
 
-  test('login asks for the password, and ends with the process', async () => {
+  test('login prompts for the password, and lasts until the process exits', async () => {
     const { username, password } = credentials.cryptoUser;
     const args = ['login', '--username', username, '--role', 'crypto-user'];
     const ok = { error_code: 0, data: { username, role: 'crypto-user' } };
@@ -174,19 +174,19 @@ describe('one command', () => {
     [['login', '--username', 'a'], /^required option '--role <role>' not specified$/],
     [['login', '--username', 'a', '--role', 'co'], /^option '--role <role>' argument 'co'/],
     [['help', 'bogus'], /^Unknown command bogus$/],
-  ])('%j is an error in JSON', async (args, data) => {
+  ])('%j prints an error as JSON', async (args, data) => {
     expect(await quick(args)).toEqual({ error_code: 1, data: expect.stringMatching(data) });
   });
 
   test.each([[['help']], [['--help']], [['help', 'cluster', 'activate']], [['login', '-h']]])(
-    '%j is a text',
+    '%j returns the help text',
     async (args) => {
       const help = expect.stringMatching(/^Usage: cloudhsm-cli /);
       expect(await quick(args)).toEqual({ help });
     },
   );
 
-  test('prints help as a text', async () => {
+  test('prints help as plain text', async () => {
     const { code, stdout } = await cloudhsmCli(['help'], { home: daemon.home.root });
     expect(code).toBe(0);
     expect(stdout.toString()).toMatch(/^Usage: cloudhsm-cli /);
@@ -225,7 +225,7 @@ describe('cluster activate', () => {
     await expect(ask).rejects.toMatchObject({ code: 'ValidationException' });
   });
 
-  test('asks for the password twice', async () => {
+  test('prompts for the password twice', async () => {
     const twice = { input: 'password-1\npassword-2\n' };
     const differ = { error_code: 1, data: 'The passwords do not match' };
     expect(await one(['cluster', 'activate'], twice)).toEqual(differ);
@@ -233,7 +233,7 @@ describe('cluster activate', () => {
 });
 
 describe('the interactive mode, from a pipe', () => {
-  test('continues after errors, and ends with its input', async () => {
+  test('continues after errors, and exits at the end of its input', async () => {
     const { username, password } = credentials.admin;
     const outcome = await converse(
       '',
@@ -262,7 +262,7 @@ describe('the interactive mode, from a pipe', () => {
     ]);
   });
 
-  test('ends with quit, though more input follows', async () => {
+  test('exits on quit, even if more input follows', async () => {
     const { code, stdout } = await converse('help login', 'quit', 'user list');
     expect(code).toBe(0);
     expect(stdout.toString()).toMatch(/^Usage: cloudhsm-cli login [^{]*$/);
@@ -288,7 +288,7 @@ describe('the interactive mode, on a terminal', () => {
       [prompt, 'login --username admin --role admin\n'],
       ['Enter password:', `${password}\n`],
       ['"role": "admin"', ''],
-      // the last line is the command: the password was not saved
+      // the last history entry is the command, so the password was not saved
       [prompt, '\u001b[A'],
       ['login --username admin', '\u0015logout\n'],
       ['Logout successful', ''],
@@ -298,7 +298,7 @@ describe('the interactive mode, on a terminal', () => {
     expect(screen).not.toContain(password);
   });
 
-  test('asks twice for a new password', async () => {
+  test('prompts twice for a new password', async () => {
     const { screen } = await talk(
       [prompt, 'cluster activate\n'],
       ['Enter password:', 'secret-one\n'],
@@ -309,7 +309,7 @@ describe('the interactive mode, on a terminal', () => {
     expect(screen).not.toMatch(/secret-(?:one|two)/);
   });
 
-  test('shows the cluster of a login, and ends with Ctrl-C', async () => {
+  test('shows the cluster of the login, and exits on Ctrl-C', async () => {
     const { id } = (await daemon.status()).cluster;
     const { username, password } = credentials.cryptoUser;
     const login = `login --username ${username} --role crypto-user --cluster-id ${id}`;
@@ -323,7 +323,7 @@ describe('the interactive mode, on a terminal', () => {
   });
 });
 
-describe('changes of HSMs', () => {
+describe('when HSMs change state', () => {
   test('a login survives a killed HSM', async () => {
     const { username, password } = credentials.admin;
     const [hsm] = await daemon.hsms();
@@ -354,12 +354,12 @@ describe('changes of HSMs', () => {
     }
     child.stdin.write('logout\n');
     expect((await printed(4)).at(-1)).toEqual({ error_code: 0, data: 'Logout successful' });
-    // its input stays open: only quit ends it
+    // standard input stays open, so only quit can stop the process
     child.stdin.write('quit\n');
     expect(await new Promise((resolve) => child.once('close', resolve))).toBe(0);
   });
 
-  test('a lock on only some HSMs is shown as inconsistent', async () => {
+  test('a user who is locked on only some HSMs is shown as inconsistent', async () => {
     const name = credentials.cryptoUser.username;
     const hsms = await daemon.hsms();
     const id = hsms[2]?.id ?? '';
@@ -392,18 +392,21 @@ describe('changes of HSMs', () => {
     await daemon.allActive();
   });
 
-  test('a login ends with its daemon, and commands without login continue', async () => {
-    const { username, password, role } = { ...credentials.admin, role: 'admin' };
-    const params = { username, password, role };
-    const { session } = await callAdmin(daemon.home, 'UserLogin', params);
-    await daemon.down();
-    await daemon.up();
-    for (const action of ['UserList', 'HsmInfo', 'UserLogout'] as const) {
-      const ask = callAdmin(daemon.home, action, { session });
-      await expect(ask).rejects.toMatchObject({ code: 'HsmNotLoggedIn' });
-    }
-    expect(await quick(['user', 'list'])).toMatchObject({ error_code: 0 });
-  });
+  test(
+    'a login expires when the daemon restarts, ' + 'and commands that need no login still work',
+    async () => {
+      const { username, password, role } = { ...credentials.admin, role: 'admin' };
+      const params = { username, password, role };
+      const { session } = await callAdmin(daemon.home, 'UserLogin', params);
+      await daemon.down();
+      await daemon.up();
+      for (const action of ['UserList', 'HsmInfo', 'UserLogout'] as const) {
+        const ask = callAdmin(daemon.home, action, { session });
+        await expect(ask).rejects.toMatchObject({ code: 'HsmNotLoggedIn' });
+      }
+      expect(await quick(['user', 'list'])).toMatchObject({ error_code: 0 });
+    },
+  );
 });
 
 test('the audit log contains the logins, and no file contains a password', async () => {
@@ -411,7 +414,7 @@ test('the audit log contains the logins, and no file contains a password', async
   await quick(['user', 'list'], asUser('admin', 'not the password', 'admin'));
   await quick(['user', 'list'], asUser('admin', admin.password, 'admin'));
   await quick(['cluster', 'activate', '--password', 'password-1']);
-  // the log is on disk now
+  // stopping the daemon flushes the log to disk
   await daemon.down();
   const folders = [daemon.home.logs, daemon.home.audit];
   const files = folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)));
@@ -423,7 +426,7 @@ test('the audit log contains the logins, and no file contains a password', async
     .map((line) => JSON.parse(line) as { user: string; role?: string; code?: string });
   const refused = { user: 'admin', code: 'HsmCredentialsRefused' };
   expect(logins).toContainEqual(expect.objectContaining(refused));
-  // successful logins have no code
+  // successful logins have no error code
   const letIn = logins.filter(({ code }) => code === undefined);
   expect(letIn).toContainEqual(expect.objectContaining({ user: 'admin', role: 'admin' }));
   const words = [admin.password, 'not the password', 'password-1'];

@@ -103,7 +103,7 @@ describe('token files', () => {
     expect(() => readApproval(file('bad', content))).toThrow(sentence);
   });
 
-  test('may have line breaks, any order and additional members', () => {
+  test('may have line breaks, any field order and additional fields', () => {
     const lines = 'c2ln\nbmF0\n';
     const members = { signed: lines, unsigned: 'x', approval_data: tokens[0]?.token };
     const document = { signatures: [{ username: 'a', signature: '' }], tokens: [members] };
@@ -139,7 +139,7 @@ describe('input and output files', () => {
     expect(() => readInputFile('/dev/zero', 10)).toThrow(/has more than 10 bytes$/);
   });
 
-  test('are readable only by their owner, also if they existed before', () => {
+  test('are readable only by their owner, even if they already existed', () => {
     const path = file('old', 'a long text that was here');
     chmodSync(path, 0o644);
     writePrivateFile(path, 'new');
@@ -171,7 +171,7 @@ describe('data to sign', () => {
   });
 
   test.each(['sha1', 'sha224', 'sha256', 'sha384', 'sha512'] as const)(
-    'is hashed with %s where it is longer',
+    'is hashed with %s if it is too long for the HSM',
     async (hash) => {
       const path = join(folder, 'long-data');
       writeFileSync(path, long);
@@ -179,7 +179,7 @@ describe('data to sign', () => {
       const expected = { data: digest(hash).toString('base64'), digested: true };
       expect(await signedData({ dataPath: path }, how)).toEqual(expected);
       expect(await signedData({ data: long.toString('base64') }, how)).toEqual(expected);
-      // like OpenSSL's DigestInfo, which signs its input as given
+      // the data is a DigestInfo: signed as is, it gives a signature that OpenSSL verifies
       const { privateKey, publicKey } = rsaPair(1_024);
       const { data } = await signedData({ dataPath: path }, { ...how, mechanism: 'rsa-pkcs' });
       const signature = privateEncrypt(privateKey, Buffer.from(data, 'base64'));
@@ -215,7 +215,7 @@ describe('filters and attributes', () => {
   });
 
   test.each(['label', 'label=x', 'attr.another=x', 'key-reference=12', '=x'])(
-    '%s is no filter',
+    '%s is not a valid filter',
     (word) => expect(() => readFilter([word])).toThrow(/^'/),
   );
 
@@ -234,7 +234,7 @@ describe('a reference file for a private key', () => {
       : generateKeyPairSync('ec', { namedCurve: kind }).publicKey.export(spki).toString();
 
   test.each(['rsa', 'secp224r1', 'prime256v1', 'secp384r1', 'secp256k1', 'secp521r1'])(
-    'reads as the %s key that it names, and is none',
+    'parses as the %s key that it refers to, but cannot be used as that key',
     (name) => {
       const publicPem = publicOf(name);
       const kind = name === 'prime256v1' ? 'secp256r1' : name;
@@ -254,7 +254,7 @@ describe('a reference file for a private key', () => {
   );
   const long = Buffer.from('data');
 
-  test('on Ed25519 has a format that only CloudHSM reads', () => {
+  test('uses a format that only CloudHSM reads if the key is Ed25519', () => {
     const publicPem = generateKeyPairSync('ed25519').publicKey.export(spki).toString();
     const key = { reference, kind: 'ed25519', publicPem };
     expect(referencePem(key, 'reference-pem')).toBeUndefined();
@@ -263,7 +263,7 @@ describe('a reference file for a private key', () => {
     expect(referenceIn(pem)).toBe(reference);
   });
 
-  test('is recognized', () => {
+  test('is not confused with other content', () => {
     expect(referenceIn('no PEM')).toBeUndefined();
     expect(referenceIn(publicOf('rsa'))).toBeUndefined();
   });

@@ -4,7 +4,7 @@ import { cloudhsmCommand, cloudhsmLines, type Printed } from '../support/cloudhs
 import { useForeignInstallation } from '../support/foreign-installation.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
-/** Requests of the program to a fake daemon, and its output. */
+/** These tests check the requests that cloudhsm-cli sends to a fake daemon, and what it prints. */
 const place = useForeignInstallation(answer);
 
 const referenceOf = (number: number): string => `0x${number.toString(16).padStart(16, '0')}`;
@@ -32,7 +32,9 @@ function answer(action: string, params: object): unknown {
 
 const LOGIN = 'login --username cu1 --role crypto-user --password password-1';
 
-/** Runs the lines in one session after a login; the requests to the daemon are in `calls`. */
+/**
+ * Logs in and runs the lines in one session. The requests to the daemon are recorded in `calls`.
+ */
 async function converse(
   lines: readonly string[],
   env: Record<string, string> = {},
@@ -41,7 +43,7 @@ async function converse(
   return answers;
 }
 
-/** The parameters of an action, without the login. */
+/** Returns the parameters of each request for `action`, without the session token. */
 const asked = (action: string): object[] =>
   place.calls
     .filter((call) => call.action === action)
@@ -124,7 +126,7 @@ test('combines filters, quoted or not, in one or several options', async () => {
   ]);
 });
 
-describe('a command about one key', () => {
+describe('a command that operates on one key', () => {
   const lines = [
     'key delete --filter attr.label=a',
     'key share --filter attr.label=a --username cu2 --role crypto-user',
@@ -147,7 +149,7 @@ describe('a command about one key', () => {
     expect(others.map(({ action }) => action)).toEqual(['UserLogin', 'UserLogout']);
   });
 
-  test('sends its reference to the daemon', async () => {
+  test("sends the key's reference to the daemon", async () => {
     const path = place.path('usage.json');
     const all = lines.map((line) => line.replace('--token t', `--token ${path}`));
     expect((await converse(all)).map(({ error_code }) => error_code)).toEqual([0, 0, 0, 0, 0]);
@@ -164,7 +166,7 @@ describe('a command about one key', () => {
   });
 });
 
-test("commands that create keys answer in CloudHSM's format", async () => {
+test("commands that create keys print their results in CloudHSM's format", async () => {
   const quorum = '--manage-key-quorum-value 2 --use-key-quorum-value 3 --share-crypto-users a b';
   const pair = '--public-label p --private-label q';
   const attributes = '--private-attributes sign=true id=0x01';
@@ -325,31 +327,34 @@ describe('several logins', () => {
     ]);
     expect(sessions('KeyFind')).toEqual([`on ${b}`, 'on own', `on ${b}`, 'on own']);
     expect(answers.at(-1)).toEqual({ error_code: 1, data: `The login is not on the cluster ${b}` });
-    // open logins are ended at the end
+    // remaining logins are logged out on exit
     expect(sessions('UserLogout')).toEqual([`on ${b}`, 'on own']);
   });
 
-  test('are used for replication, or the credentials in the environment', async () => {
-    const ends = `--source-cluster-id ${own} --destination-cluster-id ${b}`;
-    const line = `key replicate --filter attr.label=a ${ends}`;
-    expect(await converse([line])).toEqual([
-      { error_code: 1, data: `You are not logged in on the cluster ${b}` },
-    ]);
-    await converse([`${LOGIN} --cluster-id ${b}`, line]);
-    expect(asked('KeyReplicate')).toEqual([{ destination: `on ${b}`, key: ONE }]);
-    await converse([line], {
-      DESTINATION_CLOUDHSM_ROLE: 'crypto-user',
-      DESTINATION_CLOUDHSM_PIN: 'cu2:password-2',
-    });
-    expect(asked('UserLogin').at(-1)).toEqual({
-      cluster: b,
-      username: 'cu2',
-      role: 'crypto-user',
-      password: 'password-2',
-    });
-    // its own login ends with it
-    expect(sessions('UserLogout').filter((one) => one === `on ${b}`)).toHaveLength(2);
-  });
+  test(
+    'are used for replication, with the ' + 'credentials in the environment as a fallback',
+    async () => {
+      const ends = `--source-cluster-id ${own} --destination-cluster-id ${b}`;
+      const line = `key replicate --filter attr.label=a ${ends}`;
+      expect(await converse([line])).toEqual([
+        { error_code: 1, data: `You are not logged in on the cluster ${b}` },
+      ]);
+      await converse([`${LOGIN} --cluster-id ${b}`, line]);
+      expect(asked('KeyReplicate')).toEqual([{ destination: `on ${b}`, key: ONE }]);
+      await converse([line], {
+        DESTINATION_CLOUDHSM_ROLE: 'crypto-user',
+        DESTINATION_CLOUDHSM_PIN: 'cu2:password-2',
+      });
+      expect(asked('UserLogin').at(-1)).toEqual({
+        cluster: b,
+        username: 'cu2',
+        role: 'crypto-user',
+        password: 'password-2',
+      });
+      // the login that the command created is logged out when the command finishes
+      expect(sessions('UserLogout').filter((one) => one === `on ${b}`)).toHaveLength(2);
+    },
+  );
 });
 
 describe('a second factor', () => {

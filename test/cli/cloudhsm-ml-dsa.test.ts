@@ -10,7 +10,7 @@ import { isMlDsaSignature } from '../support/ml-dsa-verifier.js';
 import { referenceIn } from '../support/reference-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-/** Lengths in bytes: of the public key, the private key, and a signature. */
+/** The lengths in bytes of the public key, the private key and a signature. */
 const ALGORITHMS = [
   ['ML-DSA-44', 1_312, 2_560, 2_420],
   ['ML-DSA-65', 1_952, 4_032, 3_309],
@@ -30,7 +30,7 @@ beforeAll(async () => {
 });
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
-/** The answers to the lines of one session. */
+/** Runs the lines in one session, and returns the output of each. */
 async function converse(...lines: readonly string[]): Promise<Printed[]> {
   const { username, password } = user;
   const login = `login --username ${username} --role crypto-user --password ${password}`;
@@ -50,81 +50,87 @@ const signatureIn = (answer: Printed | undefined): Buffer => {
   return Buffer.from(signature, 'base64');
 };
 
-/** μ by the steps of CloudHSM's guide. */
+/** Computes μ by following the steps in the CloudHSM guide. */
 function muOf(publicKey: Uint8Array, message: Uint8Array): Buffer {
   const shake = (...data: Uint8Array[]): Buffer =>
     createHash('shake256', { outputLength: 64 }).update(Buffer.concat(data)).digest();
   return shake(shake(publicKey), Buffer.of(0, 0), message);
 }
 
-test.each(ALGORITHMS)('%s: keys, their file and signatures', async (algorithm, ...lengths) => {
-  const [publicBytes, privateBytes, signatureBytes] = lengths;
-  const folder = temporaryDirectory();
-  const [pem, long] = [join(folder, 'public.pem'), join(folder, 'long')];
-  const message = randomBytes(200_000);
-  writeFileSync(long, message);
-  const byAlgorithm = `attr.key-type=ml-dsa attr.mldsa-algorithm=${algorithm}`;
-  const [made, list, file, ...signed] = await converse(
-    pairLine(algorithm, algorithm),
-    `key list --filter ${byAlgorithm} --verbose`,
-    `key generate-file --encoding pem --path ${pem} --filter attr.label=${algorithm}-public`,
-    `crypto sign ml-dsa --key-filter attr.label=${algorithm} ${RAW} --data YWJjMTIz`,
-    `crypto sign ml-dsa --key-filter attr.label=${algorithm} ${RAW} --data-path ${long}`,
-  );
-  const keys = keysIn(made);
-  const attributes = { 'key-type': 'ml-dsa', 'mldsa-algorithm': algorithm };
-  expect(keys.public_key.attributes).toMatchObject({
-    ...attributes,
-    class: 'public-key',
-    verify: true,
-    'key-length-bytes': publicBytes,
-  });
-  expect(keys.private_key.attributes).toMatchObject({
-    ...attributes,
-    class: 'private-key',
-    sign: true,
-    'key-length-bytes': privateBytes,
-  });
-  expect(list?.data).toEqual({
-    matched_keys: expect.arrayContaining(Object.values(keys)),
-    total_key_count: 2,
-    returned_key_count: 2,
-  });
+test.each(ALGORITHMS)(
+  '%s: generates keys, exports the public key, signs and verifies',
+  async (algorithm, ...lengths) => {
+    const [publicBytes, privateBytes, signatureBytes] = lengths;
+    const folder = temporaryDirectory();
+    const [pem, long] = [join(folder, 'public.pem'), join(folder, 'long')];
+    const message = randomBytes(200_000);
+    writeFileSync(long, message);
+    const byAlgorithm = `attr.key-type=ml-dsa attr.mldsa-algorithm=${algorithm}`;
+    const [made, list, file, ...signed] = await converse(
+      pairLine(algorithm, algorithm),
+      `key list --filter ${byAlgorithm} --verbose`,
+      `key generate-file --encoding pem --path ${pem} --filter attr.label=${algorithm}-public`,
+      `crypto sign ml-dsa --key-filter attr.label=${algorithm} ${RAW} --data YWJjMTIz`,
+      `crypto sign ml-dsa --key-filter attr.label=${algorithm} ${RAW} --data-path ${long}`,
+    );
+    const keys = keysIn(made);
+    const attributes = { 'key-type': 'ml-dsa', 'mldsa-algorithm': algorithm };
+    expect(keys.public_key.attributes).toMatchObject({
+      ...attributes,
+      class: 'public-key',
+      verify: true,
+      'key-length-bytes': publicBytes,
+    });
+    expect(keys.private_key.attributes).toMatchObject({
+      ...attributes,
+      class: 'private-key',
+      sign: true,
+      'key-length-bytes': privateBytes,
+    });
+    expect(list?.data).toEqual({
+      matched_keys: expect.arrayContaining(Object.values(keys)),
+      total_key_count: 2,
+      returned_key_count: 2,
+    });
 
-  expect(file?.data).toEqual({ message: 'Successfully generated key file' });
-  const [title, ...lines] = readFileSync(pem, 'utf8').trim().split('\n');
-  expect([title, lines.pop()]).toEqual(['-----BEGIN PUBLIC KEY-----', '-----END PUBLIC KEY-----']);
-  const publicKey = Buffer.from(lines.join(''), 'base64').subarray(22);
-  expect(publicKey).toHaveLength(publicBytes);
+    expect(file?.data).toEqual({ message: 'Successfully generated key file' });
+    const [title, ...lines] = readFileSync(pem, 'utf8').trim().split('\n');
+    expect([title, lines.pop()]).toEqual([
+      '-----BEGIN PUBLIC KEY-----',
+      '-----END PUBLIC KEY-----',
+    ]);
+    const publicKey = Buffer.from(lines.join(''), 'base64').subarray(22);
+    expect(publicKey).toHaveLength(publicBytes);
 
-  const [mu, longMu] = [muOf(publicKey, Buffer.from('abc123')), muOf(publicKey, message)];
-  const [short, ofFile] = signed.map(signatureIn);
-  const [external] = await converse(
-    `crypto sign ml-dsa --key-filter attr.label=${algorithm} ${EXTERNAL} --data ${base64(mu)}`,
-  );
-  for (const [represented, signature] of [
-    [mu, short],
-    [longMu, ofFile],
-    [mu, signatureIn(external)],
-  ] as const) {
-    expect(signature).toHaveLength(signatureBytes);
-    const given = { publicKey, mu: represented, signature: signature ?? Buffer.alloc(0) };
-    expect(isMlDsaSignature(algorithm, given)).toBe(true);
-  }
-  const path = join(folder, 'signature');
-  writeFileSync(path, ofFile ?? '');
-  const verify = `crypto verify ml-dsa --key-filter attr.label=${algorithm}-public`;
-  const answers = await converse(
-    `${verify} ${RAW} --data-path ${long} --signature-path ${path}`,
-    `${verify} ${EXTERNAL} --data ${base64(longMu)} --signature-path ${path}`,
-    `${verify} ${EXTERNAL} --data ${base64(mu)} --signature-path ${path}`,
-    `${verify} ${RAW} --data YWJjMTIz --signature-path ${path}`,
-    `${verify} ${RAW} --data YWJjMTIz --signature YWJj`,
-  );
-  expect(answers).toEqual([VERIFIED, VERIFIED, FAILED, FAILED, FAILED]);
-});
+    const [mu, longMu] = [muOf(publicKey, Buffer.from('abc123')), muOf(publicKey, message)];
+    const [short, ofFile] = signed.map(signatureIn);
+    const [external] = await converse(
+      `crypto sign ml-dsa --key-filter attr.label=${algorithm} ${EXTERNAL} --data ${base64(mu)}`,
+    );
+    for (const [represented, signature] of [
+      [mu, short],
+      [longMu, ofFile],
+      [mu, signatureIn(external)],
+    ] as const) {
+      expect(signature).toHaveLength(signatureBytes);
+      const given = { publicKey, mu: represented, signature: signature ?? Buffer.alloc(0) };
+      expect(isMlDsaSignature(algorithm, given)).toBe(true);
+    }
+    const path = join(folder, 'signature');
+    writeFileSync(path, ofFile ?? '');
+    const verify = `crypto verify ml-dsa --key-filter attr.label=${algorithm}-public`;
+    const answers = await converse(
+      `${verify} ${RAW} --data-path ${long} --signature-path ${path}`,
+      `${verify} ${EXTERNAL} --data ${base64(longMu)} --signature-path ${path}`,
+      `${verify} ${EXTERNAL} --data ${base64(mu)} --signature-path ${path}`,
+      `${verify} ${RAW} --data YWJjMTIz --signature-path ${path}`,
+      `${verify} ${RAW} --data YWJjMTIz --signature YWJj`,
+    );
+    expect(answers).toEqual([VERIFIED, VERIFIED, FAILED, FAILED, FAILED]);
+  },
+);
 
-test('what does not fit is refused', async () => {
+test('mismatched keys, mechanisms and options are refused', async () => {
   const sign = 'crypto sign ml-dsa --key-filter attr.label=refusing --data YWJj';
   const [made, ...answers] = await converse(
     pairLine('ML-DSA-44', 'refusing'),
@@ -158,7 +164,7 @@ test('what does not fit is refused', async () => {
   );
 });
 
-test('a private key has a file that refers to it', async () => {
+test('a private key can be exported as a reference file', async () => {
   const path = join(temporaryDirectory(), 'reference.pem');
   const line = `key generate-file --path ${path} --filter attr.label=referred`;
   const [made, standard, own] = await converse(
@@ -171,7 +177,7 @@ test('a private key has a file that refers to it', async () => {
   expect(referenceIn(readFileSync(path, 'utf8'))).toBe(keysIn(made).private_key['key-reference']);
 });
 
-test("the client library's sessions have the same", async () => {
+test('sessions of the client library support ML-DSA too', async () => {
   const session = await (await daemon.client()).session(user);
   const { publicKey, privateKey } = await session.generateKeyPair({
     spec: { type: 'ml-dsa', parameterSet: 'ML_DSA_87' },

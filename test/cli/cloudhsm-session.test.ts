@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { cloudhsmCli } from '../support/command.js';
 import { useForeignInstallation } from '../support/foreign-installation.js';
 
-/** Requests of the program to a fake daemon. */
+/** These tests check the requests that cloudhsm-cli sends to a fake daemon. */
 const place = useForeignInstallation();
 
-/** The exit code and the output. */
+/** Runs cloudhsm-cli, and returns its exit code followed by its output. */
 async function run(args: readonly string[], input = ''): Promise<unknown[]> {
   const home = place.home.root;
   const { code, stdout } = await cloudhsmCli(args, { home, input: Buffer.from(input) });
@@ -25,7 +25,7 @@ test.each([
   expect(place.calls).toEqual([{ action: 'ClusterActivate', params: { password, ...more } }]);
 });
 
-test('an ended login is reported once, and later commands run without it', async () => {
+test('an expired login is reported once, and later commands run without it', async () => {
   const alice = { username: 'alice', role: 'crypto-user' };
   place.admin = (action, params) => {
     if (action === 'UserLogin') return { ...alice, session: 'token' };
@@ -42,7 +42,7 @@ test('an ended login is reported once, and later commands run without it', async
     { error_code: 0, data: { users: [] } },
     { error_code: 0, data: alice },
   ]);
-  // open logins are ended at the end
+  // remaining logins are logged out on exit
   expect(place.calls).toEqual([
     { action: 'UserLogin', params: { ...alice, password } },
     { action: 'UserList', params: { session: 'token' } },
@@ -52,14 +52,21 @@ test('an ended login is reported once, and later commands run without it', async
   ]);
 });
 
-test('a login from the environment ends with its command, also after an error', async () => {
-  place.admin = (action) => {
-    if (action === 'UserLogin') return { username: 'alice', role: 'admin', session: 'token' };
-    return action === 'UserLogout' ? {} : { error: { code: 'HsmBusy', message: 'busy' } };
-  };
-  const home = place.home.root;
-  const env = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: `alice:${password}` };
-  const { code, stdout } = await cloudhsmCli(['user', 'list'], { home, env });
-  expect([code, JSON.parse(stdout.toString())]).toEqual([1, { error_code: 1, data: 'busy' }]);
-  expect(place.calls.map(({ action }) => action)).toEqual(['UserLogin', 'UserList', 'UserLogout']);
-});
+test(
+  'a login from the environment is logged ' + 'out after its command, even after an error',
+  async () => {
+    place.admin = (action) => {
+      if (action === 'UserLogin') return { username: 'alice', role: 'admin', session: 'token' };
+      return action === 'UserLogout' ? {} : { error: { code: 'HsmBusy', message: 'busy' } };
+    };
+    const home = place.home.root;
+    const env = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: `alice:${password}` };
+    const { code, stdout } = await cloudhsmCli(['user', 'list'], { home, env });
+    expect([code, JSON.parse(stdout.toString())]).toEqual([1, { error_code: 1, data: 'busy' }]);
+    expect(place.calls.map(({ action }) => action)).toEqual([
+      'UserLogin',
+      'UserList',
+      'UserLogout',
+    ]);
+  },
+);

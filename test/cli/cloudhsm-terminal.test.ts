@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { useForeignInstallation } from '../support/foreign-installation.js';
 import { atTerminal } from '../support/terminal-dialogue.js';
 
-/** A user at a terminal, with a fake daemon. */
+/** These tests simulate a user at a terminal, against a fake daemon. */
 const place = useForeignInstallation((action, params) => {
   if (action === 'UserLogin') return { ...params, session: 'token' };
   return action === 'UserList' ? { users: [] } : {};

@@ -40,7 +40,7 @@ async function listed(name: string): Promise<ListedUser | undefined> {
   return users.find(({ username }) => username === name);
 }
 
-/** Runs `work` while this HSM is down. */
+/** Runs `work` while the given HSMs are stopped. */
 async function without(away: readonly string[], work: () => Promise<void>): Promise<void> {
   for (const id of away) await callAdmin(daemon.home, 'HsmStop', { id });
   for (const id of away) await daemon.hsm(id, 'STOPPED');
@@ -59,7 +59,7 @@ describe('an admin', () => {
     expect(await run('user list', alice)).toMatchObject({ error_code: 0 });
   });
 
-  test('is asked twice for a missing password', async () => {
+  test('is prompted twice if the password is omitted', async () => {
     const create = `user create ${named('bob')}`;
     const differing = ['one-password', 'another-one'];
     const admins = pin('admin', admin, 'admin');
@@ -79,7 +79,7 @@ describe('an admin', () => {
     expect(await run('user list', fresh)).toMatchObject({ error_code: 0 });
   });
 
-  test('deletes a user only with the right role', async () => {
+  test('deletes a user only if the role matches', async () => {
     const wrong = failed('Specified user does not exist');
     expect(await run(`user delete ${named('bob', 'admin')}`)).toEqual(wrong);
     expect(await run(`user delete ${named('bob')}`)).toEqual(
@@ -89,7 +89,7 @@ describe('an admin', () => {
     expect(await listed('bob')).toBeUndefined();
   });
 
-  test('cannot delete the user of KMS', async () => {
+  test('cannot delete kmsuser', async () => {
     const sentence = failed('kmsuser is reserved for KMS in this cluster');
     expect(await run(`user delete ${named('kmsuser')}`)).toEqual(sentence);
     const change = `user change-password ${named('kmsuser')} --password ${PASSWORD}`;
@@ -128,7 +128,7 @@ describe('a crypto-user', () => {
   });
 });
 
-describe('errors that are found without the HSMs', () => {
+describe('errors that are detected without contacting the HSMs', () => {
   test.each([
     ['a name with a hyphen', `user create ${named('a-b')} --password ${PASSWORD}`, "'-'"],
     ['a long name', `user create ${named('a'.repeat(32))} --password ${PASSWORD}`, '1 to 31'],
@@ -140,7 +140,7 @@ describe('errors that are found without the HSMs', () => {
     expect(await run(line)).toEqual(failed(expect.stringContaining(sentence)));
   });
 
-  test('a cluster without a login', async () => {
+  test('the user is not logged in to the given cluster', async () => {
     const lines = [
       `login ${named('admin', 'admin')}`,
       admin,
@@ -151,7 +151,7 @@ describe('errors that are found without the HSMs', () => {
     expect(await listed('alice')).toBeDefined();
   });
 
-  test('no login', async () => {
+  test('the user is not logged in', async () => {
     const nobody = failed('You are not logged in, or the login has ended');
     for (const line of [
       `user create ${named('carol')} --password ${PASSWORD}`,
@@ -164,11 +164,11 @@ describe('errors that are found without the HSMs', () => {
 });
 
 /**
- * The cases in CloudHSM's troubleshooting of inconsistent values, each caused by an HSM that was
- * down.
+ * The cases of inconsistent values from CloudHSM's troubleshooting guide. Each is caused here by an
+ * HSM that was down.
  */
 describe('a user that differs between HSMs', () => {
-  test('in its existence is repaired by repeating the command', async () => {
+  test('is repaired by repeating the command if an HSM missed its creation', async () => {
     const create = `user create ${named('dave')} --password ${PASSWORD}`;
     await without(ids.slice(0, 1), async () => {
       expect(await run(create)).toMatchObject({ error_code: 0 });
@@ -178,7 +178,7 @@ describe('a user that differs between HSMs', () => {
     expect(await listed('dave')).toMatchObject({ 'cluster-coverage': 'full' });
   });
 
-  test('in its role is deleted with both roles and created again', async () => {
+  test('is deleted under both roles and created again if its roles differ', async () => {
     const create = (role: string): Promise<Printed> =>
       run(`user create ${named('eve', role)} --password ${PASSWORD}`);
     await without(ids.slice(0, 1), async () => {
@@ -196,7 +196,7 @@ describe('a user that differs between HSMs', () => {
     expect(await listed('eve')).toMatchObject({ role: 'crypto-user', 'cluster-coverage': 'full' });
   });
 
-  test('in its lock is unlocked by a new password', async () => {
+  test('is unlocked by a new password if only some HSMs locked it', async () => {
     const wrong = pin('dave', 'wrong-password', 'crypto-user');
     await without(ids.slice(0, 1), async () => {
       for (let time = 0; time < 5; time += 1) await run('user list', wrong);
@@ -207,7 +207,7 @@ describe('a user that differs between HSMs', () => {
     expect(await listed('dave')).toMatchObject({ locked: 'false' });
   });
 
-  test('because an HSM missed its deletion is deleted again', async () => {
+  test('is deleted again if an HSM missed its deletion', async () => {
     const remove = `user delete ${named('dave')}`;
     await without(ids.slice(2), async () => {
       expect(await run(remove)).toMatchObject({ error_code: 0 });

@@ -17,7 +17,7 @@ describe('a line', () => {
     ['pässwörd 🔑', ['pässwörd', '🔑']],
   ])('%j is split into %j', (line, words) => expect(splitWords(line)).toEqual(words));
 
-  test.each([`'a`, `a"`, `"a\\"`, `a 'b" c`, 'a\\'])('%j has an open quote', (line) => {
+  test.each([`'a`, `a"`, `"a\\"`, `a 'b" c`, 'a\\'])('%j has an unclosed quote', (line) => {
     expect(() => splitWords(line)).toThrow('A quote is not closed');
   });
 });

@@ -128,7 +128,7 @@ describe('cluster discard-unknown', () => {
     expect(json(await run('cluster', 'discard-unknown', ...options, '--json'))).toEqual(outcome);
   });
 
-  test('reports that there is none', async () => {
+  test('reports when there are no unknown copies', async () => {
     place.admin = () => ({ discarded: [], unasked: [] });
     const { stdout } = await run('cluster', 'discard-unknown', '--all');
     expect(stdout.toString()).toBe('No active HSM has an unknown copy.\n');
@@ -139,7 +139,7 @@ describe('cluster discard-unknown', () => {
     expect(place.calls).toEqual([]);
   });
 
-  test('refuses a key in the ledger', async () => {
+  test('refuses a key that is in the ledger', async () => {
     place.admin = () => ({ error: { code: 'KeyspanRefused', message: 'known' } });
     expect(await run('cluster', 'discard-unknown', KEY)).toMatchObject({ code: 254 });
   });

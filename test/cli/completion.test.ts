@@ -9,7 +9,7 @@ import { DaemonFixture } from '../support/daemon-fixture.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-shells-'));
 afterAll(() => rmSync(folder, { recursive: true }));
-/** `keyspan` on the path, as after an installation. */
+/** An environment with `keyspan` on the PATH, as after npm has installed it. */
 const env = {
   ...process.env,
   KEYSPAN_HOME: join(folder, 'home'),
@@ -26,7 +26,7 @@ beforeAll(() => {
 const shell = (name: string, ...args: string[]): string =>
   execFileSync(name, args, { env, cwd: folder, encoding: 'utf8', stdio: 'pipe', timeout: 30_000 });
 
-describe('a real shell completes', () => {
+describe('completion works in a real shell', () => {
   test('bash', () => {
     const complete = (...words: string[]): string[] => {
       const script = `eval "$(keyspan completion bash)"
@@ -66,7 +66,7 @@ describe('a real shell completes', () => {
   });
 });
 
-test('ids come from the installation, and none from one that is down', async () => {
+test('completes ids from a running installation, and none from a stopped one', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
   const client = await daemon.client();
   const { result } = await client.call('CreateKey', {});
@@ -96,7 +96,7 @@ test('the manual page has all commands, and man reads it without a warning', asy
   expect(read.stdout).not.toContain('keyspan complete ');
 });
 
-test('help begins with what people need first', async () => {
+test('the help starts with the most common commands', async () => {
   const { stdout } = await keyspan(['--help']);
   expect(stdout.toString()).toMatch(/^ {2}keyspan up --detach [^]*keyspan down [^]*\n\nUsage:/);
   expect((await keyspan(['hsm', '--help'])).stdout.toString()).toMatch(/^Usage: keyspan hsm/);

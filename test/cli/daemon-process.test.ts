@@ -11,13 +11,17 @@ import {
 import { findHome } from '../../src/core/system/home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-test('an ephemeral home is not persistent while a daemon replaces its mark', async () => {
-  const home = findHome(temporaryDirectory());
-  mkdirSync(home.store);
-  const checked = checkEphemeral(home);
-  writeFileSync(home.ephemeralMark, '');
-  await expect(checked).resolves.toBeUndefined();
-});
+test(
+  'an ephemeral home is not mistaken for a persistent one while a daemon replaces its marker ' +
+    'file',
+  async () => {
+    const home = findHome(temporaryDirectory());
+    mkdirSync(home.store);
+    const checked = checkEphemeral(home);
+    writeFileSync(home.ephemeralMark, '');
+    await expect(checked).resolves.toBeUndefined();
+  },
+);
 
 test('the daemon gets only the given options', () => {
   const home = findHome('/h');
@@ -43,7 +47,7 @@ const sleeper = (script: string): ReturnType<typeof spawn> =>
 const started = (child: ReturnType<typeof spawn>): Promise<unknown> =>
   new Promise((resolve) => child.stdout?.once('data', resolve));
 
-test('detects whether a process has ended', async () => {
+test('detects whether a process has exited', async () => {
   const child = sleeper("console.log('up'); setInterval(() => {}, 1000)");
   await started(child);
   expect(await waitForExit(child.pid ?? 0, 10)).toBe(false);

@@ -6,7 +6,7 @@ import { quickKeyspan } from '../support/quick-command.js';
 const place = useForeignInstallation();
 beforeAll(() => writeFileSync(place.path('file'), 'long enough'));
 
-/** FILE is an existing file, NONE one in a missing folder. */
+/** FILE is an existing file, and NONE is a file in a folder that does not exist. */
 test.each([
   ['call Echo file://NONE', 'there is no such file'],
   ['call Echo file://FOLDER', 'it is a folder'],

@@ -51,7 +51,7 @@ test("prints all files as one log, in AWS's format or as JSON", async () => {
   expect((await audit()).code).toBe(0);
 });
 
-test('an invalid or unknown id is an error of usage', async () => {
+test('an invalid or unknown id is a usage error', async () => {
   const home = newHome();
   for (const id of ['../audit', newHsmId()]) {
     const { code, stderr } = await quickKeyspan(['hsm', 'audit', id], { home: home.root });

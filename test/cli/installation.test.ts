@@ -11,7 +11,7 @@ const place = useForeignInstallation();
 
 const run = (args: readonly string[], input?: Uint8Array): Promise<Outcome> =>
   quickKeyspan(args, { home: place.home.root, ...(input ? { input } : {}) });
-/** Each command runs at least once as users start it, to its end. */
+/** Each command is run to completion at least once in a real process, as users run it. */
 const runProcess = (args: readonly string[], input: Uint8Array = Buffer.alloc(0)) =>
   keyspan(args, { home: place.home.root, input });
 const json = ({ stdout }: Outcome): unknown => JSON.parse(stdout.toString());
@@ -88,7 +88,7 @@ describe('a running installation', () => {
       AWS_CA_BUNDLE: ca,
       NODE_EXTRA_CA_CERTS: ca,
     });
-    // what others set stays
+    // a value that Keyspan did not set is not unset
     const unset = async (bundle: string): Promise<string> => {
       const env = { KEYSPAN_CA: ca, AWS_CA_BUNDLE: bundle };
       const { stdout } = await keyspan(['env', '--unset'], { home: place.home.root, env });
@@ -166,7 +166,7 @@ describe('call', () => {
     });
   });
 
-  test('a refusal exits with 254 and is on standard error', async () => {
+  test('a refusal exits with 254 and is printed on standard error', async () => {
     const outcome = await runProcess(['call', 'Dance', '{}']);
     expect(outcome).toMatchObject({ code: 254, stdout: Buffer.alloc(0) });
     expect(JSON.parse(outcome.stderr)).toEqual({
@@ -252,7 +252,7 @@ test('cert issue writes a key that only its owner can read', async () => {
   expect((await runProcess(args)).stdout.toString()).toBe('KEY\nCERT\n');
 });
 
-test('down --delete deletes only homes', async () => {
+test('down --delete deletes only Keyspan homes', async () => {
   const stranger = place.path('stranger');
   mkdirSync(stranger);
   writeFileSync(`${stranger}/precious`, '');

@@ -35,7 +35,7 @@ test('--help lists every command', async () => {
     expect(stdout.toString()).toMatch(new RegExp(`^ +${verb} `, 'm'));
 });
 
-test('each command is there when only its own part of the program is loaded', async () => {
+test('each command is available when only its own part of the program is loaded', async () => {
   const { stdout } = await keyspan(['--help']);
   const [, listed = ''] = stdout.toString().split('Commands:');
   const names = listed.matchAll(/^ {2}([a-z][a-z0-9-]+)/gm);
@@ -52,7 +52,7 @@ test('each command is there when only its own part of the program is loaded', as
   expect(told).toContain('Usage: keyspan up');
 });
 
-describe('wrong usage exits with 252', () => {
+describe('a usage error exits with 252', () => {
   test.each([
     [[]],
     [['dance']],

@@ -5,7 +5,7 @@ import { ownCommand, shellWord } from '../../src/cli/own-command.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-test('suggests npx only where a project has the program', () => {
+test('suggests npx only in a project that has keyspan installed', () => {
   const project = temporaryDirectory();
   const binaries = join(project, 'node_modules', '.bin');
   const within = join(project, 'src', 'deep');

@@ -36,7 +36,7 @@ const run = (...words: string[]): Promise<Outcome> =>
   quickKeyspan(['pkcs11', ...words], { home: fixture.daemon.home.root });
 
 describe('keyspan pkcs11 env', () => {
-  test('prints the variables of applications in three formats', async () => {
+  test('prints the environment variables for applications in three formats', async () => {
     const told = JSON.parse((await run('env', '--json')).stdout.toString()) as object;
     expect(told).toEqual({
       P11_KIT_SERVER_ADDRESS: `unix:path=${fixture.socket}`,
@@ -53,7 +53,7 @@ describe('keyspan pkcs11 env', () => {
     expect(JSON.parse(all.stdout.toString())).toMatchObject(told);
   });
 
-  test('prints those of a forwarded socket without a daemon', async () => {
+  test('prints the variables for a forwarded socket without a daemon', async () => {
     const words = ['pkcs11', 'env', '--json', '--socket', '/run/p11.sock'];
     const { stdout } = await quickKeyspan(words, { home: join(folder, 'nobody') });
     expect(JSON.parse(stdout.toString())).toEqual({
@@ -82,13 +82,16 @@ describe('keyspan pkcs11 config', () => {
     expect(readFileSync(file, 'utf8').trimEnd()).toBe(told.trimEnd());
   });
 
-  test('names the module to p11-kit where it finds the installation by itself', async () => {
-    const home = join(folder, 'home');
-    const env = { HOME: home };
-    const words = ['pkcs11', 'config', 'p11-kit', '--home', join(home, '.keyspan')];
-    const { stdout } = await keyspan(words, { env });
-    expect(stdout.toString()).toMatch(/^module: \/.+\/libkeyspan_pkcs11\.so$/m);
-  });
+  test(
+    "gives p11-kit the module's path if " + 'the module can find the installation automatically',
+    async () => {
+      const home = join(folder, 'home');
+      const env = { HOME: home };
+      const words = ['pkcs11', 'config', 'p11-kit', '--home', join(home, '.keyspan')];
+      const { stdout } = await keyspan(words, { env });
+      expect(stdout.toString()).toMatch(/^module: \/.+\/libkeyspan_pkcs11\.so$/m);
+    },
+  );
 
   test('refuses unknown tools', async () => {
     expect((await run('config', 'netscape')).code).toBe(252);
@@ -115,7 +118,7 @@ describe('keyspan doctor', () => {
     expect((await keyspan(['doctor', '--json'], { home: home.root, env })).code).toBe(0);
   });
 
-  test('reports problems for applications', async () => {
+  test('reports problems that affect applications', async () => {
     expect(await words({})).toContain('wrong P11_KIT_SERVER_ADDRESS is not set');
     const itself = { KEYSPAN_HOME: fixture.daemon.home.root };
     expect(await words(itself)).toContain("ok Keyspan's PKCS #11 module finds this installation");
@@ -141,7 +144,7 @@ describe('keyspan doctor', () => {
   });
 });
 
-describe('an address of the socket', () => {
+describe("the socket's address", () => {
   test('is recognized in any notation', () => {
     const socket = "/run/a b/p11's.sock";
     for (const [address, isThat] of [
@@ -171,7 +174,7 @@ describe('an address of the socket', () => {
 });
 
 describe('keyspan pkcs11 stdio', () => {
-  test('connects an application until it ends', async () => {
+  test('keeps an application connected until it closes its input', async () => {
     const [input, output] = [new PassThrough(), new PassThrough()];
     const piped = pipeLocal(fixture.socket, { input, output });
     const client = await P11Client.over(Duplex.from({ readable: output, writable: input }));
@@ -180,7 +183,7 @@ describe('keyspan pkcs11 stdio', () => {
     await piped;
   });
 
-  test('delivers responses when the application ends at once', async () => {
+  test('delivers responses even if the application closes its input immediately', async () => {
     const [input, output] = [new PassThrough(), new PassThrough()];
     const piped = pipeLocal(fixture.socket, { input, output });
     input.end(Buffer.of(2));

@@ -38,7 +38,7 @@ test('explains a decision statement by statement', () => {
   );
 });
 
-test('says if a principal has no identity-based policy', () => {
+test('reports that a principal has no identity-based policy', () => {
   const statements = [{ ...applying, delegates: true }];
   const policies = [{ type: 'resource-based policy', statements }];
   expect(formatExplanation({ ...told, allowed: false, policies })).toBe(

@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const check = (path: string) => (): void => checkRequirements(findHome(path));
 
-test('accepts new folders, also with spaces and non-ASCII letters', () => {
+test('accepts new folders, including names with spaces and non-ASCII letters', () => {
   for (const name of ['new', 'with space', "it's", 'höme', 'a,b;c', 'x/y/z']) {
     expect(check(join(temporaryDirectory(), name))).not.toThrow();
   }

@@ -49,7 +49,7 @@ const fresh = (name: string): string => join(openssl.folder, name);
 const errorOf = ({ stderr }: Outcome): { code: string; message: string } =>
   (JSON.parse(stderr) as { error: { code: string; message: string } }).error;
 
-/** The public key of an alias as DER, and the path of a PEM file with it. */
+/** Returns the public key behind an alias as DER, and the path of a PEM file that contains it. */
 async function publicKey(key: string): Promise<{ der: Buffer; pem: string }> {
   const { PublicKey } = await kms.getPublicKey({ KeyId: `alias/${key}` });
   const der = Buffer.from(PublicKey);
@@ -94,7 +94,7 @@ describe('openssl dgst accepts the signature', () => {
 describe('an Ed25519 key signs', () => {
   const by = ['--key', 'alias/ed25519'];
 
-  test('a short file itself', async () => {
+  test('a short file directly, without prehashing', async () => {
     const { stdout: signature } = await runProcess(['sign', short, ...by]);
     const { pem } = await publicKey('ed25519');
     const args = ['pkeyutl', '-verify', '-pubin', '-inkey', pem, '-rawin', '-in', short];
@@ -115,7 +115,7 @@ describe('an Ed25519 key signs', () => {
     expect(ed25519ph.verify(signature, digest, point)).toBe(!isMessage);
   });
 
-  test('no long file by the algorithm for messages', async () => {
+  test('only short files if the algorithm is ED25519_SHA_512', async () => {
     const signed = await run(['sign', long, ...by, '--algorithm', 'ED25519_SHA_512']);
     expect(signed).toMatchObject({ code: 252, stdout: Buffer.alloc(0) });
     expect(errorOf(signed).message).toBe('ED25519_SHA_512 signs only files of 1 to 4096 bytes');
@@ -123,7 +123,7 @@ describe('an Ed25519 key signs', () => {
 });
 
 describe('verify refuses', () => {
-  test('the signature of another file, and names both', async () => {
+  test('the signature of another file, and names both files', async () => {
     const signature = fresh('other.sig');
     await run(['sign', short, '-o', signature, '--key', 'alias/p256']);
     const by = ['--signature', signature, '--key', 'alias/p256'];
@@ -135,7 +135,7 @@ describe('verify refuses', () => {
     });
   });
 
-  test('what is no signature', async () => {
+  test('a file that is not a signature', async () => {
     const by = ['--key', 'alias/rsa', '--signature'];
     expect((await run(['verify', short, ...by, short])).code).toBe(254);
     expect((await run(['verify', short, ...by, long])).code).toBe(252);
@@ -144,7 +144,7 @@ describe('verify refuses', () => {
 });
 
 describe('sign', () => {
-  test('refuses a key that does not sign, and writes nothing', async () => {
+  test('refuses a key that cannot sign, and writes nothing', async () => {
     const { Arn } = await kms.createKey();
     const output = fresh('nothing.sig');
     const refused = await run(['sign', long, '-o', output, '--key', Arn]);
@@ -156,14 +156,14 @@ describe('sign', () => {
     expect(existsSync(output)).toBe(false);
   });
 
-  test("refuses another key's algorithm, and one that nobody knows", async () => {
+  test('refuses an algorithm that the key does not support, and an unknown one', async () => {
     const by = ['--key', 'alias/p256', '--algorithm'];
     const refused = await run(['sign', short, ...by, 'ECDSA_SHA_512']);
     expect([refused.code, errorOf(refused).code]).toEqual([254, 'InvalidKeyUsageException']);
     expect((await run(['sign', short, ...by, 'RSA'])).code).toBe(252);
   });
 
-  test('says in JSON where the signature is, and whose', async () => {
+  test("reports the signature's path and its key as JSON", async () => {
     const output = fresh('told.sig');
     const told = await run(['sign', short, '-o', output, '--key', 'alias/rsa', '--json']);
     expect(JSON.parse(told.stdout.toString())).toEqual({

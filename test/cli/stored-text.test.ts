@@ -5,7 +5,10 @@ import { frameOf, frameText } from '../../src/cli/top-frame.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
 import { useForeignInstallation } from '../support/foreign-installation.js';
 
-/** Text that users may store: it clears a screen, reverses a line, and forges one. */
+/**
+ * Hostile text that a user could store. If printed unescaped, it clears the screen, reverses a line
+ * and forges another.
+ */
 const WRITTEN =
   'x\u001b[2J\u009b31m\u0085\u202eabc\r\nALLOWED: forged\u2028ALLOWED: too\nALLOWED\u0007';
 const ACTING = /(?![\n\t])\p{Cc}|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/u;
@@ -117,7 +120,7 @@ beforeAll(() => {
   );
 });
 
-/** Commands that print stored text, as they are typed. */
+/** Commands that print stored text, as a user types them. */
 const COMMANDS: readonly string[] = [
   'status',
   'credentials',
@@ -153,7 +156,7 @@ const COMMANDS: readonly string[] = [
   'xks credential delete AKIA',
   'xks policy',
 ];
-/** Commands whose output a program reads, or that print nothing stored. */
+/** Commands whose output is read by a program, or that print no stored text. */
 const OTHERS = [
   ...'attest down env aws ceremony cloudhsm-cli pkcs11 doctor top help'.split(' '),
   ...'call encrypt decrypt sign verify run completion man'.split(' '),
@@ -161,7 +164,10 @@ const OTHERS = [
 
 const wordsOf = (command: string): string[] =>
   command.split(' ').map((word) => word.replace('FOLDER', place.path('')));
-/** In a process, so that each command is seen to end: most other tests run them without one. */
+/**
+ * Runs the command in a child process, which also checks that it exits. Most other tests run
+ * commands in the test process.
+ */
 const run = (...words: readonly string[]): Promise<Outcome> =>
   keyspan(words, { home: place.home.root });
 
@@ -170,7 +176,7 @@ function expectText(shown: string): void {
   expect(shown).not.toMatch(/^ALLOWED/m);
 }
 
-/** All strings in a JSON value, including names. */
+/** Returns all strings in a JSON value, including field names. */
 function textsIn(value: unknown): string[] {
   if (typeof value === 'string') return [value];
   if (typeof value !== 'object' || value === null) return [];
@@ -185,7 +191,7 @@ describe('stored text cannot control the terminal', () => {
   });
 
   test.each(['status', 'backup list', 'policy explain --principal p --action kms:Decrypt'])(
-    'and as it was in JSON: %s',
+    'and is unchanged in JSON: %s',
     async (command) => {
       const { stdout } = await run(...wordsOf(command), '--json');
       expectText(stdout.toString());
@@ -193,7 +199,7 @@ describe('stored text cannot control the terminal', () => {
     },
   );
 
-  test.each(['logs', 'audit tail'])('and is unchanged in lines of JSON: %s', async (command) => {
+  test.each(['logs', 'audit tail'])('and is unchanged in JSON lines: %s', async (command) => {
     const lines = (await run(...wordsOf(command), '--json')).stdout.toString().split('\n');
     expectText(lines.join('\n'));
     expect(textsIn(JSON.parse(lines[0] ?? ''))).toContain(WRITTEN);
@@ -215,7 +221,7 @@ describe('stored text cannot control the terminal', () => {
     expectText(frameText(frameOf(before, { at: 1, status, samples })));
   });
 
-  test('in errors, also of usage', async () => {
+  test('in errors, including usage errors', async () => {
     refuses = true;
     const refused = await run('backup', 'list');
     refuses = false;
@@ -226,7 +232,7 @@ describe('stored text cannot control the terminal', () => {
     expectText(wrong.stderr);
   });
 
-  test('no command is missing here', async () => {
+  test('these tests cover every command', async () => {
     const help = (await run('--help')).stdout.toString();
     const [, list = ''] = help.split('\nCommands:');
     const verbs = [...list.matchAll(/^ {2}([a-z][\w-]*)(?: |$)/gm)].map(([, verb]) => verb);

@@ -15,7 +15,7 @@ test('a shell reads back what env printed', () => {
   expect(formatVariables({ A: 'b c', D: 'e' }, 'github')).toBe('A=b c\nD=e');
 });
 
-test('env takes away all that it gives, also where nothing runs', async () => {
+test('env --unset removes every variable that env sets, even if no daemon is running', async () => {
   const user = { username: 'crypto_user', password: 'x' };
   const rootAccessKey = { accessKeyId: 'test', secretAccessKey: 'test' };
   const endpoints = { aws: 'http://127.0.0.1:1', websocket: ['wss://127.0.0.1'] };
@@ -52,14 +52,14 @@ test('ENIs of active HSMs come first', () => {
   }
 });
 
-test('progress', () => {
+test('formats a progress bar', () => {
   expect(progressBar(1 << 20, 2 << 20, 1000)).toBe(
     `[${'#'.repeat(15)}${'.'.repeat(15)}]  50 %  1.0 MiB, 1.0 MiB/s`,
   );
   expect(progressBar(1 << 20, undefined, 500)).toBe('1.0 MiB, 2.0 MiB/s');
 });
 
-test('log lines that are not ours stay as they are', () => {
+test('log lines that Keyspan did not write are left unchanged', () => {
   expect(formatLine('not json')).toBe('not json');
   expect(formatLine('7')).toBe('7');
 });

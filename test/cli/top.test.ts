@@ -12,7 +12,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-/** Runs a command during other requests. */
+/** Runs a command while the daemon is handling other requests. */
 async function underLoad(args: readonly string[]): Promise<string> {
   const client = await daemon.client();
   const { KeyId } = await client.kms.createKey();
@@ -31,7 +31,7 @@ async function underLoad(args: readonly string[]): Promise<string> {
   return stdout.toString();
 }
 
-test('one frame in JSON', async () => {
+test('prints one frame as JSON', async () => {
   const text = await underLoad(['top', '--once', '--json']);
   expect(text.trimEnd()).not.toContain('\n');
   const frame = JSON.parse(text) as Frame;

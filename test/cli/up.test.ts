@@ -117,7 +117,7 @@ describe('a running installation', () => {
     expect(existsSync(home)).toBe(false);
   });
 
-  test('continues in the foreground when its output is closed', async () => {
+  test('keeps running in the foreground when its output is closed', async () => {
     const words = [packageFile('dist/cli/keyspan.cjs'), 'up', '--hsms', '1', '--port', '0'];
     const env = { ...process.env, KEYSPAN_HOME: home };
     const child = spawn(process.execPath, words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
@@ -136,7 +136,7 @@ describe('a running installation', () => {
   });
 });
 
-test('a folder with other files is refused and unchanged', async () => {
+test('a folder with other files is refused and left unchanged', async () => {
   mkdirSync(join(home, 'public'), { recursive: true });
   writeFileSync(join(home, 'public/index.html'), '');
   for (const args of [UP, [...UP, '--ephemeral'], ['down', '--delete', '--yes']]) {

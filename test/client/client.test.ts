@@ -42,7 +42,7 @@ const eventually = async (condition: () => boolean): Promise<void> => {
   while (!condition()) await new Promise((resolve) => setTimeout(resolve, 5));
 };
 
-/** Does not respond until `count` requests have arrived, then ends in the given way. */
+/** Holds all responses until `count` requests have arrived, then calls `end`. */
 function hold(count: number, end: (arrival: Arrival) => void): Behaviour {
   return (arrival) => {
     if (arrival.eni.requests.length === count) end(arrival);
@@ -82,7 +82,7 @@ describe.each(['keyspan.v1.cbor', 'keyspan.v1.json'] as const)('over %s', (subpr
     expect(seen).toEqual([wire]);
   });
 
-  test('an error of the service keeps its code and message', async () => {
+  test('a service error keeps its code and message', async () => {
     const server = await eni(({ refuse }) => refuse('NotFoundException', "Key 'x' does not exist"));
     const client = await connect([server], { subprotocol });
     await expect(client.call('DescribeKey', { KeyId: 'x' })).rejects.toMatchObject({
@@ -93,7 +93,7 @@ describe.each(['keyspan.v1.cbor', 'keyspan.v1.json'] as const)('over %s', (subpr
   });
 });
 
-describe('failing over', () => {
+describe('failover', () => {
   test('the first endpoint is used, and the next one when it refuses connections', async () => {
     const [a, b] = [await eni(), await eni()];
     expect((await connect([a, b])).endpoint).toBe(a.endpoint);
@@ -102,7 +102,7 @@ describe('failing over', () => {
   });
 
   test.each([1001, 1012, 1011])(
-    'requests in flight when a server closes with %i are sent again with the same token',
+    'in-flight requests are resent with the same token when a server closes with %i',
     async (code) => {
       const a = await eni(hold(3, ({ socket }) => socket.close(code)));
       const b = await eni();
@@ -119,7 +119,7 @@ describe('failing over', () => {
     },
   );
 
-  test('no request is lost with a server', async () => {
+  test('no request is lost when a server stops', async () => {
     const a = await eni(hold(50, ({ eni: self }) => void self.stop()));
     const b = await eni();
     const client = await connect([a, b]);
@@ -128,7 +128,7 @@ describe('failing over', () => {
     expect(client.endpoint).toBe(b.endpoint);
   });
 
-  test('a silent server is given up', async () => {
+  test('a server that stops responding is abandoned', async () => {
     const a = await eni(({ eni: self }) => self.fallSilent());
     const b = await eni();
     const client = await connect([a, b], { silenceMs: 150 });
@@ -154,7 +154,7 @@ describe('failing over', () => {
     expect(await call).toEqual({ result: { N: 1 } });
   });
 
-  test('a request without retries fails with its connection', async () => {
+  test('a request without retries fails when its connection closes', async () => {
     const a = await eni(({ socket }) => socket.close(1012));
     const b = await eni();
     const client = await connect([a, b]);
@@ -187,7 +187,7 @@ describe('deadlines and refusals', () => {
     expect(server.requests).toHaveLength(4);
   });
 
-  test('a persistent refusal is the error at the deadline', async () => {
+  test('a persistent refusal is thrown when the deadline passes', async () => {
     const server = await eni(({ refuse }) => refuse('KeyUnavailableException', 'later'));
     const client = await connect([server]);
     const call = client.call('Encrypt', {}, { timeoutMs: 100 });
@@ -222,7 +222,7 @@ describe('deadlines and refusals', () => {
     expect(server.requests).toEqual([]);
   });
 
-  test('an invalid message ends the connection, but not the client', async () => {
+  test('an invalid message closes the connection, but not the client', async () => {
     const a = await eni(({ socket }) => socket.send(Buffer.from([0xff, 0x00, 0x1c])));
     const b = await eni();
     const client = await connect([a, b]);
@@ -243,7 +243,7 @@ describe('deadlines and refusals', () => {
 });
 
 describe('authentication', () => {
-  test('refuses a server with a certificate of another CA', async () => {
+  test('refuses a server whose certificate is from another CA', async () => {
     const server = await eni(echo, { ...makeTlsFiles(), ca: files.ca });
     await expect(connect([server])).rejects.toMatchObject({ code: 'KeyspanConnection' });
     expect(server.connections).toBe(0);
@@ -267,7 +267,7 @@ describe('authentication', () => {
     await expect(other).rejects.toThrow('names another cluster');
   });
 
-  test('the server refuses a client with a certificate of another CA', async () => {
+  test('the server refuses a client whose certificate is from another CA', async () => {
     const server = await eni();
     const stranger = makeTlsFiles().client;
     const connecting = connect([server], { ...stranger, connectTimeoutMs: 0 });
@@ -293,7 +293,7 @@ describe('authentication', () => {
     await expect(connect([])).rejects.toMatchObject({ code: 'KeyspanConnection' });
   });
 
-  test('requests fail at once when every ENI refuses the client', async () => {
+  test('requests fail immediately when every ENI refuses the client', async () => {
     const server = await eni(({ eni: self, socket }) => {
       self.refusal = { status: 401, body: '' };
       socket.close(1012);
@@ -304,7 +304,7 @@ describe('authentication', () => {
   });
 });
 
-test('requests of one turn of the event loop share TLS writes', async () => {
+test('requests from one turn of the event loop share TLS writes', async () => {
   const server = await eni();
   const client = await connect([server]);
   server.chunks.length = 0;
@@ -327,7 +327,7 @@ test('uses ENIs learned from the daemon when the configured ones are gone', asyn
   expect(client.endpoint).toBe(b.endpoint);
 });
 
-test('listeners get events, also after a reconnect', async () => {
+test('listeners receive events, even after a reconnect', async () => {
   const serve: Behaviour = ({ request, answer, send }) => {
     answer({});
     if (request.action !== 'Subscribe') return;

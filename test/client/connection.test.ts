@@ -14,8 +14,9 @@ test.each([
   'CERT_HAS_EXPIRED',
 ])('%s is permanent', (code) => expect(isFatal(lost(code))).toBe(true));
 
-test.each(['ECONNREFUSED', 'ECONNRESET', 'ETIMEDOUT', 'EHOSTUNREACH'])('%s is not', (code) =>
-  expect(isFatal(lost(code))).toBe(false),
+test.each(['ECONNREFUSED', 'ECONNRESET', 'ETIMEDOUT', 'EHOSTUNREACH'])(
+  '%s is not permanent',
+  (code) => expect(isFatal(lost(code))).toBe(false),
 );
 
 test('a refusal by the service is permanent', () => {

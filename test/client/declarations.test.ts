@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-/** A project of somebody who installed the package and Node's types, and nothing else. */
+/** Creates a project that has only this package and Node's types installed. */
 function newProject(): string {
   const project = temporaryDirectory();
   mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
@@ -17,7 +17,10 @@ function newProject(): string {
   return project;
 }
 
-/** The lines of each program that the compiler refuses, and its errors elsewhere. */
+/**
+ * Compiles the programs. Returns the line numbers of the errors in each program, and any errors in
+ * other files.
+ */
 function errorsIn(programs: Readonly<Record<string, string>>): Record<string, string[]> {
   const project = newProject();
   const files = Object.keys(programs).map((name) => `${name}.ts`);
@@ -38,7 +41,7 @@ function errorsIn(programs: Readonly<Record<string, string>>): Record<string, st
   };
 }
 
-/** Compiled at once: the compiler reads the declarations for seconds. */
+/** These are compiled together, because the compiler takes seconds to read the declarations. */
 const PROGRAMS = {
   // the parameters and results of each action
   actions: `import { KeyspanClient, type KmsRequest, type KmsResponse } from 'keyspan';
@@ -57,7 +60,7 @@ const PROGRAMS = {
     await kms.createKey({ KeyUse: 'SIGN_VERIFY' });
     (await kms.generateMac({ KeyId: 'k', Message: Signature, MacAlgorithm: 'HMAC_SHA_256' })).Max;
   `,
-  // what a cluster of a test's own can do
+  // the API of a cluster that a test starts
   clusters: `import { startKeyspan, type Keyspan } from 'keyspan/testing';
     const keyspan: Keyspan = await startKeyspan({ hsms: 2, seed: { keys: [] }, clock: '30d' });
     const key: string = keyspan.aws.credentials.accessKeyId;
@@ -69,7 +72,7 @@ const PROGRAMS = {
     await startKeyspan({ hsm: 2 });
     console.log(key, KeyId, now);
   `,
-  // the short forms and the named types
+  // the shorthand calls and the named types
   forms: `import {
       decryptStream, encryptStream, KeyspanClient, ServiceError,
       type AliasEntry, type CreateKeyRequest, type DecryptRequest, type DecryptResponse,
@@ -133,7 +136,7 @@ test('a CommonJS project has types, and they are those that ES modules get', () 
   expect(compiled).toMatchObject({ stdout: '', status: 0 });
 });
 
-test('programs are told by the declarations what is wrong, and nothing else', () => {
+test('the type declarations reject incorrect code and accept correct code', () => {
   expect(errorsIn(PROGRAMS)).toEqual({
     actions: ['12', '13', '14', '15'],
     clusters: ['8', '9'],

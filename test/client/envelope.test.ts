@@ -18,11 +18,11 @@ interface Vector {
   readonly dataKey: string;
   readonly encryptedDataKey: string;
   readonly context: Record<string, string>;
-  /** the plaintext is the bytes (31 * i + 7) mod 256 for i below this */
+  /** the plaintext's length; byte i of the plaintext is (31 * i + 7) mod 256 */
   readonly plaintextBytes: number;
   readonly fileBytes: number;
   readonly fileSha256: string;
-  /** hex, for short files */
+  /** the whole file in hex, given only for short files */
   readonly file?: string;
 }
 
@@ -50,7 +50,7 @@ const seal = (plaintext: Uint8Array, size?: number): Promise<Buffer> =>
 const open = (file: Uint8Array, size?: number): Promise<Buffer> =>
   collect(openEnvelope(pieces(file, size), () => Promise.resolve(dataKey())));
 
-/** Decrypts a file following docs/formats.md only, with WebCrypto and offsets. */
+/** Decrypts a file using only WebCrypto and the offsets given in docs/formats.md. */
 async function openIndependently(file: Buffer, key: Buffer): Promise<Buffer> {
   const { subtle } = webcrypto;
   expect(file.subarray(0, 11).toString('latin1')).toBe('KEYSPANENV\x01');

@@ -5,7 +5,7 @@ import { LIMITS } from '../../src/core/limits.js';
 const first = LIMITS.client_backoff_first_ms;
 
 describe('Failover', () => {
-  test('the first round has no delay, each further one a longer delay', () => {
+  test('the first round has no delay, and each later round has a longer one', () => {
     const failover = new Failover(['a', 'b'], () => 1);
     const seen: [string, number][] = [];
     for (let attempt = 0; attempt < 6; attempt += 1) {
@@ -41,7 +41,7 @@ describe('Failover', () => {
     expect(failover.delayMs()).toBe(first / 2);
   });
 
-  test('continues after the last tried endpoint when the endpoints change', () => {
+  test('continues after the last endpoint tried when the list of endpoints changes', () => {
     const failover = new Failover(['a', 'b']);
     failover.next();
     failover.setEndpoints(['c', 'a', 'd']);
@@ -64,7 +64,7 @@ describe('Failover', () => {
   });
 });
 
-test('the back-off is between half a step and a step, and limited', () => {
+test('the back-off is between half a step and a full step, and is capped', () => {
   expect(backoffMs(1, () => 0)).toBe(first / 2);
   expect(backoffMs(3, () => 1)).toBe(4 * first);
   expect(backoffMs(1000, () => 1)).toBe(LIMITS.client_backoff_max_ms);

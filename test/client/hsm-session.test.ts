@@ -13,7 +13,7 @@ interface Asked {
   readonly options: CallOptions;
 }
 
-/** A fake daemon that handles logins; each has a number as its id. */
+/** A fake daemon that handles logins, and numbers them to form their ids. */
 class Logins {
   readonly asked: Asked[] = [];
   readonly alive = new Set<string>();
@@ -63,7 +63,7 @@ const sign = {
   data: Buffer.of(7),
 } as const;
 
-describe('an ended login', () => {
+describe('an expired login', () => {
   test('is renewed once, for all waiting requests', async () => {
     const logins = new Logins();
     logins.answer = () => ({ signature: Buffer.of(1) });
@@ -127,7 +127,7 @@ describe('an ended login', () => {
     expect(logins.count).toBe(1);
   });
 
-  test('is renewed without the other one of two', async () => {
+  test('is renewed on its own when a request uses two logins', async () => {
     const logins = new Logins();
     logins.answer = ({ action }) => (action === 'HsmInfo' ? { hsms: [] } : { key: {} });
     const [here, there] = [await logins.open(), await logins.open({ cluster: 'other' })];
@@ -149,7 +149,7 @@ test('a session cannot be used after logout', async () => {
   await session.logout();
   expect(logins.alive.size).toBe(0);
   await expect(session.find()).rejects.toEqual(refused('HsmNotLoggedIn'));
-  // ending it twice is no error
+  // logging out of an expired login is not an error
   const other = await logins.open();
   logins.alive.clear();
   await other.logout();
@@ -160,7 +160,7 @@ test('a session cannot be used after logout', async () => {
   await late[Symbol.asyncDispose]();
 });
 
-test('an approved request has a token, so it is performed once', async () => {
+test('an approved request carries an idempotency token, so it is performed only once', async () => {
   const logins = new Logins();
   logins.answer = () => ({ signature: 'AQ==', data: 'Ag==', iv: 'Aw==' });
   const session = await logins.open();
@@ -215,7 +215,7 @@ test('each method sends its action', async () => {
   );
 });
 
-test('joinTokens concatenates', () => {
+test('joinTokens concatenates the tokens', () => {
   const tokens = [Buffer.of(1, 2), Buffer.of(3)].map((token) => ({ hsm: 'x', token }));
   expect(joinTokens(tokens)).toEqual(Buffer.of(1, 2, 3));
 });

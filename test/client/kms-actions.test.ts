@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { kmsActions, type KmsActions } from '../../src/client/kms-actions.js';
 import { isKmsAction, KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 
-/** The requests of a client, which all get the given result. */
+/** Creates a client that records its requests and returns `result` for each of them. */
 function client(result: Record<string, unknown> = {}): { kms: KmsActions; calls: unknown[][] } {
   const calls: unknown[][] = [];
   const call = (...args: unknown[]): Promise<{ result: Record<string, unknown> }> => {
@@ -50,29 +50,33 @@ test('the plaintext for a recipient is empty', async () => {
   expect([Plaintext, CiphertextForRecipient]).toEqual([new Uint8Array(), bytes]);
 });
 
-test("short forms return the essence, and AWS's parameters its result", async () => {
-  const KeyMetadata = { KeyId: 'id', Arn: 'arn' };
-  const { kms, calls } = client({ KeyMetadata });
-  expect(await kms.describeKey('id')).toEqual(KeyMetadata);
-  expect(await kms.describeKey({ KeyId: 'id' })).toEqual({ KeyMetadata });
-  expect(await kms.createKey()).toEqual({ ...KeyMetadata, KeyMetadata });
-  expect(await kms.enableKey('id')).toBeUndefined();
-  await kms.deleteAlias('alias/a');
-  await kms.updateAlias({ name: 'alias/a', targetKeyId: 'id' });
-  await kms.updateAlias({ AliasName: 'alias/a', TargetKeyId: 'id' });
-  const target = { AliasName: 'alias/a', TargetKeyId: 'id' };
-  expect(calls.map(([action, params]) => [action, params])).toEqual([
-    ['DescribeKey', { KeyId: 'id' }],
-    ['DescribeKey', { KeyId: 'id' }],
-    ['CreateKey', {}],
-    ['EnableKey', { KeyId: 'id' }],
-    ['DeleteAlias', { AliasName: 'alias/a' }],
-    ['UpdateAlias', target],
-    ['UpdateAlias', target],
-  ]);
-});
+test(
+  "shorthand calls return only the main value, and calls with AWS's parameters return the full " +
+    'result',
+  async () => {
+    const KeyMetadata = { KeyId: 'id', Arn: 'arn' };
+    const { kms, calls } = client({ KeyMetadata });
+    expect(await kms.describeKey('id')).toEqual(KeyMetadata);
+    expect(await kms.describeKey({ KeyId: 'id' })).toEqual({ KeyMetadata });
+    expect(await kms.createKey()).toEqual({ ...KeyMetadata, KeyMetadata });
+    expect(await kms.enableKey('id')).toBeUndefined();
+    await kms.deleteAlias('alias/a');
+    await kms.updateAlias({ name: 'alias/a', targetKeyId: 'id' });
+    await kms.updateAlias({ AliasName: 'alias/a', TargetKeyId: 'id' });
+    const target = { AliasName: 'alias/a', TargetKeyId: 'id' };
+    expect(calls.map(([action, params]) => [action, params])).toEqual([
+      ['DescribeKey', { KeyId: 'id' }],
+      ['DescribeKey', { KeyId: 'id' }],
+      ['CreateKey', {}],
+      ['EnableKey', { KeyId: 'id' }],
+      ['DeleteAlias', { AliasName: 'alias/a' }],
+      ['UpdateAlias', target],
+      ['UpdateAlias', target],
+    ]);
+  },
+);
 
-test('random bytes come by their number', async () => {
+test('generateRandom accepts a plain number of bytes', async () => {
   const { kms, calls } = client({ Plaintext: bytes });
   expect(await kms.generateRandom(3)).toEqual(bytes);
   expect(await kms.generateRandom({ NumberOfBytes: 3 })).toEqual({ Plaintext: bytes });

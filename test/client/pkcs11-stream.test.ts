@@ -75,7 +75,7 @@ test('skips endpoints that do not respond, and refuses URLs without TLS', async 
   await expect(open(elsewhere)).rejects.toThrow(/404/);
 });
 
-test('goes on at another ENI when its own dies, and ends with its daemon', async () => {
+test('fails over to another ENI when its ENI dies, and closes when the daemon stops', async () => {
   const { endpoints, cluster } = await fixture.daemon.status();
   const given = { endpoints: endpoints.websocket, ...fixture.daemon.pems() };
   const client = await P11Client.over(await openPkcs11Stream(given));

@@ -69,7 +69,7 @@ describe('the requests of a client', () => {
     expect([requests.size, requests.waiting]).toEqual([0, 0]);
   });
 
-  test('are limited in flight, however many wait', () => {
+  test('have a limit on how many are in flight, regardless of how many are waiting', () => {
     const requests = new Requests<string>();
     for (let i = 0; i < LIMITS.client_inflight_max; i += 1) {
       expect(requests.canSend).toBe(true);

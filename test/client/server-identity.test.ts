@@ -15,6 +15,6 @@ test.each([undefined, '', 'xHSM:AB', 'hsm:ab', ['HSM:AB', 'HSM:CD']])(
   },
 );
 
-test('refuses another cluster than the named one', () => {
+test('refuses any cluster other than the named one', () => {
   expect(checkHsmIdentity(named('HSM:AB'), 'HSM:A')).toMatchObject({ code: 'KeyspanConnection' });
 });

@@ -13,7 +13,7 @@ test.each([
   expect(authorization).toMatch(new RegExp(`Credential=AKIDEXAMPLE/\\d{8}/${region}/kms/aws4`));
 });
 
-test('passes on the error of a credential provider', async () => {
+test('propagates the error of a credential provider', async () => {
   const none = new Error('the profile has none');
   const source = (): Promise<never> => Promise.reject(none);
   await expect(signUpgrade('wss://127.0.0.1:2225/v1/us-east-1', source)).rejects.toBe(none);

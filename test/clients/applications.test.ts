@@ -6,7 +6,7 @@ import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
 import { freePort, NGINX, nginxSettings } from '../support/nginx.js';
 import { RecipeFolder, blocksOf, recipesOf } from '../support/recipes.js';
 
-/** Recipes of docs/pkcs11.md that need Keyspan's own module, or a page of their own. */
+/** Tests the recipes in docs/pkcs11.md that need Keyspan's own module, or a separate page. */
 const PAGE = 'docs/pkcs11.md';
 const block = recipesOf(PAGE);
 const ENGINE = 'OpenSSL 3, by its engine';
@@ -23,13 +23,13 @@ afterAll(async () => {
   await daemon[Symbol.asyncDispose]();
 });
 
-test('OpenSSL signs by the provider', () => {
+test('OpenSSL signs through the provider', () => {
   const told = folder.run(block('OpenSSL 3, by its provider'));
   expect(told).toContain('Verified OK');
   expect(told).toContain('provider.pem: OK');
 });
 
-test('two workers of nginx serve under load while each HSM is killed', async () => {
+test('two nginx workers keep serving under load while each HSM is killed in turn', async () => {
   const port = await freePort();
   folder.write('nginx.conf', nginxSettings(PAGE, port));
   folder.run(`export OPENSSL_CONF=$PWD/engine.cnf
@@ -37,7 +37,7 @@ test('two workers of nginx serve under load while each HSM is killed', async () 
     ${NGINX} -e nginx.log -p "$PWD" -c nginx.conf > /dev/null 2>&1`);
   const site = `https://localhost:${port}`;
   const each = "--no-sessionid --header 'Connection: close' --max-time 20 --cacert site.pem";
-  // each question makes a new handshake, which needs a signature
+  // each request starts a new handshake, which needs a signature
   const ask = `for ((asked = 20; ; asked += 20)); do
     curl -sS ${each} "${site}/[1-20]" || echo failed
     [ ! -e enough ] || break
@@ -66,7 +66,7 @@ test('two workers of nginx serve under load while each HSM is killed', async () 
   }
 });
 
-/** The smallest program that Windows would know: headers and no section. */
+/** Builds the smallest file that Windows would recognize as a program: headers and no sections. */
 function windowsProgram(): Buffer {
   const file = Buffer.alloc(1024);
   const [header, optionalBytes] = [0x80, 240];
@@ -92,12 +92,12 @@ test('osslsigncode signs a Windows program', () => {
   expect(told).toMatch(/Signature verification: ok/);
 });
 
-test('jarsigner signs with a key that keytool made', () => {
+test('jarsigner signs with a key that keytool generated', () => {
   folder.run(block('Java'));
   expect(folder.run(block('Java', 2))).toContain('jar verified.');
 });
 
-test('ssh-keygen makes certificates of users', () => {
+test('ssh-keygen issues user certificates', () => {
   folder.write('askpass', '#!/bin/sh\nprintf "%s\\n" "$KEYSPAN_P11_PIN"\n');
   const ask = 'export SSH_ASKPASS=$PWD/askpass SSH_ASKPASS_REQUIRE=force';
   const told = folder.run(`${ask}\n${block('OpenSSH', 1)}`);
@@ -105,13 +105,13 @@ test('ssh-keygen makes certificates of users', () => {
   expect(told).toMatch(/Signing CA: RSA .+ \(using rsa-sha2-\d+\)/);
 });
 
-test('node-webcrypto-p11 signs, although it does not ask for locks', () => {
+test('node-webcrypto-p11 signs, although it does not request locking', () => {
   const [, program = ''] = blocksOf(PAGE, 'js').get('Node') ?? [];
   folder.write('webcrypto.mjs', program);
   expect(folder.run('node webcrypto.mjs')).toBe('true\n');
 });
 
-test('a program in C gets the initialization vector that an HSM made', () => {
+test('a C program receives the initialization vector that an HSM generated', () => {
   const [program = ''] = blocksOf(PAGE, 'c').get('C') ?? [];
   folder.write('order.c', program);
   const told = folder.run('cc -Wall -I/usr/include/p11-kit-1 order.c -o order -ldl && ./order');
@@ -119,16 +119,20 @@ test('a program in C gets the initialization vector that an HSM made', () => {
   expect(told).not.toContain('vector 0000');
 });
 
-test("p11-kit loads the module where no variable is set, and finds the user's installation", () => {
-  const bare = 'unset KEYSPAN_HOME KEYSPAN_PKCS11_SOCKET P11_KIT_SERVER_ADDRESS';
-  const own = `ln -s "$KEYSPAN_HOME" ~/.keyspan\n${bare}`;
-  const listed = 'cat ~/.config/pkcs11/modules/keyspan.module';
-  const told = folder.runAtHome(`${own}\n${block('p11-kit, and all that it serves')}\n${listed}`);
-  expect(told).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
-  expect(told).toMatch(/Label: cluster-\w+/);
-});
+test(
+  'p11-kit loads the module without any ' +
+    "environment variable, and finds the user's installation",
+  () => {
+    const bare = 'unset KEYSPAN_HOME KEYSPAN_PKCS11_SOCKET P11_KIT_SERVER_ADDRESS';
+    const own = `ln -s "$KEYSPAN_HOME" ~/.keyspan\n${bare}`;
+    const listed = 'cat ~/.config/pkcs11/modules/keyspan.module';
+    const told = folder.runAtHome(`${own}\n${block('p11-kit, and all that it serves')}\n${listed}`);
+    expect(told).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
+    expect(told).toMatch(/Label: cluster-\w+/);
+  },
+);
 
-test('applications of another machine use a forwarded socket', () => {
+test('applications on another machine use a forwarded socket', () => {
   const [issue, forward] = [block('On another machine'), block('On another machine', 1)];
   const there = 'export KEYSPAN_HOME=$PWD/nobody; unset KEYSPAN_PKCS11_SOCKET';
   const told = folder.run(`${issue}\n${there}\n${forward}`);

@@ -12,7 +12,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { awsEnvironment, sdkConfig } from '../support/kms-client.js';
 
-/** The AWS Encryption SDK, whose keyrings hold keys of KMS. */
+/** Tests the AWS Encryption SDK with keyrings that use KMS keys. */
 const ACCOUNT = '111122223333';
 const arn = (id: string): string => `arn:aws:kms:us-west-2:${ACCOUNT}:key/${id}`;
 const FIRST = arn('1234abcd-12ab-34cd-56ef-1234567890ab');
@@ -54,7 +54,7 @@ async function sealed(
   return (await encrypt(keyring, text, { encryptionContext })).result;
 }
 
-/** What a message says, and what its context is. */
+/** Decrypts a message, and returns its plaintext and encryption context. */
 async function opened(message: Buffer, keyring: KmsKeyringNode): Promise<[string, object]> {
   const { plaintext, messageHeader } = await decrypt(keyring, message);
   return [plaintext.toString(), messageHeader.encryptionContext];
@@ -75,18 +75,21 @@ test('a keyring encrypts and decrypts, with a context', async () => {
   await expect(opened(message, strict(SECOND))).rejects.toThrow(/unencryptedDataKey/i);
 });
 
-test('a message under two keys opens with either, when the other is disabled', async () => {
-  const message = await sealed('dear bob', FIRST, [SECOND]);
-  await kms.disableKey({ KeyId: FIRST });
-  try {
-    expect((await opened(message, strict(FIRST, SECOND)))[0]).toBe('dear bob');
-    await expect(opened(message, strict(FIRST))).rejects.toThrow(/DisabledException|is disabled/);
-    await expect(sealed('dear bob', FIRST, [SECOND])).rejects.toThrow(/is disabled/);
-  } finally {
-    await kms.enableKey({ KeyId: FIRST });
-  }
-  expect((await opened(message, strict(FIRST)))[0]).toBe('dear bob');
-});
+test(
+  'a message encrypted under two keys can be ' + 'decrypted with either when the other is disabled',
+  async () => {
+    const message = await sealed('dear bob', FIRST, [SECOND]);
+    await kms.disableKey({ KeyId: FIRST });
+    try {
+      expect((await opened(message, strict(FIRST, SECOND)))[0]).toBe('dear bob');
+      await expect(opened(message, strict(FIRST))).rejects.toThrow(/DisabledException|is disabled/);
+      await expect(sealed('dear bob', FIRST, [SECOND])).rejects.toThrow(/is disabled/);
+    } finally {
+      await kms.enableKey({ KeyId: FIRST });
+    }
+    expect((await opened(message, strict(FIRST)))[0]).toBe('dear bob');
+  },
+);
 
 test('a discovery keyring finds the key, within its filter', async () => {
   const message = await sealed('dear bob', SECOND);
@@ -94,7 +97,7 @@ test('a discovery keyring finds the key, within its filter', async () => {
   await expect(opened(message, discovery('123456789012'))).rejects.toThrow(/unencryptedDataKey/i);
 });
 
-test('a context that was changed is refused', async () => {
+test('a message with a modified context is refused', async () => {
   const message = await sealed('dear bob', FIRST);
   const at = message.indexOf('bob');
   expect(at).toBeGreaterThan(0);
@@ -117,6 +120,6 @@ test('a multi-Region keyring encrypts in one region and decrypts in another', as
   const { plaintext, messageHeader } = await decrypt(away, result);
   expect(plaintext.toString()).toBe('dear bob');
   expect(messageHeader.encryptionContext).toMatchObject(encryptionContext);
-  // the keyring for one region only does not take the key of another
+  // a single-Region keyring does not accept the key of another region
   await expect(opened(result, strict(there))).rejects.toThrow(/unencryptedDataKey/i);
 });

@@ -14,7 +14,8 @@ test('clients trust the endpoint with the variables of `env --tls`', async () =>
   const { AWS_ENDPOINT_URL: endpoint = '' } = variables;
   expect(endpoint).toMatch(/^https:\/\/127\.0\.0\.1:\d+$/);
   const env = { PATH: process.env['PATH'], HOME: daemon.home.root, ...variables };
-  // named each time: older clients ignore the variable, and would call AWS
+  // always pass the endpoint explicitly: older clients ignore the environment variable and would
+  // call AWS
   const words = ['--endpoint-url', endpoint, 'kms', 'list-aliases'];
   const cli = await run('/usr/bin/aws', words, { env });
   expect(cli.stdout).toContain('alias/aws/s3');

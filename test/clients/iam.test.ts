@@ -30,7 +30,10 @@ interface Credentials {
 }
 const ROOT: Credentials = { AccessKeyId: 'test', SecretAccessKey: 'test' };
 
-/** Debian's AWS CLI, as a user calls it. @returns what it prints, or what it says on failure */
+/**
+ * Runs Debian's AWS CLI as a user would.
+ * @returns its output, or its error message if it fails
+ */
 async function aws(command: string, args: string[] = [], who = ROOT): Promise<string> {
   const env = {
     PATH: process.env['PATH'],
@@ -62,11 +65,11 @@ const policy = (Action: string[]): string =>
     Statement: [{ Effect: 'Allow', Action, Resource: '*' }],
   });
 
-describe('the AWS CLI sets the scene', () => {
+describe('IAM set up through the AWS CLI', () => {
   let alice: Credentials;
   let session: Credentials;
 
-  test('a user with a key, who may assume a role', async () => {
+  test('creates a user who has an access key and may assume a role', async () => {
     expect(JSON.parse(await aws('sts get-caller-identity'))).toMatchObject({ Account: ACCOUNT });
     await aws('iam create-user --user-name alice --path /team/');
     const made = JSON.parse(await aws('iam create-access-key --user-name alice')) as {
@@ -112,7 +115,7 @@ describe('the AWS CLI sets the scene', () => {
     expect(await aws('iam list-roles', [], session)).toMatch(/AccessDenied/);
   });
 
-  test('what is not there has IAM’s own error', async () => {
+  test('a missing or conflicting entity is reported with IAM’s own error', async () => {
     expect(await aws('iam get-role --role-name nobody')).toBe(
       'An error occurred (NoSuchEntity) when calling the GetRole operation: ' +
         'The role with name nobody cannot be found.',
@@ -121,7 +124,7 @@ describe('the AWS CLI sets the scene', () => {
     expect(await aws('iam delete-user --user-name alice')).toMatch(/\(DeleteConflict\)/);
   });
 
-  test('a WebSocket is opened by a signature, in the headers or the query', async () => {
+  test('a WebSocket is authenticated by a signature in the headers or the query', async () => {
     const { host, pathname: path } = new URL(eni);
     const { ca } = daemon.pems();
     const request = { method: 'GET', path, headers: { host }, body: '' };
@@ -143,19 +146,22 @@ describe('the AWS CLI sets the scene', () => {
     expect(await socket.refusal('ListKeys')).toBe('UnrecognizedClientException');
   });
 
-  test('keys that were known stay refused; others are root, where any are taken', async () => {
-    expect(await aws('sts get-caller-identity', [], alice)).toMatch(/\(InvalidClientTokenId\)/);
-    const wrong = { ...ROOT, SecretAccessKey: 'wrong' };
-    expect(await aws('sts get-caller-identity', [], wrong)).toMatch(/\(SignatureDoesNotMatch\)/);
-    for (const [AccessKeyId, Account] of [
-      ['made-up'.replace('-', '_'), ACCOUNT],
-      ['000000000007', '000000000007'],
-    ] as const) {
-      const who = { AccessKeyId, SecretAccessKey: 'whatever' };
-      expect(JSON.parse(await aws('sts get-caller-identity', [], who))).toMatchObject({
-        Arn: `arn:aws:iam::${Account}:root`,
-      });
-    }
-    expect(daemon.log()).toContain('auth is any');
-  });
+  test(
+    'with auth any, formerly known access keys ' + 'stay refused and unknown ones act as root',
+    async () => {
+      expect(await aws('sts get-caller-identity', [], alice)).toMatch(/\(InvalidClientTokenId\)/);
+      const wrong = { ...ROOT, SecretAccessKey: 'wrong' };
+      expect(await aws('sts get-caller-identity', [], wrong)).toMatch(/\(SignatureDoesNotMatch\)/);
+      for (const [AccessKeyId, Account] of [
+        ['made-up'.replace('-', '_'), ACCOUNT],
+        ['000000000007', '000000000007'],
+      ] as const) {
+        const who = { AccessKeyId, SecretAccessKey: 'whatever' };
+        expect(JSON.parse(await aws('sts get-caller-identity', [], who))).toMatchObject({
+          Arn: `arn:aws:iam::${Account}:root`,
+        });
+      }
+      expect(daemon.log()).toContain('auth is any');
+    },
+  );
 });

@@ -5,7 +5,10 @@ import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { RecipeFolder } from '../support/recipes.js';
 
-/** What the table of docs/pkcs11.md says of Java, tried with our module and p11-kit's client. */
+/**
+ * Checks what the table in docs/pkcs11.md says about Java, with Keyspan's module and with p11-kit's
+ * client.
+ */
 
 let daemon: DaemonFixture;
 let folder: RecipeFolder;
@@ -18,7 +21,7 @@ afterAll(async () => {
   await daemon[Symbol.asyncDispose]();
 });
 
-/** Rows of the table, by the beginnings of their names, and what asks for them in Java. */
+/** Pairs the start of each table row's name with the Java operation that uses that mechanism. */
 const ASKED: readonly (readonly [string, string])[] = [
   ['RSA PKCS #1', 'cipher:RSA/ECB/PKCS1Padding'],
   ['RSA PKCS #1 with SHA-1', 'signature:SHA512withRSA'],
@@ -128,11 +131,14 @@ public class Try {
   }
 }`;
 
-/** Whether Java can, by the table: what it asks for must be carried, unless it helps itself. */
+/**
+ * Whether the table says that Java can use this mechanism. The module must support what Java
+ * requests, unless Java has a workaround of its own.
+ */
 function isPromised(row: string, module: 'ours' | 'stock'): boolean {
   const lines = readFileSync(packageFile('docs/pkcs11.md'), 'utf8').split('\n');
   const found = lines.filter((line) => line.startsWith(`| ${row}`));
-  // the shortest: others say more behind the same beginning
+  // take the row with the shortest name, because longer names may start with the same words
   const [line = ''] = found.sort((a, b) => a.indexOf(' |') - b.indexOf(' |'));
   const cells = line.split('|').map((cell) => cell.trim());
   const [, , ours = '', old = '', wide = '', , java = ''] = cells;
@@ -146,7 +152,7 @@ function isPromised(row: string, module: 'ours' | 'stock'): boolean {
 test.each([
   ['ours', ''],
   ['stock', '--stock'],
-] as const)("Java can do what the page's table says, and nothing else: %s", (module, option) => {
+] as const)('Java can do exactly what the table in the docs says: %s', (module, option) => {
   folder.write('Try.java', TRY);
   const asked = ASKED.map(([, what]) => what);
   const told = folder.run(

@@ -5,7 +5,7 @@ import { awsCli } from '../support/aws-cli.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { blocksOf, RecipeFolder } from '../support/recipes.js';
 
-/** The page about key stores: its commands as they stand there, one after the other. */
+/** Runs the commands of the key store documentation page in order, exactly as written. */
 let told: ReadonlyMap<string, string>;
 let daemon: DaemonFixture;
 beforeAll(async () => {
@@ -37,11 +37,11 @@ test.each([
   'USER_NOT_FOUND',
   'INSUFFICIENT_CLOUDHSM_HSMS',
   'CLUSTER_NOT_FOUND',
-])('%s is caused, and repaired', (code) => {
+])('%s can be caused and then repaired', (code) => {
   expect(told.get(code)).toMatch(new RegExp(`^FAILED\t${code}$[^]*${CONNECTED}`, 'm'));
 });
 
-test('deleted material is gone', () => {
+test('a key is unusable after its material is deleted', () => {
   const said = told.get('Material that somebody deleted');
   expect(said).toMatch(/KMSInvalidStateException[^]*^gone$/m);
 });

@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => scene[Symbol.asyncDispose]());
 
-test('the AWS Encryption SDK seals with a key of the store, while an HSM is lost', async () => {
+test('the AWS Encryption SDK encrypts with a key in the store while an HSM is down', async () => {
   const store = await scene.create();
   expect(await scene.connect(store)).toBe('CONNECTED');
   const { Arn: generatorKeyId = '' } = await scene.createKey(store);

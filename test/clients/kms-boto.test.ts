@@ -48,7 +48,7 @@ afterAll(async () => {
 
 test('boto3 works with keys, contexts, grants, pages and errors', async () => {
   const env = { ...(await awsEnvironment(daemon)), PATH: '/usr/bin:/bin', HOME: daemon.home.root };
-  // Debian's: another `python3` on the path has no boto3
+  // use Debian's Python, because another `python3` on the PATH would not have boto3
   const args = [packageFile('test/support/boto-walk.py'), ROLE, 'AKIDALICE', 'alice-of-the-tests'];
   const { stdout } = await run('/usr/bin/python3', args, { env });
   expect(JSON.parse(stdout)).toEqual({

@@ -8,11 +8,11 @@ import { cliExamples, membersShown, type CliExample } from '../support/cli-examp
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { awsEnvironment, kmsClient } from '../support/kms-client.js';
 
-/** The examples of the AWS CLI's manual are of two accounts, whose keys have the same ids. */
+/** The examples in the AWS CLI manual use two accounts, whose keys have the same ids. */
 const ACCOUNTS = ['111122223333', '123456789012'] as const;
 const KEY = '1234abcd-12ab-34cd-56ef-1234567890ab';
 const OTHER = '0987dcba-09fe-87dc-65ba-ab0987654321';
-/** The manual's key is an RSA key in the examples of these actions. */
+/** In the examples for these actions, the manual's key is an RSA key. */
 const RSA_KEYS = {
   sign: '1234abcd-12ab-34cd-56ef-1234567890ac',
   decrypt: '1234abcd-12ab-34cd-56ef-1234567890ad',
@@ -24,7 +24,7 @@ const RSA_KEY_OF: Readonly<Record<string, string>> = {
   'encrypt 2': RSA_KEYS.decrypt,
   'decrypt 2': RSA_KEYS.decrypt,
 };
-/** They encrypt and decrypt one text, and so run together. */
+/** These examples encrypt and decrypt the same file, so they run together. */
 const RSA_PAIR = ['encrypt 2', 'decrypt 2'];
 
 const TEXT = 'hello world\n';
@@ -34,7 +34,7 @@ const ofRsa = (account: string): object[] => [
   { id: RSA_KEYS.decrypt, account, keySpec: 'RSA_2048', keyUsage: 'ENCRYPT_DECRYPT' },
 ];
 
-/** What the examples find in an account. */
+/** Builds the seed data that the examples expect to find in an account. */
 function seedOf(account: string): unknown {
   const arn = (name: string): string => `arn:aws:iam::${account}:${name}`;
   const grant = (grantee: string, operations: string[]): object => ({
@@ -47,7 +47,7 @@ function seedOf(account: string): unknown {
     Version: '2012-10-17',
     Statement: [{ Effect: 'Allow', Principal: { AWS: account }, Action: 'sts:AssumeRole' }],
   };
-  // of names that differ in capitals alone an account may have one
+  // an account cannot have two user names that differ only in case
   const example = account === ACCOUNTS[0] ? 'ExampleUser' : 'exampleUser';
   const users = ['ExampleAdmin', example, 'test-user'];
   const roles = ['ExampleRole', 'adminRole'];
@@ -83,7 +83,7 @@ interface Outcome {
   readonly stderr: string;
 }
 
-/** An account with a folder to work in, and bash with Debian's AWS CLI. */
+/** An account with a working folder, and a bash shell that has Debian's AWS CLI. */
 interface Desk {
   readonly daemon: DaemonFixture;
   readonly client: sdk.KMSClient;
@@ -125,7 +125,7 @@ afterAll(async () => {
   await Promise.all([...desks.values()].map(({ daemon }) => daemon[Symbol.asyncDispose]()));
 });
 const desk = (account: string = ACCOUNTS[0]): Desk => desks.get(account) as Desk;
-/** The account that an example speaks of. */
+/** Returns the workspace of the account that an example refers to. */
 const deskFor = ({ script }: CliExample): Desk =>
   desk(ACCOUNTS.find((account) => script.includes(account)));
 
@@ -136,7 +136,7 @@ const named = (name: string): CliExample => {
   return found;
 };
 
-/** Examples of custom key stores, which the account does not have. */
+/** Examples that use custom key stores, which the account does not have. */
 const OF_KEY_STORES = [
   'connect-custom-key-store 1',
   'create-key 7',
@@ -152,46 +152,49 @@ const OF_KEY_STORES = [
   'update-custom-key-store 5',
 ];
 
-/** Examples that no shell runs as they stand: why, and what must be put right. */
+/** Examples that cannot run in a shell as written, each with the reason and a fix. */
 const MENDED: Readonly<Record<string, (script: string) => string>> = {
-  // it has a prompt before the command
+  // the example has a shell prompt before the command
   'disconnect-custom-key-store 1': (script) => script.replace(/^\$ /, ''),
-  // it begins with the action
+  // the example omits `aws kms`
   'delete-custom-key-store 1': (script) => `aws kms ${script}`,
-  // AWS's own pattern has no 1 in a cluster's id
+  // AWS's own pattern for cluster ids does not allow the digit 1
   'create-custom-key-store 1': (script) => script.replace('cluster-1a', 'cluster-2a'),
   'update-custom-key-store 3': (script) => script.replace('cluster-1a', 'cluster-2a'),
-  // its first line is an array's, and not what it means
+  // the first line accidentally assigns an array
   'sign 1': (script) => script.replace(/^msg=.*$/m, ''),
-  // a line goes on after a backslash and spaces, so that the command ends there
+  // a backslash is followed by spaces, so the command ends there instead of continuing
   're-encrypt 1': (script) => script.replace(/\\ +$/m, '\\'),
 };
 
 const PATTERN = /\(ValidationException\).*'xksProxyAuthenticationCredential\.accessKeyId'/;
 
-/** Examples that are of something else than the account has, and how they end. */
+/**
+ * Examples that refer to something that the account does not have, and the error that each one
+ * fails with.
+ */
 const ELSEWHERE: Readonly<Record<string, RegExp>> = {
   ...Object.fromEntries(OF_KEY_STORES.map((name) => [name, /\(CustomKeyStoreNotFoundException\)/])),
   'create-custom-key-store 1': /\(CloudHsmClusterNotFoundException\)/,
-  // of a key with imported material
+  // these need a key with imported material
   'delete-imported-key-material 1': /\(UnsupportedOperationException\).* origin is AWS_KMS/,
   'get-parameters-for-import 1': /\(UnsupportedOperationException\).* origin is AWS_KMS/,
-  // and until a day that is over
+  // so does this one, and its expiry date is in the past
   'import-key-material 1': /\((?:UnsupportedOperationException|ValidationException)\)/,
-  // of a multi-Region key in another region
+  // this needs a multi-Region key in another region
   'describe-key 3': /\(NotFoundException\).*Invalid arn ap-northeast-1/,
-  // of access key ids that AWS's own pattern does not allow: it has neither 0 nor 1
+  // these use access key ids that AWS's own pattern rejects: it allows neither 0 nor 1
   'create-custom-key-store 2': PATTERN,
   'create-custom-key-store 3': PATTERN,
   'update-custom-key-store 4': PATTERN,
-  // KMS gives a grant its id
+  // KMS assigns grant ids, so the examples' ids do not exist
   'retire-grant 1': /\((?:NotFoundException|InvalidGrantIdException)\)/,
   'revoke-grant 1': /\((?:NotFoundException|InvalidGrantIdException)\)/,
 };
 
 /**
- * Members that an output has because it is of another kind of key, or of an older CLI: this one
- * takes it out of what it has put together from pages.
+ * Fields that the manual shows only because its output is for another kind of key, or comes from an
+ * older CLI. This CLI removes `Truncated` when it merges pages.
  */
 const NOT_SHOWN = ['SigningAlgorithms', 'MacAlgorithms', 'Truncated'];
 
@@ -201,7 +204,7 @@ function script({ name, script: text }: CliExample): string {
   return rsaKey === undefined ? mended : mended.replace(KEY, rsaKey).replace(OTHER, rsaKey);
 }
 
-/** Prepares the keys, as far as an example needs more than the seed. */
+/** Prepares the keys for examples that need more than the seed data. */
 const BEFORE: Readonly<Record<string, (at: Desk) => Promise<unknown>>> = {
   'cancel-key-deletion 1': ({ client }) =>
     client.send(new sdk.ScheduleKeyDeletionCommand({ KeyId: KEY })),
@@ -212,14 +215,14 @@ const BEFORE: Readonly<Record<string, (at: Desk) => Promise<unknown>>> = {
 
 async function run(example: CliExample, folder = deskFor(example).folder): Promise<Outcome> {
   const at = deskFor(example);
-  // the failure of another example may have emptied it
+  // another example's failure may have emptied this file
   writeFileSync(join(folder, 'ExamplePlaintextFile'), TEXT);
   for (const [file, text] of example.files) writeFileSync(join(folder, file), text);
   await BEFORE[example.name]?.(at);
   return await at.bash(script(example), folder);
 }
 
-/** Files that examples read, beside those that they make. */
+/** Writes the files that the examples read but do not create themselves. */
 function fill(folder: string, ciphertext: Uint8Array): void {
   writeFileSync(join(folder, 'ExampleEncryptedFile'), ciphertext);
   const names = ['UnsignedMessage', 'EncodedMessage', 'ExampleSignature', 'customerCA.crt'];
@@ -239,20 +242,23 @@ describe('the examples of the AWS CLI’s manual', () => {
     refusals = refusedOnes();
   });
 
-  /** Runs what changes nothing beside the others, in a folder of its own. */
+  /**
+   * Runs the examples that are expected to fail. They change nothing, so they run alongside the
+   * others in a separate folder.
+   */
   async function refusedOnes(): Promise<ReadonlyMap<string, Outcome>> {
     const folder = join(desk().folder, 'refusals');
     mkdirSync(folder);
     const ends = new Map<string, Outcome>();
     for (const name of Object.keys(ELSEWHERE)) {
-      // a failure empties the file that it was to write
+      // a failed example empties its output file
       fill(folder, Buffer.from(TEXT));
       ends.set(name, await run(named(name), folder));
     }
     return ends;
   }
 
-  test('are found, and the lists here name none that is not there', () => {
+  test('are found, and include every example that this file lists', () => {
     expect(examples.length).toBeGreaterThan(60);
     const listed = [...Object.keys(MENDED), ...Object.keys(ELSEWHERE)];
     expect(listed.filter((name) => !examples.some((one) => one.name === name))).toEqual([]);
@@ -260,7 +266,7 @@ describe('the examples of the AWS CLI’s manual', () => {
 
   const runnable = examples.filter(({ name }) => !RSA_PAIR.includes(name) && !ELSEWHERE[name]);
   test.each(runnable)('$name', async (example) => {
-    // each one finds the key in use
+    // every example starts with the key enabled
     const { client, folder } = deskFor(example);
     const { KeyMetadata } = await client.send(new sdk.DescribeKeyCommand({ KeyId: KEY }));
     if (KeyMetadata?.KeyState === 'PendingDeletion') {
@@ -285,7 +291,7 @@ describe('the examples of the AWS CLI’s manual', () => {
     }
   });
 
-  test('of an RSA key decrypt what they encrypted', async () => {
+  test('for an RSA key decrypt what they encrypted', async () => {
     const folder = join(desk().folder, 'rsa');
     mkdirSync(folder);
     for (const name of RSA_PAIR) {
@@ -295,28 +301,34 @@ describe('the examples of the AWS CLI’s manual', () => {
     expect(readFileSync(join(folder, 'ExamplePlaintextFile'), 'utf8')).toBe(TEXT);
   });
 
-  test.each(Object.entries(ELSEWHERE))('%s is of something that is not here', async (name, end) => {
-    const { code, stderr } = (await refusals).get(name) ?? {};
-    expect([code, stderr]).toEqual([254, expect.stringMatching(end)]);
-  });
+  test.each(Object.entries(ELSEWHERE))(
+    '%s fails because it refers to something that does not exist here',
+    async (name, end) => {
+      const { code, stderr } = (await refusals).get(name) ?? {};
+      expect([code, stderr]).toEqual([254, expect.stringMatching(end)]);
+    },
+  );
 
-  test.each(['retire-grant 1', 'revoke-grant 1'])('%s with an id that is there', async (name) => {
-    const { client, bash } = deskFor(named(name));
-    const { GrantId = '' } = await client.send(
-      new sdk.CreateGrantCommand({
-        KeyId: KEY,
-        GranteePrincipal: `arn:aws:iam::${ACCOUNTS[0]}:user/ExampleUser`,
-        Operations: ['Encrypt'],
-      }),
-    );
-    const { stdout, code } = await bash(script(named(name)).replace(/[0-9a-f]{64}/, GrantId));
-    expect([code, stdout]).toEqual([0, '']);
-    const { Grants } = await client.send(new sdk.ListGrantsCommand({ KeyId: KEY }));
-    expect(Grants?.map((grant) => grant.GrantId)).not.toContain(GrantId);
-  });
+  test.each(['retire-grant 1', 'revoke-grant 1'])(
+    '%s works with an existing grant id',
+    async (name) => {
+      const { client, bash } = deskFor(named(name));
+      const { GrantId = '' } = await client.send(
+        new sdk.CreateGrantCommand({
+          KeyId: KEY,
+          GranteePrincipal: `arn:aws:iam::${ACCOUNTS[0]}:user/ExampleUser`,
+          Operations: ['Encrypt'],
+        }),
+      );
+      const { stdout, code } = await bash(script(named(name)).replace(/[0-9a-f]{64}/, GrantId));
+      expect([code, stdout]).toEqual([0, '']);
+      const { Grants } = await client.send(new sdk.ListGrantsCommand({ KeyId: KEY }));
+      expect(Grants?.map((grant) => grant.GrantId)).not.toContain(GrantId);
+    },
+  );
 });
 
-/** What every introduction to KMS begins with. */
+/** The commands that every introduction to KMS starts with. */
 const TUTORIAL = `
 KEY_ID=$(aws kms create-key --description 'my first key' --query KeyMetadata.KeyId --output text)
 aws kms create-alias --alias-name alias/tutorial --target-key-id $KEY_ID
@@ -343,7 +355,7 @@ aws kms decrypt --ciphertext-blob fileb://secret.enc \\
   --output text --query Plaintext | base64 --decode
 `;
 
-test('the transcript that tutorials begin with', async () => {
+test('the commands of a typical first tutorial work', async () => {
   const { code, stdout, stderr } = await desk().bash(TUTORIAL);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   const pending = `arn:aws:kms:us-west-2:${ACCOUNTS[0]}:key/`;
@@ -396,7 +408,7 @@ openssl pkey -in key.pem -pubout -out public.pem
 openssl dgst -sha256 -verify public.pem -signature release.sig release.txt
 `;
 
-test('a private key is imported as the developer guide has it', async () => {
+test('a private key is imported as the developer guide describes', async () => {
   const { code, stdout, stderr } = await desk().bash(GUIDE);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   expect(stdout).toBe('Enabled\tKEY_MATERIAL_EXPIRES\nVerified OK\n');

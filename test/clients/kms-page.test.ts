@@ -7,11 +7,13 @@ import { awsCli } from '../support/aws-cli.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { blocksOf, RecipeFolder } from '../support/recipes.js';
 
-/** The page that says what KMS does: its commands as they stand there, and its table of actions. */
+/**
+ * Checks the KMS documentation page: its commands, exactly as written, and its table of actions.
+ */
 const PAGE = 'docs/kms.md';
 const blocks = [...blocksOf(PAGE, 'sh')];
 
-describe('the commands of the page, one after the other', () => {
+describe("the page's commands, run in order,", () => {
   let told: ReadonlyMap<string, string>;
   let daemon: DaemonFixture;
   beforeAll(async () => {
@@ -37,18 +39,18 @@ describe('the commands of the page, one after the other', () => {
     expect(said).toBe('dear bob\n');
   });
 
-  test('answer an enclave alone', () => {
+  test('return plaintext that only an enclave can read', () => {
     expect(told.get('Nitro enclaves')).toMatch(/^dear bob$/m);
   });
 
-  test('let a user work within her policy', () => {
+  test('limit a user to what the policy allows', () => {
     const said = told.get('Who may do what');
     expect(said).toMatch(/^dear bob$/m);
     expect(said).toMatch(/\(AccessDeniedException\).* because no identity-based policy allows /);
     expect(said).toMatch(/refused, as it should be\n$/);
   });
 
-  test('tell why, in the words of the page', () => {
+  test('explain a decision with the output that the page shows', () => {
     const said = told.get('Why, in each statement') ?? '';
     expect(said).toMatch(/^ALLOWED: /m);
     const [, text = ''] = /The second one ends with\n\n((?: {4}.*\n|\n)+)/.exec(page()) ?? [];
@@ -57,11 +59,11 @@ describe('the commands of the page, one after the other', () => {
     expect(said).toContain(wanted);
   });
 
-  test('grant, and revoke', () => {
+  test('create and revoke a grant', () => {
     expect(told.get('Grants')).toMatch(/^dear bob$[^]*AccessDeniedException[^]*^revoked\n$/m);
   });
 
-  test('sign, as OpenSSL and jose find', () => {
+  test('create signatures that OpenSSL and jose verify', () => {
     const said = told.get('Signatures');
     expect(said).toMatch(/^Verified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/);
   });

@@ -32,7 +32,7 @@ afterAll(async () => {
 
 const REQUEST_ID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-/** Expects a refusal of that class, as the SDK throws it. */
+/** Expects `work` to fail with an SDK exception of the given class. */
 async function refused(
   work: Promise<unknown>,
   kind: new (...args: never[]) => sdk.KMSServiceException,
@@ -49,7 +49,7 @@ async function refused(
   return error as sdk.KMSServiceException;
 }
 
-/** The members that an answer has, but what the SDK adds. */
+/** Returns the field names of a response, except those that the SDK adds. */
 const members = (answer: object): string[] =>
   Object.keys(answer)
     .filter((name) => name !== '$metadata')
@@ -204,7 +204,7 @@ describe('a walk through the actions', () => {
     );
   });
 
-  test('refusals have classes of their own', async () => {
+  test('errors have their own exception classes', async () => {
     const made = await client.send(
       new sdk.EncryptCommand({ KeyId: KEY, Plaintext: Buffer.from('x') }),
     );
@@ -238,7 +238,7 @@ describe('a walk through the actions', () => {
     );
   });
 
-  test('pages end', async () => {
+  test('pagination terminates', async () => {
     const config = { client, pageSize: 1 };
     const keys: unknown[] = [];
     for await (const { Keys = [] } of sdk.paginateListKeys(config, {})) keys.push(...Keys);
@@ -252,7 +252,10 @@ describe('a walk through the actions', () => {
   });
 });
 
-/** An object as the S3 encryption client stores it: the way to its key is in its metadata. */
+/**
+ * An object as the S3 encryption client stores it. Its metadata holds what is needed to recover its
+ * data key.
+ */
 interface Stored {
   readonly body: Buffer;
   readonly metadata: {
@@ -298,11 +301,11 @@ async function getObject({ body, metadata }: Stored): Promise<Buffer> {
   return Buffer.concat([decipher.update(body.subarray(0, -16)), decipher.final()]);
 }
 
-describe('an envelope, as the S3 encryption client makes it', () => {
+describe('an envelope in the format of the S3 encryption client', () => {
   const body = randomBytes(100_000);
   const context = { bucket: 'letters' };
 
-  test('opens, and only with the metadata that it was made with', async () => {
+  test('can be decrypted, but only with its original metadata', async () => {
     const stored = await putObject(body, context);
     expect(stored.body.includes(body.subarray(0, 32))).toBe(false);
     expect((await getObject(stored)).equals(body)).toBe(true);
@@ -320,7 +323,7 @@ describe('an envelope, as the S3 encryption client makes it', () => {
   });
 });
 
-test('an HSM that is killed while the SDK works fails no call', async () => {
+test('no call fails when an HSM is killed while the SDK is working', async () => {
   const [first] = await daemon.allActive();
   const id = first?.id ?? '';
   let done = 0;

@@ -26,7 +26,7 @@ import { DaemonFixture } from '../support/daemon-fixture.js';
 import { awsEnvironment, kmsClient } from '../support/kms-client.js';
 import { OpenSsl } from '../support/openssl.js';
 
-/** What programs do with signatures of KMS, by the libraries that they do it with. */
+/** Tests common uses of KMS signatures, with the libraries that programs really use for them. */
 let daemon: DaemonFixture;
 let kms: KMSClient;
 let openssl: OpenSsl;
@@ -101,7 +101,7 @@ describe('a JSON web token', () => {
     ['RS256', 'RSA_2048', 'RSASSA_PKCS1_V1_5_SHA_256'],
     ['PS256', 'RSA_2048', 'RSASSA_PSS_SHA_256'],
     ['ES256', 'ECC_NIST_P256', 'ECDSA_SHA_256'],
-  ] as const)('with %s is one for jose', async (alg, spec, algorithm) => {
+  ] as const)('with %s is accepted by jose', async (alg, spec, algorithm) => {
     const content = `${part({ alg, typ: 'JWT' })}.${part({ sub: 'bob', exp: 4_000_000_000 })}`;
     const signed = await signDigest(spec, algorithm, sha256(Buffer.from(content)));
     const signature = alg === 'ES256' ? compact(signed) : signed;
@@ -116,7 +116,7 @@ describe('a JSON web token', () => {
   });
 });
 
-test("an Ethereum message gives back its signer's address", async () => {
+test("the signer's address can be recovered from a signed Ethereum message", async () => {
   const addressOf = (point: Uint8Array): string =>
     Buffer.from(keccak_256(point.subarray(1)).subarray(-20)).toString('hex');
   const { x = '', y = '' } = (await publicKey('ECC_SECG_P256K1')).export({ format: 'jwk' });
@@ -127,7 +127,7 @@ test("an Ethereum message gives back its signer's address", async () => {
     const prefixed = `\x19Ethereum Signed Message:\n${text.length}${text}`;
     const digest = keccak_256(Buffer.from(prefixed));
     const der = await signDigest('ECC_SECG_P256K1', 'ECDSA_SHA_256', digest);
-    // chains accept only the lower of the two values of s
+    // blockchains accept only the lower of the two possible values of s
     const signature = secp256k1.Signature.fromDER(der).normalizeS();
     const recovered = [0, 1].map((bit) =>
       addressOf(signature.addRecoveryBit(bit).recoverPublicKey(digest).toRawBytes(false)),
@@ -137,10 +137,13 @@ test("an Ethereum message gives back its signer's address", async () => {
   }
 });
 
-describe('by WebCrypto whose private key is in KMS', () => {
+describe('with a WebCrypto adapter whose private key is in KMS', () => {
   const RSA = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' };
 
-  /** What libraries for certificates take: its `sign` asks KMS. */
+  /**
+   * Returns the crypto provider and key pair that certificate libraries expect. The provider's
+   * `sign` calls KMS.
+   */
   async function keysInKms(): Promise<{ crypto: never; keys: never }> {
     const spki = (await publicKey('RSA_2048')).export({ format: 'der', type: 'spki' });
     const open = await webcrypto.subtle.importKey('spki', spki, RSA, true, ['verify']);
@@ -157,7 +160,7 @@ describe('by WebCrypto whose private key is in KMS', () => {
     };
   }
 
-  test('a certificate request is one for OpenSSL', async () => {
+  test('a certificate request is accepted by OpenSSL', async () => {
     const { crypto, keys } = await keysInKms();
     const request = await Pkcs10CertificateRequestGenerator.create(
       { name: 'CN=kms.example.com, O=Example', keys, signingAlgorithm: RSA },
@@ -186,7 +189,7 @@ describe('by WebCrypto whose private key is in KMS', () => {
   });
 });
 
-/** CMS SignedData without the content (RFC 5652), by the one signer of a certificate. */
+/** Builds a detached CMS SignedData (RFC 5652) whose only signer is the certificate's subject. */
 function detached(certificate: Uint8Array, signature: Uint8Array): Buffer {
   const parsed = AsnConvert.parse(certificate, Certificate);
   const { issuer, serialNumber } = parsed.tbsCertificate;

@@ -8,12 +8,15 @@ import { DaemonFixture } from '../support/daemon-fixture.js';
 import { freePort, NGINX, nginxSettings } from '../support/nginx.js';
 import { RecipeFolder, blocksOf, recipesOf } from '../support/recipes.js';
 
-/** The recipes of docs/pkcs11.md, as they stand there, by the programs that they are for. */
+/**
+ * Runs the recipes in docs/pkcs11.md exactly as written, with the programs that they are written
+ * for.
+ */
 const PAGE = 'docs/pkcs11.md';
 const [program = ''] = blocksOf(PAGE, 'java').get('Java') ?? [];
 const block = recipesOf(PAGE);
 
-/** Loads a private key as nginx does: the engine is there, and nobody initialized it. */
+/** Loads a private key the way nginx does: with an engine that is loaded but not initialized. */
 const LOAD_KEY = `
 import ctypes, sys
 crypto = ctypes.CDLL('libcrypto.so.3')
@@ -67,28 +70,28 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     await daemon[Symbol.asyncDispose]();
   });
 
-  test('of pkcs11-tool make keys and signatures that OpenSSL verifies', () => {
+  test('for pkcs11-tool create keys and signatures that OpenSSL verifies', () => {
     const told = folder.run(block('pkcs11-tool'));
     expect(told).toContain('Verified OK');
     expect(told.match(/Private Key Object/g)?.length).toBe(4);
   });
 
-  test('of pkcs11-tool decrypt what OpenSSL encrypted, and destroy a key', () => {
+  test('for pkcs11-tool decrypt what OpenSSL encrypted, and destroy a key', () => {
     const [shorthand = ''] = block('pkcs11-tool').split('\n');
     const told = folder.run(`${shorthand}\n${block('pkcs11-tool', 1)}`);
     expect(told).toContain('Signature Verified Successfully');
-    // as it was made, and no more
+    // the key is listed when it is created, but not after it is destroyed
     expect(told.match(/Secret Key Object/g)?.length).toBe(1);
   });
 
-  test('in two lines test all that pkcs11-tool knows, without an error', () => {
+  test("run all of pkcs11-tool's self-tests in two lines, without an error", () => {
     const first = block('PKCS #11: any application, unmodified');
     const told = folder.run(first.split('\n').slice(1).join('\n'));
     expect(told).toContain('No errors');
     expect(told).not.toMatch(/ERR:/);
   });
 
-  test('of OpenSSL make requests and certificates, and serve TLS', async () => {
+  test('for OpenSSL create requests and certificates, and serve TLS', async () => {
     const made = folder.run(block('OpenSSL 3, by its engine'));
     expect(made).toContain('site.pem: OK');
     expect(made).toContain('Certificate Object');
@@ -99,13 +102,13 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     expect(told).toMatch(/Verification: OK/);
   });
 
-  test('of OpenSSL give keys to servers that do not initialize the engine', () => {
+  test('for OpenSSL provide keys to servers that do not initialize the engine', () => {
     folder.write('load.py', LOAD_KEY);
     const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
     expect(folder.run(`${before}\npython3 load.py "$KEY"`)).toContain('a private key');
   });
 
-  test('of nginx serve TLS, also in new workers', async () => {
+  test('for nginx serve TLS, including from new workers', async () => {
     const port = await freePort();
     folder.write('nginx.conf', nginxSettings(PAGE, port));
     const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 2).join('\n');
@@ -119,7 +122,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     expect(told.match(/signed in the cluster/g)?.length).toBe(2);
   });
 
-  test('of Java leave no key pair behind that nobody stored', async () => {
+  test('for Java leave no unstored key pair behind', async () => {
     folder.write('Pairs.java', PAIRS);
     const [configure = ''] = block('Java').split('\n');
     const objects = (): string => folder.run(LIST);
@@ -129,7 +132,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     expect(objects()).toBe(before);
   });
 
-  test('of Java make keys and sign, also in a program', () => {
+  test('for Java create keys and sign, including from a program', () => {
     expect(folder.run(block('Java'))).toMatch(/orders, PrivateKeyEntry/);
     const keys = folder.run(`${LIST} --type privkey --id ${Buffer.from('orders').toString('hex')}`);
     expect(keys).toMatch(/never extractable, local$/m);
@@ -137,37 +140,37 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     expect(folder.run(block('Java', 1)).match(/Verified OK/g)?.length).toBe(2);
   });
 
-  test('of GnuTLS make a key and try it', () => {
+  test('for GnuTLS create a key and test it', () => {
     const told = folder.run(block('GnuTLS'));
     expect(told).toContain('Verifying against public key in the token... ok');
   });
 
-  test('of p11-kit show the cluster to all that it serves', async () => {
+  test('for p11-kit make the cluster visible to all of its clients', async () => {
     const told = folder.runAtHome(block('p11-kit, and all that it serves'));
     const { cluster } = await daemon.status();
     expect(told).toContain(`token: ${cluster.id}`);
     expect(told).toContain(`Label: ${cluster.id}`);
   });
 
-  test('of p11-kit reach a cluster on another machine', () => {
+  test('for p11-kit reach a cluster on another machine', () => {
     const issue = block('On another machine');
     const there = `${issue}\nunset P11_KIT_SERVER_ADDRESS\nexport KEYSPAN_HOME=$PWD/nobody`;
     const told = folder.runAtHome(`${there}\n${block('On another machine', 2)}`);
     expect(told).toMatch(/Label: signer$/m);
   });
 
-  test('of Node sign by pkcs11js', () => {
+  test('for Node sign with pkcs11js', () => {
     const [signing = ''] = blocksOf(PAGE, 'js').get('Node') ?? [];
     folder.write('sign.mjs', signing);
     expect(folder.run(block('Node'))).toContain('Verified OK');
   });
 
-  test('of NSS make a certificate in the token', () => {
+  test('for NSS create a certificate in the token', () => {
     const told = folder.run(block('NSS'));
     expect(told).toMatch(/:web +u,u,u/);
   });
 
-  test('of OpenSSH show keys that log somebody in', async () => {
+  test('for OpenSSH list keys that a user can log in with', async () => {
     folder.run(block('OpenSSH'));
     const port = await freePort();
     const { username } = userInfo();
@@ -200,7 +203,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     }
   });
 
-  test('let Java sign on while each HSM is killed', async () => {
+  test('let Java keep signing while each HSM is killed in turn', async () => {
     const count = 'for (int i = 0; i < Integer.parseInt(args[3]); i += 1)';
     const untilTold = 'for (int i = 0; System.in.available() == 0; i += 1)';
     const begun = 'if (i == 1) System.out.println("signing");';
@@ -214,31 +217,34 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     expect((await signing.ended).stdout).toBe('signing\nVerified OK\n');
   });
 
-  test('let a TLS server of OpenSSL answer every client while each HSM is killed', async () => {
-    const port = await freePort();
-    const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
-    const [serve = ''] = block('OpenSSL 3, by its engine', 1).split('\n');
-    const command = serve.replace('8443', String(port)).replace(/ &$/, '');
-    const server = folder.start(`${before}\nexec ${command}`);
-    const connect = (): string =>
-      folder.run(
-        `echo | openssl s_client -connect 127.0.0.1:${port} -CAfile site.pem -brief ` +
-          '-verify_return_error -no_ticket',
-      );
-    try {
-      await expect.poll(() => attempt(connect), { timeout: 10_000 }).toContain('OK');
-      let answered = 0;
-      await killEach(async () => {
-        for (let i = 0; i < 4; i += 1) {
-          expect(connect()).toContain('Verification: OK');
-          answered += 1;
-        }
-      });
-      expect(answered).toBe(8);
-    } finally {
-      server.kill('SIGTERM');
-    }
-  });
+  test(
+    'let an OpenSSL TLS server respond to every ' + 'client while each HSM is killed in turn',
+    async () => {
+      const port = await freePort();
+      const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
+      const [serve = ''] = block('OpenSSL 3, by its engine', 1).split('\n');
+      const command = serve.replace('8443', String(port)).replace(/ &$/, '');
+      const server = folder.start(`${before}\nexec ${command}`);
+      const connect = (): string =>
+        folder.run(
+          `echo | openssl s_client -connect 127.0.0.1:${port} -CAfile site.pem -brief ` +
+            '-verify_return_error -no_ticket',
+        );
+      try {
+        await expect.poll(() => attempt(connect), { timeout: 10_000 }).toContain('OK');
+        let answered = 0;
+        await killEach(async () => {
+          for (let i = 0; i < 4; i += 1) {
+            expect(connect()).toContain('Verification: OK');
+            answered += 1;
+          }
+        });
+        expect(answered).toBe(8);
+      } finally {
+        server.kill('SIGTERM');
+      }
+    },
+  );
 });
 
 function attempt(work: () => string): string {

@@ -5,7 +5,7 @@ import { clusterRecord, hsmRecord } from '../support/cluster-record.js';
 import { stillClusters } from '../support/still-clusters.js';
 
 test('all clusters of the store are opened', async () => {
-  // as a stored value is read, with its version
+  // a stored record is read back with its version
   const first = { ...clusterRecord(), v: 1 };
   const second = { ...clusterRecord({ state: 'UNINITIALIZED' }), v: 1 };
   const { clusters } = await stillClusters([first, second]);
@@ -26,7 +26,7 @@ test('a deleted cluster leaves nothing in the store', async () => {
     await store.commit(secrets.newPasswordOf(id, 'admin'));
     await store.commit(secrets.newPins(id, hsmRecord().id));
   }
-  // more than one commit may write
+  // more records than a single commit may write
   for (let at = 0; at < 150; at += 1) await store.commit(secrets.newPasswordOf(gone.id, `u${at}`));
   await clusters.erase(gone.id);
   await clusters.erase(gone.id);

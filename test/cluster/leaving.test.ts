@@ -18,7 +18,7 @@ test('an HSM leaves only when the others have all its keys', async () => {
   if (!one || !two) expect.unreachable();
   await own.setIntent(two.id, 'stop');
   await eventually(async () => (two.channel ? undefined : true), 'it is stopped');
-  // nobody else has the keys: it was refused once at least before the other is back
+  // no other HSM has the keys, so the removal is refused at least once before the other HSM is back
   const refused = own.membership.remove(one.id);
   await expect(refused).rejects.toMatchObject({ code: 'KeyspanRefused' });
   await parts.control.deleteHsm(own, one);
@@ -29,7 +29,7 @@ test('an HSM leaves only when the others have all its keys', async () => {
   expect(own.members).toEqual([two]);
 });
 
-test('incomplete backups are removed, also after many attempts', async () => {
+test('incomplete backups are removed, even after many attempts', async () => {
   const { own, parts, store } = fixture;
   const entry = { state: 'live', epoch: 1, purpose: 'kms', revision: 1, record: null } as const;
   const id = newHsmKeyId();

@@ -6,7 +6,7 @@ import { MachineFixture, PASSWORDS } from '../support/hsm-machine.js';
 import { KmsFixture, ROOT } from '../support/kms-fixture.js';
 import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../support/principals-fixture.js';
 
-/** Those that are large are small here; the others are as they are. */
+/** Reduces the large limits for these tests, and leaves the others unchanged. */
 vi.mock(import('../../src/core/limits.js'), async (original) => {
   const { LIMITS: actual } = await original();
   const small = {
@@ -21,10 +21,13 @@ vi.mock(import('../../src/core/limits.js'), async (original) => {
   return { LIMITS: { ...actual, ...small } as unknown as typeof actual };
 });
 
-/** Adds the n-th thing of a kind. */
+/** Adds the n-th resource of a kind. */
 type Add = (n: number) => Promise<unknown>;
 
-/** So many things come at once as there may be, and one: one finds no room, and just that. */
+/**
+ * Concurrently adds `more` resources than the quota allows, and checks that exactly that many are
+ * refused.
+ */
 async function fill(max: number, code: string, add: Add, more = 1): Promise<void> {
   const outcomes = await Promise.allSettled(Array.from({ length: max + more }, (_, n) => add(n)));
   const refusals = outcomes.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
@@ -66,7 +69,7 @@ const KMS: readonly KmsRow[] = [
     what: 'aliases that come from another key',
     max: LIMITS.kms_aliases_per_key_max,
     begin: async (at) => {
-      // as many as two keys hold
+      // spread the aliases over two keys, because one cannot hold them all
       const others = [await aKey(at), await aKey(at)];
       for (let n = 0; n <= LIMITS.kms_aliases_per_key_max; n += 1) {
         const TargetKeyId = others[n % 2];
@@ -103,7 +106,7 @@ test.each(KMS)('$what', async ({ max, code = LIMIT, begin = aKey, add }) => {
   await fill(max, code, (n) => add(at, key, n, at.kms));
 });
 
-test.each(KMS)('$what, of two daemons', async ({ max, code = LIMIT, begin = aKey, add }) => {
+test.each(KMS)('$what, across two daemons', async ({ max, code = LIMIT, begin = aKey, add }) => {
   await using at = await KmsFixture.open();
   await using another = await at.another();
   const key = await begin(at);
@@ -206,7 +209,7 @@ test('policies that are attached to a role', async () => {
   await fill(max, LIMIT, (n) => at.call('AttachRolePolicy', { RoleName, PolicyArn: arn(n) }));
 });
 
-test('users, of two daemons', async () => {
+test('users, across two daemons', async () => {
   await using at = await principals();
   await using another = await at.another();
   await fill(LIMITS.iam_users_max - 1, LIMIT, (n) =>
@@ -235,7 +238,7 @@ describe('users of an HSM', () => {
   const create = (username: string, password = 'password-1'): Promise<unknown> =>
     machine.ask('user-create', { username, role: 'crypto-user', password }, { session });
 
-  test('those that are asked for first are made, on each HSM the same', async () => {
+  test('the first ones requested are created, so every HSM has the same users', async () => {
     const room = LIMITS.hsm_users_max - machine.machine.users.size;
     const names = Array.from({ length: room + 2 }, (_, n) => `user_${n}`);
     const outcomes = await Promise.allSettled(names.map((name) => create(name)));
@@ -244,7 +247,7 @@ describe('users of an HSM', () => {
     expect(machine.machine.users.size).toBe(LIMITS.hsm_users_max);
   });
 
-  test('of two with one name the first is made', async () => {
+  test('only the first of two users with the same name is created', async () => {
     const [first, second] = await Promise.allSettled([create('bob'), create('bob', 'password-2')]);
     expect(first.status).toBe('fulfilled');
     expect(second).toMatchObject({ reason: { code: 'HsmAlreadyExists' } });

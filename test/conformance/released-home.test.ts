@@ -11,7 +11,10 @@ import { keyspan } from '../support/command.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { bytesOf, P11Client } from '../support/p11-client.js';
 
-/** What the first release wrote opens in each later one: homes, backups, files, ciphertexts. */
+/**
+ * Every later release must be able to read what the first release wrote: homes, backups, files and
+ * ciphertexts.
+ */
 const FOLDER = join(import.meta.dirname, '../vectors/home-v1');
 const made = JSON.parse(readFileSync(join(FOLDER, 'expect.json'), 'utf8')) as {
   readonly key: string;
@@ -59,7 +62,7 @@ async function opened(blob: string, context?: Record<string, string>): Promise<s
   return Buffer.from(Plaintext ?? []).toString('latin1');
 }
 
-test('ciphertexts of each material, of a seeded key, and a data key', async () => {
+test('ciphertexts of each key material, of a seeded key, and of a data key', async () => {
   for (const [index, letter] of made.letters.entries()) {
     expect(await opened(letter, { n: String(index) })).toBe(`letter ${index}`);
   }
@@ -84,7 +87,7 @@ test('keys with their states, alias, tags, grant and rotation', async () => {
   expect(rotation).toMatchObject({ RotationPeriodInDays: 100 });
 });
 
-test("a user's access key, and the seed that made it", async () => {
+test("a user's access key, and the seed file that created it", async () => {
   const { endpoints } = await daemon.status();
   const described = await awsRequest(endpoints.aws, {
     target: 'TrentService.DescribeKey',
@@ -158,7 +161,7 @@ test('an encrypted file, a backup, the audit log and the cluster itself', async 
   }
 });
 
-test('users of a release without password costs log in, and keep their keys', async () => {
+test('users from a release without password costs can log in, and keep their keys', async () => {
   const older = DaemonFixture.ofTest();
   await openHome(older, join(FOLDER, '../home-users-v2.tar.gz'));
   const { home } = older;

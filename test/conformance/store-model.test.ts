@@ -64,7 +64,7 @@ const plainBatch = (batch: WatchBatch): unknown => ({
   ),
 });
 
-/** The commit that a step means, in the model's present state. */
+/** Builds the commit that a step describes, given the model's current state. */
 async function partOf(model: Store, wanted: Step & { do: 'commit' }): Promise<CommitPart> {
   const compares = [];
   for (const [name, state] of wanted.compares) {
@@ -121,7 +121,7 @@ const put = (name: string, compares: [string, Guess][] = []): Step => ({
   compares,
   writes: [[name, Uint8Array.of(1)]],
 });
-/** What chance may leave out: a conflict, and a watch from what was compacted away. */
+/** Steps that random generation may miss: a conflict, and a watch from a compacted revision. */
 const worthy: Step[] = [
   put('a'),
   put('b', [['a', 'stale']]),
@@ -131,7 +131,7 @@ const worthy: Step[] = [
   { do: 'watch', prefix: '', back: 3 },
 ];
 
-test('SQLite behaves like the store in memory, also across restarts', async () => {
+test('SQLite behaves like the in-memory store, even across restarts', async () => {
   let conflicts = 0;
   let compacted = 0;
   const property = fc.asyncProperty(
@@ -163,7 +163,7 @@ test('SQLite behaves like the store in memory, also across restarts', async () =
     },
   );
   await fc.assert(property, { numRuns: 40, examples: [[worthy]] });
-  // the steps were worth something
+  // check that the steps covered conflicts and compaction
   expect(conflicts).toBeGreaterThan(0);
   expect(compacted).toBeGreaterThan(0);
 });

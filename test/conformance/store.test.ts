@@ -28,7 +28,7 @@ const STORES: [string, (options: Options) => Promise<Store>][] = [
 
 const keysOf = (range: Range): string[] => range.entries.map((entry) => entry.key);
 
-describe.each(STORES)('the store in %s', (_, openStore) => {
+describe.each(STORES)('the %s store', (_, openStore) => {
   async function open(options: Options = {}): Promise<Store> {
     const store = await openStore(options);
     onTestFinished(() => store[Symbol.asyncDispose]());
@@ -67,7 +67,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect(text((await store.get('a'))?.value)).toBe('before');
     });
 
-    test('may be views into larger memory, and empty', async () => {
+    test('may be empty, or views into a larger buffer', async () => {
       const store = await open();
       const pool = bytes('..value..');
       await store.commit({
@@ -83,7 +83,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
   });
 
   describe('a commit', () => {
-    test('takes no revision if it changes nothing', async () => {
+    test('does not use up a revision if it changes nothing', async () => {
       const store = await open();
       const revision = await write(store, putOf('a'));
       expect(await write(store)).toBe(revision);
@@ -131,7 +131,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       }
     });
 
-    test('can fail without affecting others of its group', async () => {
+    test('can fail without affecting the other commits in its group', async () => {
       const store = await open();
       const commits = Array.from({ length: 300 }, (_, i) =>
         writeIf(store, [{ key: `k/${i % 100}`, modRevision: null }], putOf(`k/${i % 100}`)),
@@ -212,7 +212,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect(keysOf(behind)).toEqual(['\u{10000}', '\u{1f600}']);
     });
 
-    test('returns each key once over all pages', async () => {
+    test('returns each key once across all pages', async () => {
       const store = await open();
       const keys = Array.from({ length: 10 }, (_, i) => `p/${i}`);
       await write(store, ...keys.map((key) => putOf(key)), putOf('p0'));
@@ -255,7 +255,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect(brief(await readThrough(later, last))).toEqual(['5+a/3']);
     });
 
-    test('reports new revisions without a change under its prefix', async () => {
+    test('reports new revisions even if nothing under its prefix changed', async () => {
       const store = await open();
       await write(store, putOf('b'));
       const watch = await store.watch('a/', 0);
@@ -304,7 +304,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
   });
 
   describe('compaction', () => {
-    test('deletes history, but no entry', async () => {
+    test('deletes history, but no entries', async () => {
       const store = await open();
       for (const key of ['a', 'b', 'c']) await write(store, putOf(key));
       await store.compact(2);
@@ -314,7 +314,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect(keysOf(await store.range(''))).toEqual(['a', 'b', 'c']);
     });
 
-    test('never goes beyond the current revision, or back', async () => {
+    test('never goes beyond the current revision, and never goes backwards', async () => {
       const store = await open();
       await write(store, putOf('a'));
       await store.compact(100);
@@ -334,7 +334,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect(brief(await readThrough(watch, 1))).toEqual(['1+a']);
     });
 
-    test('is automatic beyond the limit, also for a slow reader', async () => {
+    test('is automatic beyond the history limit, even if a reader is slow', async () => {
       const store = await open();
       const slow = await store.watch('', 0);
       const count = LIMITS.store_history_max + 1;
@@ -348,7 +348,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
   });
 
   describe('a session', () => {
-    /** Time moves only by `pass`, and the keep-alive timer with it. */
+    /** Freezes time. Only `pass` advances both the clock and the keep-alive timer. */
     function stopTime(): { now: () => number; pass: (ms: number) => void; sleep: typeof sleep } {
       let time = 1_000;
       vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
@@ -365,7 +365,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       return { now: () => time, pass, sleep };
     }
 
-    test('deletes its entries in one revision when it ends', async () => {
+    test('deletes its entries in one revision when it is closed', async () => {
       const store = await open();
       const session = await store.session(10_000);
       await write(store, putOf('lease/1', 'x', session.id), putOf('kept'));
@@ -390,7 +390,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect(text((await store.get('a'))?.value)).toBe('2');
     });
 
-    test('is renewed while its holder lives', async () => {
+    test('is renewed while its holder is running', async () => {
       const { now, pass } = stopTime();
       const store = await open({ now });
       const session = await store.session(300);
@@ -418,7 +418,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
       expect(keysOf(await store.range('lease/'))).toEqual(['lease/2']);
     });
 
-    test('accepts no put after it expired, even before that was noticed', async () => {
+    test('accepts no put after it expires, even before the expiry is noticed', async () => {
       const { now, sleep } = stopTime();
       const store = await open({ now });
       const session = await store.session(300);
@@ -436,7 +436,7 @@ describe.each(STORES)('the store in %s', (_, openStore) => {
   });
 
   describe('closing', () => {
-    test('ends watches and sessions and refuses every call', async () => {
+    test('closes watches and sessions, and refuses every later call', async () => {
       const store = await open();
       const session = await store.session(10_000);
       const watch = await store.watch('', 0);

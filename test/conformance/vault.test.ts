@@ -35,7 +35,7 @@ async function cluster(): Promise<Subject> {
   };
 }
 
-/** The stand-in that KMS's tests use must behave as the real thing does. */
+/** The software vault that KMS's tests use must behave like a real cluster. */
 async function software(): Promise<Subject> {
   const store = new MemoryStore();
   return {
@@ -97,7 +97,7 @@ describe.each([
     }, 'its copies are gone');
   }
 
-  test('what it seals it opens, and it says who did it', async () => {
+  test('decrypts what it encrypted, and reports which HSM did the work', async () => {
     const asked = call();
     const input = { ...sealed, aad: AAD };
     expect(Buffer.from(await vault.decrypt(key, input, asked))).toEqual(PLAINTEXT);
@@ -107,13 +107,13 @@ describe.each([
     expect(sealed.ciphertext).toHaveLength(PLAINTEXT.length);
   });
 
-  test.each([1, 15, 16, 17, 4096])('%i bytes', async (length) => {
+  test.each([1, 15, 16, 17, 4096])('encrypts and decrypts %i bytes', async (length) => {
     const plaintext = Buffer.alloc(length, length);
     const made = await vault.encrypt(key, { plaintext, aad: AAD }, call());
     expect(Buffer.from(await vault.decrypt(key, { ...made, aad: AAD }, call()))).toEqual(plaintext);
   });
 
-  test('without additional data', async () => {
+  test('works without additional data', async () => {
     const aad = new Uint8Array();
     const made = await vault.encrypt(key, { plaintext: PLAINTEXT, aad }, call());
     const opened = await vault.decrypt(key, { ...made, aad }, call());
@@ -121,7 +121,7 @@ describe.each([
     await expectCode(vault.decrypt(key, { ...made, aad: AAD }, call()), 'VaultDataInvalid');
   });
 
-  test('never the same IV', async () => {
+  test('never reuses an IV', async () => {
     const all = await Promise.all(
       Array.from({ length: 200 }, () =>
         vault.encrypt(key, { plaintext: PLAINTEXT, aad: AAD }, call()),
@@ -131,7 +131,7 @@ describe.each([
     expect(ivs.size).toBe(200);
   });
 
-  test('what was changed does not open', async () => {
+  test('refuses to decrypt modified data', async () => {
     await expectCode(open({ iv: flip(sealed.iv) }), 'VaultDataInvalid');
     await expectCode(open({ tag: flip(sealed.tag, 15) }), 'VaultDataInvalid');
     await expectCode(open({ ciphertext: flip(sealed.ciphertext) }), 'VaultDataInvalid');
@@ -141,11 +141,11 @@ describe.each([
     expect(Buffer.from(await open())).toEqual(PLAINTEXT);
   });
 
-  test('another key does not open it', async () => {
+  test('refuses to decrypt with another key', async () => {
     await expectCode(open({}, AAD, await newKey()), 'VaultDataInvalid');
   });
 
-  test('a key that is not there', async () => {
+  test('reports a key that does not exist', async () => {
     const absent = newHsmKeyId();
     await expectCode(open({}, AAD, absent), 'VaultKeyMissing');
     const input = { plaintext: PLAINTEXT, aad: AAD };
@@ -171,20 +171,20 @@ describe.each([
     await expectCode(vault.reencrypt(wrong, { key: to, aad }, call()), 'VaultDataInvalid');
   });
 
-  test.each([1, 32, 1024])('a data key of %i bytes', async (length) => {
+  test.each([1, 32, 1024])('generates a data key of %i bytes', async (length) => {
     const made = await vault.dataKey(key, { length, aad: AAD, withPlaintext: true }, call());
     expect(made.plaintext).toHaveLength(length);
     const opened = await vault.decrypt(key, { ...made, aad: AAD }, call());
     expect(Buffer.from(opened)).toEqual(Buffer.from(made.plaintext ?? []));
   });
 
-  test('a data key whose plaintext nobody sees', async () => {
+  test('generates a data key without returning its plaintext', async () => {
     const made = await vault.dataKey(key, { length: 32, aad: AAD, withPlaintext: false }, call());
     expect(made.plaintext).toBeUndefined();
     expect(await vault.decrypt(key, { ...made, aad: AAD }, call())).toHaveLength(32);
   });
 
-  test.each([1, 1024])('%i random bytes', async (length) => {
+  test.each([1, 1024])('generates %i random bytes', async (length) => {
     expect(await vault.random(length, call())).toHaveLength(length);
   });
 
@@ -193,13 +193,13 @@ describe.each([
     expect(new Set(all.map((bytes) => Buffer.from(bytes).toString('hex'))).size).toBe(50);
   });
 
-  test('a key that was given up cannot be used, nor become live', async () => {
+  test('an abandoned key can neither be used nor become live', async () => {
     const prepared = await vault.createKey(SYMMETRIC, call());
     prepared.abandon();
     await isGone(prepared.id);
   });
 
-  describe('key material from elsewhere', () => {
+  describe('imported key material', () => {
     const material = randomBytes(32);
     const imported = async (): Promise<HsmKeyId> => {
       if (!canImport(vault)) return expect.unreachable();
@@ -209,7 +209,7 @@ describe.each([
       return prepared.id;
     };
 
-    test('works as AES-256-GCM with these bytes does', async () => {
+    test('works like AES-256-GCM with the same bytes', async () => {
       const id = await imported();
       const made = await vault.encrypt(id, { plaintext: PLAINTEXT, aad: AAD }, call());
       const decipher = createDecipheriv('aes-256-gcm', material, made.iv).setAAD(AAD);
@@ -218,17 +218,21 @@ describe.each([
       expect(opened).toEqual(PLAINTEXT);
     });
 
-    test('opens under each key of it what another sealed, and stays as it was', async () => {
-      const before = Buffer.from(material);
-      const [one, two] = [await imported(), await imported()];
-      expect(one).not.toBe(two);
-      const made = await vault.encrypt(one, { plaintext: PLAINTEXT, aad: AAD }, call());
-      const opened = await vault.decrypt(two, { ...made, aad: AAD }, call());
-      expect(Buffer.from(opened)).toEqual(PLAINTEXT);
-      expect(material.equals(before)).toBe(true);
-    });
+    test(
+      'is interchangeable between the keys imported from ' +
+        "it, and the caller's copy is unchanged",
+      async () => {
+        const before = Buffer.from(material);
+        const [one, two] = [await imported(), await imported()];
+        expect(one).not.toBe(two);
+        const made = await vault.encrypt(one, { plaintext: PLAINTEXT, aad: AAD }, call());
+        const opened = await vault.decrypt(two, { ...made, aad: AAD }, call());
+        expect(Buffer.from(opened)).toEqual(PLAINTEXT);
+        expect(material.equals(before)).toBe(true);
+      },
+    );
 
-    test('that was given up cannot be used', async () => {
+    test('that was abandoned cannot be used', async () => {
       if (!canImport(vault)) return expect.unreachable();
       const prepared = await vault.importKey(SYMMETRIC, material, call());
       prepared.abandon();
@@ -236,7 +240,7 @@ describe.each([
     });
   });
 
-  describe('key material that only it opens', () => {
+  describe('wrapped key material that only the vault can unwrap', () => {
     const material = randomBytes(32);
     const label = Buffer.from('a label');
     const mechanism = { name: 'rsa-oaep', hash: 'sha256' } as const;
@@ -255,7 +259,7 @@ describe.each([
     const wrap = (data: Uint8Array, algorithm = 'RSAES_OAEP_SHA_256'): Buffer =>
       wrapMaterial(wrapping.publicKey ?? expect.unreachable(), algorithm, data);
 
-    test('is a key of these bytes, and its MAC names it', async () => {
+    test('becomes a key with these bytes, identified by its MAC', async () => {
       const prepared = await unwrapped(wrap(material));
       const mac = createHmac('sha256', material).update(label).digest();
       expect(Buffer.from(prepared.mac ?? [])).toEqual(mac);
@@ -268,7 +272,7 @@ describe.each([
       expect(opened).toEqual(PLAINTEXT);
     });
 
-    test('is refused with one error, whatever is wrong', async () => {
+    test('is refused with the same error, whatever is wrong with it', async () => {
       const altered = wrap(material);
       altered[100] = (altered[100] ?? 0) ^ 1;
       const wrong = [
@@ -284,13 +288,13 @@ describe.each([
     });
   });
 
-  test('keys are other keys', async () => {
+  test('every new key has a different id', async () => {
     const ids = await Promise.all([newKey(), newKey(), newKey()]);
     expect(new Set([...ids, key]).size).toBe(4);
   });
 });
 
-describe('a cluster besides', () => {
+describe("a cluster's vault in particular", () => {
   let fixture: ClusterFixture;
   let vault: Vault;
   beforeAll(async () => {
@@ -315,14 +319,14 @@ describe('a cluster besides', () => {
       `${count} keys on each HSM`,
     );
 
-  test('destroying a key is a part of a commit, once', async () => {
+  test('destroys a key as part of a commit, and only once', async () => {
     const key = await create();
     await settledOn(1);
     await fixture.store.commit(await vault.destroyKey(key));
     await expectCode(vault.destroyKey(key), 'VaultKeyMissing');
   });
 
-  test('an attempt that was given up leaves no copy and no entry', async () => {
+  test('leaves no copy and no ledger entry of an abandoned key', async () => {
     const [before] = await keysOn();
     const prepared = await vault.createKey(SYMMETRIC, call());
     prepared.abandon();
@@ -334,14 +338,14 @@ describe('a cluster besides', () => {
     await expectCode(fixture.store.commit(prepared.part), 'StoreConflict');
   });
 
-  test('many creates at once', async () => {
+  test('handles many concurrent creates', async () => {
     const [before] = await keysOn();
     const ids = await Promise.all(Array.from({ length: 40 }, create));
     expect(new Set(ids).size).toBe(40);
     await settledOn((before ?? 0) + 40);
   });
 
-  test('a deadline that has passed', async () => {
+  test('fails if the deadline has passed', async () => {
     await expectCode(vault.random(8, call(-1)), 'VaultTimeout');
   });
 

@@ -23,16 +23,16 @@ test('parses and formats an ARN', () => {
 });
 
 test.each(['', 'arn', 'arn:aws:kms', 'arn:aws:kms:us-east-1:12:key/x', 'key/arn:aws:kms:a:b:c'])(
-  '%j is no ARN',
+  '%j is not an ARN',
   (text) => expect(parseArn(text)).toBeUndefined(),
 );
 
-test('the last part of an ARN or a path', () => {
+test('extracts the last part of an ARN or a path', () => {
   expect(lastPart('arn:aws:iam::123456789012:user/team/alice')).toBe('alice');
   expect(lastPart('alice')).toBe('alice');
 });
 
-test('accounts and regions', () => {
+test('validates accounts and regions', () => {
   expect([isAccount('000000000000'), isAccount('12345678901'), isAccount('12345678901a')]).toEqual([
     true,
     false,

@@ -32,4 +32,4 @@ test('accepts only strict base64', () => {
   }
 });
 
-test('hex', () => expect(formatHex(parseHex('00ff10'))).toBe('00ff10'));
+test('formats and parses hex', () => expect(formatHex(parseHex('00ff10'))).toBe('00ff10'));

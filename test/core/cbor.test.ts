@@ -120,7 +120,7 @@ describe('the encoding', () => {
     [{ a: 1, b: [2, 3] }, 'a26161016162820203'],
     [new Map([['a', 'b']]), 'a161616162'],
     [new Map([[1, -35]]), 'a1013822'],
-  ])('has the shortest form: $1', (value, expected) => {
+  ])('uses the shortest encoding: $1', (value, expected) => {
     expect(encodeCborItem(value).toString('hex')).toBe(expected);
   });
 
@@ -154,9 +154,9 @@ describe('the encoding', () => {
     [new Date()],
     [{ a: new Error('x') }],
     [new Map([[1.5, 2]])],
-  ])('has no form for %s', (value) => expect(() => encodeCborItem(value)).toThrow(TypeError));
+  ])('cannot encode %s', (value) => expect(() => encodeCborItem(value)).toThrow(TypeError));
 
-  test('encodes an instance of a class as its members', () => {
+  test('encodes a class instance as its properties', () => {
     class Pair {
       readonly KeyId = 'k';
       readonly Limit = 3;
@@ -178,9 +178,9 @@ describe('the encoding', () => {
   });
 });
 
-describe('unsupported items are refused before they cost anything', () => {
+describe('unsupported items are refused before any expensive work', () => {
   const bigInteger = Buffer.concat([hex('c2 5a 00 03 ff f0'), Buffer.alloc(0x3fff0, 0xff)]);
-  /** would be decoded twice per level */
+  /** shared values would double the decoding work at each level */
   const shared = hex(`${'d81c'.repeat(40)} 98 28 ${'d81d 00'.repeat(40)}`);
 
   test.each([

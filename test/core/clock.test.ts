@@ -3,7 +3,7 @@ import { MovableClock, systemClock } from '../../src/core/clock.js';
 
 const DAY_MS = 86_400_000;
 
-test('only civil time moves, both ways', () => {
+test('only the simulated time can be moved, forwards or backwards', () => {
   const [now, moved] = [systemClock(), new MovableClock(DAY_MS)];
   const aheadMs = (): number => Math.round((moved.civil() - now.civil()) / DAY_MS);
   expect(aheadMs()).toBe(1);
@@ -15,7 +15,7 @@ test('only civil time moves, both ways', () => {
   expect(moved.monotonic() - now.monotonic()).toBeLessThan(DAY_MS);
 });
 
-test('listeners hear of each move until they are removed', () => {
+test('listeners are notified of each move until they are removed', () => {
   const clock = new MovableClock();
   const seen: number[] = [];
   const end = clock.onMove(() => seen.push(clock.offsetMs));

@@ -3,7 +3,7 @@ import { deadlineIn, hasPassed, pause, remainingMs, within } from '../../src/cor
 
 const never = new Promise<never>(() => undefined);
 
-test('passes on a result or an error that comes in time', async () => {
+test('returns a result or an error that arrives in time', async () => {
   expect(await within(Promise.resolve(7), deadlineIn(60_000), 'x')).toBe(7);
   await expect(within(Promise.reject(new Error('no')), deadlineIn(60_000), 'x')).rejects.toThrow(
     'no',
@@ -20,7 +20,7 @@ test('fails with a code after the deadline', async () => {
   await expect(past).rejects.toMatchObject({ code: 'VaultTimeout' });
 });
 
-test('a deadline passes', () => {
+test('reports whether a deadline has passed', () => {
   expect(hasPassed(deadlineIn(60_000))).toBe(false);
   expect(hasPassed(deadlineIn(0))).toBe(true);
   expect(remainingMs(deadlineIn(60_000))).toBeGreaterThan(0);

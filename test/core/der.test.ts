@@ -21,7 +21,7 @@ test.each([
   expect(element.toString('hex', 0, element.length - length)).toBe(head);
 });
 
-test('elements contain others', () => {
+test('elements can be nested', () => {
   const built = sequence(der(0x02, Buffer.of(5)), bitString(Buffer.of(0xff)));
   expect(built.toString('hex')).toBe('3007020105030200ff');
 });
@@ -29,10 +29,10 @@ test('elements contain others', () => {
 test.each([
   ['prime256v1', 32],
   ['secp521r1', 66],
-])('converts signatures of OpenSSL with %s both ways', (namedCurve, bytes) => {
+])("converts OpenSSL's %s signatures in both directions", (namedCurve, bytes) => {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve });
   const message = Buffer.from('message');
-  // short and negative-looking numbers appear among so many
+  // this many signatures will include short numbers and numbers with the high bit set
   for (let count = 0; count < 300; count += 1) {
     const encoded = sign('sha256', message, privateKey);
     const raw = ecdsaFromDer(encoded, bytes);
@@ -41,7 +41,7 @@ test.each([
   }
 });
 
-test('accepts only DER that is whole and fits the curve', () => {
+test('accepts only complete DER that fits the curve', () => {
   const raw = Buffer.alloc(64, 7);
   const encoded = ecdsaToDer(raw);
   expect(ecdsaFromDer(encoded, 32)).toEqual(raw);
@@ -55,7 +55,7 @@ test('accepts only DER that is whole and fits the curve', () => {
   for (const one of [...bad, Buffer.alloc(0), Buffer.of(0x30)]) {
     expect(ecdsaFromDer(one, 32)).toBeUndefined();
   }
-  // the same numbers with a leading zero more
+  // the same numbers with an extra leading zero
   const long = Buffer.concat([
     Buffer.of(0x30, 70, 2, 34, 0),
     raw.subarray(0, 33),

@@ -10,7 +10,7 @@ const rule = (changes: Partial<FaultRule> = {}): FaultRule => ({
   ...changes,
 });
 
-/** Which of so many operations trigger a fault, counted from 1. */
+/** Runs `count` operations, and returns the 1-based numbers of those that trigger a fault. */
 function struck(faults: FaultRules, count: number): number[] {
   return Array.from({ length: count }, (_, at) => at + 1).filter(
     () => faults.take('encrypt', 'before') !== undefined,
@@ -30,7 +30,7 @@ describe('a rule', () => {
     expect(faults.list()).toEqual([]);
   });
 
-  test('counts only its own operation and moment', () => {
+  test('counts only its own operation and phase', () => {
     const faults = new FaultRules();
     faults.add(rule({ nth: 2 }));
     expect(faults.take('decrypt', 'before')).toBeUndefined();
@@ -49,7 +49,7 @@ describe('a rule', () => {
   });
 });
 
-test('of two rules for one operation the first triggers first, and both trigger fully', () => {
+test('of two rules for one operation, the first triggers first, and both trigger fully', () => {
   const faults = new FaultRules();
   faults.add(rule({ action: { do: 'drop' } }));
   faults.add(rule({ times: 2, action: { do: 'crash' } }));

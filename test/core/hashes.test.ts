@@ -16,12 +16,12 @@ test.each(HASH_NAMES)('OpenSSL verifies a DigestInfo of %s', (name) => {
   const data = Buffer.from('data');
   const digest = hash(name, data, 'buffer');
   expect(digest).toHaveLength(HASHES[name].bytes);
-  // pads as signatures do
+  // privateEncrypt applies the same padding as a signature
   const signature = privateEncrypt(privateKey, digestInfo(name, digest));
   expect(verify(name, data, publicKey, signature)).toBe(true);
 });
 
-test('finds a hash by each of its numbers', () => {
+test('finds a hash by each of its PKCS #11 constants', () => {
   for (const name of HASH_NAMES) {
     const { digest, mgf, kdf } = HASHES[name];
     expect([hashNamed(digest), hashOfMgf(mgf), hashOfKdf(kdf)]).toEqual([name, name, name]);

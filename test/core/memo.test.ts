@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Memo } from '../../src/core/memo.js';
 
-test('computes each text once, until the cache is full', () => {
+test('computes the value for each string once, until the cache is full', () => {
   const made: string[] = [];
   const memo = new Memo((text) => {
     made.push(text);

@@ -31,7 +31,7 @@ interface MlDsaVector {
   readonly expanded: string;
 }
 
-/** Keys as OpenSSL 4 encodes them, and its signatures. */
+/** Keys and signatures produced by OpenSSL 4. */
 const { message, mlDsa, mlKem } = JSON.parse(
   readFileSync('test/vectors/post-quantum.json', 'utf8'),
 ) as {
@@ -44,7 +44,7 @@ const known = Object.entries({ ...mlDsa, ...mlKem }) as [
   { pkcs8: string; spki: string },
 ][];
 
-test('there is a vector of each parameter set', () => {
+test('there is a vector for each parameter set', () => {
   expect(known.map(([set]) => set)).toEqual(PARAMETER_SETS);
 });
 
@@ -58,7 +58,7 @@ test.each(known)('%s is encoded as OpenSSL encodes it', (set, { pkcs8, spki }) =
   expect(set.toLowerCase().replaceAll('_', '-').startsWith(typeOfSet(set))).toBe(true);
 });
 
-test('other keys and cut ones have no parameter set', () => {
+test('other keys and truncated keys have no parameter set', () => {
   const seed = Buffer.alloc(32);
   const [spki, pkcs8] = [spkiOfSeed('ML_DSA_44', seed), seedPkcs8('ML_DSA_44', seed)];
   for (const bytes of [spki.subarray(1), spki.subarray(0, -1), pkcs8, Buffer.alloc(0)]) {
@@ -73,18 +73,21 @@ const ML_DSA_SETS = Object.keys(mlDsa) as MlDsaSet[];
 const seed = Buffer.from(Array.from({ length: 32 }, (_, at) => at));
 const sha256 = (data: Uint8Array): string => createHash('sha256').update(data).digest('hex');
 
-test.each(ML_DSA_SETS)('%s has the μ of OpenSSL, with a context and with a hash', (set) => {
-  const publicKey = mlDsaPublicKey(set, seed);
-  const context = Buffer.from('orders');
-  const pure = muHash(publicKey, { context }).update(message).digest();
-  const digest = createHash('sha384').update(message).digest();
-  const hashed = muHash(publicKey, { context, hash: 'sha384' }).update(digest).digest();
-  const signed = [pure, hashed].map((data) =>
-    signMlDsa({ set, seed }, { data, digested: true }, Buffer.alloc(32)),
-  );
-  expect(signed.map(sha256)).toEqual([mlDsa[set].withContext, mlDsa[set].hashed]);
-  expect(signed.map(({ length }) => length)).toEqual([signatureBytes(set), signatureBytes(set)]);
-});
+test.each(ML_DSA_SETS)(
+  '%s computes the same μ as OpenSSL, with a context and with a hash',
+  (set) => {
+    const publicKey = mlDsaPublicKey(set, seed);
+    const context = Buffer.from('orders');
+    const pure = muHash(publicKey, { context }).update(message).digest();
+    const digest = createHash('sha384').update(message).digest();
+    const hashed = muHash(publicKey, { context, hash: 'sha384' }).update(digest).digest();
+    const signed = [pure, hashed].map((data) =>
+      signMlDsa({ set, seed }, { data, digested: true }, Buffer.alloc(32)),
+    );
+    expect(signed.map(sha256)).toEqual([mlDsa[set].withContext, mlDsa[set].hashed]);
+    expect(signed.map(({ length }) => length)).toEqual([signatureBytes(set), signatureBytes(set)]);
+  },
+);
 
 test.each(ML_DSA_SETS)('%s is written with its expanded key as OpenSSL writes it', (set) => {
   const pkcs8 = pkcs8OfSeed(set, seed);
@@ -96,7 +99,7 @@ test.each(ML_DSA_SETS)('%s is written with its expanded key as OpenSSL writes it
   }
 });
 
-test('each CKP_ number is one of ML-DSA, and no other', () => {
+test('only the CKP_ numbers of ML-DSA map to a parameter set', () => {
   expect(ML_DSA_SETS.map((set) => mlDsaOfCkp(ckpOf(set)))).toEqual(ML_DSA_SETS);
   expect([0, 4].map(mlDsaOfCkp)).toEqual([undefined, undefined]);
 });

@@ -5,7 +5,7 @@ import { makeRoot } from '../../src/cli/attestation.js';
 import { readAttestationRoots } from '../../src/daemon/attestation-roots.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-test('all certificates of the file are roots, which may change at any time', async () => {
+test('every certificate in the file is a root, and the file may change at any time', async () => {
   const path = join(temporaryDirectory(), 'roots.pem');
   expect(readAttestationRoots(path)).toEqual([]);
   const [one, other] = [await makeRoot(), await makeRoot()];
@@ -29,7 +29,7 @@ test.each([
   expect(() => readAttestationRoots(path)).toThrow(why);
 });
 
-test('so is a folder', () => {
+test('a folder is refused', () => {
   expect(() => readAttestationRoots(temporaryDirectory())).toThrow(
     /cannot be read: it is a folder/,
   );

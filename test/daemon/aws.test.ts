@@ -9,7 +9,7 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { awsRequest, wire } from '../support/aws-request.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 
-/** Takes a port, if nobody has it yet. */
+/** Occupies a port, unless it is already in use. */
 async function occupy(port: number): Promise<Server> {
   const server = createServer();
   await new Promise<void>((resolve) => {
@@ -26,12 +26,13 @@ const describeClusters = (url: string, accessKeyId = 'test', secretAccessKey = '
     secretAccessKey,
   });
 
-test('a second installation gets another port than the default, and keeps it', async () => {
+test('a second installation gets a port other than the default, and keeps it', async () => {
   const usual = 'http://127.0.0.1:4599';
   await occupy(4_599);
   let daemon = DaemonFixture.ofTest();
   let { endpoints } = await daemon.up({ hsms: 1 });
-  // another test's daemon had the port and freed it meanwhile, which makes this one the first
+  // another test's daemon held the default port and has since released it, so this daemon got it;
+  // start another
   if (endpoints.aws === usual) {
     daemon = DaemonFixture.ofTest();
     ({ endpoints } = await daemon.up({ hsms: 1 }));
@@ -73,7 +74,7 @@ test("the root's access key is the configured one, and survives a restart", asyn
 });
 
 describe('beyond loopback', () => {
-  test('an access key that everybody knows serves this machine alone', async () => {
+  test('with a well-known access key, the endpoint serves only this machine', async () => {
     const { endpoints } = await DaemonFixture.ofTest().up({ hsms: 1, port: 0, bind: '0.0.0.0' });
     expect(endpoints.awsRemote).toBeUndefined();
     expect(endpoints.awsNotice).toMatch(/^Other machines cannot .*accessKeyId.* --auth any\.$/);
@@ -101,7 +102,7 @@ describe('beyond loopback', () => {
   });
 });
 
-test('a policy can demand HTTPS, and GET /ping tells whether an HSM serves', async () => {
+test('a policy can require HTTPS, and GET /ping reports whether an HSM is available', async () => {
   const daemon = DaemonFixture.ofTest();
   const names = ['keys.internal', '10.1.2.3'];
   const { endpoints, cluster } = await daemon.up({ hsms: 1, port: 0, name: names });

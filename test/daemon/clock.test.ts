@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
-/** What the command line prints. */
+/** Runs `keyspan clock` and returns its output. */
 async function clock(...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await quickKeyspan(['clock', ...args], {
     home: daemon.home.root,
@@ -26,17 +26,17 @@ async function clock(...args: readonly string[]): Promise<string> {
 const backups = async (): Promise<readonly BackupStatus[]> =>
   (await callAdmin(daemon.home, 'BackupList')).backups;
 
-test('moving civil time takes effect at once, and persists', async () => {
+test('moving the simulated clock takes effect immediately, and persists', async () => {
   await using client = await daemon.client();
   const { KeyId } = await client.kms.createKey();
   await client.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
   const first = await eventually(async () => (await backups())[0]?.id, 'the first backup');
   expect(await clock('show')).toMatch(/, the same as the machine's clock\n$/);
   expect(await clock('advance', '13w')).toMatch(/, 91d ahead of the machine's clock \(/);
-  // whoever moved the clock finds what came of it
+  // the effects are visible as soon as the command returns
   const { result } = await client.call('ListKeyRotations', { KeyId });
   expect(result['Rotations']).toHaveLength(1);
-  // a day's backup is due, and the first one was kept for ninety days
+  // a daily backup is due, and the first one has passed its ninety days of retention
   await eventually(async () => {
     const ids = (await backups()).map(({ id }) => id);
     return ids.length > 0 && !ids.includes(first) ? true : undefined;
@@ -50,7 +50,7 @@ test('moving civil time takes effect at once, and persists', async () => {
   expect((await callAdmin(daemon.home, 'ClockShow')).offsetMs).toBe(91 * DAY_MS);
 });
 
-test('it moves back only with force, which is audited', async () => {
+test('the clock moves back only with force, which is audited', async () => {
   const back = await quickKeyspan(['clock', 'reset'], { home: daemon.home.root });
   expect(back).toMatchObject({ code: 254, stderr: expect.stringContaining('KeyspanRefused') });
   expect(await clock('advance', '--force', '--', '-1w')).toContain(', 84d ahead');

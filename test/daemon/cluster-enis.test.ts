@@ -18,7 +18,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-test('clients wait for HSMs at each door while none serves', async () => {
+test('clients of each endpoint wait for an HSM while none is active', async () => {
   const known = await daemon.client();
   for (const { pid } of await daemon.allActive()) signal(pid, 'SIGKILL');
   await eventually(
@@ -39,7 +39,7 @@ test('HSMs that all hang stay in service, and respond when they resume', async (
   const client = await daemon.client();
   for (const { pid } of hsms) signal(pid, 'SIGSTOP');
   const asked = client.call('Encrypt', { KeyId, Plaintext }, { retries: false });
-  // longer than any one of them could be silent alone
+  // wait longer than a single HSM would be allowed to stay unresponsive
   const silence = eventually(
     async () => ((await daemon.hsms()).every(({ reason }) => reason) ? true : undefined),
     'silence that is told',
@@ -55,7 +55,7 @@ test('HSMs that do not start do not delay the one that does', async () => {
   const client = await daemon.client();
   const [, ...held] = await daemon.hsms();
   await daemon.down();
-  // an HSM reads it first of all, and nobody writes to a pipe
+  // an HSM reads its manifest first, so it blocks on a FIFO that nothing writes to
   const manifests = held.map(({ id }) => join(daemon.home.hsms, id, 'manifest'));
   for (const path of manifests) {
     rmSync(path);

@@ -24,7 +24,7 @@ class Desk implements AsyncDisposable {
   readonly time = { wire: 1_800_000_000_000 };
   readonly store = new MemoryStore();
 
-  /** The completions of a daemon that starts now. */
+  /** Opens the completed requests as a newly started daemon would. */
   async daemon(): Promise<Completions> {
     const clock = { wire: () => this.time.wire };
     return await Completions.open({ store: this.store, clock, log: silentLog() });
@@ -59,7 +59,7 @@ test('the next daemon knows completed requests, by caller and content', async ()
   expect(second.of(named('t2')).result).toBe(undefined);
 });
 
-test('one of two daemons completes concurrent identical requests', async () => {
+test('only one of two daemons completes concurrent identical requests', async () => {
   await using desk = new Desk();
   await using first = await desk.daemon();
   await using second = await desk.daemon();
@@ -82,7 +82,7 @@ test('expired records are ignored and deleted', async () => {
   await expect.poll(() => completions.of(named('old')).result).toEqual({ token: 'old' });
   desk.time.wire += 1_000;
   expect(completions.of(named('old')).result).toBe(undefined);
-  // a token is free again
+  // an expired token can be reused
   await put('old');
   await completions.sweep();
   expect(await desk.count()).toBe(2);
@@ -118,7 +118,7 @@ test('a corrupt record is deleted', async () => {
   expect(await desk.count()).toBe(0);
 });
 
-test('KMS repeats the result of a completed change, and makes it once', async () => {
+test('KMS applies a change once, and returns the same result when it is repeated', async () => {
   await using fixture = await KmsFixture.open();
   const { store, kms } = fixture;
   const options = { store, clock: { wire: Date.now }, log: silentLog() };
@@ -130,7 +130,7 @@ test('KMS repeats the result of a completed change, and makes it once', async ()
   await using first = await Completions.open(options);
   const made = await perform(first, 'CreateKey', { Description: 'd', Tags });
   const { KeyId } = (made as { KeyMetadata: { KeyId: string } }).KeyMetadata;
-  // what became of the key since is not what was answered
+  // later changes to the key do not affect the stored response
   await fixture.call('RotateKeyOnDemand', { KeyId });
   await fixture.call('DisableKey', { KeyId });
   await using second = await Completions.open(options);

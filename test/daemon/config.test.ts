@@ -66,7 +66,7 @@ describe('the configuration', () => {
     );
   });
 
-  test('enables AWS behaviour of KMS only on request', async () => {
+  test("imitates AWS's delays and quotas in KMS only on request", async () => {
     expect(await read(undefined)).toMatchObject({ kms: {}, trustServiceHeader: false });
     const yaml =
       'trustServiceHeader: true\nkms:\n  consistencyDelayMs: 2000\n  requestQuotas: true\n';
@@ -94,7 +94,7 @@ describe('the configuration', () => {
     expect(await refused('checkPrincipals: maybe\n')).toMatch(/^KeyspanConfig: .*checkPrincipals/);
   });
 
-  test("has the AWS door's port and key", async () => {
+  test("has the AWS endpoint's port and access key", async () => {
     const yaml = 'port: 4600\naccessKeyId: AKIDEXAMPLE\nsecretAccessKey: geheim\n';
     const config = await read(yaml);
     expect(config).toMatchObject({
@@ -152,7 +152,7 @@ describe('an error names the setting', () => {
     expect(await refused(undefined, ...args)).toMatch(sentence);
   });
 
-  test('a file from Windows is read, or refused by its encoding', async () => {
+  test('a file written on Windows is read, or refused because of its encoding', async () => {
     const home = temporaryDirectory();
     const write = (text: string, encoding: 'utf16le' | 'latin1'): void =>
       writeFileSync(join(home, 'keyspan.yaml'), text, encoding);

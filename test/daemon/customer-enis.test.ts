@@ -5,9 +5,9 @@ import { WEBSOCKET_PORT } from '../../src/protocol/keyspan/client-frames.js';
 import { CloudHsmAccount } from '../support/cloudhsm-account.js';
 import { eventually } from '../support/daemon-fixture.js';
 
-/** Whether a cluster whose operator's CA this is answers there. */
+/** Whether a cluster whose certificate was issued by `ca` accepts TLS connections at `host`. */
 function answers(host: string, ca: string): Promise<boolean> {
-  // it names no address: openssl made it from the CSR
+  // the certificate names no address, because openssl created it from the CSR
   const options = { host, port: WEBSOCKET_PORT, ca, checkServerIdentity: () => undefined };
   return new Promise((resolve) => {
     const socket = connect(options, () => {
@@ -18,7 +18,7 @@ function answers(host: string, ca: string): Promise<boolean> {
   });
 }
 
-test('an ENI whose address is taken opens once it is free', async () => {
+test('an ENI whose address is in use starts listening once the address is free', async () => {
   await using account = await CloudHsmAccount.open();
   const { ClusterId } = await account.create();
   const { EniIp = '' } = await account.createHsm(ClusterId);

@@ -19,11 +19,12 @@ async function start(options: FixtureOptions = {}): Promise<DaemonFixture> {
   return fixture;
 }
 
-/** A key on every HSM, what it sealed, and an alias of it. */
+/** Creates a key on every HSM and an alias for it, and returns a ciphertext encrypted with it. */
 async function fill(daemon: DaemonFixture): Promise<Uint8Array> {
   await using client = await daemon.client();
   const { KeyId } = await client.kms.createKey();
-  // two HSMs acknowledge a key; a third may have it a moment later. Beside it is the cluster's
+  // a key is acknowledged once two HSMs have it, and a third may get it a moment later; each HSM
+  // also has the cluster's own key
   await eventually(
     async () => ((await daemon.hsms()).every(({ keys }) => keys === 2) ? true : undefined),
     'the key is on every HSM',
@@ -42,7 +43,7 @@ async function open(daemon: DaemonFixture, CiphertextBlob: Uint8Array): Promise<
 
 const idsOf = (status: StatusDocument): string[] => status.cluster.hsms.map(({ id }) => id);
 
-/** The error that a start ends with. */
+/** Starts the daemon, expects the start to fail, and returns the error. */
 async function refusal(
   daemon: DaemonFixture,
   options: FixtureOptions = {},
@@ -54,8 +55,8 @@ async function refusal(
 }
 
 describe('a permanent home', () => {
-  test('keeps keys, aliases, certificates and addresses over a restart', async () => {
-    // another daemon could take the usual port meanwhile
+  test('keeps keys, aliases, certificates and addresses across a restart', async () => {
+    // another daemon could take the default port during the restart
     const port = await freePort();
     const daemon = await start({ port });
     const before = await daemon.status();
@@ -64,7 +65,7 @@ describe('a permanent home', () => {
     expect(await daemon.down()).toBe(0);
     await daemon.noProcesses();
     expect(exists(daemon.home.runtime)).toBe(false);
-    // what the command line asks of an existing cluster changes nothing
+    // command-line options do not change an existing cluster
     const after = await daemon.up({ port, hsms: 5, region: 'eu-west-1' });
     expect(after.cluster.id).toBe(before.cluster.id);
     expect(idsOf(after)).toEqual(idsOf(before));
@@ -86,7 +87,7 @@ describe('a permanent home', () => {
     await open(daemon, sealed);
   });
 
-  test('survives kill -9 of its daemon, also with a hung HSM', async () => {
+  test('survives kill -9 of its daemon, even with a hung HSM', async () => {
     const daemon = await start();
     const sealed = await fill(daemon);
     for (const stopped of [false, true]) {
@@ -106,24 +107,27 @@ describe('a permanent home', () => {
     }
   });
 
-  test('ends a paused HSM after kill -9 of the daemon, which stays stopped', async () => {
-    const daemon = await start();
-    const [paused] = await daemon.allActive();
-    const id = paused?.id ?? '';
-    await callAdmin(daemon.home, 'HsmPause', { id });
-    await daemon.hsm(id, 'PAUSED');
-    await daemon.kill();
-    await daemon.up();
-    await eventually(
-      async () => (daemon.processes().includes(paused?.pid ?? 0) ? undefined : true),
-      'the paused process ends',
-    );
-    expect((await daemon.hsms())[0]).toMatchObject({ id, state: 'STOPPED', pid: null });
-    await callAdmin(daemon.home, 'HsmResume', { id });
-    await daemon.hsm(id);
-  });
+  test(
+    "kills a paused HSM's process after kill -9 " + 'of the daemon, and does not restart that HSM',
+    async () => {
+      const daemon = await start();
+      const [paused] = await daemon.allActive();
+      const id = paused?.id ?? '';
+      await callAdmin(daemon.home, 'HsmPause', { id });
+      await daemon.hsm(id, 'PAUSED');
+      await daemon.kill();
+      await daemon.up();
+      await eventually(
+        async () => (daemon.processes().includes(paused?.pid ?? 0) ? undefined : true),
+        'the paused process ends',
+      );
+      expect((await daemon.hsms())[0]).toMatchObject({ id, state: 'STOPPED', pid: null });
+      await callAdmin(daemon.home, 'HsmResume', { id });
+      await daemon.hsm(id);
+    },
+  );
 
-  test('keeps HSMs killed that the operator killed, also the last one', async () => {
+  test('does not restart HSMs that the operator killed, even the last one', async () => {
     const daemon = await start();
     const sealed = await fill(daemon);
     const ids = idsOf(await daemon.status());
@@ -182,7 +186,7 @@ describe('a permanent home', () => {
 describe('a passphrase', () => {
   const env = { KEYSPAN_PASSPHRASE: 'correct horse' };
 
-  test('is needed again, and must be right', async () => {
+  test('is required at the next start, and must be correct', async () => {
     const daemon = await start({ hsms: 1, env });
     const sealed = await fill(daemon);
     await daemon.down();
@@ -205,7 +209,7 @@ describe('one HSM', () => {
     await open(daemon, sealed);
   });
 
-  test('two HSMs do not', async () => {
+  test('is not enough to acknowledge a key in a cluster of two', async () => {
     const daemon = await start({ hsms: 2 });
     expect((await daemon.status()).cluster.keyAvailabilityCheck).toBe(true);
     const [one] = await daemon.allActive();
@@ -238,7 +242,7 @@ describe('an ephemeral home', () => {
     await open(daemon, sealed);
   });
 
-  test('is empty after kill -9, and ends processes that hang there', async () => {
+  test('is empty after kill -9, and kills the hung processes that were left in it', async () => {
     const daemon = await start({ ephemeral: true, hsms: 1 });
     const before = await daemon.status();
     await fill(daemon);
@@ -271,7 +275,10 @@ test('HSMs on consecutive ports of one address', async () => {
   await open(daemon, await fill(daemon));
 });
 
-/** Asks a starting daemon to stop. @returns the start's error; undefined if it was faster */
+/**
+ * Tells a starting daemon to stop.
+ * @returns the error of the start, or undefined if the start finished first
+ */
 async function cancelStart(): Promise<unknown> {
   const daemon = DaemonFixture.ofTest();
   const starting = daemon.up({ ephemeral: true, hsms: 3 }).then(

@@ -27,7 +27,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const Plaintext = Buffer.from('a plaintext');
 
-/** An installation whose HSMs hold the key `orders`, and one whose KMS uses it. */
+/** One installation whose HSMs hold the key `orders`, and another whose KMS uses that key. */
 let theirs: DaemonFixture;
 let ours: DaemonFixture;
 let credential: string;
@@ -85,7 +85,7 @@ const decrypted = async (CiphertextBlob: Uint8Array | undefined): Promise<string
 };
 
 describe('KMS of one installation', () => {
-  test('takes the file that the XKS proxy of another one makes', async () => {
+  test("accepts the credential file created by the other installation's XKS proxy", async () => {
     const made = JSON.parse(readFileSync(credential, 'utf8')) as Pick<
       CreateCustomKeyStoreRequest,
       'XksProxyUriPath' | 'XksProxyAuthenticationCredential'
@@ -106,21 +106,28 @@ describe('KMS of one installation', () => {
     }, 'the store is connected');
   });
 
-  test("encrypts with a key on the other one's HSMs, also when one of them is killed", async () => {
-    const wanted = { Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId, XksKeyId: 'orders' } as const;
-    ({ KeyId } = (await kms.send(new CreateKeyCommand(wanted))).KeyMetadata ?? {});
-    const blob = await encrypt();
-    expect(await decrypted(blob)).toBe('a plaintext');
-    const [first] = await theirs.hsms();
-    process.kill(first?.pid ?? expect.unreachable(), 'SIGKILL');
-    expect(await decrypted(blob)).toBe('a plaintext');
-    const own = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.KeyId;
-    const move = { CiphertextBlob: blob, DestinationKeyId: own };
-    const moved = await kms.send(new ReEncryptCommand(move));
-    expect(await decrypted(moved.CiphertextBlob)).toBe('a plaintext');
-  });
+  test(
+    "encrypts with a key on the other installation's " + 'HSMs, even when one of them is killed',
+    async () => {
+      const wanted = {
+        Origin: 'EXTERNAL_KEY_STORE',
+        CustomKeyStoreId,
+        XksKeyId: 'orders',
+      } as const;
+      ({ KeyId } = (await kms.send(new CreateKeyCommand(wanted))).KeyMetadata ?? {});
+      const blob = await encrypt();
+      expect(await decrypted(blob)).toBe('a plaintext');
+      const [first] = await theirs.hsms();
+      process.kill(first?.pid ?? expect.unreachable(), 'SIGKILL');
+      expect(await decrypted(blob)).toBe('a plaintext');
+      const own = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.KeyId;
+      const move = { CiphertextBlob: blob, DestinationKeyId: own };
+      const moved = await kms.send(new ReEncryptCommand(move));
+      expect(await decrypted(moved.CiphertextBlob)).toBe('a plaintext');
+    },
+  );
 
-  test('moves to an RSA key whatever that can encrypt', async () => {
+  test('re-encrypts to an RSA key any data that the RSA key can encrypt', async () => {
     const wanted = { KeySpec: 'RSA_2048', KeyUsage: 'ENCRYPT_DECRYPT' } as const;
     const { KeyMetadata } = await kms.send(new CreateKeyCommand(wanted));
     const rsa = { DestinationKeyId: KeyMetadata?.KeyId };
@@ -135,7 +142,7 @@ describe('KMS of one installation', () => {
     await expect(move(191)).rejects.toThrow('cannot encrypt data larger than 190 bytes');
   });
 
-  test('has a deleted key again after the restore of a snapshot', async () => {
+  test('gets a deleted key back when a snapshot is restored', async () => {
     const blob = await encrypt();
     const { id } = await callAdmin(ours.home, 'SnapshotTake');
     await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));
@@ -145,7 +152,7 @@ describe('KMS of one installation', () => {
     expect(await decrypted(blob)).toBe('a plaintext');
   });
 
-  test('is connected again after its restart', async () => {
+  test('reconnects after a restart', async () => {
     const blob = await encrypt();
     await ours.down();
     await ours.up({ hsms: 1, port: 0 });
@@ -189,7 +196,7 @@ describe('a setting', () => {
     await expect(opened(settings)).rejects.toThrow(message);
   });
 
-  test('that is right does not', async () => {
+  test('that is valid does not prevent the start', async () => {
     await opened({ keyStoreAddresses: ['127.0.0.1'], keyStoreCa: theirs.home.customerCa });
   });
 });

@@ -8,7 +8,7 @@ import { DaemonFixture } from '../support/daemon-fixture.js';
 import { P11Client } from '../support/p11-client.js';
 
 const isRoot = process.getuid?.() === 0;
-/** one that the daemon may give files to */
+/** a group that the daemon is allowed to assign files to */
 const group = isRoot ? 54_321 : (process.getgid?.() ?? 0);
 const STRANGER = 54_322;
 
@@ -18,7 +18,7 @@ const GREET = `
   socket.on('data', () => { console.log('lets in'); socket.destroy(); });
   socket.write(Buffer.of(0));`;
 
-/** What a program of somebody else finds at a socket. */
+/** Connects to a socket from another user's process, and returns the outcome. */
 function tried(socket: string, of: { readonly gid: number }): string {
   const options = { uid: STRANGER, gid: of.gid, cwd: '/', encoding: 'utf8' } as const;
   return spawnSync(process.execPath, ['-e', GREET, socket], options).stdout.trim();
@@ -44,7 +44,7 @@ test('a group can use the PKCS #11 socket, and nothing else', async () => {
       expect(tried(path, { gid: group })).toBe('EACCES');
     }
   }
-  // the address of before is good for the daemon's own user
+  // the original address still works for the daemon's own user
   expect(await (await P11Client.connect(home.pkcs11Socket)).slots()).toHaveLength(1);
   const [, found, address] = await diagnose(home, { P11_KIT_SERVER_ADDRESS: addressOf(socket) });
   expect(found?.what).toBe(`${socket} is accessible to you and group ${group}, and responds`);

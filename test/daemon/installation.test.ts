@@ -84,7 +84,7 @@ test('an older installation gets the missing root, and keeps the others', async 
   const key = KEYSPACE.authority('aws');
   await store.commit({ compares: [], writes: [{ op: 'delete', key }] });
   rmSync(home.manufacturerRoot);
-  // of an installation that was here before
+  // left over from an earlier installation in this home
   writeFileSync(home.awsRoot, 'stale');
   await start();
   const [aws, ...kept] = await certificates();
@@ -94,7 +94,7 @@ test('an older installation gets the missing root, and keeps the others', async 
   expect(read(home.manufacturerRoot)).toBe((await secrets.authority('manufacturer')).certificate);
 });
 
-test('an ephemeral home whose mark is being replaced is in use', async () => {
+test('an ephemeral home counts as in use while its marker file is being replaced', async () => {
   const root = temporaryDirectory();
   const config = await readConfig(['--home', root, '--ephemeral']);
   const { home } = config;

@@ -8,7 +8,7 @@ import { encodeValue } from '../../src/store/value.js';
 const DAY_MS = 86_400_000;
 const forwards = (days: number) => ({ byMs: days * DAY_MS, force: false });
 
-test('civil time moves for every daemon at once, and persists', async () => {
+test('the simulated clock moves for all daemons together, and persists', async () => {
   await using store = await MemoryStore.open();
   await using clock = await OperatorClock.open(store);
   await using another = await OperatorClock.open(store);
@@ -25,7 +25,7 @@ test('civil time moves for every daemon at once, and persists', async () => {
   expect(restarted.offsetMs).toBe(31 * DAY_MS);
 });
 
-test('it moves back only with force, and within the limits', async () => {
+test('the clock moves back only with force, and only within its limits', async () => {
   await using store = await MemoryStore.open();
   await using clock = await OperatorClock.open(store);
   await clock.advance(forwards(30));

@@ -6,7 +6,10 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { CloudHsmAccount, REGION } from '../support/cloudhsm-account.js';
 import { eventually } from '../support/daemon-fixture.js';
 
-/** KMS keys of Ireland are in a cluster that was made from a backup of the installation's own. */
+/**
+ * The KMS keys of Ireland are in a cluster that was created from a backup of the installation's own
+ * cluster.
+ */
 const IRELAND = 'eu-west-1';
 const OPTIONS = { cluster: true, hsms: 1, faults: true };
 const Message = Buffer.from('a message');
@@ -37,7 +40,7 @@ async function restart(regions: Record<string, string>): Promise<void> {
   await account.up(OPTIONS);
 }
 
-/** Works as the account's root in a region. */
+/** Runs `work` as the account's root user in a region. */
 async function within<T>(region: string, work: (kms: KMS) => Promise<T>): Promise<T> {
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
   const config: KMSClientConfig = { endpoint: account.url, region, credentials, maxAttempts: 1 };
@@ -58,7 +61,7 @@ async function replicated(input: object): Promise<string> {
   });
 }
 
-/** While no HSM of the installation's own cluster serves. */
+/** Runs `work` while no HSM of the installation's own cluster is active. */
 async function withoutOwnHsm(work: () => Promise<void>): Promise<void> {
   const { daemon } = account;
   const [{ id } = expect.unreachable()] = await daemon.hsms();
@@ -72,7 +75,7 @@ async function withoutOwnHsm(work: () => Promise<void>): Promise<void> {
   }
 }
 
-test('its HSMs alone do what the key of another region does', async () => {
+test("a region's own HSMs are enough to use the replica of another region's key", async () => {
   const SIGNING = {
     ECC_NIST_P256: 'ECDSA_SHA_256',
     RSA_2048: 'RSASSA_PKCS1_V1_5_SHA_256',
@@ -115,14 +118,14 @@ test('its HSMs alone do what the key of another region does', async () => {
         const hash = SigningAlgorithm === 'ED25519_SHA_512' ? null : 'sha256';
         expect(verify(hash, Message, key, Signature)).toBe(true);
       }
-      // and its other keys are there as well
+      // the region's other keys are on those HSMs as well
       const { KeyMetadata } = await kms.createKey({});
       await kms.encrypt({ KeyId: KeyMetadata?.KeyId, Plaintext });
     });
   });
 });
 
-test('its HSMs have the material of a seeded replica', async () => {
+test("a region's HSMs have the material of a seeded replica", async () => {
   const { daemon } = account;
   const id = `mrk-${'5'.repeat(32)}`;
   const material = Buffer.alloc(32, 'seeded').toString('base64');
@@ -155,7 +158,7 @@ test('a snapshot has the keys of both clusters', async () => {
   }
 });
 
-test('a replication that was killed over its copies can be repeated', async () => {
+test('a replication that was killed while copying can be repeated', async () => {
   const { daemon } = account;
   const KeyId = await within(REGION, async (kms) => {
     const { KeyMetadata } = await kms.createKey({ MultiRegion: true });
@@ -185,7 +188,7 @@ test('the cluster keeps its last HSM', async () => {
   });
 });
 
-test('a cluster of another family, or none, stops the start', async () => {
+test('the daemon does not start with an unrelated or nonexistent cluster', async () => {
   const { ClusterId: other = '' } = await account.create();
   const { id: own } = (await account.daemon.status()).cluster;
   const related = `was not made from a backup of the installation's cluster ${own}`;

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { keyspan, type Outcome } from '../support/command.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 
-/** Two homes with one seed, as two runs of a pipeline have them. */
+/** Two homes that share one seed file, like two runs of a CI pipeline. */
 const ID = '1234abcd-12ab-34cd-56ef-1234567890ab';
 const MATERIAL = randomBytes(32);
 const OLDER = randomBytes(32);
@@ -55,7 +55,7 @@ const up = (seed: string): Promise<Outcome> =>
 const failure = ({ stderr }: Outcome): unknown =>
   JSON.parse(stderr.trimEnd().split('\n').at(-1) ?? '') as unknown;
 
-test('a ciphertext of one home decrypts in another', async () => {
+test('a ciphertext from one home can be decrypted in another', async () => {
   const [here, there] = [await one.client(), await other.client()];
   const Plaintext = Buffer.from('a letter');
   const { CiphertextBlob, KeyId } = await here.kms.encrypt({ KeyId: 'alias/letters', Plaintext });
@@ -76,7 +76,7 @@ test('a seeded user can use its access key and grant', async () => {
   bob.destroy();
 });
 
-test('a running daemon applies what is new, and reports the number', async () => {
+test('a running daemon applies what is new, and reports the counts', async () => {
   const id = '1234abcd-12ab-34cd-56ef-1234567890ac';
   const keys = [{ id: ID, material: MATERIAL.toString('hex') }, { id }];
   const outcome = await up(written('more.json', { keys }));
@@ -123,7 +123,7 @@ describe('an invalid seed is refused with the location', () => {
   });
 });
 
-test('secrets of a seed are in no file of the home', () => {
+test("no file in the home contains the seed's secrets", () => {
   const files = [one, other].flatMap(({ home }) =>
     readdirSync(home.root, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())

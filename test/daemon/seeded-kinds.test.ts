@@ -17,7 +17,7 @@ import { DaemonFixture } from '../support/daemon-fixture.js';
 import { kmsClient } from '../support/kms-client.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
-/** Two homes with one seed, which has keys of every kind but the symmetric one. */
+/** Two homes that share one seed, which has keys of every kind except symmetric encryption keys. */
 const rsa = (modulusLength: number): KeyObject => rsaPair(modulusLength).privateKey;
 const ec = (namedCurve: string): KeyObject => generateKeyPairSync('ec', { namedCurve }).privateKey;
 
@@ -41,7 +41,7 @@ const DECRYPTER = rsa(2_048);
 const AGREER = ec('P-256');
 
 let number = 0;
-/** A key of the seed, whose alias is its spec and usage. */
+/** Builds a key for the seed, with an alias formed from its spec and usage. */
 function seeded(keySpec: string, keyUsage: string, key: KeyObject | Buffer): object {
   number += 1;
   const id = `00000000-0000-4000-8000-${String(number).padStart(12, '0')}`;
@@ -101,7 +101,7 @@ describe('a seeded key', () => {
     expect(Buffer.from(Mac)).toEqual(createHmac(hash, key).update(Message).digest());
   });
 
-  test('of RSA opens what was encrypted under its public key', async () => {
+  test('for RSA decrypts what was encrypted under its public key', async () => {
     const key = { key: createPublicKey(DECRYPTER), oaepHash: 'sha256' };
     const { Plaintext } = await one.decrypt({
       KeyId: 'alias/RSA_2048/ENCRYPT_DECRYPT',
@@ -111,7 +111,7 @@ describe('a seeded key', () => {
     expect(Buffer.from(Plaintext)).toEqual(Message);
   });
 
-  test('agrees on the secret of its material', async () => {
+  test('derives the shared secret that its material determines', async () => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const { SharedSecret } = await one.deriveSharedSecret({
       KeyId: 'alias/ECC_NIST_P256/KEY_AGREEMENT',
@@ -123,7 +123,7 @@ describe('a seeded key', () => {
   });
 });
 
-test('a multi-Region key verifies in each region what one signed', async () => {
+test('a multi-Region key verifies in one region what it signed in another', async () => {
   const [here, there] = fixtures as [DaemonFixture, DaemonFixture];
   const request = {
     KeyId: 'alias/everywhere',
@@ -155,7 +155,7 @@ test('a repeated seed finds its keys, and refuses other material under their ids
   });
 });
 
-test('no file of a home has the material of its seed', () => {
+test('no file in a home contains the key material of its seed', () => {
   const [{ home }] = fixtures as [DaemonFixture];
   const secrets = [
     ...MACS.map(([, , key]): Buffer => key),

@@ -15,7 +15,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const page = readFileSync(packageFile('docs/configuration.md'), 'utf8');
 
-/** Cells of each setting's row: default, values, option or variable, meaning. */
+/** The cells of each setting's row: default, values, option or variable, and meaning. */
 const rows = new Map(
   [...page.matchAll(/^\| `([\w.]+)` \| (.+) \|$/gm)].map(([, name = '', cells = '']) => [
     name,
@@ -23,7 +23,7 @@ const rows = new Map(
   ]),
 );
 
-/** Options between the daemon and the program that starts it. */
+/** Internal options that pass between the daemon and the program that starts it. */
 const INTERNAL_OPTIONS: readonly string[] = ['lifeline-fd', 'ready-fd', 'start-timeout'];
 
 const { kms: _, ...topLevel } = SETTINGS;
@@ -53,7 +53,7 @@ test.each(settings)('the option or variable of %s', (name) => {
   expect(rows.get(name)?.[2]).toBe(variable === undefined ? given : `\`${variable}\``);
 });
 
-test('the page has every option of a start', () => {
+test('the page lists every startup option', () => {
   const wanted = Object.keys(OPTIONS).filter((name) => !INTERNAL_OPTIONS.includes(name));
   expect(wanted.filter((name) => !page.includes(`\`--${name}\``))).toEqual([]);
 });

@@ -25,7 +25,7 @@ afterAll(async () => {
   await scene?.[Symbol.asyncDispose]();
 });
 
-// an HSM that was killed at the end of a test is back
+// wait until any HSM that the previous test killed is back
 beforeEach(async () => {
   await isSettled(scene);
   await noneIsHalf();
@@ -40,7 +40,7 @@ const newest = (): Promise<BackupStatus> =>
     return backup?.state === 'READY' ? backup : undefined;
   }, 'a backup that is ready');
 
-/** Each backup has its file, and no file is left of another. */
+/** Waits until every backup is ready and has its file, and no other file is left. */
 async function noneIsHalf(): Promise<void> {
   await eventually(async () => {
     const backups = await listed();
@@ -51,11 +51,11 @@ async function noneIsHalf(): Promise<void> {
   }, 'a file for each backup, and each ready');
 }
 
-/** A join is followed by a backup; the HSM leaves again. */
+/** Adds an HSM, which triggers a backup, and then removes the HSM again. */
 async function joined(during: (join: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
   const before = (await scene.daemon.hsms()).map(({ id }) => id);
   await during(() => operate(scene, 'HsmAdd'));
-  // a backup of its own time may have come to the step first: who got no answer asks again
+  // a scheduled backup may have reached the step first; if the request was lost that way, repeat it
   if ((await scene.daemon.hsms()).length === before.length) await operate(scene, 'HsmAdd');
   await isWhole(scene);
   await noneIsHalf();
@@ -64,7 +64,7 @@ async function joined(during: (join: () => Promise<unknown>) => Promise<unknown>
   for (const { id } of more) await operate(scene, 'HsmRemove', { id });
 }
 
-describe('a backup is whole or not there', () => {
+describe('a backup is either complete or absent', () => {
   test.each(['backup.begun', 'backup.written'] as const)(
     'when the daemon is killed at %s',
     async (step) => {
@@ -77,7 +77,7 @@ describe('a backup is whole or not there', () => {
     ['backup', 'after'],
     ['backup-keys', 'before'],
     ['backup-keys', 'after'],
-  ] as const)('when the HSM that gives it is killed at %s, %s that', async (operation, when) => {
+  ] as const)('when the source HSM is killed at %s, %s the operation', async (operation, when) => {
     const count = (await listed()).length;
     const hsm = (await scene.daemon.hsms())[0]?.id ?? '';
     await joined(async (join) => {
@@ -87,7 +87,7 @@ describe('a backup is whole or not there', () => {
         const { faults } = await operate(scene, 'FaultList');
         return faults.length === 0 ? true : undefined;
       }, 'the fault has struck');
-      // another HSM gives what this one did not
+      // another HSM provides what the killed one did not
       await eventually(
         async () => ((await listed()).length > count ? true : undefined),
         'a backup',
@@ -98,7 +98,7 @@ describe('a backup is whole or not there', () => {
   });
 });
 
-describe('the last HSM of a cluster goes whole, and what it held comes back', () => {
+describe("a cluster's last HSM is deleted atomically, and its keys can be restored", () => {
   const client = async (): Promise<sdk.CloudHSMV2Client> =>
     new sdk.CloudHSMV2Client({
       endpoint: (await scene.daemon.status()).endpoints.aws,
@@ -146,21 +146,25 @@ describe('the last HSM of a cluster goes whole, and what it held comes back', ()
     'member.erased',
   ] as const)('when the daemon is killed at %s', async (step) => {
     await killDaemonAt(scene, step, deleteLast);
-    // a backup of its own time may have come to the step first: who got no answer asks again
+    // a scheduled backup may have reached the step first; if the request was lost that way, repeat
+    // it
     const [hsm] = (await clusterNow()).Hsms ?? [];
     if (hsm && hsm.State !== 'DELETE_IN_PROGRESS') await deleteLast();
     await createAgain();
   });
 
-  test.each(['backup', 'backup-keys'] as const)('when it is killed at %s', async (operation) => {
-    const [hsm] = await scene.daemon.hsms();
-    await armHsm(scene, { hsm: hsm?.id ?? '', operation, when: 'before' });
-    await deleteLast();
-    await createAgain();
-  });
+  test.each(['backup', 'backup-keys'] as const)(
+    'when the HSM is killed at %s',
+    async (operation) => {
+      const [hsm] = await scene.daemon.hsms();
+      await armHsm(scene, { hsm: hsm?.id ?? '', operation, when: 'before' });
+      await deleteLast();
+      await createAgain();
+    },
+  );
 
   test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'] as const)(
-    'when the daemon is killed at %s of its return',
+    'when the daemon is killed at %s while a new HSM is restored',
     async (step) => {
       await deleteLast();
       await killDaemonAt(scene, step, createAgain);

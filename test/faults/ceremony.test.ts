@@ -8,11 +8,11 @@ import { useDefaultPasswordCost } from '../support/password-cost.js';
 
 useDefaultPasswordCost();
 
-/** How often the daemon is killed at each step: more where there is time. */
+/** How many times the daemon is killed at each step. Raise it for longer runs. */
 const ROUNDS = Number(process.env['CEREMONY_ROUNDS'] ?? 1);
 const AFTER_MS_MAX = 60;
 
-/** Each test has a cluster of its own in it, and deletes that. */
+/** Each test creates its own cluster in this account, and deletes it afterwards. */
 let account: CloudHsmAccount;
 beforeAll(async () => {
   account = await CloudHsmAccount.open();
@@ -30,7 +30,10 @@ async function deletionsEnd(id: string): Promise<void> {
   }, 'what was deleted is gone');
 }
 
-/** From here the documented commands lead to an active cluster of two HSMs, less the first. */
+/**
+ * Follows the documented commands from the cluster's current state to an active cluster with two
+ * HSMs, and then deletes the first HSM.
+ */
 async function goOn(id: string): Promise<void> {
   const { State, Hsms = [] } = await account.cluster(id);
   if (State === 'UNINITIALIZED' && Hsms.length === 0) await account.createHsm(id);
@@ -53,7 +56,7 @@ async function goOn(id: string): Promise<void> {
   );
 }
 
-/** What an operator asks for, in its order. */
+/** The operator's requests, in order. */
 const STEPS: Record<string, (id: string) => Promise<unknown>> = {
   'CreateHsm, the first': (id) => account.createHsm(id),
   InitializeCluster: (id) => account.initialize(id),
@@ -67,14 +70,14 @@ const STEPS: Record<string, (id: string) => Promise<unknown>> = {
   },
 };
 
-/** The last in the list, of so many. */
+/** Waits for `count` active HSMs, and deletes the last one. */
 async function deleteLast(id: string, count: number): Promise<void> {
   const hsms = await account.active(id, count);
   await account.deleteHsm(id, { HsmId: hsms.at(-1)?.HsmId });
 }
 const NAMES = Object.keys(STEPS);
 
-/** A cluster that was led through the steps before this one. */
+/** Creates a cluster and takes it through all steps before the named one. */
 async function clusterBefore(name: string): Promise<string> {
   const { ClusterId: id = '' } = await account.create();
   for (const before of NAMES.slice(0, NAMES.indexOf(name))) await STEPS[before]?.(id);
@@ -88,7 +91,7 @@ async function remove(id: string): Promise<void> {
   await account.delete(id);
 }
 
-describe('the ceremony goes on', () => {
+describe('the ceremony can be completed', () => {
   test.each(NAMES)(
     'when the daemon is killed at %s',
     async (name) => {
@@ -113,7 +116,7 @@ describe('the ceremony goes on', () => {
     'when its HSM is killed at %s',
     async (name) => {
       const id = await clusterBefore(name);
-      // the last in the list could be one that an earlier step deleted, and ends by itself
+      // the last HSM in the list could be one that an earlier step deleted, which exits on its own
       await deletionsEnd(id);
       const pidOf = async (): Promise<number | undefined> =>
         (await statusOf(id))?.hsms.at(-1)?.pid ?? undefined;

@@ -24,7 +24,10 @@ const listed = (username: string): Promise<ListedUser | undefined> =>
     return list && { user: list.users.find((one) => one.username === username) };
   }, 'a list of users').then((found) => found.user);
 
-/** An HSM that seems to hang on a busy machine says nothing of the user: it is asked again. */
+/**
+ * Retries until the login is accepted or refused, because an HSM that seems to hang on a busy
+ * machine says nothing about the user.
+ */
 const logsIn = (username: string, password: string): Promise<boolean> =>
   eventually(async () => {
     try {
@@ -36,7 +39,7 @@ const logsIn = (username: string, password: string): Promise<boolean> =>
     }
   }, `an answer to ${username}`);
 
-/** What an HSM knows, when it is the only one that can be asked. */
+/** Runs `work` with all other HSMs stopped, to check what this HSM knows. */
 async function alone(hsm: string, work: () => Promise<void>): Promise<void> {
   const others = (await scene.daemon.allActive()).filter(({ id }) => id !== hsm);
   for (const { id } of others) await operate(scene, 'HsmStop', { id });
@@ -49,7 +52,7 @@ async function alone(hsm: string, work: () => Promise<void>): Promise<void> {
   }
 }
 
-/** Three users: one is deleted, one gets another password, one is made. */
+/** Each test uses three users: one is deleted, one gets a new password, and one is created. */
 async function prepare(name: string): Promise<void> {
   await admin.create(`${name}_old`);
   await admin.create(`${name}_known`);
@@ -70,11 +73,11 @@ async function isChanged(name: string): Promise<void> {
   expect(await logsIn(`${name}_new`, OLD)).toBe(true);
 }
 
-test('an HSM that crashes has what changes of users before it serves again', async () => {
+test('an HSM that crashed receives user changes before it handles requests again', async () => {
   await prepare('crashed');
   const [hsm] = await scene.daemon.allActive();
   if (!hsm) return expect.unreachable();
-  // slow to come back
+  // delay the HSM's return
   const action = { do: 'delay', ms: 3_000 };
   const rule = { operation: 'rise.entered', when: 'after', nth: 1, times: 1, action };
   await operate(scene, 'FaultAdd', { hsm: 'daemon', rule });
@@ -89,7 +92,7 @@ test('an HSM that crashes has what changes of users before it serves again', asy
 });
 
 test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'])(
-  'an HSM that joins has what changes of users at %s',
+  'a joining HSM receives user changes that happen at %s',
   async (step) => {
     const name = step.replaceAll(/[.-]/g, '_');
     await prepare(name);
@@ -105,7 +108,7 @@ test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'])(
   },
 );
 
-test('an HSM that stands still has what changes of users before it serves again', async () => {
+test('an HSM that hung receives user changes before it handles requests again', async () => {
   await prepare('still');
   const [, hsm] = await scene.daemon.allActive();
   if (!hsm) return expect.unreachable();
@@ -116,7 +119,7 @@ test('an HSM that stands still has what changes of users before it serves again'
   await alone(hsm.id, () => isChanged('still'));
 });
 
-test('an HSM that dies of a change is named, and does not let the user in', async () => {
+test('an HSM that dies during a change is reported, and does not let the user in', async () => {
   await admin.create('dying');
   const [, hsm] = await scene.daemon.allActive();
   if (!hsm) return expect.unreachable();
@@ -132,7 +135,7 @@ test('an HSM that dies of a change is named, and does not let the user in', asyn
   await alone(hsm.id, async () => expect(await logsIn('dying', NEW)).toBe(true));
 });
 
-test('an HSM that its operator stopped is named, and does not let the user in', async () => {
+test('an HSM that the operator stopped is reported, and does not let the user in', async () => {
   await admin.create('stopped');
   const { id } = await scene.hsm(2);
   await operate(scene, 'HsmStop', { id });
@@ -148,13 +151,13 @@ test('an HSM that its operator stopped is named, and does not let the user in', 
 });
 
 test.each(['users.changed', 'users.kept', 'users.spread'] as const)(
-  'a daemon killed at %s of a deletion has it everywhere after the same command',
+  'repeating the command completes a deletion after the daemon was killed at %s',
   async (step) => {
     const name = step.replace('.', '_');
     await admin.create(name);
     await killDaemonAt(scene, step, () => admin.delete(name));
     await scene.daemon.allActive();
-    // on a busy machine an HSM may not serve at once
+    // on a busy machine an HSM may not be available immediately
     await eventually(
       () =>
         admin.logIn().then(
@@ -163,7 +166,7 @@ test.each(['users.changed', 'users.kept', 'users.spread'] as const)(
         ),
       'a login',
     );
-    // no HSM that made it has such a user any more
+    // HSMs that already applied the deletion no longer have the user
     await admin
       .delete(name)
       .catch((error: unknown) => expect(error).toMatchObject({ code: 'HsmUserNotFound' }));

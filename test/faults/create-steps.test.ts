@@ -24,7 +24,7 @@ async function through(id: string, others: readonly HsmStatus[] = []): Promise<K
   });
 }
 
-describe('a create succeeds and is on every HSM', () => {
+describe('a create succeeds and the key is on every HSM', () => {
   const cases = [0, 1, 2].flatMap((at) => MOMENTS.map((when) => ({ at, when })));
 
   test.each(cases)('when HSM $at is killed $when its insert', async ({ at, when }) => {
@@ -41,25 +41,28 @@ describe('a create succeeds and is on every HSM', () => {
     await haveStruck(scene);
   });
 
-  // its own ENI goes with it: who came that way may have to come again by another
+  // the creating HSM's ENI goes down with it, so its clients may have to retry through another ENI
   const makers = (['generate', 'insert'] as const).flatMap((operation) =>
     MOMENTS.map((when) => ({ operation, when })),
   );
-  test.each(makers)('when its maker is killed $when $operation', async ({ operation, when }) => {
-    const hsms = await scene.daemon.allActive();
-    const maker = hsms[1] ?? expect.unreachable();
-    await armHsm(scene, { hsm: maker.id, operation, when });
-    await untilStruck(scene, async () => {
-      await using client = await through(maker.id, hsms);
-      await scene.keep(client);
-    });
-    await isBack(scene, maker);
-    await isWhole(scene);
-  });
+  test.each(makers)(
+    'when the creating HSM is killed $when $operation',
+    async ({ operation, when }) => {
+      const hsms = await scene.daemon.allActive();
+      const maker = hsms[1] ?? expect.unreachable();
+      await armHsm(scene, { hsm: maker.id, operation, when });
+      await untilStruck(scene, async () => {
+        await using client = await through(maker.id, hsms);
+        await scene.keep(client);
+      });
+      await isBack(scene, maker);
+      await isWhole(scene);
+    },
+  );
 });
 
-describe('an HSM that was away has every key', () => {
-  /** Keys are made without an HSM, and a fault waits for its return. */
+describe('an HSM that was down gets every key', () => {
+  /** Creates keys while an HSM is down, and arms a fault for its return. */
   async function comesBack(arm: (away: HsmStatus, others: HsmStatus[]) => Promise<void>) {
     const [first, ...others] = await scene.daemon.allActive();
     const away = first ?? expect.unreachable();
@@ -81,7 +84,7 @@ describe('an HSM that was away has every key', () => {
     await haveStruck(scene);
   });
 
-  test.each(MOMENTS)('when who gives them is killed %s extract', async (when) => {
+  test.each(MOMENTS)('when the source HSM is killed %s extract', async (when) => {
     let giver: HsmStatus | undefined;
     await comesBack(async (_, others) => {
       giver = others[0] ?? expect.unreachable();
@@ -93,7 +96,7 @@ describe('an HSM that was away has every key', () => {
   });
 });
 
-describe('a create that was not acknowledged is nowhere', () => {
+describe('a create that was not acknowledged leaves no key behind', () => {
   const liveKeys = async (): Promise<number> => (await operate(scene, 'ClusterCheck')).live;
 
   async function fail(): Promise<unknown> {
@@ -116,7 +119,7 @@ describe('a create that was not acknowledged is nowhere', () => {
     },
   );
 
-  /** Two of three HSMs do not take the key. */
+  /** Makes two of the three HSMs fail to store the key. */
   async function failTwo(): Promise<void> {
     const action = { do: 'error', ckr: 'CKR_DEVICE_MEMORY' } as const;
     for (const { id } of (await scene.daemon.allActive()).slice(1)) {
@@ -124,7 +127,7 @@ describe('a create that was not acknowledged is nowhere', () => {
     }
   }
 
-  test('when two of three HSMs do not take it', async () => {
+  test('when two of three HSMs fail to store the key', async () => {
     const before = await liveKeys();
     await failTwo();
     await fail();
@@ -133,7 +136,7 @@ describe('a create that was not acknowledged is nowhere', () => {
     await haveStruck(scene);
   });
 
-  test('when the daemon is killed while it is given up', async () => {
+  test('when the daemon is killed while the key is being abandoned', async () => {
     const before = await liveKeys();
     await failTwo();
     await killDaemonAt(scene, 'bury.discarded', fail);

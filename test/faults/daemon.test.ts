@@ -5,9 +5,9 @@ import { pause } from '../../src/core/deadline.js';
 import { DaemonFixture, eventually, signal } from '../support/daemon-fixture.js';
 import { FaultScene, PLAINTEXT } from '../support/fault-scene.js';
 
-/** How often the daemon is killed: more where there is time. */
+/** How many times the daemon is killed. Raise it for longer runs. */
 const ROUNDS = Number(process.env['FAULT_ROUNDS'] ?? 20);
-/** a kill comes after so many acknowledgements at most, and some time after the last */
+/** each kill comes after at most this many acknowledged keys, plus a short random delay */
 const ACKNOWLEDGED_MAX = 12;
 const AFTER_MS_MAX = 40;
 const KEYS = 5;
@@ -25,7 +25,7 @@ afterAll(async () => {
   await scene?.[Symbol.asyncDispose]();
 });
 
-/** Makes and uses keys until the daemon is gone; what it was told is noted, and nothing else. */
+/** Creates and uses keys until the daemon is gone. Records only what the daemon acknowledged. */
 async function work(client: KeyspanClient): Promise<void> {
   const options = { retries: false };
   try {
@@ -37,11 +37,11 @@ async function work(client: KeyspanClient): Promise<void> {
       scene.kept.push({ KeyId, CiphertextBlob });
     }
   } catch {
-    // killed: what was not answered may have happened or not
+    // the daemon was killed: an unanswered request may or may not have taken effect
   }
 }
 
-/** What was acknowledged and not used can be used. */
+/** Checks that the keys that were acknowledged but not yet used can be used. */
 async function useFresh(): Promise<void> {
   await using client = await daemon.client();
   const unused = fresh.splice(0).filter((id) => !scene.kept.some(({ KeyId }) => KeyId === id));
@@ -53,7 +53,7 @@ async function useFresh(): Promise<void> {
 
 const listed = (pids: readonly number[]): string => [...pids].sort((a, b) => a - b).join(', ');
 
-/** No process but those of the HSMs. */
+/** Checks that no process is running except those of the current HSMs. */
 async function noOrphan(): Promise<void> {
   const pids = listed((await daemon.allActive()).map(({ pid }) => pid ?? 0));
   await eventually(
@@ -62,12 +62,15 @@ async function noOrphan(): Promise<void> {
   );
 }
 
-/** Nothing is unfinished, nothing buried waits, and no copy is where none belongs. */
+/**
+ * Checks that no create is unfinished, no deleted key is waiting to be destroyed, and no HSM has a
+ * stray copy.
+ */
 async function inOrder(): Promise<void> {
   await daemon.allActive();
   const check = await eventually(async () => {
     const now = await scene.repaired();
-    // one that is busy elsewhere for a moment says nothing, which is not nothing that it holds
+    // an HSM that is briefly too busy to respond must not be counted as holding no keys
     const isWhole = now.hsms.every(({ answered }) => answered);
     return now.clean && isWhole && now.intents === 0 ? now : undefined;
   }, 'a clean check');
@@ -75,14 +78,17 @@ async function inOrder(): Promise<void> {
   const [held = 0] = check.hsms.map((hsm) => hsm.held);
   expect(check.hsms.map((hsm) => hsm.held)).toEqual([held, held, held]);
   expect(check.live).toBe(held);
-  // the keys that it was making carry stamps of commits that never came
+  // the keys that were being created carry watermarks of commits that never happened
   expect((await daemon.status()).cluster.storeBehind).not.toBe(true);
 }
 
-/** Some keys later, and at any point of the making of the next: also on a slow machine. */
+/**
+ * Waits for a random number of keys and then a random moment in the next create, which also works
+ * on a slow machine.
+ */
 async function anInstant(): Promise<void> {
   const enough = fresh.length + Math.floor(Math.random() * (ACKNOWLEDGED_MAX + 1));
-  // looked at often: every key beyond these is read again in each later round
+  // poll frequently, because every extra key is read again in each later round
   await expect.poll(() => fresh.length, { interval: 5 }).toBeGreaterThanOrEqual(enough);
   await pause(Math.random() * AFTER_MS_MAX);
 }
@@ -101,20 +107,20 @@ describe('the daemon is killed under load', () => {
       await useFresh();
       await inOrder();
       await noOrphan();
-      // each round looks at what is new; the end at everything
+      // each round checks only the new keys; all keys are checked at the end
       await scene.opensEverywhere(scene.kept.slice(seen));
       seen = scene.kept.length;
     }
-    // the load made keys beside those of the beginning
+    // the load created keys in addition to the initial ones
     expect(scene.kept.length).toBeGreaterThan(KEYS);
     await scene.allIsWell();
   });
 
-  test('while one of its HSMs stands still', async () => {
+  test('while one of its HSMs hangs', async () => {
     const stopped = await scene.hsm(1);
     signal(stopped.pid, 'SIGSTOP');
     await daemon.kill();
-    // who stands still cannot notice that the daemon is gone
+    // a stopped process cannot notice that the daemon is gone
     await eventually(
       async () => (daemon.processes().join() === String(stopped.pid) ? true : undefined),
       'the others have ended',
@@ -126,13 +132,13 @@ describe('the daemon is killed under load', () => {
     await scene.allIsWell();
   });
 
-  test('while one of its HSMs is paused by its operator', async () => {
+  test('while one of its HSMs is paused by the operator', async () => {
     const { id, pid } = await scene.hsm(2);
     await callAdmin(daemon.home, 'HsmPause', { id });
     await daemon.hsm(id, 'PAUSED');
     await daemon.kill();
     await daemon.up();
-    // it is not to run; what is left of it must not own the token
+    // the HSM must stay paused, but its old process must not keep the token
     await eventually(
       async () => (daemon.processes().includes(pid ?? 0) ? undefined : true),
       'its old process is gone',
@@ -143,7 +149,7 @@ describe('the daemon is killed under load', () => {
   });
 });
 
-test('a second daemon on the home is refused, and the first goes on', async () => {
+test('a second daemon on the same home is refused, and the first keeps working', async () => {
   const second = DaemonFixture.on(daemon.home);
   const pids = listed(daemon.processes());
   await expect(second.up()).rejects.toMatchObject({ code: 'StoreInUse' });

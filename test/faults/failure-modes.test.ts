@@ -3,10 +3,13 @@ import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 
 const page = readFileSync(packageFile('docs/failure-modes.md'), 'utf8');
-/** The faults of the page: the first cell of each row. */
+/** The faults that the page lists: the first cell of each row. */
 const faults = [...page.matchAll(/^\| (?!fault \|)(.+?) \|/gm)].map(([, fault = '']) => fault);
 
-/** The tests that show what the page says of a fault: their titles, by file below `test`. */
+/**
+ * For each fault, the titles of the tests that verify what the page says, grouped by file below
+ * `test`.
+ */
 const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'it dies (`kill -9`, a crash, `hsm crash`)': {
     'faults/one-hsm': ['while HSM %i is killed', 'while one crashes by order'],
@@ -244,7 +247,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   },
 };
 
-test('the page has rows, each with the tests that show it', () => {
+test('the page has rows, and each has tests that verify it', () => {
   expect(faults.length).toBeGreaterThan(25);
   expect(faults).toEqual(Object.keys(SHOWN_BY));
 });
@@ -260,13 +263,13 @@ test.each(shown)('$fault: $title', ({ path, title }) => {
   expect(readFileSync(packageFile(path), 'utf8')).toMatch(titled(title));
 });
 
-/** The title as it stands in `test('…'` or `test.each(…)('…'`. */
+/** Builds a pattern for the title as it appears in `test('…'` or `test.each(…)('…'`. */
 function titled(title: string): RegExp {
   const text = title.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`);
   return new RegExp(`['\`} ]${text}['\`]`);
 }
 
-test('every file of faults shows a row of the page', () => {
+test('every file in test/faults verifies a row of the page', () => {
   const named = shown.map(({ path }) => path);
   const here = readdirSync(packageFile('test/faults')).filter((name) => name.endsWith('.test.ts'));
   for (const name of here) {

@@ -18,8 +18,8 @@ const UNKNOWN = {
 };
 
 /**
- * A key with a grant, and more materials and aliases than one commit removes, and what its first
- * material sealed.
+ * Creates a key with a grant, and with more materials and aliases than one commit can remove. Also
+ * returns a ciphertext from its first material.
  */
 async function largeKey(): Promise<Kept & { readonly Arn: string }> {
   await using client = await scene.daemon.client();
@@ -39,7 +39,7 @@ async function schedule(KeyId: string, PendingWindowInDays: number): Promise<voi
   await client.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays });
 }
 
-/** The key is not there for anybody, nor is any alias of it; the others work. */
+/** Checks that the key and all its aliases are gone, and that the other keys still work. */
 async function isDead({ KeyId, Arn, CiphertextBlob }: Kept & { Arn: string }): Promise<void> {
   await using client = await scene.daemon.client();
   const gone = { code: 'NotFoundException', message: `Key '${Arn}' does not exist` };
@@ -53,8 +53,8 @@ async function isDead({ KeyId, Arn, CiphertextBlob }: Kept & { Arn: string }): P
   }, 'its aliases are gone');
 }
 
-describe("a key's day comes", () => {
-  test('while an HSM is away, and its copies go from every token', async () => {
+describe("a key's waiting period ends", () => {
+  test('while an HSM is down, and its copies are removed from every token', async () => {
     const { daemon } = scene;
     const { cluster } = await daemon.status();
     const ids = cluster.hsms.map(({ id }) => id);
@@ -77,7 +77,7 @@ describe("a key's day comes", () => {
       const held = (await daemon.hsms()).filter(({ id }) => id !== away);
       return held.every(({ keys }) => keys === others.length + 1) ? true : undefined;
     }, 'the HSMs that are there destroyed it');
-    // what is away has all of it still
+    // the stopped HSM still has all of the key's materials
     const [first, second, third] = await listed();
     expect([first, third]).toEqual([others, others]);
     expect(second).toHaveLength(others.length + 26);
@@ -91,7 +91,7 @@ describe("a key's day comes", () => {
   });
 });
 
-describe('a key is removed whole when the daemon is killed', () => {
+describe('a key is removed completely when the daemon is killed', () => {
   const steps: StepName[] = ['removal.begun', 'removal.portion', 'removal.done'];
   test.each(steps)('at %s', async (step) => {
     const key = await largeKey();
@@ -103,7 +103,7 @@ describe('a key is removed whole when the daemon is killed', () => {
   });
 });
 
-test('a store that is an older copy removes no key before its adoption', async () => {
+test('an older copy of the store removes no key until it is adopted', async () => {
   const { daemon } = scene;
   const key = await largeKey();
   await schedule(key.KeyId, 7);
@@ -118,7 +118,7 @@ test('a store that is an older copy removes no key before its adoption', async (
   cpSync(daemon.home.store, copy, { recursive: true, preserveTimestamps: true });
   await daemon.up(scene.options);
   await daemon.allActive();
-  // what the copy does not know: the deletion was cancelled
+  // the copy does not know that the deletion was cancelled
   await using client = await daemon.client();
   await client.call('CancelKeyDeletion', { KeyId: key.KeyId });
   await scene.keep(client);

@@ -32,7 +32,7 @@ interface Import {
   readonly EncryptedKeyMaterial: Uint8Array;
 }
 
-/** What imports some material into a key. */
+/** Builds the request that imports `material` into a key. */
 async function wrapped(KeyId: string, material: Uint8Array): Promise<Import> {
   const parameters = await call('GetParametersForImport', { KeyId, ...WRAPPING });
   const { PublicKey, ImportToken } = parameters as Import & { PublicKey: Uint8Array };
@@ -44,7 +44,7 @@ interface Described {
   readonly KeyMetadata: { KeyId: string; KeyState: string; CreationDate: number };
 }
 
-/** A key without material, and what imports some into it. */
+/** Creates a key without material, and returns the request that imports material into it. */
 async function emptyKey(material = randomBytes(32)): Promise<Import> {
   const { KeyMetadata } = (await call('CreateKey', { Origin: 'EXTERNAL' })) as Described;
   return await wrapped(KeyMetadata.KeyId, material);
@@ -54,14 +54,17 @@ const describeKey = async (KeyId: string): Promise<Described['KeyMetadata']> =>
   ((await call('DescribeKey', { KeyId })) as Described).KeyMetadata;
 const stateOf = async (KeyId: string): Promise<string> => (await describeKey(KeyId)).KeyState;
 
-/** Every HSM has to open it from now on. */
+/**
+ * Encrypts with the key and keeps the ciphertext, which every HSM must be able to decrypt from now
+ * on.
+ */
 async function keep(KeyId: string): Promise<void> {
   const client = await scene.client();
   const { CiphertextBlob } = await client.kms.encrypt({ KeyId, Plaintext: PLAINTEXT });
   scene.kept.push({ KeyId, CiphertextBlob });
 }
 
-describe('an import is whole or did not happen, and succeeds when it is repeated', () => {
+describe('an import is atomic, and succeeds when it is repeated', () => {
   const steps: [StepName, string][] = [
     ['create.intended', 'PendingImport'],
     ['create.made', 'PendingImport'],
@@ -100,7 +103,10 @@ describe('an import is whole or did not happen, and succeeds when it is repeated
 });
 
 describe('expired material is gone from every HSM', () => {
-  /** A key whose material expires in ten days of civil time, and how to import it again. */
+  /**
+   * Creates a key whose material expires in ten days of simulated time, and returns what is needed
+   * to import it again.
+   */
   async function mortalKey(): Promise<{ KeyId: string; material: Buffer; before: number }> {
     const material = randomBytes(32);
     const request = await emptyKey(material);
@@ -116,7 +122,7 @@ describe('expired material is gone from every HSM', () => {
     expect(await stateOf(KeyId)).toBe('PendingImport');
     await eventually(async () => {
       const { live } = await operate(scene, 'ClusterCheck');
-      // the wrapping key has ended as well
+      // the wrapping key has expired as well
       return live === before - 1 ? true : undefined;
     }, 'the ledger has neither the material nor the wrapping key');
     await isWhole(scene);
@@ -140,17 +146,20 @@ describe('expired material is gone from every HSM', () => {
     },
   );
 
-  test.each(['before', 'after'] as const)('when an HSM is killed %s its discard', async (when) => {
-    const key = await mortalKey();
-    const hsm = (await scene.daemon.allActive())[0] ?? expect.unreachable();
-    await armHsm(scene, { hsm: hsm.id, operation: 'discard', when });
-    await advance(scene, 11);
-    await isBack(scene, hsm);
-    await isExpired(key);
-    await haveStruck(scene);
-  });
+  test.each(['before', 'after'] as const)(
+    'when an HSM is killed %s it discards its copy',
+    async (when) => {
+      const key = await mortalKey();
+      const hsm = (await scene.daemon.allActive())[0] ?? expect.unreachable();
+      await armHsm(scene, { hsm: hsm.id, operation: 'discard', when });
+      await advance(scene, 11);
+      await isBack(scene, hsm);
+      await isExpired(key);
+      await haveStruck(scene);
+    },
+  );
 
-  test('when an HSM was away', async () => {
+  test('when an HSM was down', async () => {
     const key = await mortalKey();
     const away = (await scene.daemon.allActive())[1] ?? expect.unreachable();
     await operate(scene, 'HsmStop', { id: away.id });

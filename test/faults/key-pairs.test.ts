@@ -52,7 +52,7 @@ const sign = (key: DescribedKey): Promise<unknown> =>
 
 const MOMENTS = ['before', 'after'] as const;
 
-describe('a key pair is made', () => {
+describe('a key pair is created', () => {
   const cases = (['key-pair-generate', 'insert'] as const).flatMap((operation) =>
     MOMENTS.map((when) => ({ operation, when })),
   );
@@ -64,7 +64,7 @@ describe('a key pair is made', () => {
     await armHsm(scene, { hsm: hsm.id, operation, when });
     const pairs: Awaited<ReturnType<typeof newPair>>[] = [];
     await untilStruck(scene, async () => {
-      // several at once, so that each HSM has one to make
+      // create several concurrently, so that each HSM generates one
       pairs.push(...(await Promise.all(Array.from({ length: 6 }, () => newPair(EC)))));
     });
     for (const { privateKey } of pairs) await sign(privateKey);
@@ -74,7 +74,7 @@ describe('a key pair is made', () => {
   });
 });
 
-describe('neither half is left', () => {
+describe('neither half of a key pair is left behind', () => {
   test.each(['create.intended', 'create.made', 'create.spread'] as const)(
     'when the daemon is killed at %s',
     async (step) => {

@@ -10,7 +10,7 @@ import { useDefaultPasswordCost } from '../support/password-cost.js';
 
 useDefaultPasswordCost();
 
-/** A cluster with two HSMs beside KMS's own; the tests follow each other. */
+/** The tests run in order and share one cluster of two HSMs, in addition to KMS's own cluster. */
 const OPTIONS = { cluster: true, hsms: 1, faults: true };
 let scene: KeyStoreScene;
 let store = '';
@@ -39,7 +39,7 @@ async function killAt(step: StepName, work: () => Promise<unknown>): Promise<voi
   scene.connectClient();
 }
 
-/** The next such operation on an HSM begins late. */
+/** Delays the next operation of this kind on an HSM. */
 async function delay(hsm: string | undefined, operation: HsmOperation, ms: number): Promise<void> {
   const rule = { operation, when: 'before', nth: 1, times: 1, action: { do: 'delay', ms } };
   await scene.operate('FaultAdd', { hsm, rule });
@@ -49,7 +49,7 @@ const beginToConnect = (): Promise<unknown> =>
   scene.client.send(new kms.ConnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
 
 describe('a daemon that is killed', () => {
-  test('after it made the store returns it to the same request', async () => {
+  test('after it created the store returns that store when the request is repeated', async () => {
     await killAt('key-store.created', () => scene.create());
     await scene.account.active(scene.cluster, 2);
     store = await scene.create();
@@ -71,7 +71,7 @@ describe('a daemon that is killed', () => {
     'key-store.secret',
     'key-store.opened',
     'key-store.connected',
-  ])('while it connects the store goes on: %s', async (step) => {
+  ])('while it connects the store completes the connection: %s', async (step) => {
     await killAt(step, beginToConnect);
     expect(await scene.settled(store)).toBe('CONNECTED');
     await scene.account.active(scene.cluster, 2);
@@ -80,7 +80,7 @@ describe('a daemon that is killed', () => {
     await scene.disconnect(store);
   });
 
-  test('between two changes of the password completes them', async () => {
+  test("between two HSMs' password changes completes the change", async () => {
     const [, last] = await scene.account.active(scene.cluster, 2);
     await delay(last?.HsmId, 'user-change-password', 5_000);
     await beginToConnect();
@@ -95,7 +95,7 @@ describe('a daemon that is killed', () => {
     await scene.disconnect(store);
   });
 
-  test('after it disconnected the store leaves it so', async () => {
+  test('after it disconnected the store leaves it disconnected', async () => {
     expect(await scene.connect(store)).toBe('CONNECTED');
     await killAt('key-store.disconnected', () => scene.disconnect(store));
     expect(await scene.state(store)).toBe('DISCONNECTED');
@@ -103,7 +103,10 @@ describe('a daemon that is killed', () => {
   });
 });
 
-/** Decrypts without a pause while something happens. @returns the errors */
+/**
+ * Decrypts continuously while `work` runs.
+ * @returns the errors
+ */
 async function underLoad(work: () => Promise<unknown>): Promise<unknown[]> {
   const failures: unknown[] = [];
   const ending = new AbortController();
@@ -122,7 +125,7 @@ async function underLoad(work: () => Promise<unknown>): Promise<unknown[]> {
 const FAULTS: readonly AdminAction[] = ['HsmKill', 'HsmPause', 'HsmWipe'];
 
 describe('no request fails while one HSM is left', () => {
-  test.each(FAULTS)('%s of each', async (action) => {
+  test.each(FAULTS)('%s of each HSM in turn', async (action) => {
     for (const at of [0, 1]) {
       const hsms = await scene.account.active(scene.cluster, 2);
       const id = hsms[at]?.HsmId;
@@ -148,8 +151,11 @@ describe('no request fails while one HSM is left', () => {
   });
 });
 
-describe('an HSM that missed the last change of the password', () => {
-  /** @returns it, and the HSM that has the password */
+describe('an HSM that missed the last password change', () => {
+  /**
+   * Makes one HSM miss a password change.
+   * @returns that HSM, and the HSM that has the new password
+   */
   async function missChange(): Promise<string[]> {
     const hsms = await scene.account.active(scene.cluster, 2);
     const [old = '', other = ''] = hsms.flatMap(({ HsmId }) => HsmId ?? []);
@@ -171,7 +177,7 @@ describe('an HSM that missed the last change of the password', () => {
     expect(await scene.settled(store)).toBe('CONNECTED');
   });
 
-  test('is the only one for a moment', async () => {
+  test('is briefly the only HSM', async () => {
     const [, other] = await missChange();
     const rule = { operation: 'login', when: 'before', nth: 1, times: 1, action: { do: 'crash' } };
     await scene.operate('FaultAdd', { hsm: other, rule });
@@ -181,7 +187,7 @@ describe('an HSM that missed the last change of the password', () => {
   });
 });
 
-test('NETWORK_ERRORS: the HSMs do not answer, until they do', async () => {
+test('NETWORK_ERRORS: the store fails to connect until the HSMs respond', async () => {
   await scene.disconnect(store);
   for (const { HsmId: hsm } of await scene.account.active(scene.cluster, 2)) {
     const rule = {

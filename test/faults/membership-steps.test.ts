@@ -14,7 +14,7 @@ test.each([
   'rise.entered',
   'catch-up.examined',
   'catch-up.copied',
-] as const)('a daemon killed at %s of a join has the new HSM', async (step) => {
+] as const)('the new HSM is a member after the daemon is killed at %s of a join', async (step) => {
   const before = idsOf(await scene.daemon.hsms());
   await killDaemonAt(scene, step, () => operate(scene, 'HsmAdd'));
   await isWhole(scene);
@@ -28,25 +28,31 @@ test.each([
   ['member.committed', 'no more'],
   ['member.adopted', 'no more'],
   ['member.erased', 'no more'],
-] as const)('a daemon killed at %s of a leave has that HSM %s', async (step, has) => {
-  const { id } = await operate(scene, 'HsmAdd');
-  await killDaemonAt(scene, step, () => operate(scene, 'HsmRemove', { id }));
-  await isWhole(scene);
-  const isMember = idsOf(await scene.daemon.hsms()).includes(id);
-  expect(isMember).toBe(has === 'still');
-  if (isMember) await operate(scene, 'HsmRemove', { id });
-});
+] as const)(
+  'after the daemon is killed at %s of a removal, the cluster has that HSM %s',
+  async (step, has) => {
+    const { id } = await operate(scene, 'HsmAdd');
+    await killDaemonAt(scene, step, () => operate(scene, 'HsmRemove', { id }));
+    await isWhole(scene);
+    const isMember = idsOf(await scene.daemon.hsms()).includes(id);
+    expect(isMember).toBe(has === 'still');
+    if (isMember) await operate(scene, 'HsmRemove', { id });
+  },
+);
 
 test.each([
   ['HsmReplace', 'member.adopted'],
   ['HsmWipe', 'member.committed'],
-] as const)('a daemon killed in %s at %s has the new HSM alone', async (action, step) => {
-  const before = await scene.daemon.hsms();
-  const old = before.at(-1) ?? expect.unreachable();
-  await killDaemonAt(scene, step, () => operate(scene, action, { id: old.id }));
-  await isWhole(scene);
-  const after = await scene.daemon.hsms();
-  expect(after).toHaveLength(before.length);
-  expect(idsOf(after)).not.toContain(old.id);
-  expect(after.map(({ eniIp }) => eniIp)).toContain(old.eniIp);
-});
+] as const)(
+  'only the new HSM remains after the daemon is killed in %s at %s',
+  async (action, step) => {
+    const before = await scene.daemon.hsms();
+    const old = before.at(-1) ?? expect.unreachable();
+    await killDaemonAt(scene, step, () => operate(scene, action, { id: old.id }));
+    await isWhole(scene);
+    const after = await scene.daemon.hsms();
+    expect(after).toHaveLength(before.length);
+    expect(idsOf(after)).not.toContain(old.id);
+    expect(after.map(({ eniIp }) => eniIp)).toContain(old.eniIp);
+  },
+);

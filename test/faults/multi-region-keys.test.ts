@@ -10,7 +10,7 @@ const [HOME, AWAY] = ['us-east-1', 'eu-west-1'] as const;
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 1, { faults: true, port: 0 });
 
-/** AWS's SDK in a region, which does not try again by itself. */
+/** Runs `work` with an AWS SDK client for a region, with retries disabled. */
 async function within<T>(region: string, work: (kms: KMS) => Promise<T>): Promise<T> {
   const { endpoints } = await scene.daemon.status();
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
@@ -30,7 +30,7 @@ interface Seen {
 }
 const MISSING = { name: 'NotFoundException' };
 
-/** What a region says of a key; undefined: there is none. */
+/** Describes a key as a region sees it. Returns undefined if the key does not exist there. */
 const seenFrom = (region: string, KeyId: string): Promise<Seen | undefined> =>
   within(region, async (kms) => {
     try {
@@ -54,7 +54,7 @@ const createKey = (): Promise<string> =>
     return KeyMetadata?.KeyId ?? expect.unreachable();
   });
 
-/** What one region seals opens in the other. */
+/** Checks that each region can decrypt what the other encrypted. */
 async function areOne(KeyId: string): Promise<void> {
   for (const [from, to] of [
     [HOME, AWAY],
@@ -68,7 +68,7 @@ async function areOne(KeyId: string): Promise<void> {
   }
 }
 
-describe('a replica is there for both regions or for none when the daemon is killed', () => {
+describe('a replica is visible to both regions or to neither when the daemon is killed', () => {
   const steps: [StepName, boolean][] = [
     ['replication.prepared', false],
     ['replication.committed', true],
@@ -115,7 +115,7 @@ describe('both regions agree on the primary key when the daemon is killed', () =
   });
 });
 
-describe('a rotation reaches both regions or none when the daemon is killed', () => {
+describe('a rotation reaches both regions or neither when the daemon is killed', () => {
   const steps: StepName[] = ['create.intended', 'create.made', 'create.spread'];
   test.each(steps)('at %s', async (step) => {
     const KeyId = await createKey();

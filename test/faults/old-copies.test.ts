@@ -19,7 +19,7 @@ import { classOf, objectFiles } from '../support/object-files.js';
 import { RecordDoor, SHAREE, WITH_RECORD_DOOR } from '../support/record-door.js';
 import { expectCode } from '../support/store-calls.js';
 
-/** A directory as it once was. */
+/** A saved copy of a directory, which can be restored later. */
 class OldCopy implements Disposable {
   readonly #original: string;
   readonly #copy = mkdtempSync(join(tmpdir(), 'keyspan-copy-'));
@@ -29,7 +29,10 @@ class OldCopy implements Disposable {
     cpSync(original, this.#copy, { recursive: true, preserveTimestamps: true });
   }
 
-  /** @param path what is brought back: a directory in the original, or all of it */
+  /**
+   * Restores the saved copy.
+   * @param path the directory to restore: the original, or a directory inside it
+   */
   restore(path = this.#original): void {
     const copy = join(this.#copy, relative(this.#original, path));
     rmSync(path, { recursive: true });
@@ -43,10 +46,10 @@ class OldCopy implements Disposable {
 
 describe('a store that is an older copy', () => {
   let scene: FaultScene;
-  /** the home that each test begins with, and the keys that it has */
+  /** the home that each test starts with, and the keys in it */
   let prepared: OldCopy;
   let known: readonly Kept[];
-  /** a file of the last of them on the first HSM */
+  /** the file of the last of those keys on the first HSM */
   let file = '';
   let shared: HsmKeyId;
 
@@ -83,7 +86,10 @@ describe('a store that is an older copy', () => {
   const adopt = async (): Promise<void> => {
     await callAdmin(scene.daemon.home, 'StoreAdopt', {}, LIMITS.join_timeout_ms);
   };
-  /** of the cluster, when it has the prepared ones: its own and the shared one are no KMS keys */
+  /**
+   * the cluster's live keys in the prepared home: the KMS keys, plus the cluster's own key and the
+   * shared key
+   */
   const LIVE = 4 + 2;
 
   async function up(options?: FixtureOptions): Promise<void> {
@@ -91,7 +97,7 @@ describe('a store that is an older copy', () => {
     await scene.daemon.allActive();
   }
 
-  /** Does some work, and brings the store back to what it was before. */
+  /** Runs `work`, and then reverts the store to its earlier state. */
   async function undo(work: () => Promise<void>, options?: FixtureOptions): Promise<void> {
     const { daemon } = scene;
     await up(options);
@@ -106,58 +112,68 @@ describe('a store that is an older copy', () => {
     for (let made = 0; made < count; made += 1) await scene.keep(client);
   };
 
-  test('decides nothing until it is adopted, says so, and serves what it knows', async () => {
-    await undo(makeKeys(3));
-    expect(await isBehind()).toBe(true);
-    expect(scene.daemon.log()).toContain('the store is behind this token');
-    // copies made since are kept, whatever is asked for
-    await expect(callAdmin(scene.daemon.home, 'ClusterDiscardUnknown', {})).rejects.toMatchObject({
-      code: 'KeyspanRefused',
-    });
-    expect(await check()).toMatchObject({ clean: false, live: LIVE });
-    for (const hsm of (await check()).hsms) expect(hsm).toMatchObject({ unknown: 3, missing: 0 });
-    await using client = await scene.daemon.client();
-    for (const { CiphertextBlob } of known) {
-      expect(PLAINTEXT.equals((await client.kms.decrypt({ CiphertextBlob })).Plaintext)).toBe(true);
-    }
-    const { CiphertextBlob = new Uint8Array() } = scene.kept.at(-1) ?? {};
-    await expect(client.kms.decrypt({ CiphertextBlob })).rejects.toMatchObject({
-      code: 'AccessDeniedException',
-    });
-    // new keys are new facts, and safe
-    await scene.keep(client);
-  });
-
-  test('repairs nothing before its adoption, and all after it, restarts included', async () => {
-    const { daemon } = scene;
-    await undo(makeKeys(2));
-    scene.kept.splice(0, Infinity, ...known);
-    const hsm = await scene.hsm(0);
-    await scene.whileStopped(hsm, () => rmSync(file));
-    await daemon.hsm(hsm.id);
-    expect((await check()).hsms[0]).toMatchObject({ missing: 1, unknown: 2 });
-    await adopt();
-    expect(await isBehind()).toBe(false);
-    for (const isRestarted of [false, true]) {
-      if (isRestarted) {
-        await daemon.down();
-        await up();
+  test(
+    'makes no decisions until it is adopted, ' + 'reports this, and serves the keys it knows',
+    async () => {
+      await undo(makeKeys(3));
+      expect(await isBehind()).toBe(true);
+      expect(scene.daemon.log()).toContain('the store is behind this token');
+      // copies of keys created since then are kept, whatever the operator requests
+      await expect(callAdmin(scene.daemon.home, 'ClusterDiscardUnknown', {})).rejects.toMatchObject(
+        {
+          code: 'KeyspanRefused',
+        },
+      );
+      expect(await check()).toMatchObject({ clean: false, live: LIVE });
+      for (const hsm of (await check()).hsms) expect(hsm).toMatchObject({ unknown: 3, missing: 0 });
+      await using client = await scene.daemon.client();
+      for (const { CiphertextBlob } of known) {
+        expect(PLAINTEXT.equals((await client.kms.decrypt({ CiphertextBlob })).Plaintext)).toBe(
+          true,
+        );
       }
-      expect(await isBehind()).toBe(false);
-      const { live, hsms } = await check();
-      expect(live).toBe(LIVE);
-      for (const one of hsms) expect(one).toMatchObject({ missing: 0, unknown: 2, toDiscard: 0 });
-    }
-    await scene.opensEverywhere();
-    await callAdmin(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
-    expect(await check()).toMatchObject({ clean: true, live: LIVE });
-    await scene.opensEverywhere();
-    const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
-    expect(audit.match(/"step":"discarded"/g)).toHaveLength(6);
-    expect(audit).toContain('"action":"cluster discard-unknown"');
-  });
+      const { CiphertextBlob = new Uint8Array() } = scene.kept.at(-1) ?? {};
+      await expect(client.kms.decrypt({ CiphertextBlob })).rejects.toMatchObject({
+        code: 'AccessDeniedException',
+      });
+      // new keys are new records, so creating them is safe
+      await scene.keep(client);
+    },
+  );
 
-  test('is known by what it was without any new key, and more than once', async () => {
+  test(
+    'repairs nothing before its adoption and ' + 'everything after it, even across restarts',
+    async () => {
+      const { daemon } = scene;
+      await undo(makeKeys(2));
+      scene.kept.splice(0, Infinity, ...known);
+      const hsm = await scene.hsm(0);
+      await scene.whileStopped(hsm, () => rmSync(file));
+      await daemon.hsm(hsm.id);
+      expect((await check()).hsms[0]).toMatchObject({ missing: 1, unknown: 2 });
+      await adopt();
+      expect(await isBehind()).toBe(false);
+      for (const isRestarted of [false, true]) {
+        if (isRestarted) {
+          await daemon.down();
+          await up();
+        }
+        expect(await isBehind()).toBe(false);
+        const { live, hsms } = await check();
+        expect(live).toBe(LIVE);
+        for (const one of hsms) expect(one).toMatchObject({ missing: 0, unknown: 2, toDiscard: 0 });
+      }
+      await scene.opensEverywhere();
+      await callAdmin(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
+      expect(await check()).toMatchObject({ clean: true, live: LIVE });
+      await scene.opensEverywhere();
+      const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
+      expect(audit.match(/"step":"discarded"/g)).toHaveLength(6);
+      expect(audit).toContain('"action":"cluster discard-unknown"');
+    },
+  );
+
+  test('is detected even if no key was created since, and more than once', async () => {
     const { daemon } = scene;
     const [key = expect.unreachable()] = known;
     const rename = async (): Promise<void> => {
@@ -180,7 +196,7 @@ describe('a store that is an older copy', () => {
     await scene.allIsWell();
   });
 
-  test('gives back no right that was taken: before its adoption, after it, and later', async () => {
+  test('does not restore a revoked share: before its adoption, after it, or later', async () => {
     const { daemon } = scene;
     const door = new RecordDoor(daemon);
     const nowhere = [false, false, false];
@@ -198,7 +214,7 @@ describe('a store that is an older copy', () => {
     await up(WITH_RECORD_DOOR);
     await scene.allIsWell();
     expect(await door.allows(shared)).toEqual(nowhere);
-    // and it can be given again
+    // and the key can be shared again
     await door.change(shared, { share: [SHAREE] });
     await scene.allIsWell();
     expect(await door.allows(shared)).toEqual([true, true, true]);
@@ -240,7 +256,7 @@ describe('an HSM that is behind', () => {
 
   const member = (): Member => fixture.cluster.members[1] ?? expect.unreachable();
 
-  /** The HSM is stopped, something happens, and it is started again. */
+  /** Stops the HSM, runs `work`, and starts the HSM again. */
   async function whileAway(work: () => Promise<void>): Promise<void> {
     const { cluster } = fixture;
     await cluster.setIntent(member().id, 'stop');
@@ -266,7 +282,10 @@ describe('an HSM that is behind', () => {
     return { held };
   }
 
-  /** The HSM has the live key, nothing of the dead one serves, and all three agree. */
+  /**
+   * Checks that the HSM has the live keys, that the destroyed key cannot be used, and that all
+   * three HSMs agree.
+   */
   async function nothingLives(alive: readonly HsmKeyId[], dead: HsmKeyId): Promise<ClusterCheck> {
     const { cluster } = fixture;
     const state = await cluster.check(true);
@@ -278,7 +297,7 @@ describe('an HSM that is behind', () => {
     return state;
   }
 
-  test('gets what it missed while it was away, and loses what was destroyed', async () => {
+  test('gets what it missed while it was down, and drops what was destroyed', async () => {
     const [kept, dead] = [await makeKey(), await makeKey()];
     let later = kept;
     await whileAway(async () => {
@@ -297,18 +316,19 @@ describe('an HSM that is behind', () => {
     await whileAway(async () => {
       copy = new OldCopy(join(fixture.home.hsms, member().id));
     });
-    // everybody confirms the end of this key, and its entry is forgotten
+    // every HSM confirms that this key is destroyed, and its ledger entry is removed
     await destroyKey(dead);
     const later = await makeKey();
     await whileAway(async () => copy?.restore());
     copy?.[Symbol.dispose]();
     const state = await nothingLives([kept, later], dead);
-    // evidence that it was destroyed is gone: it is kept aside, reported, and given to nobody
+    // no record of its destruction is left, so the copy is set aside and reported, but not given to
+    // any other HSM
     expect(state.hsms.map(({ unknown }) => unknown)).toEqual([0, 1, 0]);
     expect(state.hsms.map(({ missing }) => missing)).toEqual([0, 0, 0]);
   });
 
-  test('comes back from an older copy of its directory and undoes no unshare', async () => {
+  test('comes back from an older copy of its directory and does not undo an unshare', async () => {
     const { cluster, secrets } = fixture;
     const login = async (user: string): Promise<ClusterSession> =>
       await cluster.login(user, await secrets.passwordOf(cluster.id, user));
@@ -335,7 +355,7 @@ describe('an HSM that is behind', () => {
     await change(key, { unshare: [USERS.cryptoUser] });
     await whileAway(async () => copy?.restore());
     copy?.[Symbol.dispose]();
-    // it serves, and did not before it had the record that counts
+    // the HSM is active now, and was not until it had the current record
     expect(await opens(key)).toBe(false);
     expect(await cluster.check(false)).toMatchObject({ clean: true });
     const { revision } = await member().ask(
@@ -346,7 +366,7 @@ describe('an HSM that is behind', () => {
     expect(revision).toBe(3);
   });
 
-  test('keeps what nothing explains until the operator says that it is to go', async () => {
+  test('keeps unknown copies until the operator discards them', async () => {
     const { cluster } = fixture;
     const [kept, dead] = [await makeKey(), await makeKey()];
     await cluster.check(true);

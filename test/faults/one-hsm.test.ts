@@ -18,7 +18,7 @@ afterAll(async () => {
   await scene?.[Symbol.asyncDispose]();
 });
 
-/** The fault happens under load, and the HSM comes back. */
+/** Injects the fault under load, and waits for the HSM to come back. */
 const survive = (name: string, hsm: HsmStatus, fault: () => Promise<void>): Promise<void> =>
   scene.survive(name, hsm, async () => {
     await fault();
@@ -36,7 +36,7 @@ describe('no request fails', () => {
     });
   });
 
-  test('while one crashes by order', async () => {
+  test('while one is crashed on request', async () => {
     const hsm = await now(0);
     await survive('hsm crash', hsm, async () => {
       await callAdmin(daemon.home, 'HsmCrash', { id: hsm.id });
@@ -44,7 +44,7 @@ describe('no request fails', () => {
     });
   });
 
-  test('while one stands still', async () => {
+  test('while one hangs', async () => {
     const hsm = await now(1);
     await survive('SIGSTOP', hsm, async () => {
       signal(hsm.pid, 'SIGSTOP');
@@ -53,7 +53,7 @@ describe('no request fails', () => {
     });
   });
 
-  test('while one is stopped and started by its operator', async () => {
+  test('while one is stopped and started by the operator', async () => {
     const hsm = await now(2);
     await survive('hsm stop', hsm, async () => {
       await callAdmin(daemon.home, 'HsmStop', { id: hsm.id });
@@ -63,7 +63,7 @@ describe('no request fails', () => {
   });
 });
 
-test('an HSM that stands still for good is ended and started anew', async () => {
+test('an HSM that hangs permanently is killed and restarted', async () => {
   const hsm = await now(2);
   signal(hsm.pid, 'SIGSTOP');
   await daemon.hsm(hsm.id, 'HUNG');
@@ -81,7 +81,7 @@ test('an HSM that stands still for good is ended and started anew', async () => 
 });
 
 test('every acknowledged key is on every HSM, with nothing left over', async () => {
-  // attempts that were given up are destroyed in the background; beside ours is the cluster's key
+  // abandoned keys are destroyed in the background; each HSM also has the cluster's own key
   await eventually(
     async () => {
       const counts = (await daemon.allActive()).map(({ keys }) => keys);
@@ -98,7 +98,7 @@ test('every acknowledged key is on every HSM, with nothing left over', async () 
       expect(Buffer.from(result['Plaintext'] as Uint8Array)).toEqual(PLAINTEXT);
       expect(hsm).toBe(alone.id);
     }
-    // alone it may not promise that a new key survives
+    // a single HSM cannot guarantee that a new key survives
     await expect(client.kms.createKey({}, { retries: false })).rejects.toMatchObject({
       code: 'KMSInternalException',
     });
@@ -108,7 +108,7 @@ test('every acknowledged key is on every HSM, with nothing left over', async () 
   }
 });
 
-test('keys that are made while an HSM is away are on it when it serves again', async () => {
+test('keys created while an HSM is down are on it when it becomes active again', async () => {
   const [away, ...others] = await daemon.allActive();
   const id = away?.id ?? '';
   await callAdmin(daemon.home, 'HsmKill', { id });

@@ -48,7 +48,7 @@ async function isGood(data: Uint8Array, signature: Uint8Array): Promise<boolean>
 }
 
 describe('an HSM that dies', () => {
-  test('takes no signature of 8 MiB with it that is half-way', async () => {
+  test('does not interrupt an 8 MiB signature that is half done', async () => {
     const { client, session } = opened;
     const data = randomBytes(8 << 20);
     const piece = 256 << 10;
@@ -64,11 +64,12 @@ describe('an HSM that dies', () => {
     }
   });
 
-  test('fails no signature of several applications', async () => {
+  test('does not fail any signature of several concurrent applications', async () => {
     const lanes = await Promise.all(Array.from({ length: 4 }, () => fixture.open()));
     const over = new AbortController();
     let done = 0;
-    // while an HSM returns: signatures without a rest would delay it, and cost much
+    // pause between signatures while an HSM returns, because continuous signing would delay it and
+    // use a lot of CPU
     let restMs = 0;
     const work = lanes.map(async ({ client, session }) => {
       const [key = 0] = await client.find(
@@ -100,7 +101,7 @@ describe('an HSM that dies', () => {
     expect(done).toBeGreaterThan(60);
   });
 
-  test('takes its session objects, and nothing else', async () => {
+  test('loses its session objects, and nothing else', async () => {
     const { client, session } = await fixture.open();
     const key = await client.create(session, aesKey(randomBytes(16)));
     const home = await holderOf(client, session, key);
@@ -120,7 +121,7 @@ describe('an HSM that dies', () => {
     await back(home);
   });
 
-  test('or stands still holds nobody up for long', async () => {
+  test('or hangs blocks no application for long', async () => {
     const { client, session } = opened;
     for (const { id, pid } of await fixture.daemon.allActive()) {
       signal(pid, 'SIGSTOP');
@@ -144,7 +145,7 @@ const encrypt = async (
   return await client.call('C_Encrypt', [session, Buffer.alloc(16), 64]);
 };
 
-/** The HSM that works with a key: the one whose count of operations grows. */
+/** Finds the HSM that handles a key: the one whose operation count grows. */
 async function holderOf(client: P11Client, session: number, key: number): Promise<string> {
   const counts = async (): Promise<ReadonlyMap<string, number>> => {
     const { body } = await fixture.daemon.adminRequest('/metrics', '', 'GET');
@@ -160,7 +161,7 @@ async function holderOf(client: P11Client, session: number, key: number): Promis
 }
 
 describe('applications', () => {
-  test('may be two hundred at once', async () => {
+  test('can number two hundred at the same time', async () => {
     const clients = await Promise.all(
       Array.from({ length: 200 }, () => P11Client.connect(fixture.socket)),
     );
@@ -176,7 +177,7 @@ describe('applications', () => {
     await Promise.all(clients.map((client) => client.close()));
   });
 
-  test('that ask without reading hold up nobody else', async () => {
+  test('that send requests without reading the responses block no other application', async () => {
     const greedy = await fixture.connect();
     greedy.stream.pause();
     const { client, session } = await fixture.open();

@@ -27,7 +27,7 @@ afterAll(async () => {
 const MOMENTS = ['before', 'after'] as const;
 const everywhere = (what: boolean): boolean[] => [what, what, what];
 
-/** A key that is shared, on every HSM. */
+/** Creates a key that is shared on every HSM. */
 async function sharedKey(): Promise<HsmKeyId> {
   const key = await door.create();
   await door.change(key, { share: [SHAREE] });
@@ -39,7 +39,9 @@ async function sharedKey(): Promise<HsmKeyId> {
 const unshare = (key: HsmKeyId, entry?: string): Promise<void> =>
   door.change(key, { unshare: [SHAREE] }, entry);
 
-/** The key is shared on every HSM or on none, and nothing is left to be repaired. */
+/**
+ * Checks that all HSMs agree and that nothing needs repair, and returns whether the key is shared.
+ */
 async function isShared(key: HsmKeyId): Promise<boolean> {
   await isWhole(scene);
   const [first, ...others] = await door.allows(key);
@@ -48,7 +50,7 @@ async function isShared(key: HsmKeyId): Promise<boolean> {
   return first ?? expect.unreachable();
 }
 
-/** An HSM is away while something happens, and a fault waits for its return. */
+/** Stops an HSM, runs `work`, and arms a fault for the HSM's return. */
 async function whileAway(
   work: () => Promise<void>,
   arm: (away: HsmStatus) => Promise<void> = async () => undefined,
@@ -61,51 +63,61 @@ async function whileAway(
   return away;
 }
 
-/** A repair of another HSM may come to the step first: who got no answer asks once more. */
+/**
+ * Another HSM's repair may reach the step first and the request may be lost, so it is sent once
+ * more.
+ */
 async function killOnReturn(step: StepName, id: string): Promise<void> {
   await killDaemonAt(scene, step, () => operate(scene, 'HsmStart', { id }));
   await operate(scene, 'HsmStart', { id });
 }
 
-describe('a change of a record that was acknowledged stands on every HSM', () => {
+describe('an acknowledged record change takes effect on every HSM', () => {
   const cases = [0, 1, 2].flatMap((at) => MOMENTS.map((when) => ({ at, when })));
 
-  test.each(cases)('when HSM $at is killed $when it takes it up', async ({ at, when }) => {
+  test.each(cases)('when HSM $at is killed $when it applies the change', async ({ at, when }) => {
     const key = await sharedKey();
     const hsm = (await scene.daemon.allActive())[at] ?? expect.unreachable();
     await armHsm(scene, { hsm: hsm.id, operation: 'record-apply', when });
     await unshare(key);
-    // acknowledged: from now on nobody serves by the old record, who comes back least of all
+    // once the change is acknowledged, no HSM uses the old record, including the one that is
+    // restarting
     expect(await door.allows(key)).not.toContain(true);
     await isBack(scene, hsm);
     expect(await isShared(key)).toBe(false);
     await haveStruck(scene);
   });
 
-  test.each(MOMENTS)('when the HSM that decides it is killed %s that', async (when) => {
-    const key = await sharedKey();
-    const hsm = (await scene.daemon.allActive())[2] ?? expect.unreachable();
-    await armHsm(scene, { hsm: hsm.id, operation: 'record-prepare', when });
-    await unshare(key, hsm.id);
-    expect(await door.allows(key)).not.toContain(true);
-    await isBack(scene, hsm);
-    expect(await isShared(key)).toBe(false);
-    await haveStruck(scene);
-  });
+  test.each(MOMENTS)(
+    'when the HSM that authorizes the change is killed %s it does so',
+    async (when) => {
+      const key = await sharedKey();
+      const hsm = (await scene.daemon.allActive())[2] ?? expect.unreachable();
+      await armHsm(scene, { hsm: hsm.id, operation: 'record-prepare', when });
+      await unshare(key, hsm.id);
+      expect(await door.allows(key)).not.toContain(true);
+      await isBack(scene, hsm);
+      expect(await isShared(key)).toBe(false);
+      await haveStruck(scene);
+    },
+  );
 
-  test.each(MOMENTS)('when one that was away is killed %s it is told', async (when) => {
-    const key = await sharedKey();
-    const arm = (): Promise<void> =>
-      armHsm(scene, { hsm: 'next', operation: 'record-apply', when });
-    const { id } = await whileAway(() => unshare(key), arm);
-    await operate(scene, 'HsmStart', { id });
-    await scene.daemon.hsm(id);
-    expect(await isShared(key)).toBe(false);
-    await haveStruck(scene);
-  });
+  test.each(MOMENTS)(
+    'when an HSM that was down is killed %s it receives the change',
+    async (when) => {
+      const key = await sharedKey();
+      const arm = (): Promise<void> =>
+        armHsm(scene, { hsm: 'next', operation: 'record-apply', when });
+      const { id } = await whileAway(() => unshare(key), arm);
+      await operate(scene, 'HsmStart', { id });
+      await scene.daemon.hsm(id);
+      expect(await isShared(key)).toBe(false);
+      await haveStruck(scene);
+    },
+  );
 
   test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'] as const)(
-    'when one was away and the daemon is killed at %s of its return',
+    'when an HSM was down and the daemon is killed at %s of its return',
     async (step) => {
       const key = await sharedKey();
       const { id } = await whileAway(() => unshare(key));
@@ -119,16 +131,13 @@ test.each([
   ['change.prepared', 'not made'],
   ['change.committed', 'made'],
   ['change.spread', 'made'],
-] as const)(
-  'a change of a record is whole when the daemon is killed at %s: %s',
-  async (step, is) => {
-    const key = await sharedKey();
-    await killDaemonAt(scene, step, () => unshare(key));
-    expect(await isShared(key)).toBe(is === 'not made');
-    await unshare(key);
-    expect(await isShared(key)).toBe(false);
-  },
-);
+] as const)('a record change is atomic when the daemon is killed at %s: %s', async (step, is) => {
+  const key = await sharedKey();
+  await killDaemonAt(scene, step, () => unshare(key));
+  expect(await isShared(key)).toBe(is === 'not made');
+  await unshare(key);
+  expect(await isShared(key)).toBe(false);
+});
 
 describe('a key that is destroyed is on no HSM', () => {
   const liveKeys = async (): Promise<number> => (await operate(scene, 'ClusterCheck')).live;
@@ -142,7 +151,7 @@ describe('a key that is destroyed is on no HSM', () => {
 
   const cases = [0, 1, 2].flatMap((at) => MOMENTS.map((when) => ({ at, when })));
 
-  // it was changed before: its record is an object of its own, which must go with it
+  // the key was changed earlier, so its record is a separate object that must be destroyed with it
   test.each(cases)('when HSM $at is killed $when it destroys its copy', async ({ at, when }) => {
     const key = await sharedKey();
     const before = await liveKeys();
@@ -153,25 +162,28 @@ describe('a key that is destroyed is on no HSM', () => {
     await isGone(key, before);
   });
 
-  test('when the daemon is killed while it is destroyed', async () => {
+  test('when the daemon is killed while the key is being destroyed', async () => {
     const key = await sharedKey();
     const before = await liveKeys();
     await killDaemonAt(scene, 'bury.discarded', () => door.destroy(key));
     await isGone(key, before);
   });
 
-  test.each(MOMENTS)('when one that was away is killed %s it is told', async (when) => {
-    const key = await sharedKey();
-    const before = await liveKeys();
-    const arm = (): Promise<void> => armHsm(scene, { hsm: 'next', operation: 'discard', when });
-    const { id } = await whileAway(() => door.destroy(key), arm);
-    await operate(scene, 'HsmStart', { id });
-    await scene.daemon.hsm(id);
-    await isGone(key, before);
-  });
+  test.each(MOMENTS)(
+    'when an HSM that was down is killed %s it destroys its copy',
+    async (when) => {
+      const key = await sharedKey();
+      const before = await liveKeys();
+      const arm = (): Promise<void> => armHsm(scene, { hsm: 'next', operation: 'discard', when });
+      const { id } = await whileAway(() => door.destroy(key), arm);
+      await operate(scene, 'HsmStart', { id });
+      await scene.daemon.hsm(id);
+      await isGone(key, before);
+    },
+  );
 
   test.each(['catch-up.examined', 'catch-up.copied'] as const)(
-    'when one was away and the daemon is killed at %s of its return',
+    'when an HSM was down and the daemon is killed at %s of its return',
     async (step) => {
       const key = await sharedKey();
       const before = await liveKeys();

@@ -4,9 +4,12 @@ import type { KeyspanClient } from '../../src/client/client.js';
 import type { DescribedKey } from '../../src/protocol/hsm/session.js';
 import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
 
-/** A daemon that dies after a commit has answered nobody: its clients send the same again. */
+/**
+ * A daemon that dies right after a commit has not responded, so its clients send the same request
+ * again.
+ */
 let daemon: DaemonFixture;
-/** it connects again by itself */
+/** reconnects automatically */
 let client: KeyspanClient;
 let session = '';
 const bob = { username: 'bob', role: 'crypto-user', password: 'password-of-bob' };
@@ -15,7 +18,7 @@ async function logIn(): Promise<void> {
   const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
   const { username = '', password = '' } = cryptoUser ?? {};
   const user = { username, password, role: 'crypto-user' };
-  // an HSM may be lost meanwhile on a busy machine
+  // on a busy machine, an HSM may be temporarily unavailable
   session = await eventually(async () => {
     const login = await client.call('UserLogin', user).catch(() => undefined);
     return login?.result['session'] as string | undefined;
@@ -53,7 +56,7 @@ async function resultOf(
   return { ...(await by.call(action, params, { token })).result };
 }
 
-test('changes of KMS keys happen once', async () => {
+test('changes to KMS keys are applied once', async () => {
   const made = await resultOf({
     action: 'CreateKey',
     params: { Description: 'one', Tags: [{ TagKey: 'a', TagValue: 'b' }] },
@@ -95,7 +98,7 @@ test('changes of KMS keys happen once', async () => {
     const { GrantToken, ...answer } = await resultOf(one);
     const { GrantToken: before, ...earlier } = answers[at] ?? {};
     expect(answer, one.action).toEqual(earlier);
-    // one grant has any number of tokens
+    // a grant can have any number of tokens
     expect(typeof GrantToken).toBe(typeof before);
   }
   const { result } = await client.call('ListKeys');
@@ -114,45 +117,48 @@ test('changes of KMS keys happen once', async () => {
   await expect(resultOf(create, alice)).rejects.toMatchObject({ code: 'AccessDeniedException' });
 });
 
-test('changes of the keys of HSM users happen once, for the next login too', async () => {
-  const generate = (label: string): Asked => ({
-    action: 'KeyGenerate',
-    params: { session, spec: { type: 'aes', length: 32 }, key: { label } },
-    token: `generate ${label}`,
-  });
-  const pair = (): Asked => ({
-    action: 'KeyGeneratePair',
-    params: {
-      session,
-      spec: { type: 'ec', curve: 'secp256r1' },
-      publicKey: { label: 'public' },
-      privateKey: { label: 'private' },
-    },
-    token: 'pair',
-  });
-  const made = (await resultOf(generate('kept')))['key'] as DescribedKey;
-  const gone = (await resultOf(generate('gone')))['key'] as DescribedKey;
-  const halves = await resultOf(pair());
-  const [key, deleted] = [made['key-reference'], gone['key-reference']];
-  const changes = (): Asked[] => [
-    { action: 'KeyShare', params: { session, key, username: 'bob' }, token: 'share' },
-    { action: 'KeyUnshare', params: { session, key, username: 'bob' }, token: 'unshare' },
-    { action: 'KeyDelete', params: { session, key: deleted }, token: 'delete key' },
-  ];
-  for (const one of changes()) expect(await resultOf(one)).toEqual({});
-  const count = async (): Promise<unknown> =>
-    (await client.call('KeyFind', { session })).result['total'];
-  const before = await count();
-  await beginAnew();
+test(
+  'changes to the keys of HSM users are ' + 'applied once, even when repeated under a new login',
+  async () => {
+    const generate = (label: string): Asked => ({
+      action: 'KeyGenerate',
+      params: { session, spec: { type: 'aes', length: 32 }, key: { label } },
+      token: `generate ${label}`,
+    });
+    const pair = (): Asked => ({
+      action: 'KeyGeneratePair',
+      params: {
+        session,
+        spec: { type: 'ec', curve: 'secp256r1' },
+        publicKey: { label: 'public' },
+        privateKey: { label: 'private' },
+      },
+      token: 'pair',
+    });
+    const made = (await resultOf(generate('kept')))['key'] as DescribedKey;
+    const gone = (await resultOf(generate('gone')))['key'] as DescribedKey;
+    const halves = await resultOf(pair());
+    const [key, deleted] = [made['key-reference'], gone['key-reference']];
+    const changes = (): Asked[] => [
+      { action: 'KeyShare', params: { session, key, username: 'bob' }, token: 'share' },
+      { action: 'KeyUnshare', params: { session, key, username: 'bob' }, token: 'unshare' },
+      { action: 'KeyDelete', params: { session, key: deleted }, token: 'delete key' },
+    ];
+    for (const one of changes()) expect(await resultOf(one)).toEqual({});
+    const count = async (): Promise<unknown> =>
+      (await client.call('KeyFind', { session })).result['total'];
+    const before = await count();
+    await beginAnew();
 
-  const again = (await resultOf(generate('kept')))['key'] as DescribedKey;
-  expect(again).toEqual(made);
-  expect(await resultOf(pair())).toEqual(halves);
-  for (const one of changes()) expect(await resultOf(one)).toEqual({});
-  expect(await count()).toBe(before);
-});
+    const again = (await resultOf(generate('kept')))['key'] as DescribedKey;
+    expect(again).toEqual(made);
+    expect(await resultOf(pair())).toEqual(halves);
+    for (const one of changes()) expect(await resultOf(one)).toEqual({});
+    expect(await count()).toBe(before);
+  },
+);
 
-test('a session key, which ended with its login, is made anew', async () => {
+test('a session key that expired with its login is created again', async () => {
   const generate = (): Asked => ({
     action: 'KeyGenerate',
     params: {

@@ -14,7 +14,7 @@ import { loadInstallationKey, Sealer } from '../../src/store/sealed.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
 import { eventually } from '../support/daemon-fixture.js';
 
-/** What must be found nowhere, by what it is. */
+/** The secrets that must not be found anywhere, keyed by description. */
 const marked = new Map<string, Buffer>();
 function mark(name: string, secret: string | Buffer): string {
   marked.set(name, Buffer.from(secret));
@@ -31,7 +31,10 @@ const KEYS = { aes: randomBytes(32), secret: randomBytes(48) };
 mark('an AES key', KEYS.aes);
 mark('a secret', KEYS.secret);
 
-/** As it may stand in a file; in base64 wherever in a longer content it began. */
+/**
+ * Returns the encodings in which a secret might appear in a file, including base64 at each possible
+ * offset within longer content.
+ */
 function forms(secret: Buffer): Buffer[] {
   const texts = [0, 1, 2].flatMap((begin) => {
     const whole = secret.length - begin - ((secret.length - begin) % 3);
@@ -53,7 +56,7 @@ function filesIn(directory: string): string[] {
     .map((entry) => join(entry.parentPath, entry.name));
 }
 
-/** What every process of the machine shows of itself, again and again. */
+/** Repeatedly searches for secrets in what every process on the machine exposes in /proc. */
 class Watch {
   readonly seen = new Set<string>();
   looks = 0;
@@ -78,7 +81,7 @@ class Watch {
     try {
       for (const one of found(path.replace(/\d+/, 'PID'), readFileSync(path))) this.seen.add(one);
     } catch {
-      // it has ended
+      // the process has exited
     }
   }
 
@@ -96,7 +99,7 @@ beforeAll(async () => {
   home = findHome(join(mkdtempSync(join(tmpdir(), 'keyspan-secrets-')), 'home'));
   const { code, stderr } = await keyspan(['up', '--detach'], {
     home: home.root,
-    // all that is ever logged
+    // log everything that can be logged
     env: { KEYSPAN_LOG_LEVEL: 'debug' },
   });
   if (code !== 0) throw new Error(stderr);
@@ -112,7 +115,7 @@ afterAll(async () => {
 const pids = (): number[] => [status.pid, ...status.cluster.hsms.map(({ pid }) => pid ?? 0)];
 
 describe.skipIf(process.platform !== 'linux')('processes', () => {
-  test('leave no core', () => {
+  test('cannot dump core', () => {
     for (const pid of pids()) {
       const limits = readFileSync(`/proc/${pid}/limits`, 'utf8');
       expect(limits).toMatch(/^Max core file size +0 +0 /m);
@@ -120,7 +123,7 @@ describe.skipIf(process.platform !== 'linux')('processes', () => {
     }
   });
 
-  test('nor does one that is started anew', async () => {
+  test('cannot dump core after a restart either', async () => {
     const [hsm] = status.cluster.hsms;
     const id = hsm?.id ?? '';
     await callAdmin(home, 'HsmKill', { id });
@@ -134,7 +137,7 @@ describe.skipIf(process.platform !== 'linux')('processes', () => {
   });
 });
 
-test.each([0, 1, 2])('a trace would be found, in base64 too', (before) => {
+test.each([0, 1, 2])('a leaked secret would be found, even in base64', (before) => {
   const content = Buffer.from(`${'x'.repeat(before)}${PASSWORDS.erin} and more`);
   for (const encoding of ['utf8', 'base64', 'base64url', 'hex'] as const) {
     const text = Buffer.from(`a ${content.toString(encoding)}`);
@@ -142,7 +145,10 @@ test.each([0, 1, 2])('a trace would be found, in base64 too', (before) => {
   }
 });
 
-/** Users and keys by the command line and by the library, in good order and wrongly. */
+/**
+ * Works with users and keys through the command line and the library, with both valid and invalid
+ * requests.
+ */
 async function work(): Promise<void> {
   const credentials = await callAdmin(home, 'Credentials');
   const { username = '', password = '' } = credentials.admin ?? {};
@@ -181,7 +187,7 @@ async function workInProgram(): Promise<void> {
   });
   const user = { username: 'erin', password: PASSWORDS.later };
   await expect(client.session({ ...user, password: PASSWORDS.wrong })).rejects.toThrow();
-  // a form that is wrong, with a password in it
+  // a request that fails validation and contains a password
   const wrong = { password: PASSWORDS.wrong, username: [PASSWORDS.wrong], role: 'admin' };
   await expect(client.call('UserLogin', wrong)).rejects.toThrow();
   await using session = await client.session(user);
@@ -207,18 +213,18 @@ async function workInProgram(): Promise<void> {
   }
 }
 
-test('no password and no key is shown, logged or kept in clear', async () => {
+test('no password or key is shown, logged or stored in plaintext', async () => {
   await work();
   await watch.end();
   expect(watch.looks).toBeGreaterThan(50);
   expect([...watch.seen]).toEqual([]);
   status = (await callAdmin(home, 'Status')) as StatusDocument;
-  // what the daemon and the HSMs were started with
+  // the environments that the daemon and the HSMs were started with
   for (const pid of pids()) {
     expect(found('an environment', readFileSync(`/proc/${pid}/environ`))).toEqual([]);
   }
   expect((await keyspan(['down'], { home: home.root })).code).toBe(0);
-  // now also the PINs of the tokens, which only the daemon knows
+  // now also search for the tokens' PINs, which only the daemon knows
   const key = await loadInstallationKey({ path: home.installationKey });
   {
     await using store = await openStore({ kind: 'sqlite', directory: home.store });

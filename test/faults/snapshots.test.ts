@@ -31,14 +31,16 @@ async function open({ kms }: KeyspanClient): Promise<boolean> {
   return PLAINTEXT.equals((await kms.decrypt({ CiphertextBlob })).Plaintext);
 }
 
-/** The snapshot ended with its daemon, and the HSMs keep nothing for it. */
+/**
+ * Checks that the snapshot was discarded with its daemon, and that the HSMs keep nothing for it.
+ */
 async function isOver(): Promise<void> {
   await isWhole(scene);
   expect(await operate(scene, 'SnapshotList')).toEqual({ snapshots: [] });
   await expect(operate(scene, 'SnapshotRestore', { id })).rejects.toThrow('There is no snapshot');
 }
 
-test.each(['kill', 'down'] as const)('the daemon ends and returns: %s', async (how) => {
+test.each(['kill', 'down'] as const)('the daemon stops and restarts: %s', async (how) => {
   await scene.daemon[how]();
   await scene.daemon.up(scene.options);
   await isOver();
@@ -52,7 +54,7 @@ test.each(['users.kept', 'create.intended', 'create.made', 'create.spread'] as c
     await killDaemonAt(scene, step, () => operate(scene, 'SnapshotRestore', { id }));
     await isOver();
     const client = await scene.client();
-    // the key is wholly there or not at all
+    // the key is either fully restored or absent
     const isThere = (await client.kms.listKeys()).Keys.some(
       ({ KeyArn }) => KeyArn === letter.KeyId,
     );

@@ -15,18 +15,21 @@ const KEYS = 18;
 
 let scene: FaultScene;
 let daemon: DaemonFixture;
-/** object files of each HSM that are its own: users, facts, masking keys, identity */
+/** the object files that hold each HSM's own state: users, records, masking keys and identity */
 const own = new Map<string, ReadonlySet<string>>();
 
 const directoryOf = ({ id }: { id: string }): string => join(daemon.home.hsms, id);
 
-/** The files of keys, and of nothing else. */
+/** Returns only the files that hold keys. */
 const keyFiles = (hsm: HsmStatus): string[] =>
   objectFiles(directoryOf(hsm)).filter(
     (path) => !own.get(hsm.id)?.has(path) && classOf(path) === CKO.SECRET_KEY,
   );
 
-/** A third of the files is turned over somewhere, a third cut off somewhere, a third is gone. */
+/**
+ * Damages the files: a third are corrupted at some offset, a third are truncated, and a third are
+ * deleted.
+ */
 function damage(all: readonly string[]): void {
   const files = all.slice(0, KEYS);
   const each = Math.ceil(files.length / 3);
@@ -50,14 +53,14 @@ afterAll(async () => {
   await scene?.[Symbol.asyncDispose]();
 });
 
-/** The HSM serves, or says why it does not. */
+/** Waits until the HSM is active or reports why it is not. */
 const settled = async ({ id }: HsmStatus): Promise<HsmStatus> =>
   await eventually(async () => {
     const now = (await daemon.hsms()).find((hsm) => hsm.id === id);
     return now?.state === 'ACTIVE' || now?.reason !== undefined ? now : undefined;
   }, 'it serves or says why not');
 
-describe('files of keys on one HSM are damaged, cut off and deleted', () => {
+describe('key files on one HSM are damaged, truncated and deleted', () => {
   test('while it is stopped', async () => {
     const hsm = await scene.hsm(0);
     await scene.survive('files damaged while it is stopped', hsm, async () => {
@@ -114,7 +117,7 @@ test('the directory of one HSM becomes read-only', async () => {
       using way = readOnly(directoryOf(hsm));
       process.stdout.write(`read-only by ${way.how}\n`);
       await pause(1_000);
-      // it serves what it has, until it ends
+      // the HSM keeps serving the keys it has until it exits
       expect((await scene.hsm(1)).state).toBe('ACTIVE');
       signal((await scene.hsm(1)).pid, 'SIGKILL');
       await scene.noticed(hsm);

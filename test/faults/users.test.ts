@@ -21,7 +21,9 @@ async function listed(username: string): Promise<ListedUser | undefined> {
   return users.find((one) => one.username === username);
 }
 
-/** Logs in on every HSM in turn: each has the password, or refuses it. */
+/**
+ * Logs in with each HSM stopped in turn, to check that the password works whichever HSMs remain.
+ */
 async function isEverywhere(username: string, password: string): Promise<void> {
   for (const { id } of await scene.daemon.allActive()) {
     await operate(scene, 'HsmStop', { id });
@@ -33,7 +35,10 @@ async function isEverywhere(username: string, password: string): Promise<void> {
   }
 }
 
-/** One HSM dies in the middle of a command, which tells so unless it was done there already. */
+/**
+ * Kills one HSM in the middle of a command. The command reports the failure unless that HSM had
+ * already applied it.
+ */
 async function dying(
   operation: 'user-create' | 'user-delete' | 'user-change-password',
   when: (typeof MOMENTS)[number],
@@ -52,7 +57,7 @@ async function dying(
 describe.each(MOMENTS)('an HSM that is killed %s its part', (when) => {
   const name = `alice_${when}`;
 
-  test('of user create is made whole by the same command', async () => {
+  test('of user create is repaired by repeating the command', async () => {
     await dying('user-create', when, () => admin.create(name));
     const coverage = when === 'before' ? 'inconsistent' : 'full';
     expect(await listed(name)).toMatchObject({ 'cluster-coverage': coverage });
@@ -60,13 +65,13 @@ describe.each(MOMENTS)('an HSM that is killed %s its part', (when) => {
     expect(await listed(name)).toMatchObject({ 'cluster-coverage': 'full' });
   });
 
-  test('of user change-password is made whole by the same command', async () => {
+  test('of user change-password is repaired by repeating the command', async () => {
     await dying('user-change-password', when, () => admin.changePassword(name, 'password-2'));
     await admin.changePassword(name, 'password-2');
     await isEverywhere(name, 'password-2');
   });
 
-  test('of user delete is made whole by the same command', async () => {
+  test('of user delete is repaired by repeating the command', async () => {
     await dying('user-delete', when, () => admin.delete(name));
     const left = await listed(name);
     if (when === 'after') return expect(left).toBeUndefined();
@@ -76,7 +81,7 @@ describe.each(MOMENTS)('an HSM that is killed %s its part', (when) => {
   });
 });
 
-test('an HSM that stands still during user create is made whole later', async () => {
+test('an HSM that hangs during user create is repaired later', async () => {
   const [hsm] = await scene.daemon.allActive();
   if (!hsm) return expect.unreachable();
   await operate(scene, 'HsmPause', { id: hsm.id });

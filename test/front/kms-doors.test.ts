@@ -36,7 +36,10 @@ let endpoint: string;
 let eni: string;
 const users: Record<string, Credentials> = { root: ROOT };
 
-/** Sends a request to IAM or STS. @returns the leaf elements of the response */
+/**
+ * Sends a request to IAM or STS.
+ * @returns the leaf elements of the response
+ */
 async function query(
   service: 'iam' | 'sts',
   params: Record<string, string>,
@@ -120,7 +123,7 @@ const sceneOf = (options: { Policy?: string } = {}): Promise<KeyScene> =>
 beforeAll(async () => {
   daemon = DaemonFixture.prepare();
   mkdirSync(daemon.home.root, { recursive: true });
-  // grants take up to ten minutes to become visible, except by their tokens
+  // grants take up to ten minutes to become visible unless their grant token is passed
   writeFileSync(daemon.home.config, 'trustServiceHeader: true\ngrantDelayMs: 600000\n');
   const { endpoints } = await daemon.up({ hsms: 1, port: 0, auth: 'any' });
   endpoint = endpoints.aws;
@@ -133,7 +136,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-/** Decisions on a key with the console's policy; test/kms covers all actions. */
+/** Expected decisions for a key with the console's default policy. test/kms covers all actions. */
 const DECISIONS = `
 action              root keyadmin keyuser nobody delegate foreigner
 DescribeKey         ok   ok       ok      no     ok       no
@@ -173,19 +176,22 @@ test('users may create grants only for AWS resources', async () => {
   expect(await ask('ListGrants', { KeyId }, keyuser, via)).toBe('ok');
 });
 
-test('an unsigned request is from root where any credentials are accepted', async () => {
-  const { KeyId } = await sceneOf();
-  const headers = { 'x-amz-target': 'TrentService.DescribeKey' };
-  const body = JSON.stringify({ KeyId });
-  const described = await fetch(endpoint, { method: 'POST', headers, body });
-  expect(await described.json()).toMatchObject({ KeyMetadata: { KeyId } });
-  const query = new URLSearchParams({ Action: 'GetCallerIdentity', Version: '2011-06-15' });
-  const identity = await fetch(endpoint, { method: 'POST', body: query });
-  expect(await identity.text()).toContain(iam('root'));
-  // not from a web page, which the browser reveals
-  const foreign = { ...headers, origin: 'https://example.com' };
-  expect((await fetch(endpoint, { method: 'POST', headers: foreign, body })).status).toBe(400);
-});
+test(
+  'an unsigned request is treated as the ' + 'account root when any credentials are accepted',
+  async () => {
+    const { KeyId } = await sceneOf();
+    const headers = { 'x-amz-target': 'TrentService.DescribeKey' };
+    const body = JSON.stringify({ KeyId });
+    const described = await fetch(endpoint, { method: 'POST', headers, body });
+    expect(await described.json()).toMatchObject({ KeyMetadata: { KeyId } });
+    const query = new URLSearchParams({ Action: 'GetCallerIdentity', Version: '2011-06-15' });
+    const identity = await fetch(endpoint, { method: 'POST', body: query });
+    expect(await identity.text()).toContain(iam('root'));
+    // but not if it comes from a web page, which the Origin header reveals
+    const foreign = { ...headers, origin: 'https://example.com' };
+    expect((await fetch(endpoint, { method: 'POST', headers: foreign, body })).status).toBe(400);
+  },
+);
 
 test("a session has the permissions of its role's policies", async () => {
   const RoleName = 'Lister';
@@ -220,7 +226,10 @@ test("a session has the permissions of its role's policies", async () => {
   client.destroy();
 });
 
-/** Sends a request to KMS. @returns the error's code and message, or `done` */
+/**
+ * Sends a request to KMS.
+ * @returns the error's code and message, or `done`
+ */
 type Door = (action: string, params: object) => Promise<string>;
 
 const byHttp: Door = (action, params) =>
@@ -235,10 +244,10 @@ const bySocket =
     return error ? `${error.code}: ${error.message}` : 'done';
   };
 
-/** Actions that leave a key as it is. */
+/** Actions that do not modify a key. */
 const CHANGES_NOTHING = /^(?:Decrypt|DescribeKey|Encrypt|Generate|GetKey|List|ReEncrypt)/;
 
-test('every supported action works through each door', async () => {
+test('every supported action works through each endpoint', async () => {
   await using json = await daemon.socket({ subprotocol: 'keyspan.v1.json' });
   await using cbor = await daemon.socket({ subprotocol: 'keyspan.v1.cbor' });
   const doors: [string, Door, 'bytes' | 'base64'][] = [
@@ -263,7 +272,7 @@ test('every supported action works through each door', async () => {
   }
 });
 
-describe('over a WebSocket that an IAM user signed for', () => {
+describe('over a WebSocket whose upgrade request an IAM user signed', () => {
   const open = async (who: Credentials | undefined): Promise<DoorSocket> => {
     const { host, pathname: path } = new URL(eni);
     const request = { method: 'GET', path, headers: { host }, body: '' };
@@ -272,7 +281,7 @@ describe('over a WebSocket that an IAM user signed for', () => {
     return await DoorSocket.open({ url: eni, ca: daemon.pems().ca, headers });
   };
 
-  test('a grant is used by its token, and DryRun checks it', async () => {
+  test('a grant can be used through its grant token, and DryRun checks it', async () => {
     const { Arn: KeyId } = await sceneOf();
     const grant = (await perform('CreateGrant', { KeyId, ...GRANT })) as { GrantToken: string };
     const GrantTokens = [grant.GrantToken];
@@ -292,7 +301,7 @@ describe('over a WebSocket that an IAM user signed for', () => {
     expect(await socket.refusal('Encrypt', wrong)).toBe('InvalidGrantTokenException');
   });
 
-  test('policies apply as at the other doors', async () => {
+  test('policies apply as they do on the other endpoints', async () => {
     const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
     await using admin = await open(users['keyadmin']);
     expect(await bySocket(admin)('DescribeKey', { KeyId })).toBe('done');
@@ -303,7 +312,7 @@ describe('over a WebSocket that an IAM user signed for', () => {
   });
 });
 
-/** An access key that the operator issues. */
+/** Requests an access key from the admin API. */
 const issued = (principal: string, seconds?: number): Promise<Credentials> =>
   callAdmin(daemon.home, 'IssueCredentials', { principal, ...(seconds && { seconds }) });
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -377,30 +386,33 @@ describe('the command line', () => {
     AWS_SECRET_ACCESS_KEY: secretAccessKey,
   });
 
-  test('calls KMS as a given principal, or else as before', async () => {
-    const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
-    const encrypt = ['call', 'Encrypt', JSON.stringify({ KeyId, Plaintext: 'Bw==' })];
-    const nobody = inEnvironment(users['nobody']);
-    const outcomes = await Promise.all([
-      run([...encrypt, '--as', 'keyuser']),
-      run([...encrypt, '--as', iam('user/nobody')]),
-      // credentials in the environment count only if requested
-      run(encrypt, nobody),
-      run([...encrypt, '--as', 'env'], nobody),
-      run([...encrypt, '--as', 'env'], { AWS_ACCESS_KEY_ID: '' }),
-      run([...encrypt, '--as', 'role/absent']),
-    ]);
-    expect(outcomes.map((text) => text.replace(/^\{[^]*/, 'done'))).toEqual([
-      'done',
-      '254 AccessDeniedException',
-      'done',
-      '254 AccessDeniedException',
-      '252 KeyspanUsage',
-      '252 KeyspanUsage',
-    ]);
-  });
+  test(
+    'calls KMS as the given principal, or ' + 'as the default principal if none is given',
+    async () => {
+      const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
+      const encrypt = ['call', 'Encrypt', JSON.stringify({ KeyId, Plaintext: 'Bw==' })];
+      const nobody = inEnvironment(users['nobody']);
+      const outcomes = await Promise.all([
+        run([...encrypt, '--as', 'keyuser']),
+        run([...encrypt, '--as', iam('user/nobody')]),
+        // credentials in the environment are used only with `--as env`
+        run(encrypt, nobody),
+        run([...encrypt, '--as', 'env'], nobody),
+        run([...encrypt, '--as', 'env'], { AWS_ACCESS_KEY_ID: '' }),
+        run([...encrypt, '--as', 'role/absent']),
+      ]);
+      expect(outcomes.map((text) => text.replace(/^\{[^]*/, 'done'))).toEqual([
+        'done',
+        '254 AccessDeniedException',
+        'done',
+        '254 AccessDeniedException',
+        '252 KeyspanUsage',
+        '252 KeyspanUsage',
+      ]);
+    },
+  );
 
-  test('runs the AWS CLI in a session of a role, and with a profile', async () => {
+  test('runs the AWS CLI in a role session, and with a profile', async () => {
     const trust = policyOf('sts:AssumeRole').replace('"Resource":"*"', '"Principal":"*"');
     await query('iam', {
       Action: 'CreateRole',

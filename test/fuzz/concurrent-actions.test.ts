@@ -48,7 +48,10 @@ async function racePair(actions: readonly RacingAction[], dice: Dice): Promise<s
   return [[...before, ...pair].map(([name], at) => `${name}: ${codes[at]}`).join(', ')];
 }
 
-/** Runs actions back to back, like one of several busy clients. @returns the internal errors */
+/**
+ * Runs actions back to back, like one of several busy clients.
+ * @returns the internal errors
+ */
 async function runClient(actions: readonly RacingAction[], dice: Dice): Promise<string[]> {
   const failures: string[] = [];
   for (let step = 0; step < ROUNDS; step += 1) {

@@ -27,21 +27,23 @@ import {
 import { residentMiB } from '../support/resident-memory.js';
 
 const FRAMES = fuzzFrames();
-/** of them as bytes that are no frames, or frames that are no requests: they end connections */
+/**
+ * how many are sent as invalid frames or as frames that are not requests; these close connections
+ */
 const RAW = FRAMES / 10;
 const WARM_UP = FRAMES / 4;
 const IN_FLIGHT = 64;
 const CONNECTIONS = 4;
 const PATIENCE_MS = 50_000;
 const EPOCH = 5;
-/** `found`, `join` and their like: a member refuses them in any form */
+/** `found`, `join` and similar operations: a cluster member refuses them whatever their fields */
 const NEWCOMERS = ['identity', 'found', 'join-offer', 'join', 'rejoin'];
 
 interface Corpus {
-  /** keys of alice and of bob, on the token */
+  /** token keys owned by alice and bob */
   readonly keys: readonly string[];
   readonly masked: Uint8Array;
-  /** a changed record of the first key */
+  /** a modified record for the first key */
   readonly record: Uint8Array;
   readonly sealed: { readonly iv: Uint8Array; readonly data: Uint8Array };
   readonly crypto: CryptoCorpus;
@@ -52,7 +54,7 @@ type Sessions = Readonly<Record<Role, number>>;
 const NOBODY: Sessions = { admin: 0, appliance: 0, alice: 0, bob: 0 };
 const ROLES: readonly Role[] = ['admin', 'appliance', 'alice', 'bob'];
 
-/** How often operations come: those that hash, or write to the token, seldom. */
+/** Relative frequencies of the operations. Those that hash or write to the token are rare. */
 const WEIGHTS: Readonly<Partial<Record<HsmOperation, number>>> = {
   login: 0.03,
   activate: 0.1,
@@ -74,7 +76,9 @@ const OPERATIONS = (Object.keys(HSM_OPERATIONS) as HsmOperation[]).map(
 const mostlyFlipped = (dice: Dice, bytes: Uint8Array): Uint8Array =>
   dice.chance(0.1) ? bytes : flippedBytes(dice, bytes);
 
-/** Fields that are right in form. Nothing here names what the corpus needs to be left alone. */
+/**
+ * Generates fields that pass validation. They never refer to anything that the corpus needs intact.
+ */
 function rightFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Members {
   const [keyId, toKeyId] = [dice.pick(corpus.keys), dice.pick(corpus.keys)];
   const aad = Buffer.from('aad');
@@ -146,7 +150,7 @@ function rightFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
   return made[operation]?.() ?? keyFields(dice, operation, { corpus, keyId, other }) ?? {};
 }
 
-/** As `rightFields`, of what is about keys as their users see them. */
+/** Like `validFields`, for the operations that users perform on keys. */
 function keyFields(
   dice: Dice,
   operation: HsmOperation,
@@ -195,7 +199,10 @@ function keyFields(
 
 type Frame = [number, unknown, unknown, unknown, unknown, unknown, ...unknown[]];
 
-/** A request of a role that may ask, mostly, wrong somewhere between its fields and its head. */
+/**
+ * Generates a request with a mutation in its fields or header, usually from a role that is allowed
+ * to send it.
+ */
 function mutant(dice: Dice, id: number, corpus: Corpus, sessions: Sessions): Frame {
   const operation = dice.weighed(OPERATIONS);
   const fields = rightFields(dice, operation, corpus);
@@ -207,7 +214,7 @@ function mutant(dice: Dice, id: number, corpus: Corpus, sessions: Sessions): Fra
     [() => void (frame[5] = wrong()), 30],
     [() => void (frame[5] = mutatedMembers(dice, wrong())), 5],
     [() => void (frame[5] = dice.chance(0.5) ? strangeValue(dice) : nested(dice.below(28))), 2],
-    // the fields are right and their values are of no use: flipped ciphertexts, other keys
+    // the fields are valid but their values are useless: corrupted ciphertexts, wrong keys
     [() => undefined, 50],
     [() => void (frame[4] = dice.pick([0, -1, 2 ** 52, ...Object.values(sessions)])), 6],
     [() => void (frame[3] = otherOperation(dice)), 3],
@@ -215,7 +222,7 @@ function mutant(dice: Dice, id: number, corpus: Corpus, sessions: Sessions): Fra
     [() => void (frame[1] = dice.pick([0, -1, 0.5, Number.NaN, 1e308])), 3],
     [() => void frame.push(dice.chance(0.5) ? 'request-id' : 'r'.repeat(64)), 3],
   ])();
-  // the sessions of the corpus must live
+  // the sessions of the corpus must stay logged in
   if (frame[3] === 'logout') frame[4] = 0;
   return frame;
 }
@@ -234,13 +241,13 @@ const otherOperation = (dice: Dice): string =>
 interface Tally {
   answers: number;
   reached: number;
-  /** frames that ended their connection */
+  /** frames that closed their connection */
   ended: number;
   readonly codes: Map<string, number>;
   readonly failures: string[];
 }
 
-/** A connection that floods an HSM with requests and looks at what comes back. */
+/** A connection that floods an HSM with requests and checks the responses. */
 class Flood {
   readonly #socket: Socket;
   readonly #reader = new FrameReader();
@@ -249,9 +256,9 @@ class Flood {
   readonly broken: string[] = [];
   #wake: () => void = () => undefined;
   #isClosed = false;
-  /** far from the ids that a changed bit makes of a mutant's 0 */
+  /** far from any id that flipping a bit in a mutant's id 0 can produce */
   #nextId = 1_000_000;
-  /** logins among the mutants: what a logout may end */
+  /** sessions opened by mutants, which a logout may close */
   readonly #spare: number[] = [];
 
   constructor(path: string, hsm: TestHsm, tally: Tally) {
@@ -313,7 +320,7 @@ class Flood {
     return await within(take, deadlineIn(PATIENCE_MS), 'a login');
   }
 
-  /** Sends `amount` mutants, with a bound on those in flight, and waits for all answers. */
+  /** Sends `amount` mutants, limiting the number in flight, and waits for all responses. */
   async run(dice: Dice, amount: number, corpus: Corpus, sessions: Sessions): Promise<void> {
     let burst: Buffer[] = [];
     for (let left = amount; left > 0; left -= 1) {
@@ -325,7 +332,7 @@ class Flood {
       if (this.#waiting.size < IN_FLIGHT && left > 1) continue;
       this.#socket.write(Buffer.concat(burst));
       burst = [];
-      // one by one, each frame would wake both processes
+      // send in batches, because each single frame would wake both processes
       await this.#below(IN_FLIGHT / 2);
     }
     await this.#below(1);
@@ -342,14 +349,17 @@ class Flood {
     }
   }
 
-  /** Sends bytes that may be anything, and then a request: answered, or the connection ends. */
+  /**
+   * Sends arbitrary bytes and then a request, and waits until the request is answered or the
+   * connection closes.
+   */
   async probe(bytes: Uint8Array): Promise<void> {
     this.#socket.write(bytes);
     const id = this.#nextId;
     this.#nextId += 1;
     this.#waiting.set(id, undefined);
     this.#socket.write(encodeFrame([id, PATIENCE_MS, 1, 'info', 0, {}]));
-    // what the mutant was answered has an id of its own
+    // a response to the mutant has a different id
     while (this.#waiting.has(id) && !this.#isClosed) await this.#below(this.#waiting.size);
     this.broken.length = 0;
     if (this.#isClosed) this.#tally.ended += 1;
@@ -363,7 +373,10 @@ class Flood {
   }
 }
 
-/** The length is right and the body is not: a wrong length is a peer that stopped half-way. */
+/**
+ * Generates a frame with a correct length and an invalid body. A wrong length would only look like
+ * a peer that stopped halfway.
+ */
 function rawMutant(dice: Dice, corpus: Corpus): Buffer {
   const frame = mutant(dice, 0, corpus, NOBODY);
   const item = dice.weighed<() => unknown>([
@@ -434,7 +447,10 @@ async function makeCorpus(client: FrameClient, admin: number): Promise<Corpus> {
   return { keys, masked, record, sealed, crypto };
 }
 
-/** All keys of the corpus prove themselves, no other is left, and the ciphertext opens. */
+/**
+ * Checks that all keys of the corpus pass their proofs, that no other key is left, and that the
+ * ciphertext decrypts.
+ */
 async function everythingHolds(client: FrameClient, corpus: Corpus): Promise<void> {
   const session = await client.login('app_user', PASSWORDS.appUser);
   const page = { after: '', limit: 2_000 };
@@ -449,7 +465,7 @@ async function everythingHolds(client: FrameClient, corpus: Corpus): Promise<voi
   for (const each of [session, alice]) await client.ask('logout', {}, { session: each });
 }
 
-test('no frame brings an HSM down', { timeout: 300_000 }, async () => {
+test('no frame crashes an HSM', { timeout: 300_000 }, async () => {
   const seed = fuzzSeed();
   await using host = await HsmHost.open();
   const hsm = await host.newHsm().start();
@@ -486,7 +502,7 @@ test('no frame brings an HSM down', { timeout: 300_000 }, async () => {
   expect(tally.failures).toEqual([]);
   expect(hsm.happened).not.toContain('exited');
   expect(hsm.process?.pid).toBe(pid);
-  // an answer that takes its time is lost when the next bytes end the connection
+  // a slow response is lost when the following bytes close the connection
   expect(tally.answers + tally.ended).toBeGreaterThanOrEqual(FRAMES * 0.995);
   expect(tally.reached).toBeGreaterThanOrEqual(FRAMES / 2);
   expect(after, 'MiB').toBeLessThan(before * 1.5 + 64);

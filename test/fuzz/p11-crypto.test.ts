@@ -8,13 +8,13 @@ import { Dice, fuzzSeed } from '../support/mutation.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
 const ROUNDS = 20_000;
-/** where modules look twice */
+/** boundary lengths that PKCS #11 modules treat specially */
 const LENGTHS = [0, 1, 8, 15, 16, 17, 20, 28, 31, 32, 33, 48, 64, 100, 128, 190, 214];
 const RSA_LENGTHS = [222, 234, 244, 245, 246, 255, 256, 257, 300, 511, 512, 513];
 const MECHANISMS = Object.values(CKM);
 const HASHES = [CKM.SHA_1, CKM.SHA224, CKM.SHA256, CKM.SHA384, CKM.SHA512, CKM.AES_CBC, 0];
 
-/** What a request may be told that is wrong in any way; never that the token failed. */
+/** The errors that an invalid request may get. A token failure is never acceptable. */
 const REFUSALS = new Set([
   'HsmAttributeRefused',
   'HsmDataInvalid',
@@ -23,7 +23,7 @@ const REFUSALS = new Set([
   'HsmUsageRefused',
 ]);
 
-/** A signing half, or a secret key, and what undoes its work. */
+/** A signing key or secret key, and the key that verifies or decrypts its output. */
 interface Keys {
   readonly does: HsmKeyId;
   readonly undoes: HsmKeyId;
@@ -54,7 +54,7 @@ async function allKeys(hsm: CryptoFixture, dice: Dice): Promise<readonly Keys[]>
   return keys;
 }
 
-/** A mechanism, half of the time with members that belong to it. */
+/** Generates a mechanism that, half of the time, has the fields that belong to it. */
 function anyMechanism(dice: Dice): Record<string, unknown> {
   const type = dice.chance(0.02) ? dice.below(2 ** 32) : dice.pick(MECHANISMS);
   const isPss = type === CKM.RSA_PKCS_PSS || (type >= 0x43 && type <= 0x45);
@@ -78,7 +78,7 @@ function anyMechanism(dice: Dice): Record<string, unknown> {
 const anyIv = (dice: Dice): Buffer =>
   dice.chance(0.5) ? Buffer.from(dice.bytes(16)) : Buffer.from(dice.bytes(1 + dice.below(128)));
 
-test('whatever the mechanism and the data are, the token neither fails nor ends', async () => {
+test('the token neither fails nor crashes, whatever the mechanism and the data', async () => {
   const seed = fuzzSeed();
   const dice = new Dice(seed);
   using hsm = await CryptoFixture.open();

@@ -14,8 +14,8 @@ const HANDLES: P11Handles = {
   pin: '1234567',
 };
 
-/** The mutants are read as they are made: anything but a P11WireError would end the test. */
-test.each(P11_VERSIONS)('mutated requests are read or refused in version %d', (version) => {
+/** The mutants are parsed as they are generated, so any error but a P11WireError fails the test. */
+test.each(P11_VERSIONS)('mutated requests are parsed or refused in version %d', (version) => {
   const seed = fuzzSeed();
   const reached = new Map<P11CallName, number>();
   const fates = { answered: 0, pending: 0, dropped: 0, incomplete: 0 };
@@ -32,7 +32,7 @@ test.each(P11_VERSIONS)('mutated requests are read or refused in version %d', (v
   expect(P11_NAMES.filter((call) => !reached.has(call))).toEqual([]);
 });
 
-test('the same seed makes the same frames', () => {
+test('the same seed generates the same frames', () => {
   const frames = (seed: number): string[] => {
     const plan = { seed, handles: HANDLES, version: 2, count: 200 } as const;
     return [...p11Mutants(plan)].map(({ bytes }) => bytes.toString('hex'));

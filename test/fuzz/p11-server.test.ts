@@ -20,12 +20,12 @@ import { residentMiB } from '../support/resident-memory.js';
 
 const FRAMES = fuzzFrames();
 const LANES = P11_VERSIONS.length;
-/** so many are sent before their answers are waited for: each wait wakes three processes */
+/** requests sent before waiting for their responses, because each wait wakes three processes */
 const TOGETHER = 50;
 const PATIENCE_MS = 30_000;
-/** handles and logins that were taken away are there again */
+/** reconnect after this many requests, to restore the handles and logins that mutants destroyed */
 const RENEWED_AFTER = 500;
-/** what the daemon may hold more than before */
+/** how much the daemon's memory may grow */
 const GROWTH_MAX_MIB = 96;
 
 let fixture: P11Fixture;
@@ -36,11 +36,11 @@ afterAll(async () => {
   await fixture[Symbol.asyncDispose]();
 });
 
-/** Handles are given out in their order, so that they are the same on each connection. */
+/** Handles are assigned sequentially, so they are the same on each connection. */
 const HANDLES = { slot: 1, session: 1, secretKey: 1, publicKey: 2, privateKey: 3 } as const;
 const P256 = Buffer.from('06082a8648ce3d030107', 'hex');
 
-/** One connection after the other, as they are ended by what is sent. */
+/** Sends mutants over a series of connections, reconnecting whenever a mutant closes one. */
 class Lane {
   readonly #version: P11Version;
   readonly #user: string;
@@ -61,7 +61,7 @@ class Lane {
     this.#greeting = Buffer.concat([Buffer.of(version), initialize]);
   }
 
-  /** Sends them all, and waits for all that has to come of them. */
+  /** Sends all mutants and waits for every expected response or disconnect. */
   async send(mutants: readonly P11Mutant[]): Promise<void> {
     if (this.#isEnded || this.#sent >= RENEWED_AFTER) await this.#connect();
     this.#sent += mutants.length;
@@ -72,14 +72,14 @@ class Lane {
     await Promise.all([this.#answered(), ...ends]);
   }
 
-  /** What ends the connection is sent on one of its own. */
+  /** Sends a mutant that closes the connection over a separate connection. */
   async #sacrifice({ bytes, fate }: P11Mutant): Promise<void> {
     this.connections += 1;
     const socket = createConnection(fixture.socket).resume();
     const closed = new Promise((resolve) => socket.once('close', resolve));
     socket.on('error', () => undefined);
     socket.write(Buffer.concat([this.#greeting, bytes]));
-    // the server must end the others itself
+    // in all other cases the server must close the connection itself
     if (fate === 'incomplete') socket.end();
     await within(closed, deadlineIn(PATIENCE_MS), 'end');
   }
@@ -121,7 +121,7 @@ class Lane {
     this.#isEnded = false;
   }
 
-  /** Wrong PINs lock the user, and a right one with another beside it may change it. */
+  /** Logs in, resetting the user if needed: mutants may have locked the user or changed the PIN. */
   async #logIn(client: P11Client, session: number): Promise<void> {
     const pin = `${this.#user}:password1`;
     try {
@@ -198,7 +198,7 @@ async function run(seed: number, count: number): Promise<{ connections: number; 
   return { connections, calls };
 }
 
-test('mutated requests bring nothing down, and leave nothing behind', async () => {
+test('mutated requests cause no crashes and no leaks', async () => {
   const seed = fuzzSeed();
   const { pid } = fixture.daemon;
   await run(seed + 1_000, FRAMES / 10);

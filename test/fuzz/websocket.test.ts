@@ -31,14 +31,14 @@ const CONNECTIONS_OF_EACH = 3;
 const IN_FLIGHT = 64;
 const PATIENCE_MS = 50_000;
 
-/** Refused by the door or by the form of a request, before an operation began. */
+/** Errors from the endpoint or from request validation, raised before an operation starts. */
 const EARLY = new Set([
   'SerializationException',
   'ValidationException',
   'UnknownOperationException',
   'UnsupportedOperationException',
 ]);
-/** What a service says of itself when it failed: no message may bring it there. */
+/** Errors that report a failure of the service itself. No message may cause one. */
 const FAULTS = new Set(['InternalFailure', 'KMSInternalException', 'DependencyTimeoutException']);
 
 interface Corpus {
@@ -47,7 +47,10 @@ interface Corpus {
   readonly markers: readonly string[];
 }
 
-/** How often each action is asked for: those that write to disk seldom, those of HSMs more. */
+/**
+ * Relative frequencies of the actions: lower for those that write to disk, higher for those that
+ * use HSMs.
+ */
 const WEIGHTS: Readonly<Partial<Record<KmsAction, number>>> = {
   CreateKey: 0.04,
   RotateKeyOnDemand: 0.05,
@@ -67,7 +70,7 @@ const WEIGHTS: Readonly<Partial<Record<KmsAction, number>>> = {
   Decrypt: 2,
   GenerateDataKey: 2,
 };
-/** A key id alone is seldom the right form of these. */
+/** Actions for which a key id alone is rarely a valid request. */
 const SELDOM =
   /KeyStore|Import|Replicate|PrimaryRegion|Sign|Verify|Mac|KeyPair|apsulate|Secret|PublicKey/;
 const isSeldom = (action: string): boolean => SELDOM.test(action) || action.endsWith('Grant');
@@ -75,7 +78,7 @@ const ACTIONS = (Object.keys(KMS_ACTIONS) as KmsAction[]).map(
   (action) => [action, WEIGHTS[action] ?? (isSeldom(action) ? 0.02 : 1)] as const,
 );
 
-/** A request that is right, as far as the form of its members goes. */
+/** Generates parameters that pass validation. */
 function rightParams(dice: Dice, action: KmsAction, corpus: Corpus): Members {
   const KeyId = dice.pick(corpus.keys);
   const CiphertextBlob = dice.pick(corpus.ciphertexts);
@@ -120,11 +123,14 @@ function rightParams(dice: Dice, action: KmsAction, corpus: Corpus): Members {
 
 interface Sent {
   readonly data: string | Uint8Array;
-  /** the id that the answer must have; undefined where the message may have any */
+  /** the id that the response must have; undefined if any id is acceptable */
   readonly id?: string;
 }
 
-/** One message, at least a little wrong, and not over the bound: that would end the connection. */
+/**
+ * Generates a message that is at least slightly wrong but within the size limit, since a larger one
+ * would close the connection.
+ */
 function mutant(dice: Dice, subprotocol: Subprotocol, count: number, corpus: Corpus): Sent {
   for (;;) {
     const sent = anyMutant(dice, subprotocol, count, corpus);
@@ -160,7 +166,7 @@ function anyMutant(dice: Dice, subprotocol: Subprotocol, count: number, corpus: 
   ])();
 }
 
-/** Right in form: the operation itself finds what is wrong. */
+/** Mutates values so that they pass validation and the operation itself has to detect the error. */
 function wrongInSense(dice: Dice, params: Members, corpus: Corpus): Members {
   const changed: Members = { ...params };
   for (const [name, value] of Object.entries(params)) {
@@ -190,17 +196,17 @@ const otherAction = (dice: Dice, action: KmsAction): string =>
     ' ',
   ]);
 
-/** A request whose own members are wrong. */
+/** Generates a request whose top-level fields are wrong. */
 const envelope = (dice: Dice, action: string, params: Members): Members =>
   dice.chance(0.1)
     ? { id: 'r', action, params, [`x${dice.below(9)}`]: strangeValue(dice) }
     : mutatedMembers(dice, { id: 'r', action, params, token: 'r' });
 
-/** JSON is sent as text: bytes that are none go as they are. */
+/** JSON is sent as a text message; an empty buffer is sent unchanged. */
 const asMessage = (subprotocol: Subprotocol, bytes: Buffer): string | Buffer =>
   subprotocol === 'keyspan.v1.json' && bytes.length > 0 ? bytes.toString('utf8') : bytes;
 
-/** Messages that look small and cost much, where a decoder does not look out. */
+/** Generates small messages that are expensive for a careless decoder. */
 function hostile(dice: Dice, subprotocol: Subprotocol): string | Buffer {
   const size = 200_000;
   if (subprotocol === 'keyspan.v1.json') {
@@ -222,12 +228,12 @@ interface Tally {
   readonly faults: string[];
 }
 
-/** A connection that floods the door and looks at what comes back. */
+/** A connection that floods the endpoint and checks the responses. */
 class Flood {
   readonly #webSocket: WebSocket;
   readonly #subprotocol: Subprotocol;
   readonly #tally: Tally;
-  /** ids that wait for their answers, with what was sent */
+  /** the messages that await a response, by id */
   readonly #waiting = new Map<string, string>();
   #sent = 0;
   #received = 0;
@@ -271,7 +277,7 @@ class Flood {
     this.#wake();
   }
 
-  /** Sends `amount` mutants, with a bound on those in flight, and waits for all answers. */
+  /** Sends `amount` mutants, limiting the number in flight, and waits for all responses. */
   async run(dice: Dice, amount: number, corpus: Corpus): Promise<void> {
     for (let i = 0; i < amount; i += 1) {
       const { data, id } = mutant(dice, this.#subprotocol, this.#sent, corpus);
@@ -279,7 +285,7 @@ class Flood {
       if (id !== undefined) this.#waiting.set(id, shown.slice(0, 300));
       this.#webSocket.send(data, { binary: typeof data !== 'string' });
       this.#sent += 1;
-      // one by one, each message would wake both processes
+      // wait in batches, because each single message would wake both processes
       if (this.#sent - this.#received >= IN_FLIGHT) await this.#below(IN_FLIGHT / 2);
     }
     await this.#below(1);
@@ -320,7 +326,7 @@ async function makeCorpus(fixture: DaemonFixture): Promise<Corpus & { readonly s
   };
 }
 
-/** Whatever was done to it meanwhile, the key and its first ciphertext are there. */
+/** Checks that the key still decrypts its first ciphertext, whatever the mutants did to it. */
 async function stillDecrypts(fixture: DaemonFixture, keyId: string, blob: Uint8Array) {
   await using client = await fixture.client();
   // its deletion may have been scheduled
@@ -336,7 +342,7 @@ const pidsOf = async (fixture: DaemonFixture): Promise<number[]> => [
   ...(await fixture.hsms()).map(({ pid }) => pid ?? 0),
 ];
 
-test('no message brings the daemon or an HSM down', { timeout: 300_000 }, async () => {
+test('no message crashes the daemon or an HSM', { timeout: 300_000 }, async () => {
   const seed = fuzzSeed();
   await using fixture = await DaemonFixture.start({ hsms: 3 });
   await fixture.allActive();

@@ -13,7 +13,7 @@ import { refused } from '../support/refusal.js';
 
 const NO_AAD = Buffer.alloc(0);
 
-/** A real HSM process, spoken to without anything of the daemon between. */
+/** Talks to a real HSM process directly, without any daemon code in between. */
 let host: HsmHost;
 let hsm: TestHsm;
 let client: FrameClient;
@@ -44,7 +44,7 @@ async function loginAll(): Promise<void> {
 const info = (): Promise<HsmResults['info']> => client.ask<'info'>('info', {});
 
 describe('permissions', () => {
-  /** operations of a member that need a login, and the roles of the sessions above that may not */
+  /** the operations of a cluster member that require a login */
   const guarded = (Object.keys(HSM_OPERATIONS) as HsmOperation[]).filter(
     (name) => HSM_OPERATIONS[name].phase === 'member' && HSM_OPERATIONS[name].roles !== 'anyone',
   );
@@ -114,7 +114,7 @@ describe('permissions', () => {
 });
 
 describe('ownership of keys', () => {
-  test('a key of another user seems absent in all operations', async () => {
+  test("another user's key appears not to exist in all operations", async () => {
     const { keyId } = await client.newKey(sessions.alice);
     const own = await client.newKey(sessions.bob);
     const sealed = await client.encrypt(sessions.alice, keyId, 'hers');
@@ -135,7 +135,7 @@ describe('ownership of keys', () => {
         .ask(operation, { ...fields, keyId: absent }, as)
         .catch((error: unknown) => error);
       expect(theirs).toEqual(refused('HsmKeyNotFound'));
-      // nor does the sentence tell
+      // the message does not reveal the key's existence either
       expect(theirs).toEqual(nobodys);
     }
     expect(await client.decrypt(sessions.alice, keyId, sealed)).toBe('hers');
@@ -197,7 +197,7 @@ describe('ownership of keys', () => {
     await expect(made).rejects.toEqual(refused('HsmRoleRefused'));
   });
 
-  test('a destroyed key is absent for all users', async () => {
+  test('a destroyed key no longer exists for any user', async () => {
     const { keyId } = await client.newKey(sessions.alice);
     const sealed = await client.encrypt(sessions.alice, keyId, 'x');
     await client.ask('destroy', { keyId }, { session: sessions.alice });
@@ -285,7 +285,7 @@ describe('masked keys', () => {
     expect(without).not.toHaveProperty('plaintext');
   });
 
-  test('the longest data can be encrypted and decrypted', async () => {
+  test('data of the maximum length can be encrypted and decrypted', async () => {
     const { keyId } = await client.newKey(sessions.alice);
     const text = 'x'.repeat(LIMITS.hsm_data_max_bytes);
     expect(
@@ -305,7 +305,7 @@ describe('frames', () => {
     await soon(other.closed, 'the end of a connection');
   };
 
-  test('before the hello close the connection', async () => {
+  test('sent before the hello close the connection', async () => {
     await closes((other) => other.send([1, 1_000, 1, 'info', 0, {}]));
   });
 
@@ -315,7 +315,7 @@ describe('frames', () => {
     ['another frame version', { hello: 1 }],
     ['another record version', { recordVersion: 2 }],
     ['a member too many', { more: 1 }],
-  ])('hello of %s ends the connection', async (_, changes) => {
+  ])('a hello with %s closes the connection', async (_, changes) => {
     await closes((other) => other.greet(changes));
   });
 
@@ -323,7 +323,7 @@ describe('frames', () => {
     expect(client.peer).toMatchObject({ hsm: hsm.id, cluster: host.cluster, phase: 'new' });
   });
 
-  test('that announce requests get no answer', async () => {
+  test('that announce requests get no response', async () => {
     client.send(WAKE_UP);
     client.send(WAKE_UP);
     expect(await info()).toHaveProperty('epoch');
@@ -338,7 +338,7 @@ describe('frames', () => {
     ['that name no operation by text', encodeFrame([1, 1_000, 1, 7, 0, {}])],
     ['with a request id that is no number', encodeFrame(['1', 1_000, 1, 'info', 0, {}])],
     ['that are a hello again', encodeFrame({ hello: 2 })],
-  ])('%s end the connection, and no other', async (_, bytes) => {
+  ])('%s close only their own connection', async (_, bytes) => {
     await closes((other) => other.greet().write(bytes));
     expect((await info()).phase).toBe('member');
   });
@@ -362,7 +362,7 @@ describe('frames', () => {
     expect((await info()).phase).toBe('member');
   });
 
-  test('with invalid fields are refused without an effect', async () => {
+  test('with invalid fields are refused and have no effect', async () => {
     const as = { session: sessions.alice };
     const { keyId } = await client.newKey(sessions.alice);
     const wrong: [HsmOperation, unknown][] = [
@@ -409,7 +409,7 @@ describe('frames', () => {
     await client.ask('user-delete', fields, { ...as, epoch: 3 });
   });
 
-  test('are all answered, even many at once', async () => {
+  test('are all answered, even when many are sent concurrently', async () => {
     const other = await hsm.connect();
     const wrong = { username: 'nobody_at_all', password: 'wrong-password' };
     const asked = Array.from({ length: 40 }, (_, at) =>
@@ -421,9 +421,9 @@ describe('frames', () => {
   });
 });
 
-describe('in the long run', () => {
+describe('over the life of an HSM', () => {
   test('many operations leak no sessions or handles', async () => {
-    // the epoch has grown above
+    // earlier tests have raised the epoch
     const epoch = (await info()).epoch;
     const other = await hsm.connect();
     const session = await other.login('alice', PASSWORDS.user);

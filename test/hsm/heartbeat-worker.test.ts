@@ -7,7 +7,7 @@ import { packageFile } from '../../src/core/package-file.js';
 
 const PATIENT = { timeout: 30_000, interval: 10 };
 
-test('the thread for heartbeats tells whether the main thread turns', async () => {
+test("the heartbeat thread reports whether the main thread's event loop is running", async () => {
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-beats-'));
   const file = join(folder, 'beats');
   const fd = openSync(file, 'w');

@@ -13,7 +13,7 @@ import { refused } from '../support/refusal.js';
 
 const AAD = Buffer.from('context');
 
-/** A member, and a newcomer that is to become one: two real processes. */
+/** Two real HSM processes: a cluster member, and a new HSM that will join it. */
 let host: HsmHost;
 let member: FrameClient;
 let appliance = 0;
@@ -51,7 +51,7 @@ async function handover(
 }
 
 describe('a new HSM', () => {
-  test("refuses a member's operations", async () => {
+  test('refuses operations that only cluster members support', async () => {
     for (const operation of ['login', 'user-list', 'encrypt', 'insert', 'inventory']) {
       await expect(joiner.ask(operation, {})).rejects.toEqual(refused('HsmPhase'));
     }
@@ -70,7 +70,7 @@ describe('a new HSM', () => {
 describe('a member refuses a handover', () => {
   const bad = refused('HsmBadRecord');
 
-  test('to an HSM with a certificate from a foreign CA', async () => {
+  test('to an HSM with a certificate from an untrusted CA', async () => {
     const manufacturer = makeAuthority('manufacturer');
     const hardware = makeAuthority('hardware', manufacturer);
     const { publicKey } = await joiner.ask<'identity'>('identity', {});
@@ -87,7 +87,7 @@ describe('a member refuses a handover', () => {
     }
   });
 
-  test('to an HSM with a certificate from another HSM', async () => {
+  test('to an HSM with a certificate issued by another HSM', async () => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const spki = publicKey.export({ format: 'der', type: 'spki' });
     const [issuing = '', ...above] = await host.certify(newHsmId(), spki);
@@ -176,7 +176,7 @@ describe('a member creates a backup', () => {
 
   test("but not for an HSM's certificate", async () => {
     await expect(asked(certificates)).rejects.toEqual(bad);
-    // a backup key's certificate does not make a joiner either
+    // nor can a backup key's certificate be used to join
     await expect(handover({ certificates: await certified() })).rejects.toEqual(bad);
   });
 
@@ -223,7 +223,7 @@ describe('joining', () => {
     const stale = await handover();
     await newOffer();
     await expect(join(stale)).rejects.toEqual(refused('HsmDataInvalid'));
-    // the offer is used up
+    // the offer has been used up
     await expect(join(stale)).rejects.toEqual(refused('HsmPhase'));
     const given = await handover();
     const { wrap, seal, auth } = given.wrapped;
@@ -233,7 +233,7 @@ describe('joining', () => {
     expect(await joiner.ask('info', {})).toMatchObject({ phase: 'new', users: 0 });
   });
 
-  test('can be repeated after an error in the users', async () => {
+  test('can be retried after the user data was corrupt', async () => {
     const given = await handover();
     const users = Buffer.from(given.users);
     users[20] = (users[20] ?? 0) ^ 1;
@@ -247,7 +247,7 @@ describe('joining', () => {
     await expect(join(again)).rejects.toEqual(refused('HsmPhase'));
   });
 
-  test('copies users with their passwords and locks', async () => {
+  test('copies users with their passwords and lockout state', async () => {
     expect(await joiner.ask('user-list', {})).toEqual(await member.ask('user-list', {}));
     await expect(joiner.login('bob', PASSWORDS.user)).rejects.toEqual(refused('HsmUserLocked'));
     await expect(joiner.login('alice', 'wrong')).rejects.toEqual(refused('HsmCredentialsRefused'));

@@ -23,7 +23,10 @@ beforeAll(async () => {
 });
 afterAll(() => host[Symbol.asyncDispose]());
 
-/** As `down` and `up`. @param afresh nothing is known but what the token itself holds */
+/**
+ * Stops and restarts the HSM, as `down` and `up` do.
+ * @param afresh start without the manifest, from the token's contents alone
+ */
 async function startAgain({ afresh = false } = {}): Promise<void> {
   await hsm.process?.stop(deadlineIn(LIMITS.hsm_stop_timeout_ms));
   await hsm.exited();
@@ -35,7 +38,7 @@ async function startAgain({ afresh = false } = {}): Promise<void> {
   alice = await client.login('alice', PASSWORDS.user);
 }
 
-/** The ids that the HSM says it holds. */
+/** Returns the ids of the keys that the HSM reports. */
 async function held(recorded: boolean): Promise<string[]> {
   const session = await client.login('app_user', PASSWORDS.appUser);
   const fields = { after: '', limit: LIMITS.hsm_inventory_page_max, recorded };
@@ -63,7 +66,7 @@ test('after a clean stop all keys are present and work', async () => {
   expect(Buffer.from(opened.data).toString()).toBe('noted');
 });
 
-test('changes after such a start are present at the next one', async () => {
+test('changes made after a start from the manifest are present at the next start', async () => {
   await startAgain();
   const [gone, ...kept] = await held(true);
   await client.ask('destroy', { keyId: gone }, { session: alice });
@@ -94,24 +97,27 @@ test('a changed record survives a clean stop', async () => {
   });
 });
 
-test('requests of a disconnected peer are in the next manifest', async () => {
-  // the end comes within the making of a copy, just after it, and between the two
-  for (let attempt = 0; attempt < 16; attempt += 1) {
-    const fields = { keyId: newHsmKeyId(), kind: 'aes-256', label: 'a key' };
-    const { masked } = await client.ask<'generate'>('generate', fields, { session: alice });
-    client.ask('insert', { masked }, { session: alice }).catch(() => undefined);
-    await client.ask('info', {});
-    client.end();
-    await client.closed;
-    await pause(attempt / 8);
-    await startAgain();
-    const noted = await held(true);
-    await startAgain({ afresh: true });
-    expect(noted).toEqual(await held(false));
-  }
-});
+test(
+  'changes requested by a peer that ' + 'disconnected are included in the next manifest',
+  async () => {
+    // the connection closes while a copy is being written, just after it, or in between
+    for (let attempt = 0; attempt < 16; attempt += 1) {
+      const fields = { keyId: newHsmKeyId(), kind: 'aes-256', label: 'a key' };
+      const { masked } = await client.ask<'generate'>('generate', fields, { session: alice });
+      client.ask('insert', { masked }, { session: alice }).catch(() => undefined);
+      await client.ask('info', {});
+      client.end();
+      await client.closed;
+      await pause(attempt / 8);
+      await startAgain();
+      const noted = await held(true);
+      await startAgain({ afresh: true });
+      expect(noted).toEqual(await held(false));
+    }
+  },
+);
 
-test('an answer does not wait for the long work behind it', async () => {
+test('a response does not wait for slow requests queued behind it', async () => {
   const session = alice;
   const keyId = newHsmKeyId();
   const value = rsaPair(4_096).privateKey.export({ format: 'der', type: 'pkcs8' });
@@ -137,6 +143,6 @@ test('an answer does not wait for the long work behind it', async () => {
     clearInterval(next);
     return new Set(turns).size;
   };
-  // while this process waits for its turn on a busy machine, answers gather
+  // on a busy machine, responses accumulate while this process waits to be scheduled
   await expect.poll(turnsOfAnswers).toBeGreaterThan(4);
 });

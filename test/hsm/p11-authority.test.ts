@@ -6,7 +6,7 @@ import { CryptoFixture, type BroughtPair } from '../support/crypto-fixture.js';
 import { rsaPair } from '../support/rsa-pair.js';
 import { refusedWith } from '../support/refusal.js';
 
-/** Who may work how with whose keys, by frames. */
+/** Tests, at the frame level, who may do what with whose keys. */
 let desk: CryptoFixture;
 beforeAll(async () => {
   desk = await CryptoFixture.open();
@@ -44,7 +44,7 @@ test.each(['admin', 'app_user'])('%s can use visible public keys', async (who) =
   expect(await desk.as(who, 'p11-verify', check)).toEqual({ valid: true });
 });
 
-test.each(['admin', 'app_user'])('%s can use no other keys', async (who) => {
+test.each(['admin', 'app_user'])('%s cannot use any other keys', async (who) => {
   const signing = { mechanism: ECDSA, data: DATA };
   for (const keyId of [made.open.secret, made.secret, made.open.open]) {
     expect(await refusedWith(desk.as(who, 'p11-sign', { keyId, ...signing }))).toBe(
@@ -81,7 +81,7 @@ test.each(['admin', 'app_user'])('%s can use no other keys', async (who) => {
   expect(await refusedWith(desk.as(who, 'stream-open', fields))).toBe('HsmMechanismInvalid');
 });
 
-test('keys of other users seem absent in all operations', async () => {
+test("other users' keys appear not to exist in all operations", async () => {
   const own = await desk.createSecret(randomBytes(32), 'aes');
   for (const keyId of [made.secret, made.open.secret, own]) {
     const mechanism = { type: CKM.SHA256_HMAC };

@@ -105,7 +105,7 @@ const holds = async (
 const PSS = { type: CKM.RSA_PKCS_PSS, hash: CKM.SHA256, mgf: 2, saltLength: 32 };
 
 describe('a signature', () => {
-  test('of a MAC is verified by computing it again', async () => {
+  test('that is a MAC is verified by recomputing it', async () => {
     const mechanism = { type: CKM.SHA384_HMAC };
     const mac = await signed(keys.hmac, mechanism, DATA);
     expect(mac).toEqual(createHmac('sha384', bytes.hmac).update(DATA).digest());
@@ -224,7 +224,7 @@ describe('a stream', () => {
       streams.push(await open('alice', macFields()));
     }
     expect(await refusedWith(open('alice', macFields()))).toBe('HsmBusy');
-    // what needs a session for a moment still has one
+    // single-part operations can still get a token session
     expect(await signed(keys.hmac, HMAC, DATA)).toHaveLength(32);
     for (const stream of streams.splice(1)) await alice('stream-close', { stream });
     for (const stream of [...streams, await open('alice', macFields())]) {
@@ -233,7 +233,7 @@ describe('a stream', () => {
     }
   });
 
-  test('ends after an error', async () => {
+  test('is closed after an error', async () => {
     const stream = await open('alice', macFields());
     const broken = vi.spyOn(desk.fixture.machine.token.cryptoki, 'C_SignUpdate');
     broken.mockImplementation(() => {
@@ -266,7 +266,7 @@ describe('a stream', () => {
       () => ({ purpose: 'sign', mechanism: { type: CKM.SHA_1_HMAC_GENERAL }, keyId: keys.hmac }),
       'HsmMechanismParamInvalid',
     ],
-  ])('does not begin: %s', async (_, fields, code) => {
+  ])('cannot be opened: %s', async (_, fields, code) => {
     expect(await refusedWith(open('alice', fields()))).toBe(code);
     expect(desk.fixture.machine.streams.size).toBe(0);
   });
@@ -305,7 +305,7 @@ describe('a derived key', () => {
     expect(await valueOf(hashed)).toEqual(kdf.update(DATA).digest());
   });
 
-  test('can be a key of the cluster', async () => {
+  test('can be a cluster-wide key', async () => {
     const key = desk.p11Making(['sign']);
     const type = 'generic-secret';
     const fields = { baseId: keys.ec.secret, key, type, kdf: 1, publicData };
@@ -323,7 +323,7 @@ describe('a derived key', () => {
     ['a KDF that is none', { kdf: 3 }, 'HsmMechanismParamInvalid'],
     ['more than there is', { length: 33 }, 'HsmMechanismParamInvalid'],
     ['an AES key of 20 bytes', { type: 'aes', length: 20 }, 'HsmDataInvalid'],
-  ])('is not made of %s', async (_, more, code) => {
+  ])('is refused for %s', async (_, more, code) => {
     expect(await refusedWith(derive(more))).toBe(code);
   });
 

@@ -4,15 +4,16 @@ import { HSM_OPERATIONS, type HsmOperation } from '../../src/protocol/hsm/frames
 import { HsmHost, PASSWORDS, type FrameClient } from '../support/hsm-host.js';
 
 /**
- * The table of permissions (AWS CloudHSM User Guide, "HSM user permissions table"), written down
- * once more: nothing here is read from what the HSM goes by. An HSM may allow less.
+ * An independent copy of the permissions table (AWS CloudHSM User Guide, "HSM user permissions
+ * table"). Nothing here is read from the HSM's own rules. An HSM may allow less than the table
+ * does.
  */
 const WHO = ['nobody', 'unactivated-admin', 'admin', 'crypto-user', 'appliance-user'] as const;
 type Who = (typeof WHO)[number];
 
 interface Row {
   readonly what: string;
-  /** who may, by the table */
+  /** who is allowed, according to the table */
   readonly may: readonly Who[];
   readonly operations: readonly string[];
 }
@@ -133,9 +134,9 @@ const ROWS: readonly Row[] = [
       'stream-close',
     ],
   },
-  // what no user of CloudHSM sees: the cluster's own key, for the daemon's listener
+  // not visible to CloudHSM users: the cluster's own key, which the daemon's listener uses
   { what: "the cluster's own key", may: ['appliance-user'], operations: ['cluster-key'] },
-  // in phase `new`, or with faults alone: a member refuses them to everybody
+  // available only in phase `new` or with fault injection: a member refuses them for everybody
   {
     what: 'becoming a member, and faults',
     may: [],
@@ -152,9 +153,11 @@ const ROWS: readonly Row[] = [
   },
 ];
 
-/** The appliance user makes the cluster's key with it, and no other. */
+/**
+ * The appliance user may use `generate` only for the cluster's key, so request another kind of key.
+ */
 const generated = { keyId: newHsmKeyId(), kind: 'aes-256', label: '' };
-/** Fields of operations that are let through to a second look at who asks. */
+/** Valid fields for operations that check the caller a second time, after validation. */
 const FIELDS: Readonly<Record<string, object>> = {
   generate: generated,
   'fault-add': {
@@ -171,7 +174,7 @@ const sessions: Record<Who, number> = {
   'crypto-user': 0,
   'appliance-user': 0,
 };
-/** the HSM whose admin was not activated yet */
+/** the HSM whose admin has not been activated yet */
 let fresh: FrameClient;
 
 beforeAll(async () => {
@@ -215,7 +218,7 @@ describe('an HSM refuses what the table forbids', () => {
     expect(isNever ? ['HsmPhase'] : refusals).toContain(code);
   });
 
-  test('only admins change the password or factor of others', async () => {
+  test("only admins can change another user's password or second factor", async () => {
     const others = { username: 'admin', role: 'admin', password: PASSWORDS.user };
     const factor = { username: 'admin', role: 'admin' };
     for (const who of ['crypto-user', 'appliance-user'] as const) {

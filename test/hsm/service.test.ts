@@ -93,7 +93,7 @@ describe('the service', () => {
     await client.ask('info', {});
     const request = (n: number): unknown => [900 + n, 1_000, 1, 'info', 0, {}, `request-${n}`];
     client.write(Buffer.concat(Array.from({ length: 8 }, (_, n) => encodeFrame(request(n)))));
-    // time passes when a request is done, and only then
+    // the mocked clock advances only when a request completes
     traces.length = 0;
     vi.spyOn(performance, 'now').mockImplementation(() => traces.length * ms);
     const write = vi.spyOn(Socket.prototype, 'write');
@@ -124,7 +124,7 @@ describe('the service', () => {
     await Promise.all(held.map(({ closed }) => closed));
   });
 
-  test('drain finishes running requests, refuses new ones and ends sessions', async () => {
+  test('drain finishes running requests, refuses new ones and closes sessions', async () => {
     const other = new Service({ machine: fixture.machine, log });
     const place = join(fixture.tokens.directory, 'd');
     await other.listen(place);
@@ -132,7 +132,7 @@ describe('the service', () => {
     await client.login('app_user', 'appliance-secret');
     expect(fixture.machine.sessionCount).toBe(1);
     const running = client.ask('login', nobody).catch(codeOf);
-    // it has arrived when a later one was answered
+    // once a later request is answered, the login request must have arrived
     await client.ask('info', {});
     const drained = other.drain();
     const late = client.ask('info', {}).catch(codeOf);

@@ -147,7 +147,7 @@ const limits: Row[] = [
 ];
 
 const ALIAS_OF = 'arn:aws:kms:eu-central-1:111122223333:key/${aws:PrincipalTag/key}';
-/** What stands in statements of the caller's own policies. */
+/** The elements of statements in the caller's identity policies. */
 const elements: Row[] = [
   {
     name: 'NotAction of an identity policy',
@@ -273,7 +273,7 @@ describe('evaluate', () => {
     expect(decide(row)).toBe(row.expected);
   });
 
-  test('a variable in a policy of 2008 stands for itself', () => {
+  test('a variable in a version 2008-10-17 policy is treated as literal text', () => {
     const row = elements.find(({ name }) => name === 'a variable in a resource');
     expect(row && decide(row, '2008-10-17')).toBe('no identity-based policy');
   });

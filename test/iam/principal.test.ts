@@ -35,7 +35,7 @@ describe('parsePrincipal', () => {
     'arn:aws:sts::111122223333:root',
     'arn:aws:kms::111122223333:root',
     `arn:aws:iam::111122223333:user/${'p'.repeat(2100)}/alice`,
-  ])('%j is none', (arn) => {
+  ])('%j is not a principal', (arn) => {
     expect(readPrincipal(arn)).toBeUndefined();
     expect(() => parsePrincipal(arn)).toThrow(
       expect.objectContaining({ code: 'ValidationException' }),
@@ -43,7 +43,7 @@ describe('parsePrincipal', () => {
   });
 });
 
-test('withoutPath changes roles alone', () => {
+test('withoutPath changes only role ARNs', () => {
   const role = 'arn:aws:iam::111122223333:role/a/b/Deploy';
   expect(withoutPath(role)).toBe('arn:aws:iam::111122223333:role/Deploy');
   const user = 'arn:aws:iam::111122223333:user/a/b/alice';

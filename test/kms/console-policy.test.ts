@@ -31,20 +31,20 @@ const EVERYTHING = statement('Allow', 'kms:*');
 
 interface Role {
   readonly caller: KmsCaller;
-  /** what its account says of it; nothing unless given */
+  /** the caller's identity policies and tags; none by default */
   readonly identity?: Partial<Identity>;
-  /** the policy of the keys that it is tried on; the console's unless given */
+  /** the policy of the keys under test; the console's by default */
   readonly policy?: string;
 }
 
 const named = (name: string, account = OWN): KmsCaller => callerOf(iam(name, account));
 
-/** Who asks, by the columns of the tables. */
+/** The callers, keyed by the column names of the tables. */
 const ROLES = {
   root: { caller: ROOT },
   adm: { caller: named('user/keyadmin') },
   user: { caller: named('user/keyuser') },
-  // the key's user, for whom EC2 asks
+  // the key user, calling through EC2
   via: {
     caller: {
       ...named('user/keyuser'),
@@ -53,7 +53,7 @@ const ROLES = {
   },
   none: { caller: named('user/nobody') },
   dele: { caller: named('user/delegate'), identity: identity(EVERYTHING) },
-  // lets everything, and denies again what could do harm
+  // allows everything, but explicitly denies the harmful actions
   care: {
     caller: named('user/careful'),
     identity: identity(
@@ -67,28 +67,45 @@ const ROLES = {
       statement('Allow', ['kms:Encrypt', 'kms:Decrypt', 'kms:DescribeKey', 'kms:ListKeys']),
     ),
   },
-  // has a grant of Encrypt, Decrypt, DescribeKey, CreateGrant and RetireGrant
+  // has a grant for Encrypt, Decrypt, DescribeKey, CreateGrant and RetireGrant
   gran: { caller: named('user/gran') },
   ext1: { caller: named('root', OTHER) },
   ext2: { caller: named('user/foreigner', OTHER), identity: identity(EVERYTHING) },
 } satisfies Record<string, Role>;
 
 /**
- * What comes of each request. `ok`: it is done. `iam`: no identity-based policy allows it. `key`:
- * no resource-based policy allows it. `deny`: an explicit deny in an identity-based policy. `ret`:
- * nothing lets the caller retire the grant. `gone`: the caller's account has no such key or alias.
+ * The expected outcome of each request.
  *
- * Columns. root: may always, by the first statement. adm, user, none: have no identity policies;
- * what the key's policy does not give them by name it leaves to IAM, which allows nothing. via: the
- * key's user, for whom a service asks. dele: IAM gives it all, and the first statement lets that
- * count. care: the same, but an explicit deny wins. sess: has what IAM gives its role. gran: has
- * what its grant lists, CreateGrant for no more than that. ext1, ext2: root and user of another
- * account, which the key's policy does not name: what IAM says there does not help.
+ * Cells:
+ * - `ok`: it succeeds.
+ * - `iam`: no identity-based policy allows it.
+ * - `key`: no resource-based policy allows it.
+ * - `deny`: an identity-based policy explicitly denies it.
+ * - `ret`: nothing allows the caller to retire the grant.
+ * - `gone`: the caller's account has no such key or alias.
  *
- * Rules. A: administrators manage. U: users use. S: users handle grants where a service asks. AU,
- * AS: both statements have it. N: no statement has it but the first. I: stands on no key, so the
- * caller's account alone decides. L: an alias takes IAM's word beside the key's, and is looked for
- * in the caller's account. G: the grant, and IAM in the key's account, say who retires it.
+ * Columns:
+ * - root: always allowed by the first statement.
+ * - adm, user, none: have no identity policies. Whatever the key policy does not grant them by name
+ *   is left to IAM, which allows nothing.
+ * - via: the key user, calling through a service.
+ * - dele: IAM allows everything, and the first statement delegates to IAM.
+ * - care: the same, but an explicit deny wins.
+ * - sess: has what IAM allows its role.
+ * - gran: has what its grant lists, and may create grants for no more than that.
+ * - ext1, ext2: the root and a user of another account that the key policy does not name, so their
+ *   IAM permissions do not help.
+ *
+ * Rules:
+ * - A: administrators manage the key.
+ * - U: users use the key.
+ * - S: users manage grants when calling through a service.
+ * - AU, AS: both statements allow the action.
+ * - N: only the first statement allows it.
+ * - I: involves no key, so only the caller's account decides.
+ * - L: an alias needs IAM permission as well as the key's, and is looked up in the caller's
+ *   account.
+ * - G: the grant, and IAM in the key's account, decide who may retire it.
  */
 const CONSOLE = `
 action                              root adm  user via  none dele care sess gran ext1 ext2 rule
@@ -144,7 +161,7 @@ Verify                              ok   iam  iam  iam  iam  ok   ok   iam  iam 
 VerifyMac                           ok   iam  iam  iam  iam  ok   ok   iam  iam  key  key  N
 `;
 
-/** Two keys of the first account that say something of the second. */
+/** Key policies of the first account that give access to the second account. */
 const SHARED_ACTIONS = [
   'kms:Encrypt',
   'kms:Decrypt',
@@ -172,13 +189,14 @@ const ENCRYPTING = identity(statement('Allow', 'kms:Encrypt'));
 const OTHER_ROOT = named('root', OTHER);
 
 const EXTERNAL_ROLES = {
-  // the fifth statement names the other account: its root, a user to whom IAM gives all, one to
-  // whom it gives Encrypt, one to whom it gives nothing
+  // the fifth statement names the other account; the callers are its root and users whom IAM allows
+  // everything, only Encrypt, or nothing
   root: { caller: OTHER_ROOT, policy: ACCOUNT_MAY },
   full: { caller: PARTNER, identity: identity(EVERYTHING), policy: ACCOUNT_MAY },
   part: { caller: PARTNER, identity: ENCRYPTING, policy: ACCOUNT_MAY },
   none: { caller: PARTNER, policy: ACCOUNT_MAY },
-  // it names one user: that user with IAM's word and without it, another with it, the root
+  // the statement names one user; the callers are that user with and without IAM permission,
+  // another user with it, and the root
   nful: { caller: PARTNER, identity: identity(EVERYTHING), policy: PARTNER_MAY },
   nnon: { caller: PARTNER, policy: PARTNER_MAY },
   nfor: {
@@ -187,15 +205,19 @@ const EXTERNAL_ROLES = {
     policy: PARTNER_MAY,
   },
   nroo: { caller: OTHER_ROOT, policy: PARTNER_MAY },
-  // it names the other account and says kms:*: its root
+  // the statement names the other account and allows kms:*; the caller is its root
   alls: { caller: OTHER_ROOT, policy: ACCOUNT_MAY_ALL },
 } satisfies Record<string, Role>;
 
 /**
- * As CONSOLE, from another account. Rules. B: both sides must allow it: the key's policy the
- * account or the user, and IAM there the user. K: the key's policy does not have it, but in the
- * last column.
- * O: works within one account alone, whatever the key's policy says. I, L, G: as above.
+ * Like CONSOLE, for callers from another account.
+ *
+ * Rules:
+ * - B: both sides must allow it. The key policy must allow the account or the user, and that
+ *   account's IAM must allow the user.
+ * - K: the key policy does not allow it, except in the last column.
+ * - O: works only within one account, whatever the key policy says.
+ * - I, L, G: as above.
  */
 const EXTERNAL = `
 action                              root full part none nful nnon nfor nroo alls rule
@@ -258,7 +280,7 @@ const GRANT = {
 
 type Table = ReadonlyMap<KmsAction, ReadonlyMap<string, string>>;
 
-/** By action, then by column. */
+/** Parses a table into a map by action, then by column. */
 function readTable(text: string): Table {
   const [head = [], ...rows] = text
     .trim()
@@ -272,7 +294,7 @@ function readTable(text: string): Table {
   );
 }
 
-/** What a refusal says where a cell has this word. */
+/** Returns the refusal message that a table cell stands for. */
 function sentenceOf(cell: string, action: KmsAction, asked: Asked): string {
   const { arn } = asked.caller.principal;
   const permission = `kms:${action === 'ReEncrypt' ? 'ReEncryptFrom' : action}`;
@@ -282,7 +304,7 @@ function sentenceOf(cell: string, action: KmsAction, asked: Asked): string {
     case 'iam':
       return `${denied} because no identity-based policy allows the ${permission} action`;
     case 'key':
-      // only other accounts are refused so here
+      // in these tables only other accounts are refused this way
       return undisclosed(asked.caller, permission);
     case 'deny':
       return `${denied} with an explicit deny in an identity-based policy`;
@@ -330,7 +352,7 @@ async function outcomeOf(at: KmsFixture, action: KmsAction, params: object, call
   }
 }
 
-/** Every action is tried on a key on which nothing else was done yet. */
+/** Tries every action, each on a key that no earlier action has changed. */
 async function decisionsOf(column: string, role: Role, table: Table): Promise<[string, string][]> {
   const { caller, policy: Policy = CONSOLE_POLICY } = role;
   await using at = await KmsFixture.withIdentities({
@@ -349,7 +371,7 @@ async function decisionsOf(column: string, role: Role, table: Table): Promise<[s
     const outcome = await outcomeOf(at, action, params, caller);
     const expected = sentenceOf(cells.get(column) ?? '', action, { caller, scene });
     pairs.push([`${action}: ${outcome}`, `${action}: ${expected}`]);
-    // a refusal leaves everything as it was
+    // a refused request changes nothing, so its key can be reused
     if (before || outcome === 'done') scene = undefined;
   }
   return pairs;
@@ -361,17 +383,17 @@ const TABLES: [string, Readonly<Record<string, Role>>, Table][] = [
 ];
 
 describe.each(TABLES)('%s', (_, roles, table) => {
-  test.each(Object.entries(roles))('decides for %s', async (column, role) => {
+  test.each(Object.entries(roles))('gives the expected decisions for %s', async (column, role) => {
     const pairs = await decisionsOf(column, role, table);
     expect(pairs.map(([outcome]) => outcome)).toEqual(pairs.map(([, expected]) => expected));
   });
 
-  test('is tried with every built action', async () => {
+  test('is tested with every implemented action', async () => {
     await using at = await KmsFixture.open();
     const built: string[] = [];
     for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
       const outcome = await outcomeOf(at, action, leastParams(action), ROOT);
-      // key stores belong to the account: no key policy speaks of them
+      // key stores belong to the account, so no key policy applies to them
       if (action.includes('CustomKeyStore')) continue;
       if (!outcome.includes('Keyspan does not support')) built.push(action);
     }

@@ -13,7 +13,7 @@ interface Given {
   readonly CiphertextBlob: Uint8Array;
 }
 
-/** A request that would succeed, of each action that is tried here, with the key that it uses. */
+/** For each action tested here, a request that would succeed with the given key. */
 const REQUESTS: Readonly<Partial<Record<KmsAction, (given: Given) => object>>> = {
   Encrypt: ({ KeyId }) => ({ KeyId, Plaintext: Buffer.of(1) }),
   Decrypt: ({ KeyId, CiphertextBlob }) => ({ KeyId, CiphertextBlob }),
@@ -21,7 +21,7 @@ const REQUESTS: Readonly<Partial<Record<KmsAction, (given: Given) => object>>> =
   GenerateDataKey: ({ KeyId }) => ({ KeyId, NumberOfBytes: 7 }),
   GenerateDataKeyWithoutPlaintext: ({ KeyId }) => ({ KeyId, KeySpec: 'AES_128' }),
 };
-/** Their own tests try them. */
+/** Actions whose DryRun is covered by their own tests. */
 const ELSEWHERE: readonly KmsAction[] = [
   'CreateGrant',
   'RetireGrant',
@@ -40,7 +40,7 @@ const ELSEWHERE: readonly KmsAction[] = [
 
 const CASES = Object.entries(REQUESTS) as [KmsAction, (given: Given) => object][];
 
-test('every action that has DryRun is tried, or not built', async () => {
+test('every action that has DryRun is either tested or not implemented', async () => {
   await using at = await KmsFixture.open();
   for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
     const members: Members = KMS_ACTIONS[action];
@@ -52,7 +52,7 @@ test('every action that has DryRun is tried, or not built', async () => {
 });
 
 describe.each(CASES)('%s', (action, requestOf) => {
-  test('says that it would have succeeded, and nothing comes of it', async () => {
+  test('reports that the request would have succeeded, and has no effect', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, CurrentKeyMaterialId } = await at.createKey();
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Buffer.of(7) });
@@ -63,7 +63,7 @@ describe.each(CASES)('%s', (action, requestOf) => {
     expect(KeyMetadata.CurrentKeyMaterialId).toBe(CurrentKeyMaterialId);
   });
 
-  test('decides in order: form, key, permission, state, and DryRun last', async () => {
+  test('checks in order: validation, key, permission, state, and DryRun last', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Buffer.of(7) });

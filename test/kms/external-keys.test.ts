@@ -43,7 +43,7 @@ describe('a KMS key in an external key manager', () => {
     expect(KeyMetadata).not.toHaveProperty('CurrentKeyMaterialId');
   });
 
-  test('encrypts and decrypts, and the proxy is told who asks', async () => {
+  test('encrypts and decrypts, and tells the proxy who the caller is', async () => {
     const CiphertextBlob = await encrypted();
     const answer = await at.call('Decrypt', { CiphertextBlob, EncryptionContext });
     expect(text(answer.Plaintext)).toBe('a plaintext');
@@ -83,7 +83,7 @@ describe('a KMS key in an external key manager', () => {
     expect(Buffer.from(opened.Plaintext)).toEqual(Buffer.from(made.Plaintext));
   });
 
-  test("takes over ciphertexts of KMS's own keys, and gives them back", async () => {
+  test('can re-encrypt ciphertexts from and to standard KMS keys', async () => {
     const own = await at.createKey();
     const { CiphertextBlob } = await at.call('ReEncrypt', {
       CiphertextBlob: await encrypted(own.KeyId),
@@ -95,7 +95,7 @@ describe('a KMS key in an external key manager', () => {
     expect(text(opened.Plaintext)).toBe('a plaintext');
   });
 
-  test('needs an external key of its own, until it is deleted', async () => {
+  test('has exclusive use of its external key until it is deleted', async () => {
     const { proxy } = scene;
     proxy.addKey('wanted');
     const wanted = scene.keyOf('wanted');
@@ -112,7 +112,7 @@ describe('a KMS key in an external key manager', () => {
     expect(await at.createKey(wanted)).toMatchObject({ XksKeyConfiguration: { Id: 'wanted' } });
   });
 
-  test('is refused with the reason when the external key does not serve', async () => {
+  test('is refused with the reason when the external key is unusable', async () => {
     expect(await at.refused('CreateKey', scene.keyOf('absent'))).toMatch(
       /^XksKeyNotFoundException: The external key .* was not found/,
     );
@@ -124,14 +124,14 @@ describe('a KMS key in an external key manager', () => {
     );
   });
 
-  test('is of no use with another encryption context', async () => {
+  test('does not decrypt with a different encryption context', async () => {
     const CiphertextBlob = await encrypted();
     expect(await at.refused('Decrypt', { CiphertextBlob })).toMatch(
       /^KMSInvalidStateException: The external key store proxy rejected the request because/,
     );
   });
 
-  test('does not do what external key managers do not do', async () => {
+  test('refuses operations that external key managers do not support', async () => {
     const pair = { KeyId, KeyPairSpec: 'ECC_NIST_P256' };
     expect(await at.refused('GenerateDataKeyPair', pair)).toMatch(/^UnsupportedOperation/);
     const random = { NumberOfBytes: 8, CustomKeyStoreId: scene.keyStore };
@@ -140,7 +140,7 @@ describe('a KMS key in an external key manager', () => {
 });
 
 describe('an external key store', () => {
-  test('that is disconnected serves nothing, and afterwards as before', async () => {
+  test('refuses requests while disconnected, and works again after reconnecting', async () => {
     const CiphertextBlob = await encrypted();
     const { keyStore: CustomKeyStoreId } = scene;
     await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
@@ -150,24 +150,28 @@ describe('an external key store', () => {
     expect(text(answer.Plaintext)).toBe('a plaintext');
   });
 
-  /** of the HSMs' ledger, and of external keys */
+  /** the store entries of the HSM ledger and of external keys */
   const entries = async (): Promise<string[]> => {
     const ranges = ['ledger/', 'xks-key/', 'xks-key-use/'].map((one) => at.store.range(one));
     return (await Promise.all(ranges)).flatMap((one) => one.entries.map(({ key }) => key));
   };
 
-  test('that is disconnected loses its keys on their day, and can be deleted', async () => {
-    const { keyStore: CustomKeyStoreId } = scene;
-    await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
-    await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 8 * DAY_MS;
-    expect(await entries()).toHaveLength(3);
-    await at.kms.jobs.run();
-    expect(await entries()).toEqual([]);
-    await at.call('DeleteCustomKeyStore', { CustomKeyStoreId });
-  });
+  test(
+    'that is disconnected still deletes its keys when their waiting period ends, and can then ' +
+      'be deleted',
+    async () => {
+      const { keyStore: CustomKeyStoreId } = scene;
+      await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
+      await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+      at.time.civil += 8 * DAY_MS;
+      expect(await entries()).toHaveLength(3);
+      await at.kms.jobs.run();
+      expect(await entries()).toEqual([]);
+      await at.call('DeleteCustomKeyStore', { CustomKeyStoreId });
+    },
+  );
 
-  test('fails to connect with the reason of the proxy, and can be repaired', async () => {
+  test("fails to connect with the proxy's reason, and can be repaired", async () => {
     const { keyStore: CustomKeyStoreId, proxy } = scene;
     await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
     proxy.fault = (response) => sendJson(response, 403, { errorName: 'AccessDeniedException' });
@@ -177,7 +181,7 @@ describe('an external key store', () => {
     expect(await scene.connect()).toBe('CONNECTED');
   });
 
-  test('is changed only to what its proxy accepts', async () => {
+  test('can be updated only to settings that its proxy accepts', async () => {
     const { keyStore: CustomKeyStoreId, proxy } = scene;
     const { accessKeyId: AccessKeyId, secretAccessKey } = proxy.access;
     const change = (RawSecretAccessKey: string): object => ({

@@ -49,7 +49,7 @@ describe('a key that delegates to its account', () => {
     );
   });
 
-  test('names its users by the ARN of the key in their policies', async () => {
+  test('is matched by its ARN in identity policies', async () => {
     const known: Record<string, Partial<Identity>> = {};
     await using at = await KmsFixture.withIdentities(known);
     const one = await at.createKey();
@@ -59,7 +59,7 @@ describe('a key that delegates to its account', () => {
     expect(await at.refused('DescribeKey', { KeyId: other.KeyId }, ALICE)).toMatch(/^AccessDenied/);
   });
 
-  test('follows tags of principal and key', async () => {
+  test('supports conditions on principal and key tags', async () => {
     const same = { StringEquals: { 'aws:ResourceTag/Team': '${aws:PrincipalTag/Team}' } };
     const policies = [document(may('kms:Encrypt', { Condition: same }))];
     await using at = await KmsFixture.withIdentities({
@@ -239,7 +239,7 @@ describe('actions without a key', () => {
   });
 });
 
-/** By action: the condition, what meets it, and what does not. */
+/** For each action: a condition, a request that meets it, and one that does not. */
 const OF_ONE_ACTION: [string, object, object, object][] = [
   [
     'TagResource',
@@ -358,7 +358,7 @@ describe('conditions on the connection', () => {
     expect(refusal).toMatch(/^AccessDenied/);
   });
 
-  test('conditions on civil time', async () => {
+  test('conditions use simulated time', async () => {
     await using at = await KmsFixture.open();
     const until = new Date(at.time.civil + 1_000).toISOString();
     const Condition = { DateLessThan: { 'aws:CurrentTime': until } };

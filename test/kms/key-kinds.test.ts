@@ -18,13 +18,13 @@ import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../src/protocol/aw
 import type { KmsFixture } from '../support/kms-fixture.js';
 import { useKmsOnHsm } from '../support/kms-on-hsm.js';
 
-/** Every kind of key on a real HSM. What it makes is checked outside, by OpenSSL. */
+/** Tests every kind of key on a real HSM. OpenSSL checks the results independently. */
 
 let at: KmsFixture<VaultDirectory>;
 useKmsOnHsm((made) => ({ at } = made));
 
 const made = new Map<string, Promise<string>>();
-/** A key of this kind, which tests share. */
+/** Returns a key of this kind. Tests share these keys. */
 const keyOf = (KeySpec: string, KeyUsage: string): Promise<string> => {
   const name = `${KeySpec} ${KeyUsage}`;
   const known = made.get(name) ?? at.createKey({ KeySpec, KeyUsage }).then(({ KeyId }) => KeyId);
@@ -57,7 +57,7 @@ const signatures = Object.entries(SIGNING).flatMap(([spec, algorithms]) =>
   algorithms.map((algorithm) => [spec, algorithm] as const),
 );
 
-/** Whether a signature of a message is right, as OpenSSL or noble decides. */
+/** Verifies the signature of a message with OpenSSL or noble. */
 function isSigned(
   key: KeyObject,
   algorithm: string,
@@ -115,21 +115,24 @@ describe('signs and verifies', () => {
     }
   });
 
-  test.each(signatures)('%s with %s, not a digest of another length', async (spec, algorithm) => {
-    const KeyId = await keyOf(spec, 'SIGN_VERIFY');
-    const request = { KeyId, SigningAlgorithm: algorithm, Message: randomBytes(33) };
-    const refused = await at.refused('Sign', { ...request, MessageType: 'DIGEST' });
-    expect(refused).toBe(
-      algorithm === 'ED25519_SHA_512'
-        ? `ValidationException: Message type DIGEST is incompatible with key spec ${spec}.`
-        : `ValidationException: Digest is invalid length for algorithm ${algorithm}.`,
-    );
-    expect(await at.refused('Sign', { ...request, MessageType: 'EXTERNAL_MU' })).toMatch(
-      /^ValidationException: Message type EXTERNAL_MU is incompatible/,
-    );
-  });
+  test.each(signatures)(
+    '%s with %s refuses a digest of the wrong length',
+    async (spec, algorithm) => {
+      const KeyId = await keyOf(spec, 'SIGN_VERIFY');
+      const request = { KeyId, SigningAlgorithm: algorithm, Message: randomBytes(33) };
+      const refused = await at.refused('Sign', { ...request, MessageType: 'DIGEST' });
+      expect(refused).toBe(
+        algorithm === 'ED25519_SHA_512'
+          ? `ValidationException: Message type DIGEST is incompatible with key spec ${spec}.`
+          : `ValidationException: Digest is invalid length for algorithm ${algorithm}.`,
+      );
+      expect(await at.refused('Sign', { ...request, MessageType: 'EXTERNAL_MU' })).toMatch(
+        /^ValidationException: Message type EXTERNAL_MU is incompatible/,
+      );
+    },
+  );
 
-  test.each(Object.entries(SIGNING))('%s with its algorithms alone', async (spec, own) => {
+  test.each(Object.entries(SIGNING))('%s accepts only its own algorithms', async (spec, own) => {
     const KeyId = await keyOf(spec, 'SIGN_VERIFY');
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
     expect([...KeyMetadata.SigningAlgorithms].sort()).toEqual([...own].sort());
@@ -163,7 +166,7 @@ describe('encrypts and decrypts', () => {
     const opened = await at.call('Decrypt', { ...request, CiphertextBlob });
     expect(Buffer.from(opened.Plaintext)).toEqual(plaintext);
     expect(opened).not.toHaveProperty('KeyMaterialId');
-    // what OpenSSL encrypted under the public key
+    // a ciphertext that OpenSSL created with the public key
     const key = await publicKeyOf(KeyId);
     const foreign = publicEncrypt(
       { key, oaepHash, padding: constants.RSA_PKCS1_OAEP_PADDING },
@@ -177,27 +180,30 @@ describe('encrypts and decrypts', () => {
     );
   });
 
-  test('no RSA ciphertext that is damaged, too long or not below the modulus', async () => {
-    const KeyId = await keyOf('RSA_2048', 'ENCRYPT_DECRYPT');
-    const EncryptionAlgorithm = 'RSAES_OAEP_SHA_256';
-    const request = { KeyId, EncryptionAlgorithm };
-    const blobs = [randomBytes(256).fill(0, 0, 1), randomBytes(255), Buffer.alloc(256, 0xff)];
-    for (const CiphertextBlob of blobs) {
-      expect(await at.refused('Decrypt', { ...request, CiphertextBlob })).toBe(
-        'InvalidCiphertextException: ',
+  test(
+    'but refuses an RSA ciphertext that is ' + 'damaged, too long or not below the modulus',
+    async () => {
+      const KeyId = await keyOf('RSA_2048', 'ENCRYPT_DECRYPT');
+      const EncryptionAlgorithm = 'RSAES_OAEP_SHA_256';
+      const request = { KeyId, EncryptionAlgorithm };
+      const blobs = [randomBytes(256).fill(0, 0, 1), randomBytes(255), Buffer.alloc(256, 0xff)];
+      for (const CiphertextBlob of blobs) {
+        expect(await at.refused('Decrypt', { ...request, CiphertextBlob })).toBe(
+          'InvalidCiphertextException: ',
+        );
+      }
+      const EncryptionContext = { a: 'b' };
+      expect(
+        await at.refused('Encrypt', { ...request, Plaintext: Buffer.of(1), EncryptionContext }),
+      ).toMatch(/^ValidationException: /);
+      expect(await at.refused('Encrypt', { KeyId, Plaintext: Buffer.of(1) })).toBe(
+        'InvalidKeyUsageException: ' +
+          'Algorithm SYMMETRIC_DEFAULT is incompatible with key spec RSA_2048.',
       );
-    }
-    const EncryptionContext = { a: 'b' };
-    expect(
-      await at.refused('Encrypt', { ...request, Plaintext: Buffer.of(1), EncryptionContext }),
-    ).toMatch(/^ValidationException: /);
-    expect(await at.refused('Encrypt', { KeyId, Plaintext: Buffer.of(1) })).toBe(
-      'InvalidKeyUsageException: ' +
-        'Algorithm SYMMETRIC_DEFAULT is incompatible with key spec RSA_2048.',
-    );
-  });
+    },
+  );
 
-  test('from each kind of key to each other', async () => {
+  test('from each kind of key to every other kind', async () => {
     const keys = [
       [await keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'), 'SYMMETRIC_DEFAULT'],
       [await keyOf('RSA_2048', 'ENCRYPT_DECRYPT'), 'RSAES_OAEP_SHA_256'],
@@ -228,7 +234,7 @@ describe('encrypts and decrypts', () => {
     }
   });
 
-  test('and says so when a ciphertext holds too much for the other key', async () => {
+  test('but reports a plaintext that is too long for the destination key', async () => {
     const [from, to] = [
       await keyOf('RSA_4096', 'ENCRYPT_DECRYPT'),
       await keyOf('RSA_2048', 'ENCRYPT_DECRYPT'),
@@ -250,7 +256,7 @@ describe('encrypts and decrypts', () => {
   });
 });
 
-describe('makes and verifies MACs', () => {
+describe('generates and verifies MACs', () => {
   test.each([224, 256, 384, 512])('HMAC_%i', async (bits) => {
     const KeyId = await keyOf(`HMAC_${bits}`, 'GENERATE_VERIFY_MAC');
     const request = { KeyId, MacAlgorithm: `HMAC_SHA_${bits}`, Message: randomBytes(4_096) };
@@ -303,7 +309,7 @@ describe('agrees on a secret', () => {
   });
 });
 
-describe('makes data key pairs', () => {
+describe('generates data key pairs', () => {
   test.each([...RSA, ...Object.keys(SIGNING).filter((spec) => spec.startsWith('ECC'))])(
     '%s',
     async (KeyPairSpec) => {
@@ -362,7 +368,7 @@ test('no key gets a usage that its spec does not allow', async () => {
   expect(Object.keys(USAGES)).toHaveLength(KEY_SPECS.filter((spec) => spec !== 'SM2').length);
 });
 
-test('each key does what its usage says and nothing else', async () => {
+test('each key supports only the operations of its usage', async () => {
   const Message = Buffer.from('x');
   const requests = {
     ENCRYPT_DECRYPT: ['Encrypt', { Plaintext: Message }],
@@ -439,24 +445,27 @@ describe.each([
   });
 });
 
-test('only key pairs have a public key, also while they are disabled', async () => {
-  const KeyId = await keyOf('ECC_SECG_P256K1', 'SIGN_VERIFY');
-  await at.call('DisableKey', { KeyId });
-  const answer = await at.call('GetPublicKey', { KeyId });
-  expect(answer).toMatchObject({
-    KeySpec: 'ECC_SECG_P256K1',
-    CustomerMasterKeySpec: 'ECC_SECG_P256K1',
-    KeyUsage: 'SIGN_VERIFY',
-    SigningAlgorithms: ['ECDSA_SHA_256'],
-  });
-  const request = { KeyId, SigningAlgorithm: 'ECDSA_SHA_256', Message: Buffer.from('x') };
-  expect(await at.refused('Sign', request)).toMatch(/^DisabledException: /);
-  await at.call('EnableKey', { KeyId });
-  for (const [spec, usage] of [
-    ['SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'],
-    ['HMAC_256', 'GENERATE_VERIFY_MAC'],
-  ] as const) {
-    const refused = await at.refused('GetPublicKey', { KeyId: await keyOf(spec, usage) });
-    expect(refused).toMatch(/^UnsupportedOperationException: /);
-  }
-});
+test(
+  'only key pairs have a public key, ' + 'which is available even while they are disabled',
+  async () => {
+    const KeyId = await keyOf('ECC_SECG_P256K1', 'SIGN_VERIFY');
+    await at.call('DisableKey', { KeyId });
+    const answer = await at.call('GetPublicKey', { KeyId });
+    expect(answer).toMatchObject({
+      KeySpec: 'ECC_SECG_P256K1',
+      CustomerMasterKeySpec: 'ECC_SECG_P256K1',
+      KeyUsage: 'SIGN_VERIFY',
+      SigningAlgorithms: ['ECDSA_SHA_256'],
+    });
+    const request = { KeyId, SigningAlgorithm: 'ECDSA_SHA_256', Message: Buffer.from('x') };
+    expect(await at.refused('Sign', request)).toMatch(/^DisabledException: /);
+    await at.call('EnableKey', { KeyId });
+    for (const [spec, usage] of [
+      ['SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'],
+      ['HMAC_256', 'GENERATE_VERIFY_MAC'],
+    ] as const) {
+      const refused = await at.refused('GetPublicKey', { KeyId: await keyOf(spec, usage) });
+      expect(refused).toMatch(/^UnsupportedOperationException: /);
+    }
+  },
+);

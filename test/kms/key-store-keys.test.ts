@@ -3,7 +3,7 @@ import { eventually } from '../support/daemon-fixture.js';
 import { ALICE, allow, KmsFixture, policyOf, ROOT, text } from '../support/kms-fixture.js';
 import { SoftwareKeyStores } from '../support/software-key-stores.js';
 
-/** What KMS decides about keys in custom key stores, whose vaults are in memory. */
+/** Tests how KMS treats keys in custom key stores, using in-memory vaults. */
 interface Scene extends AsyncDisposable {
   readonly at: KmsFixture;
   readonly peers: SoftwareKeyStores;
@@ -40,11 +40,11 @@ const stateOf = async ({ at, KeyId }: Scene): Promise<string | undefined> =>
   (await at.call('DescribeKey', { KeyId })).KeyMetadata?.KeyState;
 
 const LETTER = 'dear bob';
-/** Encrypt wipes what it gets. */
+/** Returns a new buffer each time, because Encrypt wipes its input. */
 const letter = (): Buffer => Buffer.from(LETTER);
 
 describe('a key in a custom key store', () => {
-  test('has its material there, and names the store', async () => {
+  test("has its material in that store, and reports the store's id", async () => {
     await using scene = await open();
     const { at, peers, store, KeyId } = scene;
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
@@ -63,7 +63,7 @@ describe('a key in a custom key store', () => {
     expect(used).toMatchObject({ KeyLastUsage: { Operation: 'Decrypt' } });
   });
 
-  test('moves data from and to keys of KMS', async () => {
+  test('re-encrypts data from and to standard KMS keys', async () => {
     await using scene = await open();
     const { at, peers, store, KeyId } = scene;
     const own = await at.createKey();
@@ -81,7 +81,7 @@ describe('a key in a custom key store', () => {
     expect(peers.vaults.get(store)?.asked).toEqual(['createKey', 'encrypt', 'decrypt']);
   });
 
-  test('has aliases, tags, grants and policies, which know its origin', async () => {
+  test('has aliases, tags, grants, and policies that can test its origin', async () => {
     await using scene = await open();
     const { at, KeyId, store } = scene;
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
@@ -109,7 +109,7 @@ describe('a key in a custom key store', () => {
       { WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' },
     ],
     ['ReplicateKey', { ReplicaRegion: 'eu-west-1' }],
-  ])('cannot do %s', async (action, params) => {
+  ])('does not support %s', async (action, params) => {
     await using scene = await open();
     const refusal = await scene.at.refused(action, { KeyId: scene.KeyId, ...params });
     expect(refusal).toMatch(/^UnsupportedOperationException: arn:aws:kms:/);
@@ -128,7 +128,7 @@ describe('while its store is disconnected, a key', () => {
     );
     await at.call('UpdateKeyDescription', { KeyId, Description: 'x' });
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
-    // it takes effect later
+    // takes effect once the store is reconnected
     await at.call('DisableKey', { KeyId });
     expect(await stateOf(scene)).toBe('Unavailable');
     await connect(at, CustomKeyStoreId);

@@ -62,7 +62,7 @@ describe('every request', () => {
   });
 });
 
-test('every action of the API is built', async () => {
+test('every action of the API is implemented', async () => {
   await using at = await KmsFixture.open();
   for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
     const ended = await at.call(action, leastParams(action)).then(
@@ -126,7 +126,7 @@ describe('the store', () => {
     const request = { CiphertextBlob: made.CiphertextBlob, KeyId: 'alias/a' };
     const opened = await at.call('Decrypt', request, ROOT, another);
     expect(Buffer.from(opened.Plaintext)).toEqual(Buffer.of(7));
-    // the index that was read at the start knows whose key it is
+    // the index that was loaded at startup knows which account owns the key
     const foreign = at.call(
       'Decrypt',
       { CiphertextBlob: made.CiphertextBlob },
@@ -136,7 +136,7 @@ describe('the store', () => {
     await expect(foreign).rejects.toMatchObject({ code: 'AccessDeniedException' });
   });
 
-  test('with one corrupt value still provides the others', async () => {
+  test('still provides the other keys when one value is corrupt', async () => {
     await using at = await KmsFixture.open();
     const good = await at.createKey();
     const bad = await at.createKey();
@@ -213,7 +213,7 @@ class SlowStore implements Store {
   [Symbol.asyncDispose] = (): Promise<void> => Promise.resolve(this.#store[Symbol.asyncDispose]());
 }
 
-describe('a change returns when the next request sees it', () => {
+describe('a change returns once it is visible to the next request', () => {
   test('not earlier', async () => {
     let slow: SlowStore | undefined;
     await using at = await KmsFixture.open(undefined, (store) => (slow = new SlowStore(store)));

@@ -14,7 +14,10 @@ import { inRegion, type KmsFixture, ROOT } from '../support/kms-fixture.js';
 import { useKmsOnHsm } from '../support/kms-on-hsm.js';
 import { wrapMaterial } from '../support/wrapped-material.js';
 
-/** Multi-Region keys of every kind on a real HSM: what one region makes, another one takes. */
+/**
+ * Tests multi-Region keys of every kind on a real HSM: each region accepts what another one
+ * produces.
+ */
 const OHIO = inRegion(ROOT, 'us-east-2');
 const DAY_MS = 86_400_000;
 
@@ -22,7 +25,7 @@ let cluster: ClusterFixture;
 let at: KmsFixture<VaultDirectory>;
 useKmsOnHsm((made) => ({ at, hsms: cluster } = made));
 
-/** A key in both regions. */
+/** Creates a key and replicates it to the second region. */
 async function replicated(KeySpec: string, KeyUsage: string): Promise<string> {
   const { KeyId } = await at.createKey({ KeySpec, KeyUsage, MultiRegion: true });
   await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO.region });
@@ -39,7 +42,7 @@ test.each([
   ['ECC_NIST_P521', 'ECDSA_SHA_512'],
   ['ECC_SECG_P256K1', 'ECDSA_SHA_256'],
   ['ECC_NIST_EDWARDS25519', 'ED25519_SHA_512'],
-])('%s: a signature of a replica is that of the primary key', async (spec, SigningAlgorithm) => {
+])("%s: a replica's signature is valid for the primary key", async (spec, SigningAlgorithm) => {
   const KeyId = await replicated(spec, 'SIGN_VERIFY');
   const der = await publicKeyIn(ROOT, KeyId);
   expect(await publicKeyIn(OHIO, KeyId)).toEqual(der);
@@ -52,7 +55,7 @@ test.each([
   await at.call('Verify', { KeyId, Message, SigningAlgorithm, Signature });
 });
 
-test('RSA: what OpenSSL encrypted opens in both regions', async () => {
+test('RSA: both regions decrypt what OpenSSL encrypted', async () => {
   const KeyId = await replicated('RSA_2048', 'ENCRYPT_DECRYPT');
   const key = createPublicKey({ key: await publicKeyIn(ROOT, KeyId), format: 'der', type: 'spki' });
   const padding = constants.RSA_PKCS1_OAEP_PADDING;
@@ -65,7 +68,7 @@ test('RSA: what OpenSSL encrypted opens in both regions', async () => {
   }
 });
 
-test('HMAC and ECDH: both regions compute the same', async () => {
+test('HMAC and ECDH: both regions compute the same result', async () => {
   const mac = await replicated('HMAC_256', 'GENERATE_VERIFY_MAC');
   const request = { KeyId: mac, Message: Buffer.from('a'), MacAlgorithm: 'HMAC_SHA_256' };
   const { Mac } = await at.call('GenerateMac', request);
@@ -82,7 +85,7 @@ test('HMAC and ECDH: both regions compute the same', async () => {
   expect(Buffer.from(SharedSecret)).toEqual(expected);
 });
 
-test('the HSM keeps the material until the last region is gone', async () => {
+test('the HSM keeps the material until the key is deleted in the last region', async () => {
   const Plaintext = (): Buffer => Buffer.from('secret');
   const held = async (): Promise<number> => (await cluster.cluster.status())[0]?.keys ?? -1;
   const before = await held();
@@ -109,7 +112,10 @@ test('the HSM keeps the material until the last region is gone', async () => {
 describe('with imported material', () => {
   const WrappingAlgorithm = 'RSAES_OAEP_SHA_256';
 
-  /** Imports material into the key of a region. @returns the error, if it is refused */
+  /**
+   * Imports material into the key in the caller's region.
+   * @returns the error, if the import is refused
+   */
   async function importInto(
     caller: typeof ROOT,
     KeyId: string,
@@ -145,7 +151,7 @@ describe('with imported material', () => {
     return Rotations.map((one) => `${one.KeyMaterialState} ${one.ImportState}`);
   };
 
-  test('each region imports the same, and only that', async () => {
+  test('each region must import the same material', async () => {
     const { KeyId } = await at.createKey({ Origin: 'EXTERNAL', MultiRegion: true });
     const replicate = { KeyId, ReplicaRegion: OHIO.region };
     expect(await at.refused('ReplicateKey', replicate)).toMatch(/is pending import\.$/);

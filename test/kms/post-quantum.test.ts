@@ -63,7 +63,7 @@ describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
     }
   });
 
-  test('signs no digest, and no μ of another length', async () => {
+  test('refuses a digest, and a μ of the wrong length', async () => {
     const { KeyId } = await keyOf(spec, 'SIGN_VERIFY');
     const request = { KeyId, SigningAlgorithm: 'ML_DSA_SHAKE_256', Message: randomBytes(63) };
     expect(await at.refused('Sign', { ...request, MessageType: 'DIGEST' })).toBe(
@@ -103,7 +103,7 @@ describe.each(Object.entries(KEM))('%s', (spec, kem) => {
     expect(Buffer.from(other.SharedSecret)).not.toEqual(Buffer.from(sharedSecret));
   });
 
-  test('is a data key pair, whose private key is a seed', async () => {
+  test('can be generated as a data key pair whose private key is a seed', async () => {
     const { KeyId } = await at.createKey();
     const pair = await at.call('GenerateDataKeyPair', { KeyId, KeyPairSpec: spec });
     const { set, seed = Buffer.alloc(0) } = seedOfPkcs8(pair.PrivateKeyPlaintext) ?? {};

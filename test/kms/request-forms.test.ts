@@ -7,15 +7,15 @@ import { KmsFixture, newCall, ROOT } from '../support/kms-fixture.js';
 import { leastParams, leastValue } from '../support/least-params.js';
 
 /**
- * Every parameter of every action, wrong in each way that its shape knows: generated from the
- * table, which other tests compare with AWS's models.
+ * Tests every parameter of every action with each kind of invalid value that its shape defines. The
+ * cases are generated from the action table, which other tests compare with AWS's models.
  */
 
 type Value = unknown;
 interface Case {
   readonly what: string;
   readonly value: Value;
-  /** what the refusal must be */
+  /** the expected error */
   readonly refusal: RegExp;
 }
 
@@ -68,7 +68,7 @@ function boundCases(shape: Shape): Case[] {
     const items = (count: number): Value => Array.from({ length: count }, () => item(shape.of));
     if (shape.max !== undefined) add('too long', items(shape.max + 1), TOO_LONG);
     for (const { what, value, refusal } of casesOf(shape.of)) {
-      // a list of strings names all that its items must be, in one sentence
+      // for a list of strings, a single message names all constraints on the items
       add(`with an item ${what}`, [value], refusal);
     }
     add('with an item that is null', [null], shape.of.kind === 'string' ? SERIALIZATION : /./);
@@ -112,7 +112,7 @@ function withMember(params: unknown, name: string, value: Value): Record<string,
   return changed;
 }
 
-/** As JSON has it: bytes are base64, maps are objects. */
+/** Converts a value to its JSON representation: bytes become base64, maps become objects. */
 function asJson(value: Value): Value {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64');
   if (value instanceof Map) return Object.fromEntries(value);
@@ -137,14 +137,14 @@ async function answer(
   }
 }
 
-/** Nothing that a caller sends may be one of these. */
+/** No input from a caller may cause one of these errors. */
 const INTERNAL =
   /^(KMSInternalException|InternalFailure|not of the table|Vault|Store|Hsm|Keyspan|Dependency)/;
 
 const ENCODINGS: readonly Encoding[] = ['json', 'cbor'];
 
 describe.each(Object.keys(KMS_ACTIONS) as KmsAction[])('%s', (action) => {
-  test('refuses each member that is wrong in its form', async () => {
+  test('refuses each field that violates its schema', async () => {
     await using at = await KmsFixture.open();
     const members: Members = KMS_ACTIONS[action];
     const wrong: string[] = [];
@@ -161,7 +161,7 @@ describe.each(Object.keys(KMS_ACTIONS) as KmsAction[])('%s', (action) => {
     expect(wrong).toEqual([]);
   });
 
-  test('answers each member that is right in its form, or null, otherwise', async () => {
+  test('reports no schema or internal error for a field that is valid or null', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const least = leastParams(action);

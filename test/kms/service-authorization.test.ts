@@ -17,10 +17,10 @@ const EncryptionContext = { to: 'bob' };
 const Tags = [{ TagKey: 'Team', TagValue: 'post' }];
 const alias = 'alias/letters';
 const use = { KeyId: alias, EncryptionContext };
-/** whoever asks comes through a service */
+/** the caller's requests come through an AWS service */
 const caller = { ...ALICE, origin: { viaService: 's3.eu-central-1.amazonaws.com' } };
 
-/** A key that has everything, and requests that say everything. */
+/** Creates a key with all features, and requests that set every relevant parameter. */
 async function scene(at: KmsFixture) {
   const { KeyId } = await at.createKey({ Tags });
   await at.call('CreateAlias', { AliasName: alias, TargetKeyId: KeyId });
@@ -85,33 +85,36 @@ const whole = (key: string): string => {
 const isOfNew = (action: string, key: string): boolean =>
   action === 'CreateKey' && key === 'aws:ResourceTag';
 
-test.each(REFERENCE)('$actions are decided with what AWS has', async ({ actions, keys }) => {
-  const known: Record<string, Partial<Identity>> = {};
-  await using at = await KmsFixture.withIdentities(known);
-  const { requests, KeyId } = await scene(at);
-  const missing: string[] = [];
-  for (const permission of actions.split(' ')) {
-    for (const key of keys.filter((one) => !isOfNew(permission, one))) {
-      const text = policyOf(
-        // what is asked before what is looked at
-        { Effect: 'Allow', Action: 'kms:ReEncryptFrom', Resource: '*' },
-        { Effect: 'Allow', Action: 'kms:*Alias', Resource: 'arn:aws:kms:*:*:alias/*' },
-        {
-          Effect: 'Deny',
-          Action: `kms:${permission}`,
-          Resource: '*',
-          Condition: { Null: { [whole(key)]: 'false' } },
-        },
-      );
-      known[ALICE.principal.arn] = { policies: [parsePolicy(text, 'identity')] };
-      const action = permission.replace(/^(ReEncrypt)(From|To)$/, '$1') as KmsAction;
-      const refusals: string[] = [];
-      for (const params of requests[permission] ?? [{ KeyId }]) {
-        refusals.push(await at.refused(action, params, caller));
+test.each(REFERENCE)(
+  '$actions are authorized with the same condition keys as in AWS',
+  async ({ actions, keys }) => {
+    const known: Record<string, Partial<Identity>> = {};
+    await using at = await KmsFixture.withIdentities(known);
+    const { requests, KeyId } = await scene(at);
+    const missing: string[] = [];
+    for (const permission of actions.split(' ')) {
+      for (const key of keys.filter((one) => !isOfNew(permission, one))) {
+        const text = policyOf(
+          // allow the permissions that are checked before the one under test
+          { Effect: 'Allow', Action: 'kms:ReEncryptFrom', Resource: '*' },
+          { Effect: 'Allow', Action: 'kms:*Alias', Resource: 'arn:aws:kms:*:*:alias/*' },
+          {
+            Effect: 'Deny',
+            Action: `kms:${permission}`,
+            Resource: '*',
+            Condition: { Null: { [whole(key)]: 'false' } },
+          },
+        );
+        known[ALICE.principal.arn] = { policies: [parsePolicy(text, 'identity')] };
+        const action = permission.replace(/^(ReEncrypt)(From|To)$/, '$1') as KmsAction;
+        const refusals: string[] = [];
+        for (const params of requests[permission] ?? [{ KeyId }]) {
+          refusals.push(await at.refused(action, params, caller));
+        }
+        const isThere = refusals.some((one) => one.includes('with an explicit deny'));
+        if (!isThere) missing.push(`${permission} ${key}: ${refusals.join(', ')}`);
       }
-      const isThere = refusals.some((one) => one.includes('with an explicit deny'));
-      if (!isThere) missing.push(`${permission} ${key}: ${refusals.join(', ')}`);
     }
-  }
-  expect(missing).toEqual([]);
-});
+    expect(missing).toEqual([]);
+  },
+);

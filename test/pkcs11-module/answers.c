@@ -1,4 +1,7 @@
-/* Two answers to one call: an HSM's, which the module does not accept, and then the daemon's. */
+/*
+ * Tests two replies to one call: first an HSM's, which the module does not accept, and then the
+ * daemon's.
+ */
 #include "driver.h"
 #include "values.h"
 
@@ -10,7 +13,10 @@ static CK_RV take(struct values *values, ...) {
   return rv;
 }
 
-/* Whether a signature is taken, or its length if there is none. */
+/*
+ * Returns whether the module accepts a reply with this signature, or with only a length if the
+ * signature is NULL.
+ */
 static bool answer(struct values *values, const unsigned char *signature, uint32_t length) {
   struct buffer reply;
   buffer_begin(&reply);

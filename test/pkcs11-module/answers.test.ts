@@ -6,7 +6,7 @@ import { ModulePrograms, RunningProgram } from '../support/p11-module.js';
 const programs = new ModulePrograms();
 afterAll(() => programs[Symbol.dispose]());
 
-test('an answer that is not accepted gives the next one no more room', async () => {
+test('a rejected reply does not increase the buffer size for the next reply', async () => {
   const names = ['values', 'mechanism', 'template', 'tables', 'bytes'];
   const files = names.map((name) => join(moduleFolder(), `${name}.c`));
   const { ended } = new RunningProgram([await programs.program('answers', { files })], {});

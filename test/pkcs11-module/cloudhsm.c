@@ -1,6 +1,7 @@
 /*
- * An application for AWS's library, with its structs, numbers and defaults: cloudhsm MODULE PIN. It
- * ends with 0 if all is right.
+ * An application written for AWS's library, using its structs, constants and defaults. Exits with 0
+ * if all checks pass.
+ * Usage: cloudhsm MODULE PIN
  */
 #include "driver.h"
 
@@ -25,7 +26,10 @@ static CK_OBJECT_HANDLE generate(CK_ATTRIBUTE *template, CK_ULONG count) {
   return key;
 }
 
-/* The HSM makes the initialization vector, and writes it where the application had zeros. */
+/*
+ * The HSM generates the initialization vector and writes it over the zeros that the application
+ * passed.
+ */
 static void seal(CK_OBJECT_HANDLE key) {
   CK_BYTE iv[12] = {0}, sealed[48], opened[32], text[32] = "sealed by an HSM";
   CK_ULONG sealed_length = 0, opened_length = sizeof opened;
@@ -47,7 +51,7 @@ static void derive(CK_OBJECT_HANDLE base, CK_MECHANISM mechanism) {
   seal(key);
 }
 
-/* The inputs by name, and in an order of the application's. */
+/* Passes the derivation inputs by name, and then in an order that the application chooses. */
 static void derive_by_counter(void) {
   CK_ATTRIBUTE template[] = {{0x161, &bytes, sizeof bytes}, {0x10c, &yes, 1}};
   CK_OBJECT_HANDLE base = generate(template, 2);
@@ -76,7 +80,7 @@ static void derive_by_agreement(void) {
   derive(secret, (CK_MECHANISM){0x1050, &ecdh, sizeof ecdh});
 }
 
-/* Keys can leave unless their template says no. */
+/* Keys are extractable unless their template says otherwise. */
 static void wrap(void) {
   CK_MECHANISM_TYPE all[] = {VENDOR | 0x2109, VENDOR | 0x210a, VENDOR | 0x216f};
   CK_ATTRIBUTE may_leave = {0x162, &yes, 1}, length = {0x161, &bytes, sizeof bytes};
@@ -99,7 +103,7 @@ static void wrap(void) {
   }
 }
 
-/* Triple DES has neither a length nor a MAC there. */
+/* In AWS's library, triple DES has neither a length attribute nor a MAC. */
 static void encrypt_by_three_keys(void) {
   CK_ATTRIBUTE template[] = {{1, &no, 1}, {0x162, &yes, 1}, {0x104, &yes, 1}, {0x105, &yes, 1}};
   CK_MECHANISM generate = {0x131, NULL, 0}, ecb = {0x132, NULL, 0}, mac = {0x138, NULL, 0};
@@ -116,7 +120,7 @@ static void encrypt_by_three_keys(void) {
   CHECK(CKR_MECHANISM_INVALID, p11->C_SignInit(session, &mac, key));
 }
 
-/* Without a place for handles, a search says how many there are, and goes on. */
+/* Without a buffer for handles, a search returns the number of matches and stays active. */
 static void search(void) {
   CK_ATTRIBUTE template[] = {{3, "twice", 5}, {0x161, &bytes, sizeof bytes}};
   CK_OBJECT_HANDLE found[3], first = generate(template, 2), second = generate(template, 2);

@@ -11,7 +11,7 @@ afterAll(async () => {
   await daemon[Symbol.asyncDispose]();
 });
 
-test("an application for AWS's library works with the profile cloudhsm", async () => {
+test("an application written for AWS's library works with the cloudhsm profile", async () => {
   mkdirSync(daemon.home.root, { recursive: true });
   writeFileSync(daemon.home.config, 'pkcs11Profile: cloudhsm\n');
   await daemon.up({ hsms: 2 });

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 afterEach(() => vi.unstubAllEnvs());
 
-test('the module is compiled into a folder, and exports only what comes first', async () => {
+test('the module is compiled into a folder, and exports only its entry points', async () => {
   const folder = temporaryDirectory();
   const path = await compileModule(`${folder}/new`);
   expect(path).toBe(`${folder}/new/${MODULE_NAME}`);
@@ -35,7 +35,7 @@ test('a compiler that hangs is reported as timed out', async () => {
   await expect(compileModule(folder)).rejects.toThrow(/^slow-cc timed out after 0.1 s/);
 });
 
-test('a compiler that is missing or fails is named', async () => {
+test('a missing or failing compiler is reported', async () => {
   const folder = temporaryDirectory();
   await expect(compileModule(folder, ['-fno-such-option'])).rejects.toThrow(
     /cannot compile the PKCS #11 module: error: /,

@@ -1,4 +1,7 @@
-/* Applications of the module: driver MODULE SCENARIO PIN MORE. They end with 0 if all is right. */
+/*
+ * Test applications for the module. Each exits with 0 if all checks pass.
+ * Usage: driver MODULE SCENARIO PIN MORE
+ */
 #define _GNU_SOURCE
 #include "driver.h"
 #include <pthread.h>
@@ -8,7 +11,7 @@
 #include <unistd.h>
 
 #ifndef RTLD_DEEPBIND
-/* of glibc alone */
+/* only glibc has this flag */
 #define RTLD_DEEPBIND 0
 #endif
 
@@ -32,7 +35,7 @@ static long now_ms(void) {
   return now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* Signs and verifies in a session of its own, for so many milliseconds. */
+/* Signs and verifies in a separate session for the given number of milliseconds. */
 static void *work(void *duration) {
   CK_SESSION_HANDLE session = open_session(p11, slot);
   CK_BYTE digest[32], signature[64];
@@ -79,7 +82,7 @@ static void be_told(int signal) {
   is_told = 1;
 }
 
-/* Signs until it is told to end, and says each hundredth time how often. */
+/* Signs until SIGTERM arrives, and prints a line for every hundred signatures. */
 static void run_counting(void) {
   CK_BYTE digest[32] = {1}, signature[64];
   CK_SESSION_HANDLE session = start(1);
@@ -93,7 +96,7 @@ static void run_counting(void) {
   CHECK(CKR_OK, p11->C_Finalize(NULL));
 }
 
-/* Signs until the daemon is lost, and again when there is another one. */
+/* Signs until the connection to the daemon is lost, and again once a new daemon is running. */
 static void run_loss(void) {
   CK_BYTE digest[32] = {1}, signature[64];
   CK_SESSION_HANDLE session = start(1);
@@ -109,7 +112,7 @@ static void run_loss(void) {
     rv = login(p11, session, pin);
   }
   CHECK(CKR_OK, rv);
-  /* what the user owns is found when it is asked for */
+  /* a search finds the user's keys again */
   CK_ATTRIBUTE private_keys = {0, &(CK_ULONG){3}, sizeof(CK_ULONG)};
   CK_ULONG count = 0;
   CK_OBJECT_HANDLE found;
@@ -120,7 +123,7 @@ static void run_loss(void) {
   CHECK(CKR_OK, verify(p11, session, open_key, digest, signature));
 }
 
-/* The lists of functions, by version. */
+/* Checks the function list of each version. */
 static void run_interfaces(const char *path) {
   void *module = dlopen(path, RTLD_NOW);
   CK_RV (*list)(CK_INTERFACE *, CK_ULONG_PTR);
@@ -154,13 +157,15 @@ static void run_interfaces(const char *path) {
   CHECK(CKR_ARGUMENTS_BAD, get(NULL, NULL, &found, 1));
 }
 
-/* Operations: what is active, what is cancelled, what needs room. */
+/* Checks the states of operations: active, cancelled, and waiting for a larger buffer. */
 static void run_operations(void) {
   CK_SESSION_HANDLE session = start(0);
   CK_MECHANISM mechanism = {CKM_ECDSA, NULL, 0}, digest = {0x250, NULL, 0};
   CK_BYTE data[32] = {1}, signature[64];
   CK_ULONG length;
-  /* at first the daemon answers C_SignInit, then the module; in the end an HSM signs directly */
+  /*
+   * at first the daemon answers C_SignInit, later the module does; eventually an HSM signs directly
+   */
   for (int i = 0; i < 12; i++) {
     CHECK(CKR_OK, p11->C_SignInit(session, &mechanism, secret_key));
     CHECK(CKR_OPERATION_ACTIVE, p11->C_SignInit(session, &mechanism, secret_key));
@@ -178,7 +183,7 @@ static void run_operations(void) {
     CHECK(CKR_OK, p11->C_SignInit(session, NULL, 0));
     CHECK(CKR_OPERATION_NOT_INITIALIZED, p11->C_Sign(session, data, 32, signature, &length));
     CHECK(CKR_OK, sign(p11, session, secret_key, data, signature));
-    /* a digest in parts beside a signature */
+    /* a multi-part digest while a signature is in progress */
     CHECK(CKR_OK, p11->C_SignInit(session, &mechanism, secret_key));
     CHECK(CKR_OK, p11->C_DigestInit(session, &digest));
     CHECK(CKR_OK, p11->C_DigestUpdate(session, data, 16));
@@ -190,7 +195,10 @@ static void run_operations(void) {
     CHECK(CKR_OK, p11->C_Sign(session, data, 32, signature, &length));
     CHECK(CKR_OK, verify(p11, session, open_key, data, signature));
   }
-  /* a key that is used often: its HSM refuses, and the daemon says how much room is needed */
+  /*
+   * with a frequently used key, the HSM refuses a small buffer and the daemon reports the required
+   * size
+   */
   for (int i = 0; i < 100; i++) CHECK(CKR_OK, sign(p11, session, secret_key, data, signature));
   CK_BYTE *small = malloc(14);
   length = 14;
@@ -200,13 +208,13 @@ static void run_operations(void) {
   free(small);
   CHECK(CKR_OK, p11->C_Sign(session, data, 32, signature, &length));
   CHECK(CKR_OK, verify(p11, session, open_key, data, signature));
-  /* the end of a login ends operations */
+  /* logging out cancels active operations */
   CHECK(CKR_OK, p11->C_SignInit(session, &mechanism, secret_key));
   CHECK(CKR_OK, p11->C_Logout(session));
   CHECK(CKR_OPERATION_NOT_INITIALIZED, p11->C_Sign(session, data, 32, signature, &length));
 }
 
-/* A number in /proc/self/status. */
+/* Reads a number from /proc/self/status. */
 static CK_ULONG status_of(const char *name) {
   char line[256];
   unsigned long found = 0;
@@ -218,7 +226,7 @@ static CK_ULONG status_of(const char *name) {
   return found;
 }
 
-/* What the module adds to a process: less than 1 MB, and no thread. */
+/* Checks that the module adds less than 1 MB and no thread to a process. */
 static void run_size(const char *path) {
   CK_ULONG before = status_of("VmRSS:");
   CHECK(1, before > 0);
@@ -238,7 +246,7 @@ static void run_slots(void) {
   printf("%lu\n", count);
 }
 
-/* Prints what two calls return. */
+/* Prints the return values of two calls. */
 static void run_calls(void) {
   CK_SLOT_INFO info;
   CHECK(CKR_OK, p11->C_Initialize(NULL));
@@ -252,7 +260,7 @@ static void await_child(pid_t child) {
   CHECK(0, (CK_ULONG)status);
 }
 
-/* A child that goes on without C_Initialize, and one that calls it. */
+/* Forks one child that continues without C_Initialize, and one that calls it. */
 static void run_fork(void) {
   CK_BYTE digest[32] = {1}, signature[64];
   CK_SESSION_HANDLE session = start(1);
@@ -285,7 +293,7 @@ static void run_fork(void) {
   }
 }
 
-/* Children of a process whose threads are in the middle of calls. */
+/* Forks while other threads are in the middle of calls. */
 static void run_busy_fork(void) {
   pthread_t threads[THREADS];
   start(0);
@@ -304,7 +312,7 @@ static void run_busy_fork(void) {
   end_threads(threads);
 }
 
-/* A second module in the process, which knows nothing of the first. */
+/* Loads a second copy of the module, which must share no state with the first. */
 static void run_copies(const char *other) {
   CK_FUNCTION_LIST *second = load(other, RTLD_DEEPBIND);
   CK_SESSION_HANDLE session = start(0);
@@ -335,7 +343,7 @@ static void *wait_for_event(void *unused) {
   return NULL;
 }
 
-/* Any way of locking, and what follows the end. */
+/* Checks every locking option of C_Initialize, and the behaviour after C_Finalize. */
 static void run_initialize(void) {
   CK_C_INITIALIZE_ARGS all[] = {{0},
                                 {.flags = CKF_OS_LOCKING_OK},

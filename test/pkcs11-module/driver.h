@@ -1,4 +1,7 @@
-/* What the drivers share: the module under test, and checks that say where they failed. */
+/*
+ * Helpers shared by the drivers: loading the module under test, and checks that report where they
+ * failed.
+ */
 #ifndef DRIVER_H
 #define DRIVER_H
 #include <dlfcn.h>
@@ -18,7 +21,7 @@ static inline void check(const char *what, int line, CK_ULONG expected, CK_ULONG
   _Exit(1);
 }
 
-/* The functions of a module; `flags` are added to those of dlopen. */
+/* Loads a module and returns its function list. `flags` are added to the flags of dlopen. */
 static inline CK_FUNCTION_LIST *load(const char *path, int flags) {
   void *module = dlopen(path, RTLD_NOW | RTLD_LOCAL | flags);
   if (module == NULL) {
@@ -50,7 +53,7 @@ static inline CK_RV login(CK_FUNCTION_LIST *p11, CK_SESSION_HANDLE session, char
   return p11->C_Login(session, 1, (CK_UTF8CHAR *)pin, strlen(pin));
 }
 
-/* A key pair of P-256. */
+/* Generates a P-256 key pair. */
 static inline void make_pair(CK_FUNCTION_LIST *p11, CK_SESSION_HANDLE session, CK_BBOOL on_token,
                              CK_OBJECT_HANDLE *open, CK_OBJECT_HANDLE *secret) {
   CK_BYTE curve[] = {6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7};

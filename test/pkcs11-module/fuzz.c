@@ -1,8 +1,9 @@
 /*
- * Calls with absent buffers, huge counts and lengths, to a daemon that lies:
- * fuzz MODULE SOCKET CALLS SEED. Prints how many answers there were, how many calls succeeded, and
- * how many lost the daemon; then how many answers were those of an HSM.
- * Buffers have exactly the length that is passed, so a sanitizer sees each byte beyond.
+ * Makes calls with NULL buffers and huge counts and lengths, against a fake daemon that sends bogus
+ * replies. Prints the number of replies, of successful calls, of calls that lost the connection,
+ * and of replies that came from a fake HSM. Buffers have exactly the length that is passed, so a
+ * sanitizer detects any overrun.
+ * Usage: fuzz MODULE SOCKET CALLS SEED
  */
 #define _GNU_SOURCE
 #include "driver.h"
@@ -16,7 +17,7 @@ static _Thread_local struct dice dice;
 static _Thread_local void *things[THINGS_MAX];
 static _Thread_local unsigned count;
 
-/* Memory until the end of this call. */
+/* Allocates memory that is freed after the current call. */
 static void *make(size_t size) {
   void *made = calloc(1, size);
   if (count == THINGS_MAX) abort();
@@ -25,7 +26,7 @@ static void *make(size_t size) {
 
 static const CK_ULONG HUGE[] = {1UL << 25, 1UL << 32, 1UL << 40, ~0UL >> 1, ~0UL - 1, ~0UL};
 
-/* Bytes to send: present, absent, or said to be longer than anything can be. */
+/* Returns input bytes: valid, NULL, or with an impossibly large length. */
 static void *data(CK_ULONG *length) {
   *length = roll(&dice, 100);
   unsigned char *bytes = make(*length);
@@ -36,7 +37,7 @@ static void *data(CK_ULONG *length) {
   return way == 1 || way == 3 ? NULL : bytes;
 }
 
-/* A buffer to fill; its length may be absent. */
+/* Returns an output buffer. The pointer to its length may be NULL. */
 static void *room(CK_ULONG_PTR *length) {
   CK_ULONG size = roll(&dice, 100);
   *length = roll(&dice, 32) == 0 ? NULL : make(sizeof **length);
@@ -133,7 +134,7 @@ static CK_MECHANISM *mechanism(void) {
 static _Thread_local CK_SESSION_HANDLE session;
 static _Thread_local unsigned long right, broken;
 
-/* What an application repeats goes past the daemon in the end. */
+/* Repeats an operation, so that the module eventually sends it directly to an HSM. */
 static CK_RV repeat(CK_FUNCTION_LIST *p11, CK_BYTE *data, CK_ULONG length) {
   CK_MECHANISM how = {CKM_ECDSA, NULL, 0};
   CK_RV rv = CKR_OK;
@@ -145,7 +146,7 @@ static CK_RV repeat(CK_FUNCTION_LIST *p11, CK_BYTE *data, CK_ULONG length) {
   return rv;
 }
 
-/* One call with all that it may need. */
+/* Makes one random call, with every argument that it may need. */
 static CK_RV one_call(CK_FUNCTION_LIST *p11) {
   CK_ULONG a, b, t, u;
   CK_ULONG_PTR out;

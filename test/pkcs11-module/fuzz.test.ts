@@ -8,7 +8,7 @@ afterAll(() => programs[Symbol.dispose]());
 
 const CALLS = 58_000;
 
-test('no call and no answer makes the module leave its bounds', async () => {
+test('no call or reply makes the module access memory out of bounds', async () => {
   const module = await programs.sanitizedModule(['-DDIRECT_AFTER=1']);
   const own = ['tables.c', 'bytes.c'].map((name) => join(moduleFolder(), name));
   const fuzz = await programs.program('fuzz', { files: ['liar', ...own] });
@@ -20,9 +20,9 @@ test('no call and no answer makes the module leave its bounds', async () => {
   expect({ code, output, seed }).toEqual({ code: 0, output: counts, seed });
   const [answers = 0, right = 0, broken = 0, direct = 0] = counts.split(' ').map(Number);
   expect(answers).toBeGreaterThan(CALLS);
-  // many calls get through to their results, and many answers are damaged
+  // many calls succeed, and many replies are corrupt
   expect(right).toBeGreaterThan(CALLS / 10);
   expect(broken).toBeGreaterThan(CALLS / 10);
-  // some go to an HSM that lies
+  // some calls go directly to a fake HSM
   expect(direct).toBeGreaterThan(CALLS / 1_000);
 });

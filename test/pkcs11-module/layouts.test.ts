@@ -29,7 +29,7 @@ const ORDERED: P11Mechanism = {
   },
 };
 
-/** What parameters.c passes, in its order. */
+/** The mechanisms that parameters.c passes, in order. */
 const PASSED: readonly P11Mechanism[] = [
   { type: 0xd, parameter: { kind: 'pss', hash: 0x250, mgf: 2, saltLength: 32 } },
   { type: 0x9, parameter: { kind: 'oaep', hash: 0x250, mgf: 2, source: 1, label: bytes('0202') } },
@@ -108,7 +108,7 @@ const RESULTS: Readonly<Partial<Record<P11CallName, readonly unknown[]>>> = {
   C_EncryptInit: [IV],
 };
 
-test('structs arrive as parameters, and a vector that the HSM chose goes back', async () => {
+test('structs arrive as parameters, and an IV that the HSM chose is returned', async () => {
   const passed: P11Mechanism[] = [];
   const answer = ({ code, body }: P11Frame): Buffer => {
     const { call = 'C_Initialize', args } = readRequest(body, P11_DIALECT);

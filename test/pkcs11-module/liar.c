@@ -15,7 +15,7 @@ static _Atomic uint64_t seeds;
 static int listener;
 _Atomic unsigned long answers, direct_answers;
 static struct sockaddr_un place = {.sun_family = AF_UNIX};
-/* threads that wait for a connection */
+/* the number of threads that are waiting for a connection */
 static _Atomic int idle = 1;
 static _Thread_local unsigned char request[REQUEST_MAX];
 
@@ -30,13 +30,13 @@ static void put_noise(struct buffer *to, uint32_t count) {
   for (uint32_t i = 0; i < count; i++) put_u8(to, roll(&dice, 256));
 }
 
-/* Mostly small: handles, lengths and return values. */
+/* Returns a random, usually small number, for handles, lengths and return values. */
 static uint64_t number(void) {
   static const uint64_t EDGES[] = {0, 1, 0x7fffffff, 0xffffffff, 1ULL << 40, ~0ULL};
   return roll(&dice, 8) == 0 ? EDGES[roll(&dice, 6)] : roll(&dice, 64);
 }
 
-/* The attributes that were asked for, with lengths and values that may not fit. */
+/* Writes the requested attributes, with lengths and values that may not fit the buffers. */
 static void put_attributes(struct buffer *to, struct reader *rooms) {
   uint32_t count = get_u32(rooms);
   put_u32(to, count);
@@ -64,7 +64,10 @@ static void put_attributes(struct buffer *to, struct reader *rooms) {
   }
 }
 
-/* Results by the tokens of the reply; those with a length keep to the room only mostly. */
+/*
+ * Writes a result for each token of the reply's signature. Results with a length sometimes exceed
+ * the caller's buffer.
+ */
 static void put_results(struct buffer *to, const struct call_form *form, struct reader body) {
   const unsigned char *size = form->text_sizes;
   uint32_t room = (uint32_t)number();
@@ -73,7 +76,7 @@ static void put_results(struct buffer *to, const struct call_form *form, struct 
     if (*at == 'v') put_noise(to, 2);
     if (*at == 's') {
       put_u32(to, *size);
-      /* an HSM that lies, too */
+      /* direct the module to this socket, which also acts as a fake HSM */
       if (form == &CALL_FORMS[CALL_C_DirectUse] && at == form->reply && roll(&dice, 8) != 0) {
         put_bytes(to, place.sun_path, *size++);
       } else {
@@ -98,7 +101,10 @@ static void put_results(struct buffer *to, const struct call_form *form, struct 
   }
 }
 
-/* Returns whether the reply can be read to its end: else nobody should wait for more. */
+/*
+ * Writes a reply. Returns whether it can be read to its end; if not, the peer must not be left
+ * waiting for more.
+ */
 static bool put_reply(struct buffer *to, uint32_t code, struct reader body) {
   uint32_t id = get_u32(&body);
   size_t length;
@@ -116,7 +122,7 @@ static bool put_reply(struct buffer *to, uint32_t code, struct reader body) {
     put_results(to, &CALL_FORMS[id], body);
   }
   set_u32(to->bytes + 8, (uint32_t)to->length - 12);
-  /* damage: a few bytes anywhere, or an end too soon */
+  /* corrupt the reply: change a few random bytes, or truncate it */
   bool is_whole = roll(&dice, 100) != 0;
   for (uint32_t i = roll(&dice, 18); i < 3; i++) {
     uint32_t at = roll(&dice, (uint32_t)to->length);
@@ -137,7 +143,7 @@ static bool read_all(int peer, unsigned char *into, size_t count) {
   return true;
 }
 
-/* One request and its reply. Returns false when the connection should end. */
+/* Handles one request. Returns false when the connection should be closed. */
 static bool answer(int peer, bool is_first) {
   unsigned char head[12];
   if (!read_all(peer, head, sizeof head)) return false;
@@ -146,7 +152,7 @@ static bool answer(int peer, bool is_first) {
   if (options + body > REQUEST_MAX) return false;
   if (!read_all(peer, request, options + body)) return false;
   struct reader rest = {request + options, request + options + body, false};
-  /* an Init before a call is answered only if it fails */
+  /* an Init that is sent ahead of a call gets a reply only if it fails */
   if (options != 0 && roll(&dice, 4) != 0) return true;
   struct buffer reply;
   bool goes_on = roll(&dice, 500) != 0;
@@ -164,7 +170,10 @@ static bool answer(int peer, bool is_first) {
   return is_sent && goes_on;
 }
 
-/* One connection: of the module to a daemon, or with a ticket to an HSM. */
+/*
+ * Serves one connection from the module, either as the daemon or, if it starts with a ticket, as an
+ * HSM.
+ */
 static void talk(int peer) {
   unsigned char first, ticket[TICKET_CHARS];
   dice.state = ++seeds * 2 + 1;
@@ -177,7 +186,10 @@ static void talk(int peer) {
   close(peer);
 }
 
-/* Threads serve one connection after the other: with a sanitizer, a new one costs too much. */
+/*
+ * Each thread serves many connections in turn, because creating a thread is too slow under a
+ * sanitizer.
+ */
 static void *serve(void *unused) {
   for (;;) {
     pthread_t thread;

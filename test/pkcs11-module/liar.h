@@ -1,9 +1,12 @@
-/* A daemon that lies: it answers each call by its form, with values and bytes of its own. */
+/*
+ * A fake daemon for fuzzing: it replies to each call in the expected format, but with random values
+ * and bytes.
+ */
 #ifndef LIAR_H
 #define LIAR_H
 #include <stdint.h>
 
-/* A generator of numbers, the same for the same seed. */
+/* A pseudo-random number generator. The same seed gives the same sequence. */
 struct dice {
   uint64_t state;
 };
@@ -12,10 +15,10 @@ uint32_t roll(struct dice *dice, uint32_t below);
 
 /* How many calls were answered. */
 extern _Atomic unsigned long answers;
-/* those to calls that came past the daemon, as to an HSM */
+/* How many of those calls came over a direct HSM connection. */
 extern _Atomic unsigned long direct_answers;
 
-/* Listens at `path` and answers in a thread of its own. */
+/* Listens at `path` and replies from a separate thread. */
 void start_liar(const char *path, uint64_t seed);
 
 #endif

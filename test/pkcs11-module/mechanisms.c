@@ -1,12 +1,13 @@
 /*
- * Encrypts with triple DES and signs with ML-DSA: mechanisms MODULE PIN. It prints each signature
- * that the test knows, and "killing" when an HSM may die.
+ * Encrypts with triple DES and signs with ML-DSA. Prints each signature that the test compares with
+ * a known value, and "killing" when the test may kill an HSM.
+ * Usage: mechanisms MODULE PIN
  */
 #include <time.h>
 #include "driver.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
-/* of ML-DSA-44 */
+/* the length of an ML-DSA-44 signature */
 #define SIGNATURE 2420
 
 static CK_FUNCTION_LIST *p11;
@@ -59,7 +60,7 @@ static void print(CK_BYTE signature[SIGNATURE]) {
   printf("\n");
 }
 
-/* A key from its seed, with each struct of a context. */
+/* Creates a key from its seed, and signs with each kind of context struct. */
 static void sign_as_known(void) {
   CK_BYTE seed[32], digest[48], signature[SIGNATURE];
   CK_ULONG length = sizeof digest;
@@ -85,7 +86,7 @@ static void sign_as_known(void) {
   CHECK(CKR_MECHANISM_PARAM_INVALID, sign_by(by, key, digest, sizeof digest, signature));
 }
 
-/* A pair on the token, which signs on while an HSM dies. */
+/* Generates a key pair on the token, and keeps signing while an HSM is killed. */
 static void sign_on(void) {
   CK_BBOOL yes = 1;
   CK_ATTRIBUTE template[] = {{1, &yes, 1}, {0x61d, &ml_dsa_44, sizeof ml_dsa_44}};

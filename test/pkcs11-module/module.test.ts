@@ -14,7 +14,7 @@ import { P11Fixture } from '../support/p11-fixture.js';
 import { ModulePrograms, RunningProgram, type Ended } from '../support/p11-module.js';
 
 const programs = new ModulePrograms();
-/** in the folder where applications run */
+/** relative to the folder in which the applications run */
 const CONFIGURATION = 'pkcs11.conf';
 const configuration = join(programs.folder, CONFIGURATION);
 const CALL_TIMEOUT_MS = 5_000;
@@ -48,7 +48,7 @@ afterAll(async () => {
 
 const sha256 = (data: Uint8Array): string => createHash('sha256').update(data).digest('hex');
 
-/** An application on the daemon's socket, or elsewhere. */
+/** Starts an application. By default it connects to the daemon's socket. */
 const start = (
   scenario: string,
   more = '',
@@ -56,7 +56,7 @@ const start = (
 ): RunningProgram =>
   new RunningProgram([driver, sanitized, scenario, fixture.pin, more], env, programs.folder);
 
-/** How many operations all HSMs have had. */
+/** The total number of operations that all HSMs have performed. */
 async function operations(): Promise<number> {
   const text = await fetchMetrics(fixture.daemon.home);
   const counts = text.matchAll(/^keyspan_hsm_operations_total\{.*\} (\d+)$/gm);
@@ -64,7 +64,7 @@ async function operations(): Promise<number> {
 }
 
 describe('an application', () => {
-  test('signs by pkcs11js, which asks for no locking', () => {
+  test('signs through pkcs11js, which does not request locking', () => {
     process.env['KEYSPAN_PKCS11_SOCKET'] = fixture.socket;
     const module = new pkcs11.PKCS11();
     module.load(plain);
@@ -101,15 +101,15 @@ describe('an application', () => {
     module.close();
   });
 
-  test('may initialize the module in any way, and again', async () => {
+  test('may initialize the module with any options, and more than once', async () => {
     expect(await start('initialize').ended).toEqual(GOOD);
   });
 
-  test('finds the functions of 2.40 and 3.0', async () => {
+  test('finds the function lists of versions 2.40 and 3.0', async () => {
     expect(await start('interfaces').ended).toEqual(GOOD);
   });
 
-  test('has the states of operations that the standard describes', async () => {
+  test('sees the operation states that the standard describes', async () => {
     expect(await start('operations').ended).toEqual(GOOD);
   });
 
@@ -122,55 +122,62 @@ describe('an application', () => {
     await fixture.daemon.allActive();
   });
 
-  test('goes on at its HSM while the daemon hangs, and elsewhere when that hangs', async () => {
-    const before = await operations();
-    const running = start('counting');
-    const more = async (): Promise<void> => {
-      // the first was nearly due
-      for (let i = 0; i < 2; i += 1) await running.saysMore();
-    };
-    await more();
-    signal(fixture.daemon.pid, 'SIGSTOP');
-    await more();
-    signal(fixture.daemon.pid, 'SIGCONT');
-    for (const { pid } of await fixture.daemon.hsms()) {
-      signal(pid, 'SIGSTOP');
+  test(
+    'keeps using its HSM while the daemon ' + 'hangs, and fails over when that HSM hangs',
+    async () => {
+      const before = await operations();
+      const running = start('counting');
+      const more = async (): Promise<void> => {
+        // wait for two lines, because the first may have been nearly due already
+        for (let i = 0; i < 2; i += 1) await running.saysMore();
+      };
       await more();
-      signal(pid, 'SIGCONT');
+      signal(fixture.daemon.pid, 'SIGSTOP');
+      await more();
+      signal(fixture.daemon.pid, 'SIGCONT');
+      for (const { pid } of await fixture.daemon.hsms()) {
+        signal(pid, 'SIGSTOP');
+        await more();
+        signal(pid, 'SIGCONT');
+        await fixture.daemon.allActive();
+      }
+      running.signal('SIGTERM');
+      const { code, output } = await running.ended;
+      expect({ code, output: output.replaceAll('a hundred\n', '') }).toEqual(GOOD);
+      // the daemon's metrics include operations that bypassed it
+      const hundreds = output.split('\n').length - 2;
+      expect((await operations()) - before).toBeGreaterThan(100 * hundreds);
+    },
+  );
+
+  test(
+    'can use triple DES, and gets the same ' +
+      'ML-DSA signatures as OpenSSL, even while an HSM dies',
+    async () => {
+      const vectors = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
+        mlDsa: { ML_DSA_44: { withContext: string; hashed: string } };
+      };
+      const { withContext, hashed } = vectors.mlDsa.ML_DSA_44;
+      const words = [await programs.program('mechanisms'), sanitized, fixture.pin];
+      const running = new RunningProgram(words, { KEYSPAN_PKCS11_SOCKET: fixture.socket });
+      await running.says('killing');
+      const [victim] = await fixture.daemon.hsms();
+      signal(victim?.pid, 'SIGKILL');
+      const { code, output } = await running.ended;
+      // compare signatures by their hashes, because they are long
+      const said = output
+        .split('\n')
+        .map((line) => (line.length < 1_000 ? line : sha256(Buffer.from(line, 'hex'))));
+      expect({ code, said }).toEqual({ code: 0, said: [withContext, hashed, 'killing', ''] });
       await fixture.daemon.allActive();
-    }
-    running.signal('SIGTERM');
-    const { code, output } = await running.ended;
-    expect({ code, output: output.replaceAll('a hundred\n', '') }).toEqual(GOOD);
-    // the daemon tells of what it has not seen
-    const hundreds = output.split('\n').length - 2;
-    expect((await operations()) - before).toBeGreaterThan(100 * hundreds);
-  });
+    },
+  );
 
-  test('has triple DES, and ML-DSA as OpenSSL signs, also while an HSM dies', async () => {
-    const vectors = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
-      mlDsa: { ML_DSA_44: { withContext: string; hashed: string } };
-    };
-    const { withContext, hashed } = vectors.mlDsa.ML_DSA_44;
-    const words = [await programs.program('mechanisms'), sanitized, fixture.pin];
-    const running = new RunningProgram(words, { KEYSPAN_PKCS11_SOCKET: fixture.socket });
-    await running.says('killing');
-    const [victim] = await fixture.daemon.hsms();
-    signal(victim?.pid, 'SIGKILL');
-    const { code, output } = await running.ended;
-    // signatures are long
-    const said = output
-      .split('\n')
-      .map((line) => (line.length < 1_000 ? line : sha256(Buffer.from(line, 'hex'))));
-    expect({ code, said }).toEqual({ code: 0, said: [withContext, hashed, 'killing', ''] });
-    await fixture.daemon.allActive();
-  });
-
-  test('may fork, with C_Initialize in the child and without', async () => {
+  test('may fork, with or without C_Initialize in the child', async () => {
     expect(await start('fork').ended).toEqual(GOOD);
   });
 
-  test('may fork while its threads call', async () => {
+  test('may fork while its threads are making calls', async () => {
     // a child can inherit AddressSanitizer's allocator locked, so valgrind checks the memory
     const words = [plainDriver, plain, 'busy-fork', fixture.pin, ''];
     const env = { KEYSPAN_PKCS11_SOCKET: fixture.socket };
@@ -187,13 +194,13 @@ describe('an application', () => {
     expect(await new RunningProgram(words, env).ended).toEqual(GOOD);
   });
 
-  test('gets no thread, and less than a megabyte more', async () => {
+  test('gains no thread and less than a megabyte of memory', async () => {
     const env = { KEYSPAN_PKCS11_SOCKET: fixture.socket };
     const words = [plainDriver, plain, 'size', fixture.pin, ''];
     expect(await new RunningProgram(words, env).ended).toEqual(GOOD);
   });
 
-  test.skipIf(process.platform !== 'linux')('leaves nothing that valgrind finds', async () => {
+  test.skipIf(process.platform !== 'linux')('has no errors or leaks under valgrind', async () => {
     const env = { KEYSPAN_PKCS11_SOCKET: fixture.socket };
     const words = [
       ...VALGRIND,
@@ -208,42 +215,52 @@ describe('an application', () => {
     expect({ code, output }).toEqual({ code: 0, output: 'signing\n' });
   });
 
-  test('finds a daemon that was killed and started again, with its sessions and keys', async () => {
-    const running = start('loss');
-    await running.says('signing');
-    await fixture.daemon.kill();
-    await running.says('lost');
-    await fixture.daemon.up({ hsms: 2 });
-    expect(await running.ended).toEqual({ code: 0, output: 'signing\nlost\n' });
-  });
+  test(
+    'reconnects to a daemon that was killed ' + 'and restarted, and keeps its sessions and keys',
+    async () => {
+      const running = start('loss');
+      await running.says('signing');
+      await fixture.daemon.kill();
+      await running.says('lost');
+      await fixture.daemon.up({ hsms: 2 });
+      expect(await running.ended).toEqual({ code: 0, output: 'signing\nlost\n' });
+    },
+  );
 });
 
 describe('the daemon', () => {
   const slots = async (env: Readonly<Record<string, string>>): Promise<string> =>
     (await start('slots', '', env).ended).output;
 
-  test('is found by its socket, its home, the user, or the configuration', async () => {
-    const { root } = fixture.daemon.home;
-    expect(await slots({ KEYSPAN_PKCS11_SOCKET: fixture.socket })).toBe('1\n');
-    expect(await slots({ KEYSPAN_HOME: root })).toBe('1\n');
-    expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
-    const home = join(programs.folder, 'home');
-    mkdirSync(home);
-    expect(await slots({ HOME: home })).toBe('0\n');
-    symlinkSync(root, join(home, '.keyspan'));
-    expect(await slots({ HOME: home })).toBe('1\n');
-    writeFileSync(configuration, `# of this machine\nsocket = ${fixture.socket}  \n`);
-    expect(await slots({})).toBe('1\n');
-    expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
-    rmSync(configuration);
-    expect(await slots({})).toBe('0\n');
-  });
+  test(
+    'is found through its socket, its home, ' +
+      "the user's default home, or the configuration file",
+    async () => {
+      const { root } = fixture.daemon.home;
+      expect(await slots({ KEYSPAN_PKCS11_SOCKET: fixture.socket })).toBe('1\n');
+      expect(await slots({ KEYSPAN_HOME: root })).toBe('1\n');
+      expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
+      const home = join(programs.folder, 'home');
+      mkdirSync(home);
+      expect(await slots({ HOME: home })).toBe('0\n');
+      symlinkSync(root, join(home, '.keyspan'));
+      expect(await slots({ HOME: home })).toBe('1\n');
+      writeFileSync(configuration, `# of this machine\nsocket = ${fixture.socket}  \n`);
+      expect(await slots({})).toBe('1\n');
+      expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
+      rmSync(configuration);
+      expect(await slots({})).toBe('0\n');
+    },
+  );
 });
 
-/** The answer to the greeting, with that to C_Initialize. */
+/** The reply to the greeting, followed by the reply to C_Initialize. */
 const HELLO = Buffer.from('4b0000000100000000000000080000000100000000', 'hex');
 
-/** What an application gets for two calls from another server; `message` counts from 0. */
+/**
+ * Runs an application that makes two calls to a mock server, and returns its result. `message`
+ * counts from 0.
+ */
 async function callsAt(
   answer: (socket: Socket, request: Buffer, message: number) => void,
 ): Promise<Ended> {
@@ -267,13 +284,13 @@ async function callsAt(
 describe('another server', () => {
   const DEVICE_ERROR = '30';
 
-  test('of p11-kit does not serve, and a silent one neither', async () => {
+  test("is refused if it is p11-kit's or does not respond", async () => {
     const both = { code: 0, output: `${DEVICE_ERROR} ${DEVICE_ERROR}\n` };
     expect(await callsAt((socket) => socket.write(Buffer.of(2)))).toEqual(both);
     expect(await callsAt(() => undefined)).toEqual(both);
   });
 
-  test('that ends in a call, or never answers it, fails this call alone', async () => {
+  test('that disconnects during a call, or never replies, fails only that call', async () => {
     const version = { major: 1, minor: 0 };
     const info: P11Values<'C_GetSlotInfo'> = ['a slot', 'a maker', 1, version, version];
     const serve = (fail: (socket: Socket) => void) =>

@@ -1,6 +1,6 @@
 /*
- * Passes each kind of parameter once, and prints the initialization vector that an HSM chose:
- * parameters MODULE.
+ * Passes each kind of parameter once, and prints the initialization vector that an HSM chose.
+ * Usage: parameters MODULE
  */
 #include "driver.h"
 
@@ -50,7 +50,7 @@ static void pass_own(void) {
                                     {4, &own_counter, sizeof own_counter},
                                     {5, one, 1}};
   CLOUDHSM_KDF_PARAMS own_kdf = {0x251, 4, own_inputs};
-  /* the application's order, by each set of types */
+  /* inputs in an order that the application chooses, once for each set of type numbers */
   CK_ULONG types[][3] = {{4, 7, 8}, {1, 2, 3}, {1, 3, 4}};
   CK_HKDF_PARAMS hkdf = {1, 0, 0x250, 2, two, 2, 7, NULL, 0};
   PASS(0x1054, rsa_aes);
@@ -70,7 +70,7 @@ static void pass_own(void) {
   CK_HASH_SIGN_ADDITIONAL_CONTEXT hashed = {0, NULL, 0, 0x250};
   PASS(0x1d, context);
   PASS(0x1f, hashed);
-  /* what has no meaning is refused here */
+  /* the module itself refuses invalid parameters */
   CHECK(CKR_MECHANISM_PARAM_INVALID, pass(0x1d, &context, sizeof context - 1));
   CHECK(CKR_MECHANISM_PARAM_INVALID, pass(0x402a, &hkdf, sizeof hkdf - 1));
   all.dkmLengthMethod = 3;

@@ -4,7 +4,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { writeSources } from '../../src/pkcs11-module/sources.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-test('the sources stand in one folder with their tables, without TypeScript', () => {
+test('the sources are written to one folder with their tables, without TypeScript files', () => {
   const folder = temporaryDirectory();
   writeFileSync(`${folder}/old.c`, 'of an earlier version');
   writeSources(packageFile('src/pkcs11-module'), folder, '1.2.3');

@@ -14,7 +14,7 @@ test('the tables have the numbers and limits of the protocol', () => {
   }
 });
 
-test('the tables have signatures, kinds and the places of members', () => {
+test('the tables have signatures, attribute kinds and the offsets of struct members', () => {
   const lines = tablesSource().split('\n');
   for (const line of [
     '  [6] = {"u", "ssssuuuuuuuuuuuvvs", {32, 32, 16, 16, 16}, false},',

@@ -5,7 +5,7 @@ import { FormError } from '../../src/protocol/form.js';
 
 const RULE = { operation: 'insert', when: 'after', nth: 2, times: 3, action: { do: 'crash' } };
 
-describe('a fault that crosses a wire', () => {
+describe('a fault rule received over the wire', () => {
   test.each([
     [{ do: 'crash' }],
     [{ do: 'drop' }],

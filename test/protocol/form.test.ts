@@ -22,7 +22,7 @@ import {
 
 const HSM = newHsmId();
 
-/** [what, form, values that it takes, values that it refuses] */
+/** [description, schema, values that it accepts, values that it refuses] */
 const FORMS: [string, Form<unknown>, unknown[], unknown[]][] = [
   ['a text', text({ max: 3 }), ['a', 'abc', '€€€'], ['', 'abcd', 1, null, undefined, ['a']]],
   ['a text that may be empty', text({ min: 0, max: 1 }), ['', 'a'], ['ab']],
@@ -46,7 +46,7 @@ const FORMS: [string, Form<unknown>, unknown[], unknown[]][] = [
 ];
 
 describe.each(FORMS)('%s', (_, form, good, bad) => {
-  test.each(good.map((value) => [value]))('takes %s', (value) => {
+  test.each(good.map((value) => [value]))('accepts %s', (value) => {
     expect(form(value)).toEqual(value);
     expect(accept(form, value)).toEqual(value);
   });
@@ -60,18 +60,18 @@ describe.each(FORMS)('%s', (_, form, good, bad) => {
 describe('an object', () => {
   const form = object({ must: flag, may: optional(flag), else: orElse(int({ min: 0 }), 7) });
 
-  test('fills in what may be absent', () => {
+  test('fills in defaults for absent fields', () => {
     expect(form({ must: true })).toEqual({ must: true, else: 7 });
     expect(form({ must: true, may: false, else: 1 })).toEqual({ must: true, may: false, else: 1 });
   });
 
-  test('refuses what is there in a wrong form', () => {
+  test('refuses invalid and missing fields', () => {
     expect(() => form({ must: true, may: 1 })).toThrow('may is neither true nor false');
     expect(() => form({ must: true, else: -1 })).toThrow(/^else must be a whole number from 0/);
     expect(() => form({ may: true })).toThrow('must is missing');
   });
 
-  test('is not fooled by what every object has', () => {
+  test('is not fooled by properties of Object.prototype', () => {
     expect(() => form({ must: true, toString: 1 })).toThrow('has a member of unknown name');
     expect(() => form(JSON.parse('{"must":true,"__proto__":{"a":1}}'))).toThrow(FormError);
     expect(() => object({ constructor: flag })({})).toThrow(FormError);
@@ -84,7 +84,7 @@ test('bytes in Base64 are decoded', () => {
   for (const wrong of ['', 'AAAA', 'AA', '_w==', 1]) expect(() => form(wrong)).toThrow(FormError);
 });
 
-test('an open object is read without members that it does not know', () => {
+test('an open object drops unknown fields', () => {
   const form = open({ must: flag, may: optional(flag) });
   expect(form({ must: true, toString: 1, other: [] })).toEqual({ must: true });
   expect(() => form({ may: true })).toThrow('must is missing');
@@ -100,7 +100,7 @@ test('an error says where the value is wrong', () => {
   expect(error.within('b')).toMatchObject({ message: 'b.a is wrong', path: ['b', 'a'] });
 });
 
-test('what a form throws that is no FormError is a fault, and passes', () => {
+test('an exception other than SchemaError is a bug, and propagates', () => {
   const broken: Form<unknown> = () => {
     throw new TypeError('a fault');
   };

@@ -3,10 +3,10 @@ import { isSilent, KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 import type { Member, Members, Shape } from '../../src/protocol/aws/shapes.js';
 import { serviceModel, type ModelShape } from '../support/botocore-model.js';
 
-/** The model that Debian's awscli ships: of 2023, so that it lacks what is newer. */
+/** The model that Debian's awscli ships. It dates from 2023, so it lacks newer additions. */
 const { operations, shapes } = serviceModel('kms', '2014-11-01');
 
-/** What the table has otherwise than that model, and why. */
+/** Where our table differs from that model, and why. */
 const DIFFERENCES: Readonly<Record<string, string>> = {
   'ListAliases.Limit max 100, not 1000': 'the documentation of the action',
   'ListGrants.Limit max 100, not 1000': 'the documentation of the action',
@@ -14,7 +14,7 @@ const DIFFERENCES: Readonly<Record<string, string>> = {
   'ListResourceTags.Limit max 50, not 1000': 'the documentation of the action',
 };
 
-/** Members whose pattern came, or changed, after that model. */
+/** Fields whose pattern was added or changed after that model. */
 const NEWER_PATTERNS = [
   'CreateCustomKeyStore.CloudHsmClusterId',
   'CreateCustomKeyStore.XksProxyVpcEndpointServiceName',
@@ -22,7 +22,7 @@ const NEWER_PATTERNS = [
   'UpdateCustomKeyStore.XksProxyVpcEndpointServiceName',
 ];
 
-/** Actions that came after that model. */
+/** Actions that are newer than that model. */
 const NEWER = [
   'Decapsulate',
   'DeriveSharedSecret',
@@ -32,7 +32,7 @@ const NEWER = [
   'RotateKeyOnDemand',
 ];
 
-/** Members that came after it. */
+/** Fields that are newer than that model. */
 const NEWER_MEMBERS = [
   'CreateCustomKeyStore.XksProxyVpcEndpointServiceOwner',
   'CreateGrant.Constraints.SourceArn',
@@ -101,7 +101,7 @@ function compare(ours: Shape, theirs: ModelShape, at: string): void {
   if (ours.kind === 'list') compare(ours.of, shapeOf(theirs.member?.shape ?? ''), `${at}[]`);
   if (ours.kind !== 'string') return;
   if (ours.pattern?.text !== theirs.pattern) newerPatterns.push(at);
-  // newer values stand behind those of the model, which errors list first
+  // our enum may have newer values after the model's, which error messages list first
   if (theirs.enum) expect(ours.values, at).toEqual(expect.arrayContaining([...theirs.enum]));
 }
 
@@ -128,7 +128,7 @@ test("lengths, patterns and enums agree with AWS's model", () => {
   expect(found.toSorted()).toEqual(Object.keys(DIFFERENCES).toSorted());
 });
 
-test('secret members are those that the model calls sensitive', () => {
+test('secret fields are those that the model marks as sensitive', () => {
   const secret = (shape: Shape): boolean => shape.kind === 'string' && shape.secret === true;
   const store = KMS_ACTIONS.CreateCustomKeyStore;
   const credential = store.XksProxyAuthenticationCredential.members;
@@ -140,7 +140,7 @@ test('secret members are those that the model calls sensitive', () => {
 
 test('actions without a result are those without output in the model', () => {
   const silent = Object.keys(operations).filter((action) => !operations[action]?.output);
-  // it answers the material's id since
+  // this action now returns the material's id
   const others = silent.filter((action) => action !== 'DeleteImportedKeyMaterial');
   expect(Object.keys(KMS_ACTIONS).filter(isSilent)).toEqual(others.toSorted());
 });

@@ -12,7 +12,7 @@ import { atTerminal } from '../support/terminal-dialogue.js';
 
 const PASS_PHRASE = 'correct horse\n';
 
-/** What a person types at openssl's questions. */
+/** openssl's prompts, and what a person types at each. */
 const STEPS: [string, string][] = [
   ['Enter PEM pass phrase:', PASS_PHRASE],
   ['Verifying - Enter PEM pass phrase:', PASS_PHRASE],
@@ -24,9 +24,11 @@ const STEPS: [string, string][] = [
   ['Enter pass phrase for customerCA.key:', PASS_PHRASE],
 ];
 
-/** The certificate that an ENI listens with, verified against the operator's CA alone. */
+/**
+ * The fingerprint of the certificate that an ENI presents, verified against only the operator's CA.
+ */
 function certificateAt(host: string, ca: string): Promise<string> {
-  // it names no address: openssl made it from the CSR
+  // the certificate names no address, because openssl created it from the CSR
   const options = { host, port: WEBSOCKET_PORT, ca, checkServerIdentity: () => undefined };
   return new Promise((resolve, reject) => {
     const socket = connect(options, () => {
@@ -37,8 +39,8 @@ function certificateAt(host: string, ca: string): Promise<string> {
   });
 }
 
-/** AWS's own commands, with the AWS CLI and openssl, as the page has them. */
-test('the ceremony of the documentation ends in an active cluster', async () => {
+/** Runs AWS's own commands with the AWS CLI and openssl, as the documentation shows them. */
+test('the documented ceremony results in an active cluster', async () => {
   await using daemon = DaemonFixture.prepare();
   const { home } = daemon;
   await daemon.up({ cluster: false, port: 0 });
@@ -47,7 +49,7 @@ test('the ceremony of the documentation ends in an active cluster', async () => 
   const { code, screen } = await atTerminal('dist/cli/keyspan.cjs', words, {
     home: home.root,
     steps: STEPS,
-    // another python first on the path may be a wrapper, which puts its own `aws` in front
+    // another python earlier on the PATH may be a wrapper that puts its own `aws` first
     env: { PATH: `${await awsCli()}:/usr/bin:${process.env['PATH']}` },
   });
   const text = screen.replaceAll('\r\n', '\n');
@@ -63,14 +65,14 @@ test('the ceremony of the documentation ends in an active cluster', async () => 
   const keyIn = (name: string): string => readFileSync(join(cwd, `${id}_${name}.pub`), 'utf8');
   expect(keyIn('HsmCertificate')).toBe(keyIn('ClusterCsr'));
   const { clusters } = await callAdmin(home, 'Status');
-  // all HSMs of the one were deleted, and the other was made from its backup
+  // all HSMs of the first cluster were deleted, and the second cluster was created from its backup
   expect(clusters.map(({ state, hsms }) => [state, hsms.length])).toEqual([
     ['ACTIVE', 1],
     ['ACTIVE', 1],
   ]);
   const ca = readFileSync(join(cwd, 'customerCA.crt'), 'utf8');
   const signed = readFileSync(join(cwd, `${id}_CustomerHsmCertificate.crt`), 'utf8');
-  // the key behind the certificate came from the first HSM, through the backups
+  // the certificate's private key came from the first HSM, through the backups
   for (const { eniIp } of clusters.flatMap(({ hsms }) => hsms)) {
     expect(await certificateAt(eniIp, ca)).toBe(new X509Certificate(signed).fingerprint256);
   }

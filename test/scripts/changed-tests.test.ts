@@ -25,7 +25,7 @@ const tests = [
   'test/hsm/c.test.ts',
 ];
 
-test('finds what is loaded with a file, without types', () => {
+test('finds what a file loads, ignoring type imports', () => {
   expect([...graph.loadedWith('test/hsm/b.test.ts')].sort()).toEqual([
     'src/core/a.ts',
     'src/hsm/b.ts',
@@ -34,16 +34,19 @@ test('finds what is loaded with a file, without types', () => {
   expect(graph.loadedWith('src/hsm/c.ts').has('pkcs11js')).toBe(true);
 });
 
-test('takes the tests that a change reaches, also by a program, the nearest first', () => {
-  const { run, left } = changedTests(graph, tests, ['src/core/a.ts']);
-  expect(run).toEqual(['test/core/a.test.ts', 'test/hsm/b.test.ts', 'test/faults/d.test.ts']);
-  expect(left).toEqual([]);
-  expect(changedTests(graph, tests, ['src/hsm/c.ts']).run).toEqual(['test/hsm/c.test.ts']);
-  expect(changedTests(graph, tests, ['docs/client.md']).run).toEqual(['test/hsm/c.test.ts']);
-  expect(changedTests(graph, tests, ['docs/errors.md']).run).toEqual([]);
-});
+test(
+  'selects the tests that a change affects, ' + 'even through a spawned program, nearest first',
+  () => {
+    const { run, left } = changedTests(graph, tests, ['src/core/a.ts']);
+    expect(run).toEqual(['test/core/a.test.ts', 'test/hsm/b.test.ts', 'test/faults/d.test.ts']);
+    expect(left).toEqual([]);
+    expect(changedTests(graph, tests, ['src/hsm/c.ts']).run).toEqual(['test/hsm/c.test.ts']);
+    expect(changedTests(graph, tests, ['docs/client.md']).run).toEqual(['test/hsm/c.test.ts']);
+    expect(changedTests(graph, tests, ['docs/errors.md']).run).toEqual([]);
+  },
+);
 
-test('leaves those out that take too long, but none that was changed itself', () => {
+test('skips tests that take too long, unless they were changed themselves', () => {
   const secondsOf = (path: string): number => (path.startsWith('test/faults') ? 1_000 : 1);
   const reached = changedTests(graph, tests, ['src/core/a.ts'], secondsOf);
   expect(reached.left).toEqual(['test/faults/d.test.ts']);

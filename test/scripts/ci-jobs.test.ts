@@ -26,7 +26,7 @@ interface Step {
 }
 
 interface Job {
-  /** of the steps that ran, or `uses` */
+  /** the names, or the `uses` values, of the steps that ran */
   readonly steps: readonly string[];
   readonly failed: boolean;
   readonly output: string;
@@ -37,7 +37,7 @@ interface Job {
   readonly commands: readonly string[];
 }
 
-/** Plays GitHub's runner for the steps of action.yml. */
+/** Runs the steps of action.yml as GitHub's runner would. */
 function runAction(inputs: Readonly<Record<string, string>>): Job {
   const { runs } = parse(readFileSync(packageFile('action.yml'), 'utf8')) as {
     runs: { steps: readonly Step[] };
@@ -85,7 +85,7 @@ function runAction(inputs: Readonly<Record<string, string>>): Job {
   return { ...job, cached, commands, runtime: findHome(join(temp, 'keyspan')).runtime };
 }
 
-test('the action serves the commands of a step, and stops', () => {
+test("the action runs a step's commands against Keyspan, and then stops it", () => {
   const run = `keyspan call GenerateRandom '{"NumberOfBytes":8}'; echo "at $AWS_ENDPOINT_URL"`;
   const job = runAction({ options: '--hsms 1 --port 0', run });
   expect(job, job.output).toMatchObject({ failed: false });
@@ -105,7 +105,7 @@ test('it reads options of several lines, caches real paths, and adds only its co
   expect(job.cached).toEqual([`${root}/node_modules`, `${root}/dist`]);
 });
 
-test('it shows the log when they fail', () => {
+test('the action shows the log when the commands fail', () => {
   const job = runAction({ options: '--hsms 1 --port 0', run: 'exit 3' });
   expect(job.failed).toBe(true);
   expect(job.output).toContain('the daemon is ready');
@@ -113,7 +113,7 @@ test('it shows the log when they fail', () => {
   expect(existsSync(job.runtime)).toBe(false);
 });
 
-test("GitLab's job serves its script, and stops", () => {
+test('the GitLab job runs its script against Keyspan, and then stops it', () => {
   const { '.keyspan': job } = parse(readFileSync(packageFile('container/gitlab.yml'), 'utf8')) as {
     '.keyspan': Record<'before_script' | 'after_script', string[]>;
   };

@@ -12,7 +12,7 @@ const read = (name: string): string => readFileSync(packageFile(`container/${nam
 const containerfile = read('Containerfile');
 const [, health = ''] = /HEALTHCHECK [^]*?CMD (\[.*\])/.exec(containerfile) ?? [];
 
-/** Runs a script where only /data and /tmp can be written, as a user without any rights. */
+/** Runs a script as an unprivileged user, in a sandbox where only /data and /tmp are writable. */
 function contained(script: string, env: Readonly<Record<string, string>> = {}) {
   const folder = temporaryDirectory();
   const [data, bin] = [join(folder, 'data'), join(folder, 'bin')];
@@ -37,7 +37,7 @@ function contained(script: string, env: Readonly<Record<string, string>> = {}) {
 
 const ENTRY = '/opt/keyspan/container/entry';
 
-test('the image serves with its seed and stops in good order, on a read-only system', () => {
+test('the image serves its seed data and stops cleanly on a read-only file system', () => {
   const { status, stdout, stderr } = contained(`
     touch /x 2>/dev/null && exit 7
     ${ENTRY} --hsms 1 --auth any >/tmp/log & pid=$!
@@ -48,7 +48,7 @@ test('the image serves with its seed and stops in good order, on a read-only sys
   expect(stdout).toContain('"KeyId": "1234abcd-12ab-34cd-56ef-1234567890ab"');
 });
 
-test('a home opens again after Kubernetes gave its files to a group', () => {
+test('a home can be reopened after Kubernetes made its files group-writable', () => {
   const { status, stderr } = contained(`
     serve() {
       ${ENTRY} --hsms 1 --auth any >/tmp/log & pid=$!
@@ -71,14 +71,14 @@ test.each([
     `chmod 500 /data; ${ENTRY} --auth any`,
     'cannot write to /data',
   ],
-])('one sentence tells that %s', (_, script, sentence) => {
+])('a single message reports that %s', (_, script, sentence) => {
   const { status, stdout, stderr } = contained(script);
   expect([status, stdout]).toEqual([252, '']);
   expect(stderr).toMatch(/^keyspan: .*\n$/);
   expect(stderr).toContain(sentence);
 });
 
-test('the ports of the HSMs are those of the home /data', async () => {
+test('the documented HSM ports are those that the home /data gets', async () => {
   // a container has a /tmp of its own
   const reservations = new Reservations(temporaryDirectory(), temporaryDirectory());
   const block = await claimBlock({

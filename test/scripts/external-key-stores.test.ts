@@ -18,7 +18,7 @@ afterAll(async () => {
   await installation?.[Symbol.asyncDispose]();
 });
 
-test('the XKS proxy and KMS answer the examples of the manual', async () => {
+test("the manual's examples work against the XKS proxy and KMS", async () => {
   const scripts = blocks(PAGE, 'sh').filter((one) => one.includes('xks'));
   expect(scripts).toHaveLength(3);
   const enter = `cd ${temporaryDirectory()}; eval "$(npx keyspan env)"`;
@@ -32,7 +32,7 @@ test('the XKS proxy and KMS answer the examples of the manual', async () => {
   expect(lines.at(-1)).toBe('the same');
 });
 
-test('the policy of the manual is one', () => {
+test("the manual's policy is valid", () => {
   const [policy = ''] = blocks(PAGE, 'json');
   expect(parsePolicy(policy, 'identity').statements).toHaveLength(2);
 });

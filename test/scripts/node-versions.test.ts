@@ -22,7 +22,7 @@ try {
 }`;
 
 test.for([22, 24, 26])(
-  'a cluster serves, and survives an HSM, on Node.js %i',
+  'a cluster serves requests, and survives the loss of an HSM, on Node.js %i',
   { timeout: 600_000 },
   async (major, { skip }) => {
     const node = otherNode(major);

@@ -14,11 +14,11 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 const run = promisify(execFile);
 const SCRIPT = packageFile('docs/operators.sh');
 
-/** Runs the script as an operator does who typed `eval "$(keyspan env)"`. */
+/** Runs the script as an operator would after typing `eval "$(keyspan env)"`. */
 async function operate(home: Home, env: object, ...args: readonly string[]): Promise<string> {
   const { stdout: printed } = await keyspan(['env', '--json'], { home: home.root });
   const variables = JSON.parse(printed.toString()) as Record<string, string>;
-  // it finds our programs by itself
+  // the script finds Keyspan's programs without help from the PATH
   const PATH = `${await awsCli()}:${process.env['PATH']}`;
   const all = { ...process.env, PATH, ...variables, ...env };
   const options = { cwd: temporaryDirectory(), env: all };
@@ -26,13 +26,13 @@ async function operate(home: Home, env: object, ...args: readonly string[]): Pro
   return stdout;
 }
 
-/** What must stand in the output, in this order. */
+/** Strings that must appear in the output, in this order. */
 const MARKS = [
   '# Two crypto-users',
   'bob\tcrypto-user\tfull',
   'Verified OK',
   '# Alice takes the key back',
-  // the wrapping that nobody trusts
+  // the attempt to wrap with an untrusted key
   '"error_code": 1',
   'Successfully replicated key',
   '# The same command repairs it',
@@ -50,8 +50,8 @@ function expectAll(output: string): void {
   }
 }
 
-describe("the operator's day", () => {
-  test('on the cluster that `up` made', async () => {
+describe("the operator's walkthrough", () => {
+  test('works on the cluster that `up` created', async () => {
     await using daemon = await DaemonFixture.start({ hsms: 2, port: 0 });
     expectAll(await operate(daemon.home, {}));
     const { users } = await callAdmin(daemon.home, 'UserList', {});
@@ -59,7 +59,7 @@ describe("the operator's day", () => {
     expect(shown).toContain('erin full');
   }, 120_000);
 
-  test('on one that was made by the ceremony', async () => {
+  test('works on a cluster that was created by the ceremony', async () => {
     await using account = await CloudHsmAccount.open();
     const { ClusterId = '' } = await account.create();
     await account.createHsm(ClusterId);
@@ -73,7 +73,7 @@ describe("the operator's day", () => {
   }, 120_000);
 });
 
-test('the page shows commands of the script as they are', () => {
+test("the page quotes the script's commands verbatim", () => {
   const script = readFileSync(SCRIPT, 'utf8').split('\n');
   const page = readFileSync(packageFile('docs/operators.md'), 'utf8');
   const blocks = [...page.matchAll(/^```operators\n([\s\S]*?)^```$/gm)].map(

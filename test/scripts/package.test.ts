@@ -26,7 +26,7 @@ let project: string;
 let home: string;
 let tarball: string;
 let isFound = false;
-/** why the package could not be installed here, when it is the network's fault */
+/** the reason why the package could not be installed, if the network is to blame */
 let unreachable: string | undefined;
 
 interface Outcome {
@@ -38,7 +38,8 @@ interface Outcome {
 function run(command: string, args: string[], cwd: string): Promise<Outcome> {
   const NODE_EXTRA_CA_CERTS = process.env['TESTS_CA_CERTS'];
   const env: NodeJS.ProcessEnv = { ...process.env, KEYSPAN_HOME: home, NODE_EXTRA_CA_CERTS };
-  // what an outer npm tells its scripts is not meant for the one that is started here
+  // the variables that an outer npm sets for its scripts must not reach the npm that is started
+  // here
   for (const name of Object.keys(env)) {
     if (/^npm_(?!config_(registry|cache|offline|nodedir))/i.test(name)) delete env[name];
   }
@@ -51,7 +52,10 @@ function run(command: string, args: string[], cwd: string): Promise<Outcome> {
   });
 }
 
-/** npm finds the program the first time, which takes longer than the program does. */
+/**
+ * Runs the installed program. Only the first call goes through npx, whose lookup takes longer than
+ * the program itself.
+ */
 function keyspan(...args: string[]): Promise<Outcome> {
   const words = isFound ? [join(project, 'node_modules/.bin/keyspan')] : ['npx', '--no', 'keyspan'];
   isFound = true;
@@ -74,7 +78,7 @@ beforeAll(async () => {
   project = mkdtempSync(join(folder, 'project-'));
   home = join(folder, 'home');
   writeFileSync(join(project, 'package.json'), '{"name":"somebody","private":true}\n');
-  // the other tests run what is compiled already: it must not be written anew under them
+  // other tests are running the compiled code, so it must not be rebuilt meanwhile
   const pack = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
   const packed = await run('npm', pack, packageFile('.'));
   expect(packed, packed.stderr).toMatchObject({ code: 0 });
@@ -94,7 +98,7 @@ afterAll(async () => {
 }, INSTALL_MS);
 
 describe('the package, installed into an empty folder', () => {
-  test('holds what it needs to run, and nothing of its making', ({ skip }) => {
+  test('contains what it needs to run, and no development files', ({ skip }) => {
     skip(unreachable !== undefined, unreachable);
     const root = join(project, 'node_modules', 'keyspan');
     expect(readdirSync(root).sort()).toEqual([
@@ -110,16 +114,14 @@ describe('the package, installed into an empty folder', () => {
     ]);
     const files = readdirSync(join(root, 'dist'), { recursive: true, encoding: 'utf8' });
     expect(files.filter((name) => /\.(?:map|so)$|^cache/.test(name))).toEqual([]);
-    // of packages that stand in the programs' bundles
+    // the licences of packages that are bundled into the programs
     const licences = readFileSync(join(root, 'dist', 'LICENSES.txt'), 'utf8');
     for (const name of ['@peculiar/x509', 'pino', 'ws']) {
       expect(licences).toMatch(new RegExp(`^${name} [\\d.]+ \\(MIT\\)$`, 'm'));
     }
   });
 
-  test('compiles its PKCS #11 module, at the latest when somebody asks for it', async ({
-    skip,
-  }) => {
+  test('compiles its PKCS #11 module on first use at the latest', async ({ skip }) => {
     skip(unreachable !== undefined, unreachable);
     const root = join(project, 'node_modules', 'keyspan');
     const module = join(root, 'dist/pkcs11-module/libkeyspan_pkcs11.so');
@@ -127,7 +129,7 @@ describe('the package, installed into an empty folder', () => {
     expect(told, told.stderr).toMatchObject({ code: 0, stderr: '' });
     expect(JSON.parse(told.stdout)).toMatchObject({ KEYSPAN_PKCS11_MODULE: module });
     rmSync(module);
-    // what npm runs unless scripts are forbidden
+    // the script that npm runs unless install scripts are disabled
     const installed = await run('npm', ['run', '--silent', 'install'], root);
     expect(installed, installed.stderr).toMatchObject({ code: 0 });
     const { ino } = statSync(module);
@@ -149,7 +151,7 @@ describe('the package, installed into an empty folder', () => {
       const down = await keyspan('down');
       expect(down, down.stderr).toMatchObject({ code: 0 });
       expect(existsSync(home) ? readdirSync(home) : []).toEqual([]);
-      // the next start finds compiled code
+      // the next start will find cached compiled code
       const cached = readdirSync(join(project, 'node_modules/keyspan/dist/cache')).join('\n');
       for (const part of ['cli-keyspan-program', 'daemon-program-daemon', 'hsm-program-main']) {
         expect(cached).toContain(`${part}.cjs`);
@@ -159,7 +161,7 @@ describe('the package, installed into an empty folder', () => {
   );
 
   test(
-    'gives programs the client library',
+    'exports the client library',
     async ({ skip }) => {
       skip(unreachable !== undefined, unreachable);
       const program = `

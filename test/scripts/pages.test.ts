@@ -9,13 +9,13 @@ const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
 const docs = readdirSync(packageFile('docs')).map((name) => `docs/${name}`);
 const pages = ['README.md', 'CHANGELOG.md', ...docs.filter((path) => path.endsWith('.md'))];
 
-/** What npm packs: the package's own list. */
+/** The package's list of the files that npm packs. */
 const { files } = JSON.parse(read('package.json')) as { files: readonly string[] };
 const isPacked = (path: string): boolean =>
   existsSync(packageFile(path)) &&
   files.some((packed) => path === packed || path.startsWith(`${packed}/`));
 
-test.each(pages)('each link of %s leads somewhere, in the installed package too', (page) => {
+test.each(pages)('each link in %s resolves, in the installed package too', (page) => {
   const links = [...read(page).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g)];
   const lost = links.filter(([, path = '', anchor]) => {
     const target = path === '' ? page : normalize(join(dirname(page), path));
@@ -25,7 +25,7 @@ test.each(pages)('each link of %s leads somewhere, in the installed package too'
   expect(lost.map(([link]) => link)).toEqual([]);
 });
 
-test('one page has all environment variables', () => {
+test('one page lists all environment variables', () => {
   const [, section = ''] = read('docs/cli.md').split('## Environment variables\n');
   const [text = ''] = section.split('\n## ');
   const told = new Set([...text.matchAll(/`([A-Z][A-Z0-9_]{3,})`/g)].map(([, name]) => name));
@@ -34,7 +34,7 @@ test('one page has all environment variables', () => {
     .filter(({ path }) => !path.endsWith('.md'))
     .map((file) => file.text)
     .join('\n');
-  // by their names, however they are read; and all others that are read by name
+  // find ours by their prefix, however they are read, and others where they are read by name
   const ours = /(?<![\w$])(?:KEYSPAN|P11_KIT|XDG)_[A-Z0-9_]+\b/g;
   const others = /\benv\['([A-Z][A-Z0-9_]+)'\]/g;
   const found = [
@@ -47,7 +47,7 @@ test('one page has all environment variables', () => {
   expect([...told].filter((name) => !source.includes(name ?? ''))).toEqual([]);
 });
 
-test('declarations that pages name are in the package', () => {
+test('the declaration files that pages mention are in the package', () => {
   const named = pages.flatMap((page) => [...read(page).matchAll(/`dist\/([\w/-]+)\.d\.ts`/g)]);
   expect(named.length).toBeGreaterThan(0);
   const lost = named.filter(([, path]) => !existsSync(packageFile(`src/${path}.ts`)));

@@ -11,21 +11,21 @@ function builds(checkout: string): boolean {
   return existsSync(join(checkout, 'built'));
 }
 
-test('npm compiles a checkout, also one that it made of a git URL', () => {
+test('npm compiles a checkout, including one that it cloned from a git URL', () => {
   const { scripts } = JSON.parse(readFileSync(packageFile('package.json'), 'utf8')) as {
     scripts: Record<string, string>;
   };
-  // npm runs this one for a git URL, and no other
+  // this is the only script that npm runs for a git URL
   expect(scripts['prepare']).toBe('node scripts/prepare.mjs');
   const checkout = temporaryDirectory();
   writeFileSync(join(checkout, 'package.json'), '{"scripts":{"build":"echo built > built"}}');
-  // without the packages of development there is nothing to compile with
+  // without the development dependencies there is no compiler
   expect(builds(checkout)).toBe(false);
   mkdirSync(join(checkout, 'node_modules', 'typescript'), { recursive: true });
   expect(builds(checkout)).toBe(true);
 });
 
-test('the first npx in a compiled checkout leaves its programs alone', () => {
+test('the first npx in a compiled checkout does not rebuild it', () => {
   const checkout = temporaryDirectory();
   const write = (name: string, text = ''): void => {
     mkdirSync(dirname(join(checkout, name)), { recursive: true });

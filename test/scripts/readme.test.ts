@@ -30,7 +30,7 @@ afterAll(async () => {
 const hsms = async (): Promise<readonly HsmStatus[]> =>
   (await callAdmin(findHome(installation.home), 'Status')).cluster?.hsms ?? [];
 
-describe('examples of programs', () => {
+describe('example programs', () => {
   test.each([
     ['docs/aws.md', /^cluster-\w+ is ACTIVE\n$/],
     ['docs/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
@@ -68,15 +68,15 @@ const until = (hsm: number, state: string): Promise<true> =>
 describe('the README', () => {
   const [block = '', byAws = ''] = blocks('README.md', 'sh');
 
-  test('has a block to be run', () => expect(block).toContain('keyspan decrypt'));
+  test('has a runnable code block', () => expect(block).toContain('keyspan decrypt'));
 
-  test('works with the AWS CLI as it says', async () => {
+  test('works with the AWS CLI as described', async () => {
     expect(byAws).toContain('aws kms decrypt');
     const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
     expect((await installation.shell(byAws, { PATH })).stdout).toBe('hello\n');
   });
 
-  test.each([0, 1, 2])('holds what it promises, whichever HSM is lost: %i', async (lost) => {
+  test.each([0, 1, 2])('keeps its promise whichever HSM is lost: %i', async (lost) => {
     const hsm = (await hsms())[lost];
     const script = block.replace('.cluster.hsms[0].id', `.cluster.hsms[${lost}].id`);
     try {

@@ -5,7 +5,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { isUsable, needsDisk, OF_FILES } from '../support/temporary-place.js';
 
-test('each test that stays on the disk exists', () => {
+test('each test that is listed as needing a disk exists', () => {
   const names = readdirSync(packageFile('test'), { recursive: true, encoding: 'utf8' });
   const isThere = (start: string): boolean =>
     names.some((name) => `test/${name}`.startsWith(start));
@@ -14,7 +14,7 @@ test('each test that stays on the disk exists', () => {
   expect(needsDisk(packageFile('test/faults/daemon.test.ts'))).toBe(false);
 });
 
-test('a missing folder is not used, and looking at one leaves nothing in it', () => {
+test('a missing folder is not usable, and probing a folder leaves nothing in it', () => {
   const folder = temporaryDirectory();
   expect(isUsable(join(folder, 'missing'))).toBe(false);
   isUsable(folder);

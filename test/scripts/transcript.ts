@@ -10,20 +10,21 @@ import { packageFile } from '../../src/core/package-file.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
 /**
- * A transcript is what CloudHSM's documentation shows of its command line: `aws-cloudhsm > ` and a
- * command, or `$ ` and one of the shell, and what they answer. `< ` is a line that is typed into a
- * dialogue, `#` a comment, and a command that ends in ` \` goes on in the next line.
+ * A transcript is a command line session as CloudHSM's documentation shows it: `aws-cloudhsm > `
+ * and a command, or `$ ` and a shell command, each followed by its output. `< ` marks a line that
+ * is typed at a prompt, `#` marks a comment, and a command that ends in a space and a backslash
+ * continues on the next line.
  *
- * What an answer may be is JSON in which `"<kind>"` stands for any value of that kind,
- * `"<name=kind>"` also remembers it, and `"...": ""` lets an object have more members; where it is
- * not JSON, it is a part of what is printed. `{name}` in a command or an answer is what was
- * remembered.
+ * The expected output is JSON in which `"<kind>"` matches any value of that kind, `"<name=kind>"`
+ * also captures the value, and `"...": ""` allows an object to have more fields. Expected output
+ * that is not JSON must be a substring of what is printed. `{name}` in a command or its output is
+ * replaced by the captured value.
  */
 export interface Step {
   readonly line: number;
   readonly kind: 'command' | 'shell';
   readonly text: string;
-  /** what is done while the command asks */
+  /** what to do while the command is prompting */
   readonly dialogue: readonly { readonly kind: 'type' | 'shell'; readonly text: string }[];
   readonly answer: string;
 }
@@ -54,7 +55,7 @@ export function readTranscript(text: string): Step[] {
   return steps;
 }
 
-/** The words of every command of the program in a transcript. */
+/** The arguments of every `cloudhsm-cli` command in a transcript. */
 export function commandsOf(steps: readonly Step[]): string[][] {
   return steps.flatMap(({ kind, text }) => {
     const typed = kind === 'command' ? text : /cloudhsm-cli ([^|>;&]*)/.exec(text)?.[1];
@@ -73,15 +74,16 @@ const KINDS: Readonly<Record<string, (value: unknown) => boolean>> = {
 const run = promisify(execFile);
 
 /**
- * Where transcripts are played: a folder for their files, and what they remember. It has two key
- * pairs of RSA, `rsa1.key` and `rsa2.key`, for those that want no new ones.
+ * The environment in which transcripts are played: a folder for their files, and the values that
+ * they capture. It provides two RSA key pairs, `rsa1.key` and `rsa2.key`, for transcripts that do
+ * not need fresh ones.
  */
 export class Stage implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-transcript-'));
   readonly #known: Map<string, string>;
   readonly #env: NodeJS.ProcessEnv;
   #program: ChildProcess | undefined;
-  /** its exit code, once it has ended */
+  /** the program's exit code, once it has exited */
   #ended: Promise<number | null> = Promise.resolve(null);
   #printed = '';
 
@@ -110,7 +112,7 @@ export class Stage implements Disposable {
     await this.#end();
   }
 
-  /** `{name}` is what was remembered. */
+  /** Replaces each `{name}` with the captured value. */
   #fill(text: string): string {
     return text.replaceAll(/\{(\w+)\}/g, (whole, name: string) => this.#known.get(name) ?? whole);
   }
@@ -121,7 +123,7 @@ export class Stage implements Disposable {
     try {
       return (await run('bash', ['-euo', 'pipefail', '-c', script], options)).stdout;
     } catch (error) {
-      // what the program refuses, it refuses in its answer
+      // when the program refuses a command, the error is in its output
       const { stdout = '', stderr } = error as { stdout?: string; stderr?: string };
       if (stdout.trim() === '') throw new Error(`${script}: ${stderr}`, { cause: error });
       return stdout;
@@ -153,7 +155,7 @@ export class Stage implements Disposable {
     return (this.#program = program);
   }
 
-  /** What is printed until a document is whole. */
+  /** Reads the output until a JSON document is complete. */
   async #document(program: ChildProcess): Promise<string> {
     for (;;) {
       const end = this.#printed.indexOf('\n}\n');
@@ -174,7 +176,7 @@ export class Stage implements Disposable {
     expect.soft(actual, place).toEqual(this.#resolve(JSON.parse(expected), actual));
   }
 
-  /** What was expected, with what stands for others replaced by what fits. */
+  /** Returns the expected value with its placeholders replaced by the matching actual values. */
   #resolve(expected: unknown, actual: unknown): unknown {
     if (typeof expected === 'string') return this.#resolveText(expected, actual);
     if (Array.isArray(expected)) {

@@ -24,7 +24,10 @@ async function play(name: string, more: Record<string, string> = {}): Promise<vo
   await stage.play(name, transcript(name));
 }
 
-/** They are played in turn on one cluster, so the one that asks for approvals is the last. */
+/**
+ * The transcripts run one after another on one cluster, so those that require quorum approval come
+ * last.
+ */
 const NAMES = ['users', 'factors', 'keys', 'wrap', 'crypto', 'single', 'policy'];
 const LAST = ['key-quorum', 'quorum'];
 
@@ -38,7 +41,7 @@ test('replicate', async () => {
 
 test.each(LAST)('%s', async (name) => play(name));
 
-/** A cluster that is made from a backup of another. */
+/** Creates a cluster from a backup of another one. */
 async function cloneOf(source: string): Promise<string> {
   const { region, endpoints } = await daemon.status();
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
@@ -85,7 +88,7 @@ test('each command has a transcript', () => {
   expect(missing).toEqual([]);
 });
 
-/** The words of each command that does something. */
+/** The full name of each command that has no subcommands. */
 function leavesOf(command: Command, words: readonly string[] = []): string[] {
   const below = command.commands.flatMap((one) => leavesOf(one, [...words, one.name()]));
   const isGroup = command.commands.length > 0;

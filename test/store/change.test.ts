@@ -6,7 +6,7 @@ import { MemoryStore } from '../../src/store/memory.js';
 const KEY = 'a/key';
 const text = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString();
 
-/** Another writer of the key. */
+/** Writes the key as a competing writer would. */
 const write = (store: MemoryStore, value: string): Promise<number> =>
   store.commit({ compares: [], writes: [{ op: 'put', key: KEY, value: Buffer.from(value) }] });
 
@@ -28,7 +28,7 @@ test('applies concurrent changes one after the other', async () => {
   expect(text((await store.get(KEY))?.value)).toHaveLength(LIMITS.commit_attempts_max);
 });
 
-test('gives up after repeated conflicts, and at once after any other error', async () => {
+test('gives up after repeated conflicts, and immediately after any other error', async () => {
   const store = new MemoryStore();
   let asked = 0;
   const outrun = changeValue(store, KEY, () => {

@@ -46,7 +46,7 @@ const SINGLE: readonly string[] = [
 
 describe('the keyspace', () => {
   test.each(Object.entries(RANGES))(
-    '%s: a range meets its own facts and no others',
+    '%s: a range contains its own records and no others',
     (name, own) => {
       const [prefix, fact] = own;
       expect(prefix.endsWith('/')).toBe(true);

@@ -65,7 +65,7 @@ test('pending items count, once for each key', async () => {
   ]);
 });
 
-test('a failed commit frees its place', async () => {
+test('a failed commit frees its slot', async () => {
   const daemon = await Daemon.on(new MemoryStore());
   await daemon.add('a');
   await daemon.add('b');
@@ -80,7 +80,7 @@ test('counts again after another daemon added items', async () => {
   const [one, two] = [await Daemon.on(store), await Daemon.on(store)];
   await one.add('a');
   await one.add('b');
-  // the last free place, which the other daemon takes meanwhile
+  // the other daemon takes the last free slot in the meantime
   const late = one.add('c', () => two.add('d'));
   await expect(late).rejects.toMatchObject({ code: 'StoreConflict' });
   await expect(one.add('c')).rejects.toMatchObject({ code: 'LimitExceededException' });

@@ -65,7 +65,7 @@ describe('the installation key', () => {
     expect(purpose(other)).not.toBe(purpose(made));
   });
 
-  test('is one key, however many processes create it at once', async () => {
+  test('is the same for all processes that create it concurrently', async () => {
     const path = pathIn(temporaryDirectory());
     const made = await Promise.all([1, 2, 3, 4].map(() => loadInstallationKey({ path })));
     expect(new Set(made.map(purpose)).size).toBe(1);

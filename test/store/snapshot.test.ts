@@ -40,14 +40,14 @@ async function follow(
 const keysOf = (snapshot: Snapshot<string>, prefix?: string): string[] =>
   snapshot.entries(prefix).map((entry) => entry.key);
 
-describe.each(STORES)('a snapshot of the store in %s', (_, openStore) => {
+describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
   async function open(): Promise<Store> {
     const store = await openStore();
     onTestFinished(() => store[Symbol.asyncDispose]());
     return store;
   }
 
-  test('shows present entries and later changes', async () => {
+  test('shows existing entries and later changes', async () => {
     const store = await open();
     const first = await write(store, putOf('k/2', 'two'), putOf('k/1', 'one'), putOf('k0'));
     const snapshot = await follow(store, 'k/');
@@ -163,14 +163,14 @@ describe.each(STORES)('a snapshot of the store in %s', (_, openStore) => {
   });
 });
 
-test('a snapshot that fell behind the history reloads', async () => {
+test('a watch cache that fell behind the history reloads', async () => {
   const store = await MemoryStore.open();
   onTestFinished(() => store[Symbol.asyncDispose]());
   await write(store, putOf('k/gone'), putOf('k/kept'));
   const told: string[] = [];
   const onChange = (keys: readonly string[]): void => void told.push(...keys);
   const snapshot = await follow(store, 'k/', { onChange });
-  // all in one turn of the event loop, so that the snapshot cannot keep up
+  // all in one turn of the event loop, so that the cache cannot keep up
   const commits = [write(store, deleteOf('k/gone'))];
   for (let i = 0; i <= LIMITS.store_history_max; i += 1) {
     commits.push(write(store, putOf('k/busy', String(i))));
@@ -233,7 +233,7 @@ class FaultyReader implements StoreReader {
 }
 
 test.each(['StoreCompacted', 'StoreFailed'] as const)(
-  'a snapshot whose watch broke with %s denies until it has read again',
+  'a watch cache whose watch broke with %s refuses reads until it has reloaded',
   async (code) => {
     const store = await MemoryStore.open();
     onTestFinished(() => store[Symbol.asyncDispose]());

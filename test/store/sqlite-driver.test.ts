@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 const PATIENCE_MS = 600_000;
 const REASON = 'nodejs.org cannot be reached';
 
-/** The first version with SQLite of its own. */
+/** The path of Node.js 22, the first version with built-in SQLite. */
 let other: string | undefined;
 beforeAll(() => {
   if (!hasBuiltInSqlite()) other = otherNode(22);
@@ -28,8 +28,8 @@ function change(node: string, directory: string, value: string): string {
   return execFileSync(node, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
 }
 
-// elsewhere the other tests run on it anyway
-describe.skipIf(hasBuiltInSqlite())("Node's own SQLite", () => {
+// on a Node.js with built-in SQLite, the other tests already cover it
+describe.skipIf(hasBuiltInSqlite())("Node's built-in SQLite", () => {
   test('reads what better-sqlite3 wrote, and the other way round', ({ skip }) => {
     skip(other === undefined, REASON);
     const directory = temporaryDirectory();
@@ -41,7 +41,7 @@ describe.skipIf(hasBuiltInSqlite())("Node's own SQLite", () => {
   });
 
   test(
-    'behaves as every store',
+    'passes the store conformance suite',
     ({ skip }) => {
       skip(other === undefined, REASON);
       const suite = ['run', 'test/conformance/store.test.ts', '-t', 'sqlite'];

@@ -48,7 +48,7 @@ function start(directory: string, code: string, shell = ''): ChildProcess {
   return child;
 }
 
-/** The child's lines, until there are `enough` or it has ended. */
+/** Reads the child's output until there are `enough` lines or the child has exited. */
 async function linesOf(child: ChildProcess, enough = Infinity): Promise<string[]> {
   const lines: string[] = [];
   if (!child.stdout) throw new Error('no output');

@@ -13,7 +13,10 @@ import {
 } from '../../src/store/state-image.js';
 import { bytes, deleteOf, expectCode, putOf, text, write } from '../support/store-calls.js';
 
-/** A new kind of entry must be put here or among those that return. */
+/**
+ * Entries that a restore leaves alone. Every new kind of entry must be listed either here or among
+ * those that are restored.
+ */
 const STAYING_PREFIXES = [
   'meta/schema',
   'meta/installation',
@@ -43,7 +46,7 @@ const PATHS = Object.values(KEYSPACE).map((path): string =>
   typeof path === 'string' ? path : (path as (...parts: string[]) => string)('/1', '2', '3', '4'),
 );
 
-test('each entry either returns or stays', () => {
+test('each kind of entry is either restored or left alone', () => {
   const isIn = (path: string, prefix: string): boolean =>
     path.startsWith(prefix) || prefix.startsWith(path);
   const both = [RETURNING_PREFIXES, STAYING_PREFIXES];
@@ -66,7 +69,7 @@ describe('images', () => {
   const valuesOf = (image: StateImage): (string | undefined)[][] =>
     [...image].map(([key, { value }]) => [key, text(value)]);
 
-  test('are taken back by conditional commits', async () => {
+  test('are restored by conditional commits', async () => {
     const { store, read } = await open();
     await write(store, putOf('a/1', 'one'), putOf('a/2', 'two'), putOf('b/1', 'other'));
     const earlier = await read();
@@ -85,7 +88,7 @@ describe('images', () => {
     for (const part of parts) await expectCode(store.commit(part), 'StoreConflict');
   });
 
-  test('are read when all of memory shows the same', async () => {
+  test('are read once all caches are at the same revision', async () => {
     const { store, read } = await open();
     const other = await Snapshot.open(store, 'a/', ({ value }) => text(value));
     onTestFinished(() => other[Symbol.asyncDispose]());
@@ -96,7 +99,7 @@ describe('images', () => {
     }
   });
 
-  test('have entries that are only read', () => {
+  test('include entries that are read but never restored', () => {
     const entry = (key: string): Parameters<typeof isReturning>[0] => ({
       earlier: undefined,
       present: { key, value: bytes(''), modRevision: 1 },

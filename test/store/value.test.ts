@@ -27,7 +27,7 @@ test('values survive a round trip, blobs included', () => {
   expect({ ...decoded, blob: members.blob }).toEqual({ v: 1, ...members });
 });
 
-test('members by name, without absent ones', () => {
+test('fields are picked by name, omitting absent ones', () => {
   const record = { name: 'a', note: undefined, blob: null, more: 1 };
   expect(membersOf(record, ['name', 'note', 'blob', 'list'])).toStrictEqual({
     name: 'a',
@@ -35,7 +35,7 @@ test('members by name, without absent ones', () => {
   });
 });
 
-test('the version is the first member of a CBOR map (RFC 8949)', () => {
+test('the version is the first field of a CBOR map (RFC 8949)', () => {
   const encoded = Buffer.from(encodeValue(1, { a: 2 })).toString('hex');
   // map of 2: "v": 1, "a": 2
   expect(encoded).toBe('a2617601616102');

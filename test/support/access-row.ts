@@ -29,11 +29,11 @@ export const identityAllow = { Effect: 'Allow', Action: 'kms:Encrypt', Resource:
 export const identityDeny = { ...identityAllow, Effect: 'Deny' };
 
 export type Expected = 'allow' | DenyReason;
-/** A request with the policies about it, and what AWS says of it. */
+/** A request, the policies that apply to it, and AWS's decision. */
 export interface Row {
   readonly name: string;
   readonly principal: string;
-  /** as its account has them */
+  /** the principal's names, as its account records them */
   readonly names?: readonly string[];
   readonly key?: object[];
   readonly identity?: object[];
@@ -51,7 +51,7 @@ export const denyAllBut = (...AWS: string[]): object =>
   deny('*', { Principal: undefined, NotPrincipal: { AWS } });
 export const decrypt = { Effect: 'Allow', Action: 'kms:Decrypt', Resource: '*' };
 
-/** What is decided about a row. */
+/** Returns Keyspan's decision for a row. */
 export function decide(row: Row, version = '2012-10-17'): Expected {
   const text = (Statement: object[]): string => JSON.stringify({ Version: version, Statement });
   const read = (statements: object[]): PolicyDocument => parsePolicy(text(statements), 'identity');
@@ -63,7 +63,7 @@ export function decide(row: Row, version = '2012-10-17'): Expected {
       context: () => new Map(Object.entries(row.context ?? {})),
     },
     {
-      // keys may have policies that would not be taken now
+      // existing keys may have policies that would no longer be accepted
       ...(row.key && {
         resource: { document: parseSeededPolicy(text(row.key), 'key'), account: OWN },
       }),

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { packageFile } from '../../src/core/package-file.js';
 
-/** The interpreter of Debian's `aws`, which has its package. */
+/** The Python interpreter of Debian's `aws`, which can import the awscli package. */
 export function awsInterpreter(): readonly [string, ...string[]] {
   const [first = ''] = readFileSync('/usr/bin/aws', 'utf8').split('\n');
   const [interpreter = '', ...args] = first.replace(/^#!\s*/, '').split(/\s+/);
@@ -14,8 +14,9 @@ export function awsInterpreter(): readonly [string, ...string[]] {
 }
 
 /**
- * Hands a command with its input and output to the process that has the AWS CLI loaded. Modules
- * that are more comfortable would take longer to load than the rest takes.
+ * The source of a script that forwards a command, with its input and output, to the process that
+ * has the AWS CLI loaded. It uses low-level modules, because more convenient ones would take longer
+ * to load than the whole command takes.
  */
 const clientOf = (interpreter: string, path: string): string => `#!${interpreter} -IS
 import os, sys
@@ -42,7 +43,7 @@ async function load(): Promise<string> {
   const [said] = (await once(server.stdout, 'data')) as [Buffer];
   if (!said.toString().startsWith('ready')) throw new Error('the AWS CLI did not load');
   writeFileSync(join(folder, 'aws'), clientOf(interpreter, path), { mode: 0o700 });
-  // it ends with this process, and does not keep it
+  // the server exits with this process, and does not keep it alive
   server.unref();
   for (const pipe of [server.stdin, server.stdout]) (pipe as Socket).unref();
   return folder;
@@ -51,8 +52,8 @@ async function load(): Promise<string> {
 let loaded: Promise<string> | undefined;
 
 /**
- * The folder of a program `aws`, for a PATH. It is Debian's AWS CLI as docs/kms.md has it: it takes
- * the endpoint from AWS_ENDPOINT_URL, as the CLI does from 2.13 on. Its start, most of what a
- * command takes, is paid once for all tests of a process.
+ * Returns a folder with an `aws` program, to put on the PATH. It is Debian's AWS CLI, set up as in
+ * docs/kms.md: it reads the endpoint from AWS_ENDPOINT_URL, as the CLI does from 2.13 on. Startup
+ * is most of a command's time, so the CLI is started only once for all tests of a process.
  */
 export const awsCli = (): Promise<string> => (loaded ??= load());

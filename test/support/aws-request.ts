@@ -3,13 +3,13 @@ import { signedHeaders, type SigningOptions } from './sigv4-signer.js';
 
 export interface AwsRequest extends SigningOptions {
   readonly target: string;
-  /** text goes as it is */
+  /** a string is sent unchanged */
   readonly body?: object | string | Uint8Array;
   readonly method?: string;
   readonly path?: string;
-  /** sent beside the signed ones, unsigned */
+  /** extra headers, which are sent but not signed */
   readonly extra?: Readonly<Record<string, string>>;
-  /** false: nothing is signed */
+  /** if false, the request is not signed */
   readonly signed?: boolean;
 }
 
@@ -17,11 +17,11 @@ export interface AwsResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
-  /** the body, where it is JSON */
+  /** the parsed body, if it is JSON */
   readonly json: unknown;
 }
 
-/** One request over the wire, signed by AWS's own signer. */
+/** Sends one HTTP request, signed by AWS's own signer. */
 export async function awsRequest(url: string, request: AwsRequest): Promise<AwsResponse> {
   const { target, body: given = {}, method = 'POST', path = '/', signed = true } = request;
   const isObject = typeof given === 'object' && !(given instanceof Uint8Array);
@@ -35,7 +35,7 @@ export async function awsRequest(url: string, request: AwsRequest): Promise<AwsR
   return await wire(url + path, { method, headers: { ...known, ...request.extra }, body });
 }
 
-/** The answer of the server as it came. */
+/** Sends an HTTP request and returns the server's raw response. */
 export async function wire(
   url: string,
   message: {
@@ -47,7 +47,7 @@ export async function wire(
   const { method = 'GET', headers = {}, body } = message;
   const path = url.replace(/^http:\/\/[^/]+/, '');
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    // the path as it stands: URL would resolve what climbs
+    // send the path verbatim, because URL would resolve `..` segments
     send(url, { method, path, headers, agent: false }, resolve).once('error', reject).end(body);
   });
   const chunks: Buffer[] = [];

@@ -9,7 +9,7 @@ import {
   newMaskingKeyId,
 } from '../../src/core/ids.js';
 
-/** An automatic backup that is whole. */
+/** The record of a complete automatic backup. */
 export const backupRecord = (changes: Partial<BackupRecord> = {}): BackupRecord => ({
   id: newBackupId(),
   account: '123456789012',
@@ -28,7 +28,7 @@ export const backupRecord = (changes: Partial<BackupRecord> = {}): BackupRecord 
   ...changes,
 });
 
-/** What no HSM has seen, in the right form. */
+/** Well-formed backup content that did not come from any HSM. */
 export function backupContent(count: number, changes: Partial<BackupHead> = {}): BackupContent {
   const cluster = newClusterId();
   const secret = randomBytes(256);

@@ -15,13 +15,13 @@ export interface Shelf {
   readonly store: MemoryStore;
   readonly secrets: Secrets;
   readonly home: Home;
-  /** civil time */
+  /** simulated time */
   readonly clock: { nowMs: number };
-  /** as a daemon does when it starts again */
+  /** opens the backups again, as a daemon does when it restarts */
   readonly reopened: () => Promise<Backups>;
 }
 
-/** The backups of an installation of their own, with its hardware, and without HSMs. */
+/** Creates the backup service of a fresh installation, with its hardware CAs but without HSMs. */
 export async function newShelf(): Promise<Shelf> {
   const store = new MemoryStore();
   const sealer = new Sealer(new InstallationKey(randomBytes(32)));

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 
-/** One shape of a service's model, as far as it is looked at. */
+/** The parts of a shape in a service model that tests use. */
 export interface ModelShape {
   readonly type: string;
   readonly required?: readonly string[];
@@ -22,12 +22,18 @@ export interface ServiceModel {
   readonly shapes: Readonly<Record<string, ModelShape>>;
 }
 
-/** Where Debian's awscli keeps its models: with it, or in python3-botocore of older releases. */
+/**
+ * Where Debian's awscli keeps its models: in its own package, or in python3-botocore in older
+ * releases.
+ */
 const PLACES = ['awscli/botocore', 'botocore'].flatMap((folder) =>
   ['', '.gz'].map((end) => ({ root: `/usr/lib/python3/dist-packages/${folder}/data`, end })),
 );
 
-/** AWS's model of a service. @throws Error when awscli is not installed (scripts/test does it) */
+/**
+ * Loads AWS's model of a service.
+ * @throws Error if awscli is not installed (scripts/test installs it)
+ */
 export function serviceModel(service: string, version: string): ServiceModel {
   const paths = PLACES.map(({ root, end }) => `${root}/${service}/${version}/service-2.json${end}`);
   const path = paths.find((one) => existsSync(one));

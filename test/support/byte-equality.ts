@@ -1,12 +1,12 @@
 import { expect } from 'vitest';
 
 /**
- * Lets `toEqual` compare bytes as a whole. Vitest looks at each of them as a property of an object:
- * 200 KB take it seconds.
+ * Lets `toEqual` compare byte arrays in one step. Vitest otherwise treats each byte as a property
+ * of an object, and takes seconds for 200 KB.
  */
 function haveSameBytes(one: unknown, other: unknown): boolean | undefined {
   if (!(one instanceof Uint8Array && other instanceof Uint8Array)) return undefined;
-  // what else they may differ in is for Vitest to decide
+  // leave arrays of different classes to Vitest
   if (Object.getPrototypeOf(one) !== Object.getPrototypeOf(other)) return undefined;
   return Buffer.compare(one, other) === 0;
 }

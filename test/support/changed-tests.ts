@@ -2,17 +2,17 @@ import { execFileSync } from 'node:child_process';
 import { secondsOf } from './durations.js';
 import type { ImportGraph } from './import-graph.js';
 
-/** What two workers do in less than two minutes. */
+/** As much test time as two workers finish in less than two minutes. */
 const BUDGET_SECONDS = 150;
 
 export interface Selection {
-  /** the nearest first */
+  /** the tests to run, nearest to the change first */
   readonly run: readonly string[];
-  /** what the change reaches too, but for which the time is too short */
+  /** tests that the change also affects, but that do not fit the time budget */
   readonly left: readonly string[];
 }
 
-/** Files that differ from a revision, also those that git does not know yet. */
+/** Lists the files that differ from a revision, including untracked ones. */
 export function changedSince(root: string, revision: string): string[] {
   const git = (...args: string[]): string[] =>
     execFileSync('git', args, { cwd: root, encoding: 'utf8' }).split('\n').filter(Boolean);
@@ -23,8 +23,8 @@ export function changedSince(root: string, revision: string): string[] {
 }
 
 /**
- * The tests that a change can reach, as many as fit into the time. A test that imports what changed
- * is nearer than one that starts a program with it.
+ * Selects as many of the tests that a change can affect as fit the time budget. A test that imports
+ * a changed file counts as nearer than one that starts a program containing it.
  */
 export function changedTests(
   graph: ImportGraph,

@@ -3,21 +3,24 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { awsInterpreter } from './aws-cli.js';
 
-/** One block of commands of the AWS CLI's manual, as it stands there. */
+/** One block of commands from the AWS CLI's manual, verbatim. */
 export interface CliExample {
-  /** the page and which of its blocks that run `aws` it is, from 1: `create-key 2` */
+  /** the page, and the 1-based index among its blocks that run `aws`: `create-key 2` */
   readonly name: string;
   readonly script: string;
-  /** the block that shows what is answered; it is seldom good JSON */
+  /** the block that shows the output; it is rarely valid JSON */
   readonly output: string | undefined;
-  /** files that the page shows the contents of */
+  /** files whose contents the page shows */
   readonly files: ReadonlyMap<string, string>;
 }
 
-/** Where the examples are that came with an `aws` program: beside its package. */
+/** Python code that prints the folder of the awscli package, which contains the examples. */
 const ASK = 'import awscli; print(awscli.__path__[0])';
 
-/** The folder of a service's examples. @throws Error when /usr/bin/aws has none with it */
+/**
+ * The folder of a service's examples.
+ * @throws Error if /usr/bin/aws comes without them
+ */
 export function examplesFolder(service: string): string {
   const [interpreter, ...args] = awsInterpreter();
   const options = { encoding: 'utf8' } as const;
@@ -27,7 +30,7 @@ export function examplesFolder(service: string): string {
   return path;
 }
 
-/** The blocks that run `aws SERVICE`, in the order of the pages; those for Windows are left out. */
+/** The blocks that run `aws SERVICE`, in page order. Blocks for Windows are left out. */
 export function cliExamples(service: string): readonly CliExample[] {
   const folder = examplesFolder(service);
   return readdirSync(folder)
@@ -59,13 +62,13 @@ export function examplesOf(page: string, name: string): readonly CliExample[] {
     }));
 }
 
-/** The names of members that an output shows, at any depth. */
+/** The field names that appear in an output, at any depth. */
 export function membersShown(output: string): ReadonlySet<string> {
   return new Set([...output.matchAll(/"(\w+)"\s*:/g)].map(([, name = '']) => name));
 }
 
 interface Block {
-  /** the last line in bold: what the example is for */
+  /** the nearest preceding line in bold, which says what the example is for */
   readonly heading: string;
   /** the line that ends in `::` */
   readonly before: string;
@@ -87,7 +90,7 @@ function blocksOf(page: string): Block[] {
     if (before !== undefined && text !== '') blocks.push({ heading, before, text });
     [before, lines] = [undefined, []];
   };
-  // some pages have the ends of lines of Windows
+  // some pages have Windows line endings
   for (const line of page.split(/\r?\n/)) {
     if (before !== undefined && /^(?:\s|$)/.test(line)) lines.push(line);
     else {

@@ -7,7 +7,7 @@ import { OpensslAuthorities } from './openssl-authorities.js';
 export const REGION = 'us-west-2';
 export const SUBNETS = ['subnet-fd54af9b', 'subnet-49a1bc00'];
 
-/** An installation without a cluster of its own, as a client of CloudHSM sees it. */
+/** An installation without a default cluster, as a CloudHSM API client sees it. */
 export class CloudHsmAccount implements AsyncDisposable {
   readonly daemon: DaemonFixture;
   client: sdk.CloudHSMV2Client;
@@ -66,7 +66,10 @@ export class CloudHsmAccount implements AsyncDisposable {
     return this.client.send(new sdk.DeleteClusterCommand({ ClusterId }));
   }
 
-  /** Until its first HSM is shown as active, with what is to be verified. */
+  /**
+   * Waits until the cluster's first HSM is active, and returns the cluster with the certificates to
+   * verify.
+   */
   claimable(id: string | undefined): Promise<sdk.Cluster> {
     return eventually(async () => {
       const cluster = await this.cluster(id);
@@ -74,11 +77,14 @@ export class CloudHsmAccount implements AsyncDisposable {
     }, 'the first HSM is active');
   }
 
-  /** Claims the cluster with a CA of its operator's. @returns that CA, PEM */
+  /**
+   * Initializes the cluster with a new operator CA.
+   * @returns that CA in PEM
+   */
   async initialize(ClusterId: string | undefined): Promise<string> {
     const { Certificates } = await this.claimable(ClusterId);
     using authorities = new OpensslAuthorities();
-    // a key of RSA takes a while to be found
+    // an RSA key would be slow to generate
     const TrustAnchor = authorities.certify('operator', { key: 'P-256' });
     const SignedCert = authorities.signRequest(Certificates?.ClusterCsr ?? '', 'operator');
     const input = { ClusterId, SignedCert, TrustAnchor };
@@ -90,7 +96,7 @@ export class CloudHsmAccount implements AsyncDisposable {
     await callAdmin(this.daemon.home, 'ClusterActivate', { cluster, password });
   }
 
-  /** Until so many HSMs are there, and all are active. */
+  /** Waits until the cluster has exactly `count` HSMs and all are active. */
   active(id: string | undefined, count: number): Promise<sdk.Hsm[]> {
     return eventually(async () => {
       const { Hsms = [] } = await this.cluster(id);

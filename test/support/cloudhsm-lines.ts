@@ -14,13 +14,14 @@ export interface Printed {
 export interface LineOptions {
   readonly home: string;
   readonly env?: Readonly<Record<string, string>>;
-  /** what is typed when a command asks */
+  /** the lines to type when a command prompts */
   readonly input?: readonly string[];
 }
 
 /**
- * Runs one command of `cloudhsm-cli` as its program does, in this process: starting one costs many
- * times what the command does. One at a time, because the environment is the process's.
+ * Runs one `cloudhsm-cli` command as the program would, but in this process, because starting a
+ * process takes many times longer than the command. Run only one at a time, because they share the
+ * process's environment.
  */
 export function cloudhsmCommand(
   words: readonly string[],
@@ -29,12 +30,15 @@ export function cloudhsmCommand(
   return inSession(options, (context) => outcomeOf(words, context, true));
 }
 
-/** Runs lines as the interactive mode does. @returns what each printed */
+/**
+ * Runs lines as the interactive mode does.
+ * @returns what each line printed
+ */
 export function cloudhsmLines(
   lines: readonly string[],
   options: Omit<LineOptions, 'input'>,
 ): Promise<Printed[]> {
-  // commands take the lines that follow as answers
+  // a command that prompts consumes the following lines as its input
   const input = [...lines];
   return inSession({ ...options, input }, async (context, typed) => {
     const printed: Printed[] = [];
@@ -75,7 +79,7 @@ async function outcomeOf(
     const words = typeof given === 'string' ? splitWords(given) : given;
     const outcome = await runLine(words, { context, single });
     if ('help' in outcome) return { help: outcome.help };
-    // as it is read back from the output
+    // round-trip through JSON, as if the result were read from the output
     return JSON.parse(JSON.stringify({ error_code: 0, ...outcome })) as Printed;
   } catch (error) {
     return { error_code: 1, data: messageOf(error) };

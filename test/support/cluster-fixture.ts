@@ -20,7 +20,9 @@ import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import { eventually } from './daemon-fixture.js';
 import { silentLog } from './silent-log.js';
 
-/** A cluster with real HSM processes in the test's own process, without any door. */
+/**
+ * A cluster that runs in the test's own process, with real HSM processes but without any endpoint.
+ */
 export class ClusterFixture implements AsyncDisposable {
   readonly store: MemoryStore;
   readonly cluster: RunningCluster;
@@ -82,7 +84,7 @@ export class ClusterFixture implements AsyncDisposable {
     }
   }
 
-  /** Creates a key of KMS. */
+  /** Creates an HSM key for KMS. */
   async makeKey(): Promise<HsmKeyId> {
     const call = { requestId: 'a-key', deadline: deadlineIn(LIMITS.request_timeout_ms) };
     const prepared = await this.cluster.vault.createKey(SYMMETRIC, call);
@@ -91,7 +93,7 @@ export class ClusterFixture implements AsyncDisposable {
     return prepared.id;
   }
 
-  /** Creates a key of KMS that all HSMs have. */
+  /** Creates an HSM key for KMS, and waits until all HSMs have it. */
   async makeKeyEverywhere(): Promise<HsmKeyId> {
     const id = await this.makeKey();
     await this.clean();
@@ -99,8 +101,8 @@ export class ClusterFixture implements AsyncDisposable {
   }
 
   /**
-   * Waits until all copies are where they belong, and no HSM is passed over. A check can see a copy
-   * or a record before the HSM's acknowledgement of it arrives.
+   * Waits until all copies are in place and routing skips no HSM. The check alone is not enough: it
+   * can see a copy or a record before the HSM's acknowledgement arrives.
    */
   async clean(): Promise<ClusterCheck> {
     return await eventually(async () => {

@@ -1,7 +1,7 @@
 import type { ClusterRecord, HsmRecord } from '../../src/cluster/records/cluster.js';
 import { newClusterId, newEniId, newHsmId, newMaskingKeyId } from '../../src/core/ids.js';
 
-/** An active cluster of a caller's. */
+/** The record of an active cluster that an API caller created. */
 export const clusterRecord = (changes: Partial<ClusterRecord> = {}): ClusterRecord => ({
   id: newClusterId(),
   account: '123456789012',
@@ -34,7 +34,7 @@ export const clusterRecord = (changes: Partial<ClusterRecord> = {}): ClusterReco
   ...changes,
 });
 
-/** An HSM that has joined. */
+/** The record of an HSM that has joined its cluster. */
 export const hsmRecord = (changes: Partial<HsmRecord> = {}): HsmRecord => ({
   id: newHsmId(),
   az: 'us-west-2a',

@@ -13,12 +13,12 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** Runs the compiled command line as a user does, in a process of its own. */
+/** Runs the compiled `keyspan` command in a separate process, as a user would. */
 export function keyspan(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
   return run('dist/cli/keyspan.cjs', args, options);
 }
 
-/** As `keyspan`, the program of CloudHSM's name. */
+/** Like `keyspan`, but runs `cloudhsm-cli`. */
 export function cloudhsmCli(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
   return run('dist/cli/cloudhsm-cli.cjs', args, options);
 }

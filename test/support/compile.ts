@@ -3,13 +3,13 @@ import { existsSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageFile } from '../../src/core/package-file.js';
 
-/** `scripts/lib.sh` looks at it, too. */
+/** The file that marks the last build. `scripts/lib.sh` reads it too. */
 const BUILT = packageFile('node_modules/.cache/keyspan/built');
 
 /**
- * Brings `dist` up to date before the tests: child processes and worker threads run compiled
- * code, packed as users have it. Only what changed is written. Type errors are the type checker's
- * business, not this one's.
+ * Brings `dist` up to date before the tests, because child processes and worker threads run
+ * compiled code, bundled as users get it. Writes only what changed. Type errors are left to the
+ * type checker.
  */
 export default function compile(): void {
   if (!isStale()) return;
@@ -23,12 +23,12 @@ export default function compile(): void {
   const packer = packageFile('scripts/pack.mjs');
   const packed = spawnSync(process.execPath, [packer], { cwd: packageFile('.'), encoding: 'utf8' });
   if (packed.status !== 0) throw packed.error ?? new Error(packed.stderr);
-  // a source that changed meanwhile is newer
+  // use the build's start time, so that a source that changed during the build counts as newer
   writeFileSync(BUILT, '');
   utimesSync(BUILT, begun, begun);
 }
 
-/** What `npx vitest` and scripts/test have compiled last is newer than its sources, or not. */
+/** Whether any source is newer than the last build by `npx vitest` or scripts/test. */
 function isStale(): boolean {
   const script = 'source scripts/lib.sh && build_is_stale';
   return spawnSync('bash', ['-c', script], { cwd: packageFile('.') }).status === 0;

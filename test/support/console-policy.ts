@@ -1,4 +1,4 @@
-/** What AWS's console writes for a key with an administrator and a user. */
+/** The policy that the AWS console generates for a key with one administrator and one user. */
 export const CONSOLE_POLICY = `{
   "Version": "2012-10-17",
   "Id": "key-consolepolicy-3",

@@ -21,12 +21,12 @@ export interface BroughtPair {
 type Kind = HsmFields<'key-unwrap'>['kind'];
 type Flags = Record<string, boolean>;
 interface Kept {
-  /** an object of the cluster, and not of Alice's session */
+  /** if true, the object belongs to the cluster rather than to Alice's session */
   readonly token?: boolean | undefined;
   readonly flags?: Flags | undefined;
 }
 
-/** RSA_AES_KEY_WRAP of PKCS #11, as somebody outside does it. */
+/** Wraps a payload with PKCS #11's RSA_AES_KEY_WRAP, as an external party would. */
 function wrapped(spki: Uint8Array, payload: Uint8Array): Buffer {
   const ephemeral = randomBytes(32);
   const key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
@@ -36,7 +36,7 @@ function wrapped(spki: Uint8Array, payload: Uint8Array): Buffer {
   return Buffer.concat([sealed, cipher.update(payload), cipher.final()]);
 }
 
-/** An HSM in this process with a user, who brings keys that are known outside. */
+/** An in-process HSM with a user, Alice, who imports keys whose values the test knows. */
 export class CryptoFixture implements Disposable {
   readonly fixture: MachineFixture;
   #carrier: HsmKeyId | undefined;
@@ -68,13 +68,13 @@ export class CryptoFixture implements Disposable {
     return { keyId: newHsmKeyId(), reference, label: 'a key', given };
   }
 
-  /** A key as an application of PKCS #11 asks for it: what is not named is false. */
+  /** Describes a new key as a PKCS #11 application would: flags that are not named are false. */
   p11Making(uses: readonly string[], flags: Flags = {}): { readonly keyId: HsmKeyId } {
     const given = Object.fromEntries(uses.map((use) => [use, true]));
     return { ...this.making({ ...given, ...flags }), pkcs11: true } as { keyId: HsmKeyId };
   }
 
-  /** A secret key of Alice's session, or of the cluster. */
+  /** Creates a secret key in Alice's session, or in the cluster. */
   createSecret(
     value: Uint8Array,
     type: 'aes' | 'generic-secret',
@@ -83,7 +83,7 @@ export class CryptoFixture implements Disposable {
     return this.create({ kind: 'secret-key', type, value }, SECRET_USES, kept);
   }
 
-  /** A secret or a private key in PKCS #8 becomes a session key of Alice's. */
+  /** Imports a secret, or a private key in PKCS #8, as a session key of Alice's. */
   async bring(kind: Kind, bytes: Uint8Array, given: Flags, more: object = {}): Promise<HsmKeyId> {
     const wrappingId = (this.#carrier ??= await this.#newCarrier());
     const key = this.making(given);
@@ -114,7 +114,9 @@ export class CryptoFixture implements Disposable {
     return making.keyId;
   }
 
-  /** Both halves of a pair that was made outside, for whatever its type does. */
+  /**
+   * Imports both halves of an externally generated pair, with all the uses that its type supports.
+   */
   async bringPair(pair: { privateKey: KeyObject; publicKey: KeyObject }): Promise<BroughtPair> {
     const isRsa = pair.privateKey.asymmetricKeyType === 'rsa';
     const secret = await this.bringPrivate(pair.privateKey, { sign: true, decrypt: isRsa });
@@ -122,7 +124,10 @@ export class CryptoFixture implements Disposable {
     return { ...pair, secret, open };
   }
 
-  /** An object of these bytes by PKCS #11's rules: of Alice's session, or of the cluster. */
+  /**
+   * Creates an object with this content under PKCS #11's rules, in Alice's session or in the
+   * cluster.
+   */
   async create(content: object, uses: readonly string[], kept: Kept = {}): Promise<HsmKeyId> {
     const key = this.p11Making(uses, kept.flags);
     const isSession = !kept.token;
@@ -131,7 +136,7 @@ export class CryptoFixture implements Disposable {
     return key.keyId;
   }
 
-  /** As `create`, with the flags of `kept` for the public half alone. */
+  /** Like `create`, for a key pair. The given flags apply only to the public key. */
   async createPair(
     made: { readonly privateKey: KeyObject; readonly publicKey: KeyObject },
     uses: { readonly secret: readonly string[]; readonly open: readonly string[] },
@@ -148,7 +153,7 @@ export class CryptoFixture implements Disposable {
     };
   }
 
-  /** The public half that the HSM has of a key of Alice's. */
+  /** The public key that the HSM stores for one of Alice's keys. */
   spkiOf(id: HsmKeyId): Uint8Array {
     const { machine, sessions } = this.fixture;
     const session = machine.session(sessions['alice'] ?? 0);
@@ -172,7 +177,7 @@ export class CryptoFixture implements Disposable {
     );
   }
 
-  /** The code of a refusal, or `done`. */
+  /** Runs an operation and returns its error code, or `done` if it succeeds. */
   async codeOf(who: string, operation: HsmOperation, fields: unknown): Promise<string> {
     const asked = this.as(who, operation, fields);
     return await asked.then(

@@ -5,12 +5,15 @@ import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
 import type { FrameClient } from './hsm-host.js';
 import { flippedBytes, type Dice, type Members } from './mutation.js';
 
-/** Frames of PKCS #11's cryptography, of all mechanisms and others, for a fuzzer. */
+/**
+ * Inputs from which a fuzzer builds frames for PKCS #11 cryptography, with valid and invalid
+ * mechanisms.
+ */
 
 export interface CryptoCorpus {
-  /** keys of one user, of all kinds */
+  /** one user's keys, of all kinds */
   readonly keyIds: readonly string[];
-  /** a point of P-256 */
+  /** a point on P-256 */
   readonly point: Uint8Array;
 }
 
@@ -18,7 +21,7 @@ const USES = ['encrypt', 'decrypt', 'sign', 'verify', 'derive'];
 const given = (...uses: string[]): Record<string, boolean> =>
   Object.fromEntries(uses.map((use) => [use, true]));
 
-/** Keys of the user that the session is of. */
+/** Creates the corpus's keys for the session's user. */
 export async function makeCryptoCorpus(
   client: FrameClient,
   as: { readonly session: number; readonly epoch: number },
@@ -103,7 +106,7 @@ function mechanismOf(dice: Dice, types: readonly number[]): Members {
   };
 }
 
-/** A function that derives keys from secret keys. */
+/** Random parameters for a function that derives keys from secret keys. */
 function kdfOf(dice: Dice, keyId: unknown): Members {
   const data = (): Uint8Array => dice.bytes(dice.below(40));
   if (dice.chance(0.5)) {
@@ -117,7 +120,7 @@ function kdfOf(dice: Dice, keyId: unknown): Members {
   return { hkdf: { hash: dice.pick(DIGESTS), steps, ...salt, info: data() } };
 }
 
-/** Fields that are right in form. */
+/** Random fields that satisfy the operation's schema. */
 export function cryptoFields(
   dice: Dice,
   operation: HsmOperation,

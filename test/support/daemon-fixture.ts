@@ -27,19 +27,19 @@ import { findHome, type Home } from '../../src/core/system/home.js';
 import type { HsmStatus, StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import { DoorSocket, type DoorSocketOptions } from './door-socket.js';
 
-/** How long anything may take on a slow machine before a test gives up waiting for it. */
+/** How long a test waits for anything before it gives up. Allows for slow machines. */
 const PATIENCE_MS = 40_000;
 
 export interface FixtureOptions extends DaemonOptions {
   /** added to the daemon's environment */
   readonly env?: Readonly<Record<string, string>>;
-  /** another bundle of the daemon, whose name ends with `daemon-program.cjs` */
+  /** an alternative daemon bundle, whose name must end with `daemon-program.cjs` */
   readonly program?: string;
 }
 
 /**
- * A real daemon with real HSM processes on a home of its own. Disposing ends everything, removes
- * the home and fails when a process is left.
+ * A real daemon with real HSM processes in its own home. Disposing stops everything, removes the
+ * home, and fails if a process is left over.
  */
 export class DaemonFixture implements AsyncDisposable {
   readonly home: Home;
@@ -50,20 +50,22 @@ export class DaemonFixture implements AsyncDisposable {
     this.home = home;
   }
 
-  /** A home without a daemon. */
+  /** Creates a home without starting a daemon. */
   static prepare(): DaemonFixture {
     const root = mkdtempSync(join(tmpdir(), 'keyspan-daemon-'));
     return new DaemonFixture(findHome(root));
   }
 
-  /** As `prepare`, and disposed of when the running test ends. */
+  /** Like `prepare`, but the fixture is disposed of when the current test ends. */
   static ofTest(): DaemonFixture {
     const fixture = DaemonFixture.prepare();
     onTestFinished(() => fixture[Symbol.asyncDispose]());
     return fixture;
   }
 
-  /** Another daemon for a home that exists; whoever made the home disposes of it. */
+  /**
+   * A fixture for another daemon on an existing home. Whoever created the home must dispose of it.
+   */
   static on(home: Home): DaemonFixture {
     return new DaemonFixture(home);
   }
@@ -79,7 +81,10 @@ export class DaemonFixture implements AsyncDisposable {
     }
   }
 
-  /** Starts a daemon on the home and waits until it serves. @throws KeyspanError its failure */
+  /**
+   * Starts a daemon on the home and waits until it is ready.
+   * @throws KeyspanError if the daemon fails to start
+   */
   async up(options: FixtureOptions = {}): Promise<StatusDocument> {
     const { env, program = packageFile('dist/daemon/program.cjs'), ...settings } = options;
     mkdirSync(this.home.logs, { recursive: true, mode: 0o700 });
@@ -87,7 +92,7 @@ export class DaemonFixture implements AsyncDisposable {
     const args = [...DAEMON_FLAGS, program, ...daemonArgs(this.home, settings)];
     const child = spawn(process.execPath, args, {
       stdio: ['ignore', log, log, 'pipe'],
-      // HSM processes inherit it: it tells whose they are
+      // HSM processes inherit HOME, which shows which fixture they belong to
       env: { ...process.env, HOME: this.home.root, ...env },
     });
     closeSync(log);
@@ -102,7 +107,10 @@ export class DaemonFixture implements AsyncDisposable {
     return parseReady(line);
   }
 
-  /** Writes a file for the option `seed`. @returns its path */
+  /**
+   * Writes a file for the `seed` option.
+   * @returns its path
+   */
   writeSeed(seed: object): string {
     const path = join(this.home.root, 'seed.json');
     writeFileSync(path, JSON.stringify(seed));
@@ -127,7 +135,7 @@ export class DaemonFixture implements AsyncDisposable {
     return (await this.status()).cluster.hsms;
   }
 
-  /** Waits until the HSM is in that state; its status. */
+  /** Waits until the HSM is in the given state, and returns its status. */
   async hsm(id: string, state: HsmStatus['state'] = 'ACTIVE'): Promise<HsmStatus> {
     return await eventually(async () => {
       const found = (await this.hsms()).find((hsm) => hsm.id === id);
@@ -165,7 +173,7 @@ export class DaemonFixture implements AsyncDisposable {
     return { ca, certificate, privateKey };
   }
 
-  /** A client of all ENIs, or of those given; it is closed with the fixture. */
+  /** Connects a client to all ENIs, or to the given ones. It is closed with the fixture. */
   async client(
     options: Partial<ConnectOptions & ReturnType<DaemonFixture['pems']>> = {},
   ): Promise<KeyspanClient> {
@@ -175,7 +183,7 @@ export class DaemonFixture implements AsyncDisposable {
     return client;
   }
 
-  /** A bare WebSocket to an ENI; it is closed with the fixture. */
+  /** Opens a raw WebSocket to an ENI. It is closed with the fixture. */
   async socket(options: Partial<DoorSocketOptions> = {}): Promise<DoorSocket> {
     const url = options.url ?? (await this.status()).endpoints.websocket[0] ?? '';
     const socket = await DoorSocket.open({ ...this.pems(), ...options, url });
@@ -183,7 +191,7 @@ export class DaemonFixture implements AsyncDisposable {
     return socket;
   }
 
-  /** A request to the operator's door, as it goes over the wire. */
+  /** Sends a raw HTTP request to the admin socket. */
   async adminRequest(
     path: string,
     body: string | Buffer,
@@ -199,7 +207,7 @@ export class DaemonFixture implements AsyncDisposable {
     return { status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString('utf8') };
   }
 
-  /** Ends the daemon in good order and waits for its end. */
+  /** Stops the daemon gracefully and waits until it has exited. */
   async down(): Promise<number | null> {
     const child = this.#child;
     if (!child) return null;
@@ -208,7 +216,7 @@ export class DaemonFixture implements AsyncDisposable {
     return await ended(child);
   }
 
-  /** Kills the daemon at once; its HSM processes are left to themselves. */
+  /** Kills the daemon with SIGKILL, without signalling its HSM processes. */
   async kill(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
@@ -216,7 +224,7 @@ export class DaemonFixture implements AsyncDisposable {
     if (child) await ended(child);
   }
 
-  /** HSM processes of this home, stopped ones too, whichever daemon started them. */
+  /** The HSM processes of this home, including stopped ones, whichever daemon started them. */
   processes(): number[] {
     return processesOf(this.home);
   }
@@ -247,7 +255,7 @@ async function ended(child: ChildProcess): Promise<number | null> {
   return child.exitCode;
 }
 
-/** What inherited the home's environment, but the daemon. */
+/** Finds the processes that inherited the home's environment, except for the daemon. */
 function processesOf(home: Home): number[] {
   const isOurs = (pid: string): boolean => {
     try {
@@ -263,16 +271,16 @@ function processesOf(home: Home): number[] {
     .map(Number);
 }
 
-/** Sends a signal to one process, and never to a group of them. */
+/** Sends a signal to a single process, never to a process group. */
 export function signal(pid: number | null | undefined, name: NodeJS.Signals): void {
   if (!pid) throw new Error('there is no such process');
   process.kill(pid, name);
 }
 
-/** in milliseconds; questions cost those who are asked as well */
+/** the range of polling intervals in milliseconds; polling also puts load on whatever is polled */
 const [ASK_AGAIN_MIN, ASK_AGAIN_MAX] = [25, 150];
 
-/** Asks again until there is something, less often as time goes by. */
+/** Polls, at growing intervals, until the function returns a value. */
 export async function eventually<T>(
   ask: () => Promise<T | undefined>,
   what: string,

@@ -32,13 +32,13 @@ export class DirectApplication implements Disposable {
     this.#socket.write(Buffer.concat(parts));
   }
 
-  /** Whether the application reads what comes. */
+  /** Whether the application reads incoming data. */
   set reads(reads: boolean) {
     if (reads) this.#socket.resume();
     else this.#socket.pause();
   }
 
-  /** What the HSM has not taken yet. */
+  /** The number of bytes that the HSM has not read yet. */
   get waitingBytes(): number {
     return this.#socket.writableLength;
   }
@@ -52,7 +52,7 @@ export class DirectApplication implements Disposable {
     if (!this.#socket.closed) await soon(once(this.#socket, 'close'), 'the end');
   }
 
-  /** An operation as the module sends it. */
+  /** Sends an operation the way the PKCS #11 module does. */
   send(
     call: 'C_Encrypt' | 'C_Decrypt' | 'C_Sign',
     mechanism: P11Mechanism,

@@ -15,7 +15,7 @@ export interface DoorSocketOptions {
   readonly privateKey?: string | undefined;
   readonly subprotocol?: Subprotocol;
   readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3';
-  /** of the upgrade, beside what makes it one */
+  /** extra headers for the upgrade request */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -30,7 +30,9 @@ export interface Message {
 
 const PATIENCE_MS = 30_000;
 
-/** A peer that speaks the WebSocket door's protocol by hand, and can speak it wrongly. */
+/**
+ * A client that speaks the WebSocket endpoint's protocol directly, and can violate it on purpose.
+ */
 export class DoorSocket implements AsyncDisposable {
   readonly webSocket: WebSocket;
   readonly received: Message[] = [];
@@ -60,7 +62,7 @@ export class DoorSocket implements AsyncDisposable {
     return socket;
   }
 
-  /** Sends bytes or text as they are, in one message. */
+  /** Sends bytes or a string unchanged, in one message. */
   raw(data: string | Uint8Array): void {
     this.webSocket.send(data);
   }
@@ -77,18 +79,18 @@ export class DoorSocket implements AsyncDisposable {
 
   static #calls = 0;
 
-  /** The code of the error that an action ends with; the answer itself if there is none. */
+  /** Calls an action and returns its error code, or the response itself if there is no error. */
   async refusal(action: string, params: object = {}): Promise<unknown> {
     const answer = await this.call(action, params);
     return answer.error?.code ?? answer;
   }
 
-  /** The first message that fits, past or to come. */
+  /** Waits for the first matching message, which may have arrived already. */
   async until(fits: (message: Message) => boolean): Promise<Message> {
     return await this.#until(() => this.received.find(fits), 'a message');
   }
 
-  /** The code with which the connection ends. */
+  /** Waits until the connection closes, and returns the close code. */
   async closed(): Promise<number> {
     return await this.#until(() => this.closeCode, 'the end of the connection');
   }
@@ -127,8 +129,8 @@ const tlsOf = (options: DoorSocketOptions): object => ({
 });
 
 /**
- * Tries an upgrade that shall not succeed. @returns the HTTP status, or the error that ended the
- * connection before there was one
+ * Attempts an upgrade that is expected to fail.
+ * @returns the HTTP status, `cut` if the connection ended before there was one, or `opened`
  */
 export async function refusedUpgrade(
   options: Omit<DoorSocketOptions, 'subprotocol'> & {

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 
-/** Seconds of the test files that take long; `scripts/test --durations` writes them anew. */
+/** The durations of slow test files, in seconds. `scripts/test --durations` regenerates them. */
 const durations = JSON.parse(
   readFileSync(new URL('durations.json', import.meta.url), 'utf8'),
 ) as Readonly<Record<string, number>>;
 
-/** The files that are listed. */
+/** The test files that have a recorded duration. */
 export const LONG_TESTS = Object.keys(durations);
 
-/** @param path from the project's root */
+/** @param path relative to the project's root */
 export const secondsOf = (path: string): number => durations[path] ?? 1;

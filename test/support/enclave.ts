@@ -3,7 +3,9 @@ import { attest, makeRoot } from '../../src/cli/attestation.js';
 import { OpenSsl } from './openssl.js';
 import { rsaPair } from './rsa-pair.js';
 
-/** An enclave with a key of its own, and the root under which its documents are signed. */
+/**
+ * An enclave with its own key, and the root CA under which its attestation documents are signed.
+ */
 export class Enclave implements Disposable {
   readonly root: X509Certificate;
   readonly publicKey: Buffer;
@@ -29,7 +31,7 @@ export class Enclave implements Disposable {
     return attest(this.#rootPem, { module_id: 'i-1-enc1', pcrs, public_key: publicKey });
   }
 
-  /** Opens a CiphertextForRecipient with OpenSSL. */
+  /** Decrypts a CiphertextForRecipient with OpenSSL. */
   open(ciphertext: Uint8Array): Buffer {
     const key = this.#openssl.file(this.#privateKey.export({ format: 'pem', type: 'pkcs8' }));
     const file = this.#openssl.file(ciphertext);

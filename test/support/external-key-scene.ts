@@ -6,7 +6,7 @@ import { KmsFixture } from './kms-fixture.js';
 import { SoftwareVault, SoftwareVaults } from './software-vault.js';
 import { XksProxy } from './xks-proxy.js';
 
-/** As the daemon's, also with the keys of stores that are not connected. */
+/** Like the daemon's vault directory, this also finds the keys of stores that are not connected. */
 class VaultsOfScene extends SoftwareVaults {
   external: ExternalKeyStores | undefined;
 
@@ -19,7 +19,7 @@ class VaultsOfScene extends SoftwareVaults {
   }
 }
 
-/** KMS with an external key store, whose proxy is somebody else's. */
+/** KMS with an external key store that is backed by an independent XKS proxy. */
 export class ExternalKeyScene implements AsyncDisposable {
   readonly proxy: XksProxy;
   readonly at: KmsFixture;
@@ -69,7 +69,10 @@ export class ExternalKeyScene implements AsyncDisposable {
     };
   }
 
-  /** Connects the store. @returns its state and the error code, if there is one */
+  /**
+   * Connects the store.
+   * @returns its state and the error code, if there is one
+   */
   async connect(): Promise<string> {
     const { keyStore: CustomKeyStoreId } = this;
     await this.at.call('ConnectCustomKeyStore', { CustomKeyStoreId });
@@ -86,7 +89,7 @@ export class ExternalKeyScene implements AsyncDisposable {
     return [ConnectionState, ConnectionErrorCode].filter((part) => part !== undefined).join(' ');
   }
 
-  /** The members of a CreateKey for an external key. */
+  /** The CreateKey parameters for an external key. */
   keyOf(XksKeyId: string): object {
     return { Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId: this.keyStore, XksKeyId };
   }

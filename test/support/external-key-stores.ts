@@ -10,7 +10,7 @@ import type { XksProxy } from './xks-proxy.js';
 /** A busy test machine needs more than the 250 ms that KMS gives a proxy. */
 export const ANSWER_MS = 3_000;
 
-/** The connector of KMS for a proxy of a test. */
+/** Creates KMS's connector for a test proxy. */
 export const connectorTo = (
   proxy: XksProxy,
   parts: { readonly store: Store; readonly vaults: VaultDirectory },

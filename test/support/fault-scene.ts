@@ -7,33 +7,33 @@ import { pause } from '../../src/core/deadline.js';
 import type { ClusterCheck, HsmStatus } from '../../src/protocol/keyspan/admin.js';
 import { DaemonFixture, eventually, type FixtureOptions } from './daemon-fixture.js';
 
-/** What an acknowledged key has to open, for ever. */
+/** An acknowledged key, and a ciphertext that it must always be able to decrypt. */
 export interface Kept {
   readonly KeyId: string;
   readonly CiphertextBlob: Uint8Array;
 }
 
 export const PLAINTEXT = Buffer.from('what must not be lost');
-/** the deadline of the client that may not try again */
+/** the timeout of the client that must not retry */
 const STRICT_TIMEOUT_MS = 3_000;
 
 /**
- * Workers rest after each round trip or key: a load that keeps all cores busy delays the return of
- * an HSM, and so its own end. Whoever strikes rouses them before.
+ * Workers pause after each round trip or new key, because a load that keeps all cores busy delays
+ * an HSM's recovery, and with it the end of the test. Call `burst` before injecting a fault.
  */
 const WORKERS = 8;
 const ROUND_TRIP_PAUSE_MAX_MS = 20;
 const CREATE_PAUSE_MS = 50;
-/** requests that a load makes when it is roused, and a new key: most encrypt without a rest */
+/** the number of requests in a burst, besides creating a key; most of them run without a pause */
 const ROUSED_REQUESTS = 20;
 
-/** how long a busy HSM may be late */
+/** how long to wait for a busy HSM */
 const LATE_MS = 10_000;
 
-/** lines of the daemon's log that are shown when a request failed */
+/** the number of lines of the daemon's log to show when a request fails */
 const LOG_LINES = 40;
 
-/** Encrypts, decrypts and makes keys until told to end, and notes every failure. */
+/** Encrypts, decrypts and creates keys until it is stopped, and records every failure. */
 export class SteadyLoad {
   readonly failures: unknown[] = [];
   longestMs = 0;
@@ -44,10 +44,10 @@ export class SteadyLoad {
   readonly #workers: Promise<void>[];
   #ending = false;
   #rest = new AbortController();
-  /** nobody rests between round trips before there were so many requests */
+  /** workers do not pause between round trips until the request count reaches this value */
   #restlessUntil = ROUSED_REQUESTS;
 
-  /** @param kept keys to work with; acknowledged ones are added */
+  /** @param kept the keys to work with; newly acknowledged keys are added to it */
   constructor(
     client: KeyspanClient,
     kept: Kept[],
@@ -62,16 +62,19 @@ export class SteadyLoad {
     this.#workers = [...crypto, this.#work(() => this.#create())];
   }
 
-  /** All workers have requests in flight now, and many more at once. */
+  /**
+   * Starts a burst: all workers have requests in flight on return, and send many more without
+   * pausing.
+   */
   async rouse(): Promise<void> {
     this.#restlessUntil = this.requests + ROUSED_REQUESTS;
     this.#rest.abort();
     this.#rest = new AbortController();
-    // they send before timers run
+    // the workers send their requests before timers run
     await pause(0);
   }
 
-  /** Waits until it has made the requests for which it was roused. */
+  /** Waits until the requests of the current burst have been made. */
   async calm(): Promise<void> {
     const isCalm = async (): Promise<true | undefined> =>
       this.requests >= this.#restlessUntil ? true : undefined;
@@ -90,7 +93,7 @@ export class SteadyLoad {
         await step();
       } catch (error) {
         this.failures.push(error);
-        // one who fails at once must not fail a million times
+        // a worker whose requests fail immediately must not spin
         await pause(100);
       }
     }
@@ -129,13 +132,13 @@ export class SteadyLoad {
   }
 }
 
-/** A cluster that faults happen to, with the keys that it acknowledged. */
+/** A cluster to inject faults into, with the keys that it has acknowledged. */
 export class FaultScene implements AsyncDisposable {
   readonly daemon: DaemonFixture;
   readonly kept: Kept[] = [];
-  /** how the daemon is started, each time */
+  /** the options for every start of the daemon */
   readonly options: FixtureOptions;
-  /** the longest request of each fault */
+  /** the longest request during each fault */
   readonly #longest: string[] = [];
   #client: Promise<KeyspanClient> | undefined;
 
@@ -144,7 +147,7 @@ export class FaultScene implements AsyncDisposable {
     this.options = options;
   }
 
-  /** @param keys that there are from the beginning */
+  /** @param keys the number of keys to create up front */
   static async start(keys: number, options: FixtureOptions = {}): Promise<FaultScene> {
     const scene = new FaultScene(await DaemonFixture.start(options), options);
     await using client = await scene.daemon.client();
@@ -152,12 +155,12 @@ export class FaultScene implements AsyncDisposable {
     return scene;
   }
 
-  /** One client for many requests: it connects again by itself, and each connection costs CPU. */
+  /** A shared client. It reconnects automatically, and every new connection costs CPU time. */
   client(): Promise<KeyspanClient> {
     return (this.#client ??= this.daemon.client());
   }
 
-  /** Makes a key through a client. */
+  /** Creates a key through a client, and remembers it. */
   async keep(client: KeyspanClient): Promise<void> {
     const { KeyId } = await client.kms.createKey();
     const request = { KeyId, Plaintext: PLAINTEXT };
@@ -170,9 +173,9 @@ export class FaultScene implements AsyncDisposable {
   }
 
   /**
-   * Two loads while `fault` happens to an HSM: no request fails. One is on another ENI and may not
-   * try again, the other prefers the ENI of the HSM.
-   * @param name what it is called in the list of the longest requests
+   * Runs two loads while `fault` hits an HSM, and checks that no request fails. One load uses
+   * another ENI and must not retry; the other prefers the ENI of that HSM.
+   * @param name the fault's name in the list of the longest requests
    */
   async survive(name: string, hsm: HsmStatus, fault: () => Promise<void>): Promise<void> {
     const { daemon } = this;
@@ -215,13 +218,13 @@ export class FaultScene implements AsyncDisposable {
     );
   }
 
-  /** The end of the daemon's log: what it was busy with when a request failed. */
+  /** The end of the daemon's log, which shows what it was doing when a request failed. */
   #lastWords(): string {
     const lines = this.daemon.log().trimEnd().split('\n');
     return `no request fails; the log ends with\n${lines.slice(-LOG_LINES).join('\n')}\n`;
   }
 
-  /** Waits until the daemon noticed that an HSM is not what it was. */
+  /** Waits until the daemon has noticed that an HSM failed or was replaced by a new process. */
   async noticed({ id, pid }: HsmStatus): Promise<void> {
     await eventually(async () => {
       const now = (await this.daemon.hsms()).find((hsm) => hsm.id === id);
@@ -229,7 +232,7 @@ export class FaultScene implements AsyncDisposable {
     }, `${id} is seen to fail`);
   }
 
-  /** Ends an HSM, does something to what it left, and starts it again. */
+  /** Stops an HSM, runs `work` on its files, and starts it again. */
   async whileStopped({ id }: { id: string }, work: () => void): Promise<void> {
     await callAdmin(this.daemon.home, 'HsmStop', { id });
     await eventually(async () => {
@@ -240,13 +243,16 @@ export class FaultScene implements AsyncDisposable {
     await callAdmin(this.daemon.home, 'HsmStart', { id });
   }
 
-  /** Brings all up to date; what is then to be said of it. */
+  /** Repairs the cluster, and returns the result of the check. */
   async repaired(): Promise<ClusterCheck> {
     const params = { repair: true };
     return await callAdmin(this.daemon.home, 'ClusterCheck', params, LIMITS.join_timeout_ms);
   }
 
-  /** Each ACTIVE HSM itself opens what every acknowledged key has to open, and all is in order. */
+  /**
+   * Waits for a clean check, then verifies that each ACTIVE HSM can decrypt with every acknowledged
+   * key.
+   */
   async allIsWell(kept: readonly Kept[] = this.kept): Promise<void> {
     await eventually(async () => {
       const { clean, intents } = await this.repaired();
@@ -255,7 +261,7 @@ export class FaultScene implements AsyncDisposable {
     await this.opensEverywhere(kept);
   }
 
-  /** Each ACTIVE HSM itself opens what every acknowledged key has to open. */
+  /** Verifies that each ACTIVE HSM can itself decrypt with every acknowledged key. */
   async opensEverywhere(kept: readonly Kept[] = this.kept): Promise<void> {
     const { cluster, endpoints } = await this.daemon.status();
     let active = 0;
@@ -275,7 +281,7 @@ export class FaultScene implements AsyncDisposable {
     const open = async ({ KeyId, CiphertextBlob }: Kept): Promise<true | undefined> => {
       const { result, hsm } = await client.call('Decrypt', { CiphertextBlob });
       expect(result['Plaintext'], KeyId).toEqual(PLAINTEXT);
-      // a busy HSM that missed heartbeats is passed over for a moment
+      // routing briefly skips a busy HSM that has missed heartbeats
       return hsm === id ? true : undefined;
     };
     const opened = kept.map((one) =>
@@ -296,7 +302,9 @@ export class FaultScene implements AsyncDisposable {
   }
 }
 
-/** A scene for all tests of a file. The rest is as for `FaultScene.start`. */
+/**
+ * Shares one scene among all tests of a file. The other parameters are those of `FaultScene.start`.
+ */
 export function useFaultScene(
   take: (scene: FaultScene) => void,
   ...how: Parameters<typeof FaultScene.start>

@@ -13,7 +13,7 @@ import type { TlsFiles } from './tls-files.js';
 export interface Arrival {
   readonly request: ClientRequest;
   readonly socket: WebSocket;
-  /** which ENI it came in by */
+  /** the ENI on which the request arrived */
   readonly eni: ForeignEni;
   readonly answer: (result: object, hsm?: string) => void;
   readonly refuse: (code: string, message?: string) => void;
@@ -22,14 +22,14 @@ export interface Arrival {
 
 export type Behaviour = (arrival: Arrival) => void;
 
-/** One ENI of a daemon that a test plays: a real TLS and WebSocket server with a free port. */
+/** One ENI of a fake daemon: a real TLS and WebSocket server on a free port. */
 export class ForeignEni {
   readonly requests: ClientRequest[] = [];
-  /** how many bytes each TLS record's worth of data brought */
+  /** the size in bytes of each received chunk of TLS data */
   readonly chunks: number[] = [];
   readonly sockets = new Set<TLSSocket>();
   behaviour: Behaviour;
-  /** answers the upgrade with this status instead */
+  /** if set, upgrades are refused with this response */
   refusal: { status: number; body: string } | undefined;
   connections = 0;
   #server: Server | undefined;
@@ -79,7 +79,7 @@ export class ForeignEni {
     return this;
   }
 
-  /** Ends all connections without a word and refuses new ones. */
+  /** Drops all connections without a close frame, and refuses new ones. */
   async stop(): Promise<void> {
     const server = this.#server;
     this.#server = undefined;
@@ -90,7 +90,7 @@ export class ForeignEni {
     await closed;
   }
 
-  /** Stops reading and answering, as a stopped process does. */
+  /** Stops reading and responding, like a suspended process. */
   fallSilent(): void {
     for (const socket of this.sockets) socket.pause();
     this.behaviour = () => undefined;

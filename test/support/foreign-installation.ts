@@ -9,12 +9,12 @@ import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import { ForeignEni, type Arrival } from './foreign-daemon.js';
 import { makeTlsFiles } from './tls-files.js';
 
-/** What the operator's socket answers; `error` becomes a 400. */
+/** Produces the responses of the admin socket. A result with `error` becomes a 400. */
 export type AdminBehaviour = (action: string, params: object) => unknown;
 
 /**
- * An installation that a test plays: a home with certificates, the operator's socket and one
- * ENI with just enough of KMS. Nothing in it is ours, so the tools are tested as clients.
+ * A fake installation: a home with certificates, the admin socket, and one ENI with a minimal KMS.
+ * It uses none of the daemon's code, so the tools are tested purely as clients.
  */
 export class ForeignInstallation {
   readonly home: Home;
@@ -29,7 +29,7 @@ export class ForeignInstallation {
     this.home = findHome(join(this.#folder, 'home'));
   }
 
-  /** A path of a file that goes with the installation. */
+  /** The path of a file that is removed with the installation. */
   path(name: string): string {
     return join(this.#folder, name);
   }
@@ -101,7 +101,10 @@ export class ForeignInstallation {
   }
 }
 
-/** One installation for all tests of a file. Each test begins without calls, and with `admin`. */
+/**
+ * Shares one installation among all tests of a file. Before each test, the recorded calls are
+ * cleared and the behaviour is reset to `admin`.
+ */
 export function useForeignInstallation(admin: AdminBehaviour = () => ({})): ForeignInstallation {
   const place = new ForeignInstallation();
   beforeAll(() => place.start());
@@ -115,7 +118,9 @@ export function useForeignInstallation(admin: AdminBehaviour = () => ({})): Fore
 
 const KEY = Buffer.alloc(32, 1);
 
-/** Data keys under one AES-GCM key, with the context as AAD; takes CBOR and JSON. */
+/**
+ * A minimal KMS: data keys under one AES-GCM key, with the context as AAD. Accepts CBOR and JSON.
+ */
 function playKms({ request, answer, refuse }: Arrival): void {
   const { action, params } = request;
   const aad = Buffer.from(JSON.stringify(params['EncryptionContext'] ?? {}));

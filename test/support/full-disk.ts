@@ -11,7 +11,7 @@ import {
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 
-/** Disks that fill up and directories that cannot be written to, as far as this machine allows. */
+/** Simulates full disks and read-only directories, as far as this machine allows. */
 const isRoot = userInfo().uid === 0;
 
 function run(program: string, ...words: string[]): boolean {
@@ -23,11 +23,11 @@ function run(program: string, ...words: string[]): boolean {
   }
 }
 
-/** Everything under a directory: nothing of it can be changed, nothing added, until disposed. */
+/** Makes everything under a directory read-only until the result is disposed of. */
 export function readOnly(directory: string): Disposable & { readonly how: string } {
   const ways = isRoot
     ? [
-        // permissions do not bind who is root
+        // file permissions do not apply to root
         { how: 'chattr', set: ['chattr', '-R', '+i'], unset: ['chattr', '-R', '-i'] },
         { how: 'bind', set: undefined, unset: ['umount'] },
       ]
@@ -45,15 +45,17 @@ export function readOnly(directory: string): Disposable & { readonly how: string
 const bindReadOnly = (directory: string): boolean =>
   run('mount', '--bind', directory, directory) && run('mount', '-o', 'remount,ro,bind', directory);
 
-/** A disk of its own under a directory, or a bound on what one process may write. */
+/** A small disk mounted on a directory, or a limit on what one process may write. */
 export interface SmallDisk extends Disposable {
   readonly how: string;
-  /** Nothing more can be written by that process. */
+  /** Makes all further writes by that process fail. */
   fill(pid: number): void;
   free(pid: number): void;
 }
 
-/** What stands in the directory is moved to the disk. Nothing may use it meanwhile. */
+/**
+ * Moves the directory's contents to a small disk. Nothing may use the directory during the move.
+ */
 export function smallDisk(directory: string, sizeKib: number): SmallDisk {
   const aside = mkdtempSync(join(tmpdir(), 'keyspan-disk-'));
   cpSync(directory, aside, { recursive: true, preserveTimestamps: true });
@@ -73,12 +75,12 @@ function diskOf(directory: string): SmallDisk {
   return {
     how: 'tmpfs',
     fill: () => {
-      // to the last byte
+      // fill the disk to the last byte
       for (const size of [1 << 16, 1 << 12, 1]) {
         try {
           for (;;) writeFileSync(filler, Buffer.alloc(size), { flag: 'a' });
         } catch {
-          // full for pieces of this size
+          // no more pieces of this size fit
         }
       }
     },
@@ -95,13 +97,16 @@ function diskOf(directory: string): SmallDisk {
   };
 }
 
-/** Where mounting is not allowed: RLIMIT_FSIZE, which needs no rights over one's own processes. */
+/**
+ * The fallback where mounting is not allowed: RLIMIT_FSIZE, which needs no privileges for one's own
+ * processes.
+ */
 const BOUNDED: SmallDisk = {
   how: 'RLIMIT_FSIZE',
   fill: (pid) => {
     if (!bound(pid, '0')) throw new Error('no way to fill a disk: mount and prlimit are forbidden');
   },
-  // a process that has ended took its bound along
+  // ignore failure: if the process has exited, its limit is gone too
   free: (pid) => void bound(pid, 'unlimited'),
   [Symbol.dispose]: () => undefined,
 };

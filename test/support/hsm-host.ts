@@ -32,7 +32,7 @@ import { encodeFrame } from './hsm-frame.js';
 const PATIENCE_MS = 40_000;
 const NO_AAD = Buffer.alloc(0);
 
-/** HSMs take them as random ones if they are told so, and do not stretch them. */
+/** When these are marked as random, HSMs do not stretch them. */
 export const PASSWORDS = {
   appUser: 'appliance-secret',
   preCrypto: 'admin-before-activation',
@@ -40,11 +40,11 @@ export const PASSWORDS = {
   user: 'the-password-of-a-user',
 } as const;
 
-/** Waits for what will come on any machine, however slow, and fails instead of hanging. */
+/** Waits long enough for even a slow machine, then fails instead of hanging. */
 export const soon = <T>(promise: Promise<T>, what: string): Promise<T> =>
   within(promise, deadlineIn(PATIENCE_MS), what);
 
-/** A connection that speaks frames, with no knowledge of what is right. */
+/** A raw connection to an HSM that sends any frame without validating it. */
 export class FrameClient {
   readonly #socket: Socket;
   readonly #reader = new FrameReader();
@@ -52,7 +52,7 @@ export class FrameClient {
   readonly #waiting: (() => void)[] = [];
   #nextId = 1;
   #hello: Hello | undefined;
-  /** the HSM ended the connection, or `end` did */
+  /** resolves when the HSM or `end` has closed the connection */
   readonly closed: Promise<void>;
 
   private constructor(socket: Socket) {
@@ -64,7 +64,7 @@ export class FrameClient {
     });
   }
 
-  /** Connects and waits for the HSM's hello, without one of its own. */
+  /** Connects and waits for the HSM's hello, without sending one. */
   static async connect(path: string): Promise<FrameClient> {
     const client = new FrameClient(createConnection(path));
     if (!client.#hello) {
@@ -108,12 +108,14 @@ export class FrameClient {
     return this;
   }
 
-  /** Ends the connection when all that was written has left. */
+  /** Closes the connection once all written data has been sent. */
   end(): void {
     this.#socket.destroySoon();
   }
 
-  /** @throws KeyspanError what the HSM answered, or KeyspanConnection when it closed instead */
+  /**
+   * @throws KeyspanError the HSM's error, or KeyspanConnection if it closed the connection instead
+   */
   async ask<Op extends HsmOperation>(
     operation: Op | (string & {}),
     fields: unknown,
@@ -137,7 +139,7 @@ export class FrameClient {
     return (await this.ask<'login'>('login', { username, password })).session;
   }
 
-  /** A key of one user, on the token. */
+  /** Creates a key on the token for the session's user. */
   async newKey(session: number, epoch = 1): Promise<HsmResults['insert']> {
     const fields = { keyId: newHsmKeyId(), kind: 'aes-256', label: 'a key' };
     const { masked } = await this.ask<'generate'>('generate', fields, { session });
@@ -160,7 +162,7 @@ export class FrameClient {
   }
 }
 
-/** One HSM of a test: its place, and its process while it runs. */
+/** One HSM of a test: its directory, and its process while it runs. */
 export class TestHsm {
   readonly id = newHsmId();
   readonly launch: Launch;
@@ -192,7 +194,7 @@ export class TestHsm {
     return this;
   }
 
-  /** Starts the process and waits for what it says. */
+  /** Starts the process and waits for its startup message. */
   async launched(changes: Partial<Launch> = {}): Promise<Launched> {
     const line = new Promise<Launched>((resolve) => {
       this.#exited = new Promise((exited) => {
@@ -221,7 +223,7 @@ export class TestHsm {
     await soon(this.#exited, 'the end of a process');
   }
 
-  /** As a crash of the machine's process table would. */
+  /** Kills the process with SIGKILL, as in a crash. */
   async kill(): Promise<void> {
     this.process?.signal('SIGKILL');
     await this.exited();
@@ -234,7 +236,7 @@ export class TestHsm {
   }
 }
 
-/** A folder with HSMs and the authorities that vouch for them. */
+/** A folder with HSMs and the CAs that certify them. */
 export class HsmHost implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'ks-'));
   readonly cluster = newClusterId();
@@ -259,13 +261,13 @@ export class HsmHost implements AsyncDisposable {
     return hsm;
   }
 
-  /** The certificates that say that this public key is this HSM's. */
+  /** Issues the certificate chain that binds this public key to this HSM. */
   async certify(hsm: HsmId, publicKey: Uint8Array): Promise<string[]> {
     const certificate = certifyHsm({ hardware: this.hardware, hsm, publicKey });
     return [certificate, this.hardware.certificate];
   }
 
-  /** Makes the HSM the first member, with an admin who is not active yet. */
+  /** Makes the HSM the cluster's first member, with an admin who is not activated yet. */
   async foundOnly(
     hsm: TestHsm,
     client: FrameClient,
@@ -281,7 +283,10 @@ export class HsmHost implements AsyncDisposable {
     });
   }
 
-  /** Makes the HSM the first member, with an active admin. @returns the admin's session */
+  /**
+   * Makes the HSM the cluster's first member, with an activated admin.
+   * @returns the admin's session
+   */
   async found(hsm: TestHsm, client: FrameClient): Promise<number> {
     await this.foundOnly(hsm, client);
     const session = await client.login('admin', PASSWORDS.preCrypto);

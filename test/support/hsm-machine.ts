@@ -21,15 +21,20 @@ export const PASSWORDS = {
   admin: 'admin-before-activation',
 } as const;
 
-/** Of a user whom `MachineFixture` makes. As if it were random: the HSM does not stretch it. */
+/**
+ * The password of a user that `MachineFixture` creates. It is marked as random, so the HSM does not
+ * stretch it.
+ */
 export const passwordOf = (username: string): string => `the-first-password-of-${username}`;
 
-/** A machine that asks itself what a daemon would ask, in this process and on a real token. */
+/**
+ * An in-process HSM machine on a real token, to which tests send the requests that a daemon would.
+ */
 export class MachineFixture implements Disposable {
   readonly tokens = TokenFixture.ready();
   readonly ids = { hsm: newHsmId(), cluster: newClusterId() };
   machine: Machine;
-  /** of logged-in users */
+  /** the sessions of logged-in users, by name */
   readonly sessions: Record<string, number> = {};
   /** how far the machine's clock is ahead */
   aheadMs = 0;
@@ -50,7 +55,10 @@ export class MachineFixture implements Disposable {
     return fixture;
   }
 
-  /** With logged-in users: the admin, the appliance user, and the crypto-users Alice and Bob. */
+  /**
+   * Creates a fixture with logged-in users: the admin, the appliance user, and the crypto-users
+   * Alice and Bob.
+   */
   static async active(): Promise<MachineFixture> {
     const fixture = await MachineFixture.founded();
     const { sessions } = fixture;
@@ -85,7 +93,10 @@ export class MachineFixture implements Disposable {
     return this.machine.masking.masking.wrap;
   }
 
-  /** As a restart of the process. @returns whether the token is a member's */
+  /**
+   * Simulates a restart of the process.
+   * @returns whether the token belongs to a cluster member
+   */
   restart(manifest?: Manifest): boolean {
     this.tokens.restart();
     this.machine = this.#newMachine();
@@ -102,7 +113,7 @@ export class MachineFixture implements Disposable {
     return (await perform(this.machine, request)) as HsmResults[Op];
   }
 
-  /** Asks as a logged-in user. */
+  /** Sends a request as a logged-in user. */
   as<Op extends HsmOperation>(
     who: string,
     operation: Op,

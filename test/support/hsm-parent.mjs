@@ -1,6 +1,6 @@
 /**
- * A daemon of a few lines: starts the HSM of its argument (a launch line in JSON), prints the
- * process's pid once it listens, and waits to be killed.
+ * A minimal daemon: starts the HSM that its argument describes (a launch line in JSON), prints the
+ * HSM's pid once it listens, and waits to be killed.
  */
 import { HsmProcess } from '../../dist/hsm/supervision/process.js';
 

@@ -1,16 +1,19 @@
 import { importsOf, resolveImport, type SourceFile } from './tidy.js';
 
-/** Imports of types alone: no file is loaded for them. */
+/** Matches type-only imports, which load no file. */
 const TYPES = /^\s*(?:import|export)\s+type\s[^;]*;/gm;
 
-/** What files that start a program or a worker say of it, and the module that it is made of. */
+/**
+ * Matches the path by which a file starts a program or a worker. `MODULES` maps bundle names to
+ * their source modules.
+ */
 const STARTED = /\bdist\/(\w+)\/([\w-]+)\.c?js\b/g;
 const MODULES: Readonly<Record<string, string>> = { program: 'main', keyspan: 'main' };
 
-/** Pages that a test reads. */
+/** Matches the pages that a test reads. */
 const PAGES = /\b(?:docs\/[\w-]+\.(?:md|sh)|README\.md|CHANGELOG\.md)\b/g;
 
-/** As many imports away as a program is from a file that starts it. */
+/** Starting a program counts as this many import steps. */
 const START_STEPS = 5;
 
 interface Link {
@@ -18,7 +21,7 @@ interface Link {
   readonly steps: number;
 }
 
-/** Which files load or start which. */
+/** Records which files load or start which other files. */
 export class ImportGraph {
   readonly #links = new Map<string, readonly Link[]>();
 
@@ -37,7 +40,10 @@ export class ImportGraph {
     }
   }
 
-  /** All that is loaded with a file: paths of ours, itself too, and names of packages. */
+  /**
+   * Everything that loading a file loads: project paths, including the file itself, and package
+   * names.
+   */
   loadedWith(path: string): ReadonlySet<string> {
     const found = new Set<string>();
     const left = [path];
@@ -50,7 +56,7 @@ export class ImportGraph {
     return found;
   }
 
-  /** How far each file is from the nearest of `targets`, of those that load or start one. */
+  /** For each file that loads or starts one of `targets`, the distance to the nearest target. */
   distances(targets: readonly string[]): ReadonlyMap<string, number> {
     const users = new Map<string, Link[]>();
     for (const [from, links] of this.#links) {

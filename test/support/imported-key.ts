@@ -1,7 +1,7 @@
 import type { KmsFixture } from './kms-fixture.js';
 import { wrapMaterial } from './wrapped-material.js';
 
-/** Keys with imported material on software vaults, as their owner makes them. */
+/** Helpers that create keys with imported material on software vaults, as a key's owner would. */
 
 const DAY_MS = 86_400_000;
 export const FOREVER = { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' };
@@ -43,6 +43,6 @@ export const expiresIn = (at: KmsFixture, days: number): { readonly ValidTo: num
   ValidTo: (at.time.civil + days * DAY_MS) / 1_000,
 });
 
-/** How many HSM keys the vaults' ledger has. */
+/** The number of HSM keys in the vaults' ledger. */
 export const ledgerSize = async ({ store }: KmsFixture): Promise<number> =>
   (await store.range('ledger/')).entries.length;

@@ -2,8 +2,8 @@ import { expect } from 'vitest';
 import { needsDisk } from './temporary-place.js';
 
 /**
- * Runs before each test file, and gives it a temporary directory in memory if vitest.config.ts has
- * found one. SoftHSM rewrites a file for each attribute, which costs much more on a disk.
+ * Runs before each test file, and gives it an in-memory temporary directory if vitest.config.ts has
+ * found one. SoftHSM rewrites a file for each attribute, which is much slower on a disk.
  */
 const memory = process.env['TESTS_MEMORY'];
 if (memory) {

@@ -8,7 +8,7 @@ import { keyspan, type Outcome } from './command.js';
 
 const run = promisify(execFile);
 
-/** A real installation in a home of its own, gone when it is disposed. */
+/** A real installation in its own home, which is removed on disposal. */
 export class Installation implements AsyncDisposable {
   readonly home: string;
   readonly #folder: string;
@@ -18,12 +18,12 @@ export class Installation implements AsyncDisposable {
     this.home = join(folder, 'home');
   }
 
-  /** @throws Error with what `up` said when it did not succeed */
+  /** @throws Error with the output of `up` if it fails */
   static up(...options: readonly string[]): Promise<Installation> {
     return Installation.upWith({}, ...options);
   }
 
-  /** @param settings for its keyspan.yaml */
+  /** @param settings the contents of the installation's keyspan.yaml */
   static async upWith(settings: object, ...options: readonly string[]): Promise<Installation> {
     const installation = new Installation(mkdtempSync(join(tmpdir(), 'keyspan-home-')));
     mkdirSync(installation.home, { mode: 0o700 });
@@ -34,7 +34,7 @@ export class Installation implements AsyncDisposable {
     throw new Error(`keyspan up exited with ${code}:\n${stderr}`);
   }
 
-  /** A path outside the home that is gone with the installation. */
+  /** A path outside the home that is removed with the installation. */
   path(name: string): string {
     return join(this.#folder, name);
   }

@@ -15,7 +15,7 @@ export function installOnce(name: string, install: (folder: string) => void): st
   const place = join(CACHE, name);
   if (existsSync(place)) return place;
   mkdirSync(CACHE, { recursive: true });
-  // several tests may want the same one
+  // install into a temporary folder, because several tests may need the same version concurrently
   const unfinished = mkdtempSync(`${place}-`);
   try {
     install(unfinished);

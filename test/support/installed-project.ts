@@ -16,12 +16,12 @@ import { temporaryDirectory } from './temporary-directory.js';
 
 const run = promisify(execFile);
 
-/** What npm makes of the package, but for documents. */
+/** The parts of the npm package, except for documentation. */
 const PARTS = ['package.json', 'dist', 'softhsm', 'native-config'];
-/** what another process writes just now, and renames when it is whole */
+/** matches temporary files that another process is still writing and will rename when done */
 const UNFINISHED = /\.[0-9a-f]{8}$/;
 
-/** Starts a program of the project in the current folder. */
+/** A replacement for npx that starts a program of the project in the current folder. */
 const NPX = `#!/bin/sh
 [ "$1" != --no ] || shift
 name=$1
@@ -30,8 +30,9 @@ exec "node_modules/.bin/$name" "$@"
 `;
 
 /**
- * Keyspan in a `node_modules` as a user has it, with everything else that this checkout has there.
- * Projects share it, so that it compiles its module and keeps its code once.
+ * Keyspan installed in a `node_modules` folder as a user would have it, next to this checkout's
+ * other packages. Projects share it, so that the PKCS #11 module is compiled and the code is cached
+ * only once.
  */
 export class InstalledPackage implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-package-'));
@@ -47,7 +48,7 @@ export class InstalledPackage implements Disposable {
     mkdirSync(join(modules, '.bin'));
     symlinkSync('../keyspan/dist/cli/keyspan.cjs', join(modules, '.bin', 'keyspan'));
     symlinkSync('../vitest/vitest.mjs', join(modules, '.bin', 'vitest'));
-    // a module that is older than its sources would be compiled again
+    // keep timestamps, because a module that is older than its sources would be recompiled
     const options = { recursive: true, preserveTimestamps: true };
     const filter = (path: string): boolean => !UNFINISHED.test(path);
     for (const part of PARTS) cpSync(packageFile(part), join(own, part), { ...options, filter });
@@ -55,12 +56,18 @@ export class InstalledPackage implements Disposable {
     writeFileSync(join(this.#folder, 'bin', 'npx'), NPX, { mode: 0o755 });
   }
 
-  /** npm takes longer to find a program of a project than that takes to start. */
+  /**
+   * A PATH that bypasses npm, which takes longer to find a project's program than the program takes
+   * to start.
+   */
   get withoutNpm(): { PATH: string } {
     return { PATH: `${join(this.#folder, 'bin')}${delimiter}${process.env['PATH']}` };
   }
 
-  /** A project that has the package, with copies of `files` of ours. It is gone after the test. */
+  /**
+   * Creates a project that has the package and a copy of our folder `files`. It is removed after
+   * the test.
+   */
   project(files?: string): string {
     const project = temporaryDirectory();
     if (files !== undefined) cpSync(packageFile(files), project, { recursive: true });
@@ -73,11 +80,17 @@ export class InstalledPackage implements Disposable {
   }
 }
 
-/** The variables of an outer vitest are not meant for the test runners of projects. */
+/**
+ * The environment without the outer vitest's variables, which must not reach the projects' test
+ * runners.
+ */
 const environment = (): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(VITEST|TEST$)/.test(name)));
 
-/** What a program prints, both ways. @throws with that, if it fails */
+/**
+ * Runs a program and returns its stdout and stderr.
+ * @throws Error with that output, if the program fails
+ */
 export async function outputIn(
   project: string,
   [program = '', ...args]: readonly string[],

@@ -11,9 +11,9 @@ import {
 import { join } from 'node:path';
 import { packageFile } from '../../src/core/package-file.js';
 
-/** Programs end before Java's better compiler, or threads that collect garbage, have paid. */
+/** Test programs exit before Java's optimizing compiler or parallel garbage collector pays off. */
 const OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto';
-/** `java Some.java` compiles it first, with a thousand classes. */
+/** `java Some.java` first compiles this program, which loads a thousand classes. */
 const PROGRAM = `
 public class Some {
   public static void main(String[] args) throws Exception {
@@ -23,10 +23,16 @@ public class Some {
 
 let options: string | undefined;
 
-/** For JAVA_TOOL_OPTIONS: what makes short programs of Java start faster, and changes nothing. */
+/**
+ * A value for JAVA_TOOL_OPTIONS that makes short Java programs start faster without changing their
+ * behaviour.
+ */
 export const javaOptions = (): string => (options ??= `${OPTIONS} ${sharedClasses()}`.trim());
 
-/** The compiler's classes as this Java has them in memory, kept in `node_modules` for all runs. */
+/**
+ * The option for a class data archive of this Java's compiler classes. The archive is cached in
+ * `node_modules` across runs.
+ */
 function sharedClasses(): string {
   const find = ['-c', 'readlink -f "$(command -v java)"'];
   const which = execFileSync('bash', find, { encoding: 'utf8' });
@@ -40,7 +46,7 @@ function sharedClasses(): string {
       writeFileSync(join(unfinished, 'Some.java'), PROGRAM);
       const words = [...OPTIONS.split(' '), `-XX:ArchiveClassesAtExit=${made}`, 'Some.java'];
       spawnSync('java', words, { cwd: unfinished });
-      // a Java that cannot do it starts without
+      // a Java that cannot create the archive starts without one
       if (!existsSync(made)) return '';
       renameSync(made, archive);
     } finally {

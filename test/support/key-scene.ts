@@ -1,9 +1,9 @@
 import type { KmsAction } from '../../src/protocol/aws/kms.js';
 
-/** Performs a request as somebody who may do everything in the account. */
+/** Performs a request as a principal with all permissions in the account. */
 type Perform = (action: KmsAction, params: object) => Promise<object>;
 
-/** A key with all that the built actions ask about. */
+/** A key with everything that the implemented actions refer to. */
 export interface KeyScene {
   readonly KeyId: string;
   readonly Arn: string;
@@ -14,7 +14,7 @@ export interface KeyScene {
 
 let scenes = 0;
 
-/** Makes a key with an alias, a grant and a ciphertext. */
+/** Creates a key with an alias, a grant and a ciphertext. */
 export async function setScene(
   perform: Perform,
   options: { readonly Policy?: string; readonly grant: object; readonly plaintext?: unknown },
@@ -33,9 +33,9 @@ export async function setScene(
 }
 
 interface Example {
-  /** what stands on the key, an alias of it, or no key */
+  /** the resource that the action applies to: the key, one of its aliases, or no key */
   readonly on: 'key' | 'alias' | 'account';
-  /** what must be done before it succeeds */
+  /** the action that must run first for this one to succeed */
   readonly before?: KmsAction;
   /** @param who the ARN of the caller */
   readonly params: (scene: KeyScene, who: string) => object;
@@ -52,7 +52,7 @@ const ofGrant: Example = {
   params: ({ Arn, GrantId }) => ({ KeyId: Arn, GrantId }),
 };
 
-/** With members that are blobs. */
+/** An example with blob fields. */
 const withBlobs = (more: object, ...names: string[]): Example => ({
   on: 'key',
   params: (scene) => {
@@ -66,8 +66,8 @@ const HMAC = { MacAlgorithm: 'HMAC_SHA_256' };
 const ECDSA = { SigningAlgorithm: 'ECDSA_SHA_256' };
 
 /**
- * A request of each built action that succeeds, for who may make it; those of other kinds of keys
- * are authorized.
+ * For each implemented action, a request that succeeds if the caller is allowed to make it.
+ * Requests that need another kind of key only get past authorization.
  */
 export const EXAMPLES: Readonly<Partial<Record<KmsAction, Example>>> = {
   CancelKeyDeletion: { ...onKey(), before: 'ScheduleKeyDeletion' },
@@ -157,7 +157,7 @@ export const EXAMPLES: Readonly<Partial<Record<KmsAction, Example>>> = {
 const plaintextLike = ({ CiphertextBlob }: KeyScene): unknown =>
   typeof CiphertextBlob === 'string' ? 'AAEC' : Buffer.of(0, 1, 2);
 
-/** The example of an action, whole: PutKeyPolicy puts the policy that is there. */
+/** The complete example request of an action. PutKeyPolicy puts the key's existing policy. */
 export function exampleOf(
   action: KmsAction,
   scene: KeyScene,
@@ -169,6 +169,6 @@ export function exampleOf(
   return action === 'PutKeyPolicy' ? { ...params, Policy: options.Policy } : params;
 }
 
-/** The refusal of an example that was allowed, but needs another kind of key or vault. */
+/** Matches the error of an example that was authorized, but needs another kind of key or vault. */
 export const OF_ANOTHER_KIND =
   /Exception.* (?:is not valid for|is not a multi-region|do not support this)/;

@@ -10,14 +10,14 @@ export const KMS_PASSWORD = 'kmsPswd1';
 const ADMIN = { username: 'admin', role: 'admin', password: ADMIN_PASSWORD } as const;
 const KMS_USER = { username: 'kmsuser', role: 'crypto-user' } as const;
 
-/** Waits until a store's state is not CONNECTING any more. */
+/** Waits until a store's state is no longer CONNECTING. */
 export const connectionEnd = (read: () => Promise<string>): Promise<string> =>
   eventually(async () => {
     const state = await read();
     return state === 'CONNECTING' ? undefined : state;
   }, 'the connection succeeds or fails');
 
-/** A cluster of a customer with two HSMs, on which key stores stand. */
+/** A customer's cluster with two HSMs, to back custom key stores. */
 export class KeyStoreScene implements AsyncDisposable {
   readonly account: CloudHsmAccount;
   cluster = '';
@@ -67,7 +67,10 @@ export class KeyStoreScene implements AsyncDisposable {
     return callAdmin(this.account.daemon.home, action, params);
   }
 
-  /** Logs an HSM user in. @returns the session */
+  /**
+   * Logs an HSM user in.
+   * @returns the session
+   */
   async login(user: object): Promise<string> {
     return (await this.operate('UserLogin', { cluster: this.cluster, ...user })).session;
   }
@@ -78,7 +81,7 @@ export class KeyStoreScene implements AsyncDisposable {
     await this.operate('UserLogout', { session });
   }
 
-  /** The admin gives the user of KMS a password that is known. */
+  /** Has the admin set the password of kmsuser to a known value. */
   async resetPassword(password = KMS_PASSWORD): Promise<void> {
     await this.asAdmin('UserChangePassword', { ...KMS_USER, password });
   }
@@ -99,14 +102,17 @@ export class KeyStoreScene implements AsyncDisposable {
     return made.CustomKeyStoreId ?? '';
   }
 
-  /** The state and the error code. */
+  /** The store's connection state and error code. */
   async state(CustomKeyStoreId: string): Promise<string> {
     const command = new kms.DescribeCustomKeyStoresCommand({ CustomKeyStoreId });
     const { CustomKeyStores: [store] = [] } = await this.client.send(command);
     return [store?.ConnectionState, store?.ConnectionErrorCode].filter(Boolean).join(' ');
   }
 
-  /** Connects a store. @returns how that ended */
+  /**
+   * Connects a store.
+   * @returns the resulting state and error code
+   */
   async connect(CustomKeyStoreId: string): Promise<string> {
     await this.client.send(new kms.ConnectCustomKeyStoreCommand({ CustomKeyStoreId }));
     return await this.settled(CustomKeyStoreId);
@@ -140,7 +146,7 @@ export class KeyStoreScene implements AsyncDisposable {
     return Buffer.from(Plaintext ?? []).toString();
   }
 
-  /** Another process of the daemon. */
+  /** Restarts the daemon. */
   async restart(options: DaemonOptions = {}): Promise<void> {
     await this.account.daemon.down();
     await this.account.up(options);

@@ -4,14 +4,14 @@ import type { KmsAction } from '../../src/protocol/aws/kms.js';
 import { parseStructure, planOf } from '../../src/protocol/aws/parser.js';
 import type { Members, Shape } from '../../src/protocol/aws/shapes.js';
 
-/** Checks a result of KMS by the table of answers: its members, and their kinds. */
+/** Checks the fields of a KMS result, and their types, against the table of responses. */
 export function expectAnswer(action: KmsAction, answer: object): void {
   const members: Members = KMS_ANSWERS[action];
   expect(unknownMembers({ kind: 'structure', members }, answer, action)).toEqual([]);
   parseStructure(planOf(members), modelled(answer), 'cbor');
 }
 
-/** AWS repeats KeySpec in CustomerMasterKeySpec, also where its model lacks a newer spec. */
+/** AWS repeats KeySpec in CustomerMasterKeySpec, even for newer specs that its model lacks. */
 function modelled<T>(value: T): T {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return value;
   if (Array.isArray(value)) return value.map(modelled) as T;

@@ -9,7 +9,7 @@ export async function awsEnvironment(daemon: DaemonFixture): Promise<Record<stri
   return Object.fromEntries(Object.entries(told).filter(([name]) => name.startsWith('AWS_')));
 }
 
-/** Where an SDK finds the installation, and as whom: the account's root. */
+/** The SDK configuration for reaching the installation as the account's root. */
 export function sdkConfig(told: Readonly<Record<string, string>>): {
   readonly endpoint: string;
   readonly region: string;
@@ -25,7 +25,7 @@ export function sdkConfig(told: Readonly<Record<string, string>>): {
   };
 }
 
-/** AWS's SDK, in the name of the account's root. */
+/** Creates an AWS SDK client that acts as the account's root. */
 export async function kmsClient(
   daemon: DaemonFixture,
   config: KMSClientConfig = {},

@@ -40,7 +40,7 @@ export const inRegion = (caller: KmsCaller, region: string): KmsCaller => ({ ...
 export const OTHER_ROOT = callerOf(`arn:aws:iam::${OTHER_ACCOUNT}:root`);
 export const ALICE = callerOf(`arn:aws:iam::${ACCOUNT}:user/alice`);
 
-/** What KMS answers callers of other accounts, whether there is such a key or not. */
+/** The error that KMS returns to callers from other accounts, whether or not the key exists. */
 export const undisclosed = (
   { principal }: KmsCaller,
   permission: string,
@@ -50,7 +50,7 @@ export const undisclosed = (
   `${on} because the resource does not exist in this Region, no resource-based policies allow ` +
   'access, or a resource-based policy explicitly denies access';
 
-/** What AWS's SDK says that an action answers; actions that answer nothing are not named. */
+/** The response type of each action in AWS's SDK. Actions without a result are omitted. */
 interface SdkAnswers {
   CancelKeyDeletion: sdk.CancelKeyDeletionResponse;
   CreateCustomKeyStore: sdk.CreateCustomKeyStoreResponse;
@@ -92,7 +92,7 @@ interface SdkAnswers {
   VerifyMac: sdk.VerifyMacResponse;
 }
 
-/** The SDK's type with all members there and timestamps as on the wire. */
+/** The SDK's type with all fields required and with timestamps as on the wire. */
 type Answered<T> = T extends Date
   ? number
   : T extends Uint8Array | string | number | boolean
@@ -105,7 +105,7 @@ type Answers = {
 };
 type KeyMetadata = Answers['CreateKey']['KeyMetadata'];
 
-/** What two daemons on one store have in common. */
+/** Dependencies that two daemons on one store share. */
 const SEALED = { sealer: new Sealer(new InstallationKey(randomBytes(32))), log: silentLog() };
 
 type KmsOptions = Pick<
@@ -113,7 +113,7 @@ type KmsOptions = Pick<
   'identities' | 'grantDelayMs' | 'attestationRoots' | 'keyStores'
 >;
 
-/** KMS on a store in memory and on software vaults, with a civil clock that a test moves. */
+/** KMS on an in-memory store and software vaults, with a simulated clock that tests can move. */
 export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implements AsyncDisposable {
   readonly store: Store;
   readonly vault: ReturnType<Vaults['own']>;
@@ -122,7 +122,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   readonly #audit: AuditLog;
   readonly #directory: string;
   readonly #settings: KmsSettings & KmsOptions;
-  /** civil time, and how far monotonic time is ahead, in milliseconds */
+  /** simulated time, and how far monotonic time is ahead, in milliseconds */
   readonly time: { civil: number; ahead: number };
 
   private constructor(parts: {
@@ -152,7 +152,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     return await KmsFixture.with(between(await MemoryStore.open()), vaults, settings);
   }
 
-  /** KMS on the HSMs of a real cluster, which is not disposed of. */
+  /** KMS on the HSMs of a real cluster. Disposing of the fixture leaves the cluster running. */
   static onHsms(
     { store, cluster, home }: ClusterFixture,
     settings: KmsSettings & KmsOptions = {},
@@ -182,7 +182,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     return new KmsFixture({ store, vaults, kms, audit, directory, time, settings });
   }
 
-  /** KMS whose accounts say of their principals what is given, by ARN. */
+  /** KMS whose principals have the given identities, keyed by ARN. */
   static withIdentities(known: Readonly<Record<string, Partial<Identity>>>): Promise<KmsFixture> {
     const nobody: Identity = { policies: [], tags: new Map() };
     return KmsFixture.open(undefined, undefined, {
@@ -216,7 +216,10 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     return answer as Answers[A];
   }
 
-  /** Performs a request that must be refused. @returns `code: sentence` */
+  /**
+   * Performs a request that must be refused.
+   * @returns `code: message`
+   */
   async refused(action: string, params: object = {}, caller = ROOT): Promise<string> {
     try {
       await this.kms.perform(action, params, 'cbor', caller, newCall(), 'test');
@@ -227,13 +230,19 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     throw new Error(`${action} was not refused`);
   }
 
-  /** Makes a key. @returns its metadata */
+  /**
+   * Creates a key.
+   * @returns its metadata
+   */
   async createKey(params: object = {}, caller = ROOT): Promise<KeyMetadata> {
     const { KeyMetadata } = await this.call('CreateKey', params, caller);
     return KeyMetadata;
   }
 
-  /** Ends KMS. @returns the audit lines but for their seals */
+  /**
+   * Stops KMS.
+   * @returns the audit lines, without the seal lines
+   */
   async auditLines(): Promise<Record<string, unknown>[]> {
     await this.kms[Symbol.asyncDispose]();
     await this.#audit[Symbol.asyncDispose]();
@@ -244,7 +253,10 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
       .map((line) => JSON.parse(line) as Record<string, unknown>);
   }
 
-  /** Ends KMS. @returns the records of what it did by itself */
+  /**
+   * Stops KMS.
+   * @returns the audit records of actions that KMS itself initiated
+   */
   async serviceEvents(name: ServiceEvent['action']): Promise<Record<string, unknown>[]> {
     return (await this.auditLines()).filter(({ eventName }) => eventName === name);
   }
@@ -258,7 +270,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
 
 export const newCall = (): Call => ({ requestId: newRequestId(), deadline: deadlineIn(30_000) });
 
-/** A policy of the given statements. */
+/** A policy with the given statements. */
 export const policyOf = (...statements: object[]): string =>
   JSON.stringify({ Version: '2012-10-17', Statement: statements });
 

@@ -3,13 +3,13 @@ import type { VaultDirectory } from '../../src/core/vault.js';
 import { ClusterFixture } from './cluster-fixture.js';
 import { KmsFixture } from './kms-fixture.js';
 
-/** What the tests of a file have in common, from its first test to its last. */
+/** The fixtures that all tests of a file share. */
 interface KmsOnHsm {
   at: KmsFixture<VaultDirectory>;
   hsms: ClusterFixture;
 }
 
-/** KMS on a real HSM, for all tests of a file. */
+/** Sets up KMS on a real HSM for all tests of a file. */
 export function useKmsOnHsm(
   take: (made: KmsOnHsm) => void,
   settings?: Parameters<typeof KmsFixture.onHsms>[1],

@@ -1,10 +1,10 @@
 import type { Member, Members } from '../../src/protocol/aws/shapes.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
 
-/** A region, for a pattern that only regions have. */
+/** The pattern of region fields, which need a real region name as their value. */
 const REGION_PATTERN = '^([a-z]+-){2,3}\\d+$';
 
-/** A value that a member of this shape may have; blobs are bytes. */
+/** A minimal valid value for a field of this shape. Blobs are bytes. */
 export function leastValue(shape: Member): unknown {
   switch (shape.kind) {
     case 'string':
@@ -27,7 +27,7 @@ export function leastValue(shape: Member): unknown {
   }
 }
 
-/** The members that cannot be left out. */
+/** Minimal values for the required fields. */
 const leastMembers = (members: Members): Record<string, unknown> =>
   Object.fromEntries(
     Object.entries<Member>(members)
@@ -35,6 +35,6 @@ const leastMembers = (members: Members): Record<string, unknown> =>
       .map(([name, shape]) => [name, leastValue(shape)]),
   );
 
-/** The members that an action cannot go without: the form of the request is right. */
+/** The required parameters of an action, with values that pass schema validation. */
 export const leastParams = (action: KmsAction): Record<string, unknown> =>
   leastMembers(KMS_ACTIONS[action]);

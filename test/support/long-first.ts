@@ -3,9 +3,9 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { secondsOf } from './durations.js';
 
 /**
- * Files of one kind follow each other, because each change of kind starts a process that loads all
- * again. Long ones begin first, so that no worker waits at the end for the other. Vitest does so by
- * what it noted of earlier runs; a fresh clone has none.
+ * Runs files of the same kind together, because each change of kind starts a process that has to
+ * load everything again. Slow files run first, so that no worker is idle at the end while another
+ * finishes. Vitest does this too, but from its record of earlier runs, which a fresh clone lacks.
  */
 export class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

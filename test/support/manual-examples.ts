@@ -3,19 +3,22 @@ import { delimiter, join } from 'node:path';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
-/** The fenced blocks of a language in a page of ours. */
+/** The fenced code blocks of one language in a page of the documentation. */
 export function blocks(page: string, language: string): string[] {
   const text = readFileSync(packageFile(page), 'utf8');
   const fence = new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\`$`, 'gm');
   return [...text.matchAll(fence)].map(([, block = '']) => block);
 }
 
-/** npm takes longer to find a program of ours than that takes. */
+/**
+ * A PATH that bypasses npm, which takes longer to find one of our programs than the program takes
+ * to run.
+ */
 export function withoutNpm(): { PATH: string } {
   return npxOf('');
 }
 
-/** As `withoutNpm`, but npm finds each program when the example asks for it first. */
+/** Like `withoutNpm`, but the first use of each program goes through the real npx. */
 export function withNpmOnce(): { PATH: string } {
   return npxOf('mkdir "$0-$name" 2> /dev/null && PATH=${PATH#*:} exec npx "$@"');
 }

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 
-/** A sample's name with its labels in braces, as it stands in the text, and its value. */
+/** Maps a sample's name and labels, exactly as written in the text, to its value. */
 export type Samples = ReadonlyMap<string, number>;
 
 const NAME = '[a-zA-Z_:][a-zA-Z0-9_:]*';
@@ -9,7 +9,10 @@ const SAMPLE = new RegExp(String.raw`^(${NAME})(\{(?:${LABEL}(?:,${LABEL})*)?\})
 const HEAD = new RegExp(`^# (HELP|TYPE) (${NAME})(?: (.*))?$`);
 const VALUE = /^(?:[+-]?Inf|[Nn]a[Nn]|[+-]?\d+(?:\.\d+)?(?:e[+-]?\d+)?)$/;
 
-/** Reads Prometheus's text format, version 0.0.4, and fails for whatever it does not allow. */
+/**
+ * Parses Prometheus's text format, version 0.0.4, and fails on anything that the format does not
+ * allow.
+ */
 export function parseMetrics(text: string): Samples {
   const samples = new Map<string, number>();
   const types = new Map<string, string>();

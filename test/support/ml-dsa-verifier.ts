@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 
 /**
- * Verifies ML-DSA as the standard's text says (FIPS 204, algorithm 8), so that tests check
- * Keyspan's signatures by other code than what made them. Polynomials are evaluated term by term.
+ * Verifies ML-DSA by following the standard literally (FIPS 204, algorithm 8), so that tests check
+ * Keyspan's signatures with code other than the code that created them. Polynomials are evaluated
+ * term by term.
  */
 const Q = 8_380_417;
 const N = 256;
@@ -31,13 +32,13 @@ const sumOf = (values: Polynomial, exponent: (at: number) => number): number =>
   values.reduce((sum, one, at) => (sum + one * (POWERS[exponent(at) % (2 * N)] ?? 0)) % Q, 0);
 const evaluate = (given: Polynomial): Polynomial =>
   ROOTS.map((root) => sumOf(given, (at) => root * at));
-/** The opposite of `evaluate`. 8,347,681 is 1/256. */
+/** The inverse of `evaluate`. 8,347,681 is 1/256 modulo q. */
 const interpolate = (values: Polynomial): Polynomial =>
   INDICES.map(
     (power) => (sumOf(values, (at) => (2 * N - (ROOTS[at] ?? 0)) * power) * 8_347_681) % Q,
   );
 
-/** Turns little-endian numbers of `from` bits into those of `to` bits. */
+/** Regroups little-endian numbers of `from` bits into numbers of `to` bits. */
 function regroup(numbers: Iterable<number>, from: number, to: number): number[] {
   const made: number[] = [];
   let [held, count] = [0, 0];
@@ -99,7 +100,7 @@ function highBits(value: number, isHinted: boolean | undefined, divisor: number)
   return isHinted ? (high + (isPositive ? 1 : count - 1)) % count : high;
 }
 
-/** @param given `publicKey` as the standard encodes it; `mu`: the message's representative μ */
+/** @param given `publicKey` is encoded as in the standard; `mu` is the message representative μ */
 export function isMlDsaSignature(
   algorithm: MlDsaAlgorithm,
   given: Readonly<Record<'publicKey' | 'mu' | 'signature', Uint8Array>>,

@@ -1,15 +1,15 @@
 import { randomInt } from 'node:crypto';
 
-/** The seed of this run: `FUZZ_SEED` repeats the messages of another. */
+/** The seed of this run. Set `FUZZ_SEED` to repeat the messages of an earlier run. */
 export function fuzzSeed(): number {
   const given = Number.parseInt(process.env['FUZZ_SEED'] ?? '', 10);
   return Number.isNaN(given) ? randomInt(1, 2 ** 31) : given;
 }
 
-/** How many messages are sent: `FUZZ_FRAMES` where there is time for more. */
+/** How many messages to send. Set `FUZZ_FRAMES` for a longer run. */
 export const fuzzFrames = (): number => Number(process.env['FUZZ_FRAMES'] ?? 50_000);
 
-/** Numbers that look random and are the same for the same seed (mulberry32). */
+/** A pseudo-random number generator (mulberry32). The same seed gives the same sequence. */
 export class Dice {
   #state: number;
 
@@ -17,7 +17,7 @@ export class Dice {
     this.#state = seed >>> 0;
   }
 
-  /** from 0 to below 1 */
+  /** Returns a number from 0 up to, but not including, 1. */
   roll(): number {
     return this.#word() / 2 ** 32;
   }
@@ -67,14 +67,14 @@ const PROTOTYPE_NAMES = ['__proto__', 'constructor', 'prototype', 'toString', 'h
 const NUMBERS = [-1, 0, 0.5, 255, 65_536, 2 ** 31, 2 ** 53, -(2 ** 53), 1e308, -1e308];
 const TEXTS = ['', ' ', '\0', '\ud800', '\u{1f511}', '../..', '%s%n', '=', 'A===', 'true', '{}'];
 
-/** A list in a list in a list. */
+/** Lists and objects nested to the given depth. */
 export function nested(depth: number): unknown {
   let value: unknown = [];
   for (let i = 0; i < depth; i += 1) value = i % 2 === 0 ? [value] : { a: value };
   return value;
 }
 
-/** A value of any type, wrong more often than not. */
+/** A random value of any type, which is usually invalid. */
 export function strangeValue(dice: Dice): unknown {
   return dice.weighed<() => unknown>([
     [() => null, 2],
@@ -91,13 +91,13 @@ export function strangeValue(dice: Dice): unknown {
   ])();
 }
 
-/** A member of its own, whatever its name: an assignment would lose `__proto__`. */
+/** Defines an own property with any name. A plain assignment would not work for `__proto__`. */
 export function ownMember(name: string, value: unknown, target: Members = {}): Members {
   const settings = { value, enumerable: true, configurable: true, writable: true };
   return Object.defineProperty(target, name, settings);
 }
 
-/** Bytes with a few of them changed, cut off or put in. */
+/** The given bytes with a few of them changed, removed or inserted. */
 export function mutatedBytes(dice: Dice, bytes: Uint8Array): Buffer {
   const changed = Buffer.from(bytes);
   if (changed.length === 0) return dice.bytes(1 + dice.below(8));
@@ -111,7 +111,7 @@ export function mutatedBytes(dice: Dice, bytes: Uint8Array): Buffer {
   ])();
 }
 
-/** The same length, and one to three bits changed. */
+/** The given bytes with one to three bits flipped. */
 export function flippedBytes(dice: Dice, given: Uint8Array): Buffer {
   const bytes = Buffer.from(given);
   for (let count = 1 + dice.below(3); count > 0; count -= 1) {
@@ -132,7 +132,7 @@ function mutatedText(dice: Dice, text: string): string {
   ])();
 }
 
-/** Another value near this one: of the same type, mostly. */
+/** A value similar to the given one, usually of the same type. */
 export function mutatedValue(dice: Dice, value: unknown): unknown {
   if (dice.chance(0.15)) return strangeValue(dice);
   if (typeof value === 'string') return mutatedText(dice, value);
@@ -155,7 +155,7 @@ function mutatedList(dice: Dice, list: readonly unknown[]): unknown[] {
   ])();
 }
 
-/** One member dropped, added, renamed, doubled in its type or changed. */
+/** The given fields with one of them dropped, added, renamed, doubled or changed. */
 export function mutatedMembers(dice: Dice, members: Members): Members {
   const copy: Members = { ...members };
   const name = dice.pick(Object.keys(members));

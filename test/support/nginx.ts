@@ -4,12 +4,15 @@ import { blocksOf } from './recipes.js';
 
 export const NGINX = '/usr/sbin/nginx';
 
-/** else they are in places that are the machine's own */
+/** without these settings, nginx would use system-wide folders */
 const FOLDERS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
   (what) => `${what}_temp_path temporary;`,
 );
 
-/** The settings of a page, for this user and a port. */
+/**
+ * The nginx configuration from a documentation page, adapted to the current user and the given
+ * port.
+ */
 export function nginxSettings(page: string, port: number): string {
   const [settings = ''] = blocksOf(page, 'nginx').get('nginx') ?? [];
   const own = settings

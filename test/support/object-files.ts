@@ -3,10 +3,11 @@ import { join } from 'node:path';
 import { CKA } from '../../src/core/pkcs11.js';
 
 /**
- * Object files of SoftHSM tokens, and how they spoil. Their form: src/token/keys/object-file.ts.
+ * Helpers that find and corrupt the object files of SoftHSM tokens. For the format, see
+ * src/token/keys/object-file.ts.
  */
 const WORD = 8;
-/** where the number of an object's class stands: CKA_CLASS is the first attribute */
+/** the offset of an object's class number; CKA_CLASS is the first attribute */
 const CLASS_OFFSET = 3 * WORD;
 const BLOCK_BYTES = 16;
 const BOOLEAN_KIND = 1;
@@ -14,13 +15,13 @@ const NUMBER_KIND = 2;
 const BYTES_KIND = 3;
 const MECHANISMS_KIND = 5;
 
-/** The directory of the one token under a token's directory. */
+/** The folder of the only token in a token directory. */
 export function tokenFolder(directory: string): string {
   const tokens = join(directory, 'tokens');
   return join(tokens, readdirSync(tokens)[0] ?? '');
 }
 
-/** The files of objects on the one token under a token's directory. */
+/** The object files of the only token in a token directory. */
 export function objectFiles(directory: string): string[] {
   const folder = tokenFolder(directory);
   return readdirSync(folder)
@@ -34,7 +35,7 @@ export function classOf(path: string): number | undefined {
   return file.length < CLASS_OFFSET + WORD ? undefined : Number(file.readBigUInt64BE(CLASS_OFFSET));
 }
 
-/** Turns bits over, at a part of the file's length. */
+/** Flips bits at the given fraction of the file's length. */
 export function flip(path: string, part: number): void {
   const bytes = readFileSync(path);
   const at = Math.floor(part * (bytes.length - 1));
@@ -50,7 +51,7 @@ export const truncate = (path: string, part: number): void =>
 interface Attribute {
   readonly type: number;
   readonly kind: number;
-  /** where the value stands; of byte strings, behind its length */
+  /** the offset of the value; for byte strings, the offset after the length */
   readonly at: number;
   readonly length: number;
 }
@@ -71,22 +72,22 @@ const turn = (file: Buffer, at: number): void => {
   file[at] = (file[at] ?? 0) ^ 0x5a;
 };
 
-/** Makes every encrypted attribute one that does not decrypt, and leaves the file's form whole. */
+/** Makes every encrypted attribute fail to decrypt, but leaves the file's structure intact. */
 export function spoilPadding(path: string): void {
   const file = readFileSync(path);
   for (const { kind, at, length } of attributes(file)) {
     const isEncrypted = kind === BYTES_KIND && length >= 2 * BLOCK_BYTES;
-    // CBC: what is turned over in one block is turned over in the next one's plaintext
+    // in CBC, a bit that is flipped in one block is flipped in the next block's plaintext
     if (isEncrypted) turn(file, at + length - 1 - BLOCK_BYTES);
   }
   writeFileSync(path, file);
 }
 
-/** Makes the key or the data another one of the same length, which still decrypts. */
+/** Changes the key or data value to a different one of the same length that still decrypts. */
 export function exchangeValue(path: string): void {
   const file = readFileSync(path);
   const value = [...attributes(file)].find(({ type }) => type === CKA.VALUE);
-  // the first block is the IV: what is turned over in it is turned over in the value
+  // the first block is the IV, so a bit that is flipped in it is flipped in the value
   if (value) turn(file, value.at);
   writeFileSync(path, file);
 }

@@ -15,7 +15,10 @@ export const loginOf = (username: string, role: Session['role'] = 'crypto-user')
   role,
 });
 
-/** An object of alice's that bob has a share of: CloudHSM's defaults where no flag is given. */
+/**
+ * The record of an object that alice owns and has shared with bob. Flags that are not given get
+ * CloudHSM's defaults.
+ */
 export function objectRecord(
   keyClass: ObjectClass,
   flags: Partial<Record<FlagName, boolean>> = {},

@@ -7,7 +7,7 @@ import { rsaPair } from './rsa-pair.js';
 
 const EC = ['EC', '-pkeyopt'];
 
-/** What openssl is told to make each kind of key. */
+/** The openssl arguments that generate each kind of key. */
 const KEYS = {
   'P-256': [...EC, 'ec_paramgen_curve:P-256'],
   'P-384': [...EC, 'ec_paramgen_curve:P-384'],
@@ -18,7 +18,7 @@ const KEYS = {
   Ed25519: ['ED25519'],
 } as const;
 
-/** Their keys are not new ones: `rsaPair`. */
+/** Keys of these kinds are not generated, but come from the cache of `rsaPair`. */
 const RSA_BITS = { 'RSA-1024': 1_024, 'RSA-2048': 2_048, 'RSA-3072': 3_072, 'RSA-4096': 4_096 };
 
 export type KeyKind = keyof typeof KEYS | keyof typeof RSA_BITS;
@@ -27,25 +27,25 @@ export const CA = ['basicConstraints=critical,CA:TRUE'];
 export const PSS = ['-sigopt', 'rsa_padding_mode:pss'];
 
 export interface Wanted {
-  /** its own key where no other's is named */
+  /** the kind of key to generate, unless an existing key is named for reuse */
   readonly key?: KeyKind;
   readonly keyOf?: string;
-  /** self-signed without one */
+  /** if absent, the certificate is self-signed */
   readonly issuer?: string;
   readonly subject?: string;
-  /** without them the certificate is of X.509 v1 */
+  /** if absent, the certificate is X.509 v1 */
   readonly extensions?: readonly string[];
   readonly days?: number;
   /** more arguments of `openssl x509` */
   readonly more?: readonly string[];
 }
 
-/** Keys and certificates as an operator makes them, with openssl, in a folder of their own. */
+/** Creates keys and certificates with openssl, as an operator would, in a temporary folder. */
 export class OpensslAuthorities implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-openssl-'));
   #serial = 1;
   #rsaKeys = 0;
-  /** by private key and subject */
+  /** certificate requests, by private key and subject */
   readonly #requests = new Map<string, string>();
 
   newKey(name: string, kind: KeyKind): void {
@@ -70,7 +70,7 @@ export class OpensslAuthorities implements Disposable {
     return this.#read(`${name}.key`);
   }
 
-  /** A certificate in PEM; as `name` it can issue others. */
+  /** Issues a certificate in PEM. It can later issue others under `name`. */
   certify(name: string, wanted: Wanted = {}): string {
     const { key = 'P-256', keyOf, issuer, subject = `/CN=${name}`, extensions } = wanted;
     const request = keyOf === undefined ? this.#newRequest(name, key, subject) : undefined;
@@ -88,7 +88,9 @@ export class OpensslAuthorities implements Disposable {
     return this.#read(`${name}.crt`);
   }
 
-  /** Makes a key and a request for its certificate, in one process if openssl makes the key. */
+  /**
+   * Creates a key and its certificate request, in a single process if openssl generates the key.
+   */
   #newRequest(name: string, kind: KeyKind, subject: string): string {
     if (!(kind in KEYS)) {
       this.newKey(name, kind);
@@ -99,7 +101,7 @@ export class OpensslAuthorities implements Disposable {
     return `${name}.csr`;
   }
 
-  /** Certificates for the same key and subject come from one request. */
+  /** Returns the request for this key and subject, creating it on first use. */
   #requestOf(key: string, subject: string): string {
     const id = this.privateKey(key) + subject;
     const made = this.#requests.get(id);
@@ -110,7 +112,10 @@ export class OpensslAuthorities implements Disposable {
     return csr;
   }
 
-  /** What `openssl x509 -req` makes of somebody's request (PEM): a certificate of X.509 v1. */
+  /**
+   * Signs a certificate request (PEM) with `openssl x509 -req`, which produces an X.509 v1
+   * certificate.
+   */
   signRequest(request: string, issuer: string): string {
     writeFileSync(this.#path('request.csr'), request);
     const signer = ['-CA', `${issuer}.crt`, '-CAkey', `${issuer}.key`];

@@ -3,18 +3,26 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** Runs openssl without the roots of the web: to read them takes three quarters of `x509`. */
+/**
+ * Runs openssl without the system's root certificates, because reading them takes three quarters of
+ * the time of `x509`.
+ */
 export function runOpenssl(args: readonly string[], cwd?: string): Buffer {
   const env = { ...process.env, SSL_CERT_FILE: devNull };
   return execFileSync('openssl', args, { cwd, env, stdio: 'pipe' });
 }
 
-/** The openssl command line on files of its own: what stands outside of Keyspan checks it. */
+/**
+ * The openssl command with its own temporary files, for checking Keyspan's results independently.
+ */
 export class OpenSsl implements Disposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'keyspan-openssl-'));
   #count = 0;
 
-  /** @returns the path of a file with these bytes */
+  /**
+   * Writes these bytes to a new file.
+   * @returns its path
+   */
   file(bytes: Uint8Array | string): string {
     this.#count += 1;
     const path = join(this.folder, `file-${this.#count}`);
@@ -26,7 +34,7 @@ export class OpenSsl implements Disposable {
     return runOpenssl(args);
   }
 
-  /** Whether it says yes. */
+  /** Whether the command succeeds. */
   agrees(...args: readonly string[]): boolean {
     try {
       this.run(...args);
@@ -41,7 +49,9 @@ export class OpenSsl implements Disposable {
   }
 }
 
-/** An ECDSA signature as OpenSSL takes it (ECDSA-Sig-Value, RFC 3279), from r and s. */
+/**
+ * Converts r and s to the ECDSA signature format that OpenSSL expects (ECDSA-Sig-Value, RFC 3279).
+ */
 export function ecdsaDer(raw: Uint8Array): Buffer {
   const half = raw.length / 2;
   const numbers = [raw.subarray(0, half), raw.subarray(half)].map((scalar) => {

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { condaArguments, installOnce } from './installed-programs.js';
 
-/** Node.js's own builds, with their checksums. */
+/** The site with the official Node.js builds and their checksums. */
 const SITE = 'https://nodejs.org/dist';
 const DOWNLOAD = `
   set -euo pipefail
@@ -12,14 +12,14 @@ const DOWNLOAD = `
   curl -fsSLO "$2/\${sum##* }"
   printf '%s\\n' "$sum" | sha256sum -c --quiet
   tar -xzf "\${sum##* }" --strip-components 1`;
-/** curl's exit codes for a host that is not found, or not reached */
+/** curl's exit codes for a host that cannot be resolved or reached */
 const UNREACHABLE: readonly (number | null)[] = [5, 6, 7, 28];
 
 class SiteUnreachable extends Error {}
 
 /**
- * The program of another Node.js, which stays in `node_modules` for the next run: conda-forge's
- * where there is micromamba, or else one from nodejs.org.
+ * Returns the path of another Node.js version, which is cached in `node_modules` for the next run.
+ * It comes from conda-forge if micromamba is installed, otherwise from nodejs.org.
  * @returns undefined if nodejs.org cannot be reached
  */
 export function otherNode(major: number, site = SITE): string | undefined {

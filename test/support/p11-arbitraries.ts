@@ -26,7 +26,10 @@ const ulong = fc.oneof(
 );
 const word = fc.integer({ min: 0, max: 0xffff_ffff });
 const texts = new Map<number, fc.Arbitrary<string>>();
-/** As texts are once their blanks are cut off. Making one takes longer than all its values. */
+/**
+ * Strings without NULs or trailing blanks. Cached, because creating the arbitrary takes longer than
+ * generating all its values.
+ */
 function text(maxLength: number): fc.Arbitrary<string> {
   const trimmed = (value: string): string => value.replaceAll('\0', '').replace(/ +$/, '');
   const made = texts.get(maxLength) ?? fc.string({ maxLength }).map(trimmed);
@@ -53,7 +56,7 @@ function attributeValue(type: number, depth: number): fc.Arbitrary<P11Attribute[
   }
 }
 
-/** A template, with templates in it to this depth. */
+/** A template with nested templates up to this depth. */
 export function attributes(depth = 3): fc.Arbitrary<P11Attribute[]> {
   const types = depth > 1 ? [...ONE_OF_EACH_KIND, ...TEMPLATES] : ONE_OF_EACH_KIND;
   const one = fc
@@ -66,7 +69,7 @@ export function attributes(depth = 3): fc.Arbitrary<P11Attribute[]> {
   return fc.array(one, { maxLength: 4 });
 }
 
-/** What a client of this version asks to be filled. */
+/** The attribute buffers that a client of this version asks the server to fill. */
 export function rooms(version: P11Version, depth = 3): fc.Arbitrary<P11AttributeRoom[]> {
   const types = depth > 1 && version > 0 ? [...ONE_OF_EACH_KIND, ...TEMPLATES] : ONE_OF_EACH_KIND;
   const one = fc.tuple(fc.constantFrom(...types), fc.integer({ min: 0, max: 99 }));
@@ -147,7 +150,7 @@ const PARAMETERS: { [K in P11Parameter['kind']]: fc.Arbitrary<P11Parameter> } = 
   }),
 };
 
-/** The dialect carries each parameter with each mechanism, those of vendors included. */
+/** Keyspan's dialect allows any parameter with any mechanism, including vendor mechanisms. */
 const ownMechanisms: fc.Arbitrary<P11Mechanism> = fc.record({
   type: fc.integer({ min: 0, max: 0xffff_fffe }),
   parameter: fc.option(fc.oneof(...Object.values(PARAMETERS)), { nil: undefined }),
@@ -179,7 +182,7 @@ function requestValue(token: string, size: number, version: P11Version): fc.Arbi
     fy: () =>
       fc.oneof(
         fc.constant('none'),
-        // before version 1 a buffer of no bytes looks like none
+        // before version 1, an empty buffer is indistinguishable from no buffer
         fc.integer({ min: version === 0 ? 1 : 0, max: 0xffff_fffe }),
       ),
     fu: () => word,
@@ -205,7 +208,7 @@ function replyValue(token: string, size: number): fc.Arbitrary<unknown> {
   return byToken[token]?.() ?? fc.constant(undefined);
 }
 
-/** The text cut to what its place holds: letters have one to four bytes. */
+/** Truncates a string to fit a field of `size` bytes. A character takes one to four bytes. */
 function fitting(value: string, size: number): string {
   let cut = value;
   while (Buffer.byteLength(cut) > size) cut = cut.slice(0, -1);

@@ -52,7 +52,7 @@ import {
 export interface P11Reply {
   readonly call: P11CallName | undefined;
   readonly rv: number;
-  /** in the order of the call's signature: `P11Values` of its name */
+  /** the `P11Values` of the call, in the order of its signature */
   readonly values: readonly P11ReplyValue[];
 }
 
@@ -216,7 +216,10 @@ function writeList(
   }
 }
 
-/** Decodes a reply's body, as a client does. @throws P11WireError */
+/**
+ * Decodes a reply's body, as a client does.
+ * @throws P11WireError
+ */
 export function readReply(body: Uint8Array, version: P11Version = ANY_STOCK): P11Reply {
   const reader = new P11Reader(asBuffer(body));
   const id = reader.u32();
@@ -253,7 +256,7 @@ function readValue(reader: P11Reader, field: P11ReplyField): P11ReplyValue {
   }
 }
 
-/** the size of the value after `P`, in the only reply that has one */
+/** the size of the value that follows `P`, in the only reply that has such a value */
 const KEY_BYTES = 8;
 
 function readNumbers(reader: P11Reader): number[] | number {

@@ -19,7 +19,7 @@ import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';
 import type { P11Version } from '../../src/protocol/p11/wire.js';
 import { readReply, writeRequest } from './p11-client-codec.js';
 
-/** A call that failed, with the CKR_ code that was answered. */
+/** A failed call, with the CKR_ code that the server returned. */
 export class P11Error extends Error {
   override readonly name = 'P11Error';
   readonly rv: number;
@@ -30,7 +30,7 @@ export class P11Error extends Error {
   }
 }
 
-/** The code with which work with a client fails; CKR_OK when it succeeds. */
+/** The code that a client operation fails with, or CKR_OK if it succeeds. */
 export async function refusal(work: Promise<unknown>): Promise<number> {
   try {
     await work;
@@ -48,13 +48,13 @@ interface Waiting {
 }
 
 export interface P11ClientSettings {
-  /** the version that is offered; the newest unless given */
+  /** the protocol version to offer; defaults to the newest */
   readonly offer?: P11Version;
-  /** false: C_Initialize is left to the caller */
+  /** if false, the caller must call C_Initialize */
   readonly initialize?: boolean;
 }
 
-/** Ways to run an operation: whole, or in pieces of so many bytes. */
+/** How to run an operation: single-part, or multi-part in pieces of `pieceBytes`. */
 export interface P11Pieces {
   readonly pieceBytes?: number;
 }
@@ -68,17 +68,17 @@ type CipherInput = [
 ];
 
 const FIRST_CODE = 0x10;
-/** more than any result of a test */
+/** larger than any result in the tests */
 const ROOM_BYTES = 65_536;
 
 /**
- * A client of p11-kit's RPC protocol, as far as tests need one. Calls may be made while others are
- * in flight; replies are told apart by their codes.
+ * A client for as much of p11-kit's RPC protocol as tests need. Calls may be made while others are
+ * in flight; replies are matched by their codes.
  */
 export class P11Client {
   readonly stream: Duplex;
   readonly offer: P11Version;
-  /** what the server answered to the offer; the offer until then */
+  /** the negotiated version; equals the offer until the server has replied */
   version: P11Version;
   readonly #frames = new P11FrameReader();
   readonly #waiting = new Map<number, Waiting>();
@@ -104,14 +104,14 @@ export class P11Client {
     return P11Client.over(socket, settings);
   }
 
-  /** The same over a stream that is connected. */
+  /** Like `connect`, but over a stream that is already connected. */
   static async over(stream: Duplex, settings: P11ClientSettings = {}): Promise<P11Client> {
     const client = new P11Client(stream, settings.offer ?? 2);
     if (settings.initialize !== false) await client.initialize();
     return client;
   }
 
-  /** whether the connection is over */
+  /** whether the connection has ended */
   get ended(): boolean {
     return this.#ended !== undefined;
   }
@@ -120,12 +120,12 @@ export class P11Client {
     await this.call('C_Initialize', [Buffer.from(P11_HANDSHAKE), 0, Buffer.from([0])]);
   }
 
-  /** @throws P11Error with the code that was answered */
+  /** @throws P11Error with the code that the server returned */
   call<N extends P11CallName>(name: N, args: P11Args<N>): Promise<P11Values<N>> {
     if (this.#ended) return Promise.reject(this.#ended);
     const code = this.#code;
     this.#code += 1;
-    // Mechanisms are written by the offer, as every client does
+    // encode mechanisms for the offered version, as all real clients do
     const frame = writeRequest(code, name, args, this.offer);
     return new Promise((resolve, reject) => {
       const settle = resolve as (values: unknown) => void;
@@ -134,7 +134,7 @@ export class P11Client {
     });
   }
 
-  /** The code that a call is answered with; CKR_OK when it succeeds. */
+  /** Makes a call and returns its CKR_ code, which is CKR_OK on success. */
   async code<N extends P11CallName>(name: N, args: P11Args<N>): Promise<number> {
     try {
       await this.call(name, args);
@@ -145,7 +145,7 @@ export class P11Client {
     }
   }
 
-  /** Sends bytes as they are. Replies to calls that are not known are not looked at. */
+  /** Sends bytes unchanged. Replies to unknown calls are ignored. */
   raw(bytes: Uint8Array): void {
     this.stream.write(bytes);
   }
@@ -161,7 +161,7 @@ export class P11Client {
     await this.close();
   }
 
-  /** What cannot be read ends the connection, as p11-kit's client does. */
+  /** Closes the connection on an unreadable reply, as p11-kit's client does. */
   #receive(chunk: Buffer): void {
     try {
       this.#read(chunk);
@@ -209,7 +209,7 @@ export class P11Client {
     return listOf(types);
   }
 
-  /** A session for reading and writing, unless `flags` say otherwise. */
+  /** Opens a session, which is read-write unless `flags` say otherwise. */
   async open(slot: number, flags = CKF.SERIAL_SESSION | CKF.RW_SESSION): Promise<number> {
     return (await this.call('C_OpenSession', [slot, flags]))[0];
   }
@@ -261,7 +261,7 @@ export class P11Client {
     await this.call('C_SetAttributeValue', [session, object, template]);
   }
 
-  /** One C_GetAttributeValue as it is answered: the attributes and the call's own code. */
+  /** Makes one C_GetAttributeValue call, and returns the attributes and the call's return code. */
   async attributesInto(
     session: number,
     object: number,
@@ -272,8 +272,8 @@ export class P11Client {
   }
 
   /**
-   * Values of attributes, as applications read them: first their lengths, then the values. What is
-   * sensitive or absent has the value `undefined`.
+   * Reads attributes as applications do: first their lengths, then their values. Sensitive or
+   * missing attributes have the value `undefined`.
    */
   async getAttributes(
     session: number,
@@ -304,14 +304,14 @@ export class P11Client {
     return [...attributes, ...none];
   }
 
-  /** The value of one attribute, read in one call with room for `room` bytes. */
+  /** Reads the value of one attribute in a single call, with a buffer of `room` bytes. */
   async attribute(session: number, object: number, type: number, room = ROOM_BYTES) {
     const fixed = { byte: 1, ulong: 8, date: 8, bytes: room, mechanisms: room, templates: room };
     const rooms = [{ type, room: fixed[attributeKind(type)] }];
     return (await this.attributesInto(session, object, rooms)).attributes[0]?.value;
   }
 
-  /** The value of a key, or of data. */
+  /** Reads the CKA_VALUE of a key or data object. */
   async valueOf(session: number, object: number): Promise<Buffer> {
     return Buffer.from((await this.attribute(session, object, CKA.VALUE)) as Uint8Array);
   }
@@ -367,7 +367,7 @@ export class P11Client {
     return this.call('C_UnwrapKey', args).then(first);
   }
 
-  /** C_DeriveKey, or C_DeriveKey2 where that was agreed on. */
+  /** Calls C_DeriveKey, or C_DeriveKey2 if the negotiated version has it. */
   async derive(
     session: number,
     mechanism: P11Mechanism,
@@ -381,7 +381,7 @@ export class P11Client {
     return key;
   }
 
-  // Work with keys
+  // Cryptographic operations
 
   async sign(
     session: number,
@@ -472,7 +472,7 @@ export class P11Client {
 
 const first = ([value]: readonly [number, ...unknown[]]): number => value;
 
-/** The bytes of a result that had room. */
+/** Returns the bytes of a result, and throws if the server returned only a length. */
 export function bytesOf(value: Uint8Array | number): Uint8Array {
   if (typeof value !== 'number') return value;
   throw new Error(`the result is only said to have ${value} bytes`);
@@ -486,7 +486,7 @@ function listOf(value: readonly number[] | number): readonly number[] {
 const lengthOf = (value: readonly number[] | number): number =>
   typeof value === 'number' ? value : value.length;
 
-/** What an answer about lengths says of one attribute. */
+/** The buffer size that an attribute needs, according to the reply to a length query. */
 function sizeOf({ type, value, length }: P11Attribute): number {
   const fixed = { byte: 1, ulong: 8 } as const;
   const kind = attributeKind(type);

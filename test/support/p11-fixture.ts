@@ -5,7 +5,7 @@ import type { P11Version } from '../../src/protocol/p11/wire.js';
 import { DaemonFixture, type FixtureOptions } from './daemon-fixture.js';
 import { P11Client } from './p11-client.js';
 
-/** A session of an application with its connection. */
+/** An application's session, with its connection. */
 export interface OpenedSession {
   readonly client: P11Client;
   readonly slot: number;
@@ -15,7 +15,7 @@ export interface OpenedSession {
 /** A daemon, and applications on its PKCS #11 socket. */
 export class P11Fixture implements AsyncDisposable {
   readonly daemon: DaemonFixture;
-  /** of the crypto-user that `up` makes */
+  /** the PIN of the crypto-user that `up` creates */
   readonly pin: string;
   readonly soPin: string;
   readonly #clients: P11Client[] = [];
@@ -44,7 +44,7 @@ export class P11Fixture implements AsyncDisposable {
     return client;
   }
 
-  /** A connection with one session; `pin` undefined: nobody logged in. */
+  /** Opens a connection with one session. If `pin` is undefined, nobody is logged in. */
   async open(
     given: { readonly offer?: P11Version; readonly pin?: string | undefined } = { pin: this.pin },
   ): Promise<OpenedSession> {
@@ -63,7 +63,7 @@ export class P11Fixture implements AsyncDisposable {
 
 const text = (value: string): Uint8Array => Buffer.from(value, 'utf8');
 
-/** A template: flags by number, and what else. */
+/** Builds a template from values keyed by attribute type. */
 export function template(
   given: Readonly<Record<number, P11Attribute['value'] | string>>,
 ): P11Attribute[] {
@@ -73,7 +73,7 @@ export function template(
   }));
 }
 
-/** An AES key of 32 bytes that is given. */
+/** The template of an AES key with the given 32-byte value. */
 export const aesKey = (
   value: Uint8Array,
   rest: Readonly<Record<number, P11Attribute['value'] | string>> = {},

@@ -18,13 +18,13 @@ import { packageFile } from '../../src/core/package-file.js';
 const SANITIZED = ['-g', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
 const STRICT = ['-std=c11', '-Wall', '-Wextra', '-Werror', '-pthread'];
 
-/** How a program ended. */
+/** A program's exit code and output. */
 export interface Ended {
   readonly code: number | null;
   readonly output: string;
 }
 
-/** A program that runs, and what it has said so far. */
+/** A running program and its output so far. */
 export class RunningProgram {
   readonly #child: ChildProcess;
   #output = '';
@@ -59,7 +59,7 @@ export class RunningProgram {
     ]);
   }
 
-  /** Waits for a word of its output, or for its end. */
+  /** Waits until the output contains `word`, or the program exits. */
   async says(word: string): Promise<void> {
     const spoken = new Promise<void>((resolve) => {
       const look = (): void => (this.#output.includes(word) ? resolve() : undefined);
@@ -74,9 +74,9 @@ const SOURCES = packageFile('test/pkcs11-module');
 const BUILT = packageFile('node_modules/.cache/keyspan/pkcs11-module');
 
 /**
- * What is compiled serves all tests, and later runs until a source changes.
- * @param flags all that decides what comes out, but for the sources
- * @param build puts it into a folder and returns its path there
+ * Builds a file once, and reuses it for all tests and later runs until a source changes.
+ * @param flags everything that affects the result, apart from the sources
+ * @param build builds the file in the given folder
  */
 async function builtOnce(
   flags: readonly string[],
@@ -92,7 +92,7 @@ async function builtOnce(
   mkdirSync(folder);
   try {
     await build(folder);
-    // a source that changed meanwhile is newer
+    // use the build's start time, so that a source that changed during the build counts as newer
     utimesSync(join(folder, name), begun, begun);
     renameSync(join(folder, name), made);
   } finally {
@@ -111,21 +111,21 @@ function lastChange(): number {
   return Math.max(...sources);
 }
 
-/** The module and the C programs that test it, and a folder for what they leave. */
+/** Builds the module and the C programs that test it, and provides a folder for their files. */
 export class ModulePrograms implements Disposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'keyspan-module-'));
 
-  /** The module, with warnings as errors. */
+  /** Builds the module, with warnings as errors. */
   module(flags: readonly string[] = ['-Werror']): Promise<string> {
     return builtOnce(flags, MODULE_NAME, (folder) => compileModule(folder, flags));
   }
 
-  /** The module with AddressSanitizer and UndefinedBehaviorSanitizer, and more flags. */
+  /** Builds the module with AddressSanitizer, UndefinedBehaviorSanitizer and any extra flags. */
   sanitizedModule(flags: readonly string[] = []): Promise<string> {
     return this.module(['-Werror', '-O1', '-U_FORTIFY_SOURCE', ...SANITIZED, ...flags]);
   }
 
-  /** A program of test/pkcs11-module, with files of the module. */
+  /** Builds a program in test/pkcs11-module, optionally with source files of the module. */
   program(
     name: string,
     options: { files?: readonly string[]; isSanitized?: boolean } = {},

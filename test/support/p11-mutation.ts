@@ -15,7 +15,7 @@ import { P11_DIALECT, P11WireError, type P11Version } from '../../src/protocol/p
 import { Dice, flippedBytes, mutatedBytes } from './mutation.js';
 import { writeRequest } from './p11-client-codec.js';
 
-/** What exists at the server that is tried. */
+/** Handles and a PIN that are valid on the server under test. */
 export interface P11Handles {
   readonly slot: number;
   readonly session: number;
@@ -25,25 +25,25 @@ export interface P11Handles {
   readonly pin: string;
 }
 
-/** A request in its right form. */
+/** A well-formed request. */
 export interface P11Seed {
   readonly call: P11CallName;
   readonly args: readonly unknown[];
 }
 
 /**
- * What a server makes of bytes on a fresh connection: `answered` each frame has a reply; `pending`
- * the same, but for a call that may never have one; `dropped` the connection must end; `incomplete`
- * it waits for more.
+ * How a server must react to bytes on a fresh connection. `answered`: each frame gets a reply.
+ * `pending`: the same, except for a call that may block forever. `dropped`: the connection must be
+ * closed. `incomplete`: the server waits for more bytes.
  */
 export type P11Fate = 'answered' | 'pending' | 'dropped' | 'incomplete';
 
 export interface P11Mutant {
   readonly bytes: Buffer;
   readonly fate: P11Fate;
-  /** codes of the requests that have an answer, in their order */
+  /** the codes of the requests that get a reply, in order */
   readonly codes: readonly number[];
-  /** the calls that are reached */
+  /** the calls that the requests reach */
   readonly calls: readonly P11CallName[];
 }
 
@@ -135,7 +135,7 @@ const BYTES: readonly (Buffer | null)[] = [
   Buffer.alloc(300, 4),
 ];
 
-/** What a value may be, by its token. */
+/** The candidate values for a signature token. */
 function choices(token: P11RequestField['token'], handles: P11Handles): readonly unknown[] {
   const { slot, session, secretKey, publicKey, privateKey } = handles;
   const byToken: Partial<Record<P11RequestField['token'], readonly unknown[]>> = {
@@ -250,7 +250,7 @@ function specialSeeds(handles: P11Handles): P11Seed[] {
   ];
 }
 
-/** Calls that take from the others what they work with: they come seldom. */
+/** Calls that destroy state that other calls need. They are picked rarely. */
 const ENDING: ReadonlySet<P11CallName> = new Set<P11CallName>([
   'C_Finalize',
   'C_CloseAllSessions',
@@ -262,20 +262,20 @@ const ENDING: ReadonlySet<P11CallName> = new Set<P11CallName>([
 const ENDING_CHANCE = 0.05;
 
 export interface P11MutationPlan {
-  /** of the dice: the same gives the same frames */
+  /** the random seed; the same seed gives the same frames */
   readonly seed: number;
   readonly handles: P11Handles;
-  /** what the connection offered */
+  /** the version that the connection offered */
   readonly version: P11Version;
   readonly count: number;
 }
 
-/** so many of the frames, at the least, reach a call */
+/** the minimum fraction of frames that reach a call */
 const REACHING = 0.6;
 
 /**
- * So many requests with something wrong in them; six of ten are still well-formed, whose values
- * alone are wrong. Each is meant for a connection that has no frame half read.
+ * Generates `plan.count` invalid requests. Six in ten are still well-formed, and only their values
+ * are wrong. Each must be sent on a connection that has no partially read frame.
  */
 export function* p11Mutants(plan: P11MutationPlan): Generator<P11Mutant> {
   const dice = new Dice(plan.seed);
@@ -305,7 +305,7 @@ function frameOf({ call, args }: P11Seed, code: number, version: P11Version): Bu
   return writeRequest(code, call, args as P11Args<P11CallName>, version);
 }
 
-/** A well-formed request with one or two of its values changed for others of their kind. */
+/** A well-formed request with one or two of its values replaced by others of the same type. */
 function otherValues(dice: Dice, chosen: P11Seed, plan: P11MutationPlan, code: number): Buffer {
   const { requestFields } = callNamed(chosen.call);
   const args = [...chosen.args];
@@ -351,7 +351,7 @@ function damaged(dice: Dice, chosen: P11Seed, { plan, code, seeds }: Circumstanc
 const bodyOf = (frame: Buffer): Buffer =>
   frame.subarray(HEAD_BYTES + frame.readUInt32BE(4), frame.length);
 
-/** Where the first argument stands, behind the call's number and its signature. */
+/** The offset of the first argument, after the call's number and signature. */
 function argsStart(frame: Buffer): number {
   const bodyAt = HEAD_BYTES + frame.readUInt32BE(4);
   return bodyAt + 8 + frame.readUInt32BE(bodyAt + 4);
@@ -373,7 +373,7 @@ const WORDS = [
   0, 1, 2, 255, 4_096, 0x7fff_fffe, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff_ffff,
 ];
 
-/** A length, a count, a type or half a handle is one that is at some bound. */
+/** Overwrites four bytes (a length, a count, a type or half a handle) with a boundary value. */
 function withWord(dice: Dice, frame: Buffer, from: number): Buffer {
   const room = frame.length - from - 4;
   if (room < 0) return flippedBytes(dice, frame);
@@ -389,7 +389,7 @@ function spliced(dice: Dice, one: Buffer, other: Buffer): Buffer {
   ]);
 }
 
-/** @throws what is no P11WireError: a mistake of the codec */
+/** @throws any error other than P11WireError, which indicates a bug in the codec */
 function fateOf(bytes: Buffer, version: P11Version): Omit<P11Mutant, 'bytes'> {
   const reader = new P11FrameReader();
   const codes: number[] = [];

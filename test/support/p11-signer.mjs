@@ -1,5 +1,5 @@
 // An application that signs with P-256 until its standard input ends, and verifies each signature
-// without the token. Arguments: the module, the PIN. It prints how many were right.
+// without the token. Arguments: the module and the PIN. Prints the number of valid signatures.
 import { createPublicKey, randomBytes, verify } from 'node:crypto';
 import pkcs11 from 'pkcs11js';
 

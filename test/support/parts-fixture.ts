@@ -18,13 +18,15 @@ import { silentLog } from './silent-log.js';
 
 export const newCall = (): Call => ({ requestId: newRequestId(), deadline: deadlineIn(20_000) });
 
-/** The clusters of an installation with real HSM processes, in the test's own process. */
+/**
+ * An installation's cluster services, running in the test's own process with real HSM processes.
+ */
 export class PartsFixture implements AsyncDisposable {
   readonly config: DaemonConfig;
   readonly store: MemoryStore;
   readonly secrets: Secrets;
   readonly sealer: Sealer;
-  /** civil time */
+  /** simulated time */
   readonly clock = { nowMs: Date.now() };
   parts!: ClusterServices;
   #cleanup: (() => PromiseLike<void> | void)[] = [];
@@ -36,7 +38,7 @@ export class PartsFixture implements AsyncDisposable {
     this.secrets = new Secrets(this.store, this.sealer);
   }
 
-  /** @param args of the daemon, without its home */
+  /** @param args the daemon's arguments, without `--home` */
   static async start(args: readonly string[] = []): Promise<PartsFixture> {
     const root = mkdtempSync(join(tmpdir(), 'keyspan-parts-'));
     const fixture = new PartsFixture(await readConfig(['--home', root, ...args]));
@@ -50,11 +52,11 @@ export class PartsFixture implements AsyncDisposable {
     }
   }
 
-  /** As a daemon does when it starts. */
+  /** Opens the services, as a daemon does when it starts. */
   async open(): Promise<void> {
     const { config, store, secrets, sealer } = this;
     const nothing = (): void => undefined;
-    // as a daemon finds it that starts now
+    // make the store look as if the daemon had just opened it
     Object.assign(store, { openedAt: (await store.range('', { limit: 1 })).revision });
     this.parts = await openClusterServices(
       {
@@ -90,7 +92,7 @@ export class PartsFixture implements AsyncDisposable {
     return own;
   }
 
-  /** Until so many HSMs of the cluster serve, and no other is there. */
+  /** Waits until the cluster has exactly `count` HSMs and all of them are serving. */
   async serving(cluster: RunningCluster, count: number): Promise<void> {
     await eventually(async () => {
       const { members } = cluster;
@@ -99,7 +101,7 @@ export class PartsFixture implements AsyncDisposable {
     }, `${count} HSMs serve`);
   }
 
-  /** A cluster with two HSMs from a backup of the installation's own. */
+  /** Creates a cluster with two HSMs from a backup of the installation's own cluster. */
   async relative(): Promise<RunningCluster> {
     const { control, backups, jobs } = this.parts;
     const { account, region } = this.own.record;

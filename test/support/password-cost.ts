@@ -1,6 +1,9 @@
 import { afterAll, beforeAll, vi } from 'vitest';
 
-/** The HSMs of a test file hash passwords as slowly as by default: things happen meanwhile. */
+/**
+ * Makes the HSMs of a test file hash passwords at the default, slow cost, so that other things can
+ * happen during a hash.
+ */
 export function useDefaultPasswordCost(): void {
   beforeAll(() => void vi.stubEnv('KEYSPAN_PASSWORD_COST', undefined));
   afterAll(() => void vi.unstubAllEnvs());

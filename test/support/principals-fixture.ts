@@ -24,7 +24,7 @@ export const iamPrincipal = (resource: string, account = ACCOUNT): Principal =>
 export const ROOT = iamPrincipal('root');
 export const ALICE = iamPrincipal('user/alice');
 
-/** A policy of one statement. */
+/** A policy with one statement. */
 export const policy = (Action: string | string[], more: object = {}): string =>
   JSON.stringify({
     Version: '2012-10-17',
@@ -36,12 +36,12 @@ export const trusting = (AWS: string | string[], more: object = {}): string =>
     Statement: [{ Effect: 'Allow', Principal: { AWS }, Action: 'sts:AssumeRole', ...more }],
   });
 
-/** An answer's members, by any names. */
+/** The fields of a response, loosely typed so that any name can be read. */
 export interface Members {
   readonly [name: string]: Members & string & readonly (Members & string)[];
 }
 
-/** Principals in a store in memory, with IAM and STS in front of them. */
+/** Principals in an in-memory store, with IAM and STS in front of them. */
 export class PrincipalsFixture implements AsyncDisposable {
   readonly store: MemoryStore;
   readonly sealer: Sealer;
@@ -94,7 +94,7 @@ export class PrincipalsFixture implements AsyncDisposable {
     return new PrincipalsFixture({ keys, directory, store, sealer, audit, folder, rootMayAssume });
   }
 
-  /** A second daemon's on the same store. */
+  /** A second daemon's fixture on the same store. */
   async another(): Promise<PrincipalsFixture> {
     const { store, sealer } = this;
     const keys = await StoredAccessKeys.open({ store, sealer, account: ACCOUNT });
@@ -105,7 +105,7 @@ export class PrincipalsFixture implements AsyncDisposable {
     return new PrincipalsFixture(parts);
   }
 
-  /** One request to IAM, or to STS where the action is its. */
+  /** Sends one request to IAM, or to STS if it is an STS action. */
   async call(action: string, params: object = {}, principal = ROOT): Promise<Members> {
     const isSts = /^(AssumeRole|GetCallerIdentity|GetSessionToken|GetAccessKeyInfo)$/.test(action);
     const caller: AwsCaller = {
@@ -118,7 +118,10 @@ export class PrincipalsFixture implements AsyncDisposable {
     return (await service.perform(action, parametersOf(params), caller, call)) as Members;
   }
 
-  /** A request that must be refused. @returns `code: sentence` */
+  /**
+   * Sends a request that must be refused.
+   * @returns `code: message`
+   */
   async refused(action: string, params: object = {}, principal = ROOT): Promise<string> {
     try {
       await this.call(action, params, principal);
@@ -129,7 +132,10 @@ export class PrincipalsFixture implements AsyncDisposable {
     throw new Error(`${action} was not refused`);
   }
 
-  /** Ends what writes the audit log. @returns its lines */
+  /**
+   * Closes the audit log.
+   * @returns its lines
+   */
   async auditLines(): Promise<Record<string, unknown>[]> {
     await this.#audit[Symbol.asyncDispose]();
     const text = readFileSync(join(this.#folder, 'audit.jsonl'), 'utf8');
@@ -147,7 +153,7 @@ export class PrincipalsFixture implements AsyncDisposable {
   }
 }
 
-/** Members as the Query protocol sends them. */
+/** Flattens fields into parameters of the Query protocol. */
 export function parametersOf(value: unknown, name = ''): Map<string, string> {
   if (value === undefined) return new Map();
   if (Array.isArray(value)) {

@@ -6,7 +6,7 @@ const VERSIONS = { iam: '2010-05-08', sts: '2011-06-15' } as const;
 type Value = string | number | boolean | readonly (string | Readonly<Record<string, string>>)[];
 export type QueryParams = Readonly<Record<string, Value>>;
 
-/** An error of IAM or STS, by AWS's name for it. */
+/** An IAM or STS error, with AWS's error code. */
 export class QueryError extends Error {
   readonly code: string;
 
@@ -16,7 +16,7 @@ export class QueryError extends Error {
   }
 }
 
-/** What an answer says, read as one who knows its names. */
+/** An XML response, whose elements are read by name. */
 export class QueryAnswer {
   readonly #xml: string;
 
@@ -24,7 +24,7 @@ export class QueryAnswer {
     this.#xml = xml;
   }
 
-  /** The text of each element of that name, in their order. */
+  /** The text of each element with this name, in order. */
   all(name: string): string[] {
     const found = this.#xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, 'g'));
     return Array.from(found, ([, text = '']) => unescape(text));
@@ -36,12 +36,12 @@ export class QueryAnswer {
     return text;
   }
 
-  /** A policy, which stands there as in a URL. */
+  /** Parses a policy, which the response contains URL-encoded. */
   document(name: string): unknown {
     return JSON.parse(decodeURIComponent(this.one(name)));
   }
 
-  /** The tags of what the answer shows. */
+  /** The tags in the response. */
   tags(): Record<string, string> {
     const values = this.all('Value');
     return Object.fromEntries(this.all('Key').map((key, at) => [key, values[at] ?? '']));
@@ -55,7 +55,10 @@ const unescape = (text: string): string =>
     .replaceAll('&quot;', '"')
     .replaceAll('&amp;', '&');
 
-/** A call of IAM or STS, in the form that AWS's SDK for Go sends. @throws QueryError */
+/**
+ * Calls IAM or STS in the format that AWS's SDK for Go sends.
+ * @throws QueryError
+ */
 export async function query(
   url: string,
   service: keyof typeof VERSIONS,

@@ -4,8 +4,9 @@ import { runProgram } from '../../src/cli/program.js';
 import type { Outcome, RunOptions } from './command.js';
 
 /**
- * As `keyspan` of `command.ts`, in the test's own process, where a command takes a tenth of the
- * time. For tests of what a command does; how its process starts, reads and ends needs one.
+ * Like `keyspan` in `command.ts`, but runs in the test's own process, where a command takes a tenth
+ * of the time. Use it to test what a command does. Tests of how the process starts, reads input and
+ * exits need a real process.
  */
 export function quickKeyspan(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
   const outcome = previous.then(() => run(args, options));
@@ -13,7 +14,7 @@ export function quickKeyspan(args: readonly string[], options: RunOptions = {}):
   return outcome;
 }
 
-/** The environment and the streams are the process's: one command at a time has them. */
+/** Commands run one at a time, because they share the process's environment and streams. */
 let previous: Promise<unknown> = Promise.resolve();
 
 async function run(
@@ -60,7 +61,10 @@ function replaced(target: object, name: string, value: unknown): Undo {
   };
 }
 
-/** Removes the listeners that a command adds for the rest of its process. */
+/**
+ * Returns a function that removes the listeners that a command has added, which would otherwise
+ * stay until the process exits.
+ */
 function keptListeners(emitter: EventEmitter): Undo {
   const before = new Map(emitter.eventNames().map((name) => [name, emitter.rawListeners(name)]));
   return () => {

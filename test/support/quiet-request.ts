@@ -5,7 +5,7 @@ import { writeRequest } from './p11-client-codec.js';
 
 const HEAD_BYTES = 12;
 
-/** A request of our module that is answered only if it fails. */
+/** Encodes a request of Keyspan's module that gets a reply only if it fails. */
 export function quietRequest<N extends P11CallName>(
   code: number,
   call: N,

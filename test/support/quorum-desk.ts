@@ -4,7 +4,7 @@ import type { CliRole, ListedUser, QuorumService } from '../../src/protocol/hsm/
 import type { DaemonFixture } from './daemon-fixture.js';
 import type { TokenSigner } from './token-signer.js';
 
-/** Bytes as they are in JSON. */
+/** Bytes as encoded in JSON. */
 type Base64 = string;
 
 export interface WrittenToken {
@@ -20,7 +20,7 @@ export interface WrittenApproval {
 const base64 = (bytes: Uint8Array): Base64 => Buffer.from(bytes).toString('base64');
 const bytesOf = (text: Base64): Buffer => Buffer.from(text, 'base64');
 
-/** HSM users at the operator's door, as CloudHSM's command line has it. */
+/** Acts as HSM users on the admin endpoint, the way cloudhsm-cli does. */
 export class QuorumDesk {
   readonly daemon: DaemonFixture;
 
@@ -44,13 +44,13 @@ export class QuorumDesk {
     return tokens as unknown as WrittenToken[];
   }
 
-  /** What a user signs to log in. */
+  /** The tokens that a user must sign to log in. */
   async challenges(username: string, role: CliRole): Promise<readonly WrittenToken[]> {
     const { tokens } = await this.ask('UserMfaTokens', { username, role });
     return tokens as unknown as WrittenToken[];
   }
 
-  /** Each token for itself. */
+  /** Signs each token separately. */
   signEach(tokens: readonly WrittenToken[], signer: TokenSigner): object[] {
     return tokens.map(({ token }) => ({ token, signature: base64(signer.sign(bytesOf(token))) }));
   }
@@ -60,7 +60,7 @@ export class QuorumDesk {
     return await this.ask('UserChangeQuorum', { session, publicKey: signer.pem, tokens });
   }
 
-  /** Tokens of all HSMs in one, signed by these users. */
+  /** One approval for the concatenated tokens of all HSMs, signed by the given users. */
   async approval(
     session: string,
     service: QuorumService,
@@ -83,7 +83,7 @@ export class QuorumDesk {
     return users.find(({ username }) => username === name);
   }
 
-  /** What is done while these HSMs are away. */
+  /** Runs `work` while the given HSMs are stopped. */
   async without(away: readonly string[], work: () => Promise<void>): Promise<void> {
     for (const id of away) await this.ask('HsmStop', { id });
     for (const id of away) await this.daemon.hsm(id, 'STOPPED');

@@ -14,7 +14,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { javaOptions } from './java.js';
 import { RunningCommand } from './run-place.js';
 
-/** The code blocks of a page, by the headings that they stand under. */
+/** The code blocks of a page, grouped by the heading above them. */
 export function blocksOf(page: string, language: string): ReadonlyMap<string, string[]> {
   const blocks = new Map<string, string[]>();
   let heading = '';
@@ -33,7 +33,7 @@ export function blocksOf(page: string, language: string): ReadonlyMap<string, st
   return blocks;
 }
 
-/** Finds shell recipes of a page by heading, and by their place under it. */
+/** Returns a function that finds a page's shell recipes by heading and index. */
 export function recipesOf(page: string): (heading: string, at?: number) => string {
   const recipes = blocksOf(page, 'sh');
   return (heading, at = 0) => {
@@ -43,20 +43,25 @@ export function recipesOf(page: string): (heading: string, at?: number) => strin
   };
 }
 
-/** Where p11-kit looks for what is of the whole machine; root's applications look nowhere else. */
+/**
+ * p11-kit's module folders for one user and for the whole machine. Applications that run as root
+ * read only the latter.
+ */
 const HOMES_MODULES = '~/.config/pkcs11/modules';
 const MACHINES_MODULES = '/etc/pkcs11/modules';
 
-/** what Java says of its options, for which no recipe asked */
+/**
+ * matches the notice that Java prints about its options, which is not part of any recipe's output
+ */
 const JAVA_SAID = /^Picked up JAVA_TOOL_OPTIONS: .*\n/gm;
 
-/** A folder to run recipes in, with `npx keyspan` and its modules as a newcomer has them. */
+/** A folder to run recipes in, with `npx keyspan` and its modules set up as for a new user. */
 export class RecipeFolder implements Disposable {
   readonly path = mkdtempSync(join(tmpdir(), 'keyspan-recipe-'));
   readonly #home: string;
   #variables: string | undefined;
 
-  /** @param module that applications load: Keyspan's own, or p11-kit's client */
+  /** @param module the module that applications load: Keyspan's own, or p11-kit's client */
   constructor(home: string, module: 'own' | 'stock' = 'own') {
     this.#home = home;
     const program = packageFile('dist/cli/keyspan.cjs');
@@ -78,20 +83,26 @@ export class RecipeFolder implements Disposable {
     return { ...this.environment, ...(isOfJava && { JAVA_TOOL_OPTIONS: javaOptions() }) };
   }
 
-  /** A script after the page's first line, whose program is asked once: it answers the same. */
+  /**
+   * Prefixes a script with the variables that the page's first line sets. They are fetched only
+   * once, because they never change.
+   */
   #afterFirstLine(script: string): string {
     const options = { cwd: this.path, env: this.environment, encoding: 'utf8' } as const;
     this.#variables ??= execFileSync('npx', ['keyspan', 'pkcs11', 'env'], options);
     return `set -euo pipefail\n${this.#variables}\n${script}\n`;
   }
 
-  /** Starts a script that goes on while the test does something else. */
+  /** Starts a script in the background. */
   start(script: string): RunningCommand {
     const options = { cwd: this.path, env: this.#environmentOf(script) };
     return new RunningCommand(spawn('bash', ['-c', this.#afterFirstLine(script)], options));
   }
 
-  /** What a script prints, both ways. @throws with what it printed */
+  /**
+   * Runs a script and returns its stdout and stderr.
+   * @throws Error with that output, if the script fails
+   */
   run(script: string): string {
     const whole = this.#afterFirstLine(`exec 2>&1\n${script}`);
     try {
@@ -99,7 +110,7 @@ export class RecipeFolder implements Disposable {
         cwd: this.path,
         env: this.#environmentOf(script),
         encoding: 'utf8',
-        // more than the slowest needs on a busy machine
+        // more than the slowest recipe needs on a busy machine
         timeout: 150_000,
         stdio: ['ignore', 'pipe', 'pipe'],
       });
@@ -111,9 +122,10 @@ export class RecipeFolder implements Disposable {
   }
 
   /**
-   * As `run`, with a home of its own. Since p11-kit does not read that of root, root's script has
-   * it in the place of the whole machine: in a view that no other process has, where root may make
-   * one (in a container it may not), else in the place itself, for as long as the script runs.
+   * Like `run`, but with a separate home directory. p11-kit ignores root's home, so for root the
+   * modules are put into the machine-wide folder instead: in a private mount namespace if root may
+   * create one (in a container it may not), otherwise in the real folder for as long as the script
+   * runs.
    */
   runAtHome(script: string): string {
     this.write('at-home.sh', `set -euo pipefail\n${script}\n`);

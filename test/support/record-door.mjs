@@ -1,6 +1,6 @@
 /**
- * A daemon with one more socket, by which a test has records changed and keys made and destroyed.
- * No door changes the records of KMS's keys, or destroys one at once.
+ * A daemon with an extra socket through which tests change key records, and create and destroy
+ * keys. No regular endpoint changes the records of KMS's keys, or destroys such a key immediately.
  */
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -44,7 +44,7 @@ function serve(cluster, { home, store, secrets }) {
         cluster.logout(session);
       }
     },
-    /** which HSMs let this user work with the key; null: it gives no answer */
+    /** for each HSM, whether it lets this user use the key; null if it does not respond */
     async allows({ user, key }) {
       const session = await sessionOf(user);
       const fields = { keyId: key, aad: Buffer.alloc(0), data: Buffer.from('x') };
@@ -76,7 +76,7 @@ function serve(cluster, { home, store, secrets }) {
   };
   const server = createServer((request, response) => void answer(request, response));
   const path = join(home.runtime, 'record-door.sock');
-  // a daemon that was killed leaves its socket
+  // a daemon that was killed leaves its socket behind
   rmSync(path, { force: true });
   server.listen(path);
   server.unref();

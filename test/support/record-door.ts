@@ -10,9 +10,12 @@ import type { HsmKeyId } from '../../src/core/ids.js';
 import type { RecordChange } from '../../src/protocol/hsm/key-frames.js';
 import type { DaemonFixture, FixtureOptions } from './daemon-fixture.js';
 
-/** One file, as users' daemons are: its hundreds of modules would double the cost of a start. */
+/**
+ * Bundles the daemon into one file, as users get it. Loading its hundreds of modules separately
+ * would double the startup time.
+ */
 function bundle(): string {
-  // two folders below the root, as `packageFile` needs it
+  // two folders below the root, as `packageFile` requires
   const path = packageFile('node_modules/.cache/keyspan-daemon-program.cjs');
   const file = `${path}.${process.pid}`;
   const options = JSON.stringify({
@@ -21,20 +24,21 @@ function bundle(): string {
     external: ['bufferutil', 'utf-8-validate', '@peculiar/x509', 'yaml', 'prom-client'],
     output: { file, format: 'cjs', codeSplitting: false, banner: PROLOGUE, comments: false },
   });
-  // in another process: rolldown keeps 170 MB, which each later fork of this one would copy
+  // bundle in another process: rolldown retains 170 MB, which every later fork of this process
+  // would copy
   const program = `import('rolldown').then(({ build }) => build(${options}))`;
   execFileSync(process.execPath, ['--eval', program], { cwd: packageFile('.') });
   renameSync(file, path);
   return path;
 }
 
-/** How a daemon is started that has the door of `record-door.mjs`. */
+/** Options that start a daemon with the extra socket of `record-door.mjs`. */
 export const WITH_RECORD_DOOR: FixtureOptions = { faults: true, program: bundle() };
 
-/** The user whom keys are shared with, in these tests. */
+/** The user with whom these tests share keys. */
 export const SHAREE = USERS.cryptoUser;
 
-/** Has a real daemon change records, as its own code would for a client. */
+/** Makes a real daemon change key records, as its own code would for a client. */
 export class RecordDoor {
   readonly #daemon: DaemonFixture;
 
@@ -42,12 +46,12 @@ export class RecordDoor {
     this.#daemon = daemon;
   }
 
-  /** A new live key of KMS's user. */
+  /** Creates a live key that belongs to KMS's user. */
   async create(): Promise<HsmKeyId> {
     return ((await this.#ask('create', {})) as { key: HsmKeyId }).key;
   }
 
-  /** The owner's word: whether the HSMs still work with the key for whom it was made. */
+  /** For each HSM, whether the key's owner can still use it. */
   async works(key: HsmKeyId): Promise<readonly (boolean | null)[]> {
     return await this.allows(key, USERS.kms);
   }
@@ -56,17 +60,20 @@ export class RecordDoor {
     await this.#ask('destroy', { key });
   }
 
-  /** @param entry the HSM that is to decide it */
+  /** @param entry the HSM that decides on the change */
   async change(key: HsmKeyId, change: RecordChange, entry?: string): Promise<void> {
     await this.#ask('change', { user: USERS.kms, key, change, entry });
   }
 
-  /** For each HSM, whether it lets that user work with the key; null if it does not serve. */
+  /** For each HSM, whether it lets that user use the key; null if the HSM is not serving. */
   async allows(key: HsmKeyId, user: string = SHAREE): Promise<readonly (boolean | null)[]> {
     return (await this.#ask('allows', { user, key })) as (boolean | null)[];
   }
 
-  /** @throws KeyspanError of the daemon's code, or KeyspanConnection when it ended meanwhile */
+  /**
+   * @throws KeyspanError with the daemon's error code, or KeyspanConnection if the daemon exited
+   * meanwhile
+   */
   async #ask(action: string, params: object): Promise<unknown> {
     const socketPath = join(this.#daemon.home.runtime, 'record-door.sock');
     const response = await new Promise<IncomingMessage>((resolve, reject) => {

@@ -1,10 +1,10 @@
 import { isKeyReference } from '../../src/protocol/hsm/objects.js';
 
-/** What stands before the reference in the private number of a key file. */
+/** The marker that precedes the key reference in the private number of a key file. */
 const MAGIC = Buffer.from('KSREF1\0', 'latin1');
 const REFERENCE_BYTES = 8;
 
-/** The reference in such a file; undefined: it is none. */
+/** The key reference in a key file, or undefined if it is not a reference file. */
 export function referenceIn(text: string): string | undefined {
   const body = /-----BEGIN [A-Z ]+-----([\s\S]*?)-----END /.exec(text)?.[1];
   const der = Buffer.from(body ?? '', 'base64');

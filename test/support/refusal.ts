@@ -5,7 +5,7 @@ import type { ErrorCode } from '../../src/core/errors.js';
 export const refused = (code: ErrorCode, message?: string): unknown =>
   expect.objectContaining({ code, ...(message !== undefined && { message }) });
 
-/** The code with which work is refused, or `done`. */
+/** The error code that `work` is refused with, or `done` if it succeeds. */
 export const refusedWith = async (work: Promise<unknown>): Promise<string> =>
   await work.then(
     () => 'done',

@@ -1,3 +1,3 @@
-/** Whether npm failed because no registry can be reached from here, by what it said. */
+/** Whether npm's error output shows that the registry is unreachable. */
 export const isUnreachable = (stderr: string): boolean =>
   /E(NOTFOUND|CONNREFUSED|AI_AGAIN|NOTCACHED|TIMEDOUT)/.test(stderr);

@@ -18,9 +18,9 @@ const PKCS8 = { format: 'pem', type: 'pkcs8' } as const;
 const known = new Map<string, RsaPair>();
 
 /**
- * An RSA key pair for a test that wants one and not a new one. Its primes take a quarter of a
- * second to be found, so this checkout keeps it for all its tests.
- * @param which another number is another pair
+ * An RSA key pair for tests that do not need a fresh one. Generating a pair takes a quarter of a
+ * second, so pairs are cached for all tests of this checkout.
+ * @param which different numbers give different pairs
  */
 export function rsaPair(modulusLength = 2_048, which = 0): RsaPair {
   const name = `${modulusLength}-${which}.pem`;
@@ -40,7 +40,7 @@ function readOrMake(path: string, modulusLength: number): string | Buffer {
   } catch {
     const pem = generateKeyPairSync('rsa', { modulusLength }).privateKey.export(PKCS8);
     mkdirSync(FOLDER, { recursive: true });
-    // whole for others who look for it meanwhile
+    // write atomically, because other processes may be reading the file
     writeFileSync(`${path}.${process.pid}`, pem, { mode: 0o600 });
     renameSync(`${path}.${process.pid}`, path);
     return pem;

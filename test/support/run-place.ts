@@ -12,9 +12,12 @@ export interface RunOutcome {
   readonly stderr: string;
 }
 
-/** A temporary directory for programs with clusters of their own, which shows what they leave. */
+/**
+ * A temporary directory for programs that start their own clusters. It reports what they leave
+ * behind.
+ */
 export class RunPlace implements Disposable {
-  // short, because sockets are put in here too
+  // a short path, because it also holds sockets
   readonly path = mkdtempSync(join(tmpdir(), 'r-'));
 
   get environment(): NodeJS.ProcessEnv {
@@ -33,7 +36,7 @@ export class RunPlace implements Disposable {
     return await this.start(words, env).ended;
   }
 
-  /** Files, and processes with this directory in their environment. */
+  /** Lists leftover files, and processes that have this directory in their environment. */
   left(): string[] {
     return [...readdirSync(this.path), ...this.#processes().map((pid) => `process ${pid}`)];
   }
@@ -62,7 +65,7 @@ export class RunPlace implements Disposable {
   }
 }
 
-/** A command that runs, with what it has printed. */
+/** A running command and its output so far. */
 export class RunningCommand {
   readonly child: ChildProcess;
   readonly ended: Promise<RunOutcome>;
@@ -81,7 +84,7 @@ export class RunningCommand {
     });
   }
 
-  /** Waits until it has printed a text. */
+  /** Waits until the command has printed the given string. */
   async says(text: string): Promise<void> {
     const said = async (): Promise<true | undefined> =>
       this.stdout.includes(text) ? true : undefined;
@@ -92,7 +95,7 @@ export class RunningCommand {
     this.child.kill(signal);
   }
 
-  /** As a runner does that ends a job. */
+  /** Kills the process group, as a CI runner does when it ends a job. */
   killGroup(): void {
     const { pid } = this.child;
     if (pid !== undefined) process.kill(-pid, 'SIGKILL');

@@ -2,7 +2,7 @@ import { SignatureV4 } from '@smithy/signature-v4';
 import { createHash, createHmac, type Hash, type Hmac } from 'node:crypto';
 import { readHeaders, type WireRequest } from '../../src/protocol/aws/canonical-request.js';
 
-/** The hash that the SDK's signer is given: node's own. */
+/** Adapts Node's SHA-256 for the SDK's signer. */
 class Sha256 {
   readonly #hash: Hash | Hmac;
 
@@ -31,9 +31,9 @@ const bytes = (secret: string | ArrayBuffer | ArrayBufferView): Uint8Array | str
 
 export interface ToSign {
   readonly method: string;
-  /** as it is to be sent, percent-encoded */
+  /** percent-encoded, as it will be sent */
   readonly path: string;
-  /** decoded */
+  /** not percent-encoded */
   readonly query?: Readonly<Record<string, string | string[]>>;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array;
@@ -60,7 +60,7 @@ function signerOf(options: SigningOptions): SignatureV4 {
   });
 }
 
-/** A request whose signature AWS's own signer put into its query. */
+/** Presigns a request with AWS's own signer, which puts the signature into the query. */
 export async function presigned(
   request: ToSign,
   options: SigningOptions & { readonly expiresIn?: number } = {},
@@ -75,7 +75,10 @@ export async function presigned(
   return onTheWire({ ...request, query: all }, signed.headers);
 }
 
-/** The headers of a request that AWS's own signer signed; the defaults are the root's key. */
+/**
+ * Signs a request with AWS's own signer and returns its headers. Uses the root's access key by
+ * default.
+ */
 export async function signedHeaders(
   request: ToSign,
   options: SigningOptions = {},
@@ -90,18 +93,18 @@ export async function signedHeaders(
   return signed.headers;
 }
 
-/** A request as a client sends it: names and values of headers in turn. */
+/** A request as a client sends it, with header names and values alternating in one list. */
 export interface SentRequest extends Omit<WireRequest, 'headers'> {
   readonly headers: readonly string[];
 }
 
-/** The same as a door reads it. */
+/** Converts a sent request to what an endpoint reads. */
 export const received = (request: SentRequest): WireRequest => ({
   ...request,
   headers: readHeaders(request.headers),
 });
 
-/** The same request on the wire: the query encoded, the headers in a list. */
+/** Converts a request to its wire format, with the query encoded and the headers in a list. */
 export function onTheWire(request: ToSign, headers: Readonly<Record<string, string>>): SentRequest {
   const pairs = Object.entries(request.query ?? {}).flatMap(([name, value]) =>
     [value].flat().map((one) => `${encodeURIComponent(name)}=${encodeURIComponent(one)}`),

@@ -13,21 +13,21 @@ import type { Vault } from '../../src/core/vault.js';
 import { SoftwareVault } from './software-vault.js';
 
 /**
- * A stand-in for the clusters and proxies behind key stores, which keeps the keys in memory. Only
- * for tests of what KMS decides. Connecting changes the secret `first` to `second`, and so on.
+ * A stand-in for the clusters and proxies behind key stores, which keeps the keys in memory. Use it
+ * only to test KMS's own logic. Connecting changes the secret `first` to `second`, and so on.
  */
 export class SoftwareKeyStores implements KeyStoreConnector {
   /** the keys of each store, which outlast its connections */
   readonly vaults = new Map<string, SoftwareVault>();
   readonly checks: KeyStoreCheck[] = [];
-  /** the secrets with which stores were connected, the known ones joined by commas */
+  /** for each connection attempt, the store's known secrets, joined by commas */
   readonly secrets: string[] = [];
   readonly connected = new Set<Vault>();
-  /** what the next check finds */
+  /** the error that the next check throws */
   fault: KeyspanError | undefined;
-  /** how the next connections end */
+  /** the error code with which the next connection attempts fail */
   failure: ConnectionErrorCode | undefined;
-  /** called before a connection ends */
+  /** called before a connection attempt completes */
   whileConnecting: () => Promise<void> = async () => undefined;
 
   async check(store: KeyStoreCheck): Promise<void> {

@@ -37,26 +37,26 @@ interface SoftwareKey {
 }
 
 /**
- * A stand-in for the foreign peer behind KMS: a vault whose keys are in memory. It keeps count of
- * what it was asked and fails on demand. Only for tests of what KMS decides; real vaults have
+ * A stand-in for the HSMs behind KMS: a vault that keeps its keys in memory. It records the
+ * operations requested and fails on demand. Use it only to test KMS's own logic; real vaults have
  * their own tests.
  */
 export class SoftwareVault implements Vault, ImportingVault, CopyingVault, UnwrappingVault {
   readonly id: string;
   readonly keys = new Map<HsmKeyId, SoftwareKey>();
-  /** the operations asked for, in order */
+  /** the requested operations, in order */
   readonly asked: string[] = [];
   #failure: ErrorCode | undefined;
-  /** joined to the part of the next key: a test makes it fail */
+  /** added to the next key's commit, so that a test can make the commit fail */
   extraPart: CommitPart = { compares: [], writes: [] };
-  /** called within createKey and importKey, before they answer */
+  /** called within createKey and importKey, before they return */
   whileCreating: () => Promise<void> = async () => undefined;
 
   constructor(id = 'cluster-software234') {
     this.id = id;
   }
 
-  /** Every operation from now on fails with `code`; `undefined` ends that. */
+  /** Makes every later operation fail with `code`. Pass `undefined` to stop. */
   failWith(code: ErrorCode | undefined): void {
     this.#failure = code;
   }
@@ -65,7 +65,7 @@ export class SoftwareVault implements Vault, ImportingVault, CopyingVault, Unwra
     return Array.from(this.keys.values(), (key) => key.state);
   }
 
-  /** Only symmetric encryption keys, and wrapping keys. */
+  /** Supports only symmetric encryption keys and wrapping keys. */
   async createKey({ spec, purpose }: VaultKeyKind, call: Call): Promise<PreparedKey> {
     if (purpose === 'unwrap') {
       const { privateKey, publicKey } = wrappingPair();
@@ -75,7 +75,7 @@ export class SoftwareVault implements Vault, ImportingVault, CopyingVault, Unwra
     return this.#prepare('createKey', () => randomBytes(32), call);
   }
 
-  /** Only secrets under RSAES-OAEP. */
+  /** Supports only secrets wrapped with RSAES-OAEP. */
   async unwrapKey({ spec }: VaultKeyKind, wrapped: WrappedKey, call: Call): Promise<UnwrappedKey> {
     const material = unwrap(this.#secret(wrapped.wrappingKey), wrapped);
     if (material.length !== SECRET_BYTES[spec]) throw new KeyspanError('VaultDataInvalid');
@@ -163,7 +163,7 @@ const SECRET_BYTES: Partial<Record<VaultKeySpec, number>> = { AES_256: 32, HMAC_
 
 let pairs = 0;
 
-/** An RSA_2048 pair in DER, another one each time until they begin again. */
+/** An RSA_2048 pair in DER. Successive calls cycle through four pairs. */
 function wrappingPair(): { readonly privateKey: Buffer; readonly publicKey: Buffer } {
   pairs += 1;
   const { publicKey, privateKey } = rsaPair(2_048, pairs % 4);
@@ -200,7 +200,7 @@ function open(secret: Uint8Array, { iv, ciphertext, tag, aad }: DecryptInput): U
   }
 }
 
-/** Vaults by id; the first is KMS's own, which a test may change. */
+/** Vaults by id. The first is KMS's default vault, which a test may change. */
 export class SoftwareVaults implements VaultDirectory {
   readonly #vaults: SoftwareVault[];
   /** regions whose new keys do not go to the first vault */

@@ -14,7 +14,7 @@ import type { HsmOperation } from '../../src/protocol/hsm/frames.js';
 import { eventually } from './daemon-fixture.js';
 import type { FaultScene } from './fault-scene.js';
 
-/** Asks the daemon as its operator, with patience for joins on a slow machine. */
+/** Calls an admin action, with a timeout that allows for joins on a slow machine. */
 export const operate = <A extends AdminAction>(
   { daemon }: FaultScene,
   action: A,
@@ -23,11 +23,14 @@ export const operate = <A extends AdminAction>(
 
 const DAY_MS = 86_400_000;
 
-/** Moves the daemon's civil time. */
+/** Advances the daemon's simulated clock. */
 export const advance = (scene: FaultScene, days: number): Promise<unknown> =>
   operate(scene, 'ClockAdvance', { byMs: days * DAY_MS });
 
-/** Lets the next such operation of an HSM, or of the next HSM process, end it. */
+/**
+ * Injects a fault, by default a crash, into the next such operation of an HSM or of the next HSM
+ * process.
+ */
 export async function armHsm(
   scene: FaultScene,
   fault: {
@@ -41,7 +44,7 @@ export async function armHsm(
   await operate(scene, 'FaultAdd', { hsm, rule: { operation, when, nth: 1, times: 1, action } });
 }
 
-/** Kills the daemon at a step of some work of its own, and starts it again. */
+/** Kills the daemon at the given step of its work, and starts it again. */
 export async function killDaemonAt(
   scene: FaultScene,
   step: StepName,
@@ -50,7 +53,7 @@ export async function killDaemonAt(
   const { pid } = scene.daemon;
   const rule = { operation: step, when: 'after', nth: 1, times: 1, action: { do: 'crash' } };
   await operate(scene, 'FaultAdd', { hsm: 'daemon', rule });
-  // whoever waits for an answer learns that there is none, or got an earlier one
+  // the request either fails because the daemon died, or was answered before that
   await work().catch(() => undefined);
   await eventually(async () => (isGone(pid) ? true : undefined), `the daemon ends at ${step}`);
   await scene.daemon.kill();
@@ -58,8 +61,8 @@ export async function killDaemonAt(
 }
 
 /**
- * Repeats some work until the fault has struck: the least busy HSM gets longer work, which may be
- * another one than the armed one.
+ * Repeats `work` until the fault has fired. Long operations go to the least busy HSM, which may not
+ * be the one with the fault.
  */
 export async function untilStruck(scene: FaultScene, work: () => Promise<unknown>): Promise<void> {
   await eventually(async () => {
@@ -68,7 +71,7 @@ export async function untilStruck(scene: FaultScene, work: () => Promise<unknown
   }, 'the fault strikes');
 }
 
-/** Another process serves in the place of the one that was killed. */
+/** Waits until a new process has replaced the HSM's killed one. */
 export async function isBack(scene: FaultScene, { id, pid }: HsmStatus): Promise<void> {
   await eventually(async () => {
     const now = (await scene.daemon.hsms()).find((hsm) => hsm.id === id);
@@ -76,7 +79,7 @@ export async function isBack(scene: FaultScene, { id, pid }: HsmStatus): Promise
   }, `${id} is killed and serves again`);
 }
 
-/** No fault waits any more: each has struck. */
+/** Checks that every injected fault has fired. */
 export async function haveStruck(scene: FaultScene): Promise<void> {
   expect((await operate(scene, 'FaultList')).faults).toEqual([]);
 }
@@ -90,7 +93,7 @@ function isGone(pid: number): boolean {
   }
 }
 
-/** Every HSM serves and has what it is to have, without anybody's repair. */
+/** Waits until every HSM is serving and has all its keys, without a manual repair. */
 export async function isSettled(scene: FaultScene): Promise<ClusterCheck> {
   await scene.daemon.allActive();
   return await eventually(async () => {
@@ -101,8 +104,8 @@ export async function isSettled(scene: FaultScene): Promise<ClusterCheck> {
 }
 
 /**
- * As `isSettled`; the HSMs hold the live keys and no other, and open what they have to. No
- * directory and no process is left of what was.
+ * Like `waitUntilSettled`, but also checks that the HSMs hold exactly the live keys and can decrypt
+ * with them, and that no stale directory or process is left.
  */
 export async function isWhole(scene: FaultScene): Promise<void> {
   const { live } = await isSettled(scene);

@@ -20,7 +20,7 @@ export interface StillClusters {
   readonly backups: Backups;
 }
 
-/** Clusters without HSMs, of callers, in a store of their own. */
+/** Creates callers' clusters without any HSMs, in a separate store. */
 export async function stillClusters(records: readonly ClusterRecord[]): Promise<StillClusters> {
   const store = new MemoryStore();
   const sealer = new Sealer(new InstallationKey(randomBytes(32)));

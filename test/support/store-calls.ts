@@ -28,7 +28,10 @@ export async function expectCode(promise: Promise<unknown>, code: ErrorCode): Pr
   expect(outcome).toBe(code);
 }
 
-/** What a watch tells up to `revision`, without mere progress; then it is disposed. */
+/**
+ * Reads a watch's batches up to `revision`, skipping those without events, and then disposes of the
+ * watch.
+ */
 export async function readThrough(watch: Watch, revision: number): Promise<WatchBatch[]> {
   const batches: WatchBatch[] = [];
   for await (const batch of watch) {

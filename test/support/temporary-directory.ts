@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 
-/** An empty directory that is removed when the present test is over. */
+/** Creates an empty directory that is removed when the current test ends. */
 export function temporaryDirectory(): string {
   const path = mkdtempSync(join(tmpdir(), 'keyspan-test-'));
   onTestFinished(() => rmSync(path, { recursive: true, force: true }));

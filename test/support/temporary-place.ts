@@ -4,7 +4,10 @@ import { join } from 'node:path';
 /** A run needs about 0.1 GiB at its peak; a container has 64 MiB in /dev/shm. */
 const FREE_MIN_BYTES = 512 << 20;
 
-/** Tests of how files are written, replaced and damaged: only a disk uses an inode again. */
+/**
+ * Tests of how files are written, replaced and damaged. They need a real disk, because only a disk
+ * reuses inodes.
+ */
 export const OF_FILES = [
   'test/audit/',
   'test/cli/audit',
@@ -19,7 +22,7 @@ export const OF_FILES = [
   'test/token/softhsm.test.ts',
 ];
 
-/** Whether tests can keep their files in a folder, and run those that are programs. */
+/** Whether a folder can hold the tests' files and allows executing them. */
 export function isUsable(folder: string): boolean {
   const probe = join(folder, `keyspan-probe-${process.pid}`);
   try {

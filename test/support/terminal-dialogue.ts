@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { packageFile } from '../../src/core/package-file.js';
 
-/** Plays a person at a terminal: waits for each text to appear, then types what belongs to it. */
+/** Acts as a person at a terminal: waits for each prompt to appear, then types its reply. */
 const PLAYER = `
 import json, os, pty, select, sys
 steps, args = json.loads(sys.argv[1]), sys.argv[2:]
@@ -34,14 +34,14 @@ print(json.dumps({'code': code, 'screen': seen.decode()}))
 
 export interface Dialogue {
   readonly code: number;
-  /** all that the terminal showed, with what it echoed */
+  /** everything that the terminal showed, including echoed input */
   readonly screen: string;
 }
 
 /**
- * Runs one of the compiled programs at a terminal of its own.
- * @param steps what must have appeared since the step before, and what is typed then
- * @throws Error when a text does not appear
+ * Runs one of the compiled programs in its own terminal.
+ * @param steps pairs of the text to wait for since the previous step, and the text to type then
+ * @throws Error if an expected text does not appear
  */
 export async function atTerminal(
   entry: string,

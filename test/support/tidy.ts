@@ -7,13 +7,13 @@ export interface SourceFile {
   readonly text: string;
 }
 
-/** What a folder or a room of src may know: folders and rooms of ours, and packages. */
+/** What a folder or subfolder of src may import: our folders and subfolders, and packages. */
 export interface Wall {
   readonly ours: readonly string[];
   readonly packages: readonly string[];
 }
 
-/** Every file below `folders`, read. */
+/** Reads every file below `folders`. */
 export function readFiles(root: string, folders: readonly string[]): SourceFile[] {
   return folders.flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
@@ -26,24 +26,28 @@ export function readFiles(root: string, folders: readonly string[]): SourceFile[
   );
 }
 
-/** The text without comments; strings that look like comments are rare enough to lose. */
+/**
+ * The text without comments. Strings that look like comments are removed too, but they are rare.
+ */
 export const withoutComments = (text: string): string =>
   text.replaceAll(/\/\*[\s\S]*?\*\//g, '').replaceAll(/(^|\s)\/\/.*$/gm, '$1');
 
-/** TypeScript 7 has no parser API that could tell. */
+/** Regular expressions that find imports, because TypeScript 7 has no parser API. */
 const IMPORTS = [
   /^\s*(?:import|export)\s[^;'"]*?\bfrom\s+['"]([^'"]+)['"]/gm,
   /^\s*import\s+['"]([^'"]+)['"]/gm,
   /\bimport\(\s*['"]([^'"]+)['"]\s*\)/g,
 ];
 
-/** What a file imports, in any way, also types and lazily. */
+/** Lists everything that a file imports, including type-only and dynamic imports. */
 export function importsOf(text: string): string[] {
   const code = withoutComments(text);
   return IMPORTS.flatMap((form) => [...code.matchAll(form)].map((match) => match[1] ?? ''));
 }
 
-/** The path of a file of ours that `specifier` means in `from`; undefined for packages. */
+/**
+ * Resolves `specifier`, as imported by `from`, to a project path. Returns undefined for packages.
+ */
 export function resolveImport(from: string, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined;
   return normalize(join(dirname(from), specifier)).replace(/\.js$/, '.ts');
@@ -51,17 +55,23 @@ export function resolveImport(from: string, specifier: string): string | undefin
 
 const folderOf = (path: string): string => path.split('/')[1] ?? '';
 
-/** `hsm/state` of `src/hsm/state/machine.ts`; of a file beside the rooms its folder. */
+/**
+ * Returns `hsm/state` for `src/hsm/state/machine.ts`, or the top-level folder for a file that is
+ * not in a subfolder.
+ */
 const roomOf = (path: string): string => path.split('/').slice(1, -1).join('/');
 
-/** `@scope/name/part` and `name/part` are parts of `@scope/name` and `name`. */
+/** Reduces `@scope/name/part` to `@scope/name`, and `name/part` to `name`. */
 const packageOf = (specifier: string): string =>
   specifier
     .split('/')
     .slice(0, specifier.startsWith('@') ? 2 : 1)
     .join('/');
 
-/** Imports that go through a wall. A room with a wall of its own is apart from its folder. */
+/**
+ * Finds imports that break an import rule. A subfolder with its own rule is treated separately from
+ * its folder.
+ */
 export function wallViolations(
   files: readonly SourceFile[],
   walls: Readonly<Record<string, Wall>>,
@@ -84,7 +94,7 @@ export function wallViolations(
   });
 }
 
-/** Circles of imports, each once, as the paths on it. */
+/** Finds import cycles. Each is reported once, as the paths along it. */
 export const cycles = (files: readonly SourceFile[]): string[] => circlesOf(graph(files));
 
 function circlesOf(edges: ReadonlyMap<string, readonly string[]>): string[] {
@@ -104,7 +114,9 @@ function circlesOf(edges: ReadonlyMap<string, readonly string[]>): string[] {
   return found;
 }
 
-/** Rooms of a folder that import each other in a circle; files beside the rooms are in none. */
+/**
+ * Finds import cycles between the subfolders of a folder. Files outside the subfolders are ignored.
+ */
 export function roomCircles(files: readonly SourceFile[]): string[] {
   const isRoom = (room: string): boolean => room.includes('/');
   const rooms = new Map<string, Set<string>>();
@@ -117,7 +129,9 @@ export function roomCircles(files: readonly SourceFile[]): string[] {
   return circlesOf(new Map([...rooms].map(([room, others]) => [room, [...others]])));
 }
 
-/** Folders with more files than one reads as a list; the files of their rooms count there. */
+/**
+ * Finds folders with more than `max` files. Files in a subfolder count only toward that subfolder.
+ */
 export function crowded(files: readonly SourceFile[], max: number): string[] {
   const counts = new Map<string, number>();
   for (const { path } of files) counts.set(roomOf(path), (counts.get(roomOf(path)) ?? 0) + 1);
@@ -150,7 +164,9 @@ export function sizeViolations(
   });
 }
 
-/** Lines of Markdown that are too wide. Tables and examples cannot wrap: they may be wider. */
+/**
+ * Finds Markdown lines that are too wide. Tables and examples cannot wrap, so they may be wider.
+ */
 export function wideLines(
   pages: readonly SourceFile[],
   columnsMax: { readonly prose: number; readonly other: number },
@@ -172,17 +188,17 @@ const anchorOf = (heading: string): string =>
     .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
     .replaceAll(' ', '-');
 
-/** The anchors of a page, as GitHub makes them of headings. */
+/** The anchors that GitHub generates from a page's headings. */
 export const anchorsIn = (page: string): string[] =>
   [...page.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => anchorOf(heading));
 
-/** A file or folder by its path from the root, with a heading of it. */
+/** A path from the root to a file or folder, optionally with a heading. */
 interface Reference {
   readonly path: string;
   readonly anchor?: string | undefined;
 }
 
-/** Links of a page, and paths that stand in it as code. */
+/** The links of a page, and the paths that it mentions in code spans. */
 function referencesOfPage({ path, text }: SourceFile): Reference[] {
   const links = text.matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g);
   const names = text.matchAll(/`((?:docs|native-config|scripts|softhsm|src|test)\/[\w./-]+)`/g);
@@ -205,7 +221,7 @@ function referencesOfCode({ text }: SourceFile): Reference[] {
   }));
 }
 
-/** References of `files` to files, folders and headings that `all` does not have. */
+/** Finds references in `files` to files, folders and headings that do not exist in `all`. */
 export function lostReferences(files: readonly SourceFile[], all: readonly SourceFile[]): string[] {
   const texts = new Map(all.map(({ path, text }) => [path, text]));
   const isThere = ({ path, anchor }: Reference): boolean => {
@@ -226,7 +242,9 @@ export function lostReferences(files: readonly SourceFile[], all: readonly Sourc
 const KEBAB = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.test)?\.(?:ts|mjs|sh|json)$/;
 const BANNED_NAMES = /^(?:utils?|helpers?|common|misc|types|index|managers?)\./;
 
-/** Names that say nothing or are written otherwise, and folders that are too deep. */
+/**
+ * Finds file names that are meaningless or not kebab-case, and folders that are nested too deeply.
+ */
 export function nameViolations(paths: readonly string[]): string[] {
   return paths.flatMap((path) => {
     const name = path.split('/').at(-1) ?? '';
@@ -236,7 +254,10 @@ export function nameViolations(paths: readonly string[]): string[] {
   });
 }
 
-/** Lines of code (not of comments, for `pattern.code`) that hold what is banned. */
+/**
+ * Finds lines that match a banned pattern. Comments are searched only if `pattern.inComments` is
+ * set.
+ */
 export function wordViolations(
   files: readonly SourceFile[],
   pattern: { readonly banned: RegExp; readonly inComments: boolean },
@@ -248,7 +269,10 @@ export function wordViolations(
   });
 }
 
-/** Files that only gather other files' names, or pass on all of them; `faces` may. */
+/**
+ * Finds files that only re-export, or that re-export everything from another file. The entry points
+ * in `faces` are exempt.
+ */
 export function barrels(files: readonly SourceFile[], faces: readonly string[]): string[] {
   const passing = /^\s*export\s[^;'"]*?\bfrom\s+['"]\.[^'"]*['"];?/gm;
   const all = /^\s*export\s+(?:type\s+)?\*/m;
@@ -264,8 +288,8 @@ export function barrels(files: readonly SourceFile[], faces: readonly string[]):
 const EXPORTED = /^export (?:async |abstract )?(?:class|interface|type|function\*?|const) (\w+)/gm;
 
 /**
- * Exports that neither their own file nor one of `files` that imports it uses. Scripts import the
- * compiled files. `faces` export to users.
+ * Finds exports that are used neither in their own file nor by an importer in `files`. Scripts
+ * import the compiled files. The entry points in `faces` export to users, and are exempt.
  */
 export function unusedExports(files: readonly SourceFile[], faces: readonly string[]): string[] {
   const used = new Map<string, Set<string>[]>();
@@ -290,14 +314,14 @@ export function unusedExports(files: readonly SourceFile[], faces: readonly stri
     );
 }
 
-/** Code that runs: a file without any holds only shapes, and there is nothing to test. */
+/** Matches executable code. A file without any has only types, so there is nothing to test. */
 const RUNS = /^(?:export\s+)?(?:async\s+)?(?:const|let|function|class|if|await|for|process)\b/m;
 
 /**
- * Source files that no test of their own folder loads, be it through the tests' own support and
- * other files of that folder. Files that hold only shapes need none.
- * `programs` are files that tests start as processes, or folders (ending in a slash) that a suite
- * of another folder drives, each with the test that does.
+ * Finds source files that no test of their own folder loads, even indirectly through test support
+ * or other files of that folder. Files with only types need no test. `programs` maps files that
+ * tests start as processes, and folders (ending in a slash) that another folder's suite exercises,
+ * to the test that does so.
  */
 export function untested(
   sources: readonly SourceFile[],
@@ -335,7 +359,7 @@ export function untested(
   ];
 }
 
-/** What a test imports, itself or through other test files. */
+/** What a test imports, directly or through other test files. */
 function loadedBy(path: string, edges: ReadonlyMap<string, readonly string[]>): Set<string> {
   const seen = new Set<string>();
   const follow = (at: string): void => {
@@ -349,7 +373,10 @@ function loadedBy(path: string, edges: ReadonlyMap<string, readonly string[]>): 
   return seen;
 }
 
-/** Codes that the page does not explain as the table does, and rows of codes that are gone. */
+/**
+ * Finds error codes that the page omits or describes differently from the table, and rows for codes
+ * that no longer exist.
+ */
 export function undocumented(codes: Readonly<Record<string, string>>, page: string): string[] {
   const rows = [...page.matchAll(/^\| `(\w+)` \| (.+) \|$/gm)];
   const written = new Map(rows.map(([, code = '', sentence = '']) => [code, sentence]));

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { runOpenssl } from './openssl.js';
 
 export interface TlsFiles {
-  /** PEM: the CA of the server's certificate */
+  /** the CA of the server's certificate, in PEM */
   readonly ca: string;
   readonly server: { readonly certificate: string; readonly privateKey: string };
   readonly client: { readonly certificate: string; readonly privateKey: string };
 }
 
 /**
- * Certificates as an operator makes them with openssl: a self-signed CA, a cluster certificate
+ * Creates certificates with openssl, as an operator would: a self-signed CA, a cluster certificate
  * without any v3 extension, and a client certificate.
  */
 export function makeTlsFiles(serverName = 'HSM:0123456789ABCDEF:PARTN:1, for FIPS mode'): TlsFiles {

@@ -8,7 +8,7 @@ import {
 } from '../../src/token/softhsm.js';
 import { Token } from '../../src/token/token.js';
 
-/** A real SoftHSM token in a directory of its own. One is open in a process at a time. */
+/** A real SoftHSM token in its own directory. A process can have only one open at a time. */
 export class TokenFixture implements Disposable {
   readonly directory: string;
   readonly profile = loadModuleProfile();
@@ -31,7 +31,10 @@ export class TokenFixture implements Disposable {
     return fixture;
   }
 
-  /** Ends the module, sweeps and opens the token again, as a restart of the process does. */
+  /**
+   * Closes the module, quarantines torn files and reopens the token, as a restart of the process
+   * does.
+   */
   restart(): string[] {
     this.token[Symbol.dispose]();
     return this.reopen();

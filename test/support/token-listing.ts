@@ -7,13 +7,16 @@ import { openStore } from '../../src/store/open.js';
 import { loadInstallationKey, Sealer } from '../../src/store/sealed.js';
 import { loadModuleProfile } from '../../src/token/softhsm.js';
 
-/** A line of pkcs11-tool's list; an id is the record that rides in CKA_ID, or a text of ours. */
+/**
+ * Matches an ID line of pkcs11-tool's listing. The ID is either the key record that is stored in
+ * CKA_ID, or one of Keyspan's own strings.
+ */
 const ID = /^ {2}ID: +([0-9a-f]+)$/gm;
 const HSM_KEY_ID = /bidx ([0-9a-f]{32})/;
 
 /**
- * What OpenSC's pkcs11-tool finds on the tokens of a home whose daemon is down, by the HSMs: the
- * ids of the HSM keys, in their order.
+ * Lists the tokens of a home with OpenSC's pkcs11-tool, and returns the sorted HSM key ids of each
+ * HSM. The daemon must be down.
  */
 export async function listTokens(
   home: Home,

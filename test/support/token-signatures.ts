@@ -6,7 +6,7 @@ import {
 } from '../../src/token/cryptography/signature-mechanism.js';
 import type { Handle, Token } from '../../src/token/token.js';
 
-/** Signatures in one step. */
+/** Helpers that sign and verify in one step. */
 export const signAs = (
   token: Token,
   key: SigningKey & { readonly handle: Handle },

@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rsaPair } from './rsa-pair.js';
 
-/** Each has another key than the seven before it. */
+/** Signers cycle through eight cached keys, so each has a different key from the previous seven. */
 let signers = 0;
 
-/** Somebody with a key pair in files, who signs tokens as CloudHSM's documentation says. */
+/** A user with a key pair in files, who signs tokens as CloudHSM's documentation describes. */
 export class TokenSigner implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-signer-'));
-  /** of the public key */
+  /** the public key */
   readonly pem: string;
 
   constructor(bits = 2_048) {
@@ -28,7 +28,7 @@ export class TokenSigner implements Disposable {
     return createPublicKey(this.pem).export({ format: 'der', type: 'spki' });
   }
 
-  /** @param data a token, or those of several HSMs one behind the other */
+  /** @param data a token, or the concatenated tokens of several HSMs */
   sign(data: Uint8Array): Buffer {
     const [token, signature] = [this.#path('tok.bin'), this.#path('sig.bin')];
     writeFileSync(token, createHash('sha256').update(data).digest());

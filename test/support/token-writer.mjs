@@ -1,6 +1,6 @@
 /**
- * Writes keys and data objects to a token as fast as it can, and prints one line for each that is
- * acknowledged: its kind, its name and its proof. It is there to be killed. Argument: directory.
+ * Writes keys and data objects to a token as fast as it can, until the test kills it. Prints the
+ * kind, name and proof of each acknowledged object on one line. Argument: directory.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { writeSync } from 'node:fs';

@@ -6,7 +6,7 @@ export const cryptoUser = (username: string): { username: string; role: 'crypto-
   role: 'crypto-user',
 });
 
-/** The admin of a cluster, who changes its crypto-users. */
+/** A cluster's admin, who manages its crypto-users. */
 export class UserAdmin {
   readonly #scene: FaultScene;
   #session = '';

@@ -11,9 +11,9 @@ export const METADATA = {
 
 export interface XksCallOptions extends SigningOptions {
   readonly method?: string;
-  /** sent instead of the signed body */
+  /** a body to send instead of the signed one */
   readonly sent?: string;
-  /** false: nothing is signed */
+  /** if false, the request is not signed */
   readonly signed?: boolean;
 }
 
@@ -29,7 +29,7 @@ export class XksCaller implements Disposable {
   readonly #credential: SigningOptions;
   readonly #agent: Agent;
 
-  /** @param tls PEM: `ca`, and `cert` and `key` of a client */
+  /** @param tls in PEM: the `ca`, and optionally a client's `cert` and `key` */
   constructor(
     url: string,
     credential: { readonly id: string; readonly secret: string },
@@ -40,7 +40,7 @@ export class XksCaller implements Disposable {
     this.#agent = new Agent({ keepAlive: true, ...tls });
   }
 
-  /** @param path after the host */
+  /** @param path the part of the URL after the host */
   async call(
     path: string,
     given: object | string = {},
@@ -64,7 +64,7 @@ export class XksCaller implements Disposable {
     return { status: response.statusCode ?? 0, json };
   }
 
-  /** A request of KMS for a key. */
+  /** Sends the request that KMS would send for an operation on a key. */
   onKey(
     keyId: string,
     operation: 'encrypt' | 'decrypt' | 'metadata',

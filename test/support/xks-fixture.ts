@@ -20,7 +20,7 @@ import { XksCaller } from './xks-caller.js';
 
 export const PASSWORD = 'a-password-of-it';
 
-/** An XKS proxy with its door on real HSMs. `alice` and `bob` are crypto-users. */
+/** An XKS proxy and its server, on real HSMs. `alice` and `bob` are crypto-users. */
 export class XksFixture implements AsyncDisposable {
   readonly #opened: (Disposable | AsyncDisposable)[] = [];
   hsms!: ClusterFixture;
@@ -73,7 +73,7 @@ export class XksFixture implements AsyncDisposable {
     return one;
   }
 
-  /** A new credential, and a caller that uses it. */
+  /** Creates a credential, and a caller that uses it. */
   async caller(terms: Partial<TenantTerms> = {}): Promise<XksCaller> {
     const usual = { uriPath: '/kms/xks/v1', user: 'alice', password: Buffer.from(PASSWORD) };
     const { id, secret } = await this.tenants.create({ ...usual, ...terms }, Date.now());
@@ -86,7 +86,7 @@ export class XksFixture implements AsyncDisposable {
     return caller;
   }
 
-  /** Brings an AES key, which the test knows too. */
+  /** Imports an AES key whose value the test knows. */
   async bringKey(
     label: string,
     value: Uint8Array,

@@ -17,13 +17,13 @@ export interface ExternalKey {
 
 type Members = Record<string, unknown>;
 
-/** What the proxy got. */
+/** A request that the proxy received. */
 export interface SeenRequest {
   readonly path: string;
   readonly body: Members;
 }
 
-/** Answers in place of the proxy. `honest` is what it would have answered. */
+/** Responds in place of the proxy. `honest` is the response that the proxy would have sent. */
 export type Fault = (
   response: ServerResponse,
   honest: { readonly status: number; readonly body: Members },
@@ -36,22 +36,22 @@ const ACCESS_KEY = {
 };
 
 /**
- * Somebody else's XKS proxy, written from the specification alone: AES-GCM of node:crypto, and
- * signatures of AWS's own signer. It breaks the specification on demand.
+ * An independent XKS proxy, written only from the specification. It uses AES-GCM from node:crypto
+ * and checks signatures with AWS's own signer. It violates the specification on demand.
  */
 export class XksProxy implements AsyncDisposable {
   readonly uriPath = `${PREFIX}/kms/xks/v1`;
   readonly keys = new Map<string, ExternalKey>();
   readonly seen: SeenRequest[] = [];
   readonly region = 'eu-central-1';
-  /** the health that it reports for its key managers */
+  /** the health that the proxy reports for its key managers */
   health = ['ACTIVE'];
-  /** bytes that it adds to each ciphertext */
+  /** the metadata that the proxy adds to each ciphertext */
   metadata: Buffer | undefined = Buffer.from('key_version=1');
   fault: Fault | undefined;
   readonly #server: Server;
   readonly #ca: string;
-  /** what a client shows that `requireClient` lets in */
+  /** a client certificate that is accepted when `requireClient` is set */
   readonly client: { readonly certificate: string; readonly privateKey: string };
 
   private constructor(server: Server, files: TlsFiles) {
@@ -80,7 +80,7 @@ export class XksProxy implements AsyncDisposable {
     return `https://localhost:${this.port}`;
   }
 
-  /** The CA of its certificate, PEM. */
+  /** The CA of the proxy's certificate, in PEM. */
   get ca(): string {
     return this.#ca;
   }
@@ -105,7 +105,7 @@ export class XksProxy implements AsyncDisposable {
     return key;
   }
 
-  /** How many connections it has. */
+  /** The number of open connections. */
   connections(): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.getConnections((error, count) => (error ? reject(error) : resolve(count)));
@@ -232,7 +232,7 @@ export function sendJson(response: ServerResponse, status: number, body: Members
   response.end(JSON.stringify(body));
 }
 
-/** Compares the signature with that of AWS's signer for the same request. */
+/** Compares the signature with the one that AWS's signer computes for the same request. */
 async function isSigned(request: IncomingMessage, body: string): Promise<boolean> {
   const { 'x-amz-date': date, host = '', authorization = '' } = request.headers;
   const scope = /Credential=([^/]+)\/\d{8}\/([^/]+)\/([^/]+)\//.exec(authorization);
@@ -255,7 +255,7 @@ async function isSigned(request: IncomingMessage, body: string): Promise<boolean
 
 let made: TlsFiles | undefined;
 
-/** Certificates for localhost, made once by openssl. */
+/** Certificates for localhost, created once with openssl. */
 export function tlsText(): TlsFiles {
   if (made) return made;
   using authorities = new OpensslAuthorities();

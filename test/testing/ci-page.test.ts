@@ -8,7 +8,7 @@ import { installTool } from '../support/npm-tool.js';
 import { blocksOf } from '../support/recipes.js';
 import { isUnreachable } from '../support/registry.js';
 
-/** The recipes of docs/ci.md, as they stand there, in projects that have Keyspan. */
+/** Runs the recipes of docs/ci.md verbatim, in projects that have Keyspan installed. */
 const PAGE = 'docs/ci.md';
 const blockIn = (heading: string, language: string, at = 0): string => {
   const found = blocksOf(PAGE, language).get(heading)?.[at];
@@ -16,13 +16,13 @@ const blockIn = (heading: string, language: string, at = 0): string => {
   return found;
 };
 
-/** `npm test` of the project: it needs a cluster. */
+/** The program behind the project's `npm test`. It needs a cluster. */
 const TEST = `
 import { GenerateRandomCommand, KMSClient } from '@aws-sdk/client-kms';
 const { Plaintext } = await new KMSClient().send(new GenerateRandomCommand({ NumberOfBytes: 8 }));
 console.log('tested with', Plaintext.length, 'bytes');
 `;
-/** Programs that would change this machine, or install what the project has. */
+/** Stubs for programs that would change this machine, or install what the project already has. */
 const STUBS = {
   sudo: 'exec "$@"',
   'apt-get': 'echo "apt-get $*"',
@@ -51,15 +51,15 @@ async function runScript(script: string, path = installed.withoutNpm.PATH): Prom
 }
 
 describe('a pipeline', () => {
-  test('begins with one line', async () => {
+  test('can be set up with one line', async () => {
     const line = /^ {4}(.+)$/m.exec(readFileSync(packageFile(PAGE), 'utf8'))?.[1] ?? '';
-    // npm itself finds the program here
+    // this test uses the real npx to find the program
     const told = await runScript(line, process.env['PATH']);
     expect(told).toContain('apt-get install -y softhsm2');
     expect(told).toContain('tested with 8 bytes');
   });
 
-  test('of GitHub runs the tests', async () => {
+  test('on GitHub runs the tests', async () => {
     const { jobs } = parse(blockIn('GitHub Actions', 'yaml')) as {
       jobs: { test: { steps: { run?: string }[] } };
     };
@@ -68,7 +68,7 @@ describe('a pipeline', () => {
     expect(await runScript(lines.join('\n'))).toContain('tested with 8 bytes');
   });
 
-  test('of GitLab runs the tests', async () => {
+  test('on GitLab runs the tests', async () => {
     const { test: job } = parse(blockIn('GitLab', 'yaml')) as {
       test: { before_script: string[]; script: string[] };
     };
@@ -84,7 +84,7 @@ describe('a pipeline', () => {
 });
 
 describe('a program', () => {
-  test('of node:test has a cluster of its own', async () => {
+  test('using node:test starts its own cluster', async () => {
     const project = newProject();
     writeFileSync(join(project, 'own.test.mjs'), blockIn('JavaScript', 'js'));
     expect(await outputIn(project, ['node', '--test', 'own.test.mjs'])).toMatch(/pass 1\b/);
@@ -97,7 +97,7 @@ describe('a program', () => {
     expect(await outputIn(project, ['node', '--test', 'undone.test.mjs'])).toMatch(/pass 2\b/);
   });
 
-  test('of vitest has a setup with options', async () => {
+  test('using vitest passes options to the setup', async () => {
     const project = newProject();
     const setup = blockIn('JavaScript', 'js', 1).replace('test/seed.yaml', 'seed.yaml');
     writeFileSync(join(project, 'setup.mjs'), setup);
@@ -120,7 +120,7 @@ describe('a program', () => {
     expect(await outputIn(project, words)).toMatch(/Tests +1 passed/);
   });
 
-  test('of Jest shares a cluster by the same line', async ({ skip }) => {
+  test('using Jest shares a cluster with the same setup line', async ({ skip }) => {
     let program = '';
     const problem = await installTool('jest@30', 'jest')
       .then((path) => ((program = path), ''))
@@ -141,7 +141,7 @@ describe('a program', () => {
     expect(await outputIn(project, ['node', program])).toMatch(/Tests: +2 passed/);
   });
 
-  test('of pytest takes an HSM away', async () => {
+  test('using pytest takes an HSM down', async () => {
     const project = installed.project('examples/pytest');
     writeFileSync(join(project, 'test_page.py'), blockIn('Python', 'python'));
     const words = ['/usr/bin/python3', '-m', 'pytest', '-p', 'no:cacheprovider', 'test_page.py'];
@@ -153,7 +153,7 @@ test('a seed takes the RSA and EC keys that OpenSSL writes', async () => {
   expect((await runScript(blockIn('Seeds', 'sh'))).match(/"KeyId"/g)).toHaveLength(2);
 });
 
-test('faults strike as the page says', async () => {
+test('faults fire as the page describes', async () => {
   const [start = '', end = ''] = blockIn('Faults on demand', 'sh').split(/\n(?=npx keyspan down)/);
   const source = blockIn('Faults on demand', 'js');
   const program = `cat > fault.mjs <<'END'\n${source}\nEND\nnode fault.mjs`;

@@ -83,7 +83,7 @@ describe('a restore', () => {
     await isClean();
   });
 
-  test('takes back labels and shares, again and again', async () => {
+  test('reverts labels and shares, repeatedly', async () => {
     for (const username of ['bob', 'bob']) {
       await alice.setAttribute({ key: pair.privateKey, name: 'label', value: 'changed' });
       await alice.share({ key: pair.privateKey, username });
@@ -99,7 +99,7 @@ describe('a restore', () => {
     await isClean();
   });
 
-  test('brings a key back with its earlier record, also to an HSM that was away', async () => {
+  test('brings a key back with its earlier record, even to an HSM that was down', async () => {
     await alice.setAttribute({ key: pair.privateKey, name: 'label', value: 'changed' });
     await keyspan.hsm('a').kill();
     await alice.deleteKey(pair.privateKey);
@@ -112,7 +112,7 @@ describe('a restore', () => {
     await keyspan.hsm('b').start();
   });
 
-  test('undoes changes of users; those who are unchanged stay logged in', async () => {
+  test('undoes changes to users, and keeps unchanged users logged in', async () => {
     await admin.createUser({ ...crypto, username: 'carol', password: PASSWORD });
     await admin.changePassword({ ...crypto, username: 'bob', password: 'another-password' });
     await admin.deleteUser({ ...crypto, username: 'alice' }).catch(() => undefined);
@@ -131,7 +131,7 @@ describe('a restore', () => {
     await isClean();
   });
 
-  test('shows an application of PKCS #11 its objects as they were', async () => {
+  test('shows a PKCS #11 application its objects as they were', async () => {
     await using application = await P11Client.connect(keyspan.endpoints.pkcs11);
     const [slot = 0] = await application.slots();
     const session = await application.open(slot);

@@ -42,7 +42,7 @@ const Plaintext = Buffer.from('letter');
 let keyspan: Keyspan;
 let kms: KMSClient;
 let snapshot: InstallationSnapshot;
-/** made before the snapshot */
+/** created before the snapshot */
 let key = '';
 let letter: Uint8Array;
 
@@ -55,7 +55,7 @@ const decrypt = async (CiphertextBlob: Uint8Array): Promise<string> =>
 const keys = async (): Promise<string[]> =>
   ((await kms.send(new ListKeysCommand())).Keys ?? []).map(({ KeyId }) => KeyId ?? '').sort();
 
-/** Schedules deletions, and lets the day come. */
+/** Schedules the keys for deletion, and advances the clock past the waiting period. */
 async function destroy(...ids: readonly string[]): Promise<void> {
   for (const KeyId of ids) {
     await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));
@@ -63,7 +63,7 @@ async function destroy(...ids: readonly string[]): Promise<void> {
   await keyspan.clock.advance('8d');
 }
 
-/** No HSM has a copy too many or too few, once those of deleted keys are gone. */
+/** Waits until the copies of deleted keys are gone and no HSM has a surplus or missing copy. */
 const isClean = (): Promise<void> =>
   expect
     .poll(() => callAdmin(findHome(keyspan.home), 'ClusterCheck', { repair: false }), {
@@ -106,7 +106,7 @@ describe('a restore', () => {
     await isClean();
   });
 
-  test('brings back destroyed keys, again and again', async () => {
+  test('brings back destroyed keys, repeatedly', async () => {
     for (let round = 0; round < 2; round += 1) {
       await destroy(key, SEEDED);
       await expect(decrypt(letter)).rejects.toThrow();
@@ -117,40 +117,43 @@ describe('a restore', () => {
     await isClean();
   });
 
-  test('undoes changes of aliases, tags and grants, and a policy that locked all out', async () => {
-    await kms.send(new UpdateAliasCommand({ AliasName: 'alias/letters', TargetKeyId: key }));
-    await kms.send(new CreateAliasCommand({ AliasName: 'alias/late', TargetKeyId: key }));
-    await kms.send(
-      new TagResourceCommand({ KeyId: SEEDED, Tags: [{ TagKey: 'team', TagValue: 'other' }] }),
-    );
-    const GranteePrincipal = `arn:aws:iam::${keyspan.accountId}:user/alice`;
-    await kms.send(
-      new CreateGrantCommand({ KeyId: key, GranteePrincipal, Operations: ['Decrypt'] }),
-    );
-    const Policy = JSON.stringify({
-      Version: '2012-10-17',
-      Statement: [
-        {
-          Effect: 'Allow',
-          Principal: { AWS: GranteePrincipal },
-          Action: 'kms:Sign',
-          Resource: '*',
-        },
-      ],
-    });
-    const locked = { KeyId: key, Policy, BypassPolicyLockoutSafetyCheck: true };
-    await kms.send(new PutKeyPolicyCommand(locked));
-    await expect(decrypt(letter)).rejects.toThrow('not authorized');
-    await keyspan.restore(snapshot);
-    expect(await decrypt(letter)).toBe('letter');
-    expect((await kms.send(new GetKeyPolicyCommand({ KeyId: key }))).Policy).toContain(':root');
-    expect((await kms.send(new ListGrantsCommand({ KeyId: key }))).Grants).toEqual([]);
-    const { Tags } = await kms.send(new ListResourceTagsCommand({ KeyId: SEEDED }));
-    expect(Tags).toEqual([{ TagKey: 'team', TagValue: 'post' }]);
-    const { Aliases } = await kms.send(new ListAliasesCommand());
-    const own = (Aliases ?? []).filter(({ AliasName }) => !AliasName?.startsWith('alias/aws/'));
-    expect(own).toMatchObject([{ AliasName: 'alias/letters', TargetKeyId: SEEDED }]);
-  });
+  test(
+    'undoes changes to aliases, tags and grants, ' + 'and a policy that locked everyone out',
+    async () => {
+      await kms.send(new UpdateAliasCommand({ AliasName: 'alias/letters', TargetKeyId: key }));
+      await kms.send(new CreateAliasCommand({ AliasName: 'alias/late', TargetKeyId: key }));
+      await kms.send(
+        new TagResourceCommand({ KeyId: SEEDED, Tags: [{ TagKey: 'team', TagValue: 'other' }] }),
+      );
+      const GranteePrincipal = `arn:aws:iam::${keyspan.accountId}:user/alice`;
+      await kms.send(
+        new CreateGrantCommand({ KeyId: key, GranteePrincipal, Operations: ['Decrypt'] }),
+      );
+      const Policy = JSON.stringify({
+        Version: '2012-10-17',
+        Statement: [
+          {
+            Effect: 'Allow',
+            Principal: { AWS: GranteePrincipal },
+            Action: 'kms:Sign',
+            Resource: '*',
+          },
+        ],
+      });
+      const locked = { KeyId: key, Policy, BypassPolicyLockoutSafetyCheck: true };
+      await kms.send(new PutKeyPolicyCommand(locked));
+      await expect(decrypt(letter)).rejects.toThrow('not authorized');
+      await keyspan.restore(snapshot);
+      expect(await decrypt(letter)).toBe('letter');
+      expect((await kms.send(new GetKeyPolicyCommand({ KeyId: key }))).Policy).toContain(':root');
+      expect((await kms.send(new ListGrantsCommand({ KeyId: key }))).Grants).toEqual([]);
+      const { Tags } = await kms.send(new ListResourceTagsCommand({ KeyId: SEEDED }));
+      expect(Tags).toEqual([{ TagKey: 'team', TagValue: 'post' }]);
+      const { Aliases } = await kms.send(new ListAliasesCommand());
+      const own = (Aliases ?? []).filter(({ AliasName }) => !AliasName?.startsWith('alias/aws/'));
+      expect(own).toMatchObject([{ AliasName: 'alias/letters', TargetKeyId: SEEDED }]);
+    },
+  );
 
   test('undoes a rotation', async () => {
     await kms.send(new RotateKeyOnDemandCommand({ KeyId: key }));
@@ -160,7 +163,7 @@ describe('a restore', () => {
     expect(await decrypt(letter)).toBe('letter');
   });
 
-  test('undoes changes of users and access keys', async () => {
+  test('undoes changes to users and access keys', async () => {
     const { endpoint, credentials: root } = keyspan.aws;
     const alice = { accessKeyId: ALICE, secretAccessKey: 'secret-of-alice' };
     await query(endpoint, 'iam', 'CreateUser', { UserName: 'bob' }, root);
@@ -176,7 +179,7 @@ describe('a restore', () => {
   });
 });
 
-test('keys of every kind return, and those with imported material', async () => {
+test('keys of every kind are restored, including those with imported material', async () => {
   const sign = await create({ KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
   const edwards = await create({ KeySpec: 'ECC_NIST_EDWARDS25519', KeyUsage: 'SIGN_VERIFY' });
   const regional = await create({ MultiRegion: true });
@@ -195,7 +198,7 @@ test('keys of every kind return, and those with imported material', async () => 
   expect(await Promise.all([sign, edwards].map(publicOf))).toEqual(publicKeys);
   const SigningAlgorithm = 'ECDSA_SHA_256';
   await kms.send(new SignCommand({ KeyId: sign, Message: Plaintext, SigningAlgorithm }));
-  // back to the earlier one, and forth
+  // restore the earlier snapshot, and then the later one again
   await keyspan.restore(snapshot);
   await expect(kms.send(new DescribeKeyCommand({ KeyId: sign }))).rejects.toThrow('not exist');
   await keyspan.restore(later);
@@ -203,7 +206,7 @@ test('keys of every kind return, and those with imported material', async () => 
   await isClean();
 });
 
-test('imported material that was deleted returns, and its import token is good again', async () => {
+test('deleted imported material is restored, and its import token is valid again', async () => {
   const KeyId = await create({ Origin: 'EXTERNAL' });
   const wanted = { WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' } as const;
   const request = new GetParametersForImportCommand({ KeyId, ...wanted });
@@ -229,29 +232,35 @@ test('imported material that was deleted returns, and its import token is good a
   expect(await decrypt(sealed)).toBe('letter');
 });
 
-describe('while HSMs are lost', () => {
-  test.each(['before', 'after'] as const)('one dies %s it gets a key back', async (when) => {
-    await destroy(key);
-    await keyspan.fault({ hsm: 'a', operation: 'insert', when, crash: true });
-    await keyspan.restore(snapshot);
-    expect(await decrypt(letter)).toBe('letter');
-    await keyspan.clearFaults();
-    await keyspan.hsm('a').start();
-    await isClean();
-  });
+describe('a restore with failing HSMs', () => {
+  test.each(['before', 'after'] as const)(
+    'succeeds when an HSM dies %s it gets a key back',
+    async (when) => {
+      await destroy(key);
+      await keyspan.fault({ hsm: 'a', operation: 'insert', when, crash: true });
+      await keyspan.restore(snapshot);
+      expect(await decrypt(letter)).toBe('letter');
+      await keyspan.clearFaults();
+      await keyspan.hsm('a').start();
+      await isClean();
+    },
+  );
 
-  test('one is down from before the deletion until after the restore', async () => {
-    await keyspan.hsm('a').kill();
-    await destroy(key);
-    await keyspan.restore(snapshot);
-    await keyspan.hsm('a').start();
-    await keyspan.hsm('b').kill();
-    expect(await decrypt(letter)).toBe('letter');
-    await keyspan.hsm('b').start();
-    await isClean();
-  });
+  test(
+    'succeeds when an HSM is down from ' + 'before the deletion until after the restore',
+    async () => {
+      await keyspan.hsm('a').kill();
+      await destroy(key);
+      await keyspan.restore(snapshot);
+      await keyspan.hsm('a').start();
+      await keyspan.hsm('b').kill();
+      expect(await decrypt(letter)).toBe('letter');
+      await keyspan.hsm('b').start();
+      await isClean();
+    },
+  );
 
-  test('one hangs, which stays as it is', async () => {
+  test('succeeds when an HSM is paused, and leaves it paused', async () => {
     await destroy(key);
     await keyspan.hsm('a').pause();
     await keyspan.restore(snapshot);
@@ -261,7 +270,7 @@ describe('while HSMs are lost', () => {
     await isClean();
   });
 
-  test('all are down: the restore says so, and changes nothing', async () => {
+  test('fails and changes nothing when all HSMs are down', async () => {
     const late = await create();
     for (const name of ['a', 'b']) await keyspan.hsm(name).kill();
     for (const work of [() => keyspan.restore(snapshot), () => keyspan.snapshot()]) {
@@ -272,7 +281,7 @@ describe('while HSMs are lost', () => {
   });
 });
 
-test('requests go on during restores', async () => {
+test('requests keep working during restores', async () => {
   const ending = new AbortController();
   const using = (async () => {
     let count = 0;
@@ -291,7 +300,7 @@ test('requests go on during restores', async () => {
   await isClean();
 });
 
-test('unknown snapshots and too many are refused in one sentence', async () => {
+test('an unknown snapshot, or too many snapshots, are refused with a clear message', async () => {
   await expect(keyspan.restore({ id: 'snapshot-0' })).rejects.toThrow(
     'There is no snapshot snapshot-0. Snapshots end with the daemon that took them.',
   );

@@ -35,7 +35,7 @@ afterAll(async () => {
   expect(existsSync(keyspan.home)).toBe(false);
 });
 
-test('an AWS client encrypts under a seeded key, at the wanted time', async () => {
+test('an AWS client encrypts under a seeded key, at the configured time', async () => {
   const { CiphertextBlob } = await kms.send(
     new EncryptCommand({ KeyId: 'alias/letters', Plaintext }),
   );
@@ -50,7 +50,7 @@ describe('an HSM', () => {
     await kms.send(new EncryptCommand({ KeyId: KEY, Plaintext }));
   };
 
-  test.each(['kill', 'pause', 'stop'] as const)('goes and returns: %s', async (verb) => {
+  test.each(['kill', 'pause', 'stop'] as const)('goes down and comes back: %s', async (verb) => {
     const hsm = keyspan.hsm('a');
     const { id } = await hsm.status();
     await hsm[verb]();
@@ -60,7 +60,7 @@ describe('an HSM', () => {
     expect(await hsm.status()).toMatchObject({ id, state: 'ACTIVE' });
   });
 
-  test('dies at its next Encrypt, which another one does', async () => {
+  test('dies at its next Encrypt, which another HSM then handles', async () => {
     const pids = async (): Promise<(number | null)[]> =>
       Promise.all(['a', 'b'].map(async (name) => (await keyspan.hsm(name).status()).pid));
     const before = await pids();
@@ -71,13 +71,13 @@ describe('an HSM', () => {
     expect(await pids()).not.toEqual(before);
   });
 
-  test('that is unknown is named, with those that exist', async () => {
+  test('that is unknown causes an error that lists the existing HSMs', async () => {
     await expect(keyspan.hsm('z').kill()).rejects.toThrow(/There is no HSM z\. There are a \(hsm-/);
     await expect(keyspan.fault({ hsm: 'a' })).rejects.toMatchObject({ code: 'KeyspanUsage' });
   });
 });
 
-test('time passes at once, and deletes what is due', async () => {
+test('advancing the clock immediately deletes what is due', async () => {
   const { KeyMetadata } = await kms.send(new CreateKeyCommand());
   const KeyId = KeyMetadata?.KeyId;
   await kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 7 }));
@@ -105,25 +105,28 @@ test('accounts see only their own keys', async () => {
   expect((await client.kms.listKeys()).Keys).toHaveLength(1);
 });
 
-test('a global setup serves what the process starts, and restores the environment', async () => {
-  const { KEYSPAN_HOME, AWS_PROFILE } = process.env;
-  process.env['AWS_PROFILE'] = 'other';
-  const leave = await Promise.all([shareKeyspan({ hsms: 1 }), shareKeyspan()]);
-  expect(process.env['AWS_PROFILE']).toBeUndefined();
-  const found = await connectKeyspan();
-  expect(found.home).toBe(process.env['KEYSPAN_HOME']);
-  await found.stop();
-  await leave[0]();
-  expect((await found.hsm('a').status()).state).toBe('ACTIVE');
-  await leave[1]();
-  expect(existsSync(found.home)).toBe(false);
-  expect(process.env['AWS_PROFILE']).toBe('other');
-  expect(process.env['KEYSPAN_HOME']).toBe(KEYSPAN_HOME);
-  delete process.env['AWS_PROFILE'];
-  if (AWS_PROFILE !== undefined) process.env['AWS_PROFILE'] = AWS_PROFILE;
-});
+test(
+  'a global setup shares its cluster ' + 'with child processes, and restores the environment',
+  async () => {
+    const { KEYSPAN_HOME, AWS_PROFILE } = process.env;
+    process.env['AWS_PROFILE'] = 'other';
+    const leave = await Promise.all([shareKeyspan({ hsms: 1 }), shareKeyspan()]);
+    expect(process.env['AWS_PROFILE']).toBeUndefined();
+    const found = await connectKeyspan();
+    expect(found.home).toBe(process.env['KEYSPAN_HOME']);
+    await found.stop();
+    await leave[0]();
+    expect((await found.hsm('a').status()).state).toBe('ACTIVE');
+    await leave[1]();
+    expect(existsSync(found.home)).toBe(false);
+    expect(process.env['AWS_PROFILE']).toBe('other');
+    expect(process.env['KEYSPAN_HOME']).toBe(KEYSPAN_HOME);
+    delete process.env['AWS_PROFILE'];
+    if (AWS_PROFILE !== undefined) process.env['AWS_PROFILE'] = AWS_PROFILE;
+  },
+);
 
-describe('a process that ends without a stop leaves nothing behind', () => {
+describe('a process that exits without calling stop leaves nothing behind', () => {
   const program = (end: string): string => `
     const { startKeyspan } = require(${JSON.stringify(packageFile('dist/library/testing.cjs'))});
     startKeyspan({ hsms: 1 }).then(() => { console.log('ready'); ${end} });`;
@@ -143,7 +146,7 @@ describe('a process that ends without a stop leaves nothing behind', () => {
   });
 });
 
-test('a start that fails says why', async () => {
+test('a failed start reports the reason', async () => {
   const seed = { keys: [{ id: 'x' }] };
   await expect(startKeyspan({ hsms: 1, seed })).rejects.toThrow('keys[0].id');
   await expect(startKeyspan({ clock: 'soon', hsms: 1 })).rejects.toThrow('is not a duration');

@@ -3,7 +3,7 @@ import { isKeyspanError, KeyspanError } from '../../src/core/errors.js';
 import { CKR } from '../../src/core/pkcs11.js';
 import { attempt, CkrFailure, ckrOf, tokenError } from '../../src/token/ckr.js';
 
-/** What the binding throws: an error with a code, or from C_FindObjects a bare message. */
+/** An error with a code, as the binding throws it. Only C_FindObjects throws a bare message. */
 const thrown = (code: number): Error => Object.assign(new Error('CKR_SOMETHING'), { code });
 
 test.each([
@@ -19,7 +19,7 @@ test.each([
   [CKR.DEVICE_REMOVED, 'HsmDeviceError'],
   [CKR.PIN_INCORRECT, 'HsmDeviceError'],
   [0x8000_0001, 'HsmDeviceError'],
-])('return value %i reads as %s', (ckr, code) => {
+])('return value %i maps to %s', (ckr, code) => {
   const error = tokenError(thrown(ckr), 'C_Encrypt');
   expect(isKeyspanError(error) && error.code).toBe(code);
   expect(ckrOf(error)).toBe(ckr);

@@ -14,7 +14,7 @@ import { listData, listKeys } from '../support/token-state.js';
 
 const KILLS = 15;
 
-/** Lets a writer acknowledge a few objects and kills it at some instant after that. */
+/** Lets a writer acknowledge a few objects, and kills it at a random moment after that. */
 async function writeAndKill(directory: string, acknowledged: Set<string>): Promise<void> {
   const program = packageFile('test/support/token-writer.mjs');
   const writer = spawn(process.execPath, [program, directory], {
@@ -24,7 +24,7 @@ async function writeAndKill(directory: string, acknowledged: Set<string>): Promi
   let timer: NodeJS.Timeout | undefined;
   const kill = (): void => void writer.kill('SIGKILL');
   for await (const line of createInterface({ input: writer.stdout })) {
-    // a line that the kill has cut is not acknowledged
+    // a line that the kill cut short does not count as an acknowledgement
     if (/^(key|data) [0-9a-f]{32} ([0-9a-f]{32}|[0-9a-f]{64})$/.test(line)) acknowledged.add(line);
     lines += 1;
     if (lines === 4) timer = setTimeout(kill, Math.random() * 20);
@@ -44,7 +44,7 @@ test('kill -9 loses no acknowledged object, and torn files are quarantined', asy
   const acknowledged = new Set<string>();
   for (let kill = 0; kill < KILLS; kill += 1) await writeAndKill(fixture.directory, acknowledged);
   fixture.reopen();
-  // most kills hit a file that was being written: without these the test would show nothing
+  // most kills hit a file that is being written; without such a hit the test would prove nothing
   expect(readdirSync(join(fixture.directory, 'torn')).length).toBeGreaterThan(0);
 
   const found = new Set<string>();
@@ -57,7 +57,7 @@ test('kill -9 loses no acknowledged object, and torn files are quarantined', asy
   }
   expect(acknowledged.size).toBeGreaterThanOrEqual(4 * KILLS);
   expect([...acknowledged].filter((line) => !found.has(line))).toEqual([]);
-  // each kill interrupts one object at most: whole but unacknowledged ones may have been left
+  // each kill interrupts at most one object, which may be complete but unacknowledged
   expect(found.size).toBeLessThanOrEqual(acknowledged.size + KILLS);
   expect(findMaskingKeys(fixture.token)?.id).toBe(id);
 });

@@ -31,7 +31,7 @@ const mac = (): Buffer =>
     (session) => fixture.token.cryptoki.C_Sign(session, Buffer.from('data'), Buffer.alloc(16)),
   );
 
-/** An operation that ends in the return value given, as the module would. */
+/** Runs an operation that fails with the given return value, as if the module had returned it. */
 const fail = (ckr: number, harmless?: ReadonlySet<number>): number | undefined => {
   try {
     pool.operate(
@@ -75,7 +75,7 @@ test('a failure that ends the operation cleanly retires nothing', () => {
 });
 
 test('a blocked session is retired, and the next call works', () => {
-  // an operation that was begun behind the pool's back: the real CKR_OPERATION_ACTIVE
+  // start an operation without the pool's knowledge, to get a real CKR_OPERATION_ACTIVE
   const session = pool.acquire();
   fixture.token.cryptoki.C_SignInit(session, { mechanism: CKM.AES_CMAC }, key);
   pool.release(session);

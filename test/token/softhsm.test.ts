@@ -45,7 +45,7 @@ describe('a module profile', () => {
   });
 
   test('is not the module that applications load', () => {
-    // a shell that evaluated `keyspan pkcs11 env` starts HSMs as any other
+    // HSMs must start normally from a shell that has evaluated `keyspan pkcs11 env`
     process.env['KEYSPAN_PKCS11_MODULE'] = '/nowhere/p11-kit-client.so';
     try {
       expect(loadModuleProfile().library).toMatch(/softhsm/);

@@ -17,9 +17,9 @@ test('a worker writes keys to the token while the main thread works on it', asyn
     const { stdout } = await promisify(execFile)(process.execPath, args);
     const report: unknown = JSON.parse(stdout);
     expect(report).toMatchObject({
-      // every handle made in the worker proved itself in the main thread
+      // every key that the worker created passed its proof in the main thread
       proved: UNWRAPS,
-      // the main thread destroyed every third
+      // the main thread destroyed every third key
       listed: UNWRAPS - Math.floor(UNWRAPS / 3),
       retired: 0,
     });

@@ -16,7 +16,7 @@ test('only this machine is allowed unless other addresses are named', () => {
   }
 });
 
-test('ranges are addresses, perhaps with a prefix', () => {
+test('a range is an address with an optional prefix length', () => {
   for (const range of ['10.0.0.0/8', '127.0.0.1', '::1', 'fd00::/8']) {
     expect(isAddressRange(range), range).toBe(true);
   }

@@ -36,7 +36,7 @@ const secrets = (secret: Uint8Array = proxy.access.secretAccessKey): KeyStoreSec
   replace: async () => expect.unreachable(),
 });
 
-describe('a store is made', () => {
+describe('a store can be created', () => {
   const check = (
     changes: Partial<ProxyPlace> = {},
     more: Partial<KeyStoreCheck<ProxyPlace>> = {},
@@ -47,7 +47,7 @@ describe('a store is made', () => {
     return connector.check({ ...wanted, place, secret, others: [], step: 'create', ...more });
   };
 
-  test('with a proxy that answers for its health', async () => {
+  test('with a proxy that responds to the health check', async () => {
     await check();
     expect(proxy.seen.at(-1)).toMatchObject({
       path: '/tenant/kms/xks/v1/health',
@@ -84,7 +84,7 @@ describe('a store is made', () => {
     await check({}, { others: others.map((other) => ({ ...other, region: 'eu-west-1' })) });
   });
 
-  test('but not for a VPC endpoint service, because there is none', async () => {
+  test('but not for a VPC endpoint service, because none exists', async () => {
     const service = { connectivity: 'VPC_ENDPOINT_SERVICE', serviceName: 'a-service' } as const;
     await expectCode(check(service), 'XksProxyVpcEndpointServiceNotFoundException');
   });
@@ -96,7 +96,7 @@ const refuse =
     sendJson(response, status, { errorName });
 
 describe('a store', () => {
-  test('is connected when its proxy is well', async () => {
+  test('is connected when its proxy is healthy', async () => {
     const vault = await connector.connect(keyStoreAt(proxy), secrets());
     expect(vault.id).toBe('cks-0123456789abcdef0');
     connector.disconnect(vault);
@@ -117,7 +117,7 @@ describe('a store', () => {
   test('is not connected without a certificate that KMS trusts', async () => {
     const { place, ...others } = keyStoreAt(proxy);
     const code = 'XKS_PROXY_INVALID_TLS_CONFIGURATION';
-    // its certificate does not name this address
+    // the proxy's certificate does not name this address
     await using elsewhere = await XksProxy.start({ address: '127.0.0.2' });
     const endpoint = `https://127.0.0.2:${elsewhere.port}`;
     const wrong = { ...others, place: { ...place, endpoint } };

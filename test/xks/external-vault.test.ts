@@ -64,8 +64,8 @@ afterAll(async () => {
   await store[Symbol.asyncDispose]();
 });
 
-describe('what is encrypted', () => {
-  test('opens again, with and without metadata of the proxy', async () => {
+describe('encrypted data', () => {
+  test('can be decrypted, with and without proxy metadata', async () => {
     expect(Buffer.from(await decrypt())).toEqual(PLAINTEXT);
     proxy.metadata = undefined;
     const bare = await encrypt();
@@ -74,7 +74,7 @@ describe('what is encrypted', () => {
     expect(Buffer.from(await decrypt(await encrypt()))).toEqual(PLAINTEXT);
   });
 
-  test('was encrypted twice: neither side sees or opens it alone', async () => {
+  test('is encrypted twice, so neither side can read it alone', async () => {
     const seen = proxy.seen.find(({ path }) => path.endsWith('/encrypt'))?.body ?? {};
     const outer = Buffer.from(String(seen['plaintext']), 'base64');
     expect(outer).toHaveLength(PLAINTEXT.length);
@@ -86,20 +86,23 @@ describe('what is encrypted', () => {
     await expectCode(hsms.decrypt(key, { ...inner, ciphertext }, call()), 'VaultDataInvalid');
   });
 
-  test('tells the proxy who asks for what, but not the encryption context', () => {
-    const { path, body } = proxy.seen.find((one) => one.path.endsWith('/encrypt')) ?? {};
-    expect(path).toBe('/tenant/kms/xks/v1/keys/external-1/encrypt');
-    expect(body).toMatchObject({
-      requestMetadata: {
-        awsPrincipalArn: ALICE,
-        kmsKeyArn: ARN,
-        kmsOperation: 'Encrypt',
-        kmsRequestId: 'a-request',
-        kmsViaService: 's3',
-      },
-      additionalAuthenticatedData: createHash('sha256').update(AAD).digest('base64'),
-    });
-  });
+  test(
+    'is sent to the proxy with the ' + 'caller and operation, but without the encryption context',
+    () => {
+      const { path, body } = proxy.seen.find((one) => one.path.endsWith('/encrypt')) ?? {};
+      expect(path).toBe('/tenant/kms/xks/v1/keys/external-1/encrypt');
+      expect(body).toMatchObject({
+        requestMetadata: {
+          awsPrincipalArn: ALICE,
+          kmsKeyArn: ARN,
+          kmsOperation: 'Encrypt',
+          kmsRequestId: 'a-request',
+          kmsViaService: 's3',
+        },
+        additionalAuthenticatedData: createHash('sha256').update(AAD).digest('base64'),
+      });
+    },
+  );
 
   test('may have 4096 bytes', async () => {
     const plaintext = Buffer.alloc(4_096, 7);
@@ -107,7 +110,7 @@ describe('what is encrypted', () => {
     expect(Buffer.from(await decrypt(made))).toEqual(plaintext);
   });
 
-  test('can be a data key, and can move to another key', async () => {
+  test('can be a data key, and can be re-encrypted under another key', async () => {
     const made = await vault.dataKey(key, { length: 32, aad: AAD, withPlaintext: true }, call());
     expect(Buffer.from(await decrypt(made))).toEqual(Buffer.from(made.plaintext ?? []));
     proxy.addKey('external-2');
@@ -165,26 +168,32 @@ describe('a failure', () => {
     ['InvalidStateException', 400, /is not enabled/],
     ['DependencyTimeoutException', 503, /in the time allotted/],
     ['NoSuchException', 400, /cannot interpret/],
-  ])('%s of the proxy is named to the caller', async (errorName, status, sentence) => {
-    proxy.fault = (response) => sendJson(response, status, { errorName });
-    expect(await sentenceOf(encrypt())).toMatch(sentence);
-    expect(await sentenceOf(decrypt())).toMatch(sentence);
-  });
+  ])(
+    'that the proxy reports as %s is explained to the caller',
+    async (errorName, status, sentence) => {
+      proxy.fault = (response) => sendJson(response, status, { errorName });
+      expect(await sentenceOf(encrypt())).toMatch(sentence);
+      expect(await sentenceOf(decrypt())).toMatch(sentence);
+    },
+  );
 
-  test('to bring the integrity value, or a ciphertext of the right length, is found', async () => {
-    const change = (body: Record<string, unknown>): void => {
-      proxy.fault = (response, honest) => sendJson(response, 200, { ...honest.body, ...body });
-    };
-    const wrong = Buffer.alloc(32).toString('base64');
-    for (const value of [wrong, undefined]) {
-      change({ ciphertextDataIntegrityValue: value });
+  test(
+    'to return the integrity value, or a ' + 'ciphertext of the right length, is detected',
+    async () => {
+      const change = (body: Record<string, unknown>): void => {
+        proxy.fault = (response, honest) => sendJson(response, 200, { ...honest.body, ...body });
+      };
+      const wrong = Buffer.alloc(32).toString('base64');
+      for (const value of [wrong, undefined]) {
+        change({ ciphertextDataIntegrityValue: value });
+        expect(await sentenceOf(encrypt())).toMatch(/cannot interpret/);
+      }
+      change({ ciphertext: 'AA==' });
       expect(await sentenceOf(encrypt())).toMatch(/cannot interpret/);
-    }
-    change({ ciphertext: 'AA==' });
-    expect(await sentenceOf(encrypt())).toMatch(/cannot interpret/);
-  });
+    },
+  );
 
-  test("to decrypt with the right key gives nobody another key's data", async () => {
+  test("to decrypt with the right key never returns another key's data", async () => {
     const other = Buffer.alloc(PLAINTEXT.length).toString('base64');
     proxy.fault = (response) => sendJson(response, 200, { plaintext: other });
     expect(await sentenceOf(decrypt())).toMatch(/submitted for decryption/);
@@ -192,7 +201,7 @@ describe('a failure', () => {
     expect(Buffer.from(await decrypt())).toEqual(PLAINTEXT);
   });
 
-  test('to name the context or the ciphertext is what the proxy refuses', async () => {
+  test('to supply the right context or ciphertext is refused by the proxy', async () => {
     expect(await sentenceOf(decrypt({}, Buffer.from('other')))).toMatch(/proxy rejected/);
     const altered = Buffer.from(sealed.ciphertext);
     altered.writeUInt8(altered.readUInt8(altered.length - 1) ^ 1, altered.length - 1);
@@ -200,11 +209,14 @@ describe('a failure', () => {
     expect(await sentenceOf(decrypt({ tag: Buffer.alloc(16) }))).toMatch(/submitted/);
   });
 
-  test('of the HSMs stays theirs, and so does what is not encrypted here', async () => {
-    await expectCode(decrypt({ ciphertext: PLAINTEXT }), 'VaultDataInvalid');
-    await expectCode(encrypt(newHsmKeyId()), 'VaultKeyMissing');
-    hsms.failWith('VaultUnavailable');
-    await expectCode(encrypt(), 'VaultUnavailable');
-    hsms.failWith(undefined);
-  });
+  test(
+    'of the HSMs, or a ciphertext that was ' + 'not encrypted here, keeps its vault error code',
+    async () => {
+      await expectCode(decrypt({ ciphertext: PLAINTEXT }), 'VaultDataInvalid');
+      await expectCode(encrypt(newHsmKeyId()), 'VaultKeyMissing');
+      hsms.failWith('VaultUnavailable');
+      await expectCode(encrypt(), 'VaultUnavailable');
+      hsms.failWith(undefined);
+    },
+  );
 });

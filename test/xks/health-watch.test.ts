@@ -19,7 +19,7 @@ const healthOf = (...states: Health['ekmFleetDetails'][number]['healthStatus'][]
   })),
 });
 
-test('each change of the health is logged once', async () => {
+test('each change in health is logged once', async () => {
   const lines: string[] = [];
   const note =
     (level: string) =>

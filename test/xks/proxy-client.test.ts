@@ -46,7 +46,7 @@ const faultOf = async (asked: Promise<unknown>): Promise<XksFault | undefined> =
     (error: { fault: XksFault }) => error.fault,
   );
 
-test("a proxy that knows AWS's signatures takes those of the client", async () => {
+test("a proxy that verifies AWS signatures accepts the client's", async () => {
   const health = await client.health({ requestMetadata });
   expect(health.ekmFleetDetails).toEqual([
     { id: 'ekm-0', model: 'crypto', healthStatus: 'ACTIVE' },
@@ -121,7 +121,7 @@ describe('a proxy that', () => {
     expect(proxy.seen).toHaveLength(before + 1);
   });
 
-  test('closed a kept connection gets the request on a new one', async () => {
+  test('closed an idle connection gets the request on a new one', async () => {
     await client.health({ requestMetadata });
     proxy.dropConnections();
     expect(await client.health({ requestMetadata })).toBeDefined();
@@ -134,21 +134,24 @@ describe('a connection', () => {
     return await faultOf(other.health({ requestMetadata }));
   };
 
-  test('is made to allowed addresses only, also when a name leads elsewhere', async () => {
-    const addresses = new AllowedAddresses(['10.0.0.0/8']);
-    const before = proxy.seen.length;
-    expect(await reach({ addresses })).toBe('AddressRefused');
-    expect(await reach({ addresses }, `https://127.0.0.1:${proxy.port}`)).toBe('AddressRefused');
-    expect(await reach({ addresses }, `https://127.1:${proxy.port}`)).toBe('AddressRefused');
-    expect(proxy.seen).toHaveLength(before);
-    expect(await reach({}, `https://127.0.0.1:${proxy.port}`)).toBeUndefined();
-  });
+  test(
+    'is made only to allowed addresses, even ' + 'when a host name resolves to another one',
+    async () => {
+      const addresses = new AllowedAddresses(['10.0.0.0/8']);
+      const before = proxy.seen.length;
+      expect(await reach({ addresses })).toBe('AddressRefused');
+      expect(await reach({ addresses }, `https://127.0.0.1:${proxy.port}`)).toBe('AddressRefused');
+      expect(await reach({ addresses }, `https://127.1:${proxy.port}`)).toBe('AddressRefused');
+      expect(proxy.seen).toHaveLength(before);
+      expect(await reach({}, `https://127.0.0.1:${proxy.port}`)).toBeUndefined();
+    },
+  );
 
-  test('needs a certificate of a known CA', async () => {
+  test('needs a certificate from a known CA', async () => {
     expect(await reach({ ca: undefined })).toBe('TlsRefused');
   });
 
-  test('to a port where nobody listens, or not with TLS, is reported as such', async () => {
+  test('to a closed port, or to a server without TLS, is reported as such', async () => {
     const server = createServer((socket) => socket.end('hello').resume());
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const endpoint = `https://localhost:${(server.address() as AddressInfo).port}`;
@@ -157,7 +160,7 @@ describe('a connection', () => {
     expect(await reach({}, endpoint)).toBe('Unreachable');
   });
 
-  test('shows a certificate to a proxy that asks for one', async () => {
+  test('presents a client certificate to a proxy that requests one', async () => {
     await using strict = await XksProxy.start({ requireClient: true });
     const ask = async (changes: Partial<ProxySettings>): Promise<XksFault | undefined> => {
       using other = new ProxyClient(strict.access, settings(changes));

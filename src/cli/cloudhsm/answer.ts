@@ -1,9 +1,9 @@
 import { describeError, print } from '../terminal/output.js';
 
-/** The result of a command; `data` is all of it. */
+/** The result of a command: its output data, or a failure message. */
 export type Answer = { readonly data: unknown } | { readonly failure: string };
 
-/** Messages of CloudHSM's CLI, for codes that have a different message here. */
+/** CloudHSM CLI's wording for the error codes whose Keyspan message differs. */
 const MESSAGES: Readonly<Record<string, string>> = {
   HsmCredentialsRefused: 'Incorrect authentication credentials',
   HsmUserLocked: 'User is locked out. An admin must change its password to unlock it',
@@ -22,7 +22,7 @@ export function messageOf(error: unknown): string {
 }
 
 /**
- * Prints an answer in the format of CloudHSM's CLI.
+ * Prints a result in the format of CloudHSM's CLI.
  * @returns the exit code
  */
 export function printAnswer(answer: Answer): 0 | 1 {

@@ -12,6 +12,6 @@ export interface ClusterOptions {
   readonly clusterId?: string;
 }
 
-/** An error of usage. */
+/** Creates a usage error. */
 export const usageError = (message: string): KeyspanError =>
   new KeyspanError('KeyspanUsage', message);

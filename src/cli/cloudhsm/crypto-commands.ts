@@ -55,7 +55,7 @@ interface Mechanism {
 }
 
 function mechanismOf(name: string, options: MechanismOptions): Mechanism {
-  // its only hash is a part of the mechanism
+  // ML-DSA has only one hash, which is built into the mechanism
   if (name === 'ml-dsa') return { name };
   const { hashFunction, mgf, saltLength, tagLengthBits, aad, iv } = options;
   return {
@@ -76,7 +76,10 @@ export interface SignOptions extends KeyOptions, MechanismOptions, DataOptions {
   readonly approval?: string;
 }
 
-/** The key, the mechanism and its input. The data is read, or begun, before any request. */
+/**
+ * Resolves the key, the mechanism and its input. The data is read, or starts being read, before any
+ * request is sent.
+ */
 async function signing(
   context: Context,
   name: string,

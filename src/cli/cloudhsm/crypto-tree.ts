@@ -52,7 +52,7 @@ function signing(command: Command, name: string): Command {
     .requiredOption('--salt-length <bytes>', 'length of the salt');
 }
 
-/** Unlike with other mechanisms, the type of the data is required. */
+/** Unlike the other mechanisms, ML-DSA requires `--data-type`. */
 const mlDsaSigning = (command: Command): Command =>
   command
     .addOption(choiceOption('--hash-function <hash>', 'hash function', ['shake256']))

@@ -8,7 +8,9 @@ const SECRET = /--(?:change-)?password\b|\bpin\b/i;
 
 const pathOf = (home: Home): string => join(home.root, 'cloudhsm-cli-history');
 
-/** The lines of earlier sessions, newest first; empty if they cannot be read. */
+/**
+ * Reads the history of earlier sessions, newest first. Returns an empty list if it cannot be read.
+ */
 export function readHistory(home: Home): string[] {
   try {
     const lines = readFileSync(pathOf(home), 'utf8').split('\n');
@@ -19,8 +21,7 @@ export function readHistory(home: Home): string[] {
 }
 
 /**
- * Saves the history without lines that contain a password. Failures are ignored: only convenience
- * is lost.
+ * Saves the history, leaving out lines that contain a password.
  * @param lines newest first
  */
 export function writeHistory(home: Home, lines: readonly string[]): void {
@@ -29,6 +30,6 @@ export function writeHistory(home: Home, lines: readonly string[]): void {
   try {
     writeFileSync(pathOf(home), text.join(''), { mode: 0o600 });
   } catch {
-    // see above
+    // the history is only a convenience, so failures are ignored
   }
 }

@@ -11,8 +11,8 @@ import { referencePem, type ReferenceEncoding } from './reference-pem.js';
 import { writePrivateFile } from './user-files.js';
 
 /**
- * Options of commands that use keys. By default a key must be on as many HSMs as new keys are put
- * on.
+ * Options of commands that use keys. By default a key must be available on as many HSMs as a new
+ * key requires.
  */
 export interface KeyOptions extends ClusterOptions {
   readonly disableKeyAvailabilityCheck?: boolean;
@@ -29,8 +29,8 @@ const checkOf = ({ disableKeyAvailabilityCheck }: KeyOptions): object =>
     : {};
 
 /**
- * Finds the only key that matches a filter.
- * @throws KeyspanError KeyspanUsage when no key matches, or more than one
+ * Finds the single key that matches a filter.
+ * @throws KeyspanError KeyspanUsage unless exactly one key matches
  */
 async function findKey(
   { session }: Context,
@@ -46,7 +46,7 @@ async function findKey(
   return key;
 }
 
-/** Finds the reference of the only matching key. */
+/** Finds the reference of the single key that matches a filter. */
 export async function findReference(
   context: Context,
   options: KeyOptions,
@@ -121,7 +121,7 @@ export function commonParams(options: KeyCreationOptions, quorum: Quorum = {}): 
   return { sessionKey, ...(share && { share }), ...quorumOf(quorum), ...checkOf(options) };
 }
 
-/** Both values are needed, or neither; the HSM validates them. */
+/** Requires both quorum values or neither. The HSM validates their range. */
 function quorumOf({ manage, use }: Quorum): object {
   if (manage === undefined && use === undefined) return {};
   if (manage === undefined || use === undefined) {
@@ -241,7 +241,7 @@ export async function importPem(
   return { key, message: 'Successfully imported key' };
 }
 
-/** Options of commands for a single key. */
+/** Options of commands that act on a single key. */
 export interface OneKeyOptions extends KeyOptions {
   readonly filter: readonly string[];
 }
@@ -322,7 +322,7 @@ export async function replicateKey(
   });
 }
 
-/** Converts hex digits after 0x to base64. */
+/** Converts a 0x-prefixed hex string to base64. */
 export function hexBlob(name: string, text: string): string {
   if (!/^0x(?:[0-9a-fA-F]{2})*$/.test(text)) throw usageError(`${name} must be 0x and hex digits`);
   return Buffer.from(text.slice(2), 'hex').toString('base64');

@@ -15,7 +15,7 @@ function readPair(word: string): [string, string] {
   return [word.slice(0, at), word.slice(at + 1)];
 }
 
-/** Splits words that were quoted together; values may contain spaces. */
+/** Splits arguments that contain several pairs in one quoted string. Values may contain spaces. */
 const separate = (words: readonly string[], gap: RegExp): string[] =>
   words
     .flatMap((word) => word.split(gap))

@@ -167,7 +167,7 @@ function addChanges(key: Command, { context, run }: Tree): void {
   }
 }
 
-/** Adds the options of the mechanism. */
+/** Adds the options that the mechanism needs. */
 function mechanism(command: Command, name: string, unwraps: boolean): Command {
   if (name.endsWith('aes-gcm')) {
     command

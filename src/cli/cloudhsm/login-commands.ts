@@ -11,7 +11,7 @@ export interface LoginOptions extends ClusterOptions {
   readonly password?: string;
 }
 
-/** `login`: lasts until `logout` or the end of the program. */
+/** `login`: the login lasts until `logout` or until the program exits. */
 export async function login(context: Context, options: LoginOptions): Promise<unknown> {
   const { session, terminal } = context;
   const { username, role, clusterId } = options;
@@ -20,7 +20,7 @@ export async function login(context: Context, options: LoginOptions): Promise<un
   return { username: logged.username, role: logged.role };
 }
 
-/** `login ... mfa-token-sign`: the user signs a token of each HSM. */
+/** `login ... mfa-token-sign`: the user signs one token from each HSM. */
 export async function loginByToken(
   context: Context,
   options: LoginOptions & { readonly token: string },
@@ -42,9 +42,9 @@ export async function logout({ session }: Context, options: ClusterOptions): Pro
 }
 
 /**
- * Logs in the user that CLOUDHSM_ROLE and CLOUDHSM_PIN specify, if any. CLOUDHSM_PIN alone does
- * not: `keyspan env` sets it for programs that take no role.
- * @throws KeyspanError KeyspanUsage when the PIN is missing or a variable is malformed
+ * Logs in the user specified by CLOUDHSM_ROLE and CLOUDHSM_PIN, if any. CLOUDHSM_PIN alone does not
+ * trigger a login, because `keyspan env` sets it for programs that need no role.
+ * @throws KeyspanError KeyspanUsage if the PIN is missing or a variable is malformed
  */
 export async function loginByEnvironment(
   { session }: Context,
@@ -66,7 +66,10 @@ export function explainMissingRole(error: unknown, env: NodeJS.ProcessEnv = proc
     : error;
 }
 
-/** The user that the two variables specify; undefined when neither is set, or only CLOUDHSM_PIN. */
+/**
+ * Reads the credentials from the _ROLE and _PIN variables. Returns undefined if neither is set, or
+ * if only CLOUDHSM_PIN is.
+ */
 export function credentialsIn(
   env: NodeJS.ProcessEnv,
   prefix: 'CLOUDHSM' | 'DESTINATION_CLOUDHSM',

@@ -22,7 +22,7 @@ export async function requestSignatures(
   return readSigned(answer === undefined || answer === '' ? path : answer, tokens);
 }
 
-/** Asks for the public key (PEM) that belongs to the signatures. */
+/** Prompts for the PEM public key that verifies the signatures. */
 export async function requestPublicKey(terminal: Context['terminal']): Promise<string> {
   const path = (await terminal.question('Enter public key PEM file path:'))?.trim();
   if (path === undefined || path === '') throw usageError('No public key was given');

@@ -11,13 +11,15 @@ import { addCluster, addLogin, addUsers } from './user-tree.js';
 
 export interface ProgramOptions {
   readonly context: Context;
-  /** a single command per process, for which CLOUDHSM_ROLE and CLOUDHSM_PIN apply */
+  /**
+   * whether the process runs a single command, in which case CLOUDHSM_ROLE and CLOUDHSM_PIN apply
+   */
   readonly single: boolean;
 }
 
 /**
  * Runs one command.
- * @throws KeyspanError KeyspanUsage for an unknown command, or what the command throws
+ * @throws KeyspanError KeyspanUsage for an unknown command, or any error from the command
  */
 export async function runLine(words: readonly string[], options: ProgramOptions): Promise<Outcome> {
   let outcome: Outcome | undefined;
@@ -39,7 +41,7 @@ export async function runLine(words: readonly string[], options: ProgramOptions)
   return outcome ?? { help };
 }
 
-/** The text of `help`, optionally for a command. */
+/** Returns the help text for the program, or for the command that `words` names. */
 function helpOf(program: Command, words: readonly string[]): string {
   let found = program;
   for (const word of words) {

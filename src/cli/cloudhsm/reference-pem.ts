@@ -4,24 +4,25 @@ import { pointOf, rsaPartsOf } from '../../core/spki.js';
 import { CURVES, isCurve } from '../../core/curves.js';
 
 /**
- * A private key never leaves its HSM, but some programs need a file. CloudHSM gives them one that
- * looks like a private key but contains only a reference (CloudHSM CLI, "key generate-file"): web
- * servers load it, find that it matches their certificate, and leave signing to CloudHSM's engine.
+ * A private key never leaves its HSM, but some programs need a key file. CloudHSM gives them one
+ * that looks like a private key but contains only a reference (CloudHSM CLI, "key generate-file").
+ * A web server loads the file, sees that it matches the certificate, and leaves signing to
+ * CloudHSM's engine.
  *
- * Its public key is the real one. Its private number consists of the seven bytes `KSREF1` and 0,
- * and the eight bytes of the reference, big-endian:
+ * The file has the real public key. In place of the private number it has seven marker bytes
+ * (`KSREF1` and a zero byte) followed by the eight-byte big-endian key reference:
  *
  * - RSA (PKCS #1, RFC 8017): this number is the private exponent. The primes and the values derived
- *   from them are 0, so that OpenSSL loads the file and fails to sign with it.
- * - EC (SEC 1, RFC 5915): this number is padded with zeros to the size of the curve's field.
- *   Signatures that OpenSSL makes with it are invalid.
- * - Ed25519 and ML-DSA have no room beside their seeds: `CLOUDHSM KEY REFERENCE` is a SEQUENCE of
- *   the number in an OCTET STRING and the SubjectPublicKeyInfo. Only CloudHSM's own programs read
- *   it.
+ *   from them are 0, so OpenSSL loads the file but cannot sign with it.
+ * - EC (SEC 1, RFC 5915): this number is zero-padded to the size of the curve's field. Signatures
+ *   that OpenSSL creates with it are invalid.
+ * - Ed25519 and ML-DSA key files hold only a seed, so they use a separate format: `CLOUDHSM KEY
+ *   REFERENCE` is a SEQUENCE of the number (an OCTET STRING) and the SubjectPublicKeyInfo. Only
+ *   CloudHSM's programs can read it.
  */
 const MAGIC = Buffer.from('KSREF1\0', 'latin1');
 
-/** An INTEGER from an unsigned big-endian number. */
+/** Encodes an unsigned big-endian number as a DER INTEGER. */
 function integer(bytes: Buffer): Buffer {
   const isHigh = ((bytes[0] ?? 0) & 0x80) !== 0;
   return der(0x02, isHigh ? Buffer.concat([Buffer.of(0), bytes]) : bytes);
@@ -31,8 +32,8 @@ function integer(bytes: Buffer): Buffer {
 export type ReferenceEncoding = 'reference-pem' | 'cloudhsm-reference-pem';
 
 /**
- * @param key its reference (`0x` and 16 hex digits), its type or curve, and its public key in PEM
- * @returns undefined for key types without such a file
+ * @param key the key's reference (`0x` and 16 hex digits), type or curve, and public key in PEM
+ * @returns undefined if the encoding does not support the key type
  */
 export function referencePem(
   key: { readonly reference: string; readonly kind: string; readonly publicPem: string },
@@ -69,7 +70,7 @@ function ecPrivateKey(number: Buffer, key: { spki: Buffer; bytes: number }): Buf
   );
 }
 
-/** The OBJECT IDENTIFIER of the curve, which follows that of EC keys in the AlgorithmIdentifier. */
+/** Extracts the curve's OID, which follows the ecPublicKey OID in the AlgorithmIdentifier. */
 function curveIn(spki: Buffer): Buffer {
   const isLong = ((spki[1] ?? 0) & 0x80) !== 0;
   const ecPublicKey = isLong ? 5 : 4;

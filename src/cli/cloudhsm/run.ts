@@ -8,8 +8,8 @@ import { Terminal } from '../terminal/terminal.js';
 import { splitWords } from './words.js';
 
 /**
- * Runs `cloudhsm-cli` with these arguments: one command, or the interactive mode.
- * @returns the exit code, which equals the error_code of the answer
+ * Runs `cloudhsm-cli` with these arguments, either as a single command or in interactive mode.
+ * @returns the exit code, which equals the error_code in the output
  */
 export async function runCloudhsmCli(args: readonly string[]): Promise<number> {
   handleUncaughtErrors();
@@ -30,7 +30,7 @@ export async function runCloudhsmCli(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Reads and runs commands; a failed one does not end it. */
+/** Reads and runs commands in a loop, continuing after a command fails. */
 async function runInteractive(
   session: Session,
   terminal: Terminal,
@@ -58,7 +58,7 @@ async function runInteractive(
   }
 }
 
-/** Shows the cluster of the login if one was named. */
+/** Builds the prompt, which shows the user and cluster if the login named a cluster. */
 function promptOf({ login }: Session): string {
   return login?.cluster === undefined ? 'aws-cloudhsm > ' : `${login.username}@${login.cluster} > `;
 }

@@ -11,7 +11,7 @@ export interface Login {
   readonly username: string;
   readonly role: CliRole;
   readonly token: string;
-  /** the named cluster; undefined for the installation's own */
+  /** the cluster id, or undefined for the installation's own cluster */
   readonly cluster: string | undefined;
 }
 
@@ -31,20 +31,20 @@ type Open = 'HsmInfo' | 'UserList' | 'QuorumList' | 'QuorumListValues';
 
 /** The connection to the daemon, and the logins that commands share: one per cluster. */
 export class Session {
-  /** the default cluster of commands */
+  /** the cluster that commands use by default */
   cluster: string | undefined;
   /** the home of the daemon */
   home = findHome();
-  /** newest last, which is the default login */
+  /** oldest first; the newest is the default login */
   readonly #logins: Login[] = [];
-  /** the id of the installation's own cluster, once it was needed */
+  /** the id of the installation's own cluster, fetched on first use */
   #ownId: string | undefined;
 
   get login(): Login | undefined {
     return this.#logins.at(-1);
   }
 
-  /** The login on a cluster, if any; by default the newest. */
+  /** Finds the login for a cluster. Without a cluster, returns the newest login. */
   async loginOn(cluster: string | undefined): Promise<Login | undefined> {
     if (cluster === undefined) return this.login;
     const named = this.#logins.find((login) => login.cluster === cluster);
@@ -61,7 +61,9 @@ export class Session {
     return await this.#removeIfEnded(login, () => this.call(action, asked));
   }
 
-  /** @throws KeyspanError when a user is already logged in there, ServiceError from the HSMs */
+  /**
+   * @throws KeyspanError if a user is already logged in to the cluster; ServiceError from the HSMs
+   */
   async logIn(user: Credentials, cluster = this.cluster): Promise<Login> {
     if (this.#logins.some((login) => login.cluster === cluster)) {
       throw new KeyspanError('KeyspanUsage', 'A user is already logged in. Log out first');
@@ -71,13 +73,13 @@ export class Session {
     return login;
   }
 
-  /** Creates a login that commands do not share. */
+  /** Creates a private login that other commands do not use. */
   async open(user: Credentials, cluster: string | undefined): Promise<Login> {
     const { session: token, username, role } = await this.call('UserLogin', { cluster, ...user });
     return { username, role, token, cluster };
   }
 
-  /** Ends a login from `open`. */
+  /** Logs out a login created by `open`. */
   async close({ token }: Login): Promise<void> {
     await this.call('UserLogout', { session: token });
   }
@@ -89,7 +91,7 @@ export class Session {
     await this.close(login);
   }
 
-  /** Ends all logins. Otherwise the daemon would do so later. */
+  /** Logs out all logins now instead of leaving them for the daemon to expire. */
   async end(): Promise<void> {
     const logins = this.#logins.splice(0);
     await Promise.allSettled(logins.map((login) => this.close(login)));
@@ -97,7 +99,7 @@ export class Session {
 
   /**
    * Runs an action as the logged-in user.
-   * @param cluster the cluster that the command named, if any; there must be a login on it
+   * @param cluster the cluster named by the command, if any; a user must be logged in to it
    * @throws KeyspanError, ServiceError HsmNotLoggedIn without a login
    */
   async act<A extends OfLogin>(
@@ -118,7 +120,10 @@ export class Session {
     throw new KeyspanError('KeyspanUsage', `The login is not on the cluster ${cluster}`);
   }
 
-  /** Removes a login that turns out to have ended, so that later commands do not use it. */
+  /**
+   * Runs `work` and forgets the login if it turns out to have expired, so that later commands do
+   * not use it.
+   */
   async #removeIfEnded<T>(login: Login | undefined, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
@@ -135,7 +140,7 @@ export class Session {
   }
 
   call<A extends AdminAction>(action: A, params: object): Promise<AdminResults[A]> {
-    // as long as a request waits for an HSM that does not respond
+    // allow as much time as a request may wait for an unresponsive HSM
     return callAdmin(this.home, action, params, LIMITS.join_timeout_ms);
   }
 }

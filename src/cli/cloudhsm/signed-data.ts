@@ -5,21 +5,21 @@ import { readData, readDataChunks, type DataOptions } from './user-files.js';
 
 const MAX_BYTES = LIMITS.hsm_data_max_bytes;
 
-/** The input of an HSM for signing and verifying. */
+/** The data sent to an HSM for signing or verification. */
 export interface SignedData {
   /** base64 */
   readonly data: string;
   readonly digested: boolean;
 }
 
-/** What an HSM would do with the data first. */
+/** How an HSM would hash the data before signing it. */
 export interface Digesting {
   readonly mechanism: string;
   /** the mechanism's hash, if any */
   readonly hash?: HashName | undefined;
-  /** the data already is the digest */
+  /** whether the data is already a digest */
   readonly digested: boolean;
-  /** of ML-DSA: the hash that makes a message's representative μ */
+  /** for ML-DSA: starts the hash that computes the message representative μ */
   readonly startMu?: (() => Promise<Hash>) | undefined;
 }
 

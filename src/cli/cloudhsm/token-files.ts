@@ -9,8 +9,8 @@ import { usageError } from './context.js';
 import { writePrivateFile } from './user-files.js';
 
 /**
- * Files that carry tokens between HSMs and those who sign them (CloudHSM CLI, "quorum token-sign"
- * and "change-mfa"): JSON with base64 values.
+ * Token files carry tokens between the HSMs and the people who sign them (CloudHSM CLI, "quorum
+ * token-sign" and "change-mfa"). They are JSON with base64 values.
  */
 const VERSION = '2.0';
 
@@ -23,7 +23,7 @@ const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base6
 const bytesOf = (text: unknown): Buffer => Buffer.from(String(text), 'base64');
 const sha256 = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
 
-/** Writes the tokens of all HSMs, for a second factor or the registration of a key. */
+/** Writes the unsigned tokens of all HSMs, for MFA or for registering a key. */
 export function writeUnsigned(path: string, tokens: readonly HsmToken[]): void {
   const all = tokens.map(({ token }) => {
     const data = bytesOf(token);
@@ -34,7 +34,7 @@ export function writeUnsigned(path: string, tokens: readonly HsmToken[]): void {
 
 /**
  * Reads the signed tokens.
- * @param given the tokens, if known: files for second factors may contain only their digests
+ * @param given the original tokens, if known, because MFA files may contain only their digests
  * @throws KeyspanError KeyspanUsage, FileError, InputError
  */
 export function readSigned(
@@ -97,7 +97,7 @@ export function readApproval(path: string): ApprovalFile {
   return { data, signatures: read };
 }
 
-/** Accepts pasted base64: `base64` without `-w0` breaks lines. */
+/** Accepts base64 with whitespace, because the `base64` command wraps lines unless given `-w0`. */
 function readBase64(value: unknown): string | undefined {
   if (typeof value !== 'string') return undefined;
   const text = value.replaceAll(/\s/g, '');

@@ -9,12 +9,15 @@ export type Outcome =
   | { readonly begin: ClusterOptions }
   | { readonly quit: true };
 
-/** What the commands need. */
+/** The dependencies shared by all commands. */
 export interface Tree {
   readonly context: Context;
-  /** runs a command; in a single-command process after logging in as the environment says */
+  /**
+   * runs a command; in single-command mode it first logs in with the credentials from the
+   * environment
+   */
   readonly run: (options: ClusterOptions, work: () => Promise<unknown>) => Promise<void>;
-  /** as `run`, without logging in */
+  /** like `run`, but never logs in */
   readonly runOpen: (work: () => Promise<unknown>) => Promise<void>;
 }
 

@@ -8,7 +8,7 @@ import { requestPublicKey, requestSignatures } from './mfa-prompts.js';
 import { askNewPassword, credentialsIn } from './login-commands.js';
 import { readApproval, readSigned } from './token-files.js';
 
-/** Options of commands for one user. */
+/** Options of commands that act on one user. */
 export interface UserOptions extends ClusterOptions {
   readonly username: string;
   readonly role: CliRole;
@@ -42,11 +42,11 @@ export async function activate(
   return 'Cluster activation successful';
 }
 
-/** The parameter for the approval, if a token file was given. */
+/** Reads the approval parameter from the token file, if one was given. */
 export const approvalOf = ({ approval }: { readonly approval?: string }): object =>
   approval === undefined ? {} : { approval: readApproval(approval) };
 
-/** `user create`: only for admins; on every reachable HSM. */
+/** `user create`: creates the user on every reachable HSM. Admins only. */
 export async function createUser(context: Context, options: PasswordOptions): Promise<unknown> {
   const user = await withNewPassword(context, options);
   const params = { ...user, ...approvalOf(options) };
@@ -60,7 +60,10 @@ export async function deleteUser({ session }: Context, options: UserOptions): Pr
   return await session.act('UserDelete', { username, role, ...approvalOf(options) }, clusterId);
 }
 
-/** `user change-password`: the user's own, or an admin's for any user; it also unlocks the user. */
+/**
+ * `user change-password`: changes the caller's password or, for an admin, any user's. It also
+ * unlocks the user.
+ */
 export async function changePassword(
   context: Context,
   options: PasswordOptions & {
@@ -86,8 +89,8 @@ async function withNewPassword(
 }
 
 /**
- * `user change-mfa token-sign`: registers a key as second factor, or removes it. As in CloudHSM,
- * this sets a password, which may be the same as before.
+ * `user change-mfa token-sign`: registers or removes a key as the second factor. As in CloudHSM,
+ * this also sets a password, which may be the current one.
  */
 export async function changeMfa(
   context: Context,
@@ -130,7 +133,7 @@ export interface ReplicateOptions {
   readonly destinationClusterId: string;
 }
 
-/** `user replicate`: for an admin of both clusters. */
+/** `user replicate`: requires an admin login on both clusters. */
 export async function replicateUser(
   context: Context,
   options: ReplicateOptions & { readonly username: string; readonly role: CliRole },
@@ -144,8 +147,8 @@ export async function replicateUser(
 }
 
 /**
- * Runs `work` with a login on the destination: the interactive one, or the user in
- * DESTINATION_CLOUDHSM_* or CLOUDHSM_*.
+ * Runs `work` with a login on the destination cluster: the interactive login if there is one,
+ * otherwise the user from DESTINATION_CLOUDHSM_* or CLOUDHSM_*.
  */
 export async function withDestination<T>(
   { session }: Context,
@@ -167,7 +170,7 @@ export async function withDestination<T>(
   }
 }
 
-/** Names the invalid character, as CloudHSM does. */
+/** Validates a username. The error names the invalid character, as CloudHSM's does. */
 function checkName(username: string): void {
   const wrong = /[^A-Za-z0-9_]/u.exec(username)?.[0];
   if (wrong !== undefined) {
@@ -181,7 +184,10 @@ function checkName(username: string): void {
   }
 }
 
-/** CloudHSM's rule. Elsewhere a colon separates the user name from the password. */
+/**
+ * Enforces CloudHSM's password rules. Colons are not allowed because a PIN uses one to separate the
+ * username from the password.
+ */
 function checkNewPassword(password: string): void {
   const { cli_password_min_chars: min, cli_password_max_chars: max } = LIMITS;
   const fits = password.length >= min && password.length <= max && !password.includes(':');

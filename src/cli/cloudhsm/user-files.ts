@@ -11,7 +11,7 @@ export function writePrivateFile(path: string, content: string | Uint8Array): vo
   writeOutputFile(path, content, { isPrivate: true });
 }
 
-/** Data as a base64 option, or in a file. */
+/** Input data, given either as base64 or as a file path. */
 export interface DataOptions {
   readonly data?: string | undefined;
   readonly dataPath?: string | undefined;

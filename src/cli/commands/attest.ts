@@ -21,7 +21,7 @@ export interface AttestOptions extends SharedOptions {
   readonly output?: string;
 }
 
-/** What an enclave in debug mode has. */
+/** The PCR value of an enclave in debug mode. */
 const ZEROS = new Uint8Array(48);
 const REGISTER = /^(?:[0-9a-f]{2}){32,64}$/i;
 const REGISTERS = 32;
@@ -65,7 +65,7 @@ function readEnclaveKey(bytes: Buffer): Buffer {
   throw new InputError(`it holds ${describeKey(key)}, but an enclave needs an RSA key`);
 }
 
-/** Reads the root, or makes it. */
+/** Reads the root, creating it if it does not exist. */
 async function rootOf(path: string): Promise<Buffer> {
   if (!existsSync(path)) {
     const root = await makeRoot();

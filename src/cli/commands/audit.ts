@@ -18,12 +18,12 @@ const READ_BYTES = 64 * 1024;
 const nameOf = (age: number): string => (age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
 
 /**
- * Checks that no line of the audit log was altered, removed, moved or cut off. A running daemon is
- * asked for its newest seal.
+ * Checks that no line of the audit log was altered, removed, moved or cut off. If the daemon is
+ * running, the log is also checked against its newest seal.
  */
 export async function verifyAudit(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
-  // read first, so that the files must contain it
+  // fetch the seal before reading the files, so that an intact log is sure to contain it
   const anchor = await askHead(home);
   const files = readFiles(home).reverse();
   // with an anchor, the check itself reports missing files
@@ -50,8 +50,8 @@ interface ReadFile extends AuditText {
 }
 
 /**
- * Reads the newest file first: a file that is rotated meanwhile is seen twice (and skipped), not
- * missed.
+ * Reads the files newest first, so that a concurrent rotation makes a file appear twice (it is then
+ * skipped) instead of being missed.
  */
 function readFiles({ audit }: Home): ReadFile[] {
   const known = new Set<number>();
@@ -165,7 +165,7 @@ function entryIn(line: string): Entry | undefined {
   }
 }
 
-/** Filters lines. Seals are shown only on request. */
+/** Whether a line passes the filters. Seals are shown only if requested by event name. */
 function isWanted(line: string, { event, key }: TailOptions): boolean {
   if (line === '' || (line.startsWith(SEAL_START) && event !== 'audit.seal')) return false;
   if (key !== undefined && !line.includes(key)) return false;
@@ -176,7 +176,7 @@ function isWanted(line: string, { event, key }: TailOptions): boolean {
   return key === undefined || namesOf(entry).some((name) => name.includes(key));
 }
 
-/** The resources that an entry names. */
+/** Lists the resources that an entry mentions. */
 function namesOf({ resources, requestParameters, resource, target, key }: Entry): string[] {
   const { keyId, targetKeyId, aliasName } = (requestParameters ?? {}) as Entry;
   const listed = Array.isArray(resources) ? resources.map((one) => (one as Entry)['ARN']) : [];
@@ -243,7 +243,7 @@ class Follower {
     const found = await this.#readOn();
     const now = await stat(this.#path).catch(() => undefined);
     if (now === undefined || now.ino === ino) return found;
-    // rotated meanwhile: read the rest first
+    // the file was rotated: finish reading the old one first
     found.push(...(await this.#readOn()));
     await this.close();
     this.#file = await open(this.#path, 'r');

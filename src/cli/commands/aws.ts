@@ -2,8 +2,8 @@ import { awsEnvironment, runChild } from '../child.js';
 import type { CallerOptions } from '../caller.js';
 
 /**
- * Runs the AWS CLI on this installation, with the same standard streams and exit code. The endpoint
- * is also passed as an option, because versions before 2.13 ignore AWS_ENDPOINT_URL.
+ * Runs the AWS CLI against this installation, passing through the standard streams and exit code.
+ * The endpoint is also passed as an option, because versions before 2.13 ignore AWS_ENDPOINT_URL.
  */
 export async function aws(
   options: CallerOptions & { readonly args: readonly string[] },

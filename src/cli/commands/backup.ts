@@ -15,7 +15,7 @@ import { EXIT, print, printJson, table } from '../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../terminal/passphrase.js';
 
 export interface FileOptions extends SharedOptions {
-  /** file whose first line is the passphrase; by default it asks */
+  /** file whose first line is the passphrase; without it, the command prompts */
   readonly passphraseFile?: string;
 }
 

@@ -18,9 +18,9 @@ export interface CeremonyOptions extends SharedOptions {
 }
 
 /**
- * Runs AWS's documented initialization on a new cluster, and shows each command as it would be
- * typed for AWS. openssl asks its own questions.
- * @throws KeyspanError KeyspanConfig when a program is missing
+ * Runs AWS's documented initialization steps on a new cluster, showing each command as you would
+ * type it for AWS. openssl prompts for its input directly.
+ * @throws KeyspanError KeyspanConfig if a required program is missing
  */
 export async function rehearse(options: CeremonyOptions): Promise<number> {
   const path = process.env['PATH'] ?? '';

@@ -12,8 +12,8 @@ export async function showClock(options: SharedOptions): Promise<number> {
 }
 
 /**
- * Moves civil time on, and waits until everything due by then is done.
- * @param by a duration: `30d`, `12h` or `1w2d`
+ * Advances the simulated clock and waits until all work that becomes due has finished.
+ * @param by a duration such as `30d`, `12h` or `1w2d`
  */
 export async function advanceClock(
   options: SharedOptions & { readonly by: string; readonly force?: boolean },
@@ -41,7 +41,7 @@ function clockText({ civil, real, offsetMs }: ClockStatus): string {
   return line`${civil}, ${durationText(Math.abs(offsetMs))} ${where} the machine's clock (${real})`;
 }
 
-/** the largest first */
+/** largest unit first */
 const UNITS_MS = { w: 604_800_000, d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 } as const;
 type Unit = keyof typeof UNITS_MS;
 const DURATION = /^-?(?:\d{1,9}[wdhms])+$/;
@@ -65,7 +65,10 @@ export function durationMs(text: string): number {
   return text.startsWith('-') ? -ms : ms;
 }
 
-/** Formats a duration as `durationMs` reads it, without weeks and fractions of a second. */
+/**
+ * Formats a duration in the syntax that `durationMs` parses, without weeks or fractions of a
+ * second.
+ */
 export function durationText(ms: number): string {
   let rest = Math.round(ms / 1_000) * 1_000;
   let text = '';

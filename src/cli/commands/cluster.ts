@@ -7,7 +7,7 @@ import { callAdmin } from '../admin-client.js';
 import { EXIT, print, printJson, table } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
-/** Shows which keys HSMs have and lack. The exit code is 1 if anything needs repair. */
+/** Shows which keys each HSM has or is missing. The exit code is 1 if anything needs repair. */
 export async function checkCluster(
   options: SharedOptions & { readonly repair?: boolean },
 ): Promise<number> {

@@ -3,7 +3,7 @@ import { callAdmin } from '../admin-client.js';
 import { EXIT, print, printJson, table } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
-/** Shows all credentials that the daemon returns, which depend on the installation. */
+/** Shows all credentials that the daemon returns. Which ones exist depends on the installation. */
 export async function credentials(options: SharedOptions): Promise<number> {
   const document = await callAdmin(findHome(options.home), 'Credentials');
   if (options.json) {

@@ -13,8 +13,9 @@ export interface DecryptOptions extends CallerOptions {
 }
 
 /**
- * An output file appears only if the whole input is authentic. Standard output gets authenticated
- * chunks at once; the exit code then tells whether the input was complete.
+ * Decrypts a file. An output file is created only if the whole input is authentic. Standard output
+ * receives each chunk as soon as it is authenticated, so only the exit code shows whether the input
+ * was complete.
  */
 export async function decrypt(options: DecryptOptions): Promise<number> {
   const { key: keyId, context = {}, output, json } = options;

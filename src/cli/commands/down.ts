@@ -19,7 +19,10 @@ export interface DownOptions extends SharedOptions {
   readonly timeout?: number;
 }
 
-/** Stops the installation. It is no error if nothing runs, so that scripts can end with it. */
+/**
+ * Stops the installation. It succeeds even if nothing is running, so that scripts can always call
+ * it for cleanup.
+ */
 export async function down(options: DownOptions): Promise<number> {
   const home = findHome(options.home);
   if (options.delete) {
@@ -46,12 +49,12 @@ async function stop(home: Home, options: DownOptions): Promise<boolean> {
   throw new KeyspanError('KeyspanDeadlineExceeded', `process ${pid} did not end in time`);
 }
 
-/** @returns the process that will end */
+/** @returns the pid of the process that was told to stop */
 async function requestShutdown(home: Home, timeoutMs: number): Promise<number | undefined> {
   if (existsSync(home.adminSocket) && (await findStatus(home))) {
     return (await callAdmin(home, 'Shutdown', {}, timeoutMs)).pid;
   }
-  // the daemon has no socket yet, or lost it
+  // the daemon has not created its socket yet, or the socket was deleted
   const running = findRunning(home.daemonRecord);
   if (running) {
     process.kill(running.pid, 'SIGTERM');
@@ -63,8 +66,8 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<number | 
 }
 
 /**
- * Refuses to delete anything but a home: the folder must have Keyspan's files and must not be a
- * parent of the user's home directory.
+ * Refuses to delete anything but a Keyspan home. The folder must contain Keyspan's files and must
+ * not be a parent of the user's home directory.
  * @throws KeyspanError (KeyspanRefused)
  */
 export function checkDeletable(home: Home): void {

@@ -8,7 +8,7 @@ import { addressOf, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule } from '../pkcs11/own-module.js';
 import type { SharedOptions } from '../global-options.js';
 
-/** All variables that `clientVariables` may return, in its order. */
+/** All variables that `clientVariables` may return, in the same order. */
 export const VARIABLES = [
   'KEYSPAN_HOME',
   'KEYSPAN_ENDPOINTS',
@@ -83,7 +83,10 @@ function blankLeftovers(): Record<string, string> {
   return blanks;
 }
 
-/** The variables for clients of a running installation, and its status. @throws as `callAdmin` */
+/**
+ * Fetches a running installation's status and the environment variables for its clients.
+ * @throws the same errors as `callAdmin`
+ */
 export async function readVariables(home: Home): Promise<{
   readonly status: InstallationStatus;
   readonly variables: Readonly<Record<string, string>>;
@@ -91,7 +94,7 @@ export async function readVariables(home: Home): Promise<{
   const [status, credentials, module] = await Promise.all([
     callAdmin(home, 'Status'),
     callAdmin(home, 'Credentials'),
-    // the module is one of many, so its absence is nothing to speak of here
+    // the module is only one of many variables, so a missing module is not reported here
     applicationModule().catch(() => undefined),
   ]);
   const variables = clientVariables({ home, status, credentials, module: module?.path });
@@ -122,7 +125,7 @@ export function clientVariables({
     KEYSPAN_PRIVATE_KEY: home.clientKey,
     ...endpointVariables(status),
     ...credentialVariables(credentials.rootAccessKey),
-    // the user of programs that work with the HSMs
+    // the HSM user for programs that use the HSMs directly
     ...(cryptoUser && { CLOUDHSM_PIN: pinOf(cryptoUser) }),
     ...pkcs11Variables(applicationSocket(home), module, credentials),
   };
@@ -135,7 +138,7 @@ export const endpointVariables = (status: InstallationStatus): Record<string, st
   AWS_DEFAULT_REGION: status.region,
 });
 
-/** For JavaScript, whose SDK ignores the first. */
+/** The AWS SDK for JavaScript ignores AWS_CA_BUNDLE and needs NODE_EXTRA_CA_CERTS. */
 const TLS_VARIABLES = ['AWS_CA_BUNDLE', 'NODE_EXTRA_CA_CERTS'] as const;
 
 /** Variables for AWS's SDKs and CLI: HTTPS, and the CA to trust. */
@@ -144,7 +147,7 @@ export const tlsVariables = (home: Home, status: InstallationStatus): Record<str
   ...Object.fromEntries(TLS_VARIABLES.map((name) => [name, home.customerCa])),
 });
 
-/** Those of an environment that `env --tls` set: others have their own CAs in them. */
+/** Lists the TLS variables that `env --tls` set. Those that point to another CA are left alone. */
 const ownTlsVariables = (environment: NodeJS.ProcessEnv): string[] =>
   TLS_VARIABLES.filter(
     (name) => environment[name] && environment[name] === environment['KEYSPAN_CA'],
@@ -161,8 +164,9 @@ const pinOf = ({ username, password }: { username: string; password: string }): 
   `${username}:${password}`;
 
 /**
- * Variables for PKCS #11 applications: the socket for each of the modules.
- * @param module the path of the one to load, if there is any here
+ * Variables for PKCS #11 applications, with the socket address for both Keyspan's module and
+ * p11-kit's client.
+ * @param module the path of the module to load, if one is available on this machine
  */
 export const pkcs11Variables = (
   socket: string,

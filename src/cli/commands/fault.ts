@@ -6,7 +6,7 @@ import { callAdmin } from '../admin-client.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
-/** What a fault strikes, and one of four things that it does there. */
+/** The operation that a fault affects, and which of the four actions it takes. */
 export interface FaultSettings {
   readonly operation: string;
   readonly when: 'before' | 'after';
@@ -25,7 +25,7 @@ export interface FaultOptions extends SharedOptions, FaultSettings {
 }
 
 /**
- * Exactly one of the four options is needed.
+ * Converts the options to a fault action. Exactly one of the four must be given.
  * @throws KeyspanError KeyspanUsage
  */
 function actionOf({ delay, error, drop, crash }: FaultSettings): FaultAction {
@@ -42,7 +42,7 @@ function actionOf({ delay, error, drop, crash }: FaultSettings): FaultAction {
   );
 }
 
-/** @throws as `actionOf` */
+/** @throws the same errors as `parseFaultAction` */
 export function ruleOf(settings: FaultSettings): FaultRule {
   const { operation, when, nth, times } = settings;
   return { operation, when, nth, times, action: actionOf(settings) };

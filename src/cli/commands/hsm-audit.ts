@@ -35,7 +35,8 @@ interface Read {
 
 /** @throws KeyspanError KeyspanUsage when there is no such log */
 function readAuditLog(path: string): Read {
-  // newest first: a file that is rotated meanwhile is read twice, not missed
+  // read newest first, so that a concurrent rotation makes a file appear twice instead of being
+  // missed
   const ages = Array.from({ length: LIMITS.hsm_audit_files_max }, (_, age) => age);
   const texts = ages.map((age) => readText(auditFile(path, age)));
   if (texts.every((text) => text === undefined)) {
@@ -55,5 +56,5 @@ function readText(path: string): string | undefined {
   }
 }
 
-/** The text after the last newline is incomplete. */
+/** Splits text into lines, dropping the incomplete text after the last newline. */
 const wholeLines = (text: string): string[] => text.split('\n').slice(0, -1);

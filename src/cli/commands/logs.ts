@@ -31,7 +31,7 @@ export async function logs(options: LogsOptions): Promise<number> {
 
 interface Line {
   readonly text: string;
-  /** ISO 8601; a line without a time has that of the previous line */
+  /** ISO 8601; a line without a timestamp inherits the previous line's */
   readonly time: string;
   /** the name of the log file */
   readonly file: string;

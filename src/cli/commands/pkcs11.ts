@@ -51,7 +51,7 @@ export async function pkcs11Config(
   return EXIT.ok;
 }
 
-/** The module's path; says why if it is not our own. */
+/** Returns the module's path, and prints the reason if it had to fall back to p11-kit's client. */
 async function moduleFor(options: { readonly stock?: boolean }): Promise<string> {
   const { path, reason } = await applicationModule(options);
   if (reason !== undefined) note(reason);

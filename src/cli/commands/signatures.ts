@@ -12,7 +12,7 @@ export interface SignOptions extends SignedFileOptions {
   readonly out?: string;
 }
 
-/** Writes the signature as KMS returns it: ECDSA in DER, others as bare bytes. */
+/** Writes the signature as KMS returns it: DER for ECDSA, raw bytes for other algorithms. */
 export async function sign(options: SignOptions): Promise<number> {
   const { out } = options;
   refuseTerminal(out, 'a signature');
@@ -57,7 +57,7 @@ function toKmsSignature(signature: Buffer, algorithm: string): Buffer {
   return ecdsaFromDer(signature, bytes) ? signature : ecdsaToDer(signature);
 }
 
-/** KMS refuses a wrong signature without a message. */
+/** Adds a message to the error, because KMS rejects an invalid signature without one. */
 const explained = (error: unknown, sentence: string): unknown =>
   error instanceof ServiceError && error.message === ''
     ? new ServiceError(error.code, sentence)

@@ -10,10 +10,7 @@ import { frameOf, frameText, type Frame, type Observation } from '../top-frame.j
 
 const INTERVAL_MS = 1_000;
 
-/**
- * Shows a live view of the cluster: one picture a second, one line of JSON a second, or a single
- * frame.
- */
+/** Shows a live view of the cluster: a screen or a line of JSON every second, or a single frame. */
 export async function top(options: SharedOptions & { readonly once?: boolean }): Promise<number> {
   const home = findHome(options.home);
   if (options.json) {
@@ -42,8 +39,8 @@ async function watch(home: Home): Promise<void> {
 }
 
 /**
- * Yields a frame per interval until the signal aborts.
- * @throws as `callAdmin`, when the daemon is gone
+ * Yields one frame per interval until the signal aborts.
+ * @throws the same errors as `callAdmin` if the daemon is gone
  */
 async function* frames(home: Home, signal: AbortSignal): AsyncGenerator<Frame> {
   let before = await observe(home);

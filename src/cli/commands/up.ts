@@ -30,7 +30,7 @@ import { statusText } from '../status-text.js';
 
 const LOG_LINES = 20;
 const POLL_MS = 100;
-/** attempts to start while the store is in use by a daemon that has not registered yet */
+/** how often to try starting while the store is locked by a daemon that has not registered yet */
 const TRIES_MAX = 5;
 
 export interface UpOptions extends SharedOptions, StartOptions {
@@ -38,8 +38,8 @@ export interface UpOptions extends SharedOptions, StartOptions {
 }
 
 /**
- * Starts the installation. If it already runs, or another process is starting it, prints its
- * status.
+ * Starts the installation. If it is already running or another process is starting it, prints its
+ * status instead.
  */
 export async function up(given: UpOptions): Promise<number> {
   using seed = openSeed(given);
@@ -72,15 +72,15 @@ async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
 }
 
 /**
- * The status of a running daemon, after its start has completed.
- * @throws KeyspanError KeyspanConnection when its sockets are gone
+ * Returns the status of a running daemon, waiting for it to finish starting.
+ * @throws KeyspanError KeyspanConnection if its sockets are gone
  */
 async function awaitRunning(
   home: Home,
   deadline: Deadline,
 ): Promise<InstallationStatus | undefined> {
   while (!existsSync(home.adminSocket)) {
-    // without a socket the client is not needed, so it is not loaded
+    // the admin client is loaded lazily, because it is not needed when no daemon is running
     if (!findRunning(home.daemonRecord) || hasPassed(deadline)) return undefined;
     const { whyUnreachable } = await import('../admin-client.js');
     const obstacle = whyUnreachable(home);
@@ -102,7 +102,7 @@ interface Attempt {
   readonly seed: DaemonFile | undefined;
 }
 
-/** @returns the exit code; undefined if another daemon was faster and the caller may retry */
+/** @returns the exit code, or undefined if another daemon started first and the caller may retry */
 async function start(
   home: Home,
   options: UpOptions,
@@ -114,7 +114,7 @@ async function start(
     child.once('exit', (code) => resolve(code ?? EXIT.failed));
   });
   const release = forwardSignals(child, { detached });
-  // the foreground process lives as long as the daemon, not the reader of its output
+  // the foreground process must keep running with the daemon even if its output is closed
   if (!detached) ignoreOutputErrors();
   try {
     const status = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
@@ -148,7 +148,7 @@ function forwardSignals(
   const told = process.stdin.isTTY && !settings.detached;
   const forward = (signal: NodeJS.Signals): void => {
     if (signal === 'SIGINT' && told) return;
-    // a closed terminal ends its foreground processes, also gracefully
+    // a closed terminal should also stop the daemon gracefully
     child.kill(signal === 'SIGHUP' ? 'SIGTERM' : signal);
   };
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;

@@ -5,14 +5,14 @@ import { callAdmin } from '../admin-client.js';
 import { connectToCluster } from '../cluster-client.js';
 import { continuationOf, type Candidate } from './command-line.js';
 
-/** Whoever pressed the key waits for it. */
+/** Kept short, because the user is waiting after pressing Tab. */
 const PATIENCE_MS = 2_000;
-/** as many as KMS gives at once */
+/** the largest page that KMS returns */
 const KEYS_MAX = 1_000;
 
 /**
- * What the last word may become.
- * @param words those up to the cursor, without the program
+ * Lists the completions for the last word.
+ * @param words the words up to the cursor, without the program name
  */
 export async function candidatesFor(
   program: Command,
@@ -20,7 +20,7 @@ export async function candidatesFor(
 ): Promise<Candidate[]> {
   const whole = words.at(-1) ?? '';
   const [, option = '', value = whole] = /^(--[\w-]+)=([^]*)$/.exec(whole) ?? [];
-  // bash gives the sign of `--option=value` as a word of its own, others leave it whole
+  // bash splits `--option=value` and passes `=` as a separate word; other shells do not
   const before = [...words.slice(0, -1), option].flatMap(atEquals).filter((word) => word !== '');
   const { candidates, ids, home } = continuationOf(program, before);
   const typed = value === '=' ? '' : value;
@@ -33,7 +33,7 @@ export async function candidatesFor(
 const atEquals = (word: string): string[] =>
   word.startsWith('--') ? word.split(/=([^]*)/, 2) : [word === '=' ? '' : word];
 
-/** HSMs or KMS keys of an installation; none if it does not run. */
+/** Lists an installation's HSM or KMS key ids, or nothing if it is not running. */
 async function liveIds(ids: 'hsms' | 'keys', home: string | undefined): Promise<Candidate[]> {
   const asked = ids === 'hsms' ? hsmIds(home) : keyIds(home);
   try {
@@ -65,7 +65,7 @@ async function keyIds(home: string | undefined): Promise<Candidate[]> {
     const { Aliases } = aliases.result as unknown as Lists;
     const { Keys } = keys.result as unknown as Lists;
     return [
-      // those of AWS's own keys have no key until their first use
+      // aliases of AWS managed keys have no target key until they are first used
       ...Aliases.flatMap(({ AliasName: value, TargetKeyId: description }) =>
         description === undefined ? [] : [{ value, description }],
       ),

@@ -6,10 +6,13 @@ export interface Candidate {
   readonly description: string;
 }
 
-/** How a command line may continue. Without any candidate it is probably a file. */
+/**
+ * How a command line can continue. If there are no candidates, the next word is probably a file
+ * name.
+ */
 export interface Continuation {
   readonly candidates: readonly Candidate[];
-  /** further ones, which an installation has to be asked for */
+  /** further candidates that must be fetched from the installation */
   readonly ids?: 'hsms' | 'keys' | undefined;
   /** the installation that the command line names */
   readonly home?: string | undefined;
@@ -19,12 +22,12 @@ interface Position {
   readonly command: Command;
   /** the option whose value comes next */
   readonly option?: Option | undefined;
-  /** number of arguments of the command so far */
+  /** the number of arguments given to the command so far */
   readonly given: number;
   readonly home?: string | undefined;
 }
 
-/** @param words those before the cursor, without the program and the incomplete last one */
+/** @param words the complete words before the cursor, without the program name */
 export function continuationOf(program: Command, words: readonly string[]): Continuation {
   const at = words.reduce(follow, { command: program, given: 0 });
   return { ...nextOf(at), home: at.home };

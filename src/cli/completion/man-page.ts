@@ -1,7 +1,7 @@
 import type { Argument, Command, Option } from 'commander';
 import { readVersion } from '../../core/package-file.js';
 
-/** The manual page of a program, from its commands, for man(1). */
+/** Generates a program's man(1) page from its commands. */
 export function manPage(program: Command): string {
   const name = program.name();
   return [
@@ -23,7 +23,7 @@ export function manPage(program: Command): string {
   ].join('\n');
 }
 
-/** The sections of a command that does something, or of those in it. */
+/** Formats the section of a leaf command, or the sections of a group's subcommands. */
 function sectionsOf(command: Command, path: readonly string[]): string[] {
   if (!isVisible(command)) return [];
   const words = [...path, command.name()];
@@ -56,7 +56,7 @@ const entry = (term: string, description: string): string[] =>
 
 const sentence = (words: string): string => text(words.charAt(0).toUpperCase() + words.slice(1));
 
-/** Plain text for roff, in which a line may not begin with a control character. */
+/** Escapes plain text for roff, where a line must not begin with a control character. */
 const text = (plain: string): string =>
   plain
     .replaceAll('\\', '\\e')

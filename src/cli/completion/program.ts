@@ -5,7 +5,7 @@ import type { Act } from '../global-options.js';
 
 const SHELLS: readonly Shell[] = ['bash', 'zsh', 'fish'];
 
-/** Before the list of all commands. */
+/** Shown in the help before the list of commands. */
 const FIRST = `
   keyspan up --detach            start an installation
   eval "$(keyspan env)"          let the programs of this shell use it
@@ -14,7 +14,7 @@ const FIRST = `
   keyspan run -- npm test        run a command with a cluster of its own
 `;
 
-/** `keyspan completion`, `keyspan man`, and what `keyspan --help` begins with. */
+/** Adds `keyspan completion`, `keyspan man` and the introduction of `keyspan --help`. */
 export function addCompletion(program: Command, act: Act): void {
   program.addHelpText('beforeAll', ({ command }) => (command === program ? FIRST.slice(1) : ''));
   program

@@ -1,6 +1,6 @@
 /**
- * What each shell runs to complete a command line. `keyspan complete` prints a line for each
- * candidate, with a tab before its description; without any the shell offers files.
+ * The completion script for each shell. `keyspan complete` prints one line per candidate, with a
+ * tab before its description. If there are no candidates, the shell offers file names.
  */
 export const SCRIPTS = {
   bash: `_keyspan() {

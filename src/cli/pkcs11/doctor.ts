@@ -18,7 +18,7 @@ import {
 import { applicationModule, isFoundWithoutSocket } from './own-module.js';
 import { loadModules } from '../requirements.js';
 
-/** A check of something that PKCS #11 applications need. */
+/** The result of checking one prerequisite of PKCS #11 applications. */
 export interface Finding {
   readonly what: string;
   readonly isFine: boolean;
@@ -45,13 +45,13 @@ export async function diagnose(
   const status = await statusOf(home);
   const here = [...(await modules()), ...tools(env)];
   const other = givenSocket(env)?.path;
-  // a service with access through a group has no installation of its own
+  // a service that has access through a group uses another user's installation
   if (!status && other !== undefined && other !== applicationSocket(home)) {
     return [await foreign(other), ...here];
   }
   const needed = machine();
   return [
-    // problems here cause all others, so they come first
+    // problems with the machine cause all the other problems, so list them first
     ...needed.filter(({ isFine }) => !isFine),
     ...daemon(status),
     ...(await socket(home)),
@@ -139,8 +139,8 @@ async function socket(home: Home): Promise<Finding[]> {
 }
 
 /**
- * Whether p11-kit's protocol, which begins with one byte each way, is spoken on the socket: `yes`,
- * or the system's error code if there is one, else `no`.
+ * Tests whether the socket speaks p11-kit's protocol, which begins with one byte in each direction.
+ * Returns `yes`, a system error code, or `no`.
  */
 async function answerOf(path: string): Promise<string> {
   const stream = createConnection(path);
@@ -156,7 +156,10 @@ async function answerOf(path: string): Promise<string> {
   }
 }
 
-/** The socket that a variable names for applications; no path if its address is not one. */
+/**
+ * Returns the application socket named in the environment. `path` is absent if the address is not a
+ * socket path.
+ */
 function givenSocket(env: Environment): { name: string; value: string; path?: string } | undefined {
   const own = readVariable('KEYSPAN_PKCS11_SOCKET', env);
   if (own !== undefined) return { name: 'KEYSPAN_PKCS11_SOCKET', value: own, path: own };
@@ -187,7 +190,10 @@ function address(home: Home, env: Environment): Finding[] {
   return [wrong(what, `${how}, or keyspan pkcs11 config p11-kit`)];
 }
 
-/** Our module, compiled now if it was not, and p11-kit's client, which some applications use. */
+/**
+ * Checks Keyspan's module, compiling it if necessary, and p11-kit's client, which some applications
+ * use.
+ */
 async function modules(): Promise<Finding[]> {
   const stock = stockModule();
   try {

@@ -17,9 +17,9 @@ import type {
 type Variables = Readonly<Record<string, string>>;
 
 /**
- * Examines a PKCS #11 module in a process of its own, which the module may crash.
+ * Examines a PKCS #11 module in a separate process, because the module may crash.
  * @param variables added to the module's environment
- * @throws KeyspanError KeyspanRefused with what the module did wrong
+ * @throws KeyspanError KeyspanRefused describing how the module failed
  */
 export async function examine(question: ShowQuestion, variables?: Variables): Promise<ModuleReport>;
 export async function examine(question: ProbeQuestion, variables?: Variables): Promise<ProbeReport>;
@@ -29,13 +29,13 @@ export async function examine(
 ): Promise<unknown> {
   const child = spawn(process.execPath, [packageFile('dist/token/examination/main.js')], {
     env: { ...process.env, ...variables },
-    // whatever a module prints is no part of our output
+    // keep anything that the module prints out of our stdout
     stdio: ['pipe', process.stderr, process.stderr, 'pipe'],
     timeout: LIMITS.p11_examination_timeout_ms,
     killSignal: 'SIGKILL',
   });
   const exited = once(child, 'exit') as Promise<[number | null, NodeJS.Signals | null]>;
-  // it may end before it reads the question
+  // the child may exit before reading its input
   child.stdin?.on('error', () => undefined).end(JSON.stringify(question));
   let call = '';
   const fail = (what: string): never => {

@@ -9,21 +9,21 @@ import { readVariable } from '../../core/system/environment.js';
 import { printError } from '../terminal/output.js';
 import { pump, remoteCluster, type RemoteOptions } from './stdio.js';
 
-/** Connects the PKCS #11 applications of this machine to a cluster on another one. */
+/** Connects PKCS #11 applications on this machine to a remote cluster. */
 
 export type ForwardOptions = RemoteOptions & {
   /** the path of the socket */
   readonly listen: string;
 };
 
-/** only the user's own applications */
+/** only this user's applications may connect */
 const UMASK = 0o177;
 
 /**
- * Serves a socket until a signal ends it. A cluster that does not respond yet is reported, and
- * tried again for each application.
- * @param ready called with the socket's path when applications can connect
- * @throws KeyspanError KeyspanUsage, KeyspanConfig, KeyspanRefused when the path is in use
+ * Listens on a socket until the process receives a signal. If the cluster does not respond yet,
+ * this is reported and the connection is retried for each application.
+ * @param ready called with the socket's path once applications can connect
+ * @throws KeyspanError KeyspanUsage, KeyspanConfig, or KeyspanRefused if the path is in use
  */
 export async function forwardApplications(
   options: ForwardOptions,
@@ -53,7 +53,10 @@ export async function forwardApplications(
   for (const socket of open) socket.destroy();
 }
 
-/** Reports a wrong certificate or address at once, not to the first application. */
+/**
+ * Tests the connection, so that a wrong certificate or address is reported now and not when the
+ * first application connects.
+ */
 async function tryOut(cluster: Pkcs11StreamOptions): Promise<void> {
   try {
     (await openPkcs11Stream(cluster)).destroy();
@@ -63,7 +66,7 @@ async function tryOut(cluster: Pkcs11StreamOptions): Promise<void> {
   }
 }
 
-/** Removes the socket of a process that has ended. */
+/** Removes a stale socket left by a process that has exited. */
 async function vacate(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (!found) return;

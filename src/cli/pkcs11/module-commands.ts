@@ -27,7 +27,7 @@ export async function pkcs11Show(
     {
       kind: 'show',
       library,
-      // another module's token would count it as a wrong PIN
+      // do not send Keyspan's PIN to another module, whose token would count it as a failed login
       pin: options.pin ?? (isOwn ? readVariable('KEYSPAN_P11_PIN') : undefined),
       token: options.token,
     },

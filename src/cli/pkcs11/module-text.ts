@@ -2,7 +2,7 @@ import { line } from '../../core/text/printable-text.js';
 import type { ModuleReport, SlotReport, TokenReport } from '../../core/system/module-report.js';
 import { table } from '../terminal/output.js';
 
-/** Formats what `pkcs11 show` found, for people. */
+/** Formats the result of `pkcs11 show` as human-readable text. */
 export function moduleText(report: ModuleReport): string {
   const { library, description, manufacturer, version, cryptoki } = report;
   const head = line`${library}\n`;
@@ -22,7 +22,7 @@ function tokenText(token: TokenReport): string {
   const mechanisms = token.mechanisms.map(({ name, min, max, uses }) => [
     name,
     max === 0 ? '' : `${min}–${max}`,
-    // all tokens claim to be hardware
+    // omit HW, because all tokens claim to be hardware
     uses
       .filter((use) => use !== 'HW')
       .join(' ')

@@ -8,7 +8,7 @@ import { homeDirectory, type Home } from '../../core/system/home.js';
 /** The module that applications load: p11-kit's client, which connects to the daemon's socket. */
 const NAME = 'p11-kit-client.so';
 
-/** Its usual locations. */
+/** The folders where p11-kit's client is usually installed. */
 function places(): string[] {
   const plain = ['/usr/lib64/pkcs11', '/usr/lib/pkcs11', '/usr/local/lib/pkcs11'];
   const brew = ['/opt/homebrew/lib/pkcs11', '/usr/local/opt/p11-kit/lib/pkcs11'];
@@ -30,7 +30,7 @@ export function findClientModule(among: readonly string[] = places()): string | 
   return among.map((place) => join(place, NAME)).find((path) => existsSync(path));
 }
 
-/** @throws KeyspanError KeyspanConfig with the missing package */
+/** @throws KeyspanError KeyspanConfig naming the package to install */
 export function clientModule(): string {
   const found = findClientModule();
   if (found !== undefined) return found;
@@ -38,7 +38,10 @@ export function clientModule(): string {
   throw new KeyspanError('KeyspanConfig', sentence);
 }
 
-/** The real path of the socket: if a group has access, the home contains only a link to it. */
+/**
+ * Returns the real path of the socket. When a group has access, the home contains only a symlink to
+ * it.
+ */
 export function applicationSocket({ pkcs11Socket }: Home): string {
   try {
     return readlinkSync(pkcs11Socket);
@@ -55,7 +58,7 @@ export const addressOf = (socket: string): string =>
       .join(''),
   )}`;
 
-/** Whether an address refers to a socket; it can be written in several ways. */
+/** Whether an address refers to the given socket. The same path can be encoded in several ways. */
 export const isAddressOf = (socket: string, address: string): boolean => pathOf(address) === socket;
 
 /** The socket path in an address; undefined if there is none. */
@@ -70,8 +73,8 @@ export function pathOf(address: string): string | undefined {
 }
 
 /**
- * Finds a module file of p11-kit that refers to the socket. Applications of p11-kit then need no
- * variable.
+ * Finds a p11-kit module file that refers to the socket. With one, p11-kit applications need no
+ * environment variable.
  */
 export function findModuleFile(
   socket: string,
@@ -83,7 +86,7 @@ export function findModuleFile(
   });
 }
 
-/** The folders that p11-kit reads; for root it ignores those of the user. */
+/** The folders that p11-kit reads. For root it ignores the user's folder. */
 function moduleFolders(): string[] {
   const settings = readVariable('XDG_CONFIG_HOME') ?? join(homeDirectory() ?? '/', '.config');
   const own = join(settings, 'pkcs11/modules');
@@ -91,7 +94,10 @@ function moduleFolders(): string[] {
   return process.getuid?.() === 0 ? all : [own, ...all];
 }
 
-/** Files that this user cannot read do not affect this user's applications. */
+/**
+ * Reads a file, treating an unreadable one as empty because it cannot affect this user's
+ * applications.
+ */
 function readable(file: string): string {
   try {
     return readFileSync(file, 'utf8');

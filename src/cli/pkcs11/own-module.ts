@@ -7,19 +7,19 @@ import { homeDirectory, type Home } from '../../core/system/home.js';
 import { compileModule, findModule, moduleFolder } from '../../pkcs11-module/compile.js';
 import { clientModule, findClientModule } from './module.js';
 
-/** Keyspan's own PKCS #11 module, which is compiled where it is installed. */
+/** Keyspan's PKCS #11 module, which is compiled on the machine where it is installed. */
 
-/** What applications load. */
+/** The module that applications should load. */
 export interface ApplicationModule {
   readonly path: string;
-  /** why it is p11-kit's client, although nobody asked for that */
+  /** why p11-kit's client is used as a fallback although it was not requested */
   readonly reason?: string;
 }
 
 /**
- * The own module, compiled now if the installation did not do it; without a compiler, or with
- * `stock`, p11-kit's client.
- * @throws KeyspanError KeyspanConfig when there is neither
+ * Returns Keyspan's module, compiling it now if that did not happen on installation. Returns
+ * p11-kit's client instead if there is no compiler or `stock` is set.
+ * @throws KeyspanError KeyspanConfig if neither is available
  */
 export async function applicationModule(
   options: { readonly stock?: boolean | undefined } = {},
@@ -35,13 +35,16 @@ export async function applicationModule(
   }
 }
 
-/** Whether the own module finds an installation where no variable names its socket. */
+/** Whether Keyspan's module finds this installation without a variable that names its socket. */
 export function isFoundWithoutSocket({ root }: Home, env: Environment = {}): boolean {
   const named = readVariable('KEYSPAN_HOME', env);
   return root === (named === undefined ? join(homeDirectory() ?? '/', '.keyspan') : resolve(named));
 }
 
-/** The package's folder, and one of the user's own for packages that another user installed. */
+/**
+ * Where the module may be: the package's folder, or a per-user folder for when another user
+ * installed the package.
+ */
 function folders(): string[] {
   const home = homeDirectory();
   const data = readVariable('XDG_DATA_HOME') ?? (home && join(home, '.local/share'));

@@ -10,7 +10,7 @@ import { examine } from './examination.js';
 export interface ProbeOptions {
   /** an empty directory for the token; by default a temporary one */
   readonly directory?: string;
-  /** an empty slot, for a module whose tokens are not in a directory of ours */
+  /** an empty slot, for modules that do not store tokens in a directory we control */
   readonly slot?: number;
   /** the profile's name */
   readonly name?: string;
@@ -18,7 +18,7 @@ export interface ProbeOptions {
 
 export interface Probed {
   readonly profile: ModuleProfileFile;
-  /** why HSMs cannot stand on the module */
+  /** reasons why the module cannot be used as an HSM backend */
   readonly problems: readonly string[];
 }
 
@@ -27,8 +27,8 @@ const ONE_EACH =
   "and repairs SoftHSM2's object files in it";
 
 /**
- * Tries a PKCS #11 module on a new token, and describes it for native-config/modules.
- * @throws KeyspanError KeyspanRefused when the module fails, or the directory is not empty
+ * Tests a PKCS #11 module on a new token and builds a profile for native-config/modules.
+ * @throws KeyspanError KeyspanRefused if the module fails or the directory is not empty
  */
 export async function probe(library: string, options: ProbeOptions): Promise<Probed> {
   const standard = readModuleProfile('softhsm2');
@@ -56,7 +56,10 @@ export async function probe(library: string, options: ProbeOptions): Promise<Pro
   }
 }
 
-/** Writes the module's configuration. @returns the folder of its tokens */
+/**
+ * Writes the module's configuration.
+ * @returns the folder of its tokens
+ */
 function prepare(directory: string, { configuration }: ModuleProfileFile): string {
   const tokens = join(directory, 'tokens');
   mkdirSync(tokens, { recursive: true, mode: 0o700 });
@@ -69,7 +72,7 @@ function prepare(directory: string, { configuration }: ModuleProfileFile): strin
   return tokens;
 }
 
-/** `libsofthsm2.so` is `softhsm2`. */
+/** Derives a profile name from a library path: `libsofthsm2.so` becomes `softhsm2`. */
 const nameOf = (library: string): string =>
   basename(library)
     .replace(/^lib|\..*$/g, '')

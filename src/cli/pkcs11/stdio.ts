@@ -28,9 +28,9 @@ interface Ends {
 const STANDARD: Ends = { input: process.stdin, output: process.stdout };
 
 /**
- * Connects to the given ENIs, else to the daemon of this machine, else to the ENIs in the
+ * Connects to the given ENIs. Without any, tries the local daemon and then the ENIs in the
  * environment.
- * @throws KeyspanError KeyspanConnection when nothing responds, KeyspanUsage, KeyspanConfig
+ * @throws KeyspanError KeyspanConnection if nothing responds, KeyspanUsage, KeyspanConfig
  */
 export async function pipeApplication(
   path: string,
@@ -98,8 +98,8 @@ function pem(path: string | undefined, option: string, read = readCertificatesPe
 }
 
 /**
- * Copies data both ways until either side ends. Requests from before the application's end still
- * reach the daemon, and their responses the application.
+ * Copies data in both directions until either side closes. Requests that the application sent
+ * before closing still reach the daemon, and their responses are still delivered.
  */
 export async function pump(stream: Duplex, { input, output }: Ends): Promise<void> {
   input.pipe(stream);

@@ -22,8 +22,8 @@ import { createTemporaryFolder, findAbandonedFolders } from '../files/temporary-
 import { checkRequirements } from '../requirements.js';
 
 /**
- * An installation that belongs to this process: it stops and is deleted when it is disposed, and
- * also when this process ends, even by `kill -9`. Several can run at once.
+ * An installation owned by this process. It is stopped and deleted when it is disposed or when this
+ * process exits, even by `kill -9`. Several can run concurrently.
  */
 export class EphemeralInstallation implements AsyncDisposable {
   readonly home: Home;
@@ -38,7 +38,7 @@ export class EphemeralInstallation implements AsyncDisposable {
   }
 
   /**
-   * Prepares the home, and checks the machine. Nothing is left if it throws.
+   * Prepares the home and checks the machine. Leaves nothing behind if it throws.
    * @param home by default a new folder in the temporary directory
    * @throws KeyspanError KeyspanConfig, KeyspanRefused, KeyspanUsage
    */
@@ -68,18 +68,18 @@ export class EphemeralInstallation implements AsyncDisposable {
     this.#child = child;
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
-    // this process may end while the installation runs
+    // let this process exit even while the installation is running
     child.unref();
     lifeline?.unref();
     return status;
   }
 
-  /** The variables for its clients. */
+  /** The environment variables for clients of this installation. */
   async variables(): Promise<Readonly<Record<string, string>>> {
     return (await readVariables(this.home)).variables;
   }
 
-  /** Stops the daemon and deletes the home. It can be repeated. */
+  /** Stops the daemon and deletes the home. It is safe to call more than once. */
   async stop(): Promise<void> {
     await (this.#stopping ??= this.#stop());
   }
@@ -93,7 +93,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     this.#remove(child?.pid);
   }
 
-  /** Deletes what the daemon left, but no home that another daemon has taken meanwhile. */
+  /** Deletes the daemon's files, unless another daemon has taken over the home in the meantime. */
   #remove(pid: number | undefined): void {
     const mark = readIdentity(this.home.ephemeralMark);
     if (mark ? mark.pid !== pid : isHome(this.home)) return;
@@ -107,7 +107,9 @@ export class EphemeralInstallation implements AsyncDisposable {
   }
 }
 
-/** Removes what is left of installations whose daemon was killed together with its owner. */
+/**
+ * Removes the leftovers of installations whose daemon was killed together with its owning process.
+ */
 function removeAbandoned(): void {
   try {
     for (const path of findAbandonedFolders()) {
@@ -116,11 +118,11 @@ function removeAbandoned(): void {
       for (const folder of [home.runtime, path]) rmSync(folder, { recursive: true, force: true });
     }
   } catch {
-    // another process removes it, or the next one does
+    // another process is removing it, or a later run will
   }
 }
 
-/** @throws KeyspanError KeyspanRefused when the home is permanent, or a daemon runs there */
+/** @throws KeyspanError KeyspanRefused if the home is persistent or a daemon is running in it */
 async function checkUnused(home: Home): Promise<void> {
   await checkEphemeral(home);
   const { daemonRecord, root } = findHome(home.root);
@@ -129,7 +131,7 @@ async function checkUnused(home: Home): Promise<void> {
   throw new KeyspanError('KeyspanRefused', sentence);
 }
 
-/** Ends the HSMs of a killed daemon: those that are paused would stay for ever. */
+/** Kills the HSMs of a killed daemon, because paused ones would otherwise never exit. */
 function endHsms({ hsms }: Home): void {
   if (!existsSync(hsms)) return;
   for (const name of readdirSync(hsms)) {

@@ -19,12 +19,15 @@ import { openSeed, type StartOptions } from '../daemon-process.js';
 import { EphemeralInstallation } from './ephemeral-installation.js';
 import { EXIT, exitCodeOf, printError } from '../terminal/output.js';
 
-/** Exit codes of `env`, `timeout` and shells, so that all others are the command's. */
+/**
+ * The exit codes that `env`, `timeout` and shells use for their own failures, which leaves all
+ * other codes to the command.
+ */
 const NOT_STARTED = 125;
 const NOT_EXECUTABLE = 126;
 const NOT_FOUND = 127;
 
-/** Signals that interrupt the start. */
+/** Signals that interrupt startup. */
 const INTERRUPTING = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP'] as const;
 /** Signals that end a process without a core dump. */
 const PLAIN_ENDS: ReadonlySet<string> = new Set(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGKILL']);
@@ -38,7 +41,7 @@ export interface RunOptions extends StartOptions {
 /** The command with its arguments. */
 type Words = readonly string[];
 
-/** A signal that came before the command began. */
+/** A signal that arrived before the command started. */
 class Interruption extends Error {
   readonly ended: Ended;
 
@@ -49,8 +52,8 @@ class Interruption extends Error {
 }
 
 /**
- * Runs a command with an installation of its own, which ends with it.
- * @returns the command's exit code; a signal that ended the command also ends this process
+ * Runs a command with a temporary installation, which stops when the command exits.
+ * @returns the command's exit code; if a signal killed the command, it also kills this process
  */
 export async function run(options: RunOptions & { readonly command: Words }): Promise<number> {
   const { code, signal } = await runToEnd(options).catch(endWith);
@@ -86,7 +89,7 @@ async function runOn(
   });
 }
 
-/** Until it is disposed, no signal ends this process, which would leave the installation behind. */
+/** Ignores signals until disposed, because exiting on one would leave the installation behind. */
 function holdSignals(): Disposable {
   const hold = (): void => undefined;
   for (const signal of INTERRUPTING) process.on(signal, hold);
@@ -106,13 +109,13 @@ async function unlessInterrupted<T>(work: Promise<T>): Promise<T> {
   try {
     return await Promise.race([work, interrupted]);
   } finally {
-    // the daemon's end also ends the work
+    // the work is abandoned and fails when the daemon stops
     work.catch(() => undefined);
     for (const signal of INTERRUPTING) process.off(signal, interrupt);
   }
 }
 
-/** What an error means for this process when the command did not begin. */
+/** Converts an error that kept the command from starting into this process's exit status. */
 function endWith(error: unknown): Ended {
   if (error instanceof Interruption) return error.ended;
   const { syscall, path, code } = error as NodeJS.ErrnoException;
@@ -164,7 +167,10 @@ function isExecutable(path: string): boolean {
   }
 }
 
-/** @throws KeyspanError KeyspanUsage, before a cluster starts for nothing */
+/**
+ * Creates the log directory up front, so that no cluster is started in vain.
+ * @throws KeyspanError KeyspanUsage
+ */
 function directoryFor(path: string): string {
   try {
     mkdirSync(path, { recursive: true });
@@ -185,7 +191,7 @@ function copyLogs({ logs, audit }: Home, directory: string): void {
         copyFileSync(join(folder, name), join(directory, name));
     }
   } catch (error) {
-    // the exit code is the command's
+    // only report the error, and keep the command's exit code
     printError(error);
   }
 }

@@ -31,7 +31,7 @@ export function addRun(program: Command, act: Act): void {
   });
 }
 
-/** What both commands pass on to the daemon that they start. */
+/** Adds the options that `up` and `run` pass to the daemon. */
 function withStartOptions(command: Command): Command {
   return command
     .option(

@@ -8,7 +8,7 @@ interface OneSnapshot extends SharedOptions {
   readonly id: string;
 }
 
-/** Prints only the id, for a variable of the shell. */
+/** Takes a snapshot and prints only its id, so that a shell can capture it. */
 export async function takeSnapshot(options: SharedOptions): Promise<number> {
   const taken = await callLongRunning(findHome(options.home), 'SnapshotTake', {});
   if (options.json) printJson(taken);

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 
-/** Parsers for the values of options. Each throws a sentence for the user. */
+/** Parsers for option values. Each throws an error with a message for the user. */
 
 export const fraction = (text: string): number => {
   const value = Number(text);
@@ -16,7 +16,7 @@ export const integer =
     throw new InvalidArgumentError(`It must be a number from ${min} to ${max}.`);
   };
 
-/** @param what what the value must be, for the sentence */
+/** @param what describes a valid value, for the error message */
 export const checked =
   (test: (text: string) => boolean, what: string) =>
   (text: string): string => {
@@ -24,7 +24,7 @@ export const checked =
     throw new InvalidArgumentError(`It must be ${what}.`);
   };
 
-/** Collects the values of a repeatable option, which begins with `[]`. */
+/** Collects the values of a repeatable option whose default is `[]`. */
 export const each = (text: string, before: readonly string[]): readonly string[] => [
   ...before,
   text,

@@ -13,7 +13,7 @@ export const EXIT = {
   /** `status`: nothing is running */
   notRunning: 3,
   usage: 252,
-  /** the service refused */
+  /** the service rejected the request */
   refused: 254,
   /** the service was unreachable, or did not respond in time */
   noConnection: 255,
@@ -29,7 +29,7 @@ export function exitCodeOf(error: unknown): number {
   if (isKeyspanError(error)) {
     if (error.code === 'KeyspanUsage') return EXIT.usage;
     if (UNREACHED.has(error.code)) return EXIT.noConnection;
-    // the client uses the service's codes for requests that the service would refuse
+    // the client uses the service's error codes when it rejects a request locally
     return error.code.endsWith('Exception') ? EXIT.refused : EXIT.failed;
   }
   if (error instanceof InputError) return EXIT.usage;
@@ -57,9 +57,9 @@ function systemCode(error: unknown): string | undefined {
 }
 
 /**
- * Ends the command when its output cannot be written: normally if the reader has closed the pipe,
- * as `head` does, and with an error if, for example, the disk is full.
- * @param code the exit code after a closed pipe
+ * Exits when stdout cannot be written: normally if the reader closed the pipe, as `head` does, and
+ * with an error otherwise, for example if the disk is full.
+ * @param code returns the exit code to use after a closed pipe
  */
 export function exitOnOutputError(code: () => number): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
@@ -71,12 +71,12 @@ export function exitOnOutputError(code: () => number): void {
   process.stderr.on('error', () => undefined);
 }
 
-/** Lets the command continue when the reader of its output is gone. */
+/** Lets the command continue after its stdout has been closed. */
 export function ignoreOutputErrors(): void {
   process.stdout.removeAllListeners('error').on('error', () => undefined);
 }
 
-/** A message for a system error about a file that no caller has explained. */
+/** Builds a message for a file system error that no caller has already explained. */
 function fileSentence(error: unknown): string | undefined {
   const { path, syscall } = error as { path?: unknown; syscall?: unknown };
   if (typeof path !== 'string') return undefined;
@@ -86,8 +86,8 @@ function fileSentence(error: unknown): string | undefined {
 }
 
 /**
- * Prints text or JSON. Control characters from users' data are escaped, which does not change the
- * value of JSON. `printable` also escapes line ends, for values within a line.
+ * Prints text or JSON, escaping control characters from user data. The escapes do not change the
+ * value of JSON. For values within a line use `printable`, which also escapes newlines.
  */
 export function print(text: string): void {
   process.stdout.write(`${printableLines(text)}\n`);
@@ -102,7 +102,7 @@ export function printJson(value: unknown): void {
   print(JSON.stringify(value, null, 2));
 }
 
-/** Reports uncaught errors like all others; KEYSPAN_DEBUG adds the stack. */
+/** Reports uncaught errors in the same format as other errors. KEYSPAN_DEBUG adds the stack. */
 export function handleUncaughtErrors(): void {
   process.on('uncaughtException', (error: unknown) => {
     printError(error);
@@ -117,7 +117,7 @@ export function printError(error: unknown): void {
   note(error.stack ?? '');
 }
 
-/** Prints on standard error, for people and logs, not for scripts. */
+/** Prints a note on standard error. Notes are for people and logs, not for scripts. */
 export function note(text: string): void {
   process.stderr.write(`${printableLines(text)}\n`);
 }

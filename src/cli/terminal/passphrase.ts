@@ -4,13 +4,13 @@ import { decodeText, InputError } from '../../core/text/input-text.js';
 import { LIMITS } from '../../core/limits.js';
 import { Terminal } from './terminal.js';
 
-/** Reads the passphrases of backups: from a prompt, a pipe, or the first line of a file. */
+/** Reads backup passphrases from a prompt, a pipe or the first line of a file. */
 
 const MAX_BYTES = LIMITS.passphrase_file_max_bytes;
 const isPerson = (): boolean => process.stdin.isTTY && process.stderr.isTTY;
 
 /**
- * The passphrase for a new file.
+ * Reads the passphrase for a new file.
  * @throws KeyspanError KeyspanUsage, FileError, InputError
  */
 export async function newPassphrase(file: string | undefined): Promise<string> {
@@ -23,8 +23,9 @@ export async function newPassphrase(file: string | undefined): Promise<string> {
 }
 
 /**
- * The passphrases that a file may be encrypted with, likeliest first: Keyspan 0.1.0 included a
- * byte-order mark in the passphrase, and replaced invalid UTF-8 with replacement characters.
+ * Returns the passphrases that a file may be encrypted with, most likely first. There can be more
+ * than one because Keyspan 0.1.0 kept a byte-order mark in the passphrase and replaced invalid
+ * UTF-8 with replacement characters.
  * @throws KeyspanError KeyspanUsage, FileError
  */
 export async function knownPassphrases(file: string | undefined): Promise<readonly string[]> {
@@ -64,7 +65,7 @@ async function ask(...questions: readonly string[]): Promise<string[]> {
   return answers;
 }
 
-/** Reads this many lines of standard input, without waiting for its end. */
+/** Reads `lines` lines from standard input without waiting for it to close. */
 async function readPiped(lines: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let ends = 0;

@@ -24,12 +24,12 @@ export async function* withProgress(
       process.stderr.write(`\r${progressBar(bytes, totalBytes, drawn - begun)}`);
     }
   } finally {
-    // a quick operation draws nothing
+    // nothing to clear if the operation finished before the first redraw
     if (drawn > begun) process.stderr.write('\r\u001b[K');
   }
 }
 
-/** One line: a progress bar if the length is known, the amount and the rate. */
+/** Formats one line with the amount, the rate and, if the total is known, a progress bar. */
 export function progressBar(bytes: number, total: number | undefined, ms: number): string {
   const pace = `${mebibytes(bytes)} MiB, ${mebibytes((bytes / Math.max(ms, 1)) * 1000)} MiB/s`;
   if (total === undefined || total === 0) return pace;

@@ -24,7 +24,7 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const known = (size: number | undefined, otherwise: number): number =>
   size !== undefined && size > 0 ? size : otherwise;
 
-/** Uses the whole terminal for one picture, and restores it when disposed. */
+/** Takes over the whole terminal for a full-screen view, and restores it when disposed. */
 export class Screen implements Disposable {
   readonly #output: Output;
   readonly #keyboard: Keyboard | undefined;
@@ -37,7 +37,7 @@ export class Screen implements Disposable {
     this.#output = output;
     this.#keyboard = keyboard;
     output.write(ENTER);
-    // also after an uncaught error
+    // restore the terminal even after an uncaught error
     process.once('exit', this.#leave);
     for (const signal of SIGNALS) process.once(signal, this.#end);
     keyboard?.setRawMode?.(true);

@@ -4,21 +4,21 @@ import { InputError } from '../../core/text/input-text.js';
 import { TextInput } from './text-input.js';
 
 /**
- * Reads lines from standard input, typed or piped. Prompts go to standard error, because standard
- * output is only for answers.
+ * Reads typed or piped lines from standard input. Prompts go to standard error, because standard
+ * output is reserved for results.
  */
 export class Terminal implements Disposable {
   readonly #input = process.stdin;
   readonly #screen = process.stderr;
-  /** typed text is neither echoed nor saved */
+  /** while set, typed text is neither echoed nor saved */
   #isSecret = false;
   #reader: { lines: Interface; next: AsyncIterator<string> } | undefined;
-  /** decodes a pipe; typed text is always UTF-8 */
+  /** decodes piped input; typed text is always UTF-8 */
   #piped: TextInput | undefined;
-  /** typed lines, newest first, without secrets and answers to questions */
+  /** typed lines, newest first, excluding secrets and answers to questions */
   #history: readonly string[] = [];
   #isQuestion = false;
-  /** saves the history, if it is to be saved */
+  /** saves the history, if saving is enabled */
   #keep: ((lines: readonly string[]) => void) | undefined;
 
   get #isPerson(): boolean {
@@ -26,7 +26,7 @@ export class Terminal implements Disposable {
   }
 
   /**
-   * Must be called before the first line is read.
+   * Enables the history. Must be called before the first line is read.
    * @param history the lines of earlier sessions, and a function that saves the new history
    */
   remember(history: {
@@ -38,8 +38,8 @@ export class Terminal implements Disposable {
   }
 
   /**
-   * Reads the next line; undefined at the end. The prompt is shown only on a terminal.
-   * @throws InputError when the input cannot be decoded
+   * Reads the next line, or undefined at the end of input. The prompt is shown only on a terminal.
+   * @throws InputError if the input cannot be decoded
    */
   async line(prompt: string): Promise<string | undefined> {
     const { lines, next } = this.#open();
@@ -54,7 +54,7 @@ export class Terminal implements Disposable {
     return undefined;
   }
 
-  /** Asks a question; undefined at the end. */
+  /** Asks a question. Returns undefined at the end of input. */
   async question(text: string): Promise<string | undefined> {
     this.#isQuestion = true;
     try {
@@ -64,7 +64,10 @@ export class Terminal implements Disposable {
     }
   }
 
-  /** Asks for a secret without echo; undefined at the end. A pipe gets no prompt. */
+  /**
+   * Asks for a secret without echoing it. Returns undefined at the end of input. No prompt is shown
+   * for piped input.
+   */
   async secret(question: string): Promise<string | undefined> {
     this.#open();
     if (this.#isPerson) this.#screen.write(`${question} `);

@@ -11,12 +11,12 @@ type Decode = (bytes: Buffer, isLast: boolean) => string;
 const MARK_MAX_BYTES = 4;
 
 /**
- * Decodes piped input as it arrives, in the same way as files. It ends at an invalid character;
- * `fault` then has the error.
+ * Decodes piped input as it arrives, in the same way as files. It stops at the first invalid
+ * character and stores the error in `fault`.
  */
 export class TextInput extends Transform {
   fault: InputError | undefined;
-  /** the first bytes, until the encoding can be detected */
+  /** the first bytes, buffered until the encoding can be detected */
   #first = Buffer.alloc(0);
   #decode: Decode | undefined;
 
@@ -52,7 +52,7 @@ export class TextInput extends Transform {
   }
 }
 
-/** Decodes line by line, so that an error has its line number. */
+/** Decodes line by line, so that errors can report a line number. */
 function utf8Lines(): Decode {
   let rest = Buffer.alloc(0);
   let line = 1;

@@ -32,12 +32,12 @@ export interface XksCheckOptions extends SharedOptions {
   readonly seconds?: number;
 }
 
-/** Examines an XKS proxy. The exit code is 1 when it breaks a clause of the specification. */
+/** Checks an XKS proxy. The exit code is 1 if it violates a clause of the specification. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   const access = accessOf(options);
   const { ca, rate = 50, seconds = 2 } = options;
   const settings: LineSettings = {
-    // whoever calls this command has named the proxy
+    // allow any address, because the user chose the proxy explicitly
     addresses: new AllowedAddresses(['0.0.0.0/0', '::/0']),
     ca: ca === undefined ? undefined : readKeyFile(ca, readCertificatesPem),
     identity: identityOf(options),

@@ -43,7 +43,7 @@ export async function createCredential(
   try {
     writeOutputFile(out, `${JSON.stringify(made, null, 2)}\n`, { isPrivate: true });
   } catch (error) {
-    // nobody knows its secret
+    // delete the credential, because its secret could not be saved
     await callAdmin(home, 'XksCredentialDelete', { accessKeyId });
     throw error;
   }
@@ -52,7 +52,7 @@ export async function createCredential(
   return EXIT.ok;
 }
 
-/** @throws KeyspanError KeyspanUsage when there is none */
+/** @throws KeyspanError KeyspanUsage if no password is given */
 async function passwordOf({ passwordFile }: { readonly passwordFile?: string }): Promise<string> {
   if (passwordFile !== undefined) {
     const text = readInputFile(passwordFile, LIMITS.passphrase_file_max_bytes);

@@ -9,10 +9,10 @@ import type { Sealer } from '../../store/sealed.js';
 import { decodeLedgerEntry, encodeLedgerEntry, type LedgerEntry } from '../keys/key-ledger.js';
 
 /**
- * The file of a backup: `KSBACKUP`, a version, 16 bytes of salt, then sealed pieces, each after its
- * length in four bytes. The first piece is the head, the last one has the number of keys. Each
- * piece is sealed with its file's name and salt and its index, so that none can be omitted, moved,
- * repeated or taken from another backup.
+ * A backup file consists of `KSBACKUP`, a version, a 16-byte salt, and then encrypted pieces, each
+ * prefixed with its four-byte length. The first piece is the head, and the last holds the number of
+ * keys. Each piece is bound to the file's name, the salt and its own index, so no piece can be
+ * omitted, moved, repeated or taken from another backup.
  */
 const MAGIC = Buffer.from('KSBACKUP\u0001', 'latin1');
 export const SALT_BYTES = 16;
@@ -33,22 +33,25 @@ const head = object({
   mode: oneOf('FIPS', 'NON_FIPS'),
   networkType: oneOf('IPV4', 'DUALSTACK'),
   retentionDays: int({ min: 7, max: 379 }),
-  /** civil time of the creation, in milliseconds since 1970 */
+  /** the simulated time of creation, in milliseconds since 1970 */
   createdMs: int({ min: 0 }),
   founder: named<HsmId>(),
-  /** at least the epoch in `users` */
+  /** not lower than the epoch in `users` */
   epoch: int({ min: 1 }),
   maskingKeyId: named<MaskingKeyId>(),
   /** the masking keys, wrapped for the backup key */
   wrapped: object({ wrap: blob, seal: blob, auth: blob }),
-  /** the users and their epoch, sealed with mask-seal */
+  /** the users and their epoch, encrypted with the mask-seal key */
   users: blob,
   /** needed to bring an HSM with these users into service */
   appliancePassword: text({ max: LIMITS.hsm_password_max_chars }),
   clusterKey: named<HsmKeyId>(),
   certificate: pem,
   trustAnchor: pem,
-  /** the store to which the stamps of key records refer, and its stamp at the creation */
+  /**
+   * the id of the store that the key records' watermarks refer to, and its watermark when the
+   * backup was taken
+   */
   store: name,
   stamp: int({ min: 0 }),
 });
@@ -70,7 +73,7 @@ export interface BackupContent {
   readonly keys: ReadonlyMap<HsmKeyId, BackupEntry>;
 }
 
-/** How a file is sealed. `name` is authenticated in each piece. */
+/** How a file is encrypted. `name` is authenticated in each piece. */
 export interface Sealing {
   readonly sealer: Sealer;
   readonly name: string;
@@ -102,7 +105,7 @@ export class BackupWriter implements AsyncDisposable {
     this.#salt = parts.salt;
   }
 
-  /** @param salt for the key derived from a passphrase; zeros without one */
+  /** @param salt the salt for deriving a key from a passphrase; zeros if there is no passphrase */
   static async open(
     path: string,
     sealing: Sealing,
@@ -163,11 +166,14 @@ export class BackupWriter implements AsyncDisposable {
 const pieceName = (of: string, salt: Uint8Array, at: number): string =>
   `${of} ${formatHex(salt)} piece ${at}`;
 
-/** Reads a backup file. @throws KeyspanError KeyspanBackupRefused */
+/**
+ * Reads a backup file.
+ * @throws KeyspanError KeyspanBackupRefused
+ */
 export async function readBackupFile(path: string): Promise<Buffer> {
   try {
     const found = await stat(path);
-    // a device could be endless
+    // reject devices, which could be endless
     if (found.size > LIMITS.backup_file_max_bytes || !(found.isFile() || found.isDirectory())) {
       throw refused();
     }
@@ -181,10 +187,10 @@ export async function readBackupFile(path: string): Promise<Buffer> {
   }
 }
 
-/** The salt of a file that is sealed with a passphrase. */
+/** Extracts the salt of a passphrase-encrypted file. */
 export const saltOf = (file: Buffer): Uint8Array => file.subarray(MAGIC.length, HEADER_BYTES);
 
-/** Whether this sealing opens the backup's first piece. */
+/** Whether this sealing can decrypt the backup's first piece. */
 export function isSealedBy(file: Buffer, sealing: Sealing): boolean {
   try {
     return !piecesOf(file, sealing).next().done;
@@ -194,8 +200,8 @@ export function isSealedBy(file: Buffer, sealing: Sealing): boolean {
 }
 
 /**
- * Opens a complete backup.
- * @throws KeyspanError KeyspanBackupRefused when it is truncated, modified or sealed with another
+ * Decrypts a complete backup.
+ * @throws KeyspanError KeyspanBackupRefused if it is truncated, modified or encrypted with another
  * key
  */
 export async function openBackup(file: Buffer, sealing: Sealing): Promise<BackupContent> {
@@ -204,7 +210,7 @@ export async function openBackup(file: Buffer, sealing: Sealing): Promise<Backup
     const { piece: _, ...found } = head(pieces.next().value);
     const all = new Map<HsmKeyId, BackupEntry>();
     for (const item of pieces) {
-      // let other work run between two pieces
+      // yield to the event loop between pieces
       await new Promise((resolve) => setImmediate(resolve));
       if (isEnd(item)) {
         if (end(item).keys !== all.size || !pieces.next().done) throw refused();

@@ -21,13 +21,16 @@ import type { Secrets } from '../records/secrets.js';
 const NAME = 'recovery';
 const SPKI = { type: 'spki', format: 'der' } as const;
 
-/** RSA-OAEP with SHA-1, the only one that tokens support (src/token/DESIGN.md, "Mechanisms"). */
+/**
+ * RSA-OAEP with SHA-1, the only OAEP variant that tokens support (src/token/DESIGN.md,
+ * "Mechanisms").
+ */
 const OAEP = { padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha1' } as const;
 const ROLES = ['wrap', 'seal', 'auth'] as const;
 
 /**
- * The key that opens an installation's backups. HSMs wrap their masking keys for it, because the
- * emulated hardware certified it. It is generated with the first backup.
+ * The key that decrypts an installation's backups. HSMs agree to wrap their masking keys for it
+ * because the emulated hardware has certified it. It is generated when the first backup is taken.
  */
 export class BackupKey {
   readonly #store: Store;
@@ -39,7 +42,7 @@ export class BackupKey {
     this.#secrets = secrets;
   }
 
-  /** The key's certificate and its issuer's, PEM. Each HSM has the root. */
+  /** Returns the certificates of the key and its issuer, in PEM. Every HSM already has the root. */
   async certificates(): Promise<string[]> {
     const [own, hardware] = await Promise.all([this.#key(), this.#secrets.authority('hardware')]);
     return [own.certificate, hardware.certificate];
@@ -55,7 +58,10 @@ export class BackupKey {
     return await this.open(wrapped, (keys) => wrapFor(to, keys));
   }
 
-  /** Runs `work` with the masking keys in clear, and wipes them afterwards. @throws as `rewrap` */
+  /**
+   * Runs `work` with the plaintext masking keys and wipes them afterwards.
+   * @throws the same errors as `rewrap`
+   */
   async open<T>(
     wrapped: WrappedMaskingKeys,
     work: (keys: WrappedMaskingKeys) => T | Promise<T>,
@@ -101,14 +107,17 @@ export class BackupKey {
     try {
       await this.#store.commit(this.#secrets.newAuthority(NAME, made));
     } catch (error) {
-      // another daemon was faster, so use its key
+      // another daemon created the key first, so use that one
       if (!isKeyspanError(error, 'StoreConflict')) throw error;
     }
     return await this.#secrets.authority(NAME);
   }
 }
 
-/** All keys are P-256, but the backup key of an older home is RSA. */
+/**
+ * Wraps masking keys for a public key. Keys are P-256, except the backup keys of older homes, which
+ * are RSA.
+ */
 function wrapFor(key: KeyObject, keys: WrappedMaskingKeys): WrappedMaskingKeys {
   const wrapped =
     key.asymmetricKeyType === 'ec'
@@ -117,7 +126,7 @@ function wrapFor(key: KeyObject, keys: WrappedMaskingKeys): WrappedMaskingKeys {
   return { wrap: wrapped(keys.wrap), seal: wrapped(keys.seal), auth: wrapped(keys.auth) };
 }
 
-/** Wraps like an HSM does for a joining HSM (src/token/keys/masking-transport.ts). */
+/** Wraps keys the way an HSM does for a joining HSM (src/token/keys/masking-transport.ts). */
 function agreedWrap(publicKey: KeyObject): (secret: Uint8Array) => Uint8Array {
   const own = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const agreed = diffieHellman({ privateKey: own.privateKey, publicKey });
@@ -125,7 +134,10 @@ function agreedWrap(publicKey: KeyObject): (secret: Uint8Array) => Uint8Array {
   return (secret) => Buffer.concat([sender, wrapPadded(agreed, secret)]);
 }
 
-/** Opens what `wrapFor` or an HSM wrapped. @param pkcs8 the private key of the receiver */
+/**
+ * Returns a function that unwraps what `wrapFor` or an HSM wrapped.
+ * @param pkcs8 the recipient's private key
+ */
 function unwrapperOf(pkcs8: Uint8Array): (wrapped: Uint8Array) => Uint8Array {
   const privateKey = createPrivateKey({ key: asBuffer(pkcs8), format: 'der', type: 'pkcs8' });
   if (privateKey.asymmetricKeyType !== 'ec') {

@@ -13,10 +13,10 @@ import {
 import { decodeValue, encodeValue } from '../../store/value.js';
 import type { ResourceTag } from '../records/resource-tags.js';
 
-/** The record of a backup in the store. Its content is in a file. */
+/** A backup's record in the store. The backup's contents are in a separate file. */
 const VERSION = 1;
 const name = named<string>();
-/** civil time, in milliseconds since 1970 */
+/** simulated time, in milliseconds since 1970 */
 const moment = int({ min: 0 });
 
 const schema = object({
@@ -24,10 +24,10 @@ const schema = object({
   id: named<BackupId>(),
   account: name,
   region: name,
-  /** the original cluster, also for copies */
+  /** the original cluster, even if this backup is a copy */
   cluster: named<ClusterId>(),
   createdMs: moment,
-  /** the time from which it is shown as READY; null: its file is not complete */
+  /** when it starts to show as READY; null while its file is incomplete */
   readyMs: nullable(moment),
   /** the source of a copy */
   source: nullable(
@@ -35,9 +35,9 @@ const schema = object({
   ),
   copiedMs: nullable(moment),
   neverExpires: flag,
-  /** the time of its deletion, after DeleteBackup */
+  /** when it will be deleted; set by DeleteBackup */
   deleteMs: nullable(moment),
-  /** the cluster's retention policy at the creation */
+  /** the cluster's retention policy when the backup was taken */
   retentionDays: int({ min: 7, max: 379 }),
   hsmType: text({ max: 32 }),
   mode: oneOf('FIPS', 'NON_FIPS'),
@@ -49,7 +49,7 @@ export type BackupRecord = Omit<FormOf<typeof schema>, 'v'>;
 export const encodeBackup = (record: BackupRecord): Uint8Array => encodeValue(VERSION, record);
 export const decodeBackup = (value: Uint8Array): BackupRecord => decodeValue(value, schema);
 
-/** The initial members of a backup that is not a copy. */
+/** The initial fields of a backup that is not a copy. */
 export const NEW_BACKUP = {
   source: null,
   copiedMs: null,
@@ -66,7 +66,7 @@ export const DELETION_GRACE_MS = 7 * DAY_MS;
 /** The maximum time between backups of a cluster. */
 export const BACKUP_INTERVAL_MS = DAY_MS;
 
-/** The state of a backup at a civil time. Pure. */
+/** Computes the state of a backup at a given simulated time. */
 export function shownBackupState(
   { readyMs, deleteMs }: Pick<BackupRecord, 'readyMs' | 'deleteMs'>,
   nowMs: number,
@@ -75,18 +75,21 @@ export function shownBackupState(
   return readyMs === null || nowMs < readyMs ? 'CREATE_IN_PROGRESS' : 'READY';
 }
 
-/** A cluster can be restored from it: its file is complete and it was not deleted. */
+/**
+ * Whether a cluster can be restored from the backup: its file is complete and it has not been
+ * deleted.
+ */
 export const isComplete = ({ readyMs, deleteMs }: BackupRecord): boolean =>
   readyMs !== null && deleteMs === null;
 
-/** The members that determine the order of backups. */
+/** The fields that determine the order of backups. */
 export type BackupPlace = Pick<BackupRecord, 'id' | 'createdMs'>;
 
 /** Newest first. */
 export const newestFirst = (a: BackupPlace, b: BackupPlace): number =>
   b.createdMs - a.createdMs || (a.id < b.id ? 1 : -1);
 
-/** The newest complete backup of a cluster, without copies. */
+/** Finds the newest complete backup of a cluster, ignoring copies. */
 export const latestOf = (
   cluster: ClusterId,
   records: readonly BackupRecord[],
@@ -96,9 +99,11 @@ export const latestOf = (
     .toSorted(newestFirst)[0];
 
 /**
- * The backups to remove: deleted ones after the grace period, and those older than their cluster's
- * retention policy. The last backup of a cluster, copies, and backups that never expire stay.
- * @param daysOf the retention policy of a cluster; undefined if the cluster no longer exists
+ * Selects the backups to remove: deleted ones whose grace period is over, and those older than
+ * their cluster's retention policy allows. The retention policy never removes a cluster's latest
+ * backup, copies, or backups that never expire.
+ * @param getRetentionDays returns a cluster's retention policy, or undefined if the cluster no
+ * longer exists
  */
 export function expired(
   records: readonly BackupRecord[],
@@ -116,8 +121,8 @@ export function expired(
 }
 
 /**
- * The oldest backups of a cluster over the limit `max`. Copies do not count. Deleted and needed
- * backups, and those that never expire, stay.
+ * Selects a cluster's oldest backups beyond the limit `max`. Copies do not count. Backups that are
+ * deleted, still needed or never expire are not selected.
  */
 export function excess(
   records: readonly BackupRecord[],
@@ -132,14 +137,14 @@ export function excess(
     .slice(0, over);
 }
 
-/** @param partition of the caller: `aws`, `aws-us-gov` */
+/** @param partition the caller's partition: `aws`, `aws-us-gov` */
 export const backupArn = (
   { account, region, id }: Pick<BackupRecord, 'account' | 'region' | 'id'>,
   partition = 'aws',
 ): string => `arn:${partition}:cloudhsm:${region}:${account}:backup/${id}`;
 
 /**
- * The Backup object of the CloudHSM V2 API at a civil time. Pure.
+ * Builds the CloudHSM V2 API's Backup object for a given simulated time.
  * @param partition as in `backupArn`
  */
 export function describeBackup(

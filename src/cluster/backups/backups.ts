@@ -38,7 +38,7 @@ export interface BackupsOptions {
   readonly store: Store;
   readonly secrets: Secrets;
   readonly sealer: Sealer;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
 }
 
@@ -46,8 +46,8 @@ const EXPORTED = 'exported backup';
 const FILE_SUFFIX = '.backup';
 
 /**
- * The backups of an installation: each has a record in the store and a file. The record is marked
- * complete after the file. Incomplete backups are removed after a crash.
+ * The backups of an installation. Each has a record in the store and a file. The record is marked
+ * complete only after the file is written, and incomplete backups are removed after a crash.
  */
 export class Backups implements AsyncDisposable {
   readonly backupKey: BackupKey;
@@ -69,7 +69,7 @@ export class Backups implements AsyncDisposable {
     return backups;
   }
 
-  /** The backups that exist now. */
+  /** Lists the backups that are not in the DELETED state. */
   present(): BackupRecord[] {
     const nowMs = this.#options.civil();
     return this.all().filter((record) => shownBackupState(record, nowMs) !== 'DELETED');
@@ -88,7 +88,10 @@ export class Backups implements AsyncDisposable {
     return { sealer: this.#options.sealer, name: KEYSPACE.backup(id) };
   }
 
-  /** Opens a complete backup. @throws KeyspanError KeyspanBackupRefused */
+  /**
+   * Reads and decrypts a complete backup.
+   * @throws KeyspanError KeyspanBackupRefused
+   */
   async read(id: BackupId): Promise<OpenedBackup> {
     return new OpenedBackup(await this.#content(id), this.backupKey);
   }
@@ -119,7 +122,7 @@ export class Backups implements AsyncDisposable {
     return await this.change(id, (now) => ({ ...now, readyMs: Math.floor(readyMs) }));
   }
 
-  /** @throws KeyspanError CloudHsmResourceNotFoundException when it no longer exists */
+  /** @throws KeyspanError CloudHsmResourceNotFoundException if the backup no longer exists */
   async change(id: BackupId, to: (record: BackupRecord) => BackupRecord): Promise<BackupRecord> {
     let record: BackupRecord | undefined;
     const revision = await changeValue(this.#options.store, KEYSPACE.backup(id), (entry) => {
@@ -141,7 +144,10 @@ export class Backups implements AsyncDisposable {
     await rm(this.pathOf(id), { force: true });
   }
 
-  /** Copies a backup to another region. @throws KeyspanError KeyspanBackupRefused */
+  /**
+   * Copies a backup to another region.
+   * @throws KeyspanError KeyspanBackupRefused
+   */
   async copy(from: BackupRecord, region: string, readyMs: number): Promise<BackupRecord> {
     const content = await this.#content(from.id);
     const { id: backup, cluster } = from;
@@ -156,8 +162,8 @@ export class Backups implements AsyncDisposable {
   }
 
   /**
-   * Exports a backup to a file that another installation can import, sealed with a passphrase.
-   * @throws KeyspanError KeyspanBackupRefused; KeyspanUsage, KeyspanRefused when the file cannot be
+   * Exports a backup to a passphrase-encrypted file that another installation can import.
+   * @throws KeyspanError KeyspanBackupRefused; KeyspanUsage or KeyspanRefused if the file cannot be
    * written
    */
   async exportTo(id: BackupId, path: string, passphrase: string): Promise<void> {
@@ -176,7 +182,7 @@ export class Backups implements AsyncDisposable {
   }
 
   /**
-   * Imports a file from `exportTo`.
+   * Imports a file written by `exportTo`.
    * @throws KeyspanError KeyspanBackupRefused for a wrong passphrase or a damaged file
    */
   async importFrom(
@@ -237,7 +243,10 @@ export class Backups implements AsyncDisposable {
 const refused = (sentence: string, cause?: unknown): KeyspanError =>
   new KeyspanError('KeyspanBackupRefused', sentence, { cause });
 
-/** Reads an exported file. @throws KeyspanError KeyspanBackupRefused with the reason */
+/**
+ * Reads an exported file.
+ * @throws KeyspanError KeyspanBackupRefused with the reason
+ */
 async function readExported(path: string): Promise<Buffer> {
   try {
     return await readBackupFile(path);
@@ -248,7 +257,7 @@ async function readExported(path: string): Promise<Buffer> {
   }
 }
 
-/** A backup may replace a file, but not a folder or device. */
+/** Rejects a path that is a folder or device. An export may only replace a regular file. */
 async function requireFile(path: string): Promise<void> {
   const found = await stat(path).catch(() => undefined);
   if (!found || found.isFile()) return;

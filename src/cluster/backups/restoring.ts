@@ -6,7 +6,7 @@ import { joinTranscript, type MaskingHandover } from '../../protocol/hsm/frames.
 import type { BackupContent, BackupHead } from './backup-file.js';
 import type { BackupKey } from './backup-key.js';
 
-/** A new HSM with its offer to join. */
+/** A new HSM and its offer to join the cluster. */
 export interface JoiningHsm {
   readonly hsm: HsmId;
   readonly family: ClusterId;
@@ -17,7 +17,10 @@ export interface JoiningHsm {
   readonly signature: Uint8Array;
 }
 
-/** An open backup, which replaces the member from which a new HSM would get keys and users. */
+/**
+ * A decrypted backup. It supplies a new HSM with the keys and users that an existing member would
+ * otherwise provide.
+ */
 export class OpenedBackup {
   readonly #content: BackupContent;
   readonly #backupKey: BackupKey;
@@ -41,8 +44,9 @@ export class OpenedBackup {
   }
 
   /**
-   * Like a member's `handover`. @throws KeyspanError HsmBadRecord for a wrong signature,
-   * KeyspanBackupRefused when the backup is from another installation
+   * Hands over the masking keys and users, like a member's `handover` operation.
+   * @throws KeyspanError HsmBadRecord for an invalid signature, KeyspanBackupRefused if the backup
+   * is from another installation
    */
   async handOver(joiner: JoiningHsm): Promise<MaskingHandover> {
     const { hsm, family, identity, publicKey, signature } = joiner;
@@ -55,7 +59,9 @@ export class OpenedBackup {
   }
 }
 
-/** The backup from which a cluster is being restored. It stays open while it is needed. */
+/**
+ * The backup that a cluster is being restored from. It is kept open for as long as it is needed.
+ */
 export class RestoreSource {
   readonly #wanted: () => BackupId | null;
   readonly #read: (id: BackupId) => Promise<OpenedBackup>;

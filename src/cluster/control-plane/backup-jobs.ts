@@ -24,26 +24,26 @@ export interface BackupJobsOptions {
   readonly clusters: () => readonly RunningCluster[];
   readonly store: Store;
   readonly secrets: Secrets;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
-  /** factor for the durations of AWS's steps */
+  /** scales the durations that AWS's steps take */
   readonly timeScale: number;
   readonly log: Logger;
 }
 
 /**
- * Creates automatic backups: after a cluster's activation, after an HSM joined or left, and daily.
- * Removes expired backups. Missed backups are made up for when a daemon starts. Only the daemon
- * with the cluster's lease does this.
+ * Takes automatic backups (after a cluster is activated, after an HSM joins or leaves, and daily)
+ * and removes expired ones. Missed backups are taken when a daemon starts. Only the daemon that
+ * holds the cluster's lease does this.
  */
 export class BackupJobs implements AsyncDisposable {
   readonly #options: BackupJobsOptions;
   readonly #closing = new AbortController();
   readonly #turns = new KeyedQueue<ClusterId>({ waiting: 16, refusal: 'KeyspanRefused' });
   readonly #requested = new Set<ClusterId>();
-  /** the time of a cluster's last change */
+  /** when each cluster last changed */
   readonly #changedAt = new Map<ClusterId, Deadline>();
-  /** the increasing delay before the next attempt, after a backup failed */
+  /** the growing back-off for each cluster whose last backup failed */
   readonly #retries = new Map<ClusterId, { readonly ms: number; readonly until: Deadline }>();
   #awake = new AbortController();
   #work: Promise<void> = Promise.resolve();
@@ -58,8 +58,8 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   /**
-   * Requests a backup after a change of a cluster. It starts when the cluster has settled, so that
-   * several changes need one backup and it does not delay the activation.
+   * Requests a backup after a cluster has changed. The backup waits until the cluster has settled,
+   * so that it covers several changes and does not delay activation.
    */
   request(cluster: ClusterId): void {
     this.#requested.add(cluster);
@@ -67,22 +67,22 @@ export class BackupJobs implements AsyncDisposable {
     this.#awake.abort();
   }
 
-  /** Checks the schedule now, after civil time was moved. */
+  /** Checks the schedule immediately, after the simulated clock has been moved. */
   wake(): void {
     this.#awake.abort();
   }
 
   /**
-   * Creates a backup with all live keys. If that fails, returns the latest backup if it has them
-   * all.
-   * @throws KeyspanError KeyspanRefused when no backup has all keys
+   * Takes a backup that contains all live keys. If that fails, falls back to the latest backup,
+   * provided that it contains them all.
+   * @throws KeyspanError KeyspanRefused if no backup has all keys
    */
   async takeComplete(cluster: RunningCluster): Promise<BackupId> {
     const { backups, log } = this.#options;
     try {
       const { record, lost } = await this.#take(cluster);
       if (lost === 0) return record.id;
-      // incomplete backups would accumulate, because the caller retries
+      // remove the incomplete backup; the caller retries, so these would accumulate
       await backups.remove(record.id);
     } catch (error) {
       log.warn({ err: error, cluster: cluster.id }, 'no backup could be taken');
@@ -195,7 +195,7 @@ export class BackupJobs implements AsyncDisposable {
     return { record, lost };
   }
 
-  /** Removes old backups over the limit. */
+  /** Removes the oldest backups so that a new one fits within the limit. */
   async #makeRoom(cluster: ClusterId): Promise<void> {
     const { backups } = this.#options;
     const own = backups.present().filter((one) => one.cluster === cluster);
@@ -203,7 +203,7 @@ export class BackupJobs implements AsyncDisposable {
     for (const { id } of excess(own, room, this.#needed())) await backups.remove(id);
   }
 
-  /** The backups from which clusters are restored. */
+  /** The backups that clusters are being restored from. */
   #needed(): ReadonlySet<BackupId | null> {
     return new Set(this.#options.clusters().map(({ record }) => record.restoreFrom));
   }
@@ -229,7 +229,10 @@ export class BackupJobs implements AsyncDisposable {
   }
 }
 
-/** No recent changes, and no HSM is joining. */
+/**
+ * Whether a cluster has been quiet long enough to back up. The wait differs while an HSM is
+ * joining.
+ */
 function isSettled({ members }: RunningCluster, changedAt: Deadline | undefined): boolean {
   if (changedAt === undefined) return true;
   const sinceMs = -remainingMs(changedAt);

@@ -14,13 +14,13 @@ export interface BackupRequestsOptions {
   readonly backups: Backups;
   /** the existing clusters */
   readonly clusters: () => readonly RunningCluster[];
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
-  /** factor for the durations of AWS's steps */
+  /** scales the durations that AWS's steps take */
   readonly timeScale: number;
 }
 
-/** Requests about backups from CloudHSM's API and the operator's API. */
+/** Handles backup requests from the CloudHSM API and the operator API. */
 export class BackupRequests {
   readonly #options: BackupRequestsOptions;
 
@@ -38,7 +38,7 @@ export class BackupRequests {
   }
 
   /**
-   * Copies a backup to another region. Only its owner can delete a copy.
+   * Copies a backup to another region. The copy remains until its owner deletes it.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async copy(record: BackupRecord, region: string): Promise<BackupRecord> {
@@ -54,9 +54,9 @@ export class BackupRequests {
   }
 
   /**
-   * Deletes a backup after seven days. Until then it can be restored.
-   * @throws KeyspanError CloudHsmInvalidRequestException, also if a cluster is being restored from
-   * it
+   * Schedules a backup for deletion in seven days. Until then the deletion can be undone.
+   * @throws KeyspanError CloudHsmInvalidRequestException, for example if a cluster is being
+   * restored from it
    */
   async delete(record: BackupRecord): Promise<BackupRecord> {
     const { backups, civil } = this.#options;
@@ -80,19 +80,28 @@ export class BackupRequests {
     return await this.#options.backups.change(record.id, (now) => ({ ...now, deleteMs: null }));
   }
 
-  /** Exempts a backup from the retention policy, or not. @throws KeyspanError as `restore` */
+  /**
+   * Sets whether a backup is exempt from the retention policy.
+   * @throws KeyspanError CloudHsmInvalidRequestException
+   */
   async setNeverExpires(record: BackupRecord, neverExpires: boolean): Promise<BackupRecord> {
     this.#requireState(record, 'READY');
     return await this.#options.backups.change(record.id, (now) => ({ ...now, neverExpires }));
   }
 
-  /** Sets or removes the resource policy. @throws KeyspanError as `restore` */
+  /**
+   * Sets or removes the resource policy.
+   * @throws KeyspanError CloudHsmInvalidRequestException
+   */
   async setPolicy(record: BackupRecord, policy: string | null): Promise<BackupRecord> {
     if (policy !== null) this.#requireState(record, 'READY');
     return await this.#options.backups.change(record.id, (now) => ({ ...now, policy }));
   }
 
-  /** Exports a backup to a file, sealed with the passphrase. @throws KeyspanError */
+  /**
+   * Exports a backup to a file encrypted with the passphrase.
+   * @throws KeyspanError
+   */
   async exportTo(id: string, path: string, passphrase: string): Promise<BackupRecord> {
     const record = this.find(id);
     if (!record) throw new KeyspanError('KeyspanUsage', `there is no backup ${id}`);

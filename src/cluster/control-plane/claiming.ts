@@ -7,15 +7,17 @@ import type { Secrets } from '../records/secrets.js';
 import { attest } from '../trust/attestation.js';
 
 /**
- * Generates the cluster's key in its first HSM, the CSR and the certificates that an operator
- * verifies (CloudHSM User Guide, "Verify HSM identity"). Idempotent after a crash.
+ * Generates the cluster's key on its first HSM, along with the CSR and the certificates that the
+ * operator verifies (CloudHSM User Guide, "Verify HSM identity"). It is safe to repeat after a
+ * crash.
  */
 export async function prepareClaim(cluster: RunningCluster, secrets: Secrets): Promise<void> {
   if (cluster.record.ceremony ?? cluster.record.certificate) return;
   const { founder } = cluster.record;
   if (cluster.record.clusterKey === null) {
     const clusterKey = await cluster.makeClusterKey('RSA-2048');
-    // if the HSM was deleted meanwhile, its key is lost
+    // do not record the key if the HSM was deleted in the meantime, because the key was lost with
+    // it
     await cluster.changeRecord((record) =>
       record.founder === founder ? { ...record, clusterKey } : record,
     );
@@ -40,14 +42,15 @@ export async function prepareClaim(cluster: RunningCluster, secrets: Secrets): P
   }
 }
 
-/** The certificates with which an operator claims a cluster, PEM. */
+/** The PEM certificates with which an operator claims a cluster. */
 export interface Claim {
   readonly signedCert: string;
   readonly trustAnchor: string;
 }
 
 /**
- * Claims a cluster for its operator. @param initialized further changes of the record
+ * Claims a cluster for its operator.
+ * @param initialized makes additional changes to the record
  * @throws KeyspanError CloudHsmInvalidRequestException
  */
 export async function claim(

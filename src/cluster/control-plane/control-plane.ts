@@ -20,7 +20,7 @@ import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import type { Place, Subnets } from '../records/subnets.js';
 
-/** The limits of an account in a region (CloudHSM User Guide, quotas). */
+/** An account's limits in one region (CloudHSM User Guide, quotas). */
 export interface Quotas {
   readonly clusters: number;
   readonly hsms: number;
@@ -33,14 +33,14 @@ export interface ControlPlaneOptions {
   readonly jobs: Pick<BackupJobs, 'request' | 'takeComplete'>;
   readonly store: Store;
   readonly secrets: Secrets;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
-  /** factor for the durations of AWS's steps: 0 for none, 1 for the same */
+  /** scales the durations of AWS's steps: 0 is instant, 1 is as long as on AWS */
   readonly timeScale: number;
   readonly quotas: Quotas;
-  /** whether new clusters of hsm1.medium are allowed, unlike at AWS */
+  /** whether new hsm1.medium clusters are allowed, which they are not on AWS */
   readonly allowsHsm1: boolean;
-  /** a cluster got its certificate */
+  /** called when a cluster receives its certificate */
   readonly claimed: (cluster: ClusterId) => void;
   readonly log: Logger;
 }
@@ -50,23 +50,23 @@ export interface NewClusterRequest extends Place {
   readonly hsmType: string;
   readonly subnetIds: readonly string[];
   readonly retentionDays: number;
-  /** default: FIPS, or the mode of the backup */
+  /** by default FIPS, or the mode of the source backup */
   readonly mode?: 'FIPS' | 'NON_FIPS' | undefined;
-  /** the backup from which it is created */
+  /** the backup to create the cluster from */
   readonly source?: BackupRecord | undefined;
   readonly networkType: 'IPV4' | 'DUALSTACK';
 }
 
 const HSM1 = 'hsm1.medium';
 const HSM2 = 'hsm2m.medium';
-/** the maximum pause, because civil time can be moved */
+/** the longest single sleep, because the simulated clock can be moved */
 const POLL_MS = 500;
 
-/** The lifecycle of clusters and HSMs in the CloudHSM API. */
+/** Manages the lifecycle of clusters and HSMs for the CloudHSM API. */
 export class ControlPlane implements AsyncDisposable {
   readonly #options: ControlPlaneOptions;
   readonly #closing = new AbortController();
-  /** removals of HSMs and clusters in progress */
+  /** HSM and cluster removals that are in progress */
   readonly #work = new Map<string, Promise<void>>();
   /** serializes changes that check quotas */
   #turn: Promise<unknown> = Promise.resolve();
@@ -80,7 +80,10 @@ export class ControlPlane implements AsyncDisposable {
     }
   }
 
-  /** Called when an HSM becomes active. The first HSM of a caller's cluster enables its claim. */
+  /**
+   * Called when an HSM becomes active. For the first HSM of a caller-created cluster, prepares the
+   * CSR and certificates needed to claim it.
+   */
   hsmActive(id: ClusterId): void {
     const cluster = this.#options.clusters.get(id);
     if (!cluster || cluster.record.origin === 'installation') return;
@@ -89,8 +92,8 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * Initializes a cluster with the operator's certificates. @throws KeyspanError
-   * CloudHsmInvalidRequestException
+   * Initializes a cluster with the operator's certificates.
+   * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async initialize(cluster: RunningCluster, signed: Claim): Promise<void> {
     const { civil, timeScale } = this.#options;
@@ -108,7 +111,10 @@ export class ControlPlane implements AsyncDisposable {
     this.#options.claimed(cluster.id);
   }
 
-  /** Called when a cluster's admin has a password. The API shows the activation after a delay. */
+  /**
+   * Called once a cluster's admin has set a password. The API shows the cluster as active after a
+   * delay.
+   */
   async activated(id: ClusterId): Promise<void> {
     const { civil, timeScale } = this.#options;
     const cluster = this.find(id);
@@ -120,7 +126,8 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * Finds a cluster by id. Default: the installation's own cluster, or the only one.
+   * Finds a cluster by id. Without an id, returns the installation's own cluster, or else the only
+   * cluster.
    * @throws KeyspanError KeyspanUsage
    */
   find(id: string | undefined): RunningCluster {
@@ -135,7 +142,7 @@ export class ControlPlane implements AsyncDisposable {
     throw new KeyspanError('KeyspanUsage', which);
   }
 
-  /** The existing clusters, without deleted ones. */
+  /** Lists the clusters that have not been deleted. */
   present(): RunningCluster[] {
     const nowMs = this.#options.civil();
     return this.#options.clusters.all.filter((cluster) => {
@@ -185,7 +192,7 @@ export class ControlPlane implements AsyncDisposable {
     return cluster;
   }
 
-  /** Opens the backup, if such a cluster can be created from it. */
+  /** Checks that the requested cluster can be created from the backup, and opens the backup. */
   async #sourceOf(
     { hsmType, mode }: NewClusterRequest,
     source: BackupRecord,
@@ -202,7 +209,7 @@ export class ControlPlane implements AsyncDisposable {
     return { id, backup: await this.#read(id) };
   }
 
-  /** @throws KeyspanError CloudHsmInvalidRequestException when it is unusable */
+  /** @throws KeyspanError CloudHsmInvalidRequestException if the backup is unusable */
   async #read(id: BackupId): Promise<OpenedBackup> {
     try {
       return await this.#options.backups.read(id);
@@ -220,7 +227,7 @@ export class ControlPlane implements AsyncDisposable {
     if (networkType === 'DUALSTACK') throw refused(`DUALSTACK needs the HsmType ${HSM2}.`);
   }
 
-  /** the clusters that count towards an account's quotas */
+  /** Lists the clusters that count towards an account's quotas. */
   #counted({ account, region }: Place): RunningCluster[] {
     return this.present().filter(
       ({ record }) =>
@@ -229,7 +236,8 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * Creates an HSM, which starts in the background. @param ip the requested address
+   * Creates an HSM, which starts in the background.
+   * @param ip the requested address
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
@@ -237,7 +245,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
-    // also checked before waiting for another HSM that joins
+    // check early as well, before waiting for another HSM to finish joining
     this.#checkRoom(cluster);
     const id = await cluster.membership.enter(() => this.#newHsmRecord(cluster, az, ip));
     return cluster.member(id);
@@ -249,7 +257,7 @@ export class ControlPlane implements AsyncDisposable {
     const { record } = cluster;
     const subnetId = record.subnets[az];
     if (subnetId === undefined) throw refused(`Cluster '${record.id}' has no subnet in ${az}.`);
-    // without a usable backup the HSM could never serve
+    // fail now if the backup is unusable, because the HSM could never become active
     if (record.restoreFrom !== null) await this.#read(record.restoreFrom);
     const eni = await subnets.eni(record, subnetId, clusters.takenEnis(), ip);
     const readyMs = dueAt('createHsm', civil(), timeScale);
@@ -276,7 +284,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * Deletes an HSM, after the duration of this step at AWS.
+   * Schedules the deletion of an HSM, which is delayed to imitate AWS.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
@@ -313,7 +321,7 @@ export class ControlPlane implements AsyncDisposable {
         return await this.#removeNow(cluster, id);
       } catch (error) {
         if (!cluster.members.some((member) => member.id === id)) return;
-        // other HSMs may be restarting, or still lack keys
+        // retry until the deadline, because other HSMs may be restarting or still missing keys
         if (hasPassed(deadline)) return await this.#cancelRemoval(cluster, id, error);
         await pause(POLL_MS, this.#closing.signal);
         if (this.#closing.signal.aborted) return;
@@ -326,7 +334,7 @@ export class ControlPlane implements AsyncDisposable {
     if (!isActivated(record)) return await this.#removeFirst(cluster, id);
     if (members.length > 1) return await membership.remove(id);
     const { restoreFrom } = record;
-    // an HSM that never joined has no keys beyond the backup's
+    // an HSM that never joined has no keys that the backup lacks
     const isEmpty = !cluster.member(id).record.joined;
     const save = (): Promise<BackupId> => this.#options.jobs.takeComplete(cluster);
     await membership.retire(id, isEmpty && restoreFrom ? async () => restoreFrom : save);
@@ -338,7 +346,10 @@ export class ControlPlane implements AsyncDisposable {
     member.record = await cluster.facts.changeHsm(id, (hsm) => ({ ...hsm, leaveMs: null }));
   }
 
-  /** Removes the first HSM, and with it the cluster's key. The claim must start again. */
+  /**
+   * Removes the first HSM of an unactivated cluster. The cluster's key goes with it, so the cluster
+   * must be claimed again.
+   */
   async #removeFirst(cluster: RunningCluster, id: HsmId): Promise<void> {
     const { clusterKey } = cluster.record;
     const reset = (record: ClusterRecord): ClusterRecord => ({
@@ -377,7 +388,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * Changes to the newer HSM type, or back to the former one within a day.
+   * Upgrades a cluster to the newer HSM type, or rolls that back within a day.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
@@ -434,7 +445,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 }
 
-/** Whether the cluster has live keys of KMS. */
+/** Whether the cluster holds live keys for KMS. */
 const backsKms = ({ record, ledger, holdsKmsKeys }: RunningCluster): boolean =>
   holdsKmsKeys &&
   [...ledger.all()].some(([id, { state }]) => state === 'live' && id !== record.clusterKey);

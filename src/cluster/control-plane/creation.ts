@@ -24,8 +24,9 @@ export async function createCallerCluster(
 }
 
 /**
- * Creates the record of a cluster from a backup, in the same family. Its first HSM gets the
- * backup's keys and users. The record is written last, so that a crash leaves no partial cluster.
+ * Creates the record of a cluster that is restored from a backup and belongs to the same family.
+ * Its first HSM gets the backup's keys and users. The record is written last, so that a crash
+ * leaves no partial cluster.
  */
 export async function createFromBackup(
   store: Store,
@@ -35,7 +36,7 @@ export async function createFromBackup(
 ): Promise<ClusterId> {
   const { head, keys } = backup;
   const { mode, family, founder, epoch, maskingKeyId, clusterKey, certificate, trustAnchor } = head;
-  // stamps of this cluster must be higher than those in the keys' records
+  // this cluster's watermarks must be higher than those in the keys' records
   const adoptions = StoreAge.adoptionsIn(head.stamp);
   const record = newClusterRecord({
     ...of,

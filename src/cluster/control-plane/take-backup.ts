@@ -28,7 +28,7 @@ export interface TakeBackupOptions {
   /** the path of the file */
   readonly path: string;
   readonly sealing: Sealing;
-  /** civil time */
+  /** simulated time */
   readonly nowMs: number;
   /** cancels the backup */
   readonly signal: AbortSignal;
@@ -36,10 +36,10 @@ export interface TakeBackupOptions {
 }
 
 /**
- * Writes a cluster's backup. An HSM provides masking keys and users, then the keys in small
- * portions, so that it can serve other requests in between.
+ * Writes a backup of a cluster. An HSM provides the masking keys and users, and then the keys in
+ * small batches so that it can serve other requests in between.
  * @returns the live keys that no HSM could provide
- * @throws KeyspanError VaultUnavailable when no HSM serves
+ * @throws KeyspanError VaultUnavailable if no HSM is available
  */
 export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]> {
   const { cluster, path, sealing, log } = options;
@@ -101,7 +101,7 @@ async function headOf(
   };
 }
 
-/** Requests the handover from the first HSM that succeeds. */
+/** Requests the handover from each HSM in turn until one succeeds. */
 async function requestHandover(
   sources: readonly Member[],
   certificates: readonly string[],
@@ -117,7 +117,10 @@ async function requestHandover(
   throw failure;
 }
 
-/** Uses the current ledger entry, because the key's record may have changed. */
+/**
+ * Builds a backup entry from the current ledger entry, because the key's record may have changed
+ * since the backup began.
+ */
 function entryOf(
   { ledger }: RunningCluster,
   id: HsmKeyId,

@@ -19,15 +19,15 @@ import { KeyStoreVault, tooFewHsms, ZONES_MIN } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 
 export interface CloudHsmConnectorOptions {
-  /** the clusters of CloudHSM's API, without deleted ones */
+  /** the clusters in the CloudHSM API, excluding deleted ones */
   readonly clusters: () => readonly RunningCluster[];
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
 }
 
 type Store = KeyStore<CloudHsmPlace>;
 
-/** Connects KMS to key stores on clusters that were made through CloudHSM's API. */
+/** Connects KMS to key stores that are backed by clusters created through the CloudHSM API. */
 export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
   readonly #options: CloudHsmConnectorOptions;
 
@@ -43,7 +43,7 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
   async check(store: KeyStoreCheck<CloudHsmPlace>): Promise<void> {
     const { place, step, former } = store;
     const cluster = this.#find(store);
-    // connecting fails later, with a code
+    // the connection attempt reports this later, as a ConnectionErrorCode
     if (!cluster && step === 'connect') return;
     if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`);
     const state = shownState(cluster.record, this.#options.civil());
@@ -85,7 +85,7 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
     return new KeyStoreVault({ id, cluster, session, zones: () => this.#zones(cluster) });
   }
 
-  /** The cluster of a store, in its account and region. */
+  /** Finds a key store's cluster within the key store's account and region. */
   #find({ place, account, region }: Store): RunningCluster | undefined {
     return this.#options
       .clusters()
@@ -95,7 +95,7 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
       );
   }
 
-  /** The number of zones with an active HSM, as DescribeClusters shows it. */
+  /** Counts the zones that have an active HSM according to DescribeClusters. */
   #zones(cluster: RunningCluster): number {
     const { record, members } = viewOf(cluster);
     const nowMs = this.#options.civil();
@@ -104,14 +104,16 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
     return new Set(active.map(({ AvailabilityZone }) => AvailabilityZone)).size;
   }
 
-  /** Clusters with a common backup have the same certificate. */
+  /** Whether two clusters share a backup history, and therefore a certificate. */
   #isRelated({ id, record }: RunningCluster, former: CloudHsmPlace): boolean {
     if (id === former.cluster || familyOf(record) === former.cluster) return true;
     const before = this.#options.clusters().find((one) => one.id === former.cluster);
     return before !== undefined && familyOf(before.record) === familyOf(record);
   }
 
-  /** KMS's own cluster and its relatives are not free either. */
+  /**
+   * Rejects a cluster if it, or a related cluster, is used by another key store or by KMS itself.
+   */
   #requireFree(cluster: RunningCluster, { others }: KeyStoreCheck<CloudHsmPlace>): void {
     const taken = others.some(({ place }) => this.#isRelated(cluster, place));
     const own = this.#options.clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys);

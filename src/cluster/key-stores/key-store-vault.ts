@@ -6,10 +6,12 @@ import type { RunningCluster } from '../running-cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { ClusterVault } from '../sessions/cluster-vault.js';
 
-/** Active HSMs in this many zones are needed to create a key store or a key. */
+/** Creating a key store or a key requires active HSMs in this many zones. */
 export const ZONES_MIN = 2;
 
-/** A customer's cluster as the vault of a key store, with the keys of its user `kmsuser`. */
+/**
+ * The vault of a key store, backed by a customer's cluster. Its keys belong to the user `kmsuser`.
+ */
 export class KeyStoreVault extends ClusterVault {
   readonly cluster: RunningCluster;
   readonly session: ClusterSession;
@@ -30,7 +32,9 @@ export class KeyStoreVault extends ClusterVault {
     this.#zones = options.zones;
   }
 
-  /** @throws also CloudHsmClusterInvalidConfigurationException */
+  /**
+   * @throws CloudHsmClusterInvalidConfigurationException, in addition to the base class's errors
+   */
   override createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey> {
     if (this.#zones() < ZONES_MIN) return Promise.reject(tooFewHsms(this.cluster.id, ZONES_MIN));
     return super.createKey(kind, call);
@@ -45,7 +49,7 @@ export const tooFewHsms = (cluster: string, zones: number): KeyspanError => {
   );
 };
 
-/** AWS's words (KMS developer guide, "Troubleshooting a custom key store"). */
+/** AWS's exact wording (KMS developer guide, "Troubleshooting a custom key store"). */
 const unavailable = (cause: unknown): KeyspanError =>
   new KeyspanError(
     'KMSInvalidStateException',

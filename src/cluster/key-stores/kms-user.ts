@@ -23,7 +23,7 @@ const USERNAME = USERS.kms;
 const ROLE = 'crypto-user';
 const RETRY_MS = 100;
 
-/** What an HSM's error says about the connection. All others are internal. */
+/** Maps HSM errors to connection error codes. Any other error becomes INTERNAL_ERROR. */
 const FAILURES: { readonly [code in ErrorCode]?: ConnectionErrorCode } = {
   HsmBusy: 'NETWORK_ERRORS',
   HsmCredentialsRefused: 'INVALID_CREDENTIALS',
@@ -44,8 +44,8 @@ export function connectionFailure(error: unknown): ConnectionFailure {
 }
 
 /**
- * Logs `kmsuser` in on all active HSMs and gives it a password that only KMS knows. If an HSM dies
- * meanwhile, begins again with the others.
+ * Logs in `kmsuser` on all active HSMs and gives it a password that only KMS knows. If an HSM dies
+ * in the meantime, it starts over with the remaining ones.
  * @throws ConnectionFailure
  */
 export async function takeOverKmsUser(
@@ -74,7 +74,7 @@ async function logIn(cluster: RunningCluster, secrets: KeyStoreSecrets): Promise
   const [password = '', former] = secrets.known.map(textOf);
   if (former !== undefined) await completeChange(cluster, { password, former });
   const session = cluster.logins.open(USERNAME, password);
-  // read before the logins, because an HSM that leaves meanwhile is named no more
+  // count before logging in, because an HSM that leaves in the meantime is no longer listed
   const excused = hsmsWithOldPassword(cluster);
   try {
     const outcomes = await cluster.logins.complete(session);
@@ -88,16 +88,17 @@ async function logIn(cluster: RunningCluster, secrets: KeyStoreSecrets): Promise
   }
 }
 
-/** The number of active HSMs that missed a change of the password. They get the next one. */
+/** Counts the active HSMs that missed a password change. They will get the next one. */
 function hsmsWithOldPassword({ users, members }: RunningCluster): number {
   const missing = users.missedBy(USERNAME);
   return members.filter(({ id, channel }) => channel && missing.includes(id)).length;
 }
 
 /**
- * For other users one HSM that accepts them is enough.
- * @param excused the number of HSMs that may refuse the password
- * @throws the refusal of any other HSM
+ * Checks that every HSM accepted the login. This is stricter than for other users, for whom one HSM
+ * is enough.
+ * @param excused how many HSMs are allowed to reject the password
+ * @throws an HSM's error if more than that rejected it
  */
 async function requireAccepted(
   { users }: RunningCluster,
@@ -113,7 +114,7 @@ async function requireAccepted(
   throw refusals[0];
 }
 
-/** Why no HSM has the user, although none refused him that has his newest password. */
+/** The error to report when no login succeeded and no up-to-date HSM rejected the password. */
 const lossOf = (outcomes: readonly PromiseSettledResult<void>[]): unknown =>
   mostDecisive(
     outcomes.filter((one) => one.status !== 'rejected' || !isRefusedLogin(one.reason)),
@@ -121,7 +122,7 @@ const lossOf = (outcomes: readonly PromiseSettledResult<void>[]): unknown =>
 
 const textOf = (secret: Uint8Array): string => Buffer.from(secret).toString('utf8');
 
-/** Finds out what a login would not tell, or would count as a wrong password. */
+/** Checks for problems that a login would not reveal, or would count as a wrong password. */
 async function checkUser(cluster: RunningCluster): Promise<void> {
   if (cluster.logins.has(USERNAME)) {
     throw new ConnectionFailure('USER_LOGGED_IN', `${USERNAME} is logged in elsewhere`);
@@ -140,7 +141,7 @@ function faultOf(user: HsmUser | undefined): ConnectionErrorCode | undefined {
   return user.mfa ? 'INVALID_CREDENTIALS' : undefined;
 }
 
-/** Completes a change of the password that was interrupted between two HSMs. */
+/** Completes a password change that was interrupted after reaching only some HSMs. */
 async function completeChange(
   { members }: RunningCluster,
   { password, former }: { readonly password: string; readonly former: string },
@@ -171,7 +172,7 @@ async function opens(channel: Channel, password: string): Promise<boolean> {
   }
 }
 
-/** Changes the password. An HSM that dies meanwhile gets it by the repetition. */
+/** Changes the password, retrying so that an HSM that dies in the meantime also gets it. */
 async function renewPassword(
   cluster: RunningCluster,
   session: ClusterSession,
@@ -186,7 +187,7 @@ async function renewPassword(
       break;
     } catch (error) {
       const isOver = isKeyspanError(error, 'VaultUnavailable') || hasPassed(deadline);
-      // the HSMs may have the new password, so the known one is not tried again
+      // the HSMs may already have the new password, so do not try the old one again
       if (isOver) throw connectionFailure(error);
       await pause(RETRY_MS);
     }
@@ -203,12 +204,14 @@ async function setPassword(
   await cluster.logins.complete(session);
 }
 
-/** Sets the password also on HSMs that their operator stopped before it was changed. */
+/**
+ * Arranges for the password to be set on HSMs that the operator had stopped when it was changed.
+ */
 function keepPassword(cluster: RunningCluster, session: ClusterSession, password: string): void {
   cluster.logins.repeatMissed(session, () => setPassword(cluster, session, password));
 }
 
-/** Logs `kmsuser` in on each HSM that serves or starts, with the password that KMS gave it. */
+/** Logs in `kmsuser` on every active or starting HSM, with the password that KMS gave it. */
 export function resumeKmsUser(cluster: RunningCluster, secret: Uint8Array): ClusterSession {
   const password = textOf(secret);
   const session = cluster.logins.open(USERNAME, password);

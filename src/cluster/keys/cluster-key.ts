@@ -8,19 +8,19 @@ import { askAnyHsm, type Member } from '../records/member.js';
 import type { Replicator } from './replicator.js';
 
 /**
- * RSA-2048 is what CloudHSM's CSRs have. The installation signs its own cluster itself: P-256 keys
- * are made in no time, and make connections cheaper.
+ * CloudHSM's CSRs use RSA-2048. The installation signs its own cluster's certificate and uses P-256
+ * for it, which is much faster to generate and makes connections cheaper.
  */
 export type ClusterKeyAlgorithm = 'RSA-2048' | 'P-256';
 
-/** Where the key of a cluster's certificate is made. */
+/** The parts of a cluster needed to generate its certificate key. */
 interface Place {
   readonly members: readonly Member[];
   readonly replicator: Replicator;
   readonly store: Store;
 }
 
-/** Generates the key of a cluster's certificate, on as many HSMs as every new key. */
+/** Generates the key for a cluster's certificate and replicates it like any new key. */
 export async function makeClusterKey(
   { members, replicator, store }: Place,
   algorithm: ClusterKeyAlgorithm,

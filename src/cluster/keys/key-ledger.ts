@@ -9,9 +9,9 @@ import type { Entry, Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 
 /**
- * The states of a key: intent → live → tombstone, or intent → abandoned. Each step is one commit,
- * which HSMs follow (src/cluster/DESIGN.md, "The life of a key"). A snapshot's restore begins again
- * with an intent.
+ * A key moves through the states intent → live → tombstone, or intent → abandoned. Each transition
+ * is one commit, which the HSMs then follow (src/cluster/DESIGN.md, "The life of a key"). A key
+ * that is restored from a snapshot starts again as an intent.
  */
 const VERSION = 2;
 const masked = bytes({ max: LIMITS.frame_size_max_bytes });
@@ -19,13 +19,13 @@ const members = {
   state: oneOf('intent', 'live', 'abandoned', 'tombstone'),
   epoch: int({ min: 0 }),
   purpose: named<string>(),
-  /** the proof that correct copies have; null before the key is live */
+  /** the proof that a correct copy produces; null until the key is live */
   proof: nullable(bytes({ max: 64 })),
-  /** of the key's record: 1 at creation, incremented by each change */
+  /** the revision of the key's record: 1 at creation, incremented by each change */
   revision: int({ min: 0 }),
 };
 /**
- * The changed record of a key; null for the first record. HSMs apply `masked`, so each HSM can be
+ * The key's latest record, or null if it has never changed. HSMs apply `masked`, so any HSM can be
  * updated from the ledger alone. It contains no key material, and only HSMs can create it.
  */
 const record = nullable(object({ digest: bytes({ max: 64 }), masked }));
@@ -36,20 +36,20 @@ type Stored = FormOf<typeof presentVersion>;
 export type LedgerEntry = Omit<Stored, 'v'>;
 export type CommittedRecord = NonNullable<LedgerEntry['record']>;
 
-/** Reads versions 1 (without changed records) and 2. */
+/** Reads both version 1, which has no `record` field, and version 2. */
 function schema(value: unknown): Stored {
   if ((value as { v?: unknown } | null)?.v !== 1) return presentVersion(value);
   return { ...firstVersion(value), v: VERSION, record: null };
 }
 
-/** The encoding of an entry in the store and in backups. */
+/** Encodes an entry for the store or a backup. */
 export const encodeLedgerEntry = (entry: LedgerEntry): Uint8Array =>
   encodeValue(VERSION, { ...entry, v: VERSION });
 export const decodeLedgerEntry = (value: Uint8Array): LedgerEntry => decodeValue(value, schema);
 const encode = encodeLedgerEntry;
 const decode = ({ value }: Entry): LedgerEntry => decodeLedgerEntry(value);
 
-/** Writes an entry from another cluster of the family. */
+/** Builds the write for an entry that comes from another cluster in the family. */
 export const putEntry = (cluster: ClusterId, id: HsmKeyId, entry: LedgerEntry): Put => ({
   op: 'put',
   key: KEYSPACE.ledgerKey(cluster, id),
@@ -76,7 +76,7 @@ export interface Intent {
 /** Called after entries have changed. It must not throw. */
 type Listener = (ids: readonly HsmKeyId[]) => void;
 
-/** The purpose of certificates and data, which do not count as keys. */
+/** The purpose value for certificates and data objects, which do not count as keys. */
 export const OBJECT_PURPOSE = 'object';
 
 export class KeyLedger implements AsyncDisposable {
@@ -84,7 +84,7 @@ export class KeyLedger implements AsyncDisposable {
   readonly #cluster: ClusterId;
   readonly #entries: Snapshot<LedgerEntry>;
   readonly #listeners: Set<Listener>;
-  /** cached for one revision, because a start compares each HSM with thousands of entries */
+  /** cached per revision, because startup compares every HSM with thousands of entries */
   #all: { revision: number; entries: ReadonlyMap<HsmKeyId, LedgerEntry> } | undefined;
 
   private constructor(
@@ -99,7 +99,7 @@ export class KeyLedger implements AsyncDisposable {
     this.#listeners = listeners;
   }
 
-  /** @param changed the first listener */
+  /** @param changed an initial change listener */
   static async open(store: Store, cluster: ClusterId, changed?: Listener): Promise<KeyLedger> {
     const prefix = KEYSPACE.ledger(cluster);
     const listeners = new Set(changed ? [changed] : []);
@@ -121,7 +121,7 @@ export class KeyLedger implements AsyncDisposable {
     return this.#entries.get(this.#key(id))?.value;
   }
 
-  /** the store revision of this ledger's content */
+  /** the store revision that this ledger has caught up to */
   get revision(): number {
     return this.#entries.revision;
   }
@@ -129,7 +129,7 @@ export class KeyLedger implements AsyncDisposable {
   /** All entries, sorted by id. */
   all(): ReadonlyMap<HsmKeyId, LedgerEntry> {
     const { revision } = this.#entries;
-    // throws while the local copy is unreliable
+    // called only because it throws while the cache is unreliable
     this.#entries.get(KEYSPACE.ledger(this.#cluster));
     if (this.#all?.revision !== revision) this.#all = { revision, entries: this.#readAll() };
     return this.#all.entries;
@@ -167,9 +167,9 @@ export class KeyLedger implements AsyncDisposable {
   }
 
   /**
-   * Records an attempt to bring back a deleted key. Returns when this ledger shows it, since copies
-   * are destroyed only until then.
-   * @throws StoreConflict when it is live, or being created
+   * Records an attempt to restore a deleted key. It waits until this ledger shows the intent,
+   * because until then the key's copies may still be destroyed.
+   * @throws StoreConflict if the key is live or being created
    */
   async createReturn(id: HsmKeyId, attempt: { epoch: number; purpose: string }): Promise<Intent> {
     const key = this.#key(id);
@@ -178,7 +178,7 @@ export class KeyLedger implements AsyncDisposable {
     if (before?.state === 'live' || before?.state === 'intent') {
       throw new KeyspanError('StoreConflict');
     }
-    // an HSM that is away may have a copy with this revision
+    // keep the revision, because an offline HSM may have a copy with it
     const revision = before?.revision ?? FIRST.revision;
     const value = encode({ ...attempt, state: 'intent', revision, record: null, proof: null });
     const modRevision = await this.#store.commit({
@@ -189,7 +189,7 @@ export class KeyLedger implements AsyncDisposable {
     return { id, modRevision, ...attempt };
   }
 
-  /** The part of a commit that makes a key live again, with an earlier entry. */
+  /** The part of a commit that makes a key live again with its earlier entry. */
   liveAgain({ id, modRevision, epoch }: Intent, earlier: LedgerEntry): CommitPart {
     const key = this.#key(id);
     return {
@@ -198,13 +198,13 @@ export class KeyLedger implements AsyncDisposable {
     };
   }
 
-  /** Whether copies of the key must not be destroyed. */
+  /** Whether the key is live or being created, so that its copies must not be destroyed. */
   isWanted(id: HsmKeyId): boolean {
     const state = this.get(id)?.state;
     return state === 'intent' || state === 'live';
   }
 
-  /** Waits until this ledger has the store's current content. */
+  /** Waits until this ledger has caught up with the store. */
   async refresh(): Promise<void> {
     const { revision } = await this.#store.range(KEYSPACE.ledger(this.#cluster), { limit: 1 });
     await this.#entries.waitFor(revision);
@@ -215,7 +215,10 @@ export class KeyLedger implements AsyncDisposable {
     await this.#entries.waitFor(revision);
   }
 
-  /** Abandons an attempt. @returns false when the key is already live */
+  /**
+   * Abandons an attempt.
+   * @returns false when the key is already live
+   */
   async abandon(id: HsmKeyId): Promise<boolean> {
     for (;;) {
       const entry = await this.#store.get(this.#key(id));
@@ -233,7 +236,7 @@ export class KeyLedger implements AsyncDisposable {
     }
   }
 
-  /** Removes an undecided attempt. Its copies become unknown and are kept. */
+  /** Removes an intent without deciding it. Its copies become unknown copies, which are kept. */
   async dropIntent(id: HsmKeyId): Promise<void> {
     const entry = await this.#store.get(this.#key(id));
     if (!entry || decode(entry).state !== 'intent') return;
@@ -243,7 +246,10 @@ export class KeyLedger implements AsyncDisposable {
     });
   }
 
-  /** The part of a commit that deletes a key. @throws VaultKeyMissing when it is not live */
+  /**
+   * The part of a commit that deletes a key.
+   * @throws VaultKeyMissing when it is not live
+   */
   tombstone(id: HsmKeyId): CommitPart {
     const key = this.#key(id);
     const entry = this.#entries.get(key);
@@ -256,8 +262,8 @@ export class KeyLedger implements AsyncDisposable {
   }
 
   /**
-   * The current entry, for a change of the key's record. @throws VaultKeyMissing when it is not
-   * live
+   * Reads the current entry in preparation for changing the key's record.
+   * @throws VaultKeyMissing if the key is not live
    */
   async liveEntry(id: HsmKeyId): Promise<LiveEntry> {
     await this.refresh();
@@ -267,8 +273,9 @@ export class KeyLedger implements AsyncDisposable {
   }
 
   /**
-   * Commits a new record of a live key. @returns false when the entry has changed since it was read
-   * @param done a further part of the commit, for the caller
+   * Commits a new record for a live key.
+   * @param done an additional part that the caller wants in the same commit
+   * @returns false if the entry has changed since it was read
    */
   async updateRecord(
     from: LiveEntry,
@@ -285,7 +292,9 @@ export class KeyLedger implements AsyncDisposable {
     return await this.#tryCommit(done ? joinParts(part, done) : part);
   }
 
-  /** Removes the entry of a key, after every member has confirmed the deletion of its copy. */
+  /**
+   * Removes a key's entry. Call it only after every member has confirmed that its copy is deleted.
+   */
   async removeEntry(id: HsmKeyId): Promise<void> {
     const entry = await this.#store.get(this.#key(id));
     if (!entry) return;

@@ -18,9 +18,9 @@ const NUMBER_DIGITS = 8;
 const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, '0');
 
 /**
- * The first digits of a cluster's references. They differ between related clusters, because keys
- * keep their references when they are copied. Zeros for a new cluster, derived from the id for a
- * cluster from a backup.
+ * Computes the prefix of a cluster's key references. It must differ between related clusters,
+ * because keys keep their references when they are copied. It is all zeros for a new cluster, and
+ * derived from the cluster id for one restored from a backup.
  */
 function rangeOf({ id, sourceBackupId }: Pick<ClusterRecord, 'id' | 'sourceBackupId'>): string {
   if (sourceBackupId === null) return hex(0, RANGE_DIGITS);
@@ -29,8 +29,8 @@ function rangeOf({ id, sourceBackupId }: Pick<ClusterRecord, 'id' | 'sourceBacku
 }
 
 /**
- * Allocates unique key references: 16 hex digits. An old copy of the store may have lost some, so
- * each adoption starts a new range.
+ * Allocates unique key references of 16 hex digits. An old copy of the store may not know all
+ * references already issued, so each adoption starts a new range.
  */
 export class KeyReferences {
   readonly #store: Store;
@@ -65,7 +65,7 @@ export class KeyReferences {
     return `0x${prefix}${hex(number, NUMBER_DIGITS)}`;
   }
 
-  /** Reserves a block of numbers. Those that this daemon does not use are skipped. */
+  /** Reserves a block of numbers. Any that this daemon does not use are never issued. */
   async #reserve(adoption: number): Promise<void> {
     let first = 1;
     await changeValue(this.#store, this.#key, (entry) => {

@@ -12,8 +12,9 @@ export interface KeyView {
 }
 
 /**
- * Merges the keys of several HSMs, sorted by reference. Differences are `inconsistent`. Pure.
- * @param isOwn whether it is a session key, which exists on one HSM
+ * Merges the key lists of several HSMs, sorted by reference. Values that differ between HSMs are
+ * shown as `inconsistent`.
+ * @param isOwn whether a key is a session key, which exists on only one HSM
  */
 export function mergeKeys(
   lists: readonly (readonly KeyInfo[])[],

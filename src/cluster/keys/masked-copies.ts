@@ -4,9 +4,9 @@ import { LIMITS } from '../../core/limits.js';
 import type { Member } from '../records/member.js';
 
 /**
- * Reads masked keys from several HSMs, until all are found.
- * @returns without those that no HSM has
- * @throws KeyspanError the last HSM's, if none gave any
+ * Reads masked keys from one HSM after another until all are found.
+ * @returns the keys, omitting any that no HSM has
+ * @throws KeyspanError the last HSM's error, if no key could be read
  */
 export async function readMaskedKeys(
   sources: readonly Member[],
@@ -27,7 +27,10 @@ export async function readMaskedKeys(
   return found;
 }
 
-/** Reads keys from one HSM. An answer has as many keys as fit into a frame, so it is repeated. */
+/**
+ * Reads keys from one HSM. This takes several requests, because a response holds only as many keys
+ * as fit in a frame.
+ */
 async function readKeysFrom(
   source: Member,
   ids: readonly HsmKeyId[],

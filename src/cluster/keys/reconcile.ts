@@ -4,8 +4,8 @@ import type { InventoryItem } from '../../protocol/hsm/frames.js';
 import type { LedgerEntry } from './key-ledger.js';
 
 /**
- * The differences between an HSM and the ledger. Only copies that the ledger has abandoned or
- * deleted are discarded. Unknown copies are kept and reported.
+ * The differences between an HSM and the ledger. Copies are discarded only if the ledger marks
+ * their key as abandoned or deleted. Unknown copies are kept and reported.
  */
 export interface Differences {
   /** live keys that the HSM lacks */
@@ -20,7 +20,7 @@ export interface Differences {
   readonly discard: readonly HsmKeyId[];
   /** copies without a ledger entry */
   readonly unknown: readonly HsmKeyId[];
-  /** copies of live keys with another proof, or another record of the same revision */
+  /** copies of live keys with a different proof, or a different record at the same revision */
   readonly conflicting: readonly HsmKeyId[];
 }
 
@@ -68,6 +68,9 @@ function differenceOf(item: InventoryItem | undefined, entry: LedgerEntry): Diff
 const isTheKey = (item: InventoryItem, entry: LedgerEntry): boolean =>
   entry.proof !== null && equalConstantTime(item.proof, entry.proof);
 
-/** A key has only one first record; later ones are compared by their digest. */
+/**
+ * Whether a copy has the committed record. A key has only one initial record, so only changed
+ * records are compared, by digest.
+ */
 const isTheRecord = (item: InventoryItem, { record }: LedgerEntry): boolean =>
   record === null || equalConstantTime(item.digest, record.digest);

@@ -28,9 +28,9 @@ export async function sendRecord(
 }
 
 /**
- * Commits an HSM's newer record. HSMs apply only committed records, so the store has lost this
- * commit.
- * @returns false when the ledger already has this record or a newer one
+ * Commits a record that is newer on an HSM than in the ledger. HSMs apply only committed records,
+ * so the store must have lost that commit.
+ * @returns false if the ledger already has this record or a newer one
  */
 export async function adoptNewerRecord(
   member: Member,

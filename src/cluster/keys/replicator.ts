@@ -14,7 +14,7 @@ import type { StepName } from '../records/fault-injector.js';
 import type { Intent, KeyLedger, LedgerEntry } from './key-ledger.js';
 import type { Member } from '../records/member.js';
 
-/** A new key from an HSM, masked. */
+/** A newly generated key in masked form. */
 type MaskedKey = HsmResults['generate'];
 
 /** Generates a key with this id on an HSM. */
@@ -27,32 +27,32 @@ export type GenerateAll = (ids: readonly HsmKeyId[]) => Promise<readonly MaskedK
 export interface CreateRequest {
   readonly purpose: string;
   readonly count: number;
-  /** the caller accepts that the key may be lost with one HSM */
+  /** whether the caller accepts that losing one HSM may lose the key */
   readonly oneCopyIsEnough?: boolean;
 }
 
-/** A deleted key that a snapshot's restore brings back. */
+/** A deleted key that is being restored from a snapshot. */
 export interface ReturningKey {
   readonly id: HsmKeyId;
   readonly masked: Uint8Array;
-  /** its entry from when it was live */
+  /** the key's ledger entry from when it was live */
   readonly entry: LedgerEntry & { readonly proof: Uint8Array };
 }
 
 /** Keys that are created together, such as a key pair. */
 export interface PreparedKeys {
   readonly keys: readonly PreparedKey[];
-  /** settled when all reachable HSMs have answered */
+  /** settles once all reachable HSMs have responded */
   readonly settled: Promise<unknown>;
 }
 
 interface Attempt extends Pick<CreateRequest, 'purpose'> {
   readonly wanted: WantedCopies;
-  /** the entries of deleted keys that are brought back */
+  /** the ledger entries of deleted keys that are being restored */
   readonly returning?: ReadonlyMap<HsmKeyId, LedgerEntry> | undefined;
 }
 
-/** Allows fault injection after a step of the daemon's work. */
+/** A hook for injecting a fault after a step of the daemon's work. */
 export type Step = (name: StepName) => Promise<void>;
 
 export interface ReplicatorOptions {
@@ -61,47 +61,52 @@ export interface ReplicatorOptions {
   /** how many HSMs must have a key before it is acknowledged */
   readonly needed: () => number;
   readonly epoch: () => number;
-  /** requests the repair of an HSM without a copy */
+  /** requests a repair of an HSM that is missing a copy */
   readonly repair: (member: Member, reason: string) => void;
   readonly log: Logger;
-  /** only with fault injection */
+  /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
 
-/** The result for one HSM. `lost`: the connection failed before an answer. */
+/**
+ * The result of copying a key to one HSM. `lost` means that the connection failed before a response
+ * arrived.
+ */
 type CopyOutcome = 'held' | 'lost' | 'refused';
 
 /**
- * How many HSMs must have a key before it is acknowledged: as many as the key-availability rule
- * asks, one, or as many as there are, if these are fewer.
+ * How many HSMs must have a key before it is acknowledged. `rule`: as many as the key-availability
+ * rule requires. `one`: a single HSM. `present`: like `rule`, but capped at the number of HSMs
+ * available.
  */
 type WantedCopies = 'rule' | 'one' | 'present';
 
-/** A key whose creation was neither committed nor abandoned yet. */
+/** A key whose creation has been neither committed nor abandoned yet. */
 interface PendingCreate {
   readonly id: HsmKeyId;
   readonly wanted: WantedCopies;
-  /** of its record */
+  /** the revision of the key's record */
   readonly revision: number;
   readonly targets: ReadonlySet<HsmId>;
-  /** the results of all HSMs */
+  /** the result of the copy to each HSM */
   readonly copies: Promise<CopyOutcome>[];
-  /** settled when the key is committed or abandoned */
+  /** settles when the key is committed or abandoned */
   readonly ended: Promise<void>;
   end(): void;
 }
 
 /**
- * Creates keys on all HSMs. One HSM generates and masks the key while the store gets the intent.
- * Then all HSMs unwrap it concurrently. Two proofs are enough to acknowledge the key.
+ * Creates keys on all HSMs. One HSM generates and masks the key while the intent is written to the
+ * store. Then all HSMs unwrap it concurrently. The key is acknowledged once two HSMs have proved
+ * their copies.
  */
 export class Replicator {
   readonly #options: ReplicatorOptions;
   readonly #pending = new Map<HsmKeyId, PendingCreate>();
-  /** HSMs that may lack a key */
+  /** for each key, the HSMs that may lack it */
   readonly #missing = new Map<HsmKeyId, Set<HsmId>>();
   readonly #abandoning = new Set<HsmKeyId>();
-  /** the keys of each snapshot that is kept */
+  /** the keys in each existing snapshot */
   readonly snapshots = new Set<ReadonlyMap<HsmKeyId, unknown>>();
   readonly #queue = new TaskQueue({
     concurrent: LIMITS.replicate_concurrent_max,
@@ -119,14 +124,14 @@ export class Replicator {
   }
 
   /**
-   * HSMs that lack this key or its newest record, and must not be used for it. Undefined for most
-   * keys
+   * Returns the HSMs that lack this key or its newest record and so must not be used for it.
+   * Returns undefined for most keys.
    */
   hsmsWithout(id: HsmKeyId): ReadonlySet<HsmId> | undefined {
     return this.#missing.get(id);
   }
 
-  /** The keys that this HSM may lack, without those being created. */
+  /** Lists the keys that this HSM may lack, excluding keys that are still being created. */
   keysMissingOn(member: HsmId): HsmKeyId[] {
     return [...this.#missing]
       .filter(([id, without]) => without.has(member) && !this.#pending.has(id))
@@ -176,9 +181,9 @@ export class Replicator {
   }
 
   /**
-   * Creates a key. If HSMs were lost, it tries once more with a new id, because the remaining HSMs
-   * may be enough.
-   * @throws VaultNotDurable when too few HSMs have the key; errors of `generate`
+   * Creates a key. If an HSM is lost in the process, it tries once more with a new id, because the
+   * remaining HSMs may be enough.
+   * @throws VaultNotDurable if too few HSMs have the key; any error from `generate`
    */
   async create(purpose: string, generate: Generate, call: Call): Promise<PreparedKey> {
     const all: GenerateAll = async ([id]) => [await generate(id as HsmKeyId)];
@@ -210,7 +215,7 @@ export class Replicator {
     });
   }
 
-  /** Copies a key from a cluster of the same family to all HSMs, with the same id. */
+  /** Copies a key from a cluster in the same family to all HSMs, keeping its id. */
   importKey(id: HsmKeyId, made: MaskedKey, purpose: string, call: Call): Promise<PreparedKeys> {
     return this.#queue.run(async () => {
       await this.waitForEnough(call);
@@ -223,7 +228,7 @@ export class Replicator {
     });
   }
 
-  /** Copies deleted keys to all HSMs again, with the same ids. Those that are away follow. */
+  /** Restores deleted keys to all HSMs, keeping their ids. HSMs that are offline get them later. */
   bringBack(keys: readonly ReturningKey[], call: Call): Promise<PreparedKeys> {
     const returning = new Map(keys.map((key) => [key.id, key.entry]));
     const made = keys.map(({ masked, entry: { proof } }) => ({ masked, proof }));
@@ -235,7 +240,7 @@ export class Replicator {
   }
 
   /**
-   * Waits briefly until enough HSMs serve, for example after one was killed.
+   * Waits briefly until enough HSMs are active, for example after one was killed.
    * @throws VaultNotDurable, VaultUnavailable
    */
   async waitForEnough(call: Call, wanted: WantedCopies = 'rule'): Promise<void> {
@@ -342,7 +347,7 @@ export class Replicator {
   }
 
   /**
-   * Sends the key to all reachable HSMs, and returns when enough active ones have proved their
+   * Sends the key to all reachable HSMs and returns once enough active ones have proved their
    * copies.
    */
   async #distribute(create: PendingCreate, made: MaskedKey, call: Call): Promise<void> {
@@ -390,7 +395,7 @@ export class Replicator {
       return 'held';
     } catch (error) {
       this.#options.log.warn({ err: error, hsm: member.id, key: create.id }, 'a copy failed');
-      // a dead HSM is updated at its next start; a living one must be repaired
+      // a dead HSM catches up when it restarts; a running one must be repaired
       const isLost = isKeyspanError(error, 'KeyspanConnection');
       if (!isLost) void create.ended.then(() => this.#options.repair(member, 'a copy failed'));
       return isLost ? 'lost' : 'refused';
@@ -429,7 +434,8 @@ export class Replicator {
     this.#abandoning.add(id);
     try {
       if (!(await this.#options.ledger.abandon(id))) return;
-      // a copy that is written after the discard would be unknown
+      // wait for pending copies, because one written after the discard would be left as an unknown
+      // copy
       await Promise.allSettled(copies);
     } finally {
       this.#abandoning.delete(id);
@@ -437,14 +443,18 @@ export class Replicator {
     await this.discardCopies(id);
   }
 
-  /** Whether a snapshot has the key: HSMs then hide their copies instead of destroying them. */
+  /**
+   * Whether a snapshot contains the key, in which case HSMs hide their copies instead of destroying
+   * them.
+   */
   isWithheld(id: HsmKeyId): boolean {
     return [...this.snapshots].some((keys) => keys.has(id));
   }
 
   /**
-   * Destroys the copies of an abandoned or deleted key, and removes its entry when every member has
-   * confirmed. Skips a key that is being abandoned, or was brought back meanwhile.
+   * Destroys the copies of an abandoned or deleted key, and removes its ledger entry once every
+   * member has confirmed. Skips a key that is still being abandoned or has been restored in the
+   * meantime.
    */
   async discardCopies(id: HsmKeyId): Promise<void> {
     if (this.#abandoning.has(id) || this.#options.ledger.isWanted(id)) return;
@@ -456,9 +466,10 @@ export class Replicator {
       members.map((member) => member.ask('discard', fields, deadline)),
     );
     await this.#options.step?.('bury.discarded');
-    // the entry stays, so that the copies are destroyed after the snapshot's end
+    // keep the entry, so that the copies are destroyed once the snapshot is gone
     if (withhold) return;
-    // the entry stays until all HSMs have confirmed, so the others get the request later
+    // keep the entry until all HSMs have confirmed, so that the request is repeated for those that
+    // did not
     if (confirmed.every(({ status }) => status === 'fulfilled')) {
       await this.#options.ledger.removeEntry(id);
     }

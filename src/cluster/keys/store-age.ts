@@ -8,26 +8,26 @@ import type { Store } from '../../store/store.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import type { HsmLogin, Member } from '../records/member.js';
 
-/** Higher than any revision, so that the number of adoptions dominates a stamp. */
+/** Higher than any revision, so that watermarks are ordered by the number of adoptions first. */
 const ADOPTION_WEIGHT = 2 ** 40;
 
 /**
- * Compares the store's stamp with the stamps on the tokens. A store with a lower stamp is an old
- * copy. It would revive destroyed keys and abandon acknowledged ones, so nothing is repaired or
- * deleted until the operator adopts the store (src/cluster/DESIGN.md, "A store older than its
- * tokens").
+ * Detects that the store is an old copy, by comparing its watermark with the watermarks on the
+ * tokens. An old copy would revive destroyed keys and abandon acknowledged ones, so nothing is
+ * repaired or deleted until the operator adopts the store (src/cluster/DESIGN.md, "A store older
+ * than its tokens").
  */
 export class StoreAge {
   readonly #store: Store;
   readonly #record: () => ClusterRecord;
   readonly #log: Logger;
-  /** starting HSMs whose stamp is not known yet */
+  /** starting HSMs whose watermark is not known yet */
   #awaited = new Set<HsmId>();
   readonly #allCompared = new Condition();
-  /** HSMs that may have stamps of this process */
+  /** HSMs that were already compared, and so may have watermarks written by this process */
   readonly #compared = new Set<HsmId>();
   #isBehind = false;
-  /** the highest stamp of all tokens */
+  /** the highest watermark on any token */
   #newest = 0;
 
   constructor(options: { store: Store; record: () => ClusterRecord; log: Logger }) {
@@ -36,41 +36,43 @@ export class StoreAge {
     this.#log = options.log;
   }
 
-  /** the store is older than a token's stamp */
+  /** whether the store is older than a token's watermark */
   get isBehind(): boolean {
     return this.#isBehind;
   }
 
-  /** The stamp of a revision, comparable across adoptions. */
+  /** Converts a store revision to a watermark, which is comparable across adoptions. */
   stampAt(revision: number): number {
     return this.#record().adoption * ADOPTION_WEIGHT + revision;
   }
 
-  /** The current stamp. */
+  /** The current watermark. */
   async now(): Promise<number> {
     const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
     return this.stampAt(revision);
   }
 
-  /** Sets the HSMs for which repairs wait after a start. */
+  /** Sets the HSMs that repairs must wait for after startup. */
   expect(members: readonly HsmId[]): void {
     this.#awaited = new Set(members);
   }
 
   /**
-   * Compares the store with the token of an HSM that started.
-   * @param login of the appliance user, before the HSM gets new keys
+   * Compares the store with the token of an HSM that has just started.
+   * @param login the appliance user's login, before the HSM receives any new keys
    */
   async compare(hsm: HsmId, { channel, session }: HsmLogin): Promise<void> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const seen = await channel.request({ operation: 'store-seen', fields: {}, deadline, session });
     this.#newest = Math.max(this.#newest, seen.stamp, seen.recordStamp);
-    // a start writes, too, which must not hide what an old copy lacks
+    // first compare with the revision at which the store was opened, because writes during startup
+    // could hide that it is an old copy
     const isFirst = !this.#compared.has(hsm);
     const known = isFirst ? this.stampAt(this.#store.openedAt) : await this.now();
     this.#compared.add(hsm);
     const foreign = seen.store !== null && seen.store !== this.#store.id;
-    // a daemon that was killed may have left a record without its commit
+    // allow a record to be one ahead: a killed daemon may have left a record that it never
+    // committed
     if (foreign || seen.stamp > known || seen.recordStamp > known + 1) {
       this.#isBehind = true;
       const what = { hsm, ...seen };
@@ -83,14 +85,14 @@ export class StoreAge {
     if (this.#awaited.size === 0) this.#allCompared.notify();
   }
 
-  /** Waits briefly for other starting HSMs, because one may have a higher stamp. */
+  /** Waits briefly for the other starting HSMs, because one of them may have a higher watermark. */
   async settled(): Promise<void> {
     if (this.#awaited.size > 0) await this.#allCompared.wait(LIMITS.store_compare_wait_ms);
     this.#awaited.clear();
     this.#allCompared.notify();
   }
 
-  /** Writes the current stamp to a token. */
+  /** Writes the current watermark to a token. */
   async note(member: Member): Promise<void> {
     if (this.#isBehind) return;
     const note = { store: this.#store.id, stamp: await this.now() };
@@ -98,15 +100,15 @@ export class StoreAge {
   }
 
   /**
-   * The next number of adoptions, higher than on all tokens, because the store may have been
-   * replaced by an old copy several times.
+   * Returns the next adoption count. It must exceed the count on every token, because the store may
+   * have been replaced by an old copy several times.
    */
   nextAdoption(): number {
     const seen = StoreAge.adoptionsIn(this.#newest);
     return Math.max(this.#record().adoption, seen) + 1;
   }
 
-  /** The number of adoptions in a stamp. */
+  /** Extracts the number of adoptions from a watermark. */
   static adoptionsIn(stamp: number): number {
     return Math.floor(stamp / ADOPTION_WEIGHT);
   }

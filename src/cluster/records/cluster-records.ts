@@ -43,7 +43,7 @@ export class ClusterRecords {
   async hsms(): Promise<HsmRecord[]> {
     const { entries } = await this.#store.range(KEYSPACE.hsms(this.#id));
     const hsms = entries.map(({ value }) => decodeHsm(value));
-    // not localeCompare, whose first use takes 10 ms
+    // avoid localeCompare, whose first use takes 10 ms
     return hsms.sort((a, b) =>
       a.eniIp === b.eniIp ? a.eniPort - b.eniPort : a.eniIp < b.eniIp ? -1 : 1,
     );
@@ -60,15 +60,15 @@ export class ClusterRecords {
   }
 
   /**
-   * Changes the membership in one commit, which also raises the epoch. The id of an HSM that leaves
-   * is kept until its directory is deleted.
+   * Changes the membership in one commit, which also increments the epoch. The id of a departing
+   * HSM is kept until its directory has been deleted.
    */
   async changeMembership(change: {
     readonly join?: { readonly record: HsmRecord; readonly secret: CommitPart };
     readonly leave?: HsmId;
-    /** one HSM is left, so one copy of a key is enough */
+    /** only one HSM remains, so one copy of a key is enough */
     readonly alone?: boolean;
-    /** further changes of the record */
+    /** makes additional changes to the record */
     readonly also?: (record: ClusterRecord) => ClusterRecord;
   }): Promise<ClusterRecord> {
     const key = KEYSPACE.cluster(this.#id);

@@ -1,16 +1,16 @@
 import type { ClusterRecord, HsmRecord } from './cluster.js';
 
 /**
- * The states of clusters and HSMs in CloudHSM's API. Pure: they are computed from the last request,
- * its completion time and civil time, so no timer is needed.
+ * The states of clusters and HSMs in the CloudHSM API. They are computed from the last request, its
+ * completion time and the simulated time, so no timer is needed.
  */
 export type ShownClusterState = ClusterRecord['state'] | 'DELETED';
 
 const MINUTE_MS = 60_000;
 
 /**
- * The durations of AWS's steps in milliseconds, multiplied by the installation's time scale.
- * Creating, activating and deleting were measured, the others are estimates.
+ * How long AWS's steps take, in milliseconds, before the installation's time scale is applied. The
+ * times for creating, activating and deleting were measured; the others are estimates.
  */
 export const STEP_TIMES_MS = {
   createCluster: MINUTE_MS,
@@ -18,7 +18,7 @@ export const STEP_TIMES_MS = {
   backup: 2 * MINUTE_MS,
   initialize: 2 * MINUTE_MS,
   activate: 80_000,
-  /** for each HSM */
+  /** per HSM */
   modifyType: 30 * MINUTE_MS,
   deleteHsm: 2 * MINUTE_MS,
   deleteCluster: MINUTE_MS,
@@ -43,11 +43,14 @@ const MESSAGES: Partial<Record<ShownClusterState, string>> = {
   DELETE_IN_PROGRESS: 'The cluster is being deleted.',
 };
 
-/** The completion time of a step that starts now. @param scale 0: immediately; 1: like AWS */
+/**
+ * Computes when a step that starts now will complete.
+ * @param scale 0 for immediately, 1 for as long as on AWS
+ */
 export const dueAt = (step: LifeStep, nowMs: number, scale: number, times = 1): number =>
   Math.floor(nowMs + STEP_TIMES_MS[step] * scale * times);
 
-/** The state of a cluster at a civil time. */
+/** Computes the state of a cluster at a given simulated time. */
 export function shownState(record: ClusterRecord, nowMs: number): ShownClusterState {
   const { state, dueMs } = record;
   const isOver = dueMs === null || nowMs >= dueMs;
@@ -58,14 +61,14 @@ export function shownState(record: ClusterRecord, nowMs: number): ShownClusterSt
   return (isOver ? OUTCOMES[state] : undefined) ?? state;
 }
 
-/** It was created from a backup, without a request since. */
+/** Whether the cluster was created from a backup and no request has changed its state since. */
 const isRestored = ({
   state,
   sourceBackupId,
 }: Pick<ClusterRecord, 'state' | 'sourceBackupId'>): boolean =>
   state === 'CREATE_IN_PROGRESS' && sourceBackupId !== null;
 
-/** Whether the admin has set a password. From then on the cluster may have users' keys. */
+/** Whether the admin has set a password. From then on the cluster may contain users' keys. */
 export const isActivated = (record: Pick<ClusterRecord, 'state' | 'sourceBackupId'>): boolean =>
   isRestored(record) || ACTIVATED.has(record.state);
 const ACTIVATED: ReadonlySet<string> = new Set([

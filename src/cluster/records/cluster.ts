@@ -24,7 +24,7 @@ const ceremony = object({
   awsHardwareCertificate: pem,
   manufacturerHardwareCertificate: pem,
 });
-/** civil time, in milliseconds since 1970 */
+/** simulated time, in milliseconds since 1970 */
 const moment = nullable(int({ min: 0 }));
 
 const clusterSchema = object({
@@ -48,24 +48,24 @@ const clusterSchema = object({
   /** the completion time of the step in `state` */
   dueMs: orElse(moment, null),
   hsmType: orElse(text({ max: 32 }), 'hsm2m.medium'),
-  /** can be restored until `rollbackUntilMs` */
+  /** the previous HSM type, to which the cluster can roll back until `rollbackUntilMs` */
   formerHsmType: orElse(nullable(text({ max: 32 })), null),
   rollbackUntilMs: orElse(moment, null),
   mode: orElse(oneOf('FIPS', 'NON_FIPS'), 'FIPS'),
   networkType: orElse(oneOf('IPV4', 'DUALSTACK'), 'IPV4'),
-  /** retention of backups in days; AWS's default */
+  /** backup retention in days; the fallback is AWS's default */
   retentionDays: orElse(int({ min: 7, max: 379 }), 90),
-  /** civil time, in milliseconds since 1970; null: unknown, from an older version */
+  /** simulated time, in milliseconds since 1970; null in records from older versions */
   createdMs: orElse(nullable(int({ min: 0 })), null),
   vpcId: name,
   /** subnet ids by availability zone */
   subnets: mapOf(name),
-  /** incremented by each change of membership, from 1 */
+  /** starts at 1 and is incremented by each membership change */
   epoch: int({ min: 1 }),
   maskingKeyId: named<MaskingKeyId>(),
-  /** the first HSM, the only one that creates masking keys; null before it exists */
+  /** the first HSM, which is the only one that creates masking keys; null until it exists */
   founder: nullable(named<HsmId>()),
-  /** the masking keys exist, so they must never be created again */
+  /** whether the masking keys exist; once they do, they must never be regenerated */
   founded: flag,
   /** how often an operator has adopted an old copy of the store */
   adoption: orElse(int({ min: 0 }), 0),
@@ -76,11 +76,11 @@ const clusterSchema = object({
   /** the certificate from the operator's CA, and that CA; PEM */
   certificate: nullable(pem),
   trustAnchor: nullable(pem),
-  /** the first cluster of the family; null: this one */
+  /** the first cluster of the family; null if that is this cluster */
   family: orElse(nullable(named<ClusterId>()), null),
-  /** the backup from which CreateCluster created it */
+  /** the backup that CreateCluster restored this cluster from */
   sourceBackupId: orElse(nullable(named<BackupId>()), null),
-  /** the backup for the next HSM, while no HSM has the keys */
+  /** the backup that the next HSM is restored from, while no HSM has the keys */
   restoreFrom: orElse(nullable(named<BackupId>()), null),
   /** the CSR and certificates for the operator, until the cluster is claimed */
   ceremony: orElse(nullable(ceremony), null),
@@ -95,21 +95,21 @@ const hsmSchema = object({
   eniId: name,
   eniIp: name,
   eniPort: int({ min: 0 }),
-  /** the token's serial number; null before the token exists, which is created only once */
+  /** the token's serial number; null until the token is created, which happens only once */
   serial: nullable(name),
-  /** it has the masking keys */
+  /** whether the HSM has the masking keys */
   joined: flag,
   intent: oneOf('run', 'stop', 'kill', 'pause'),
-  /** shown as ACTIVE from this time; null: as soon as it serves */
+  /** when the HSM starts to show as ACTIVE; null for as soon as it can serve requests */
   readyMs: orElse(moment, null),
-  /** the time of its removal, after DeleteHsm */
+  /** when the HSM will be removed; set by DeleteHsm */
   leaveMs: orElse(moment, null),
 });
 export type HsmRecord = Omit<FormOf<typeof hsmSchema>, 'v'>;
 
 /**
- * The family's id, which masked objects, transcripts and HSMs contain. Clusters from the same
- * backups share it, so that they can unmask each other's keys.
+ * Returns the id of a cluster's family, which is embedded in masked objects, transcripts and HSMs.
+ * Clusters with the same backup history share it, so they can unmask each other's keys.
  */
 export const familyOf = ({ id, family }: Pick<ClusterRecord, 'id' | 'family'>): ClusterId =>
   family ?? id;

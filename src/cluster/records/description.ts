@@ -19,14 +19,17 @@ export interface MemberView {
   readonly record: HsmRecord;
   readonly state: HsmState;
   readonly isLeaving: boolean;
-  /** it has not served yet */
+  /** whether the HSM has never been active */
   readonly isNew: boolean;
 }
 
-/** A time for answers to new requests, which show the step as in progress even without a delay. */
+/**
+ * The time to use when describing a request that was just accepted, so that its step shows as in
+ * progress even if it takes no time.
+ */
 export const AS_ASKED = -Infinity;
 
-/** The Cluster object of the CloudHSM V2 API at a civil time. Pure. */
+/** Builds the CloudHSM V2 API's Cluster object for a given simulated time. */
 export function describeCluster(
   { record, members }: ClusterView,
   tags: readonly ResourceTag[],
@@ -57,7 +60,7 @@ export function describeCluster(
   };
 }
 
-/** The Hsm object of the CloudHSM V2 API at a civil time. Pure. */
+/** Builds the CloudHSM V2 API's Hsm object for a given simulated time. */
 export function describeHsm(
   cluster: ClusterRecord,
   member: MemberView,
@@ -79,7 +82,9 @@ export function describeHsm(
   };
 }
 
-/** AWS has five states. DEGRADED is shown for an HSM that does not serve now. */
+/**
+ * Maps an HSM to one of AWS's five states. An HSM that cannot currently serve requests is DEGRADED.
+ */
 function stateOf(
   cluster: ClusterRecord,
   { record, state, isLeaving, isNew }: MemberView,
@@ -88,11 +93,14 @@ function stateOf(
   if (isLeaving || record.leaveMs !== null) return 'DELETE_IN_PROGRESS';
   if (isBeingCreated(cluster, record, nowMs)) return 'CREATE_IN_PROGRESS';
   if (state === 'ACTIVE') return 'ACTIVE';
-  // an HSM that has joined but not served yet is still being created
+  // an HSM that has joined but has never been active is still being created
   return record.joined && !isNew ? 'DEGRADED' : 'CREATE_IN_PROGRESS';
 }
 
-/** The CSR with its certificates; after the claim, only the cluster's certificate. */
+/**
+ * Returns the CSR and its certificates or, once the cluster is claimed, only the cluster's
+ * certificate.
+ */
 function certificatesOf(
   { certificate, ceremony }: ClusterRecord,
   state: ShownClusterState,
@@ -109,6 +117,6 @@ function certificatesOf(
   };
 }
 
-/** The id of the cluster's security group, which is not emulated. */
+/** Derives an id for the cluster's security group. Security groups are not emulated. */
 const securityGroupOf = (cluster: string): string =>
   `sg-${createHash('sha256').update(cluster).digest('hex').slice(0, 17)}`;

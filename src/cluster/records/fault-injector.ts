@@ -6,7 +6,7 @@ import type { PlacedFault } from '../../protocol/keyspan/admin.js';
 import { HSM_OPERATIONS } from '../../protocol/hsm/frames.js';
 import type { Member } from './member.js';
 
-/** The process with the fault: an HSM's id, `next` for the next HSM process, or `daemon`. */
+/** The process that a fault targets: an HSM's id, `next` for the next HSM process, or `daemon`. */
 export type FaultPlace = string;
 
 /** The steps of the daemon's work after which faults can be injected. */
@@ -28,7 +28,7 @@ export const STEPS = [
   'rise.entered',
   'catch-up.examined',
   'catch-up.copied',
-  // an HSM joins or leaves
+  // adding or removing an HSM
   'leave.proved',
   'member.committed',
   'member.adopted',
@@ -36,7 +36,7 @@ export const STEPS = [
   // creating a backup
   'backup.begun',
   'backup.written',
-  // a custom key store
+  // managing a custom key store
   'key-store.created',
   'key-store.connecting',
   'key-store.secret',
@@ -44,16 +44,16 @@ export const STEPS = [
   'key-store.connected',
   'key-store.disconnected',
   'key-store.deleted',
-  // making a replica of a KMS key, and making it the primary key
+  // replicating a KMS key, and promoting a replica to primary
   'replication.prepared',
   'replication.committed',
   'primary.prepared',
   'primary.committed',
-  // importing key material into a KMS key, and destroying what has expired
+  // importing key material into a KMS key, and destroying expired material
   'import.done',
   'expiry.begun',
   'expiry.done',
-  // deleting a KMS key, in portions, and rotating one
+  // deleting a KMS key in batches, and rotating a key
   'removal.begun',
   'removal.portion',
   'removal.done',
@@ -62,8 +62,8 @@ export const STEPS = [
 export type StepName = (typeof STEPS)[number];
 
 /**
- * Injects faults, for tests. It exists only in a daemon started with `--faults`. Faults end with
- * their process.
+ * Injects faults for tests. It exists only in a daemon started with `--faults`. A fault is lost
+ * when its process exits.
  */
 export class FaultInjector {
   readonly #members: () => readonly Member[];
@@ -75,8 +75,8 @@ export class FaultInjector {
   }
 
   /**
-   * @throws KeyspanError KeyspanUsage for an unknown HSM or operation, LimitExceededException,
-   * KeyspanConnection when the HSM does not answer
+   * @throws KeyspanError KeyspanUsage for an unknown HSM or operation, LimitExceededException, or
+   * KeyspanConnection if the HSM does not respond
    */
   async add(place: FaultPlace, rule: FaultRule): Promise<number> {
     const known = place === 'daemon' ? STEPS : Object.keys(HSM_OPERATIONS);
@@ -117,7 +117,7 @@ export class FaultInjector {
     );
   }
 
-  /** The initial faults of the next HSM process. */
+  /** Takes the faults that the next HSM process starts with. */
   takeNext(): readonly FaultRule[] {
     const next = this.#next;
     this.#next = [];
@@ -134,7 +134,7 @@ export class FaultInjector {
   }
 }
 
-/** Empty if the HSM does not answer, which may be the effect of a fault. */
+/** Lists an HSM's faults, or none if the HSM does not respond, which a fault may cause. */
 async function listOf({ id, channel }: Member): Promise<PlacedFault[]> {
   const deadline = deadlineIn(LIMITS.status_timeout_ms);
   const answer = channel?.request({ operation: 'fault-list', fields: {}, deadline });

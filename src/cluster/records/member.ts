@@ -22,13 +22,16 @@ export class Member {
   /** the cluster's epoch, for mutating operations */
   epoch: number;
   supervisor!: Supervisor;
-  /** the appliance user's login; from then on the HSM gets new keys */
+  /** the appliance user's login; once it is set, the HSM receives new keys */
   appliance: HsmLogin | undefined;
-  /** it is being removed, so it gets no new keys and its copies do not count */
+  /**
+   * whether the HSM is being removed, in which case it receives no new keys and its copies do not
+   * count
+   */
   isLeaving = false;
-  /** it has joined but not served yet */
+  /** whether the HSM has joined but has never been active */
   isNew = false;
-  /** the number of keys copied to it by joining and repairs */
+  /** the number of keys copied to the HSM while joining and during repairs */
   copied = 0;
   /** the last known number of keys on the token */
   keys: number | null = null;
@@ -39,7 +42,7 @@ export class Member {
     this.epoch = epoch;
   }
 
-  /** The channel, if the HSM serves. */
+  /** The channel to the HSM, if it is active. */
   get channel(): Channel | undefined {
     return this.supervisor.channel;
   }
@@ -48,14 +51,14 @@ export class Member {
     return this.appliance?.channel.peer.boot;
   }
 
-  /** It can get new keys and repairs, but may not be up to date yet. */
+  /** Whether the HSM can receive new keys and repairs. It may not be up to date yet. */
   get isReachable(): boolean {
     return this.appliance !== undefined && !this.appliance.channel.closed.aborted;
   }
 
   /**
-   * Runs an operation as the appliance user. @throws KeyspanError KeyspanConnection when it is not
-   * reachable
+   * Runs an operation as the appliance user.
+   * @throws KeyspanError KeyspanConnection if the HSM is not reachable
    */
   ask<Op extends HsmOperation>(
     operation: Op,
@@ -84,8 +87,8 @@ export class Member {
 }
 
 /**
- * Runs an operation as the appliance user on the first HSM that performs it.
- * @throws KeyspanError the last HSM's error; VaultUnavailable when none is reachable
+ * Runs an operation as the appliance user on each HSM in turn until one succeeds.
+ * @throws KeyspanError the last HSM's error, or VaultUnavailable if none is reachable
  */
 export async function askAnyHsm<Op extends HsmOperation>(
   members: readonly Member[],
@@ -104,7 +107,7 @@ export async function askAnyHsm<Op extends HsmOperation>(
   throw failure;
 }
 
-/** The status of an HSM for the operator. */
+/** Fetches an HSM's status for the operator. */
 export async function statusOf(member: Member): Promise<HsmStatus> {
   const { supervisor, record } = member;
   const deadline = deadlineIn(LIMITS.status_timeout_ms);
@@ -124,6 +127,6 @@ export async function statusOf(member: Member): Promise<HsmStatus> {
   };
 }
 
-/** The reasons why HSMs do not serve, in one line. */
+/** Describes in one line why the HSMs are not active. */
 export const reasonsOf = (members: readonly Member[]): string =>
   members.map(({ id, supervisor }) => `${id}: ${supervisor.reason ?? 'unknown'}.`).join(' ');

@@ -22,7 +22,7 @@ const FIRST_PORT = 20_000;
 /** all ports are below 32768, the start of the ephemeral ports */
 const PORT_BLOCKS = 199;
 
-/** Whether this machine can listen on an address now. */
+/** Whether this machine can currently listen on an address. */
 export async function canListen(eni: Eni): Promise<boolean> {
   const server = createServer();
   return await new Promise<boolean>((resolve) => {
@@ -31,13 +31,16 @@ export async function canListen(eni: Eni): Promise<boolean> {
   });
 }
 
-/** The nth ENI of a block, from 0. */
+/** Returns the ENI at a zero-based index in a block. */
 export function eniAt(block: Block, index: number): Eni {
   if (block.mode === 'ports') return { ip: block.bind, port: block.firstPort + index };
   return { ip: `${block.prefix}.${FIRST_HOST + index}`, port: WEBSOCKET_PORT };
 }
 
-/** The first free ENI of a block. @throws KeyspanError KeyspanRefused when none is free */
+/**
+ * The first free ENI of a block.
+ * @throws KeyspanError KeyspanRefused when none is free
+ */
 export async function freeEni(block: Block, taken: readonly Eni[]): Promise<Eni> {
   const isTaken = (eni: Eni): boolean =>
     taken.some(({ ip, port }) => ip === eni.ip && port === eni.port);
@@ -49,11 +52,17 @@ export async function freeEni(block: Block, taken: readonly Eni[]): Promise<Eni>
 export const allEnis = (block: Block): Eni[] =>
   Array.from({ length: 2 * LIMITS.hsms_per_cluster_max }, (_, index) => eniAt(block, index));
 
-/** The name of a block in reservations. Ports count for all addresses, as with 0.0.0.0. */
+/**
+ * The name under which a block is reserved. A range of ports is reserved for all addresses, as if
+ * bound to 0.0.0.0.
+ */
 export const blockName = (block: Block): string =>
   block.mode === 'ports' ? `ports-${block.firstPort}` : block.prefix;
 
-/** The numbers of the blocks to try. They depend on a text, so that a home gets the same again. */
+/**
+ * Lists the block numbers to try. They are derived from `text`, so that a home gets the same block
+ * every time.
+ */
 export function searchOrder(text: string): number[] {
   const seed = createHash('sha256').update(text).digest().readUInt16BE(0);
   return Array.from({ length: TRIES_MAX }, (_, attempt) => seed + attempt * 97);
@@ -65,12 +74,12 @@ interface Claim {
   readonly reservations: Reservations;
 }
 
-/** Reserves the first free block. If other homes have reserved all, one of theirs is shared. */
+/** Reserves the first free block. If other homes have reserved all blocks, shares one of theirs. */
 export async function claimFirst<B extends Block>(
   blocks: readonly B[],
   { hsms, reservations }: Claim,
 ): Promise<B | undefined> {
-  // reserving comes first, because trying an address keeps its owner from listening for a moment
+  // reserve before probing, because probing an address briefly keeps its owner from listening on it
   for (const block of blocks) {
     if (!reservations.claim(blockName(block))) continue;
     if (await isFree(block, hsms)) return block;
@@ -81,7 +90,7 @@ export async function claimFirst<B extends Block>(
 }
 
 /**
- * Finds and reserves the block of an installation: a /24 of 127/8, or consecutive ports.
+ * Finds and reserves an installation's block: a /24 in 127/8, or a range of ports.
  * @throws KeyspanError KeyspanConfig
  */
 export async function claimBlock(

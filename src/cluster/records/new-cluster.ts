@@ -16,7 +16,7 @@ import type { Secrets } from './secrets.js';
 /** The users of the installation's own cluster. */
 export const USERS = {
   admin: 'admin',
-  /** for the admin's password before the activation */
+  /** the name under which the admin's pre-activation password is stored */
   preCrypto: 'admin_before_activation',
   appliance: 'app_user',
   cryptoUser: 'crypto_user',
@@ -24,8 +24,8 @@ export const USERS = {
 } as const;
 
 /**
- * The length of passwords that `keyspan credentials` shows. With `crypto_user:` the PIN has 32
- * characters, the maximum of OpenSSL's engine.
+ * The length of the passwords that `keyspan credentials` shows. Prefixed with `crypto_user:`, the
+ * PIN is 32 characters long, the most that OpenSSL's engine accepts.
  */
 const SHOWN_PASSWORD_CHARS = 20;
 const SHOWN: readonly string[] = [USERS.admin, USERS.cryptoUser];
@@ -35,7 +35,7 @@ export interface NewCluster {
   readonly region: string;
   readonly hsms: number;
   readonly block: Block;
-  /** civil time */
+  /** simulated time */
   readonly nowMs: number;
 }
 
@@ -87,13 +87,13 @@ const UNFOUNDED = {
   ceremony: null,
 };
 
-/** Resets a cluster. The next founder creates new masking keys. */
+/** The field values that reset a cluster, so that its next first HSM creates new masking keys. */
 export const unfounded = (): typeof UNFOUNDED & Pick<ClusterRecord, 'maskingKeyId'> => ({
   ...UNFOUNDED,
   maskingKeyId: newMaskingKeyId(),
 });
 
-/** The members of a new cluster's record. `nowMs` is civil time. */
+/** The fields of a new cluster's record. `nowMs` is simulated time. */
 export type NewRecord = Partial<ClusterRecord> &
   Pick<ClusterRecord, 'account' | 'region' | 'vpcId' | 'origin' | 'state'> & {
     readonly nowMs: number;

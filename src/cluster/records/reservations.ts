@@ -3,15 +3,15 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, symlinkSync, unlinkSync 
 import { join } from 'node:path';
 import { ownUserId } from '../../core/system/home.js';
 
-/** Addresses belong to the machine, so this place does not follow TMPDIR. */
+/** Addresses are machine-wide, so this folder ignores TMPDIR. */
 const sharedFolder = (): string => `/tmp/keyspan-${ownUserId()}-addresses`;
 
 /**
- * The blocks of addresses that a user's homes have chosen. Nothing listens in the block of a home
- * that is starting or stopped, so trying an address does not show that it is taken.
+ * Tracks the address blocks that a user's homes have chosen. Probing is not enough to find a free
+ * block, because nothing listens in the block of a home that is starting or stopped.
  *
- * A reservation is a link `BLOCK@OWNER` to its owner, and ends when that is gone. Without a private
- * folder that can be written, nothing is reserved.
+ * A reservation is a symlink named `BLOCK@OWNER` that points to its owner, and it expires when the
+ * owner is gone. If there is no private, writable folder, nothing is reserved.
  */
 export class Reservations {
   readonly #owner: string;
@@ -26,8 +26,8 @@ export class Reservations {
   }
 
   /**
-   * Reserves a block unless another home has it. Each writes before it reads, so of two at the same
-   * time at least one sees the other.
+   * Reserves a block unless another home has it. Every home writes its reservation before reading
+   * the others, so if two claim a block concurrently, at least one sees the other.
    */
   claim(block: string): boolean {
     const own = `${block}${this.#suffix}`;
@@ -38,8 +38,9 @@ export class Reservations {
   }
 
   /**
-   * Reserves a block whoever else has it. Each start does so, since /tmp may not outlast a reboot.
-   * @returns false if no reservation can be written
+   * Reserves a block even if another home has it. This is done on every start, because /tmp may not
+   * survive a reboot.
+   * @returns false if the reservation cannot be written
    */
   renew(block: string): boolean {
     const link = join(this.#folder, `${block}${this.#suffix}`);
@@ -58,7 +59,7 @@ export class Reservations {
     removeLink(join(this.#folder, `${block}${this.#suffix}`));
   }
 
-  /** The reservations of all homes. Removes those that have ended. */
+  /** Lists the reservations of all homes and removes expired ones. */
   #held(): string[] {
     const held: string[] = [];
     for (const name of readdirSync(this.#folder)) {
@@ -73,6 +74,6 @@ function removeLink(path: string): void {
   try {
     unlinkSync(path);
   } catch {
-    // another home was faster, or the link could not be made
+    // another home removed it first, or the link was never created
   }
 }

@@ -15,7 +15,7 @@ export interface ResourceTag {
   readonly value: string;
 }
 
-/** The tags of clusters and backups, one stored value for each resource. */
+/** The tags of clusters and backups, stored as one value per resource. */
 export class ResourceTags {
   readonly #store: Store;
 
@@ -23,14 +23,14 @@ export class ResourceTags {
     this.#store = store;
   }
 
-  /** Sorted by key. */
+  /** Returns a resource's tags, sorted by key. */
   async of(resource: string): Promise<readonly ResourceTag[]> {
     return tagsIn(await this.#store.get(KEYSPACE.resourceTags(resource)));
   }
 
   /**
-   * Overwrites tags that have the same keys.
-   * @throws CloudHsmResourceLimitExceededException at the limit
+   * Adds tags, overwriting existing ones with the same keys.
+   * @throws CloudHsmResourceLimitExceededException if there would be too many
    */
   async add(resource: string, tags: readonly ResourceTag[]): Promise<void> {
     const added = new Set(tags.map(({ key }) => key));
@@ -42,7 +42,7 @@ export class ResourceTags {
     });
   }
 
-  /** Ignores unknown keys. */
+  /** Removes tags, ignoring unknown keys. */
   async remove(resource: string, keys: readonly string[]): Promise<void> {
     const removed = new Set(keys);
     await this.#change(resource, (present) => present.filter(({ key }) => !removed.has(key)));

@@ -8,7 +8,7 @@ import type { Sealer } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
 import type { KeyAndCertificate } from '../trust/certificates.js';
 
-/** The installation's secrets, sealed in the store. */
+/** The installation's secrets, kept encrypted in the store. */
 export class Secrets {
   readonly #store: Store;
   readonly #sealer: Sealer;
@@ -25,8 +25,8 @@ export class Secrets {
   }
 
   /**
-   * The caller wipes it. @throws KeyspanError StoreCorrupt when it is missing or was sealed with
-   * another key
+   * Reads a secret, which the caller must wipe.
+   * @throws KeyspanError StoreCorrupt if it is missing or was encrypted with another key
    */
   async get(key: string): Promise<Uint8Array> {
     const entry = await this.#store.get(key);
@@ -44,7 +44,7 @@ export class Secrets {
   }
 
   async pins(cluster: ClusterId, hsm: HsmId): Promise<{ soPin: Buffer; userPin: Buffer }> {
-    // a view of the same memory, so that one copy must be wiped
+    // a view of the same memory, so that there is only one copy to wipe
     const pins = asBuffer(await this.get(KEYSPACE.hsmSecret(cluster, hsm)));
     const at = pins.indexOf(' ');
     return { soPin: pins.subarray(0, at), userPin: pins.subarray(at + 1) };
@@ -84,8 +84,8 @@ export class Secrets {
 }
 
 /**
- * A random alphanumeric password, with 5.95 bits per character. 24 characters have 142 bits, within
- * the limits for kmsuser.
+ * Generates a random alphanumeric password with 5.95 bits per character. The default of 24
+ * characters gives 142 bits and is within the length limit for kmsuser.
  */
 export function newPassword(chars = 24): string {
   const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';

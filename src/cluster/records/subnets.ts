@@ -15,7 +15,7 @@ const schema = object({
   id: named<string>(),
   vpcId: named<string>(),
   az: named<string>(),
-  /** the first three bytes of a /24 in 127/8; null: the ENIs use the installation's ports */
+  /** the first three octets of a /24 in 127/8; null if the ENIs use the installation's ports */
   prefix: nullable(text({ max: 64 })),
 });
 export type Subnet = Omit<FormOf<typeof schema>, 'v'>;
@@ -25,15 +25,15 @@ export interface Place {
   readonly region: string;
 }
 
-/** the maximum of a region */
+/** the most zones that a region can have */
 const ZONES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j'];
 /** lower values are for the installations' own blocks */
 const FIRST_SECOND_BYTE = 112;
 const SECOND_BYTES = 15;
 
 /**
- * The subnets that callers name. There is no EC2, so a new subnet id gets a zone, a VPC and a range
- * of addresses, permanently.
+ * The subnets that callers refer to. There is no EC2, so the first use of a subnet id permanently
+ * assigns it a zone, a VPC and an address range.
  */
 export class Subnets {
   readonly #store: Store;
@@ -49,7 +49,7 @@ export class Subnets {
     this.#reservations = reservations;
   }
 
-  /** Keeps new homes away from the addresses of the subnets that exist. */
+  /** Reserves the addresses of existing subnets so that new homes do not take them. */
   async renewReservations(): Promise<void> {
     for (const prefix of await this.#prefixes()) this.#reservations.renew(prefix);
   }
@@ -60,7 +60,8 @@ export class Subnets {
   }
 
   /**
-   * The subnets of a new cluster: in one VPC, and one in each zone.
+   * Finds or creates the subnets of a new cluster. They must be in one VPC, with at most one per
+   * zone.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async of(place: Place, ids: readonly string[]): Promise<Subnet[]> {
@@ -108,8 +109,9 @@ export class Subnets {
   }
 
   /**
-   * An address for an ENI in a subnet. @param ip the requested address
-   * @throws KeyspanError CloudHsmInvalidRequestException when it is not available
+   * Picks an address for an ENI in a subnet.
+   * @param ip the requested address
+   * @throws KeyspanError CloudHsmInvalidRequestException if the requested address is not available
    */
   async eni(place: Place, id: string, taken: readonly Eni[], ip?: string): Promise<Eni> {
     const entry = await this.#store.get(KEYSPACE.subnet(place.account, place.region, id));

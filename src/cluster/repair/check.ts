@@ -4,7 +4,7 @@ import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/admin.js';
 import { OBJECT_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
 import type { Difference, Differences } from '../keys/reconcile.js';
 
-/** The state of one HSM. `held` and `differences` are undefined if it did not answer. */
+/** The state of one HSM. `held` and `differences` are undefined if it did not respond. */
 export interface MemberInspection {
   readonly id: string;
   readonly state: string;
@@ -14,15 +14,15 @@ export interface MemberInspection {
   readonly damage?: readonly string[];
 }
 
-/** The state of each HSM, and the ledger just after. */
+/** The state of each HSM, and the ledger as read just afterwards. */
 export interface ClusterInspection {
   readonly ledger: ReadonlyMap<HsmKeyId, LedgerEntry>;
   readonly members: readonly MemberInspection[];
 }
 
 /**
- * The differences that two inspections have in common, without keys that were in transit during one
- * of them. Pure.
+ * Keeps only the differences found by both inspections, which filters out keys that were being
+ * copied during one of them.
  */
 export function commonDifferences(
   before: ClusterInspection,
@@ -46,7 +46,7 @@ export function commonDifferences(
       unknown: both('unknown'),
       conflicting: both('conflicting'),
     };
-    // a key that is missing only once is in transit
+    // a key that is missing in only one inspection is still being copied
     const lacked = new Set(earlier.missing);
     const onTheirWay = one.differences.missing.filter((key) => !lacked.has(key));
     return { ...one, held: new Set([...(one.held ?? []), ...onTheirWay]), differences };
@@ -54,7 +54,7 @@ export function commonDifferences(
   return { ledger: new Map([...now.ledger].filter(stays)), members: examined };
 }
 
-/** Summarizes an inspection. Pure. */
+/** Summarizes an inspection. */
 export function summarize(
   { ledger, members: examined }: ClusterInspection,
   needed: number,

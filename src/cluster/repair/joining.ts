@@ -66,7 +66,7 @@ export class Joining {
     else throw new KeyspanError('KeyspanRefused', 'the cluster has its masking keys already');
   }
 
-  /** The first HSM creates the masking keys and the first users. */
+  /** Has the first HSM create the masking keys and the initial users. */
   async #found(member: Member, channel: Channel): Promise<void> {
     const { id, secrets, record } = this.#options;
     const { certificates, root } = await this.#certify(member, channel);
@@ -93,7 +93,9 @@ export class Joining {
     return { certificates: [certificate, hardware.certificate], root };
   }
 
-  /** Other HSMs get the masking keys from a member, which verifies them first. */
+  /**
+   * Has a later HSM get the masking keys from an existing member, which first verifies the new HSM.
+   */
   async #join(member: Member, channel: Channel): Promise<void> {
     const certified = await this.#certify(member, channel);
     const restored = await this.#handoverFromBackup(member, channel);
@@ -179,7 +181,9 @@ export class Joining {
     }
   }
 
-  /** The handover from the backup, if no HSM has joined yet. */
+  /**
+   * Gets the handover from the backup, if the cluster is being restored and no HSM has joined yet.
+   */
   async #handoverFromBackup(
     { id: hsm }: Member,
     channel: Channel,
@@ -193,12 +197,15 @@ export class Joining {
     return await opened?.handOver({ hsm, family: familyOf(record()), identity, ...offer });
   }
 
-  /** Activates the installation's own cluster and creates its users. Idempotent after a crash. */
+  /**
+   * Activates the installation's own cluster and creates its users. It is safe to repeat after a
+   * crash.
+   */
   async finishFounding(member: Member, channel: Channel): Promise<void> {
     const { record, facts, changed, users } = this.#options;
     if (record().founded || member.id !== record().founder) return;
     if (record().origin === 'caller') {
-      // its operator claims and activates it
+      // a caller-created cluster is claimed and activated by its operator
       return changed(await facts.changeCluster((now) => ({ ...now, founded: true })));
     }
     await this.#activate(channel);

@@ -5,7 +5,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store, StoreSession } from '../../store/store.js';
 
 /**
- * The daemon with this lease repairs the cluster and runs its jobs (src/cluster/DESIGN.md,
+ * The daemon that holds this lease repairs the cluster and runs its jobs (src/cluster/DESIGN.md,
  * "Repair").
  */
 export class Lease implements AsyncDisposable {

@@ -17,17 +17,17 @@ import { Joining, type JoiningOptions } from './joining.js';
 const STEP_MS = LIMITS.request_timeout_ms;
 const COPIES_AT_ONCE = 8;
 
-/** The result of a repair, in numbers of keys. */
+/** The result of a repair, as counts of keys. */
 export interface Repair {
-  /** copied to the HSM */
+  /** keys copied to the HSM */
   readonly copied: number;
-  /** with a record that was updated, on the HSM or in the ledger */
+  /** keys whose record was updated, on the HSM or in the ledger */
   readonly updated: number;
-  /** destroyed, because they were deleted or abandoned */
+  /** copies destroyed because their key was deleted or abandoned */
   readonly discarded: number;
-  /** kept although the ledger does not know them */
+  /** copies kept although they are not in the ledger */
   readonly unknown: number;
-  /** not used, because their proof or record differs from the ledger's */
+  /** copies left unused because their proof or record differs from the ledger's */
   readonly conflicting: number;
 }
 
@@ -35,9 +35,9 @@ export interface MemberStartupOptions extends JoiningOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly age: StoreAge;
-  /** called after repairs and for unexpected copies */
+  /** called after a repair, and when unexpected copies are found */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
-  /** only with fault injection */
+  /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
 
@@ -57,8 +57,9 @@ export class MemberStartup {
   }
 
   /**
-   * @param attachSessions logs in the users of cluster sessions, during the repair of keys
-   * @throws KeyspanError when the HSM cannot serve; it is restarted then
+   * @param attachSessions logs in the users of cluster sessions; runs concurrently with the key
+   * repair
+   * @throws KeyspanError if the HSM cannot be brought into service, in which case it is restarted
    */
   async start(
     member: Member,
@@ -68,7 +69,7 @@ export class MemberStartup {
     const { secrets, id, facts, tokens, users } = this.#options;
     member.appliance = undefined;
     if (channel.peer.phase === 'new') await this.#joining.enter(member, channel);
-    // also after a crash between the join and this commit
+    // this also covers a crash between the join and this commit
     if (!member.record.joined) {
       member.record = await facts.changeHsm(member.id, (hsm) => ({ ...hsm, joined: true }));
     }
@@ -89,7 +90,7 @@ export class MemberStartup {
     await this.#finishRestoring(held);
   }
 
-  /** Ends a restore when an HSM holds every live key. */
+  /** Marks a restore as complete once an HSM holds every live key. */
   async #finishRestoring(held: ReadonlySet<HsmKeyId>): Promise<void> {
     const { record, ledger, facts, changed } = this.#options;
     if (record().restoreFrom === null) return;
@@ -100,11 +101,11 @@ export class MemberStartup {
   }
 
   /**
-   * Copies missing keys and records to an HSM, and destroys deleted ones. A reachable HSM gets all
-   * new keys. So after the earlier creates have ended, one comparison finds everything that is
-   * missing.
-   * @param options `recorded`: after a clean stop, trust the recorded proofs. Each copy is proved
-   * before its first use, and all in the next round of repairs
+   * Copies missing keys and records to an HSM, and destroys its copies of deleted keys. A reachable
+   * HSM receives all new keys, so once the earlier creates have finished, a single comparison finds
+   * everything that is missing.
+   * @param options `recorded`: trust the recorded proofs after a clean stop. Each copy is still
+   * proved before its first use, and all are proved in the next round of repairs
    */
   catchUp(
     member: Member,
@@ -125,11 +126,11 @@ export class MemberStartup {
     this.#reportUnexpected(member, differences);
     const wanted = [...missing, ...damaged];
     const unexpected = [...differences.conflicting, ...differences.unknown];
-    // an old copy of the store must not change HSMs
+    // do not repair HSMs from an old copy of the store
     const failed = age.isBehind
       ? [...wanted, ...superseded]
       : await this.#repair(member, differences);
-    // keys whose record has changed meanwhile are left to that change
+    // if a key's record changed in the meantime, that change updates the HSM
     const isSettled = (id: HsmKeyId): boolean => ledger.get(id)?.revision === revisions.get(id);
     replicator.markPresent(member.id, lacked.filter(isSettled));
     replicator.markMissing(member.id, [...failed, ...unexpected]);
@@ -143,7 +144,7 @@ export class MemberStartup {
     const { missing, damaged, superseded, ahead, discard } = differences;
     const { ledger } = this.#options;
     for (const id of discard) {
-      // a snapshot's restore may have brought it back
+      // the key may have been restored from a snapshot
       if (ledger.isWanted(id)) continue;
       await member.ask('discard', { keyId: id }, deadlineIn(STEP_MS));
     }
@@ -175,8 +176,8 @@ export class MemberStartup {
   }
 
   /**
-   * Commits a newer record of this HSM. The other HSMs are not used for this key until they have
-   * it.
+   * Commits a newer record found on this HSM. The other HSMs are not used for the key until they
+   * have that record.
    */
   async #adoptNewer(member: Member, id: HsmKeyId): Promise<void> {
     const { ledger, replicator, members, log } = this.#options;
@@ -190,14 +191,15 @@ export class MemberStartup {
     }
   }
 
-  /** Compares an HSM with the ledger, without changes. */
+  /** Compares an HSM with the ledger without changing anything. */
   async examine(
     member: Member,
     options: InventoryOptions = { recorded: false },
   ): Promise<{ held: Set<HsmKeyId>; differences: Differences }> {
     const { ledger } = this.#options;
     const inventory = await readInventory(member, options);
-    // read after the inventory, because each entry is written before its first copy
+    // refresh after reading the inventory, because each ledger entry is written before the key's
+    // first copy
     await ledger.refresh();
     const differences = compare(ledger.all(), inventory);
     const held = new Set(inventory.map(({ id }) => id));
@@ -239,8 +241,8 @@ export class MemberStartup {
   }
 
   /**
-   * @param replace the existing copy failed its proof, and is destroyed when a good copy is
-   * available
+   * @param replace whether the HSM has a copy that failed its proof, which is destroyed once a good
+   * copy is available
    */
   async #copy(member: Member, id: HsmKeyId, replace: boolean): Promise<boolean> {
     const { log } = this.#options;
@@ -260,7 +262,7 @@ export class MemberStartup {
     return this.#options.ledger.get(id)?.state !== 'live';
   }
 
-  /** The possible sources of a copy: other HSMs, and the backup during a restore. */
+  /** Lists the possible sources of a copy: the other HSMs and, during a restore, the backup. */
   async #sourcesOf(
     member: Member,
     keyId: HsmKeyId,
@@ -277,7 +279,9 @@ export class MemberStartup {
     return masked ? [...sources, { from: restoreFrom, give: async () => masked }] : sources;
   }
 
-  /** Updates the record, because the source may have had an old one. */
+  /**
+   * Makes sure that a new copy has the latest record, because its source may have had an old one.
+   */
   async #isNewest(member: Member, id: HsmKeyId, revision: number): Promise<boolean> {
     const committed = this.#options.ledger.get(id)?.revision ?? revision;
     return revision >= committed || (await this.#update(member, id));
@@ -289,7 +293,10 @@ export class MemberStartup {
   }
 }
 
-/** Runs `work` for each id, several concurrently. @returns the ids for which it returned false */
+/**
+ * Runs `work` for each id, several concurrently.
+ * @returns the ids for which it returned false
+ */
 async function filterFailed(
   ids: readonly HsmKeyId[],
   work: (id: HsmKeyId) => Promise<boolean>,

@@ -46,7 +46,7 @@ export interface MembershipOptions {
   readonly record: () => ClusterRecord;
   /** finds a free ENI */
   readonly freeEni: (taken: readonly Eni[]) => Promise<Eni>;
-  /** adds new HSMs of all clusters one after the other, because they share limits and addresses */
+  /** serializes adding HSMs across all clusters, because they share limits and addresses */
   readonly joinQueue: KeyedMutex;
   /** applies a change to the running cluster */
   readonly applyChange: (change: {
@@ -54,14 +54,14 @@ export interface MembershipOptions {
     join?: HsmRecord;
     leave?: HsmId;
   }) => void;
-  /** an HSM joined or left a cluster that has other HSMs */
+  /** called when an HSM joins or leaves a cluster that has other HSMs */
   readonly membersChanged: () => void;
   readonly log: Logger;
-  /** only with fault injection */
+  /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
 
-/** how many HSMs must have a new key, if there are enough */
+/** how many HSMs must have a new key, provided that the cluster has that many */
 const AVAILABILITY = 2;
 
 /**
@@ -77,7 +77,10 @@ export class Membership {
     this.#options = options;
   }
 
-  /** Adds an HSM and waits until it serves. @param az default: the zone with the fewest HSMs */
+  /**
+   * Adds an HSM and waits until it is active.
+   * @param az by default the zone with the fewest HSMs
+   */
   add(az?: string): Promise<Member> {
     return this.#turns.run(async () => {
       const { id } = await this.#enter(() => this.#newHsmIn(az));
@@ -120,7 +123,7 @@ export class Membership {
       const { members, record } = this.#options;
       const { id } = await this.#enter(async () => {
         const newHsmRecord = await newRecord();
-        // during a restore, further HSMs wait for the first one
+        // during a restore no source is needed, because additional HSMs wait for the first one
         if (members().length > 0 && record().restoreFrom === null) this.#requireSource();
         return newHsmRecord;
       });
@@ -131,7 +134,10 @@ export class Membership {
     });
   }
 
-  /** Removes the only HSM of a cluster that was not activated. @param also further changes */
+  /**
+   * Removes the only HSM of a cluster that has not been activated.
+   * @param also makes additional changes to the cluster record
+   */
   removeLast(id: HsmId, also: (record: ClusterRecord) => ClusterRecord): Promise<void> {
     return this.#turns.run(async () => {
       const member = this.#find(id);
@@ -141,8 +147,8 @@ export class Membership {
   }
 
   /**
-   * Removes the last HSM of a cluster with keys. The next HSM will be restored from a backup.
-   * @param save returns a backup with all live keys
+   * Removes the last HSM of a cluster that has keys. The next HSM will be restored from a backup.
+   * @param save returns a backup that contains all live keys
    */
   retire(id: HsmId, save: () => Promise<BackupId>): Promise<void> {
     return this.#turns.run(async () => {
@@ -167,7 +173,7 @@ export class Membership {
     return this.#leave(member, () => this.#change({ leave: member }));
   }
 
-  /** Replaces an HSM, after its keys were copied. The new HSM has a new id and the same ENI. */
+  /** Replaces an HSM once its keys have been copied. The new HSM has a new id and the same ENI. */
   replace(id: HsmId): Promise<Member> {
     return this.#turns.run(async () => {
       const member = this.#find(id);
@@ -177,7 +183,7 @@ export class Membership {
     });
   }
 
-  /** Destroys an HSM with its token, as if its hardware failed, and replaces it. */
+  /** Destroys an HSM and its token, as if its hardware had failed, and replaces it. */
   wipe(id: HsmId): Promise<Member> {
     return this.#turns.run(async () => {
       const member = this.#find(id);
@@ -188,7 +194,7 @@ export class Membership {
     });
   }
 
-  /** Deletes the directories of HSMs that left before a crash of the daemon. */
+  /** Deletes the leftover directories of HSMs that were removed just before a daemon crash. */
   async finishRemovals(): Promise<void> {
     for (const id of await this.#options.facts.removed()) await this.#erase(id);
   }
@@ -199,7 +205,7 @@ export class Membership {
     return member;
   }
 
-  /** Another HSM with the masking keys. New HSMs need one to join. */
+  /** Finds another HSM that has the masking keys, which a new HSM needs in order to join. */
   #requireSource(except?: Member): Member {
     const source = this.#options.members().find((one) => one !== except && one.isReachable);
     if (source) return source;
@@ -207,8 +213,8 @@ export class Membership {
   }
 
   /**
-   * Removes an HSM after its keys were copied to the others and verified. After an error it stays a
-   * normal member.
+   * Removes an HSM once its keys have been copied to the others and verified. If that fails, the
+   * HSM remains a normal member.
    */
   async #leave(member: Member, change: () => Promise<void>): Promise<void> {
     const { members, tokens, step } = this.#options;
@@ -231,7 +237,7 @@ export class Membership {
       await work();
     } catch (error) {
       member.isLeaving = false;
-      // it missed keys that were created meanwhile
+      // the HSM stays, so give it the keys that were created in the meantime
       if (member.channel && members().includes(member)) await startup.catchUp(member);
       throw error;
     }
@@ -245,8 +251,8 @@ export class Membership {
   }
 
   /**
-   * Proves that the other HSMs hold all live keys. New keys need no check, because this HSM does
-   * not count towards their availability.
+   * Proves that the remaining HSMs hold all live keys. Keys created from now on need no check,
+   * because the departing HSM does not count towards their availability.
    */
   async #proveAllHeld(staying: readonly Member[], sound: readonly Member[]): Promise<void> {
     const { startup, ledger, record } = this.#options;
@@ -254,7 +260,7 @@ export class Membership {
     const isLive = (key: HsmKeyId): boolean => ledger.get(key)?.state === 'live';
     const keys = [...ledger.all()].flatMap(([key]) => (isLive(key) ? key : []));
     const holdings = await Promise.all(sound.map((other) => startup.catchUp(other)));
-    // an absent HSM may lack new keys, so it does not reduce the requirement
+    // an offline HSM may lack new keys, so it does not lower the requirement
     const needed = Math.min(record().availability, staying.length);
     const isShort = (key: HsmKeyId): boolean =>
       holdings.filter((held) => held.has(key)).length < needed;
@@ -287,7 +293,7 @@ export class Membership {
     await this.#options.step?.('member.committed');
     if (leave) {
       if (!change.lost) await endAudit(leave);
-      // killed, because its token is deleted anyway
+      // no need for a graceful stop, because its token is about to be deleted
       leave.supervisor.setIntent('kill');
       await leave.supervisor[Symbol.asyncDispose]();
     }
@@ -312,7 +318,10 @@ export class Membership {
     await this.#options.facts.forgetRemoved(id);
   }
 
-  /** Waits until a new HSM serves. The deadline is extended while it receives keys. */
+  /**
+   * Waits until a new HSM is active. The deadline is extended for as long as it keeps receiving
+   * keys.
+   */
   async #waitUntilActive(id: HsmId): Promise<Member> {
     let deadline = deadlineIn(LIMITS.join_timeout_ms);
     const member = this.#find(id);
@@ -333,7 +342,7 @@ export class Membership {
     return member;
   }
 
-  /** Requires two copies of new keys again, when two HSMs serve. */
+  /** Goes back to requiring two copies of new keys once two HSMs are active. */
   async #raiseAvailability(): Promise<void> {
     const { facts, record, applyChange: adopt, members } = this.#options;
     const serving = members().filter(({ channel }) => channel);
@@ -343,7 +352,7 @@ export class Membership {
   }
 }
 
-/** Writes the last entry of an HSM's audit log, if the HSM answers. */
+/** Writes the final entry of an HSM's audit log, if the HSM responds. */
 async function endAudit(member: Member): Promise<void> {
   const deadline = deadlineIn(LIMITS.status_timeout_ms);
   await member.ask('leave', {}, deadline).catch(() => undefined);
@@ -371,7 +380,7 @@ export const newHsm = ({ az, subnetId, eni, eniId }: HsmLocation): HsmRecord => 
   leaveMs: null,
 });
 
-/** The record of a new HSM with the ENI of one that leaves. */
+/** Builds the record of a new HSM that takes over a departing HSM's ENI. */
 function replacementFor({
   record: { az, subnetId, eniIp: ip, eniPort: port, eniId },
 }: Member): HsmRecord {

@@ -25,21 +25,22 @@ export interface RecordChangesOptions {
   readonly members: () => readonly Member[];
   /** how many HSMs must have applied a change before it is acknowledged */
   readonly needed: () => number;
-  /** requests the repair of an HSM with an old record */
+  /** requests a repair of an HSM that has an old record */
   readonly repair: (member: Member, reason: string) => void;
   readonly log: Logger;
-  /** only with fault injection */
+  /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
 
 /**
- * Changes keys' records: shares, labels and attributes. One HSM decides the change and
- * authenticates the new record. One commit stores it in the ledger, if the entry has not changed.
- * Then every HSM applies it. So after the commit no loss of an HSM can undo the change.
+ * Changes the records of keys: shares, labels and attributes. One HSM approves the change and
+ * authenticates the new record. One commit then stores it in the ledger, provided that the entry
+ * has not changed, and every HSM applies it. Once it is committed, losing an HSM cannot undo the
+ * change.
  */
 export class RecordChanges {
   readonly #options: RecordChangesOptions;
-  /** serializes this daemon's changes of each key */
+  /** serializes this daemon's changes to each key */
   readonly #turns = new KeyedQueue<HsmKeyId>({
     waiting: LIMITS.create_concurrent_max,
     refusal: 'VaultBusy',
@@ -51,7 +52,8 @@ export class RecordChanges {
   }
 
   /**
-   * @param listener called after each change by this daemon, also after an error. It must not throw
+   * @param listener called after each change by this daemon, even one that failed. It must not
+   * throw
    * @returns a function that removes the listener
    */
   onSettled(listener: (id: HsmKeyId) => void): () => void {
@@ -65,13 +67,13 @@ export class RecordChanges {
   }
 
   /**
-   * Changes a record. Returns when enough active HSMs have applied it. The others are not used for
-   * this key until they have it.
+   * Changes a record and returns once enough active HSMs have applied it. The other HSMs are not
+   * used for this key until they have it.
    * @param session the caller's session, usually the owner's
-   * @param approval if the key requires one
-   * @throws an HSM's refusal; VaultKeyMissing; VaultNotDurable, after which the change may be
-   * committed; StoreConflict after too many concurrent changes; KeyspanRefused while the store is
-   * an old copy; VaultTimeout
+   * @param approval the quorum approval, if the key requires one
+   * @throws an HSM's refusal; VaultKeyMissing; VaultNotDurable, in which case the change may still
+   * be committed; StoreConflict after too many concurrent changes; KeyspanRefused while the store
+   * is an old copy; VaultTimeout
    */
   async change(
     session: ClusterSession,
@@ -84,9 +86,9 @@ export class RecordChanges {
   }
 
   /**
-   * Takes a key's record back to that of an earlier masked copy, under a new revision.
+   * Reverts a key's record to the one in an earlier masked copy, under a new revision.
    * @returns the new revision
-   * @throws as `change`
+   * @throws the same errors as `change`
    */
   async takeBack(id: HsmKeyId, masked: Uint8Array, call: Call): Promise<number> {
     const { ledger, age } = this.#options;
@@ -99,7 +101,7 @@ export class RecordChanges {
         const { record } = await askAnyHsm(this.#options.members(), 'key-renew', fields);
         if (!(await ledger.updateRecord(from, record))) continue;
         return await this.#distribute(id, record, call).catch((error: unknown) => {
-          // HSMs that are away get it when they return
+          // offline HSMs get the record when they come back
           if (!isKeyspanError(error, 'VaultNotDurable')) throw error;
         });
       }
@@ -117,7 +119,10 @@ export class RecordChanges {
     }
   }
 
-  /** Repeats the decision after a concurrent change, or if the HSM had an old record. */
+  /**
+   * Has an HSM approve the change and commits it. Retries after a concurrent change, or if the HSM
+   * had an old record.
+   */
   async #decide(
     session: ClusterSession,
     id: HsmKeyId,
@@ -174,7 +179,7 @@ export class RecordChanges {
     await within(settled, call.deadline, 'a change of a record').catch(() => undefined);
     // a restore has deleted the key since the commit, so no HSM needs the record
     if (ledger.get(id)?.state !== 'live') return;
-    // before the answer, so that no HSM uses the old record
+    // mark them before responding, so that no HSM uses the old record
     const behind = members().filter((member) => !having.has(member.id) && isServing(member));
     for (const member of behind) replicator.markMissing(member.id, [id]);
     const active = members().filter((member) => member.channel && having.has(member.id)).length;
@@ -196,12 +201,12 @@ export class RecordChanges {
       return true;
     } catch (error) {
       log.warn({ err: error, hsm: member.id, key: id }, 'an HSM did not apply a changed record');
-      // a dead HSM is updated at its next start; a living one must be repaired
+      // a dead HSM catches up when it restarts; a running one must be repaired
       if (!isKeyspanError(error, 'KeyspanConnection')) repair(member, 'it has an old record');
       return false;
     }
   }
 }
 
-/** It uses keys now or soon, so it must not have an old record. */
+/** Whether the HSM is using keys or soon will be, and so must not have an old record. */
 const isServing = (member: Member): boolean => member.isReachable || member.channel !== undefined;

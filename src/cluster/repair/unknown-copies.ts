@@ -18,8 +18,8 @@ export interface UnknownCopiesOptions {
 }
 
 /**
- * Copies without a ledger entry, for example because their token is an old copy. Repairs never
- * destroy them; only the operator can discard them.
+ * Handles copies of keys that have no ledger entry, for example because their token was restored
+ * from an old copy. Repairs never destroy them; only the operator can discard them.
  */
 export class UnknownCopies {
   readonly #options: UnknownCopiesOptions;
@@ -29,9 +29,9 @@ export class UnknownCopies {
   }
 
   /**
-   * @param keys default: all unknown copies
-   * @throws KeyspanRefused for a key in the ledger, and while the store is an old copy;
-   * KeyspanUsage for a key without an unknown copy
+   * @param keys by default all unknown copies
+   * @throws KeyspanRefused if a key is in the ledger or the store is an old copy; KeyspanUsage if a
+   * key has no unknown copy
    */
   async discard(keys?: readonly HsmKeyId[]): Promise<DiscardedCopies> {
     const { age, members } = this.#options;

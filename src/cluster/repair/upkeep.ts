@@ -29,18 +29,19 @@ export interface UpkeepOptions {
   readonly lease: Lease;
   readonly needed: () => number;
   readonly log: Logger;
-  /** the time between rounds of repairs; default: 30 s */
+  /** the time between repair rounds; 30 s by default */
   readonly syncMs?: number | undefined;
 }
 
 /**
- * Repairs the HSMs of a running cluster: reported ones soon, and all of them regularly if this
- * daemon holds the lease. Removes ledger entries of deleted keys when all HSMs have confirmed.
+ * Repairs the HSMs of a running cluster. An HSM that is reported as faulty is repaired promptly,
+ * and all HSMs are repaired periodically if this daemon holds the lease. Also removes the ledger
+ * entries of deleted keys once all HSMs have confirmed the deletion.
  */
 export class Upkeep implements AsyncDisposable {
   readonly #options: UpkeepOptions;
   readonly #repairs = new Map<HsmId, Promise<void>>();
-  /** HSMs that were reported during their repair */
+  /** HSMs that were reported again while they were being repaired */
   readonly #again = new Set<HsmId>();
   readonly #closing = new AbortController();
   #rounds: Promise<void> = Promise.resolve();
@@ -54,7 +55,7 @@ export class Upkeep implements AsyncDisposable {
     return this.#options.lease.hold();
   }
 
-  /** Starts the rounds. */
+  /** Starts the periodic repair rounds. */
   start(): void {
     this.#rounds = this.#runLoop();
   }
@@ -92,7 +93,7 @@ export class Upkeep implements AsyncDisposable {
     if (members().every((member) => sound.has(member))) await tokens.storeUsers();
   }
 
-  /** Requests a repair of an HSM. A report during a repair causes another one. */
+  /** Requests a repair of an HSM. If it is already being repaired, another repair follows. */
   report(member: Member, reason: string, requestId?: string): void {
     if (this.#closing.signal.aborted) return;
     if (this.#repairs.has(member.id)) {
@@ -135,7 +136,7 @@ export class Upkeep implements AsyncDisposable {
     });
   }
 
-  /** Repairs HSMs that lack keys, after an HSM has started that may have them. */
+  /** Repairs HSMs that lack keys. Called after an HSM starts, because it may have those keys. */
   repairMissing(): void {
     const { members, replicator, log } = this.#options;
     for (const member of members()) {
@@ -147,7 +148,9 @@ export class Upkeep implements AsyncDisposable {
     });
   }
 
-  /** Discards all deleted keys, if all members can confirm it. */
+  /**
+   * Discards the copies of all deleted keys, provided that every member is reachable to confirm it.
+   */
   async #discardAll(): Promise<void> {
     const { members, ledger, replicator, age } = this.#options;
     if (age.isBehind || !members().every((member) => member.isReachable)) return;
@@ -157,14 +160,17 @@ export class Upkeep implements AsyncDisposable {
     }
   }
 
-  /** Checks all HSMs against the ledger. @param repair repair them first */
+  /**
+   * Checks all HSMs against the ledger.
+   * @param repair whether to repair them first
+   */
   async check(repair: boolean): Promise<ClusterCheck> {
     if (repair) await this.round();
     const { members, needed } = this.#options;
     const first = await this.#inspect();
     const atOnce = summarize(first, Math.min(needed(), members().length));
     if (atOnce.clean) return atOnce;
-    // check again, because copies may be in transit
+    // check again, because keys may have been in the middle of being copied
     await pause(LIMITS.repair_pause_ms, this.#closing.signal);
     const both = commonDifferences(first, await this.#inspect());
     return summarize(both, Math.min(needed(), members().length));

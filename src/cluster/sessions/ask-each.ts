@@ -10,7 +10,7 @@ import { mostDecisive } from './failures.js';
 export type QueriedMember = Pick<Member, 'id' | 'channel' | 'epoch'> &
   Partial<Pick<Member, 'supervisor'>>;
 
-/** An HSM's answer. */
+/** An HSM's response. */
 export interface Answer<T> {
   readonly member: QueriedMember;
   readonly channel: Channel;
@@ -18,9 +18,9 @@ export interface Answer<T> {
 }
 
 /**
- * Runs an operation without a login on each active HSM. Failed HSMs are ignored if others answer.
- * If none is active, it waits for one that is starting.
- * @throws KeyspanError an HSM's error when all failed, VaultUnavailable when none is active
+ * Runs an operation that needs no login on every active HSM. Failures are ignored as long as one
+ * HSM succeeds. If no HSM is active, it waits for one that is starting.
+ * @throws KeyspanError an HSM's error if all fail, or VaultUnavailable if none is active
  */
 export async function askEach<Op extends HsmOperation>(
   members: readonly QueriedMember[],
@@ -43,7 +43,7 @@ export async function askEach<Op extends HsmOperation>(
   throw mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
 }
 
-/** The common value, or `inconsistent`. Pure. */
+/** Returns the value if all are equal, and `inconsistent` otherwise. */
 export function commonValue<T extends string | number>(values: readonly T[]): T | 'inconsistent' {
   const [first] = values;
   return first !== undefined && values.every((value) => value === first) ? first : 'inconsistent';

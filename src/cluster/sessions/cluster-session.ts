@@ -18,37 +18,40 @@ import type { Approval } from '../../protocol/hsm/user-forms.js';
 
 export interface ClusterSessionOptions {
   readonly username: string;
-  /** kept in memory until the logout, to log in on HSMs that restart */
+  /** kept in memory until logout, to log in on HSMs that restart */
   readonly password: string;
   /**
-   * signed challenges, for a second factor. Each is valid for one login, so HSMs that restart later
-   * are not used
+   * signed challenges for a second factor. Each is valid for one login, so the session cannot use
+   * HSMs that restart later
    */
   readonly mfa?: readonly SignedToken[] | undefined;
-  /** see `selectHsm`; for the shortest operations */
+  /** see `selectHsm`; applies to the shortest operations */
   readonly fillTo?: number | undefined;
   readonly members: () => readonly Member[];
-  /** HSMs that may lack this key */
+  /** returns the HSMs that may lack a key */
   readonly hsmsWithout: (key: HsmKeyId) => ReadonlySet<HsmId> | undefined;
   /** HSMs that may lack any key, which a search avoids */
   readonly hsmsBehind?: (() => ReadonlySet<HsmId>) | undefined;
-  /** reports an HSM that lacks a live key or fails with it */
+  /** reports an HSM that lacks a live key or fails when using it */
   readonly report: (member: Member, reason: string, requestId: string) => void;
-  /** the user owns all its keys, so HsmKeyNotFound means that an HSM lacks the key */
+  /**
+   * whether the user owns every key it uses, so that HsmKeyNotFound can only mean that an HSM lacks
+   * the key
+   */
   readonly ownsKeys?: boolean | undefined;
   /** all sessions of the cluster */
   readonly sessions?: (() => readonly ClusterSession[]) | undefined;
-  /** distributes changes of users to absent HSMs; without it they miss them */
+  /** distributes user changes to offline HSMs, which would otherwise miss them */
   readonly users?: Pick<UserTable, 'change' | 'missedBy'> | undefined;
 }
 
-/** `mfa`: signed challenges; HSMs that start later are not used */
+/** The arguments of a login. With `mfa` (signed challenges), HSMs that start later are not used. */
 export type UserLogin = [username: string, password: string, mfa?: readonly SignedToken[]];
 
-/** The fields for all HSMs, or a function for each. */
+/** The same fields for all HSMs, or a function that returns the fields for each. */
 type FieldsOf<Op extends HsmOperation> = HsmFields<Op> | ((hsm: HsmId) => HsmFields<Op>);
 
-/** The fields with approvals. */
+/** The request fields that carry approvals. */
 const APPROVALS = ['approval', 'payloadApproval', 'wrappingApproval'] as const;
 type Approved = { readonly [Name in (typeof APPROVALS)[number]]?: Approval | undefined };
 
@@ -89,13 +92,14 @@ export class ClusterSession {
   readonly #options: ClusterSessionOptions;
   readonly #logins = new Map<HsmId, MemberLogin>();
   /**
-   * boots that refused the password, which is not tried there again, so that the user is not locked
+   * the boot of each HSM that rejected the password; it is not retried there, to avoid locking the
+   * user out
    */
   readonly #refused = new Map<HsmId, BootId | undefined>();
   /** logins that are being renewed */
   readonly #renewals = new Map<HsmId, Promise<void>>();
   #order: readonly MemberLogin[] = [];
-  /** session keys with their HSM */
+  /** the HSM that holds each session key */
   readonly #sessionKeys = new Map<HsmKeyId, HsmId>();
   /** a cache of key ids by reference */
   readonly #ids = new Map<string, HsmKeyId>();
@@ -117,13 +121,13 @@ export class ClusterSession {
     return this.#isLoggedOut;
   }
 
-  /** Sets a new password, for HSMs that start later, or refused the former one. */
+  /** Sets a new password, to be used on HSMs that start later or rejected the old one. */
   setPassword(password: string): void {
     this.#password = password;
     this.#refused.clear();
   }
 
-  /** The HSM with this session's keys, if there are any. */
+  /** The HSM that holds this session's session keys, if it has any. */
   get sessionKeyHsm(): HsmId | undefined {
     const [home] = this.#sessionKeys.values();
     return home;
@@ -134,12 +138,12 @@ export class ClusterSession {
     this.#sessionKeys.set(id, on);
   }
 
-  /** The HSM of a session key. */
+  /** Returns the HSM that holds a session key. */
   hsmOfSessionKey(id: HsmKeyId): HsmId | undefined {
     return this.#sessionKeys.get(id);
   }
 
-  /** The session keys on other HSMs. */
+  /** Lists the session keys held by HSMs other than `hsm`. */
   sessionKeysElsewhere(hsm: HsmId | undefined): HsmKeyId[] {
     return [...this.#sessionKeys].filter(([, home]) => home !== hsm).map(([id]) => id);
   }
@@ -168,25 +172,28 @@ export class ClusterSession {
     this.#ids.delete(reference);
   }
 
-  /** the user's role; undefined without a login */
+  /** the user's role; undefined if not logged in */
   get role(): HsmRole | undefined {
     return this.#order[0]?.role;
   }
 
-  /** the number of active HSMs with a login */
+  /** the number of active HSMs on which the user is logged in */
   get size(): number {
     return this.#serving().length;
   }
 
-  /** Whether the user is logged in on this process of an HSM. */
+  /** Whether the user is logged in on the HSM process behind this channel. */
   isOn = (channel: Channel): boolean => this.#order.some((login) => login.channel === channel);
 
-  /** Logs in on one HSM. @throws KeyspanError the HSM's refusal; the user may not exist there */
+  /**
+   * Logs in on one HSM.
+   * @throws KeyspanError the HSM's refusal, for example if the user does not exist there
+   */
   async attach(member: Member, channel: Channel): Promise<void> {
     const { boot } = channel.peer;
     if (this.#isLoggedOut || this.#refused.get(member.id) === boot) return;
     const { username, users } = this.#options;
-    // the HSM missed a change of this user
+    // the HSM missed a change to this user
     if (users?.missedBy(username).includes(member.id)) {
       throw new KeyspanError('HsmCredentialsRefused');
     }
@@ -203,7 +210,7 @@ export class ClusterSession {
     }
   }
 
-  /** Ends the logins on all HSMs. An unreachable HSM ends them with its connection. */
+  /** Logs out on all HSMs. An unreachable HSM drops the login when its connection closes. */
   logout(): void {
     this.#isLoggedOut = true;
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
@@ -236,10 +243,10 @@ export class ClusterSession {
   }
 
   /**
-   * Runs an operation on one HSM, and on another if that fails, until the deadline.
-   * @param key the key that it uses; HSMs without it are skipped
-   * @param second another key that it uses
-   * @throws KeyspanError an HSM's error; VaultUnavailable when none serves; VaultTimeout
+   * Runs an operation on one HSM, failing over to others until the deadline.
+   * @param key the key that the operation uses; HSMs without it are skipped
+   * @param second a second key that it uses
+   * @throws KeyspanError an HSM's error; VaultUnavailable if no HSM is active; VaultTimeout
    */
   async run<Op extends HsmOperation>(
     operation: Op,
@@ -273,9 +280,9 @@ export class ClusterSession {
         const request = { operation, fields, deadline, session, epoch: member.epoch, requestId };
         const result = await channel.request(request);
         call.servedBy = login.id;
-        // another HSM has the key, so this one lacks it
+        // this HSM had the key, so the one that could not find it needs repair
         if (without) this.#options.report(without.member, 'HsmKeyNotFound', call.requestId);
-        // checked synchronously, because an extra promise would slow down each request
+        // check before awaiting, because an extra promise would slow down every request
         if (isApproved(fields)) await this.#deleteTokens(fields);
         return result;
       } catch (error) {
@@ -296,8 +303,8 @@ export class ClusterSession {
   }
 
   /**
-   * @param only the HSM with the session keys. @throws KeyspanError VaultKeyMissing when it is not
-   * active
+   * @param only the HSM that holds the session keys
+   * @throws KeyspanError VaultKeyMissing if that HSM is not active
    */
   #selectLogin(
     isFree: boolean,
@@ -339,13 +346,14 @@ export class ClusterSession {
   }
 
   /**
-   * Logs in again on an HSM that ended the login, because it received changed users. @returns the
-   * new login
+   * Logs in again on an HSM that dropped the login when it received changed users.
+   * @returns the new login
    */
   async #renew(login: MemberLogin): Promise<MemberLogin | undefined> {
     const { id, member, channel } = login;
     if (this.#logins.get(id) === login && !this.#isLoggedOut) {
-      // one attempt for all waiting operations, because a refusal counts as a wrong password
+      // share one attempt among all waiting operations, because each rejection counts as a wrong
+      // password
       const renewal = this.#renewals.get(id) ?? this.attach(member, channel).catch(() => undefined);
       this.#renewals.set(id, renewal);
       await renewal;
@@ -355,7 +363,7 @@ export class ClusterSession {
     return now === login ? undefined : now;
   }
 
-  /** The HSMs that serve and have this key. */
+  /** Lists the active HSMs that have this key. */
   hsmsWith(key: HsmKeyId): HsmId[] {
     const home = this.#sessionKeys.get(key);
     const without = this.#hsmsWithout(key);
@@ -363,7 +371,7 @@ export class ClusterSession {
     return able.map(({ id }) => id);
   }
 
-  /** Announces an operation with this key, so that its HSM polls for it. */
+  /** Signals that an operation with this key is coming, so that the HSM starts polling for it. */
   wakeUp(key: HsmKeyId): void {
     const home = this.#sessionKeys.get(key);
     const login = home && this.#logins.get(home);
@@ -372,7 +380,7 @@ export class ClusterSession {
 
   /**
    * Runs an operation on one specific HSM.
-   * @throws KeyspanError VaultKeyMissing when it does not serve; the HSM's error
+   * @throws KeyspanError VaultKeyMissing if that HSM is not active; the HSM's error
    */
   async runOn<Op extends HsmOperation>(
     hsm: HsmId,
@@ -388,10 +396,10 @@ export class ClusterSession {
     return await channel.request({ operation, fields, deadline, session, epoch, requestId });
   }
 
-  /** The only HSM that can run the operation, if it uses session keys. */
+  /** If the operation uses session keys, returns the only HSM that can run it. */
   #pinned(operation: HsmOperation, key?: HsmKeyId, second?: HsmKeyId): HsmId | undefined {
     if (this.#sessionKeys.size === 0) return undefined;
-    // if that HSM is not active, search the cluster's keys on another
+    // if the HSM with the session keys is not active, any other can search the cluster's keys
     if (operation === 'key-find')
       return this.#logins.get(this.sessionKeyHsm as HsmId)?.isActive
         ? this.sessionKeyHsm
@@ -414,9 +422,9 @@ export class ClusterSession {
   }
 
   /**
-   * Runs an operation on each active HSM with a login. Used for users and quorum tokens, which each
-   * HSM has for itself. `users` distributes changes of users to absent HSMs.
-   * @param fieldsOf the same fields for all, or a function for each HSM
+   * Runs an operation on every active HSM where the user is logged in. This is for users and quorum
+   * tokens, which each HSM keeps separately. `users` distributes user changes to offline HSMs.
+   * @param fieldsOrFactory the same fields for all HSMs, or a function that returns them for each
    */
   async runOnEach<Op extends HsmOperation>(
     operation: Op,
@@ -464,8 +472,8 @@ export class ClusterSession {
   }
 
   /**
-   * Ends other sessions of the user, which HSMs have ended. Renewing them would count as wrong
-   * passwords and lock the user.
+   * Logs out the user's other sessions, which the HSMs have already dropped. Renewing them would
+   * count as wrong passwords and lock the user out.
    */
   #endOthers({ username }: AffectedUser): void {
     for (const other of this.#options.sessions?.() ?? []) {
@@ -485,6 +493,9 @@ export class ClusterSession {
 const sessionKeysLost = (id: HsmId): KeyspanError =>
   new KeyspanError('VaultKeyMissing', `the session keys went with ${id}`);
 
-/** The failed HSMs, without those that have ended since, which may return and succeed. */
+/**
+ * Returns the ids of the failed HSMs that are still active. One that has gone down since may
+ * succeed after it restarts.
+ */
 const idsOf = (failed: readonly MemberLogin[] | undefined): ReadonlySet<HsmId> | undefined =>
   failed && new Set(failed.filter(({ isActive }) => isActive).map(({ id }) => id));

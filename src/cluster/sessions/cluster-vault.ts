@@ -54,7 +54,7 @@ import {
 
 const TAG_BYTES = 16;
 
-/** The vault's error for an HSM's error. All others mean that the vault is unavailable. */
+/** Maps HSM errors to vault errors. Any other error means that the vault is unavailable. */
 const VAULT_CODES: { readonly [code in ErrorCode]?: ErrorCode } = {
   HsmBusy: 'VaultBusy',
   HsmDataInvalid: 'VaultDataInvalid',
@@ -77,14 +77,14 @@ function sealed({ iv, data }: SealedData): Sealed {
   return { iv, ciphertext: data.subarray(0, end), tag: data.subarray(end) };
 }
 
-/** RSAES-OAEP with one hash for the padding and its mask. */
+/** RSAES-OAEP with the same hash for the padding and the mask. */
 const oaep = (hash: RsaInput['hash']): HsmFields<'p11-cipher'>['mechanism'] => ({
   type: CKM.RSA_PKCS_OAEP,
   hash: HASHES[hash].digest,
   mgf: HASHES[hash].mgf,
 });
 
-/** A key's data for `key-sign`: of a digest, PKCS #1 v1.5 signs the DigestInfo. */
+/** Builds the fields for `key-sign`. Given a digest, PKCS #1 v1.5 signs its DigestInfo. */
 function signed({ scheme, data, digested }: SignInput): Omit<HsmFields<'key-sign'>, 'keyId'> {
   const { name, hash } = scheme;
   const isInfo = digested && name === 'rsa-pkcs' && hash;
@@ -111,9 +111,9 @@ export interface ClusterVaultOptions {
   readonly session: ClusterSession;
   readonly replicator: Replicator;
   readonly ledger: KeyLedger;
-  /** the stamp of a store revision, for keys' records */
+  /** converts a store revision to a watermark, for key records */
   readonly stampAt: (revision: number) => number;
-  /** the error when no HSM can be asked; default: VaultUnavailable */
+  /** builds the error for when no HSM is reachable; VaultUnavailable by default */
   readonly unavailable?: ((cause: unknown) => KeyspanError) | undefined;
 }
 

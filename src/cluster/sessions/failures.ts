@@ -31,7 +31,7 @@ function weightOf(failure: unknown): number {
   return weight < 0 ? ORDER.length : weight;
 }
 
-/** Whether an HSM refused the request, instead of failing. */
+/** Whether an HSM deliberately refused the request, as opposed to failing. */
 export const isRefusal = (failure: unknown): boolean => weightOf(failure) >= FIRST_REFUSAL;
 
 /**
@@ -47,6 +47,6 @@ export const mostDecisive = (outcomes: readonly PromiseSettledResult<unknown>[])
     .flatMap((outcome) => (outcome.status === 'rejected' ? [outcome.reason as unknown] : []))
     .reduce(moreDecisive, undefined);
 
-/** No HSM has answered. */
+/** Whether no HSM has responded. */
 export const isUnanswered = (failure: unknown): boolean =>
   failure === undefined || isKeyspanError(failure, 'KeyspanConnection');

@@ -11,7 +11,7 @@ import { mostDecisive } from './failures.js';
 import type { UserTable } from './user-table.js';
 import { waitForAnyHsm } from './wait-for-hsm.js';
 
-/** The errors of refused logins. */
+/** The error codes of rejected logins. */
 const REFUSALS: ReadonlySet<string> = new Set([
   'HsmCredentialsRefused',
   'HsmMfaRequired',
@@ -19,7 +19,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'HsmUserNotFound',
 ]);
 
-/** Whether an HSM refused a user. */
+/** Whether an error is an HSM rejecting a login. */
 export const isRefusedLogin = (error: unknown): boolean =>
   isKeyspanError(error) && REFUSALS.has(error.code);
 
@@ -35,19 +35,22 @@ export interface LoginsOptions extends Pick<
 export class Logins {
   readonly #options: LoginsOptions;
   readonly #sessions: ClusterSession[] = [];
-  /** what repeats the last change of a session's user, if only the daemon can */
+  /**
+   * for each session, a function that repeats its user's last change, if only the daemon can do
+   * that
+   */
   readonly #repetitions = new WeakMap<ClusterSession, () => Promise<void>>();
 
   constructor(options: LoginsOptions) {
     this.#options = options;
   }
 
-  /** Whether a user is logged in, by whatever way. */
+  /** Whether a user is logged in through any interface. */
   has(username: string): boolean {
     return this.#sessions.some((one) => one.username.toLowerCase() === username);
   }
 
-  /** A session that logs in on each HSM that starts from now on, until `logout`. */
+  /** Opens a session that logs in on every HSM that starts from now on, until `logout`. */
   open(...[username, password, mfa]: UserLogin): ClusterSession {
     const { users, members, hsmsWithout, hsmsBehind, report } = this.#options;
     const session = new ClusterSession({
@@ -68,8 +71,8 @@ export class Logins {
   }
 
   /**
-   * Logs an HSM user in on all active HSMs, and on others when they start, until `logout`.
-   * @throws the HSMs' error when all refused the user
+   * Logs in an HSM user on all active HSMs, and on others as they start, until `logout`.
+   * @throws the HSMs' error if all of them reject the user
    */
   async login(...user: UserLogin): Promise<ClusterSession> {
     const { members, users } = this.#options;
@@ -85,7 +88,7 @@ export class Logins {
     throw refusal;
   }
 
-  /** Logs a session in on the active HSMs where it has no login. */
+  /** Logs in a session on the active HSMs where it is not logged in yet. */
   async complete(session: ClusterSession): Promise<readonly PromiseSettledResult<void>[]> {
     const attempts = this.#options
       .members()
@@ -98,8 +101,9 @@ export class Logins {
   }
 
   /**
-   * Lets a session repeat the last change of its user as soon as an HSM returns that missed it.
-   * Nobody else can repeat the change of a password that only the daemon knows.
+   * Registers a function that repeats the last change to a session's user as soon as an HSM that
+   * missed it comes back. This is needed for a password that only the daemon knows, because nobody
+   * else can repeat that change.
    */
   repeatMissed(session: ClusterSession, repeat: () => Promise<void>): void {
     this.#repetitions.set(session, repeat);
@@ -113,15 +117,16 @@ export class Logins {
   }
 
   /**
-   * Logs all sessions in on an HSM that starts. A refused user can still use other HSMs.
-   * @throws other errors, after which the HSM restarts, because it would serve without this user
+   * Logs in all sessions on a starting HSM. A user that it rejects can still use the other HSMs.
+   * @throws any other error, which restarts the HSM so that it does not become active without this
+   * user
    */
   async attach(member: Member, channel: Channel): Promise<void> {
     const waiting = this.#sessions.filter((session) => !session.isOn(channel));
     await Promise.all(waiting.map((session) => this.#attach(session, member, channel)));
   }
 
-  /** Logs in the sessions that were opened while an HSM started. */
+  /** Logs in the sessions that were opened while an HSM was starting. */
   attachLate(member: Member): void {
     const { channel } = member;
     if (!channel) return;
@@ -137,12 +142,12 @@ export class Logins {
     }
   }
 
-  /** @returns whether the HSM missed a change that is now repeated */
+  /** @returns whether the HSM missed a change that is now being repeated */
   #repeat(session: ClusterSession, member: Member): boolean {
     const repeat = this.#repetitions.get(session);
     if (!repeat || !this.#options.users.missedBy(session.username).includes(member.id))
       return false;
-    // once for all HSMs that return meanwhile
+    // repeat only once for all HSMs that come back in the meantime
     this.#repetitions.delete(session);
     repeat()
       .catch((error: unknown) => this.#warn(member, error))

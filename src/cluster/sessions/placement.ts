@@ -10,9 +10,10 @@ const SHORT: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
 ]);
 
 /**
- * Whether the least busy HSM runs an operation, whichever is preferred. Short ones take
- * microseconds, so that several can wait at one HSM. A new session key goes to the others, because
- * they may be used together.
+ * Whether an operation should go to the least busy HSM instead of the preferred one. Short
+ * operations do not, because they take microseconds and can queue at one HSM. Nor does a new
+ * session key if the session has others, because they may be used together and must be on the same
+ * HSM.
  */
 export function goesAnywhere(
   operation: HsmOperation,
@@ -26,19 +27,19 @@ export function goesAnywhere(
 /** An HSM that could run an operation. */
 export interface Candidate {
   readonly id: HsmId;
-  /** it serves */
+  /** whether it is accepting requests */
   readonly isActive: boolean;
-  /** it missed heartbeats, so others are preferred */
+  /** whether it has missed heartbeats, in which case others are preferred */
   readonly isLate?: boolean;
-  /** its pending requests */
+  /** the number of pending requests */
   readonly inflight: number;
 }
 
 /**
- * Selects an HSM for a request: the preferred one, whose ENI received the request, else the one
+ * Selects an HSM for a request: the preferred one, whose ENI received the request, or else the one
  * with the fewest pending requests. HSMs in `avoid` have failed or lack the key.
- * @param fillTo the number of pending requests on one HSM before the next is used. For operations
- * that are shorter than waking another HSM, and that travel in batches
+ * @param fillTo how many pending requests one HSM gets before the next is used. This suits
+ * operations that are sent in batches and take less time than waking another HSM
  */
 export function selectHsm<T extends Candidate>(
   candidates: readonly T[],
@@ -57,7 +58,7 @@ export function selectHsm<T extends Candidate>(
 
 /**
  * Selects an HSM for longer work: the one with the fewest pending requests, so that all cores are
- * used, and the preferred one among equals.
+ * used. The preferred HSM wins a tie.
  */
 export function selectFreeHsm<T extends Candidate>(
   candidates: readonly T[],
@@ -74,7 +75,7 @@ function isBetter(one: Candidate, best: Candidate, fillTo: number): boolean {
   return best.inflight >= fillTo && one.inflight < best.inflight;
 }
 
-/** The HSMs of both sets. */
+/** The union of two optional sets of HSMs. */
 export function union(
   one: ReadonlySet<HsmId> | undefined,
   other: ReadonlySet<HsmId> | undefined,

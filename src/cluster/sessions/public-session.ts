@@ -13,7 +13,8 @@ export type OperationRunner = Pick<ClusterSession, 'run' | 'runOn'> &
   Partial<Pick<ClusterSession, 'wakeUp'>>;
 
 /**
- * Runs operations without a login, as the appliance user, to whom HSMs show only public objects.
+ * Runs operations for callers who are not logged in. It uses the appliance user, which can see only
+ * public objects.
  */
 export class PublicSession implements OperationRunner {
   readonly #members: () => readonly Member[];
@@ -28,7 +29,10 @@ export class PublicSession implements OperationRunner {
     this.#hsmsWithout = hsmsWithout;
   }
 
-  /** As in ClusterSession. @throws KeyspanError VaultUnavailable when no HSM serves */
+  /**
+   * Like `ClusterSession.run`.
+   * @throws KeyspanError VaultUnavailable if no HSM is active
+   */
   async run<Op extends HsmOperation>(
     operation: Op,
     fields: HsmFields<Op>,
@@ -57,7 +61,7 @@ export class PublicSession implements OperationRunner {
     throw failure;
   }
 
-  /** As in ClusterSession. */
+  /** Like `ClusterSession.runOn`. */
   async runOn<Op extends HsmOperation>(
     hsm: HsmId,
     operation: Op,

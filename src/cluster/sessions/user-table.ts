@@ -21,7 +21,7 @@ import type { StoreAge } from '../keys/store-age.js';
 export interface ChangeOutcome<Op extends HsmOperation> {
   readonly hsm: HsmId;
   readonly outcome: PromiseSettledResult<HsmResults[Op]>;
-  /** it hangs, and did not answer */
+  /** whether the HSM is hung and did not respond */
   readonly isHung: boolean;
 }
 
@@ -31,21 +31,25 @@ export interface AffectedUser {
 }
 
 const VERSION = 1;
-/** an HSM that missed more gets all users when it restarts */
+/**
+ * an HSM that misses changes to more users than this gets a full copy of all users when it restarts
+ */
 const MISSED_MAX = 1_024;
 const name = text({ max: LIMITS.hsm_user_name_max_chars });
 const tableSchema = object({
   v: oneOf(VERSION),
-  /** the store's stamp of the last change */
+  /** the store's watermark at the last change */
   stamp: int({ min: 1 }),
-  /** all users after the change, sealed by an HSM with mask-seal */
+  /** all users after the change, encrypted by an HSM with the mask-seal key */
   sealed: sealedUsers,
   /** by HSM id */
   hsms: mapOf(
     object({
-      /** the stamp that its token must have; otherwise it gets all users */
+      /**
+       * the watermark that the HSM's token must have; otherwise it gets a full copy of all users
+       */
       stamp: int({ min: 0 }),
-      /** users with missed changes, until their next change */
+      /** users whose changes this HSM missed, listed until their next change reaches it */
       missed: list(name, { max: MISSED_MAX }),
     }),
   ),
@@ -55,11 +59,11 @@ type MemberState = Table['hsms'][string];
 
 /** The result of a change. */
 interface Change extends Readonly<AffectedUser> {
-  /** HSMs with the change; the one that missed the fewest changes provides the users */
+  /** HSMs that have the change; the one that has missed the fewest changes supplies the users */
   readonly having: readonly HsmId[];
   /** HSMs that refused or failed the change */
   readonly failed?: readonly HsmId[];
-  /** earlier users, which all HSMs get */
+  /** an earlier set of users to restore on all HSMs */
   readonly taken?: Pick<HsmFields<'users-extract'>, 'earlier' | 'unchanged'>;
 }
 
@@ -71,15 +75,16 @@ export interface UserTableOptions {
   readonly record: () => Pick<ClusterRecord, 'id'>;
   readonly members: () => readonly Member[];
   readonly log: Logger;
-  /** only with fault injection */
+  /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
 
 /**
- * Distributes acknowledged changes of users to HSMs that did not take part. Each active HSM decides
- * a change for itself. HSMs that join, crashed or hung get all users before they serve, from a
- * sealed copy in the store. As in CloudHSM, an HSM that its operator stopped, or that failed the
- * change, keeps its users: it is reported, and refuses the user until the change is repeated there.
+ * Distributes acknowledged user changes to the HSMs that did not take part in them. Each active HSM
+ * accepts or rejects a change independently. An HSM that joins, crashed or hung gets all users from
+ * an encrypted copy in the store before it becomes active. As in CloudHSM, an HSM that the operator
+ * stopped, or that failed the change, keeps its old users: it is reported, and the affected user
+ * cannot log in there until the change is repeated.
  */
 export class UserTable {
   readonly #options: UserTableOptions;
@@ -89,7 +94,7 @@ export class UserTable {
     waiting: LIMITS.user_changes_waiting_max,
     refusal: 'HsmBusy',
   });
-  /** as last read or written; read before each HSM starts to serve */
+  /** the table as last read or written; it is reread before each HSM becomes active */
   #table: Table | undefined;
   readonly #listeners = new Set<(username: string | undefined) => void>();
 
@@ -107,7 +112,7 @@ export class UserTable {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** HSMs that missed changes of this user. */
+  /** Lists the HSMs that missed changes to this user. */
   missedBy(username: string): HsmId[] {
     const user = username.toLowerCase();
     return this.#options
@@ -133,9 +138,9 @@ export class UserTable {
 
   /**
    * @param run makes the change on each active HSM
-   * @param affected set by `run`
-   * @returns the results, without hung HSMs if another has made the change
-   * @throws KeyspanError KeyspanRefused when an HSM may come back without the change
+   * @param affected filled in by `run`
+   * @returns the results, omitting hung HSMs if another HSM made the change
+   * @throws KeyspanError KeyspanRefused if an HSM may come back without the change
    */
   change<Op extends HsmOperation>(
     run: () => Promise<readonly ChangeOutcome<Op>[]>,
@@ -145,25 +150,30 @@ export class UserTable {
       const outcomes = await run();
       await this.#options.step?.('users.changed');
       const isDone = outcomes.some(({ outcome }) => outcome.status === 'fulfilled');
-      // a hung HSM counts as absent; one that died may have died of the change
+      // a hung HSM counts as offline, but one that died counts as failed, because the change may
+      // have killed it
       const answered = isDone ? outcomes.filter(({ isHung }) => !isHung) : outcomes;
       const idsOf = (is: (outcome: PromiseSettledResult<unknown>) => boolean): HsmId[] =>
         answered.flatMap(({ hsm, outcome }) => (is(outcome) ? [hsm] : []));
       const having = [...idsOf(({ status }) => status === 'fulfilled'), ...idsOf(isAlreadyDone)];
       const failed = idsOf((outcome) => outcome.status === 'rejected' && !isAlreadyDone(outcome));
-      // also if all HSMs already had the change, because a daemon may have died before this step
+      // store it even if all HSMs already had the change, because an earlier daemon may have died
+      // before this step
       const isMade = isDone || (having.length > 0 && failed.length === 0);
       if (isMade) await this.#storeAndDistribute({ ...affected, having, failed });
       return answered.map(({ outcome }) => outcome);
     });
   }
 
-  /** Distributes a change that these HSMs have. @throws as `change` */
+  /**
+   * Stores and distributes a change that these HSMs already have.
+   * @throws the same errors as `change`
+   */
   storeChange(having: readonly HsmId[]): Promise<void> {
     return this.#turns.run(() => this.#storeAndDistribute({ having }));
   }
 
-  /** All users as an HSM has them, sealed. */
+  /** Exports all users from one HSM in encrypted form. */
   save(): Promise<Uint8Array> {
     return this.#turns.run(async () => {
       const { table } = await this.#read();
@@ -211,9 +221,9 @@ export class UserTable {
     }
   }
 
-  /** Sends an HSM the users that it missed, before it serves. */
+  /** Sends an HSM the users that it missed, before it becomes active. */
   async bringUpToDate(member: Member): Promise<void> {
-    // an old copy of the store must not change HSMs
+    // do not update HSMs from an old copy of the store
     if (this.#options.age.isBehind) return;
     const table = (await this.#read()).table;
     if (!table) return;
@@ -240,7 +250,7 @@ export class UserTable {
     this.#table = table;
   }
 
-  /** Called after an HSM got all users. */
+  /** Called after an HSM has received all users. */
   async #clearMissed(id: HsmId): Promise<void> {
     const { table, modRevision } = await this.#read();
     const known = table?.hsms[id];
@@ -317,7 +327,10 @@ export class UserTable {
     throw failure;
   }
 
-  /** Sends the change to all reachable HSMs. Others get it before they serve (`bringUpToDate`). */
+  /**
+   * Sends the change to all reachable HSMs. The others get it before they become active
+   * (`bringUpToDate`).
+   */
   async #distribute(table: Table, change: Change): Promise<void> {
     const { members, log } = this.#options;
     const { stamp } = table;
@@ -328,7 +341,8 @@ export class UserTable {
         else await this.#apply(member, table, stamp);
       } catch (error) {
         log.warn({ err: error, hsm: member.id }, 'an HSM did not apply changed users');
-        // it must not serve with old users, so it restarts and gets them then
+        // it must not handle requests with outdated users, so restart it, which brings it up to
+        // date
         if (!isMade && member.isReachable) member.supervisor.crash();
       }
     };
@@ -340,7 +354,7 @@ export class UserTable {
     for (const listener of this.#listeners) listener(change.username);
   }
 
-  /** @param below applied only if the token's stamp is lower than this */
+  /** @param below the users are applied only if the token's watermark is lower than this */
   async #apply(
     member: Member,
     { stamp, sealed }: Pick<Table, 'stamp'> & Partial<Table>,
@@ -359,7 +373,7 @@ export class UserTable {
 const expectedState = (table: Table, hsm: HsmId): MemberState =>
   table.hsms[hsm] ?? { stamp: table.stamp, missed: [] };
 
-/** HSMs in the order of how many changes they missed. */
+/** Sorts HSMs by how many changes they missed, fewest first. */
 const leastMissed = (table: Table | undefined, hsms: readonly HsmId[]): HsmId[] => {
   const missedBy = (id: HsmId): number => table?.hsms[id]?.missed.length ?? 0;
   return [...hsms].sort((a, b) => missedBy(a) - missedBy(b));
@@ -368,7 +382,7 @@ const leastMissed = (table: Table | undefined, hsms: readonly HsmId[]): HsmId[] 
 /** Whether the operator wants the HSM to run. */
 const shouldServe = ({ supervisor }: Member): boolean => supervisor.intent === 'run';
 
-/** An HSM's state after a change. */
+/** Computes an HSM's state after a change. */
 function stateAfter(
   before: MemberState | undefined,
   { username, having, failed, taken, stamp, member }: Change & { stamp: number; member: Member },
@@ -382,7 +396,7 @@ function stateAfter(
   return { stamp: before?.stamp ?? 0, missed: username ? [...others, username] : others };
 }
 
-/** The HSM already had the change. */
+/** Whether an HSM failed only because it already had the change. */
 const isAlreadyDone = (outcome: PromiseSettledResult<unknown>): boolean =>
   outcome.status === 'rejected' &&
   (isKeyspanError(outcome.reason, 'HsmAlreadyExists') ||

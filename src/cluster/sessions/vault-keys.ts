@@ -7,14 +7,14 @@ import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { AnyPairSpec, SecretSpec } from '../../protocol/hsm/mechanisms.js';
 import type { FlagName } from '../../protocol/hsm/objects.js';
 
-/** The keys of KMS as an HSM knows them. */
+/** Maps KMS key specs to HSM key specs. */
 
 const rsa = (bits: number): AnyPairSpec => ({ type: 'rsa', bits });
 const ec = (spec: EcSpec): AnyPairSpec => ({ type: 'ec', curve: EC_CURVES[spec] });
 const quantum = Object.fromEntries(
   PARAMETER_SETS.map((set) => [set, { type: typeOfSet(set), parameterSet: set }]),
 ) as Record<ParameterSet, AnyPairSpec>;
-/** A key as long as the digest of its hash. */
+/** An HMAC key is as long as its hash's digest. */
 const hmac = (length: number): SecretSpec => ({ type: 'generic-secret', length });
 
 export const PAIRS: Readonly<Record<PairSpec, AnyPairSpec>> = {
@@ -53,7 +53,7 @@ export function describeMaterial(spec: VaultKeySpec): string {
   return min === max ? `${min} bytes` : `${min} to ${max} bytes`;
 }
 
-/** What the HSM must find when it unwraps a key. */
+/** The key type and length that the HSM must verify when it unwraps a key. */
 export function unwrapTarget(
   spec: VaultKeySpec,
 ): Pick<HsmFields<'key-unwrap'>, 'kind' | 'length' | 'lengthMax'> {
@@ -79,10 +79,10 @@ const USES: Readonly<Record<KeyPurpose, readonly FlagName[]>> = {
 /** The label of KMS's keys on HSMs. */
 export const KMS_LABEL = 'kms';
 
-/** References of this range are never given out to users. */
+/** Derives a KMS key's reference, from a range that is never allocated to users. */
 export const referenceOf = (keyId: HsmKeyId): string => `0xf${keyId.slice(0, 15)}`;
 
-/** The attributes of a key that never leaves its HSMs. */
+/** Builds the attributes of a key that never leaves the HSMs. */
 export function attributesOf(
   keyId: HsmKeyId,
   purpose: KeyPurpose,

@@ -1,7 +1,7 @@
 import { hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import type { Member } from '../records/member.js';
 
-/** The members that are needed here. */
+/** The parts of a Member that this file needs. */
 type AwaitedMember = Pick<Member, 'channel'> & { readonly supervisor?: Member['supervisor'] };
 
 const POLL_MS = 20;
@@ -15,7 +15,7 @@ function nextPoll(): Promise<void> {
   return poll;
 }
 
-/** Whether an HSM does not serve but is expected to soon, for example after a kill. */
+/** Whether an HSM is not active but is expected to be soon, for example after it was killed. */
 export const isExpected = ({ channel, supervisor }: AwaitedMember): boolean =>
   channel === undefined && supervisor?.isExpected === true;
 
@@ -36,7 +36,7 @@ export async function waitWhileExpected(
   return true;
 }
 
-/** Waits until any HSM serves. */
+/** Waits until at least one HSM is active. */
 export const waitForAnyHsm = (
   members: () => readonly AwaitedMember[],
   deadline: Deadline,

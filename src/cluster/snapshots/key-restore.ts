@@ -10,11 +10,11 @@ import type { ReturningKey } from '../keys/replicator.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { LiveKey, SavedKey } from './saved-cluster.js';
 
-/** HSM keys whose existence differs from a snapshot. */
+/** The HSM keys that were created or deleted since a snapshot. */
 export interface KeyDifferences {
-  /** new ones, which are to be destroyed */
+  /** new keys, to be destroyed */
   readonly added: readonly HsmKeyId[];
-  /** deleted ones, which are to work again */
+  /** deleted keys, to be restored */
   readonly deleted: readonly HsmKeyId[];
 }
 
@@ -24,7 +24,8 @@ const RETRY_MS = 20;
 const PASSING: ReadonlySet<string> = new Set(['StoreConflict', 'VaultBusy', 'VaultNotDurable']);
 
 /**
- * Works on several items at once. It ends when all work has ended, also after an error.
+ * Processes several items concurrently. It waits for all running work to finish, even after an
+ * error.
  * @throws the first error
  */
 async function forEach<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
@@ -37,9 +38,9 @@ async function forEach<T>(items: readonly T[], work: (item: T) => Promise<void>)
 }
 
 /**
- * Brings the keys of one cluster back to a snapshot. A deleted key is copied to the HSMs first; the
- * caller commits `part` together with the records that refer to it. Whatever was not committed in
- * the end is abandoned.
+ * Restores the keys of one cluster to a snapshot. A deleted key is first copied to the HSMs; the
+ * caller then commits `part` together with the records that refer to the key. Keys that are still
+ * uncommitted on disposal are abandoned.
  */
 export class KeyRestore implements Disposable {
   readonly #cluster: RunningCluster;
@@ -61,7 +62,10 @@ export class KeyRestore implements Disposable {
     };
   }
 
-  /** Copies deleted keys to the HSMs. @throws KeyspanError VaultNotDurable, VaultUnavailable */
+  /**
+   * Copies deleted keys to the HSMs.
+   * @throws KeyspanError VaultNotDurable, VaultUnavailable
+   */
   async prepare(ids: readonly HsmKeyId[]): Promise<void> {
     const open = ids.filter((id) => !this.#prepared.has(id));
     const portions: HsmKeyId[][] = [];
@@ -69,7 +73,7 @@ export class KeyRestore implements Disposable {
     await forEach(portions, (some) => this.#bringBack(some));
   }
 
-  /** Tries again if HSMs are lost meanwhile. */
+  /** Copies one batch of keys, retrying if HSMs are lost in the meantime. */
   async #bringBack(ids: readonly HsmKeyId[]): Promise<void> {
     const { replicator, ledger } = this.#cluster;
     const deadline = deadlineIn(2 * LIMITS.request_timeout_ms);
@@ -93,8 +97,8 @@ export class KeyRestore implements Disposable {
   }
 
   /**
-   * The key with its earlier record. An HSM that is away may still have a copy with a later one, so
-   * it then returns under a revision that is later still.
+   * Prepares a deleted key with its record from the snapshot. An offline HSM may still have a copy
+   * with a later record, in which case the key is restored under an even higher revision.
    */
   async #returning(id: HsmKeyId): Promise<ReturningKey> {
     const { members, ledger, stampAt } = this.#cluster;
@@ -109,7 +113,7 @@ export class KeyRestore implements Disposable {
     const { digest, masked: record } = renewed.record;
     const reachable = members.filter(({ isReachable }) => isReachable);
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    // one that fails refuses the key below, and is repaired
+    // failures are ignored: such an HSM later rejects the key and is then repaired
     await Promise.allSettled(
       reachable.map((member) => member.ask('discard', { keyId: id }, deadline)),
     );
@@ -118,8 +122,8 @@ export class KeyRestore implements Disposable {
   }
 
   /**
-   * The part of a commit that destroys a new key, or makes a prepared one live.
-   * @throws VaultKeyMissing when it is gone already
+   * The part of a commit that destroys a new key or makes a prepared one live.
+   * @throws VaultKeyMissing if the key is already gone
    */
   part(id: HsmKeyId): CommitPart {
     return this.#prepared.get(id)?.key.part ?? this.#cluster.ledger.tombstone(id);
@@ -135,7 +139,7 @@ export class KeyRestore implements Disposable {
     this.#prepared.delete(id);
   }
 
-  /** Takes back the changed records of keys that were live all the time. */
+  /** Reverts the changed records of keys that were never deleted. */
   async takeBackRecords(present: ReadonlyMap<HsmKeyId, LiveKey>): Promise<void> {
     const changed = [...this.#saved].flatMap(([id, saved]) => {
       const now = present.get(id);
@@ -148,7 +152,7 @@ export class KeyRestore implements Disposable {
       try {
         saved.revision = await this.#cluster.records.takeBack(id, masked, call);
       } catch (error) {
-        // a request deleted the key meanwhile
+        // a request deleted the key in the meantime
         if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
       }
     });

@@ -18,7 +18,10 @@ export interface LiveKey {
 export interface SavedKey extends LiveKey {
   /** undefined if no HSM had it */
   readonly masked: Uint8Array | undefined;
-  /** the newest revision with this record: each restore of a changed record makes another one */
+  /**
+   * the newest revision that has this record; each restore of a changed record creates a new
+   * revision
+   */
   revision: number;
 }
 
@@ -29,7 +32,10 @@ export interface SavedCluster {
   readonly keys: ReadonlyMap<HsmKeyId, SavedKey>;
 }
 
-/** Entries by their bytes, which images share, because each restore reads all of them. */
+/**
+ * Caches decoded entries by their byte arrays, which store images share, because every restore
+ * reads all entries.
+ */
 const decoded = new WeakMap<Uint8Array, LedgerEntry>();
 
 function entryOf(value: Uint8Array): LedgerEntry {
@@ -53,8 +59,8 @@ export function liveKeysIn(image: StateImage, cluster: ClusterId): Map<HsmKeyId,
 
 /**
  * Reads masked copies of keys from the HSMs.
- * @param known copies of an earlier snapshot, which are good while the ledger's entry is the same
- * @throws KeyspanError VaultUnavailable when no HSM serves
+ * @param known copies from an earlier snapshot, which are reused if their ledger entry is unchanged
+ * @throws KeyspanError VaultUnavailable if no HSM is active
  */
 export async function copyKeys(
   { members, replicator }: RunningCluster,
@@ -68,7 +74,7 @@ export async function copyKeys(
     if (copy?.modRevision === key.modRevision) keys.set(id, copy);
     else wanted.push(id);
   }
-  // an HSM that lacks keys may have old records of others
+  // prefer complete HSMs, because one that lacks some keys may have old records of others
   const lacks = new Map(members.map(({ id }) => [id, replicator.keysMissingOn(id).length]));
   const sources = members
     .filter(({ channel }) => channel)

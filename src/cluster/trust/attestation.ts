@@ -11,12 +11,13 @@ import {
 import { basicConstraints, encodeName, keyUsages, writeRequest } from './x509.js';
 
 /**
- * The certificates of a cluster before its claim. The hardware key has two certificates with the
- * same subject, from two roots. It signs the HSM's certificate, which so chains to both roots.
+ * The certificates of a cluster before it is claimed. The hardware key has two certificates with
+ * the same subject, one from each root. It signs the HSM's certificate, which therefore chains to
+ * both roots.
  */
 const DAYS = 3652 * 2;
 
-/** The members of CloudHSM's Certificates before the initialization, as PEM. */
+/** The fields of CloudHSM's Certificates object before initialization, in PEM. */
 export interface Attestation {
   /** ClusterCsr */
   readonly csr: string;

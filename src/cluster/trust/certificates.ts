@@ -49,8 +49,8 @@ export const authorityNames = new Memo((certificate) => {
 }, ISSUERS_MAX);
 
 /**
- * Issues an X.509 certificate, valid from now on.
- * @param options.issuer the private key of a self-signed certificate
+ * Issues an X.509 certificate that is valid from now.
+ * @param options.issuer the issuing CA or, for a self-signed certificate, the subject's private key
  */
 export function issue(options: {
   readonly subject: Name | Uint8Array;
@@ -103,7 +103,10 @@ export function makeAuthority(commonName: string, issuer?: KeyAndCertificate): K
   return { certificate, privateKey };
 }
 
-/** Certifies an HSM's identity key. @param publicKey SubjectPublicKeyInfo of an EC P-256 key */
+/**
+ * Certifies an HSM's identity key.
+ * @param publicKey SubjectPublicKeyInfo of an EC P-256 key
+ */
 export function certifyHsm(options: {
   hardware: KeyAndCertificate;
   hsm: string;
@@ -119,8 +122,8 @@ export function certifyHsm(options: {
 }
 
 /**
- * Certifies the backup key, so that HSMs wrap their masking keys for it. @param publicKey
- * SubjectPublicKeyInfo of an EC P-256 key
+ * Certifies the backup key, so that HSMs wrap their masking keys for it.
+ * @param publicKey SubjectPublicKeyInfo of an EC P-256 key
  */
 export function certifyBackupKey(options: {
   hardware: KeyAndCertificate;
@@ -136,10 +139,10 @@ export function certifyBackupKey(options: {
 }
 
 /**
- * Issues a cluster's certificate from the operator's CA. CN begins with `HSM:`, and the ENIs are
- * alternative names, so that any client can verify it. (Certificates from `openssl x509 -req` have
- * neither extensions nor alternative names.)
- * @param privateKey PKCS #8 of the cluster's key: P-256, or RSA from older versions
+ * Issues a cluster's certificate from the operator's CA. The CN begins with `HSM:` and the ENIs are
+ * subject alternative names, so that any client can verify it. (Certificates from `openssl x509
+ * -req` have neither extensions nor alternative names.)
+ * @param privateKey the cluster's key in PKCS #8: P-256, or RSA if created by an older version
  */
 export function certifyCluster(options: {
   operator: KeyAndCertificate;
@@ -210,6 +213,6 @@ export function certifyClient(options: {
   return { certificate, privateKey };
 }
 
-/** PKCS #8 as PEM. */
+/** Converts a PKCS #8 key from DER to PEM. */
 export const privateKeyPem = (privateKey: Uint8Array): string =>
   privateKeyOf(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString();

@@ -11,16 +11,16 @@ import { parsePem } from '../../core/text/input-pem.js';
 import { explainInput } from '../../core/text/input-text.js';
 
 /**
- * Checks the certificates of InitializeCluster. A claim cannot be undone, so all rules of CloudHSM
- * are checked, and each refusal names the certificate. Node reads most members of a certificate.
- * The ASN.1 library, which is loaded with the first claim, reads extensions and the signature
- * algorithm.
+ * Checks the certificates passed to InitializeCluster. A claim cannot be undone, so all of
+ * CloudHSM's rules are checked, and each error names the certificate at fault. Node parses most
+ * certificate fields. The ASN.1 library, which is loaded on the first claim, parses the extensions
+ * and the signature algorithm.
  */
 const KEY_BITS: readonly (number | undefined)[] = [2048, 3072, 4096];
 const CURVES: readonly (string | undefined)[] = ['prime256v1', 'secp384r1', 'secp521r1'];
 const DIGESTS: readonly string[] = ['SHA-224', 'SHA-256', 'SHA-384', 'SHA-512'];
 const SIGNATURES: readonly string[] = ['RSASSA-PKCS1-v1_5', 'RSA-PSS', 'ECDSA'];
-/** Names for algorithms that the parser returns as numbers. */
+/** Names of the algorithms that the parser returns only as OIDs. */
 const NAMED: Readonly<Record<string, string>> = {
   '1.2.840.113549.1.1.14': 'SHA-224',
   '1.2.840.10045.4.3.1': 'SHA-224',
@@ -35,7 +35,7 @@ const KEY_CERT_SIGN = 32;
 const SKEW_MS = 300_000;
 
 interface Certificate {
-  /** its name in refusals */
+  /** how error messages refer to it */
   readonly name: string;
   readonly x509: X509Certificate;
   readonly key: KeyObject;
@@ -52,10 +52,10 @@ interface Certificate {
 }
 
 /**
- * Checks SignedCert and TrustAnchor of CloudHSM's InitializeCluster (certificates: RFC 5280, in
- * PEM, RFC 7468) and returns both as PEM, without surrounding text.
+ * Checks the SignedCert and TrustAnchor of CloudHSM's InitializeCluster (RFC 5280 certificates in
+ * RFC 7468 PEM), and returns both as PEM without surrounding text.
  * @param options.publicKey SubjectPublicKeyInfo of the cluster's key
- * @throws KeyspanError CloudHsmInvalidRequestException, and no other error, for any input
+ * @throws KeyspanError CloudHsmInvalidRequestException; no input causes any other error
  */
 export async function checkClaim(options: {
   readonly signedCert: string;
@@ -129,10 +129,10 @@ function readCertificate(name: string, der: Buffer, parse: Parse): Certificate {
   };
   const x509 = read(() => new X509Certificate(der));
   const key = read(() => x509.publicKey);
-  // before parsing, because the parser does not support all curves
+  // check before parsing, because the parser does not support all curves
   if (!isAllowedKey(key)) refuseKey(name);
   return read(() => {
-    // parse OpenSSL's output, without trailing bytes
+    // parse OpenSSL's re-encoding, which has no trailing bytes
     const parsed = parse(x509.raw);
     return {
       name,
@@ -162,7 +162,7 @@ function isAllowedKey(key: KeyObject): boolean {
   return (type === 'rsa' || type === 'rsa-pss') && KEY_BITS.includes(details?.modulusLength);
 }
 
-/** The digest of the signature, or the algorithm's name if it is not allowed. */
+/** Returns the signature's digest, or the algorithm's name if the algorithm is not allowed. */
 function digestOf({ signatureAlgorithm }: ParsedCertificate): string {
   const { name, hash } = signatureAlgorithm as { name: string; hash?: { name: string } };
   if (!SIGNATURES.includes(name)) return NAMED[name] ?? name;
@@ -171,10 +171,10 @@ function digestOf({ signatureAlgorithm }: ParsedCertificate): string {
   return NAMED[digest] ?? digest;
 }
 
-/** The rules for all certificates. */
+/** Checks the rules that apply to every certificate. */
 function checkForm(certificate: Certificate, nowMs: number): void {
   const { name, key, curve, digest, extensions, notBeforeMs, notAfterMs } = certificate;
-  // RFC 5480 §2.1.1: a certificate names its curve
+  // RFC 5480 §2.1.1: a certificate must use a named curve
   if (key.asymmetricKeyType === 'ec' && curve === undefined) refuseKey(name);
   if (!DIGESTS.includes(digest)) {
     const allowed = 'SHA-224, SHA-256, SHA-384 or SHA-512 with RSA or ECDSA';
@@ -183,12 +183,12 @@ function checkForm(certificate: Certificate, nowMs: number): void {
   if (new Set(extensions).size < extensions.length) {
     refuse(`${name} has an extension twice.`);
   }
-  // also refuses invalid dates
+  // negated so that invalid dates are rejected too
   if (!(notAfterMs >= nowMs)) refuse(`${name} has expired.`);
   if (!(notBeforeMs <= nowMs + SKEW_MS)) refuse(`${name} is not valid yet.`);
 }
 
-/** The order must be from the issuing CA to the root. */
+/** Checks that the chain is ordered from the issuing CA to the root. */
 function checkOrder(chain: readonly Certificate[]): void {
   for (const [index, certificate] of chain.entries()) {
     const { name } = certificate;

@@ -12,9 +12,9 @@ import {
 import { keyIdentifierOf } from '../../core/spki.js';
 
 /**
- * Writes X.509 certificates (RFC 5280) and their requests (PKCS #10, RFC 2986). A new installation
- * needs ten before it can serve. A general library took a quarter of the daemon's start for them,
- * because it describes and parses all of ASN.1.
+ * Writes X.509 certificates (RFC 5280) and certificate requests (PKCS #10, RFC 2986). A new
+ * installation needs ten of them before it is ready. A general-purpose library took a quarter of
+ * the daemon's startup time to create them, because it models and parses all of ASN.1.
  */
 const BOOLEAN_TRUE = Buffer.of(0x01, 0x01, 0xff);
 const ECDSA_SHA256 = sequence(objectId('2a8648ce3d040302'));
@@ -32,7 +32,7 @@ const ATTRIBUTES = {
 /** A distinguished name. Its attributes keep their order. */
 export type Name = Partial<Readonly<Record<keyof typeof ATTRIBUTES, string>>>;
 
-/** The name in DER. A country must be a PrintableString, all others are UTF-8. */
+/** Encodes a name in DER. The country must be a PrintableString; all other attributes are UTF-8. */
 export function encodeName(name: Name): Buffer {
   const parts = Object.entries(name).map(([attribute, text]) => {
     const value = der(attribute === 'C' ? 0x13 : 0x0c, Buffer.from(text));
@@ -48,7 +48,7 @@ const extension = (id: string, isCritical: boolean, value: Uint8Array): Buffer =
 export const basicConstraints = (isAuthority: boolean): Buffer =>
   extension('551d13', true, isAuthority ? sequence(BOOLEAN_TRUE) : sequence());
 
-/** The bits of KeyUsage, the first one in the highest place. */
+/** The KeyUsage bits. Bit 0 is the most significant bit. */
 export const KEY_USAGES = {
   digitalSignature: 0x80,
   keyEncipherment: 0x20,
@@ -74,14 +74,15 @@ export const alternativeNames = (kind: 'host' | 'uri', names: readonly string[])
 
 function alternativeName(kind: 'host' | 'uri', name: string): Buffer {
   if (kind === 'uri') return der(0x86, Buffer.from(name));
-  // DNS names have no colon, and Node needs milliseconds for its first search for an IPv6 address
+  // look for a colon, which DNS names never have, because Node's first IPv6 check takes
+  // milliseconds
   const isAddress = name.includes(':') || isIPv4(name);
   return isAddress ? der(0x87, addressBytes(name)) : der(0x82, Buffer.from(name));
 }
 
 function addressBytes(address: string): Buffer {
   if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));
-  // the URL parser writes an address in its shortest form, without an IPv4 part
+  // the URL parser normalizes an address to its shortest form, without an embedded IPv4 part
   const short = new URL(`http://[${address.replace(/%.*/, '')}]`).hostname.slice(1, -1);
   const [head = [], tail = []] = short
     .split('::')
@@ -93,7 +94,7 @@ function addressBytes(address: string): Buffer {
   );
 }
 
-/** UTCTime until 2049, as the standard wants. */
+/** Encodes a time as RFC 5280 requires: UTCTime through 2049, GeneralizedTime after that. */
 function encodeTime(ms: number): Buffer {
   const digits = new Date(ms).toISOString().replaceAll(/[-:T]|\.\d+/g, '');
   return digits < '2050' ? der(0x17, Buffer.from(digits.slice(2))) : der(0x18, Buffer.from(digits));
@@ -104,14 +105,14 @@ const signedBy = (key: KeyObject, content: Buffer): Buffer => {
   return sequence(content, algorithm, bitString(sign('sha256', content, key)));
 };
 
-/** Who signs a certificate: an EC key, with the DER of its name and public key. */
+/** The issuer of a certificate: its EC private key, and its name and public key in DER. */
 export interface Issuer {
   readonly name: Uint8Array;
   readonly spki: Uint8Array;
   readonly key: KeyObject;
 }
 
-/** The subject of a certificate, in DER. */
+/** Extracts the subject of a certificate in DER. */
 export function subjectOf({ raw }: X509Certificate): Buffer {
   const [content = raw] = elementsOf(raw);
   // version, serial number, algorithm, issuer, validity, subject
@@ -134,7 +135,7 @@ export function writeCertificate(options: {
     extension('551d23', false, sequence(der(0x80, keyIdentifierOf(issuer.spki)))),
   ];
   const serial = randomBytes(16);
-  // positive, and without a zero at its beginning
+  // make it positive, with no leading zero byte
   serial[0] = ((serial[0] ?? 0) & 0x3f) | 0x40;
   const content = sequence(
     der(0xa0, der(0x02, Buffer.of(2))),

@@ -13,25 +13,25 @@ import { Member } from '../records/member.js';
 import type { Secrets } from '../records/secrets.js';
 import type { UserTable } from '../sessions/user-table.js';
 
-/** The members of a running cluster that are needed here. */
+/** The parts of a running cluster that this file needs. */
 export interface UsersCluster {
   readonly id: ClusterId;
   readonly record: Pick<ClusterRecord, 'state' | 'sourceBackupId' | 'certificate' | 'mode'>;
   readonly members: readonly QueriedMember[];
-  /** distributes the activation to absent HSMs */
+  /** distributes the activation to offline HSMs */
   readonly users?: Pick<UserTable, 'storeChange' | 'missedBy'> | undefined;
 }
 
 export interface ClusterUsersOptions {
   readonly cluster: UsersCluster;
   readonly secrets: Pick<Secrets, 'passwordOf'>;
-  /** called after the activation; its errors are passed on */
+  /** called after activation; its errors propagate to the caller */
   readonly activated?: ((cluster: ClusterId) => Promise<void>) | undefined;
 }
 
 /**
- * The users of a cluster, as in CloudHSM's CLI. Each HSM has its own users. Differences are shown
- * and not repaired.
+ * The users of a cluster, as CloudHSM's CLI presents them. Each HSM keeps its own users, and
+ * differences between HSMs are shown but not repaired.
  */
 export class ClusterUsers {
   readonly #options: ClusterUsersOptions;
@@ -41,7 +41,8 @@ export class ClusterUsers {
   }
 
   /**
-   * Information about the active HSMs. @throws KeyspanError VaultUnavailable when none is active
+   * Information about the active HSMs.
+   * @throws KeyspanError VaultUnavailable when none is active
    */
   async hsmInfo(): Promise<readonly HsmInfo[]> {
     const answers = await askEach(this.#options.cluster.members, 'info', {});
@@ -49,7 +50,10 @@ export class ClusterUsers {
     return answers.map(({ member, result }) => describeHsm(member.id, result, mode));
   }
 
-  /** The users of all active HSMs. @throws KeyspanError VaultUnavailable when none is active */
+  /**
+   * The users of all active HSMs.
+   * @throws KeyspanError VaultUnavailable when none is active
+   */
   async userList(): Promise<readonly ListedUser[]> {
     const answers = await askEach(this.#options.cluster.members, 'user-list', {});
     return mergeUsers(answers.map(({ result }) => result.users)).map((user) => {
@@ -108,7 +112,7 @@ export class ClusterUsers {
   }
 }
 
-/** Checks that an HSM that was already activated has the same password. */
+/** Checks that an already activated HSM has the same password. */
 async function confirm(channel: Channel, password: string): Promise<void> {
   const deadline = deadlineIn(LIMITS.request_timeout_ms);
   try {
@@ -132,7 +136,7 @@ async function activateHsm(
   await channel.request({ operation: 'activate', fields: { password }, session, deadline, epoch });
 }
 
-/** CloudHSM's names of roles. */
+/** CloudHSM's role names. */
 const ROLES: Readonly<Record<HsmRole, string>> = {
   'unactivated-admin': 'unactivated-admin',
   admin: 'admin',
@@ -140,7 +144,7 @@ const ROLES: Readonly<Record<HsmRole, string>> = {
   'appliance-user': 'internal(APPLIANCE_USER)',
 };
 
-/** Merges the users of all HSMs, in the first HSM's order. Pure. */
+/** Merges the users of all HSMs, in the first HSM's order. */
 export function mergeUsers(lists: readonly (readonly HsmUser[])[]): readonly ListedUser[] {
   const byName = new Map<string, HsmUser[]>();
   for (const user of lists.flat()) {
@@ -158,7 +162,7 @@ export function mergeUsers(lists: readonly (readonly HsmUser[])[]): readonly Lis
   }));
 }
 
-/** The strategy `token-sign`, if an HSM has a key for the user. */
+/** Reports the `token-sign` strategy if any HSM has a key for the user. */
 function strategyOf(keys: readonly (string | undefined)[]): readonly UserStrategy[] {
   if (keys.every((key) => key === undefined)) return [];
   const isSame = commonValue(keys.map((key) => key ?? 'none')) !== 'inconsistent';
@@ -173,7 +177,7 @@ const FIPS_STATES = {
 /** PKCS#11 has no build number. */
 const BUILD = '0';
 
-/** Converts an HSM's information to the fields of CloudHSM's CLI. Pure. */
+/** Converts an HSM's information to the fields that CloudHSM's CLI shows. */
 export function describeHsm(
   id: string,
   { serial, device }: Pick<HsmResults['info'], 'serial' | 'device'>,

@@ -6,17 +6,18 @@ import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyView } from '../keys/key-views.js';
 import type { UserKeys } from './user-keys.js';
 
-/** A cluster and a user's session there. */
+/** A cluster and a user's session on it. */
 export interface ClusterLogin {
   readonly cluster: { readonly record: ClusterRecord; readonly keys: UserKeys };
   readonly session: ClusterSession;
 }
 
 /**
- * Copies a key to a cluster of the same family, with the same id and attributes (CloudHSM CLI, `key
+ * Copies a key to a cluster in the same family, keeping its id and attributes (CloudHSM CLI, `key
  * replicate`). Idempotent.
- * @throws KeyspanError KeyspanRefused when the clusters are not related, the key is inconsistent,
- * or HSMs of the destination refuse it; HsmUserNotFound when its users do not exist there
+ * @throws KeyspanError KeyspanRefused if the clusters are unrelated, the key is inconsistent, or
+ * the destination's HSMs reject it; HsmUserNotFound if the key's users do not exist in the
+ * destination
  */
 export async function replicateKey(
   from: ClusterLogin,
@@ -44,7 +45,9 @@ export async function replicateKey(
   return await to.cluster.keys.describe(to.session, reference);
 }
 
-/** The HSMs' error if all agree, otherwise the number of failures. */
+/**
+ * Returns the HSMs' error if they all agree, and otherwise an error with the number of failures.
+ */
 function refusalOf(refusals: readonly unknown[], total: number): unknown {
   const codes = new Set(refusals.map((one) => (isKeyspanError(one) ? one.code : '')));
   const [code] = codes;

@@ -13,7 +13,10 @@ import { askEach, commonValue, type QueriedMember } from '../sessions/ask-each.j
 import { checkOutcomes, type UserSession } from './user-changes.js';
 import { ADMIN_SERVICES } from '../../protocol/hsm/user-forms.js';
 
-/** Quorum authentication on all HSMs of a cluster. Each HSM has its own tokens and values. */
+/**
+ * Quorum authentication across all HSMs of a cluster. Each HSM has its own tokens and quorum
+ * values.
+ */
 type QuorumSession = Pick<UserSession, 'runOnEach'>;
 
 /**
@@ -26,7 +29,7 @@ export async function newTokens(
 ): Promise<readonly UnsignedToken[]> {
   const outcomes = await session.runOnEach('token-create', fields);
   for (const outcome of outcomes) {
-    // this message tells the user what to do
+    // rethrow this error as it is, because its message tells the user what to do
     const isThere =
       outcome.status === 'rejected' && isKeyspanError(outcome.reason, 'HsmAlreadyExists');
     if (isThere) throw outcome.reason;
@@ -55,7 +58,7 @@ export async function quorumValues(members: readonly QueriedMember[]): Promise<Q
   return mergeValues(answers.map(({ result }) => result));
 }
 
-/** Pure. */
+/** Merges the quorum values of several HSMs. */
 export function mergeValues(all: readonly HsmResults['quorum-values'][]): QuorumValues {
   const of = (service: AdminService): number | 'inconsistent' =>
     commonValue(all.map((values) => values[service]));
@@ -73,8 +76,8 @@ const isAdminService = (service: QuorumService): service is AdminService =>
   (ADMIN_SERVICES as readonly string[]).includes(service);
 
 /**
- * Merges tokens of the same user, service and key. Omits registration tokens, which nobody else
- * signs. Pure.
+ * Merges tokens that have the same user, service and key. Omits registration tokens, which nobody
+ * else signs.
  */
 export function mergeTokens(lists: readonly HsmResults['token-list'][]): readonly ListedToken[] {
   const values = mergeValues(lists.map((list) => list.values));
@@ -93,7 +96,7 @@ export function mergeTokens(lists: readonly HsmResults['token-list'][]): readonl
           username,
           service,
           'approvals-required': values[service],
-          // signatures are in the token file, unknown to the HSMs
+          // always 0, because the signatures are in the token file and the HSMs do not know them
           'number-of-approvals': 0,
           'token-timeout-seconds': Math.floor(left / 1_000),
           'cluster-coverage': fewest > 0 ? 'full' : 'inconsistent',

@@ -7,10 +7,10 @@ import type { Approval } from '../../protocol/hsm/user-forms.js';
 export type UserSession = Pick<ClusterSession, 'runOnEach' | 'setPassword' | 'username'>;
 
 /**
- * Creates a user on each active HSM, like CloudHSM's client. An HSM that already has the user is no
- * error if another needed the change, so repeating a command completes a partial change.
- * @throws KeyspanError the HSMs' error if all agree; KeyspanRefused with the number of failures;
- * VaultUnavailable without an active HSM
+ * Creates a user on each active HSM, like CloudHSM's client. It is not an error that some HSMs
+ * already have the user, so repeating the command completes a partial change.
+ * @throws KeyspanError the HSMs' error if they all agree; KeyspanRefused with the number of
+ * failures; VaultUnavailable if no HSM is active
  */
 export async function createUser(
   session: UserSession,
@@ -21,7 +21,7 @@ export async function createUser(
   await deleteUnusedTokens(session, user.approval, outcomes);
 }
 
-/** Like `createUser`. */
+/** Deletes a user on each active HSM. Failures are handled as in `createUser`. */
 export async function deleteUser(
   session: UserSession,
   user: HsmFields<'user-delete'>,
@@ -31,14 +31,17 @@ export async function deleteUser(
   await deleteUnusedTokens(session, user.approval, outcomes);
 }
 
-/** Like `createUser`. It also unlocks the user. */
+/**
+ * Changes a password and unlocks the user on each active HSM. Failures are handled as in
+ * `createUser`.
+ */
 export async function changePassword(
   session: UserSession,
   user: HsmFields<'user-change-password'>,
 ): Promise<void> {
   const outcomes = await session.runOnEach('user-change-password', user);
   const isOwn = user.username.toLowerCase() === session.username;
-  // also after a partial failure, because some HSMs have it
+  // even after a partial failure, because some HSMs have the new password
   if (isOwn && outcomes.some(isDone)) session.setPassword(user.password);
   checkOutcomes('User change-password', outcomes, 'HsmUserNotFound');
   await deleteUnusedTokens(session, user.approval, outcomes);
@@ -60,7 +63,10 @@ export async function deleteUnusedTokens(
 export const isDone = ({ status }: PromiseSettledResult<unknown>): boolean =>
   status === 'fulfilled';
 
-/** Throws if a change failed. @param idle the error code of HSMs that already have the change */
+/**
+ * Throws if a change failed.
+ * @param idle the error code returned by HSMs that already have the change
+ */
 export function checkOutcomes(
   what: string,
   outcomes: readonly PromiseSettledResult<unknown>[],

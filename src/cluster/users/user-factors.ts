@@ -8,7 +8,7 @@ import { hsmIdOfToken } from '../../protocol/hsm/token.js';
 import { askEach, type QueriedMember } from '../sessions/ask-each.js';
 import { isDone, checkOutcomes, deleteUnusedTokens, type UserSession } from './user-changes.js';
 
-/** Changes second factors and keys for approvals on each HSM, like `user-changes`. */
+/** Changes second factors and approval keys on each HSM, in the same way as user-changes.ts. */
 
 /**
  * Converts a public key to SubjectPublicKeyInfo. Refuses private keys.
@@ -29,7 +29,7 @@ export async function mfaTokens(
   return answers.map(({ member, result }) => ({ hsm: member.id, token: result.token }));
 }
 
-/** The signed token of this HSM. */
+/** Finds the signed token that came from this HSM. */
 function ownOf(tokens: readonly SignedToken[], hsm: HsmId): SignedToken {
   const own = tokens.find(({ token }) => hsmIdOfToken(token) === hsm);
   if (own) return own;
@@ -39,9 +39,9 @@ function ownOf(tokens: readonly SignedToken[], hsm: HsmId): SignedToken {
 type MfaChange = Omit<HsmFields<'user-change-mfa'>, 'proof'>;
 
 /**
- * Registers a second factor, or removes it without a public key. Removing an absent factor is no
- * error.
- * @throws as `createUser`
+ * Registers a second factor, or removes it if no public key is given. Removing a factor that does
+ * not exist is not an error.
+ * @throws the same errors as `createUser`
  */
 export async function changeMfa(
   session: UserSession,
@@ -61,7 +61,7 @@ export async function changeMfa(
 /**
  * Registers the caller's key for approvals.
  * @returns the caller
- * @throws as `createUser`
+ * @throws the same errors as `createUser`
  */
 export async function changeQuorum(
   session: UserSession,

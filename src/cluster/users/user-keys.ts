@@ -18,7 +18,7 @@ import type { RecordChanges } from '../repair/record-changes.js';
 import type { PreparedKeys, Replicator } from '../keys/replicator.js';
 import { mostDecisive } from '../sessions/failures.js';
 
-/** The ledger's purpose for keys of HSM users. */
+/** The ledger's purpose value for the keys of HSM users. */
 const PURPOSE = 'user';
 
 export interface UserKeysOptions {
@@ -27,7 +27,7 @@ export interface UserKeysOptions {
   readonly records: RecordChanges;
   readonly references: KeyReferences;
   readonly store: Store;
-  /** the stamp of a store revision, for keys' records */
+  /** converts a store revision to a watermark, for key records */
   readonly stampAt: (revision: number) => number;
 }
 
@@ -49,14 +49,14 @@ export type CreateOperation =
   | 'object-copy'
   | 'p11-derive';
 
-/** The other fields of such an operation. */
+/** The fields that the caller supplies for a create operation. */
 export type CreateFields<Op extends CreateOperation | 'key-pair-generate'> = Omit<
   HsmFields<Op>,
   'key' | 'publicKey' | 'privateKey' | 'stamp'
 > & {
-  /** it exists on one HSM, until the session ends */
+  /** whether it is a session object, which exists on one HSM until the session ends */
   readonly isSession?: boolean | undefined;
-  /** one HSM is enough */
+  /** whether a copy on one HSM is enough */
   readonly oneCopyIsEnough?: boolean | undefined;
 };
 
@@ -64,7 +64,7 @@ export type CreateFields<Op extends CreateOperation | 'key-pair-generate'> = Omi
 export interface ObjectRequest<Op extends CreateOperation> {
   readonly key: UnnamedKey;
   readonly fields: CreateFields<Op>;
-  /** the ledger's purpose for certificates and data */
+  /** the ledger's purpose value; set for certificates and data objects */
   readonly purpose?: string | undefined;
 }
 
@@ -80,7 +80,7 @@ interface CreateOptions {
   readonly count: number;
   readonly oneCopyIsEnough?: boolean | undefined;
   readonly purpose?: string | undefined;
-  /** a further part of the commit */
+  /** returns an additional part for the same commit */
   readonly done?: ((ids: readonly HsmKeyId[]) => CommitPart) | undefined;
 }
 
@@ -100,7 +100,7 @@ export interface FoundKeys {
 }
 
 /**
- * The keys of HSM users in a cluster. HSMs decide permissions; this class replicates and commits.
+ * The keys of a cluster's HSM users. The HSMs check permissions; this class replicates and commits.
  */
 export class UserKeys {
   readonly #options: UserKeysOptions;
@@ -110,7 +110,7 @@ export class UserKeys {
   }
 
   /**
-   * @throws KeyspanError VaultNotDurable when fewer HSMs serve than the key-availability rule
+   * @throws KeyspanError VaultNotDurable if fewer HSMs are active than the key-availability rule
    * requires
    */
   async requireAvailability(call: Call): Promise<void> {
@@ -153,7 +153,10 @@ export class UserKeys {
     };
   }
 
-  /** Finds a key by reference, compared across all HSMs. @throws KeyspanError HsmKeyNotFound */
+  /**
+   * Finds a key by reference, compared across all HSMs.
+   * @throws KeyspanError HsmKeyNotFound
+   */
   async describe(session: ClusterSession, reference: string): Promise<KeyView> {
     const filter = { reference, attributes: {} };
     const [key] = (await this.compare(session, { filter, limit: 1 })).keys;
@@ -234,13 +237,13 @@ export class UserKeys {
     make: Make,
     call: Call,
   ): Promise<readonly ObjectIds[]> {
-    // a repeated request whose first answer was lost: return the existing objects
+    // a retried request whose first response was lost: return the existing objects
     const kept = options.isSession ? undefined : call.completion?.result;
     if (kept) return fromKept(kept);
     const references = await this.#options.references.allocate(options.count);
     const namesOf = (ids: readonly HsmKeyId[]): ObjectIds[] =>
       ids.map((keyId, at) => ({ keyId, reference: references[at] ?? '' }));
-    // keep the session keys of a login on one HSM
+    // keep all session keys of a login on the same HSM
     const entry = options.isSession ? session.sessionKeyHsm : undefined;
     const own: Call = entry ? { ...call, entry } : call;
     const work = (ids: readonly HsmKeyId[]): Promise<CreatedKey[]> =>
@@ -254,7 +257,7 @@ export class UserKeys {
     }
   }
 
-  /** The intent will have a higher revision than the current one. */
+  /** The watermark for a new key. Its intent will have a higher revision than the current one. */
   #stamp(): number {
     const { stampAt, ledger } = this.#options;
     return stampAt(ledger.revision + 1);
@@ -286,7 +289,7 @@ export class UserKeys {
     return ids;
   }
 
-  /** Commits the keys, and waits briefly until slower HSMs have them too. */
+  /** Commits the keys and waits briefly for slower HSMs to get them too. */
   async #commit(
     { keys, settled }: PreparedKeys,
     done?: () => CommitPart | undefined,
@@ -313,7 +316,7 @@ export class UserKeys {
     const { ledger, replicator } = this.#options;
     await ledger.refresh();
     const state = ledger.get(id)?.state;
-    // repairs copy it to HSMs that lack it
+    // already here; repair copies it to any HSMs that lack it
     if (state === 'live') return;
     if (state !== undefined) {
       throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
@@ -321,7 +324,7 @@ export class UserKeys {
     await this.#commit(await replicator.importKey(id, made, PURPOSE, call));
   }
 
-  /** Turns a session key into a key of the cluster. */
+  /** Turns a session key into a persistent key of the cluster. */
   async keepSessionKey(session: ClusterSession, reference: string, call: Call): Promise<void> {
     if (call.completion?.result) return;
     const fromId = await this.resolve(session, reference, call);
@@ -408,7 +411,7 @@ export class UserKeys {
     const id = session.cachedId(first);
     const other = second === undefined ? undefined : session.cachedId(second);
     const isKnown = id !== undefined && (second === undefined || other !== undefined);
-    // not async, because each promise costs time thousands of times a second
+    // not async, because extra promises are costly at thousands of calls per second
     if (!isKnown) return this.#useResolved(session, operation, names, call, fields);
     const work = session.run(operation, fields([id, other]), call, id, other);
     return work.catch((error: unknown) => {
@@ -430,7 +433,10 @@ export class UserKeys {
     return await session.run(operation, fields([id, other]), call, id, other);
   }
 
-  /** Finds the id of a reference. @throws KeyspanError HsmKeyNotFound */
+  /**
+   * Finds the id of a reference.
+   * @throws KeyspanError HsmKeyNotFound
+   */
   async resolve(session: ClusterSession, reference: string, call: Call): Promise<HsmKeyId> {
     const known = session.cachedId(reference);
     if (known) return known;
@@ -448,7 +454,7 @@ function asKeyNotFound(error: unknown): never {
   throw new KeyspanError('HsmKeyNotFound', undefined, { cause: error });
 }
 
-/** The existing keys that the operation uses, which the HSM must have. */
+/** Lists the existing keys that an operation uses, which the HSM must have. */
 function sourceKeysOf(fields: object): [HsmKeyId?, HsmKeyId?] {
   const { wrappingId, baseId, fromId, hkdf } = fields as Readonly<
     Record<'wrappingId' | 'baseId' | 'fromId', HsmKeyId | undefined>
@@ -459,7 +465,7 @@ function sourceKeysOf(fields: object): [HsmKeyId?, HsmKeyId?] {
 
 const NOTHING: CommitPart = { compares: [], writes: [] };
 
-/** The identifiers of new objects, stored for repeated requests. */
+/** Converts the identifiers of new objects to the result that is stored for retried requests. */
 const toKept = (names: readonly ObjectIds[]): CompletionResult =>
   Object.fromEntries(names.map(({ keyId, reference }) => [reference, keyId]));
 const fromKept = (kept: CompletionResult): ObjectIds[] =>

@@ -31,7 +31,7 @@ export type ObjectPage = HsmResults['object-find'];
 
 /** The requested objects. */
 export interface PageRequest {
-  /** only these, without absent ones */
+  /** return only these objects, skipping any that do not exist */
   readonly ids?: readonly HsmKeyId[] | undefined;
   /** the last reference of the previous page */
   readonly after?: string | undefined;
@@ -44,7 +44,7 @@ const sessionKeys = (session: OperationRunner): ClusterSession | undefined =>
 
 const NONE: ObjectPage = { objects: [], more: false };
 
-/** PKCS #11 objects of HSM users in a cluster: keys, certificates and data, by id. */
+/** The PKCS #11 objects (keys, certificates and data) of a cluster's HSM users, addressed by id. */
 export class UserObjects {
   readonly #options: UserObjectsOptions;
 
@@ -53,8 +53,8 @@ export class UserObjects {
   }
 
   /**
-   * @param listener called when a key became live, was deleted or has a new record, after HSMs use
-   * the new state. Not for session objects. It must not throw.
+   * @param listener called when a key becomes live, is deleted or gets a new record, once the HSMs
+   * use the new state. It is not called for session objects and must not throw.
    * @returns a function that removes the listener
    */
   onChange(listener: (id: HsmKeyId) => void): () => void {
@@ -70,7 +70,10 @@ export class UserObjects {
     };
   }
 
-  /** Whether a key's state is final: not an attempt, and not during a change. */
+  /**
+   * Whether a key's state is settled: it is not an uncommitted create, and no change is in
+   * progress.
+   */
   #isSettled(id: HsmKeyId): boolean {
     const { ledger, records } = this.#options;
     const state = ledger.get(id)?.state;
@@ -79,8 +82,8 @@ export class UserObjects {
   }
 
   /**
-   * Finds the login's objects on one HSM. Objects that it lacks, and session objects on other HSMs,
-   * are requested from those.
+   * Finds the user's objects on one HSM. Objects that this HSM lacks, and session objects held
+   * elsewhere, are fetched from other HSMs.
    */
   async find(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage> {
     const { limit } = page;
@@ -94,7 +97,7 @@ export class UserObjects {
         : await this.#findAll(session, request, call);
       const { objects, more } = mergePages(pages, limit);
       const living = objects.filter(({ id }) => this.#isLive(session, id));
-      // a page may contain only copies of keys that are not live
+      // keep going if a page contained only copies of keys that are not live
       if (living.length > 0 || !more) return { objects: living, more };
       after = objects.at(-1)?.object.reference;
     }
@@ -141,7 +144,7 @@ export class UserObjects {
     return await Promise.all(parts.map((part) => this.#findPart(session, part, page, call)));
   }
 
-  /** A name for the set of HSMs that have a key. */
+  /** Returns a string that identifies the set of HSMs that have a key. */
   #locationOf(session: OperationRunner, id: HsmKeyId): string {
     const lacking = this.#options.replicator.hsmsWithout(id);
     return sessionKeys(session)?.hsmOfSessionKey(id) ?? [...(lacking ?? [])].sort().join(' ');
@@ -185,7 +188,7 @@ export class UserObjects {
     return { publicKey: made.publicKey.keyId, privateKey: made.privateKey.keyId };
   }
 
-  /** Creates an object from given bytes. */
+  /** Creates an object from bytes that the caller supplies. */
   async createObject(
     session: ClusterSession,
     key: UnnamedKey,
@@ -200,8 +203,8 @@ export class UserObjects {
 
   /**
    * Copies an object.
-   * @param key the changed attributes
-   * @param isKey false: a certificate, or data
+   * @param key the attributes to change
+   * @param isKey false for a certificate or data object
    */
   async copyObject(
     session: ClusterSession,
@@ -241,8 +244,8 @@ const isGone = (error: unknown): boolean =>
 const referenceOf = ({ object }: KeyInfo): string => object.reference;
 
 /**
- * Merges pages from several HSMs, up to the end of the shortest one, because its next objects are
- * unknown. Pure.
+ * Merges pages from several HSMs. It stops at the earliest end of a page that has more objects,
+ * because what follows on that HSM is unknown.
  */
 export function mergePages(pages: readonly ObjectPage[], limit: number): ObjectPage {
   const ends = pages.flatMap(({ objects, more }) => {

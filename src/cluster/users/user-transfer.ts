@@ -13,12 +13,12 @@ interface AdminLogin {
 }
 
 /**
- * Copies a user to a related cluster, on all HSMs there. The user is sealed with the common masking
- * keys. Idempotent.
+ * Copies a user to all HSMs of a related cluster, encrypted with the masking keys that both
+ * clusters share. Idempotent.
  * @param users the destination's users
  * @returns the user in the destination
- * @throws KeyspanError KeyspanRefused when the clusters are not related, or with the number of
- * failures; HsmUserNotFound; HsmAlreadyExists when a different user has this name
+ * @throws KeyspanError KeyspanRefused if the clusters are unrelated or some HSMs fail;
+ * HsmUserNotFound; HsmAlreadyExists if a different user has this name
  */
 export async function replicateUser(
   source: AdminLogin,

@@ -21,7 +21,7 @@ export const CONNECTION_ERRORS = [
 ] as const;
 export type ConnectionErrorCode = (typeof CONNECTION_ERRORS)[number];
 
-/** A connection that did not come about. Any other error counts as INTERNAL_ERROR. */
+/** A failed attempt to connect a key store. Any other error is reported as INTERNAL_ERROR. */
 export class ConnectionFailure extends Error {
   override readonly name = 'ConnectionFailure';
   readonly code: ConnectionErrorCode;

@@ -20,7 +20,7 @@ export interface ProxyPlace {
   readonly serviceOwner?: string | undefined;
 }
 
-/** What the keys of a key store stand on. */
+/** What backs a key store: a CloudHSM cluster or an XKS proxy. */
 export type KeyStorePlace = CloudHsmPlace | ProxyPlace;
 export type KeyStoreType = KeyStorePlace['type'];
 
@@ -35,48 +35,52 @@ export interface KeyStore<P extends KeyStorePlace = KeyStorePlace> {
 /** The password of `kmsuser`, or the secret access key for a proxy. */
 export interface KeyStoreSecrets {
   /**
-   * The secret that is expected to be right, then those that it replaced in a connection that was
-   * interrupted. KMS wipes them.
+   * The secret that is expected to be current, followed by earlier ones that an interrupted
+   * connection attempt was replacing. KMS wipes them.
    */
   readonly known: readonly Uint8Array[];
-  /** Stores a new secret before it is set, so that no crash loses it. */
+  /**
+   * Stores a new secret. Call it before putting the secret into effect, so that a crash cannot lose
+   * it.
+   */
   replace(secret: Uint8Array): Promise<void>;
 }
 
-/** A store that is about to be made, changed or connected. */
+/** A key store that is about to be created, updated or connected. */
 export interface KeyStoreCheck<P extends KeyStorePlace = KeyStorePlace> extends KeyStore<P> {
   readonly step: 'create' | 'update' | 'connect';
   readonly secret: Uint8Array;
-  /** before an update */
+  /** for an update, the previous location */
   readonly former?: P | undefined;
   /** all other stores of this type */
   readonly others: readonly KeyStore<P>[];
 }
 
 /**
- * Connects KMS to key stores of one type. Each call ends within seconds, by deadlines of its own.
+ * Connects KMS to key stores of one type. Each call applies its own deadlines and finishes within
+ * seconds.
  */
 export interface KeyStoreConnector<P extends KeyStorePlace = KeyStorePlace> {
   /**
-   * Finds at once what would prevent a connection.
-   * @throws KeyspanError with the code of AWS's exception, which the caller of KMS gets
+   * Checks up front for problems that would prevent a connection.
+   * @throws KeyspanError with the code of the AWS exception that the KMS caller receives
    */
   check(store: KeyStoreCheck<P>): Promise<void>;
   /**
-   * Connects a store. Its vault has the store's id.
+   * Connects a key store. The returned vault has the key store's id.
    * @throws ConnectionFailure
    */
   connect(store: KeyStore<P>, secrets: KeyStoreSecrets): Promise<Vault>;
   /**
-   * The vault of a store that was connected when the daemon stopped. It connects by itself, and
-   * fails until then.
+   * Returns the vault of a key store that was connected when the daemon stopped. It reconnects in
+   * the background, and its operations fail until it has.
    */
   resume(store: KeyStore<P>, secret: Uint8Array): Vault;
-  /** Ends what `connect` or `resume` began. Work in progress fails. */
+  /** Disconnects a vault returned by `connect` or `resume`. Operations in progress fail. */
   disconnect(vault: Vault): void;
 }
 
-/** The supported types. */
+/** The connector for each supported key store type. */
 export type KeyStoreConnectors = {
   readonly [T in KeyStoreType]?: KeyStoreConnector<Extract<KeyStorePlace, { readonly type: T }>>;
 };

@@ -1,4 +1,4 @@
 import { isBuiltin } from 'node:module';
 
-/** Whether Node.js has SQLite itself, as it has from 22.13 on. */
+/** Whether Node.js has built-in SQLite, as it does from 22.13. */
 export const hasBuiltInSqlite = (): boolean => isBuiltin('node:sqlite');

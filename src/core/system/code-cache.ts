@@ -6,12 +6,14 @@ import { constants, Script } from 'node:vm';
 import { packageFile } from '../package-file.js';
 
 /**
- * Keeps what V8 compiles of the bundles (scripts/pack.mjs) in `dist/cache`, which saves a third of
- * the processor time of a start. Node has this built in (`module.enableCompileCache`) only from
- * 22.1 on.
+ * Caches V8's compiled code for the bundles (scripts/pack.mjs) in `dist/cache`, which saves a third
+ * of the startup CPU time. Node has this built in (`module.enableCompileCache`) only from 22.1.
  */
 const HASH_BYTES = 32;
-/** When a start is over. Processes that are killed later have their code in the cache, too. */
+/**
+ * The cache is written once startup is over, so that even a process that is later killed
+ * contributes to it.
+ */
 const WRITE_AFTER_MS = 5_000;
 
 const sha256 = (...parts: readonly Uint8Array[]): Buffer => {
@@ -20,7 +22,7 @@ const sha256 = (...parts: readonly Uint8Array[]): Buffer => {
   return hash.digest();
 };
 
-/** @returns undefined if there is none for this source, or if it is damaged */
+/** @returns undefined if there is no cache entry for this source, or if it is damaged */
 function readCache(path: string, source: Buffer): Buffer | undefined {
   try {
     const content = readFileSync(path);
@@ -32,24 +34,24 @@ function readCache(path: string, source: Buffer): Buffer | undefined {
 }
 
 function writeCache(path: string, source: Buffer, data: Buffer): void {
-  // several processes may write the same file at once
+  // write to a unique name first, because several processes may write the same file concurrently
   const unfinished = `${path}.${randomBytes(4).toString('hex')}`;
   try {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(unfinished, Buffer.concat([sha256(source, data), data]));
     renameSync(unfinished, path);
   } catch {
-    // the package belongs to another user, or the disk is full: the next start compiles again
+    // the package belongs to another user or the disk is full, so the next start compiles again
     rmSync(unfinished, { force: true });
   }
 }
 
 /**
- * Caches the compiled code of all bundles that this thread loads from here on.
- * @param root the folder of the bundles
+ * Caches the compiled code of all bundles that this thread loads from now on.
+ * @param root the folder that contains the bundles
  */
 export function cacheCompiledCode(root = packageFile('dist')): void {
-  // V8 itself rejects what was compiled with other flags
+  // the tag omits flags, because V8 itself rejects code that was compiled with different ones
   const tag = `${process.version}-${process.arch}`;
   const fresh: (() => void)[] = [];
   const write = (): void => {
@@ -79,6 +81,6 @@ export function cacheCompiledCode(root = packageFile('dist')): void {
 
 const PARAMETERS = 'exports, require, module, __filename, __dirname';
 
-/** Wraps a module on its first line, so that positions in errors are right. */
+/** Wraps a module without adding a leading line, so that line numbers in errors stay correct. */
 const wrap = (source: string): string =>
   `(function (${PARAMETERS}) { ${source.replace(/^#!.*/, '')}\n})`;

@@ -1,7 +1,7 @@
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-/** Variables of the environment, `process.env` or a part of it. */
+/** Environment variables: `process.env` or a subset of it. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Reads a variable; an empty one counts as unset, since shells and CI systems leave many empty. */

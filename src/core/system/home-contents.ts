@@ -6,8 +6,8 @@ import { isBackupId, isHsmId } from '../ids.js';
 import { readIdentity } from './process-identity.js';
 
 /**
- * Matches the names of files that Keyspan writes. Nothing else is ever deleted: folders of a home
- * may also hold files of the user.
+ * Matches the names of files that Keyspan writes. Nothing else is ever deleted, because a home's
+ * folders may also contain the user's files.
  */
 type Names = (name: string) => boolean;
 
@@ -36,12 +36,12 @@ const OWN_FILES =
   /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
 
 /**
- * Files that do not make a folder count as used: of an empty disk, version control or a file
- * manager.
+ * Files that do not make a folder count as in use, because an empty disk, version control or a file
+ * manager creates them.
  */
 const IGNORED = new Set(['lost+found', '.gitignore', '.gitkeep', '.keep', '.DS_Store']);
 
-/** Whether the folder holds an installation of Keyspan. */
+/** Whether the folder contains a Keyspan installation. */
 export function isHome(home: Home): boolean {
   return (
     exists(home.installationKey) ||
@@ -50,10 +50,14 @@ export function isHome(home: Home): boolean {
   );
 }
 
-/** A daemon replaces the mark of a killed one within this time, in milliseconds. */
+/**
+ * How long a starting daemon may take to replace the marker file of a killed one, in milliseconds.
+ */
 const MARK_CHANGE_MS = 500;
 
-/** Whether the folder holds an installation that an ephemeral one must not delete. */
+/**
+ * Whether the folder contains a persistent installation, which an ephemeral one must not delete.
+ */
 export async function isPermanent(home: Home): Promise<boolean> {
   const isUnmarked = (): boolean => exists(home.store) && !exists(home.ephemeralMark);
   if (!isUnmarked()) return false;
@@ -71,7 +75,10 @@ export function foreignEntries(home: Home): string[] {
   });
 }
 
-/** Removes an installation except its logs, which the process that starts the next one has open. */
+/**
+ * Removes an installation except for its logs, which are already open in the process that starts
+ * the next one.
+ */
 export function removeState(home: Home): void {
   for (const [folder, names] of FOLDERS) {
     if (folder !== LOGS) clear(join(home.root, folder), names);
@@ -101,7 +108,7 @@ function clear(folder: string, names: Names): void {
   removeEmpty(folder);
 }
 
-/** A folder that is not empty, a link, or a mount point stays. */
+/** Removes a folder, unless it is not empty or is a symlink or mount point. */
 function removeEmpty(folder: string): void {
   try {
     rmdirSync(folder);

@@ -19,27 +19,30 @@ export interface Home {
   readonly customerCa: string;
   readonly clientCertificate: string;
   /**
-   * the emulated AWS root and manufacturer certificates, which a cluster's certificates chain to
+   * the emulated AWS and manufacturer root certificates, which a cluster's certificates chain to
    * before it is initialized
    */
   readonly awsRoot: string;
   readonly manufacturerRoot: string;
-  /** the root of attestation documents for tests, with its key */
+  /** the root certificate and key that sign test attestation documents */
   readonly attestationRoot: string;
   readonly store: string;
   /** one directory per HSM: its token and its configuration */
   readonly hsms: string;
-  /** one sealed file per backup */
+  /** one encrypted file per backup */
   readonly backups: string;
   readonly logs: string;
   readonly daemonLog: string;
-  /** the audit logs of the daemon and of every HSM, removed ones included */
+  /** the audit logs of the daemon and of every HSM, including removed ones */
   readonly audit: string;
-  /** present while `down` is to delete the installation */
+  /** a marker file that exists if the installation is to be deleted when it stops */
   readonly ephemeralMark: string;
-  /** the process id of the daemon, and where its sockets are */
+  /** records the daemon's process id and the location of its sockets */
   readonly daemonRecord: string;
-  /** 0700, outside the home and short: socket paths are limited to 107 bytes */
+  /**
+   * the socket directory (0700); it is outside the home and short, because socket paths are limited
+   * to 107 bytes
+   */
   readonly runtime: string;
   readonly adminSocket: string;
   /** the socket for PKCS #11 applications */
@@ -47,10 +50,10 @@ export interface Home {
 }
 
 /**
- * Finds the home: the option, else KEYSPAN_HOME, else `~/.keyspan`. The socket paths are those that
- * the running daemon recorded, since another shell may have other variables or another path to the
- * home.
- * @throws KeyspanError KeyspanUsage for an empty option, KeyspanConfig when the user has no home
+ * Finds the home from the option, KEYSPAN_HOME or `~/.keyspan`, in that order. It uses the socket
+ * paths that the running daemon recorded, because this shell may have different variables or a
+ * different path to the home.
+ * @throws KeyspanError KeyspanUsage if the option is empty, KeyspanConfig if the user has no home
  * directory
  */
 export function findHome(option?: string): Home {
@@ -60,8 +63,8 @@ export function findHome(option?: string): Home {
 }
 
 /**
- * The paths for a daemon that is about to start.
- * @throws as `findHome`
+ * Computes the paths for a daemon that is about to start.
+ * @throws the same errors as `findHome`
  */
 export function newHome(option?: string): Home {
   const root = rootOf(option);
@@ -69,7 +72,7 @@ export function newHome(option?: string): Home {
   return layOut(root, join(runtimeBase(), `keyspan-${ownUserId()}-${name}`));
 }
 
-/** Users in containers often have no name, only a number. */
+/** The numeric user id. Users in containers often have no name. */
 export const ownUserId = (): number => process.getuid?.() ?? 0;
 
 function rootOf(option?: string): string {
@@ -79,7 +82,7 @@ function rootOf(option?: string): string {
   );
 }
 
-/** The user's home directory, if any. A user without a name has one only through HOME. */
+/** The user's home directory, if any. A user without a passwd entry has one only if HOME is set. */
 export function homeDirectory(): string | undefined {
   try {
     return homedir() || undefined;
@@ -88,7 +91,7 @@ export function homeDirectory(): string | undefined {
   }
 }
 
-/** An empty HOME would mean the current folder. */
+/** Requires a home directory, because an empty HOME would resolve to the current folder. */
 function requireHomeDirectory(): string {
   const found = homeDirectory();
   if (found !== undefined) return found;
@@ -98,7 +101,10 @@ function requireHomeDirectory(): string {
 
 const RUNTIME_BASE_MAX_CHARS = 40;
 
-/** `su` and cron keep the XDG_RUNTIME_DIR of another user or of an ended login. */
+/**
+ * Picks the parent of the socket directory. XDG_RUNTIME_DIR is checked first, because under `su`
+ * and cron it may belong to another user or a finished login.
+ */
 function runtimeBase(): string {
   const own = readVariable('XDG_RUNTIME_DIR');
   const found = own !== undefined && isOwnedFolder(own) ? own : tmpdir();

@@ -25,7 +25,8 @@ export function openLog(options: {
     sync: true,
     maxLength: LIMITS.log_waiting_max_bytes,
   });
-  // a full disk must not end the process: lines wait for space, and those beyond the bound are lost
+  // a full disk must not crash the process: lines are buffered until there is space, and any beyond
+  // the limit are lost
   destination.on('error', () => undefined);
   const level = options.level ?? readVariable('KEYSPAN_LOG_LEVEL') ?? 'info';
   return pino(

@@ -25,15 +25,15 @@ export interface ModuleProfileFile {
 const DEFAULT_MODULE = 'softhsm2';
 const LIBRARY_VARIABLE = 'KEYSPAN_HSM_MODULE';
 
-/** The profile that `keyspan pkcs11 probe` wrote, if KEYSPAN_HSM_MODULE names one. */
+/** The path of a profile written by `keyspan pkcs11 probe`, if KEYSPAN_HSM_MODULE names one. */
 const ownProfile = (): string | undefined => {
   const given = readVariable(LIBRARY_VARIABLE);
   return given?.endsWith('.json') ? given : undefined;
 };
 
 /**
- * Reads a profile of native-config/modules; without a name, the one for HSMs.
- * @throws KeyspanError KeyspanConfig when there is no such profile
+ * Reads a profile from native-config/modules. Without a name, reads the profile that HSMs use.
+ * @throws KeyspanError KeyspanConfig if there is no such profile
  */
 export function readModuleProfile(name?: string): ModuleProfileFile {
   const own = name === undefined ? ownProfile() : undefined;
@@ -63,8 +63,8 @@ function readPackagedProfile(name: string): ModuleProfileFile {
 }
 
 /**
- * Finds the module's library: KEYSPAN_HSM_MODULE if set, else the first path of the profile that
- * exists.
+ * Finds the module's library: KEYSPAN_HSM_MODULE if it is set, and otherwise the first of the
+ * profile's paths that exists.
  * @throws KeyspanError KeyspanConfig with the command that installs it
  */
 export function findModuleLibrary(file: ModuleProfileFile = readModuleProfile()): string {

@@ -1,4 +1,4 @@
-/** What the process that examines a PKCS #11 module is asked, and tells. */
+/** The requests to, and reports from, the process that examines a PKCS #11 module. */
 
 export type ModuleQuestion = ShowQuestion | ProbeQuestion;
 
@@ -11,11 +11,11 @@ export interface ShowQuestion {
   readonly token?: string | undefined;
 }
 
-/** Whether HSMs can stand on the module. It makes a token. */
+/** Asks whether the module can be used as an HSM backend. Finding out creates a token. */
 export interface ProbeQuestion {
   readonly kind: 'probe';
   readonly library: string;
-  /** an empty slot; without it, the module's configuration is for an empty directory */
+  /** an empty slot to use; if absent, the module is configured with an empty token directory */
   readonly slot?: number | undefined;
   /** mechanisms that HSMs need, without the prefix CKM_ */
   readonly mechanisms: readonly string[];
@@ -24,13 +24,13 @@ export interface ProbeQuestion {
 export interface ProbeReport {
   readonly description: string;
   readonly manufacturer: string;
-  /** what HSMs need and the module does not do */
+  /** features that HSMs need and the module lacks */
   readonly problems: readonly string[];
   /** what C_Decrypt returns for a wrong AES-GCM tag, without the prefix CKR_ */
   readonly gcmFailures: readonly string[];
 }
 
-/** One per line: the calls of the module as they begin, and the outcome. */
+/** One message per line: each call into the module as it begins, and finally the outcome. */
 export type ModuleMessage =
   | { readonly call: string }
   | { readonly report: unknown }
@@ -43,7 +43,7 @@ export interface ModuleReport {
   readonly description: string;
   readonly manufacturer: string;
   readonly version: string;
-  /** of the PKCS #11 standard */
+  /** the version of the PKCS #11 standard */
   readonly cryptoki: string;
   readonly slots: readonly SlotReport[];
 }
@@ -63,7 +63,7 @@ export interface TokenReport {
   readonly flags: readonly string[];
   readonly mechanisms: readonly MechanismReport[];
   readonly objects: readonly ObjectReport[];
-  /** there are more objects than are shown */
+  /** whether the object list was truncated */
   readonly isCut: boolean;
 }
 

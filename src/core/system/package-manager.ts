@@ -11,7 +11,7 @@ const COMMANDS: Readonly<Record<PackageManager, readonly string[]>> = {
   brew: ['brew install'],
 };
 
-/** "Run: …" with the command that installs a package on this system. */
+/** Returns "Run: …" with the command that installs a package on this system. */
 export function installCommand(
   packages: Readonly<Record<PackageManager, string>>,
   env: Environment = process.env,

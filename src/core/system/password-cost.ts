@@ -3,7 +3,10 @@ import { readVariable, type Environment } from './environment.js';
 
 const VARIABLE = 'KEYSPAN_PASSWORD_COST';
 
-/** The binary logarithm of scrypt's N (RFC 7914). The maximum is the default: 16 MiB, 40 ms. */
+/**
+ * The base-2 logarithm of scrypt's N (RFC 7914). The default is the maximum, which takes 16 MiB and
+ * 40 ms.
+ */
 export const PASSWORD_COST = { min: 1, max: 14 } as const;
 
 /**

@@ -16,7 +16,7 @@ export interface ProcessIdentity {
   readonly recordedMs?: number;
 }
 
-/** states of an ended process */
+/** the states of a process that has exited */
 const ENDED = new Set(['Z', 'X']);
 const UTC = { TZ: 'UTC0', LC_ALL: 'C' };
 /** Start times and the times of some file systems are rounded. */

@@ -4,8 +4,8 @@ import { chmodSync, rmSync } from 'node:fs';
 import { LIMITS } from '../limits.js';
 
 /**
- * Resolves when the server accepts connections.
- * @throws the system's error when it cannot
+ * Resolves once the server accepts connections.
+ * @throws the system error if it cannot listen
  */
 export const listen = (server: Server, at: ListenOptions): Promise<void> =>
   new Promise((resolve, reject) => {
@@ -13,25 +13,25 @@ export const listen = (server: Server, at: ListenOptions): Promise<void> =>
     server.listen(at, resolve);
   });
 
-/** Whether only this machine can reach an address to listen on. */
+/** Whether a listen address is reachable only from this machine. */
 export const isLoopback = (address: string): boolean =>
   address === 'localhost' || address === '::1' || address.startsWith('127.');
 
-/** Whether an address to listen on stands for all of this machine's. */
+/** Whether a listen address is a wildcard for all of this machine's addresses. */
 export const isEverywhere = (address: string): boolean => address === '0.0.0.0' || address === '::';
 
-/** The origin of a URL, where an IPv6 address needs brackets. */
+/** Formats a URL origin, putting an IPv6 address in brackets. */
 export const originAt = (scheme: 'http' | 'https', host: string, port: number): string =>
   `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`;
 
-/** Listens on a unix socket that only this user can open, and replaces a stale one. */
+/** Listens on a unix socket that only this user can open, replacing any stale socket. */
 export async function listenPrivately(server: Server, path: string): Promise<void> {
   rmSync(path, { force: true });
   await listen(server, { path });
   chmodSync(path, 0o600);
 }
 
-/** Stops accepting requests; those in progress get a moment to complete. */
+/** Stops accepting requests and gives those in progress a moment to complete. */
 export async function closeHttp(server: HttpServer): Promise<void> {
   const closed = new Promise<void>((resolve) => server.close(() => resolve()));
   server.closeIdleConnections();

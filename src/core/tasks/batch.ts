@@ -3,12 +3,12 @@ import { LIMITS } from '../limits.js';
 const SLAB_BYTES = 65_536;
 
 /**
- * Collects the messages of one turn of the event loop and writes them together: with many in
+ * Collects the messages of one event loop turn and writes them together, because with many in
  * flight, system calls and TLS records are most of a message's cost. A long turn is written in
- * several batches, so that the peer can start on the first.
+ * several batches so that the peer can start on the first.
  *
- * Messages are copied into slabs of memory, since a buffer for each message would cost more than
- * its bytes. Bytes that were written are never changed again.
+ * Messages are copied into shared slabs of memory, because allocating a buffer per message would
+ * cost more than copying. Bytes are never changed once they have been written.
  */
 export class Batch {
   readonly #write: (bytes: Buffer) => void;
@@ -17,7 +17,7 @@ export class Batch {
   /** the pending bytes are `#slab` from `#from` to `#to` */
   #from = 0;
   #to = 0;
-  /** pending messages */
+  /** the number of pending messages */
   #count = 0;
 
   /** @param write takes ownership of the bytes */
@@ -26,7 +26,7 @@ export class Batch {
     this.#messagesMax = messagesMax;
   }
 
-  /** pending bytes */
+  /** the number of pending bytes */
   get length(): number {
     return this.#to - this.#from;
   }
@@ -63,7 +63,7 @@ export class Batch {
     this.#write(bytes);
   };
 
-  /** The pending messages of a full slab are written first. */
+  /** Writes the pending messages of the full slab and starts a new one. */
   #renew(length: number): void {
     this.flush();
     this.#slab = Buffer.allocUnsafeSlow(Math.max(SLAB_BYTES, length));

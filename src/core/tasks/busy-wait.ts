@@ -3,33 +3,36 @@ import { monotonic } from '../clock.js';
 /** How long a process polls for an expected message, in milliseconds. */
 const WINDOW_MS = 0.25;
 /**
- * A sleeping process that gets a message this soon would have got it within the window if it had
- * polled.
+ * If a message reaches a sleeping process this soon, polling would have caught it within the
+ * window.
  */
 const SOON_MS = 0.6;
-/** A turn of the event loop takes microseconds; after this long another process had the core. */
+/**
+ * An event loop turn takes microseconds, so a gap this long means that another process had the
+ * core.
+ */
 const TAKEN_MS = 0.1;
-/** After so many failures, or losses of the core, it pauses. */
+/** Polling is suspended after this many attempts that found nothing or lost the core. */
 const FAILURES_MAX = 3;
 const REST_MS = 40;
 
 /**
- * Polls for a moment while the next message is expected, since waking a sleeping process takes
- * longer than most requests. This helps peers that send one request after the other, which it
- * detects from how soon messages arrive. It pauses when polling does not pay: nothing arrived, or
- * other processes (perhaps the one that is to answer) want the core.
+ * Polls briefly when another message is expected, because waking a sleeping process takes longer
+ * than most requests. This helps peers that send requests sequentially, which it detects from how
+ * soon messages arrive. It suspends polling when that does not pay off: when nothing arrives, or
+ * when other processes (perhaps the one that must respond) need the core.
  */
 export class BusyWait {
   /** whether the last message arrived soon */
   #wasSoon = 0;
   #failures = 0;
-  /** monotonic time of the last `expect` without a message since */
+  /** the monotonic time of the last `expect`, if no message has arrived since */
   #since: number | undefined;
   #restUntil = 0;
   #isAwake = false;
   #lastTurn = 0;
 
-  /** The next message is expected now. */
+  /** Signals that the next message is expected now. */
   expect(): void {
     const now = monotonic();
     this.#since = now;
@@ -39,13 +42,16 @@ export class BusyWait {
     setImmediate(this.#turn);
   }
 
-  /** Several messages are pending: their senders do not wait for each other. */
+  /**
+   * Stops polling. Called when several messages are pending, which means that senders are not
+   * sequential.
+   */
   cancel(): void {
     this.#since = undefined;
     this.#wasSoon = 0;
   }
 
-  /** A message arrived. */
+  /** Signals that a message has arrived. */
   arrived(): void {
     if (this.#since === undefined) return;
     const waited = monotonic() - this.#since;

@@ -2,7 +2,10 @@
 export class Condition {
   readonly #waiting = new Set<() => void>();
 
-  /** Returns at the next `notify`, or after `ms` milliseconds. The caller checks again. */
+  /**
+   * Returns at the next `notify`, or after `ms` milliseconds. The caller must recheck its
+   * condition.
+   */
   wait(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
@@ -15,7 +18,7 @@ export class Condition {
     });
   }
 
-  /** Wakes all who wait now. */
+  /** Wakes all current waiters. */
   notify(): void {
     for (const wake of this.#waiting) wake();
   }

@@ -1,9 +1,10 @@
 const SLOTS_MAX = 65_536;
 
 /**
- * Items in flight by number; numbers only grow. A Map with tens of thousands of insertions and
- * deletions a second would keep garbage alive: V8 links each table that a Map has outgrown to the
- * next one, so an old table holds all later ones until the next full garbage collection.
+ * Tracks items in flight by ever-increasing numbers. It avoids a Map, which would keep garbage
+ * alive at tens of thousands of insertions and deletions per second: V8 links each table that a Map
+ * outgrows to the next one, so one old table retains all later ones until the next full garbage
+ * collection.
  */
 export class InFlight<T> {
   readonly #items: (T | undefined)[] = [];
@@ -20,7 +21,7 @@ export class InFlight<T> {
   /** The number of the next item. */
   get next(): number {
     const slot = this.#free[this.#free.length - 1] ?? this.#items.length;
-    // exact up to 2^53: more than 10^11 items
+    // exact up to 2^53, which is enough for more than 10^11 items
     return (this.#sequence + 1) * SLOTS_MAX + slot;
   }
 

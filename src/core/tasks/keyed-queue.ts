@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../errors.js';
 import { TaskQueue } from './queue.js';
 
-/** Runs tasks with the same key one after the other, and lets at most `waiting` of them wait. */
+/** Runs tasks with the same key sequentially, and lets at most `waiting` of them queue up. */
 export class KeyedQueue<Key> {
   readonly #options: { readonly waiting: number; readonly refusal: ErrorCode };
   readonly #queues = new Map<Key, TaskQueue>();
@@ -10,7 +10,7 @@ export class KeyedQueue<Key> {
     this.#options = options;
   }
 
-  /** Whether a task with this key runs or waits. */
+  /** Whether a task with this key is running or waiting. */
   has(key: Key): boolean {
     return this.#queues.has(key);
   }

@@ -3,12 +3,12 @@ import { monotonic } from '../clock.js';
 /** How long requests count as concurrent after the last overlap. */
 const OVERLAP_MS = 20;
 
-/** Tells whether requests come one after the other or overlap. */
+/** Detects whether requests arrive sequentially or overlap. */
 export class LoadGauge {
   #pending = 0;
   #lastOverlap = -Infinity;
 
-  /** A request begins to wait for its answer. */
+  /** Records that a request has started waiting for its response. */
   enter(): void {
     this.#pending += 1;
     if (this.#pending > 1) this.#lastOverlap = monotonic();

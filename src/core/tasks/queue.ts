@@ -1,8 +1,8 @@
 import { KeyspanError, type ErrorCode } from '../errors.js';
 
 /**
- * Runs at most `concurrent` tasks at once and lets at most `waiting` more wait, in order. Further
- * tasks are refused at once, so that overload shows instead of piling up.
+ * Runs at most `concurrent` tasks at a time and queues at most `waiting` more, in order. Any
+ * further task is rejected immediately, so that overload is visible instead of piling up.
  */
 export class TaskQueue {
   readonly #concurrent: number;
@@ -17,7 +17,7 @@ export class TaskQueue {
     this.#refusal = options.refusal;
   }
 
-  /** running and waiting tasks */
+  /** the number of running and waiting tasks */
   get depth(): number {
     return this.#running + this.#waiting.length;
   }

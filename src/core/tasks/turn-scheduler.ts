@@ -1,8 +1,8 @@
 /**
- * Resumes the requests of one turn of the event loop together, a few at a time. Requests that run
- * back to back find their code in the processor's cache; a request that follows the parsing of
- * another connection does not, and takes up to three times as long. Only a few at a time, so that
- * the HSMs can start on the first of them meanwhile.
+ * Resumes the requests of one event loop turn together, in small groups. Requests that run back to
+ * back find their code in the CPU cache, whereas one that runs right after another connection's
+ * parsing can take three times as long. The groups are small so that the HSMs can start on the
+ * first requests in the meantime.
  */
 export class TurnScheduler {
   readonly #perTurnMax: number;
@@ -12,7 +12,7 @@ export class TurnScheduler {
     this.#perTurnMax = perTurnMax;
   }
 
-  /** Resolves within a few turns, in the order of the calls. */
+  /** Resolves within a few event loop turns, in call order. */
   next(): Promise<void> {
     return new Promise((resolve) => {
       if (this.#waiting.push(resolve) === 1) setImmediate(this.#begin);

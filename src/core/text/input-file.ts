@@ -4,7 +4,7 @@ import { printable } from './printable-text.js';
 
 const CHUNK_BYTES = 1 << 16;
 
-/** The system's error codes in words. */
+/** Plain-language descriptions of system error codes. */
 const REASONS: Readonly<Record<string, string>> = {
   EACCES: 'permission is denied',
   EBADF: 'its descriptor is not open for that',
@@ -87,7 +87,7 @@ export async function withFileAsync<T>(
 }
 
 /**
- * Reads a file chunk by chunk; pipes and devices too.
+ * Reads a file, pipe or device chunk by chunk.
  * @throws FileError
  */
 export function* readChunks(path: string): Generator<Buffer> {
@@ -106,7 +106,7 @@ export function* readChunks(path: string): Generator<Buffer> {
 
 /**
  * Reads a whole file.
- * @throws FileError; InputError, which does not name the file, when it is longer than `maxBytes`
+ * @throws FileError; InputError, which does not name the file, if it is longer than `maxBytes`
  */
 export function readInputBytes(path: string, maxBytes: number): Buffer {
   const chunks: Buffer[] = [];
@@ -120,9 +120,10 @@ export function readInputBytes(path: string, maxBytes: number): Buffer {
 }
 
 /**
- * Reads a file that a user named: settings, seeds, parameters, certificates, tokens, passphrases.
- * @param read decodes the bytes; as text unless given
- * @throws FileError, InputError; both name the file
+ * Reads a file that the user specified, such as settings, a seed, parameters, a certificate, a
+ * token or a passphrase.
+ * @param read decodes the bytes; by default as text
+ * @throws FileError or InputError, both of which name the file
  */
 export function readInputFile(path: string, maxBytes: number): string;
 export function readInputFile<T>(path: string, maxBytes: number, read: (bytes: Buffer) => T): T;

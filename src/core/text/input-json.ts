@@ -27,12 +27,12 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/```/y, 'this is Markdown, not JSON'],
 ];
 
-/** The names so far of an open object; undefined for a list. */
+/** For an open object, the field names seen so far; undefined for an array. */
 type Container = Set<string> | undefined;
 
 /**
- * Finds the first place where a text is not JSON (RFC 8259), or where an object repeats a name. It
- * is not recursive, so deeply nested input cannot exhaust the stack.
+ * Finds the first position where a string is not valid JSON (RFC 8259) or an object repeats a name.
+ * It is not recursive, so deeply nested input cannot overflow the stack.
  */
 class Walk {
   readonly #text: string;
@@ -145,8 +145,8 @@ class Walk {
 }
 
 /**
- * Parses JSON that a user wrote. JSON.parse accepts repeated names, mostly does not say where a
- * text is wrong, and quotes from it, which may reveal a secret.
+ * Parses JSON that a user wrote. JSON.parse is not enough: it accepts duplicate names, usually does
+ * not say where the error is, and quotes the input, which may reveal a secret.
  * @throws InputError with line and column
  */
 export function parseInputJson(text: string): unknown {
@@ -155,7 +155,7 @@ export function parseInputJson(text: string): unknown {
 }
 
 /**
- * As `parseInputJson`, for the bytes of a file.
+ * Like `parseInputJson`, but for the bytes of a file.
  * @throws InputError
  */
 export const decodeJson = (bytes: Uint8Array): unknown =>

@@ -28,7 +28,8 @@ const MARKS = [
 export type Encoding = (typeof MARKS)[number]['encoding'];
 
 /**
- * Expects the text to begin with an ASCII character: UTF-16 and UTF-32 then have zeros beside it.
+ * Guesses the encoding of text without a byte-order mark. It assumes that the first character is
+ * ASCII, which UTF-16 and UTF-32 pad with zero bytes.
  */
 function unmarked(bytes: Uint8Array): Encoding {
   const [first = 1, second = 1, third = 1, fourth = 1] = bytes;
@@ -38,8 +39,8 @@ function unmarked(bytes: Uint8Array): Encoding {
 }
 
 /**
- * Detects the encoding of a text from its first bytes, and where it begins after the byte-order
- * mark.
+ * Detects the encoding from the first bytes, and returns the offset at which the text begins after
+ * any byte-order mark.
  */
 export function detectEncoding(bytes: Uint8Array): { encoding: Encoding; begin: number } {
   const marked = MARKS.find(({ mark }) => mark.every((byte, at) => bytes[at] === byte));
@@ -47,8 +48,8 @@ export function detectEncoding(bytes: Uint8Array): { encoding: Encoding; begin: 
 }
 
 /**
- * Decodes a user's text: UTF-8 or UTF-16, with or without a byte-order mark.
- * @throws InputError that names any other encoding, and the line where it shows
+ * Decodes text from a user: UTF-8 or UTF-16, with or without a byte-order mark.
+ * @throws InputError for any other encoding, naming the encoding or the line where it was detected
  */
 export function decodeText(bytes: Uint8Array): string {
   const { encoding, begin } = detectEncoding(bytes);
@@ -57,7 +58,7 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * A decoder for chunks.
+ * Creates a streaming UTF-16 decoder.
  * @throws InputError for invalid UTF-16 or another encoding
  */
 export function utf16Decoder(encoding: Encoding): (bytes: Uint8Array, isLast: boolean) => string {
@@ -100,7 +101,7 @@ export function decodeUtf8(bytes: Uint8Array, firstLine = 1): string {
 export const normalizeLineEnds = (text: string): string =>
   text.includes('\n') ? text : text.replaceAll('\r', '\n');
 
-/** Line and column of an offset, counted from 1. */
+/** Formats an offset as a 1-based line and column. */
 export function positionIn(text: string, at: number): string {
   const before = text.slice(0, at).split('\n');
   return `line ${before.length}, column ${(before.at(-1) ?? '').length + 1}`;

@@ -1,6 +1,6 @@
 /**
- * Characters that control a terminal or disguise a text: control characters (C0, DEL, C1),
- * direction marks (UAX #9), Unicode's line separators, invisible characters, and lone surrogates.
+ * Characters that control a terminal or disguise text: control characters (C0, DEL, C1), direction
+ * marks (UAX #9), Unicode line separators, invisible characters, and lone surrogates.
  */
 const UNPRINTABLE = new RegExp(
   [
@@ -10,12 +10,15 @@ const UNPRINTABLE = new RegExp(
   'gu',
 );
 const ANY = new RegExp(UNPRINTABLE.source, 'u');
-/** Most texts need no more: the first use of the others takes 5 ms. */
+/** A fast path for printable ASCII. The first use of the Unicode patterns above takes 5 ms. */
 const PLAIN = /^[ -~]*$/;
 
 const SHORT: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
-/** Escapes as JSON does, so that escaping within a JSON text does not change its value. */
+/**
+ * Escapes a character as JSON does, so that escaping inside a JSON document does not change its
+ * value.
+ */
 function escaped(character: string): string {
   let text = '';
   for (let at = 0; at < character.length; at += 1) {
@@ -33,12 +36,15 @@ export function printable(text: string): string {
   return text.replaceAll(UNPRINTABLE, (one) => SHORT[one] ?? escaped(one));
 }
 
-/** A line of output: line`${id} is ${state}` passes each value through `printable`. */
+/**
+ * A template tag for a line of output: line`${id} is ${state}` passes each value through
+ * `printable`.
+ */
 export function line(texts: TemplateStringsArray, ...values: readonly (string | number)[]): string {
   return texts.reduce((before, text, at) => before + printable(String(values[at - 1])) + text);
 }
 
-/** As `printable`, for text with several lines: keeps newlines and tabs. */
+/** Like `printable`, but for multi-line text: keeps newlines and tabs. */
 export function printableLines(text: string): string {
   if (PLAIN.test(text) || !ANY.test(text)) return text;
   return text.replaceAll(UNPRINTABLE, (one) => (one === '\n' || one === '\t' ? one : escaped(one)));

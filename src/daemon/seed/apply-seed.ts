@@ -32,22 +32,22 @@ export interface SeedTarget {
   readonly own: Place | undefined;
   readonly config: Place;
   readonly clock: Clock;
-  /** aborted to stop after the keys in progress */
+  /** when aborted, seeding stops after the keys in progress */
   readonly signal: AbortSignal;
   readonly log: Logger;
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-/** Applies a seed while the daemon runs. */
+/** The admin handler that applies a seed to a running daemon. */
 export const seedHandlers = (target: () => SeedTarget): Pick<AdminHandlers, 'Seed'> => ({
   Seed: async ({ path }) =>
     applySeed(await (await import('./seed-file.js')).readSeed(path), target()),
 });
 
 /**
- * Creates everything in a seed that is missing, many keys concurrently, and wipes the key material.
- * Idempotent, even after an interruption, because each key is created in one commit.
- * @throws KeyspanError of the first key that fails, with its name
+ * Creates whatever in a seed is missing, with many keys in parallel, and then wipes the key
+ * material. It is idempotent even after an interruption, because each key is created in one commit.
+ * @throws KeyspanError the error of the first key that fails, identifying that key
  */
 export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedResult> {
   try {
@@ -57,7 +57,7 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
     }
     await seedAccounts(seed.accounts, target);
     const result = await seedKeys(seed.keys, target);
-    // the daemon stops before everything was created
+    // the daemon is stopping, so the seed may be incomplete
     if (target.signal.aborted) return result;
     target.log.info(result, 'applied the seed');
     target.events.operatorEvent({ action: 'seed' });

@@ -16,7 +16,7 @@ const lineAt = (text: string, at: number): string =>
 
 /**
  * Parses JSON or YAML from a user. JSON is tried first, because the YAML parser is slow. The
- * parsers' own messages quote the text, which may be secret, and are not shown.
+ * parsers' messages are not shown, because they quote the input, which may be secret.
  * @throws InputError with line and column
  */
 export async function parseInputYaml(given: string): Promise<unknown> {
@@ -32,15 +32,18 @@ export async function parseInputYaml(given: string): Promise<unknown> {
   try {
     return await parseYaml(text);
   } catch (error) {
-    // a text that starts like JSON is meant as JSON
+    // report the JSON error for input that starts like JSON
     throw /^\s*\{\s*"/.test(text) ? fault : error;
   }
 }
 
-/** The parser's stack has the document and a scalar besides the levels. */
+/** Besides the nesting levels, the parser's stack holds the document and a scalar. */
 const STACK_MAX = LIMITS.input_nesting_max + 2;
 
-/** Stops at the first level too many: the parser itself would work for seconds on the rest. */
+/**
+ * Tokenizes YAML and stops as soon as it is nested too deeply, because the parser would spend
+ * seconds on the rest.
+ */
 function* tokensOf(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml.CST.Token> {
   const parser = new Parser();
   for (const lexeme of new Lexer().lex(text)) {

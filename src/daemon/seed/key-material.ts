@@ -8,7 +8,10 @@ import { FormError, type Form } from '../../protocol/form.js';
 
 const HEX = /^(?:[0-9a-fA-F]{2})+$/;
 
-/** The material of a key as vaults take it, which the caller wipes. Errors never quote it. */
+/**
+ * The schema for a key's material. It yields the format that vaults accept, which the caller wipes.
+ * Errors never quote the material.
+ */
 export const materialOf = (spec: VaultKeySpec): Form<Uint8Array> =>
   isPairSpec(spec) ? privateKey(spec) : secret(spec);
 
@@ -23,7 +26,7 @@ const secret =
     const bytes = HEX.test(given) && base64?.length !== min ? parseHex(given) : base64;
     const found = bytes?.length ?? 0;
     if (bytes && found >= min && found <= max) return bytes;
-    // hex digits without letters are parsed as a number
+    // YAML parses a hex string without letters as a number
     const hint = typeof value === 'number' ? ', in quotes' : found ? `, but has ${found}` : '';
     throw new FormError(`must be ${describeMaterial(spec)} in base64 or hex${hint}`);
   };

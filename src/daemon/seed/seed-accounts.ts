@@ -49,7 +49,7 @@ const accessKeys = list(
 const inline: Form<readonly { readonly name: string; readonly text: string }[]> = (value) =>
   Object.entries(mapOf(identityPolicy)(value)).map(([called, document]) => {
     if (!NAME.test(called)) throw new FormError('is not a valid policy name', [called]);
-    // mapOf returns the original value, so the form is applied again
+    // mapOf returns the original value, so apply the schema again to get the parsed one
     return { name: called, text: identityPolicy(document) };
   });
 
@@ -72,14 +72,17 @@ const managedForm = members({ name, path, tags: optional(tags), policy: identity
 
 const LISTED_MAX = LIMITS.seed_principals_max;
 const accountForm = members({
-  /** access keys of its root */
+  /** the access keys of the account's root */
   accessKeys: orElse(accessKeys, []),
   policies: orElse(list(managedForm, { max: LISTED_MAX }), []),
   users: orElse(list(userForm, { max: LISTED_MAX }), []),
   roles: orElse(list(roleForm, { max: LISTED_MAX }), []),
 });
 
-/** Parses the member `accounts`, which has account numbers as names. @throws FormError */
+/**
+ * Parses the `accounts` field, whose keys are account ids.
+ * @throws SchemaError
+ */
 export function readAccounts(value: unknown): SeededAccounts {
   const given = mapOf((one) => one)(value);
   const accounts = Object.entries(given).map(([account, one]) => {
@@ -114,7 +117,7 @@ const managedIn =
     ...rest,
   });
 
-/** Refuses duplicate access key ids, and duplicate names (case-insensitively) of one kind. */
+/** Rejects duplicate access key ids, and names that repeat within one kind, ignoring case. */
 function refuseDuplicates(accounts: readonly Account[]): void {
   const seen = new Set<string>();
   const take = (id: string, where: readonly string[], what: string): void => {

@@ -9,7 +9,7 @@ import { members } from './seed-forms.js';
 import { readKeys, type SeededKey } from './seed-keys.js';
 
 /**
- * The content of a seed file: see docs/ci.md for its format. Errors name members but never quote
+ * The contents of a seed file; docs/ci.md describes the format. Errors name fields but never quote
  * values, which may be secret.
  */
 export interface Seed {
@@ -64,7 +64,7 @@ function isLocalKmsSeed(value: unknown): boolean {
   return hasKeys || has(first(Aliases), 'AliasName');
 }
 
-/** Removes members that start with `x-`, which hold YAML anchors, and empty sections. */
+/** Removes empty sections, and fields that start with `x-`, which hold YAML anchors. */
 function sectionsOf(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   const members = Object.entries(value);
@@ -78,7 +78,7 @@ const refused = (sentence: string): KeyspanError => new KeyspanError('KeyspanCon
 const INDEX = /^\d{1,5}$/;
 const NAME_MAX_CHARS = 64;
 
-/** `keys[2].material` */
+/** Formats a path, for example as `keys[2].material`. */
 function pathOf(path: readonly string[]): string {
   return path
     .map((member, at) => {

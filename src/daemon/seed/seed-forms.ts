@@ -3,9 +3,12 @@ import { LIMITS } from '../../core/limits.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { FormError, mapOf, object, text, type Form } from '../../protocol/form.js';
 
-/** Forms that several parts of a seed share. */
+/** Schemas that several parts of a seed share. */
 
-/** A string that passes a check. @param what the expected value, for the message */
+/**
+ * A string that passes a check.
+ * @param what describes a valid value, for the error message
+ */
 export const checked =
   <T extends string>(check: (value: string) => boolean, what: string): Form<T> =>
   (value) => {
@@ -13,7 +16,7 @@ export const checked =
     throw new FormError(`must be ${what}`);
   };
 
-/** As `object`, but refuses unknown members, which are mostly typos. */
+/** Like `object`, but rejects unknown fields, which are usually typos. */
 export function members<M extends Record<string, Form<unknown>>>(
   forms: M,
 ): ReturnType<typeof object<M>> {
@@ -50,7 +53,7 @@ function checkJson(json: string): void {
   }
 }
 
-/** Converts refusals of a service to form errors. */
+/** Converts a service's validation errors to schema errors. */
 export function asForm<T>(read: () => T): T {
   try {
     return read();

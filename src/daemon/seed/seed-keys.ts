@@ -28,11 +28,11 @@ import { asForm, checked, members, policy, tags } from './seed-forms.js';
 /** A seeded key; account and region default to the installation's. */
 export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
   Partial<Pick<KeySeed, 'account' | 'region'>> & {
-    /** of a multi-Region key: the other regions that have it */
+    /** for a multi-Region key, the regions of its replicas */
     readonly replicaRegions?: readonly string[];
   };
 
-/** Read when the key's spec is known. */
+/** Passes a value through, to be validated once the key's spec is known. */
 const unread: Form<unknown> = (value) => value;
 
 const ALIAS = /^alias\/[a-zA-Z0-9:/_-]{1,250}$/;
@@ -100,7 +100,10 @@ const keyForm = members({
 
 const keysForm = list(keyForm, { max: LIMITS.seed_keys_max });
 
-/** All materials of a key, the current one last. @throws FormError */
+/**
+ * Reads all materials of a key, with the current one last.
+ * @throws SchemaError
+ */
 function readMaterials(
   spec: VaultKeySpec,
   { material, materials }: Pick<FormOf<typeof keyForm>, 'material' | 'materials'>,
@@ -121,7 +124,7 @@ function readMaterials(
   return all;
 }
 
-/** @throws FormError */
+/** @throws SchemaError */
 function seededKey(key: FormOf<typeof keyForm>): SeededKey {
   const { id, account, enabled, aliases, description, keySpec, keyUsage, ...rest } = key;
   const { rotation: rotationDays, grants, replicas } = rest;
@@ -141,7 +144,8 @@ function seededKey(key: FormOf<typeof keyForm>): SeededKey {
     grants.flatMap((terms) => digestOf(terms) ?? []),
     'grants',
   );
-  // writes for the key and its due date, HSM keys and materials, aliases, and grants with names
+  // count the writes: the key and its due date, HSM keys and materials, aliases, and grants with
+  // their names
   const writes = 2 + 2 * Math.max(1, all.length) + aliases.length + 2 * grants.length;
   if (writes > LIMITS.store_commit_writes_max) {
     throw new FormError('has too many materials, aliases and grants for one commit');
@@ -174,7 +178,7 @@ function refuseReplicas({ id, region: own, replicas }: FormOf<typeof keyForm>): 
   refuseDuplicates([...replicas, ...(own === undefined ? [] : [own])], 'replicas');
 }
 
-/** KMS rotates no other keys. */
+/** Rejects rotation settings for anything but symmetric keys, the only ones that KMS rotates. */
 function refuseRotation(key: FormOf<typeof keyForm>): void {
   if ((key.keySpec ?? 'SYMMETRIC_DEFAULT') === 'SYMMETRIC_DEFAULT') return;
   const member = (['materials', 'rotation'] as const).find((name) => key[name] !== undefined);
@@ -185,7 +189,10 @@ function refuseDuplicates(values: readonly string[], member: string): void {
   if (new Set(values).size < values.length) throw new FormError('has a duplicate', [member]);
 }
 
-/** Parses the member `keys`. @throws FormError */
+/**
+ * Parses the `keys` field.
+ * @throws SchemaError
+ */
 export function readKeys(value: unknown): SeededKey[] {
   const keys = keysForm(value);
   const taken = new Set<string>();

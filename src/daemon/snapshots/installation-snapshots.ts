@@ -30,7 +30,7 @@ export interface InstallationSnapshotsOptions {
 interface TakenSnapshot extends SnapshotStatus {
   readonly image: StateImage;
   readonly clusters: readonly SavedCluster[];
-  /** lets the HSMs destroy what they keep for it */
+  /** lets the HSMs destroy the copies they withhold for this snapshot */
   readonly release: () => void;
 }
 
@@ -67,7 +67,10 @@ export class InstallationSnapshots implements AsyncDisposable {
     throw new KeyspanError('KeyspanUsage', sentence);
   }
 
-  /** @throws KeyspanError KeyspanRefused when there are too many, or a cluster does not serve */
+  /**
+   * @throws KeyspanError KeyspanRefused if there are too many snapshots or a cluster has no active
+   * HSM
+   */
   take(): Promise<SnapshotStatus> {
     return this.#turns.run(async () => {
       if (this.#taken.size >= LIMITS.snapshots_max) {
@@ -94,8 +97,8 @@ export class InstallationSnapshots implements AsyncDisposable {
   }
 
   /**
-   * The clusters that may have users' keys, or had them in a snapshot.
-   * @throws KeyspanError KeyspanRefused if the HSMs of one do not serve
+   * Lists the clusters that may hold users' keys, or held them in a snapshot.
+   * @throws KeyspanError KeyspanRefused if one of them has no active HSM
    */
   async #servingClusters(earlier: readonly SavedCluster[] = []): Promise<RunningCluster[]> {
     const known = new Set(earlier.map(({ id }) => id));
@@ -116,7 +119,7 @@ export class InstallationSnapshots implements AsyncDisposable {
     return active;
   }
 
-  /** Reads records and keys until both are of the same moment. */
+  /** Reads the records and keys repeatedly until they are consistent with each other. */
   async #copy(
     clusters: readonly RunningCluster[],
   ): Promise<{ image: StateImage; keys: SavedCluster['keys'][] }> {
@@ -146,7 +149,7 @@ export class InstallationSnapshots implements AsyncDisposable {
   }
 
   /**
-   * Brings back what the snapshot has, and removes what is new.
+   * Restores what the snapshot contains and removes anything newer.
    * @throws KeyspanError KeyspanUsage for an unknown id; KeyspanRefused, VaultNotDurable
    */
   restore(id: string): Promise<SnapshotStatus> {
@@ -185,7 +188,7 @@ export class InstallationSnapshots implements AsyncDisposable {
       const commit = (parts: readonly CommitPart[]): Promise<void> => {
         const next = saved[parts.length];
         if (!next) return restoreRecords(records, parts);
-        // KMS changes the password of this user when it connects
+        // leave kmsuser alone, because KMS changes its password when it connects
         const unchanged = connected.has(next.id) ? [USERS.kms] : [];
         return next.cluster.users.takeBack(next.users, unchanged, (own) => commit([...parts, own]));
       };

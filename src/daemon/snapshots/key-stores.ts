@@ -3,7 +3,7 @@ import { decodeFact, type Fact } from '../../kms/facts/records.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { StateImage } from '../../store/state-image.js';
 
-/** Custom key stores stay as they are, but a restore has to know them. */
+/** A restore leaves custom key stores unchanged, but it needs to know about them. */
 type KeyStore = Extract<Fact, { kind: 'key-store' }>;
 
 function keyStoresIn(image: StateImage): KeyStore[] {
@@ -14,7 +14,7 @@ function keyStoresIn(image: StateImage): KeyStore[] {
   });
 }
 
-/** The clusters that are behind key stores. */
+/** The clusters that back key stores. */
 export const clustersOfKeyStores = (image: StateImage): ReadonlySet<string> =>
   new Set(
     keyStoresIn(image).flatMap(({ place }) =>
@@ -22,7 +22,10 @@ export const clustersOfKeyStores = (image: StateImage): ReadonlySet<string> =>
     ),
   );
 
-/** @throws KeyspanError KeyspanRefused when a key store with keys of the snapshot was deleted */
+/**
+ * @throws KeyspanError KeyspanRefused if a key store that holds keys in the snapshot has been
+ * deleted
+ */
 export function requireKeyStores(earlier: StateImage, present: StateImage): void {
   const known = new Set<string>(keyStoresIn(present).map(({ id }) => id));
   for (const key of earlier.keys()) {

@@ -16,7 +16,7 @@ import type { Store } from '../../store/store.js';
 
 interface RecordsToRestore {
   readonly store: Pick<Store, 'commit'>;
-  /** reads the present entries */
+  /** reads the current entries */
   readonly read: () => Promise<StateImage>;
   readonly earlier: StateImage;
   readonly keys: ReadonlyMap<ClusterId, KeyRestore>;
@@ -60,7 +60,7 @@ export async function findChanges({ read, earlier, keys }: RecordsToRestore): Pr
   return { entries: differences(earlier, present).filter(isReturning), keys: changed };
 }
 
-/** @returns false when something changed meanwhile */
+/** @returns false if something changed in the meantime */
 async function commit(
   store: RecordsToRestore['store'],
   { entries, keys }: Changes,

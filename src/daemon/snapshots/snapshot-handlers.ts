@@ -18,7 +18,7 @@ export type SnapshotHandlers = Pick<
   'SnapshotTake' | 'SnapshotList' | 'SnapshotRestore' | 'SnapshotDelete'
 >;
 
-/** The operator's snapshots. Until the first one they cost nothing. */
+/** The admin handlers for snapshots. Nothing is set up until the first one is used. */
 export function snapshotHandlers({ kms, cleanup, ...parts }: Parts): SnapshotHandlers {
   let opened: InstallationSnapshots | undefined;
   const snapshots = (): InstallationSnapshots => {

@@ -24,7 +24,7 @@ export interface XksEndpointOptions extends Pick<XksProxyOptions, 'log' | 'versi
   readonly cluster: () => RunningCluster;
 }
 
-/** The XKS proxy. Its tenants can be managed without it. */
+/** The XKS proxy. Its tenants can be managed even when it is not listening. */
 export class XksEndpoint implements AsyncDisposable {
   readonly #options: XksEndpointOptions;
   readonly #tenants: XksTenants;
@@ -39,7 +39,7 @@ export class XksEndpoint implements AsyncDisposable {
     return new XksEndpoint(options, await XksTenants.open(options.store, options.sealer));
   }
 
-  /** undefined: not enabled */
+  /** undefined if the proxy is not enabled */
   get url(): string | undefined {
     return this.#served?.url;
   }
@@ -50,8 +50,8 @@ export class XksEndpoint implements AsyncDisposable {
   }
 
   /**
-   * Serves clients, if a port is configured.
-   * @throws KeyspanError KeyspanConfig for settings that cannot be used
+   * Starts listening if a port is configured.
+   * @throws KeyspanError KeyspanConfig for invalid settings
    */
   async listen(): Promise<void> {
     const { config, ...parts } = this.#options;

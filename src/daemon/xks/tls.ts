@@ -16,9 +16,9 @@ type Settings = ServerNames &
   Pick<DaemonConfig, 'xksCertificate' | 'xksPrivateKey' | 'xksClientCa' | 'xksClientName'>;
 
 /**
- * The TLS identity of the XKS proxy: the operator's own, or a new one at each start, signed by the
- * installation's CA.
- * @throws KeyspanError KeyspanConfig for a file that cannot be used
+ * Loads the XKS proxy's TLS identity: the one that the operator configured, or else a new one on
+ * each start, signed by the installation's CA.
+ * @throws KeyspanError KeyspanConfig for an unusable file
  */
 export async function xksTlsOf(
   config: Settings,
@@ -36,8 +36,8 @@ export async function xksTlsOf(
 }
 
 /**
- * The certificate and private key of two settings, whose names begin with `owner`.
- * @throws KeyspanError KeyspanConfig for a file that cannot be used
+ * Reads the certificate and private key from the two settings whose names begin with `owner`.
+ * @throws KeyspanError KeyspanConfig for an unusable file
  */
 export function readIdentity(
   owner: 'xks' | 'keyStore',

@@ -12,11 +12,11 @@ import type { ConditionContext } from '../../iam/policies/policy-variables.js';
 import { RequestContext, withConditions } from '../../iam/policies/request-context.js';
 import type { AwsCaller } from './service.js';
 
-/** Authorization for services whose resources have no policies of their own. */
+/** Authorization for services that have no resource-based policies. */
 export interface AccessParts {
-  /** absent: only account roots exist */
+  /** if absent, only account roots exist */
   readonly identities?: Identities | undefined;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
 }
 
@@ -27,11 +27,11 @@ const identityOf = ({ identities }: AccessParts, { principal }: AwsCaller): Iden
 
 /** One permission that a request needs. */
 export interface Permission {
-  /** as in `iam:GetUser` */
+  /** for example `iam:GetUser` */
   readonly action: string;
   /** an ARN, or `*` */
   readonly resource: string;
-  /** beyond the global condition keys; evaluated only if a policy has conditions */
+  /** condition keys in addition to the global ones; evaluated only if a policy has conditions */
   readonly conditions?: () => Conditions;
 }
 
@@ -49,12 +49,15 @@ export function accessRequest(
   return { principal, action, resource, context };
 }
 
-/** The caller's own policies: of its user or role, and their boundary. */
+/** The caller's identity-based policies and permissions boundary. */
 export function accountPolicies(parts: AccessParts, caller: AwsCaller): Policies {
   return ownPolicies(identityOf(parts, caller));
 }
 
-/** Evaluates the caller's own policies. @throws KeyspanError with the code `denied` */
+/**
+ * Evaluates the caller's identity-based policies.
+ * @throws KeyspanError with the code given in `denied`
+ */
 export function authorize(
   parts: AccessParts,
   permission: Permission,

@@ -19,7 +19,7 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
 };
 
 /**
- * Errors whose message member is `Message`: CloudHSM's own (CloudHSM V2 API), and AWS's
+ * Errors whose message field is spelled `Message`: CloudHSM's errors (CloudHSM V2 API), and AWS's
  * authorization error, which is raised before KMS sees the request.
  */
 const CAPITAL_MESSAGE = /^(CloudHsm|AccessDeniedException$)/;
@@ -28,7 +28,8 @@ export const NO_RESULT: AwsAnswer = { status: 200, body: '' };
 
 /** Encodes a result as JSON, with blobs in base64. */
 export function resultAnswer(result: object): AwsAnswer {
-  // most blobs are top-level members: a replacer would be called for every member
+  // a fast path for flat results: most blobs are top-level fields, and a replacer would be called
+  // for every field
   const members: Record<string, unknown> = {};
   let isPlain = true;
   // eslint-disable-next-line guard-for-in -- as fast as can be: answers are plain objects
@@ -42,7 +43,8 @@ export function resultAnswer(result: object): AwsAnswer {
 }
 
 /**
- * Encodes an error as AWS's JSON protocols do, its code as `__type`. An empty message is omitted.
+ * Encodes an error as AWS's JSON protocols do, with its code in `__type`. An empty message is
+ * omitted.
  */
 export function errorAnswer({ code, message }: Pick<KeyspanError, 'code' | 'message'>): AwsAnswer {
   const member = CAPITAL_MESSAGE.test(code) ? 'Message' : 'message';
@@ -52,13 +54,16 @@ export function errorAnswer({ code, message }: Pick<KeyspanError, 'code' | 'mess
   };
 }
 
-/** The error that the caller sees. An internal error becomes the cause of a `fault`. */
+/**
+ * Returns the error that the caller sees. An internal error is replaced by one with the code
+ * `fault`, and becomes its cause.
+ */
 export function publicError(error: unknown, fault: ErrorCode = 'InternalFailure'): KeyspanError {
   if (isKeyspanError(error) && !isInternal(error.code)) return error;
   return new KeyspanError(fault, 'The request could not be processed.', { cause: error });
 }
 
-/** As `publicError`, and logs an internal error. */
+/** Like `publicError`, but also logs internal errors. */
 export function loggedError(error: unknown, log: Logger, requestId: string): KeyspanError {
   const answered = publicError(error);
   if (answered !== error) log.error({ err: error, requestId }, 'an AWS request failed');

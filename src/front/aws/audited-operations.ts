@@ -9,14 +9,14 @@ import { userIdOf, type Identities } from '../../iam/policies/identities.js';
 import { publicError } from './answer.js';
 import type { AwsCaller, AwsOperations } from './service.js';
 
-/** What each AWS service defines itself. */
+/** The steps that each AWS service defines. */
 export interface OperationSteps<R extends ServiceRequest> extends Pick<
   ServiceSteps<AwsCaller, R, object>,
   'service' | 'isKnown' | 'parse' | 'authorize' | 'run'
 > {
-  /** the door's name in audit lines */
+  /** the endpoint's name in audit lines */
   readonly door: string;
-  /** absent: internal errors become InternalFailure */
+  /** if absent, internal errors become InternalFailure */
   readonly publicError?: ((error: unknown) => Error) | undefined;
 }
 
@@ -28,7 +28,7 @@ export interface AuditOptions {
 /** Read-only actions, as CloudTrail classifies them. */
 const READ_ONLY = /^(?:Describe|Get|List)/;
 
-/** A service's operations, with authorization and an audit line for each request. */
+/** Wraps a service's operations with authorization and an audit line for each request. */
 export function auditedOperations<R extends ServiceRequest>(
   { door, ...steps }: OperationSteps<R>,
   { identities, events, log }: AuditOptions & { readonly identities?: Identities | undefined },
@@ -45,7 +45,7 @@ export function auditedOperations<R extends ServiceRequest>(
   return operationsAt(door, service);
 }
 
-/** Adapts a service to the AWS door, whose requests are JSON. */
+/** Adapts a service to the AWS endpoint, whose requests are JSON. */
 export const operationsAt = (
   door: string,
   service: Pick<AuditedService<AwsCaller, ServiceRequest, object>, 'perform'>,

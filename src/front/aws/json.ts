@@ -35,19 +35,22 @@ export interface AwsDoorOptions {
   readonly services: readonly AwsService[];
   readonly queryServices?: readonly AwsQueryService[] | undefined;
   readonly keys: AccessKeys;
-  /** accepts the caller's claim to come through another service (kms:ViaService); for tests only */
+  /**
+   * whether to trust a caller's claim that it comes through another service (kms:ViaService); for
+   * tests only
+   */
   readonly trustServiceHeader?: boolean | undefined;
-  /** served at `GET /public/…` */
+  /** the directory served at `GET /public/…` */
   readonly publicDirectory: string;
   readonly identity: ListenerOptions['identity'];
-  /** what `GET /ping` says, for load balancers and containers */
+  /** determines the response to `GET /ping`, which load balancers and containers use */
   readonly isReady: () => boolean;
   readonly clock: Pick<Clock, 'wire'>;
   readonly events: Events;
   readonly log: Logger;
 }
 
-/** A request whose signature is verified. */
+/** A request whose signature has been verified. */
 interface VerifiedRequest {
   readonly service: AwsService;
   readonly action: string;
@@ -59,11 +62,11 @@ interface VerifiedRequest {
 const CONTENT_TYPE = 'application/x-amz-json-1.1';
 const TARGET = /^(\w+)\.(\w+)$/;
 const TARGET_PREFIX = /^[\w.]{1,128}$/;
-/** the access key and the region in an `Authorization` header */
+/** matches the access key and the region in an `Authorization` header */
 const CREDENTIAL = /Credential=(\w{1,128})\/\d{8}\/([a-z0-9-]{1,64})\//;
 const TOO_LARGE = `A request has at most ${LIMITS.request_size_max_bytes} bytes.`;
 
-/** The AWS door: one URL for all services, with signed requests. */
+/** The HTTP server for the AWS APIs. All services share one URL, and requests must be signed. */
 export class AwsDoor implements AsyncDisposable {
   readonly #options: AwsDoorOptions;
   readonly #listener: Listener;
@@ -96,9 +99,9 @@ export class AwsDoor implements AsyncDisposable {
 
   /**
    * @param port 0 for any free port
-   * @param address a further one, besides 127.0.0.1
-   * @returns the URL for this machine
-   * @throws KeyspanError KeyspanConfig when the port is unavailable
+   * @param address an address to listen on in addition to 127.0.0.1
+   * @returns the URL for local clients
+   * @throws KeyspanError KeyspanConfig if the port is unavailable
    */
   async listen(port: number, address?: string): Promise<string> {
     return `http://127.0.0.1:${await this.#listener.listen({ port, address })}`;
@@ -138,7 +141,7 @@ export class AwsDoor implements AsyncDisposable {
       const { status, body } = isQuery
         ? await this.#answerQuery(request, form, requestId)
         : await this.#answer(request, head, requestId);
-      // a flat array: node:http need not convert it
+      // pass a flat array, which node:http does not need to convert
       response.writeHead(status, [
         'x-amzn-RequestId',
         requestId,
@@ -244,7 +247,10 @@ export class AwsDoor implements AsyncDisposable {
     return new Door({ services, keys, wire: () => clock.wire(), log });
   }
 
-  /** Audits requests that no service sees; services audit their own. */
+  /**
+   * Verifies a request, and audits it if it is rejected before reaching a service. Services audit
+   * all other requests.
+   */
   #admit(request: IncomingMessage, received: ReceivedRequest): VerifiedRequest {
     try {
       return this.#read(request, received);
@@ -284,7 +290,9 @@ export class AwsDoor implements AsyncDisposable {
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
   }
 
-  /** What an unverified request claims to be; undefined if it names no service. */
+  /**
+   * Extracts what an unverified request claims to be, or undefined if it names no known service.
+   */
   #claimOf(request: IncomingMessage): Omit<RefusedCall, 'requestId'> | undefined {
     const [, target, action = ''] = TARGET.exec(targetOf(headOf(request))) ?? [];
     const service = this.#options.services.find((one) => one.target === target);
@@ -313,8 +321,8 @@ const headOf = ({ method = '', url: target = '', rawHeaders }: IncomingMessage):
 });
 
 /**
- * The value of `X-Amz-Target`, from the header or, in presigned requests, from the query. A
- * repeated header names no action.
+ * Reads `X-Amz-Target` from the header or, for presigned requests, from the query. A repeated
+ * header yields a value that matches no action.
  */
 function targetOf({ headers, target: url }: RequestHead): string {
   const targets = headers.get('x-amz-target');
@@ -325,11 +333,13 @@ function targetOf({ headers, target: url }: RequestHead): string {
 }
 
 const isRootPath = (url: string): boolean => url === '/' || url.startsWith('/?');
-/** The JSON protocols accept a query only for a presigned request. */
+/** The JSON protocols accept a query string only in a presigned request. */
 const isValidPath = (url: string): boolean =>
   url === '/' || (isRootPath(url) && url.includes('X-Amz-Signature='));
 
-/** Whether a request uses the Query protocol: a form with the action in the body or the query. */
+/**
+ * Whether a request uses the Query protocol: a form-encoded body, or an action in the query string.
+ */
 function isQueryRequest(head: RequestHead): boolean {
   const { method, target: url, headers } = head;
   if (!isRootPath(url) || targetOf(head) !== '') return false;

@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { closeHttp, isEverywhere, listen } from '../../core/system/server.js';
 
-/** PEM */
+/** A TLS key and certificate in PEM. */
 export interface ServerIdentity {
   readonly key: string;
   readonly cert: string;
@@ -14,23 +14,25 @@ export interface ServerIdentity {
 
 export interface ListenerOptions {
   readonly server: HttpServer;
-  /** asked for with the first HTTPS connection, since making one costs time */
+  /** called on the first HTTPS connection, because creating an identity is slow */
   readonly identity: () => Promise<ServerIdentity>;
   readonly log: Logger;
 }
 
-/** An address and not `localhost`, which a resolver could map to another machine. */
+/** An IP address instead of `localhost`, which a resolver could map to another machine. */
 const LOCAL = '127.0.0.1';
 /** the first byte of a TLS handshake (RFC 8446, 5.1); HTTP begins with a letter */
 const HANDSHAKE = 22;
 
-/** The addresses of an HTTP server, each of which answers HTTP and HTTPS. */
+/** Listens on an HTTP server's addresses, accepting both HTTP and HTTPS on each. */
 export class Listener implements AsyncDisposable {
   readonly #options: ListenerOptions;
   readonly #serveHttp: (socket: Socket) => void;
-  /** connections without a byte, and those with TLS: the HTTP server cannot close them */
+  /**
+   * connections that have sent nothing yet, and TLS connections; the HTTP server cannot close these
+   */
   readonly #others = new Set<Socket>();
-  /** on the second address */
+  /** the server that listens on the additional address */
   #second: Server | undefined;
   #tls: Promise<TlsServer> | undefined;
 
@@ -44,10 +46,10 @@ export class Listener implements AsyncDisposable {
   }
 
   /**
-   * Listens on 127.0.0.1, and on a further address if one is given.
-   * @param at port 0: any free port
+   * Listens on 127.0.0.1, and on an additional address if one is given.
+   * @param at port 0 means any free port
    * @returns the port
-   * @throws KeyspanError KeyspanConfig when the port is unavailable
+   * @throws KeyspanError KeyspanConfig if the port is unavailable
    */
   async listen(at: {
     readonly port: number;
@@ -79,7 +81,7 @@ export class Listener implements AsyncDisposable {
     await second;
   }
 
-  /** Waits for the first byte of a connection, which tells its protocol. */
+  /** Waits for the first byte of a connection, which reveals its protocol. */
   #accept(socket: Socket): void {
     const end = (): void => void socket.destroy();
     // otherwise a connection that the client closes before its first request would stay open

@@ -32,7 +32,7 @@ export async function servePublicFile(
   response.end(request.method === 'HEAD' ? undefined : content);
 }
 
-/** Reads regular files only: a symbolic link may point to a secret. */
+/** Reads only regular files, because a symbolic link could point to a secret. */
 async function readRegular(path: string): Promise<Buffer | undefined> {
   try {
     await using handle = await open(path, FLAGS);

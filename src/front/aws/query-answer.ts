@@ -2,7 +2,10 @@ import type { ErrorCode, KeyspanError } from '../../core/errors.js';
 import { toXml } from '../../protocol/aws/query.js';
 import type { QueryResult } from './query-service.js';
 
-/** Names and HTTP statuses of errors that IAM and STS name differently (Common Errors). */
+/**
+ * The names and HTTP statuses that IAM and STS use for errors (see "Common Errors" in their API
+ * references).
+ */
 const NAMES: Partial<Readonly<Record<ErrorCode, readonly [name: string, status: number]>>> = {
   AccessDeniedException: ['AccessDenied', 403],
   DeleteConflict: ['DeleteConflict', 409],
@@ -35,7 +38,7 @@ export interface ResponseContext {
   readonly requestId: string;
 }
 
-/** Encodes a result as XML. An action without a result returns the request id only. */
+/** Encodes a result as XML. An action without a result returns only the request id. */
 export function queryResult(result: QueryResult, answering: ResponseContext): QueryAnswer {
   const { action, namespace, requestId } = answering;
   const members = Object.keys(result).length === 0 ? {} : { [`${action}Result`]: result };

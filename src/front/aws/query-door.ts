@@ -17,7 +17,7 @@ import { refuseForeignPage } from './web-page.js';
 export interface QueryDoorOptions {
   readonly services: readonly AwsQueryService[];
   readonly keys: AccessKeys;
-  /** wire time in milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   readonly wire: () => number;
   readonly log: Logger;
 }
@@ -29,7 +29,7 @@ interface VerifiedRequest {
   readonly caller: AwsCaller;
 }
 
-/** For errors of requests that name no service. */
+/** The XML namespace for errors when a request names no known service. */
 const NO_NAMESPACE = 'https://iam.amazonaws.com/doc/2010-05-08/';
 
 /** Serves AWS's Query protocol, where the `Version` parameter selects the service. */
@@ -41,9 +41,9 @@ export class QueryDoor {
   }
 
   /**
-   * @param body undefined when it was too large
-   * @param isFull the limit of requests in progress is reached
-   * @param refused called when a request is rejected before it reaches a service
+   * @param body undefined if it was too large
+   * @param isFull whether the limit on concurrent requests has been reached
+   * @param refused called if the request is rejected before it reaches a service
    */
   async answer(
     request: IncomingMessage,

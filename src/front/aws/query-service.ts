@@ -8,27 +8,27 @@ import { authorize, type Permission } from './account-access.js';
 import { auditedOperations, type AuditOptions, type OperationSteps } from './audited-operations.js';
 import type { AwsCaller, AwsOperations } from './service.js';
 
-/** The members of a result; empty for an action without one. */
+/** The fields of a result; empty if the action has none. */
 export type QueryResult = Readonly<Record<string, XmlValue>>;
 
 /** An action of a Query protocol service. */
 export interface QueryAction<P = unknown> {
   readonly members: Members;
-  /** authorizes its callers itself */
+  /** whether the action authorizes its callers itself */
   readonly isOpen?: boolean | undefined;
   readonly run: (params: P, caller: AwsCaller) => QueryResult | Promise<QueryResult>;
 }
 export type QueryActions = Readonly<Record<string, QueryAction>>;
 
-/** Distributes over a union of member tables. */
+/** Applies ParamsOf to each field table in a union. */
 type ParamsOfEach<M> = M extends Members ? ParamsOf<M> : never;
 
-/** Defines an action whose `run` is typed by its members. */
+/** Defines an action whose `run` parameters are typed from its fields. */
 export function action<M extends Members>(
   members: M,
   parts: Omit<QueryAction<ParamsOfEach<M>>, 'members'>,
 ): QueryAction {
-  // `run` gets only parameters that were parsed by these members
+  // the cast is safe, because `run` only gets parameters that were parsed with these fields
   return { members, ...parts } as unknown as QueryAction;
 }
 
@@ -37,8 +37,8 @@ export interface QueryServiceOptions extends AuditOptions {
   readonly name: 'iam' | 'sts';
   readonly actions: QueryActions;
   /**
-   * The permissions that a request needs, all of them. The first one names the resource for the
-   * audit line.
+   * Returns all permissions that a request needs. The first one names the resource for the audit
+   * line.
    */
   readonly access: (
     action: string,
@@ -46,7 +46,7 @@ export interface QueryServiceOptions extends AuditOptions {
     caller: AwsCaller,
   ) => readonly [Permission, ...Permission[]];
   readonly identities: Identities;
-  /** civil time in milliseconds since 1970 */
+  /** simulated time in milliseconds since 1970 */
   readonly civil: () => number;
   /** @throws KeyspanError for a caller that may not use the service at all */
   readonly admit?: ((caller: AwsCaller) => void) | undefined;
@@ -58,7 +58,7 @@ interface Request extends ServiceRequest {
   readonly caller: AwsCaller;
 }
 
-/** A service of the Query protocol. Its operations expect QueryParameters as params. */
+/** Creates a Query protocol service. Its operations expect QueryParameters as params. */
 export function queryService(options: QueryServiceOptions): AwsOperations {
   const { name: service, actions, access, admit } = options;
   const find = (name: string): QueryAction | undefined =>

@@ -7,14 +7,14 @@ import type { IncomingMessage } from 'node:http';
 const DISCARD_FACTOR = 16;
 
 /**
- * Reads a body; undefined when it exceeds `maxBytes`.
- * @throws Error when the client disconnects or exceeds the limit many times over
+ * Reads a body, or returns undefined if it exceeds `maxBytes`.
+ * @throws Error if the client disconnects or exceeds the limit many times over
  */
 export function readBody(
   request: IncomingMessage,
   maxBytes: number,
 ): Promise<Uint8Array | undefined> {
-  // events, because iterating over a stream costs as much as verifying the signature
+  // use events, because async iteration over a stream costs as much as verifying the signature
   return new Promise((resolve, reject) => {
     let chunks: Buffer[] = [];
     let length = 0;
@@ -25,7 +25,7 @@ export function readBody(
       if (length > DISCARD_FACTOR * maxBytes)
         request.destroy(new Error('the request body is too long'));
     });
-    // an aborted request emits `error`, too
+    // no abort handler is needed, because an aborted request also emits `error`
     request.on('end', () => {
       if (length > maxBytes) resolve(undefined);
       else resolve(chunks.length === 1 ? chunks[0] : Buffer.concat(chunks, length));

@@ -7,7 +7,7 @@ import type { AccessKey } from '../../iam/callers/credentials.js';
 import type { Principal } from '../../iam/principal.js';
 import type { RequestOrigin } from '../../iam/request-origin.js';
 
-/** The caller and region that the signature of a request proves. */
+/** The caller and region established by a request's signature. */
 export interface AwsCaller {
   readonly principal: Principal;
   readonly region: string;
@@ -25,7 +25,7 @@ export function callerOf(
   return { principal, region, origin, credentials: { accessKeyId, issuedAtMs, sourceIdentity } };
 }
 
-/** One AWS service behind the door. */
+/** One AWS service offered by the server. */
 export interface AwsService {
   /** the prefix of `X-Amz-Target` in its requests */
   readonly target: string;
@@ -37,7 +37,7 @@ export interface AwsService {
   readonly isSilent?: (action: string) => boolean;
   /** whether a request may take as long as the generation of a key */
   readonly isSlow?: (action: string, params: unknown) => boolean;
-  /** its operations, loaded on first use where that makes the daemon start faster */
+  /** returns its operations, which may be loaded lazily to speed up the daemon's startup */
   readonly load: () => AwsOperations | Promise<AwsOperations>;
 }
 
@@ -59,7 +59,8 @@ export interface AwsOperations {
 }
 
 /**
- * headers in which a caller claims to come through a service, on behalf of a resource, from a VPC
+ * headers in which a caller claims to come through a service, on behalf of a resource, or from a
+ * VPC
  */
 const ORIGIN_HEADERS = {
   viaService: 'x-keyspan-via-service',
@@ -73,7 +74,10 @@ export const LOCAL_ORIGIN: RequestOrigin = { sourceIp: '127.0.0.1', isSecure: fa
 const isSecure = (socket: Socket): boolean => (socket as Partial<TLSSocket>).encrypted === true;
 
 const MAPPED = '::ffff:';
-/** An IPv6 socket shows an IPv4 address as `::ffff:10.0.0.1`, which no policy means. */
+/**
+ * Returns the client's IP address. An IPv6 socket reports an IPv4 address as `::ffff:10.0.0.1`,
+ * which would not match any policy.
+ */
 const addressOf = ({ remoteAddress: address }: Socket): string | undefined =>
   address?.startsWith(MAPPED) ? address.slice(MAPPED.length) : address;
 
@@ -83,7 +87,7 @@ export function originOf(
   { trustServiceHeader = false }: { readonly trustServiceHeader?: boolean } = {},
 ): RequestOrigin {
   const [userAgent] = headers.get('user-agent') ?? [];
-  // a literal is made faster than a spread, and every request needs one
+  // an object literal is faster than a spread, and this runs for every request
   const direct = { sourceIp: addressOf(socket), isSecure: isSecure(socket), userAgent };
   if (!trustServiceHeader) return direct;
   const claimed = (name: keyof typeof ORIGIN_HEADERS): string | undefined => {

@@ -3,16 +3,16 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
 
 /**
- * Requests from web pages (Fetch Standard, CORS). AWS accepts any page, because it has to present
- * credentials. Here the credentials are well known, so only pages from this machine are accepted:
- * any other website that a user visits could use the keys.
+ * Handles requests from web pages (Fetch Standard, CORS). AWS accepts any page, because the page
+ * must present credentials. Keyspan's default credentials are well known, so only pages served from
+ * this machine are accepted; otherwise any website that the user visits could use the keys.
  */
 
 const LOCAL = /^https?:\/\/(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/;
 /** seconds */
 const PREFLIGHT_MAX_AGE = '172800';
 
-/** @throws AccessDeniedException for a page from another machine */
+/** @throws AccessDeniedException for a page served from another machine */
 export function refuseForeignPage(headers: HeaderValues): void {
   const [origin] = headers.get('origin') ?? [];
   // images and links send no `Origin`, but can send a GET
@@ -26,8 +26,8 @@ export function refuseForeignPage(headers: HeaderValues): void {
 }
 
 /**
- * Allows a page from this machine to read the response.
- * @returns whether this was a preflight request, which is answered now
+ * Sets the CORS headers that let a page from this machine read the response.
+ * @returns whether this was a preflight request, which has now been answered
  */
 export function allowLocalPage(
   { method, headers }: { readonly method: string; readonly headers: HeaderValues },

@@ -12,7 +12,7 @@ import type { CloudHsmParts } from './operation.js';
 import { isOwnResource } from './tags.js';
 import { lastPart } from '../../core/arn.js';
 
-/** The members of CloudHSM requests that authorization reads. */
+/** The fields of CloudHSM requests that authorization reads. */
 interface AccessMembers {
   readonly BackupId?: string;
   readonly ClusterId?: string;
@@ -32,7 +32,10 @@ export function resourceOf(params: object, caller: AwsCaller): string {
   return arnOf(ResourceArn ?? ClusterId ?? BackupId ?? ResourceId, caller);
 }
 
-/** As `resourceOf`, but creating a cluster from a backup needs permission for the backup. */
+/**
+ * Like `getResourceArn`, except that creating a cluster from a backup needs permission for the
+ * backup.
+ */
 const authorizedResource = (named: AccessMembers, caller: AwsCaller): string =>
   named.SourceBackupId === undefined
     ? resourceOf(named, caller)
@@ -46,7 +49,7 @@ function arnOf(name: string | undefined, { principal, region }: AwsCaller): stri
 }
 
 /**
- * Evaluates the caller's policies, by the table of actions.
+ * Evaluates the caller's policies according to the action table.
  * @throws CloudHsmAccessDeniedException
  */
 export async function authorizeRequest(
@@ -69,13 +72,14 @@ export async function authorizeRequest(
     authorize(parts, needed, caller, 'CloudHsmAccessDeniedException');
   };
   check(action, resource, facts);
-  // creating a resource with tags needs the permission to tag it
+  // creating a resource with tags also requires permission to tag it
   if (access.tagging === undefined || requestTags === undefined) return;
   check(access.tagging, newResourceArn(named, caller), { requestTags });
 }
 
 /**
- * The tags of a resource; none for resources of other accounts, so that conditions reveal nothing.
+ * Returns the tags of a resource. Another account's resources yield none, so that conditions reveal
+ * nothing about them.
  */
 async function ownTags(
   parts: CloudHsmParts,

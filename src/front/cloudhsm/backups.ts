@@ -30,7 +30,9 @@ import {
   type Operation,
 } from './operation.js';
 
-/** The filters of DescribeBackups (CloudHSM V2 API), with the value that each compares. */
+/**
+ * The filters of DescribeBackups (CloudHSM V2 API), each with the value that it matches against.
+ */
 const FILTERS: FilterTable<BackupRecord> = {
   backupIds: ({ id }) => id,
   sourceBackupIds: ({ source }) => source?.backup ?? '',
@@ -45,8 +47,8 @@ export const ownBackups = (parts: CloudHsmParts, caller: AwsCaller): BackupRecor
   parts.backups.present().filter((record) => isOwn(record, caller));
 
 /**
- * Newest first. Backups that other accounts share are not listed: AWS lists them only with a
- * resource share, which only AWS RAM creates.
+ * Lists backups, newest first. Backups shared by other accounts are not listed, because AWS lists
+ * them only through a resource share, which only AWS RAM can create.
  */
 export const describeBackups: Operation<'DescribeBackups'> = async (parts, params, caller) => {
   const nowMs = parts.civil();
@@ -91,7 +93,7 @@ export const copyBackupToRegion: Operation<'CopyBackupToRegion'> = async (
   };
 };
 
-/** Makes an operation that changes a backup of the caller and returns it. */
+/** Creates an operation that changes one of the caller's backups and returns it. */
 const backupOperation =
   <P extends { readonly BackupId: string }>(
     change: (backups: BackupRequests, record: BackupRecord, params: P) => Promise<BackupRecord>,
@@ -138,9 +140,9 @@ export const deleteResourcePolicy: Operation<'DeleteResourcePolicy'> = async (
 };
 
 /**
- * The source of a new cluster: a backup of the caller in this region, or one that is shared with
- * the caller.
- * @throws CloudHsmResourceNotFoundException, also if the caller may not use the backup
+ * Finds the source backup for a new cluster: one that the caller owns in this region, or one shared
+ * with the caller.
+ * @throws CloudHsmResourceNotFoundException if it does not exist or the caller may not use it
  */
 export function sourceBackup(parts: CloudHsmParts, name: string, caller: AwsCaller): BackupRecord {
   const record = parts.backups.find(lastPart(name));
@@ -182,8 +184,8 @@ function policyOf({ id, policy }: BackupRecord): string {
 }
 
 /**
- * A backup of the caller.
- * @throws CloudHsmResourceNotFoundException, also for backups of others
+ * Finds one of the caller's backups.
+ * @throws CloudHsmResourceNotFoundException if it does not exist or belongs to someone else
  */
 function backupOf(parts: CloudHsmParts, id: string, caller: AwsCaller): BackupRecord {
   const record = ownBackups(parts, caller).find((one) => one.id === id);
@@ -191,7 +193,10 @@ function backupOf(parts: CloudHsmParts, id: string, caller: AwsCaller): BackupRe
   throw backupNotFound(id);
 }
 
-/** @throws CloudHsmInvalidRequestException if the ARN is not a backup's, and as `backupOf` */
+/**
+ * @throws CloudHsmInvalidRequestException if the ARN is not a backup ARN; the same errors as
+ * `requireBackup`
+ */
 function backupByArn(
   parts: CloudHsmParts,
   arn: string | undefined,

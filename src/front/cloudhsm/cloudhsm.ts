@@ -73,7 +73,7 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
       },
       authorize: ({ parsed, caller }) => authorizeRequest(options, parsed, caller),
       run: ({ parsed: { action, params }, caller }) => {
-        // the table matches, because action and params were parsed together
+        // the cast is safe, because action and params were parsed together
         const operation = OPERATIONS[action] as Operation<CloudHsmAction>;
         return operation(options, params, caller);
       },
@@ -82,7 +82,10 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
     options,
   );
 
-/** The caller sees why a request is refused now, although the error is internal. */
+/**
+ * Converts an error for the caller. KeyspanRefused is an internal code, but its message is passed
+ * on because it explains why the request cannot be performed now.
+ */
 function cloudHsmError(error: unknown): KeyspanError {
   if (!isKeyspanError(error, 'KeyspanRefused')) {
     return publicError(error, 'CloudHsmInternalFailureException');

@@ -6,7 +6,9 @@ import type { AwsCaller } from '../aws/service.js';
 import { readFilters, type FilterTable } from './filters.js';
 import { isOwn, placeOf, type CloudHsmParts, type Operation } from './operation.js';
 
-/** The filters of DescribeClusters (CloudHSM V2 API), with the value that each compares. */
+/**
+ * The filters of DescribeClusters (CloudHSM V2 API), each with the value that it matches against.
+ */
 const FILTERS: FilterTable<ClusterView> = {
   clusterIds: ({ record }) => record.id,
   vpcIds: ({ record }) => record.vpcId,

@@ -1,10 +1,10 @@
 import { invalidRequest } from './operation.js';
 
-/** The filters of a Describe action, with the value that each compares. */
+/** The filters of a Describe action, each with the value that it matches against. */
 export type FilterTable<T> = Readonly<Record<string, (item: T, nowMs: number) => string>>;
 
 /**
- * Makes a predicate for items that match one value of every filter.
+ * Builds a predicate for items that match at least one value of every filter.
  * @throws CloudHsmInvalidRequestException for an unknown filter
  */
 export function readFilters<T>(

@@ -41,8 +41,9 @@ export const createCluster: Operation<'CreateCluster'> = async (parts, params, c
 };
 
 /**
- * Makes an operation on a cluster of the caller.
- * @throws CloudHsmResourceNotFoundException, also for clusters of others
+ * Creates an operation on one of the caller's clusters.
+ * @throws CloudHsmResourceNotFoundException if the cluster does not exist or belongs to someone
+ * else
  */
 const clusterOperation =
   <P extends { readonly ClusterId: string }, T>(

@@ -22,8 +22,9 @@ export interface CloudHsmParts extends AccessParts {
 }
 
 /**
- * One action of CloudHSM's API.
- * @throws CloudHsmInvalidRequestException, CloudHsmResourceNotFoundException, and those it names
+ * One action of the CloudHSM API.
+ * @throws CloudHsmInvalidRequestException, CloudHsmResourceNotFoundException, and any errors that
+ * the action documents
  */
 export type Operation<A extends CloudHsmAction> = (
   parts: CloudHsmParts,
@@ -44,8 +45,8 @@ export const notFound = (sentence: string): KeyspanError =>
   new KeyspanError('CloudHsmResourceNotFoundException', sentence);
 
 /**
- * The position where a page starts; undefined for the first page.
- * @param read parses the content of the token
+ * Parses the position at which a page starts, or returns undefined for the first page.
+ * @param read parses the contents of the token
  * @throws CloudHsmInvalidRequestException for an invalid token
  */
 export function placeOf<T>(

@@ -2,7 +2,10 @@ import type { ResourceTag } from '../../cluster/records/resource-tags.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
 
-/** The tags of a request. @throws CloudHsmTagException */
+/**
+ * The tags of a request.
+ * @throws CloudHsmTagException
+ */
 export function readTags(given: CloudHsmParams<'TagResource'>['TagList']): ResourceTag[] {
   const tags = given.map(({ Key: key, Value: value }) => ({ key, value }));
   const refused = (sentence: string): KeyspanError =>

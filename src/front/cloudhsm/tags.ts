@@ -7,11 +7,12 @@ import { notFound, placeOf, type CloudHsmParts, type Operation } from './operati
 
 const PER_PAGE = 100;
 
-/** Tags are sorted by key. */
+/** Lists a resource's tags, sorted by key. */
 export const listTags: Operation<'ListTags'> = async (parts, params, caller) => {
   const { ResourceId, MaxResults = PER_PAGE, NextToken } = params;
   requireResource(parts, ResourceId, caller);
-  // the token contains the number of tags shown, because a key may be longer than a token
+  // the token holds the number of tags already returned, because a tag key may be too long for a
+  // token
   const shown = placeOf(NextToken, parsePosition) ?? 0;
   const rest = (await parts.tags.of(ResourceId)).slice(shown);
   const { items, next } = firstPage(rest, MaxResults, () => String(shown + MaxResults));
@@ -41,7 +42,10 @@ export const isOwnResource = (parts: CloudHsmParts, id: string, caller: AwsCalle
   ownClusters(parts, caller).some(({ record }) => record.id === id) ||
   ownBackups(parts, caller).some((record) => record.id === id);
 
-/** @throws CloudHsmResourceNotFoundException, also for resources of others */
+/**
+ * @throws CloudHsmResourceNotFoundException if the resource does not exist or belongs to someone
+ * else
+ */
 function requireResource(parts: CloudHsmParts, id: string, caller: AwsCaller): void {
   if (!isOwnResource(parts, id, caller)) throw notFound(`The resource ${id} could not be found.`);
 }

@@ -24,17 +24,17 @@ export interface DataPlaneOptions extends Omit<UserContext, 'sessions' | 'events
   readonly events: Pick<Events, 'loginEvent' | 'operatorEvent' | 'requestEvent'>;
 }
 
-/** The caller of a request through an ENI. */
+/** The caller of a request that arrived at an ENI. */
 export interface EniCaller {
   readonly principal: Principal;
-  /** the ENI's cluster, the default of requests */
+  /** the ENI's cluster, which requests use by default */
   readonly cluster: string;
   /** the ENI's HSM, for the audit log */
   readonly entry: HsmId;
   readonly call: Call;
 }
 
-/** The actions as the operator calls them, with the installation's cluster as default. */
+/** The actions as the operator calls them, where the default cluster is the installation's own. */
 export type OperatorHandlers = {
   readonly [A in HsmSessionAction]: (params: HsmSessionParams<A>) => Promise<HsmSessionResults[A]>;
 };
@@ -53,26 +53,29 @@ const KEY_CREATION: ReadonlySet<string> = new Set([
   'KeyUnwrap',
 ] satisfies HsmSessionAction[]);
 
-/** The operator uses `cloudhsm-cli`, which checks the availability of new keys by default. */
+/**
+ * Applies the defaults of `cloudhsm-cli`, which the operator uses: it checks the availability of
+ * new keys.
+ */
 function withCloudHsmDefaults<P>(action: HsmSessionAction, params: P): P {
   if (!KEY_CREATION.has(action)) return params;
   const { availabilityCheck = true } = params as { availabilityCheck?: boolean };
   return { ...params, availabilityCheck };
 }
 
-/** Key names in the audit log are cut to the length of a key reference. */
+/** Key names in the audit log are truncated to the length of a key reference. */
 const REFERENCE_CHARS = 18;
 
 /**
- * The actions of HSM users, for every door. A login belongs to the principal that created it, or to
- * the operator, and nobody else can use its token.
+ * The actions of HSM users, shared by all endpoints. A login belongs to the principal that created
+ * it, or to the operator, and nobody else can use its token.
  */
 export class DataPlane {
   readonly #events: DataPlaneOptions['events'];
   readonly #sessions = new LoginSessions();
   readonly #handlers: HsmSessionHandlers;
 
-  /** @param handlers replace the daemon's own, for tests */
+  /** @param handlers replacements for the default handlers, for tests */
   constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
     this.#events = options.events;
     const shared = { ...options, sessions: this.#sessions };
@@ -83,7 +86,7 @@ export class DataPlane {
     };
   }
 
-  /** The actions for the operator's door, which validates their params. */
+  /** Returns the actions for the admin server, which validates their params. */
   operator(): OperatorHandlers {
     const actions = Object.keys(HSM_SESSION_ACTIONS) as HsmSessionAction[];
     const handlers = actions.map((action) => {
@@ -102,7 +105,7 @@ export class DataPlane {
 
   /**
    * Runs and audits an action that arrived at an ENI.
-   * @throws KeyspanError ValidationException for invalid params, or what the action throws
+   * @throws KeyspanError ValidationException for invalid params, or any error from the action
    */
   async perform<A extends HsmSessionAction>(
     action: A,
@@ -133,7 +136,7 @@ export class DataPlane {
     return typeof login === 'string' ? this.#sessions.userOf(login) : undefined;
   }
 
-  /** Not async, because signatures are requested thousands of times a second. */
+  /** Not async, because this runs thousands of times per second for signing. */
   #perform<A extends HsmSessionAction>(
     request: { readonly action: A; readonly params: HsmSessionParams<A>; readonly call: Call },
     owner: LoginOwner,
@@ -177,8 +180,8 @@ export class DataPlane {
 }
 
 /**
- * Translates errors that are phrased for a command line. If all HSMs disconnect during a request,
- * none is available.
+ * Converts errors meant for the CLI into errors for clients. A lost HSM connection means that no
+ * HSM is available.
  */
 function clientError(error: unknown): unknown {
   if (isKeyspanError(error, 'KeyspanConnection')) {
@@ -214,6 +217,6 @@ const VAULT_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'VaultUnavailable',
 ]);
 
-/** Whether an error belongs to the data plane's interface and is not an internal one. */
+/** Whether an error code is part of the data plane's public interface. */
 export const isPublicDataPlaneCode = (code: ErrorCode): boolean =>
   code.startsWith('Hsm') || code === 'KeyspanRefused' || VAULT_CODES.has(code);

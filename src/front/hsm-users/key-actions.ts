@@ -42,7 +42,7 @@ type KeyActions = Pick<
 
 const DEFAULT_PAGE = 10;
 
-/** Extends the deadline: generating an RSA key takes up to several seconds. */
+/** Runs `work` with a longer deadline, because generating an RSA key can take several seconds. */
 async function withKeyTimeout<T>(call: Call, work: (call: Call) => Promise<T>): Promise<T> {
   const own: Call = { ...call, deadline: deadlineIn(LIMITS.key_generation_timeout_ms) };
   try {
@@ -52,18 +52,21 @@ async function withKeyTimeout<T>(call: Call, work: (call: Call) => Promise<T>): 
   }
 }
 
-/** Accepts booleans, and the strings that command lines pass. */
+/** Parses a flag, given as a boolean or as a string from the command line. */
 function flagValue(name: string, value: boolean | string): boolean {
   if (typeof value === 'boolean') return value;
   if (value === 'true' || value === 'false') return value === 'true';
   throw new KeyspanError('HsmAttributeRefused', cannotSetMessage(name, value));
 }
 
-/** Parses `id`: hex digits after `0x`, or text. */
+/** Parses `id`, which is either 0x-prefixed hex or plain text. */
 const idBytes = (value: string): Uint8Array =>
   /^0x(?:[0-9a-fA-F]{2})*$/.test(value) ? parseHex(value.slice(2)) : Buffer.from(value, 'utf8');
 
-/** Parses `{"name": true, ...}`. @throws KeyspanError HsmAttributeRefused */
+/**
+ * Parses `{"name": true, ...}`.
+ * @throws KeyspanError HsmAttributeRefused
+ */
 function readTemplate(name: string, value: boolean | string): FlagTemplate {
   const refused = new KeyspanError('HsmAttributeRefused', cannotSetMessage(name, value));
   let mask = 0;
@@ -81,12 +84,15 @@ function parseMembers(value: boolean | string, refused: KeyspanError): object {
     const read: unknown = JSON.parse(String(value));
     if (typeof read === 'object' && read !== null && !Array.isArray(read)) return read;
   } catch {
-    // refused below
+    // reported below
   }
   throw refused;
 }
 
-/** The label and attributes of a new key. @throws KeyspanError HsmAttributeRefused */
+/**
+ * The label and attributes of a new key.
+ * @throws KeyspanError HsmAttributeRefused
+ */
 function newKeyAttributes(key: {
   label: string;
   attributes?: GivenAttributes | undefined;
@@ -106,7 +112,7 @@ function newKeyAttributes(key: {
 const refusalSentence = (name: string, value: unknown): string =>
   isAttributeName(name) ? cannotSetMessage(name, value) : `Unknown attribute ${name}`;
 
-/** The change that sets one attribute. */
+/** Builds the record change that sets one attribute. */
 function changeOf(name: string, value: boolean | string): RecordChange {
   if (isFlagName(name)) return { set: { name, value: flagValue(name, value) } };
   if (name === 'label') return { label: String(value) };
@@ -177,8 +183,8 @@ interface CreationOptions {
 }
 
 /**
- * CloudHSM's clients refuse to create a key on a single HSM, even if the cluster has only one.
- * Exempt is the cluster that `up --hsms 1` creates on purpose.
+ * CloudHSM's clients refuse to create a key on a single HSM, even if the cluster has only one. The
+ * installation's own cluster is exempt, because `up --hsms 1` asks for a single HSM on purpose.
  * @throws KeyspanError VaultNotDurable
  */
 function requireTwoHsms(
@@ -369,7 +375,7 @@ function cryptography(context: UserContext): Pick<KeyActions, 'KeyWrap' | 'KeySi
       );
       return iv ? { data, iv } : { data };
     },
-    // not async, because signatures are requested thousands of times a second
+    // not async, because this runs thousands of times per second
     KeySign: (params, call) => {
       const { session: token, key, mechanism, data, digested = false, approval } = params;
       const { cluster, session } = sessions.use(token);

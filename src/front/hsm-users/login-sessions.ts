@@ -10,7 +10,7 @@ type LoginCluster = Pick<RunningCluster, 'id' | 'record' | 'login' | 'logout' | 
 /** The owner of a login session. */
 export interface LoginOwner {
   readonly name: string;
-  /** logins of one group share the limit */
+  /** all logins in one group count towards the same limit */
   readonly quotaGroup: string;
   readonly logins_max: number;
 }
@@ -26,13 +26,13 @@ interface Login {
 const TOKEN_BYTES = 24;
 
 /**
- * Logins of HSM users that outlive a request and a connection. A secret token names each of them.
- * They expire when idle.
+ * The logins of HSM users, which outlive requests and connections. Each is identified by a secret
+ * token and expires when idle.
  */
 export class LoginSessions {
   readonly #idleMs: number;
   readonly #logins = new Map<string, Login>();
-  /** pending logins by quota group */
+  /** the number of pending logins in each quota group */
   readonly #pending = new Map<string, number>();
 
   constructor(idleMs: number = LIMITS.cli_session_idle_ms) {
@@ -44,8 +44,8 @@ export class LoginSessions {
   }
 
   /**
-   * Runs `open`, which creates a login, and makes `owner` its owner.
-   * @throws KeyspanError HsmBusy at the limit of logins, or what `open` throws
+   * Runs `open`, which creates a login, and assigns the login to `owner`.
+   * @throws KeyspanError HsmBusy if the login limit is reached, or any error from `open`
    */
   async admit<T extends { readonly session: string }>(
     owner: LoginOwner,
@@ -68,7 +68,7 @@ export class LoginSessions {
     }
   }
 
-  /** @throws KeyspanError HsmNotLoggedIn when it has ended or has another owner */
+  /** @throws KeyspanError HsmNotLoggedIn if the login has ended or has another owner */
   check(token: string, owner: LoginOwner): void {
     if (this.#logins.get(token)?.owner?.name !== owner.name) {
       throw new KeyspanError('HsmNotLoggedIn');
@@ -76,8 +76,8 @@ export class LoginSessions {
   }
 
   /**
-   * @returns the token of the login
-   * @throws KeyspanError the HSMs' error when none of them accepts the user
+   * @returns the login's token
+   * @throws KeyspanError the HSMs' error if none of them accepts the user
    */
   async open(
     cluster: LoginCluster,
@@ -102,7 +102,7 @@ export class LoginSessions {
 
   /**
    * Returns a login and restarts its idle timeout.
-   * @throws KeyspanError HsmNotLoggedIn when it has ended
+   * @throws KeyspanError HsmNotLoggedIn if the login has ended
    */
   use(token: string): { readonly cluster: LoginCluster; readonly session: ClusterSession } {
     const login = this.#logins.get(token);
@@ -111,12 +111,12 @@ export class LoginSessions {
     return login;
   }
 
-  /** @throws KeyspanError HsmNotLoggedIn when it has ended already */
+  /** @throws KeyspanError HsmNotLoggedIn if the login has already ended */
   close(token: string): void {
     if (!this.#end(token)) throw new KeyspanError('HsmNotLoggedIn');
   }
 
-  /** including pending logins */
+  /** Counts the logins in a quota group, including pending ones. */
   #count(place: string): number {
     let count = this.#pending.get(place) ?? 0;
     for (const { owner } of this.#logins.values()) if (owner?.quotaGroup === place) count += 1;

@@ -56,8 +56,8 @@ export async function storeShownPassword(
 }
 
 /**
- * Refuses changes to the user through which KMS uses the installation's cluster: KMS would lose its
- * keys.
+ * Refuses changes to the user that KMS logs in as on the installation's cluster, because KMS would
+ * lose access to its keys.
  */
 export function refuseKmsUser({ record }: Pick<RunningCluster, 'record'>, username: string): void {
   if (record.origin !== 'installation' || username.toLowerCase() !== USERS.kms) return;

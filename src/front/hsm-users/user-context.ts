@@ -10,13 +10,13 @@ import type {
 } from '../../protocol/hsm/session.js';
 import type { LoginSessions } from './login-sessions.js';
 
-/** The actions of HSM users, independent of the door. */
+/** The actions of HSM users, independent of the endpoint. */
 export type HsmSessionHandlers = {
   readonly [A in HsmSessionAction]: (
     params: HsmSessionParams<A>,
     /**
-     * does not name the ENI's HSM: work of HSM users goes to the least busy HSM, as CloudHSM's
-     * clients balance it
+     * has no preferred HSM: HSM users' requests go to the least busy HSM, as they do with
+     * CloudHSM's clients
      */
     call: Call,
   ) => Promise<HsmSessionResults[A]>;
@@ -26,7 +26,7 @@ export type HsmSessionHandlers = {
 export interface UserContext extends Pick<ClusterUsersOptions, 'activated'> {
   readonly secrets: Pick<Secrets, 'passwordOf' | 'replacePassword'>;
   /**
-   * The cluster with this id, or the installation's own.
+   * Finds the cluster with this id or, without an id, the installation's own.
    * @throws KeyspanError for an unknown cluster
    */
   readonly clusterOf: (id: string | undefined) => RunningCluster;

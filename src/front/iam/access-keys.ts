@@ -21,7 +21,7 @@ import {
 import { pageOf } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
-/** The access keys of users. Without a user name, a request is about the caller. */
+/** The actions on users' access keys. A request without a user name applies to the caller. */
 export function accessKeyActions(parts: IamParts): QueryActions {
   return {
     CreateAccessKey: action(IAM_REQUESTS.CreateAccessKey, {
@@ -124,7 +124,7 @@ async function deleteAccessKey(
   return {};
 }
 
-/** @throws NoSuchEntity for a key of another user */
+/** @throws NoSuchEntity if the key does not belong to this user */
 function ownKey({ directory }: IamParts, user: UserFact, id: string) {
   const key = user.accessKeys.includes(id) ? directory.keys.stored(id) : undefined;
   if (!key) throw noSuchEntity(`The Access Key with id ${id} cannot be found.`);

@@ -13,7 +13,7 @@ import type { IamParts } from './facts.js';
 import type { Permission } from '../aws/account-access.js';
 import { lastPart } from '../../core/arn.js';
 
-/** The members of IAM requests that authorization reads. */
+/** The fields of IAM requests that authorization reads. */
 interface AccessMembers {
   readonly InstanceProfileName?: string;
   readonly Path?: string;
@@ -30,11 +30,11 @@ interface AccessMembers {
 /** The resource of an action. */
 interface AccessResource {
   readonly arn: string;
-  /** absent: it does not exist, or belongs to another account */
+  /** absent if the resource does not exist or belongs to another account */
   readonly fact?: IamFact | undefined;
 }
 
-/** The permissions that an IAM request needs, by the table of its actions. */
+/** Lists the permissions that an IAM request needs, according to the action table. */
 export function iamAccess(
   { directory }: IamParts,
   action: IamAction,
@@ -53,7 +53,7 @@ export function iamAccess(
   };
   const { tagging, also, isNew } = IAM_ACCESS[action];
   const needed: [Permission, ...Permission[]] = [permissionFor(action)];
-  // creating a resource with tags needs the permission to tag it
+  // creating a resource with tags also requires permission to tag it
   if (isNew && tagging && named.Tags && named.Tags.length > 0) {
     needed.push(
       permissionFor(tagging, resourceOf(directory, IAM_ACCESS[action], named, principal)),
@@ -91,7 +91,7 @@ function resourceOf(
   return { arn: fact?.arn ?? iamArn(resource, { account, path: '/', name }), fact };
 }
 
-/** A request without a user name is about the caller. */
+/** A request without a user name applies to the caller. */
 function callerAsResource(directory: Directory, { type, arn, account }: Principal): AccessResource {
   const name = lastPart(arn);
   return { arn, fact: type === 'User' ? directory.user(account, name) : undefined };
@@ -116,7 +116,7 @@ function factNamed(
     : directory.profile(account, name);
 }
 
-/** Roles are passed to EC2 only (IAM API, AddRoleToInstanceProfile). */
+/** Roles are only ever passed to EC2 (IAM API, AddRoleToInstanceProfile). */
 const EC2 = 'ec2.amazonaws.com';
 
 function factsOf(
@@ -129,7 +129,7 @@ function factsOf(
     resourceTags: fact?.tags,
     requestTags: Tags?.map(({ Key, Value }) => ({ key: Key, value: Value })),
     untagged: TagKeys,
-    // the new boundary, or else the present one
+    // the new boundary, or else the current one
     boundary: PermissionsBoundary ?? (fact && 'boundary' in fact ? fact.boundary : undefined),
     policyArn: PolicyArn,
     passedTo: { service: EC2, resource: `arn:aws:ec2:*:${account}:instance/*` },

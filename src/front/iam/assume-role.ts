@@ -24,7 +24,8 @@ import type { QueryResult } from '../aws/query-service.js';
 export interface StsParts extends IamParts {
   readonly sessions: Sessions;
   /**
-   * AWS forbids it; needed where any credentials are accepted, because every caller is root there
+   * whether an account root may assume roles. AWS forbids it, but it is needed with `--auth any`,
+   * where every caller is root
    */
   readonly rootMayAssume: boolean;
 }
@@ -66,19 +67,19 @@ export async function assumeRole(
 }
 
 /**
- * The tags and source identity of a session: from the request, and inherited from the calling
+ * The tags and source identity of a session, taken from the request or inherited from the calling
  * session.
  */
 interface SessionAttributes {
   readonly tags: readonly Tag[];
-  /** keys of the tags that sessions assumed from this one inherit */
+  /** the keys of the tags that chained sessions inherit */
   readonly transitive: readonly string[];
   readonly sourceIdentity: string | undefined;
 }
 
 /**
- * IAM user guide, "Chaining roles with session tags", "Monitor and control actions taken with
- * assumed roles".
+ * Computes the new session's attributes. See the IAM user guide: "Chaining roles with session tags"
+ * and "Monitor and control actions taken with assumed roles".
  * @throws InvalidParameterValue, ValidationException
  */
 function attributesOf(
@@ -124,7 +125,7 @@ function sourceIdentityOf(
   throw new KeyspanError('ValidationException', sentence);
 }
 
-/** No MFA devices exist, so every MFA code is wrong. */
+/** Rejects any MFA code, because Keyspan has no MFA devices. */
 export function refuseMfa({ SerialNumber, TokenCode }: StsParams<'GetSessionToken'>): void {
   if (SerialNumber === undefined && TokenCode === undefined) return;
   const sentence = 'MultiFactorAuthentication failed with invalid MFA one time pass code. ';
@@ -132,8 +133,8 @@ export function refuseMfa({ SerialNumber, TokenCode }: StsParams<'GetSessionToke
 }
 
 /**
- * The role with this ARN, including its path.
- * @throws ValidationException if the ARN names no role
+ * Finds the role whose ARN, including the path, is exactly this one.
+ * @throws ValidationException if it is not a role ARN
  */
 function roleAt({ directory }: IamParts, arn: string): RoleFact | undefined {
   const principal = readPrincipal(arn);
@@ -151,8 +152,9 @@ interface SessionRequest {
 }
 
 /**
- * Evaluates the trust policy, and the caller's own policies if the role is in another account or
- * trusts only the account. An unknown role is refused like one that the caller may not assume.
+ * Evaluates the trust policy, and also the caller's identity-based policies if the role is in
+ * another account or trusts only the account. An unknown role gets the same error as one that the
+ * caller may not assume.
  * @throws AccessDeniedException
  */
 function authorized(
@@ -171,7 +173,7 @@ function authorized(
     const facts = { principal, identity, region, origin, nowMs: parts.civil() };
     return withConditions(new RequestContext(facts), conditionsFor(params, wanted));
   };
-  // inherited tags need the same permissions as given ones
+  // inherited tags need the same permissions as tags in the request
   const actions = ['sts:AssumeRole'];
   if (attributes.tags.length > 0) actions.push('sts:TagSession');
   if (attributes.sourceIdentity !== undefined) actions.push('sts:SetSourceIdentity');
@@ -223,7 +225,7 @@ function checkDuration(seconds: number, role: RoleFact, { principal }: AwsCaller
 
 /**
  * Checks the session policies.
- * @returns the ARNs of managed policies
+ * @returns the ARNs of the managed policies
  * @throws ValidationException, NoSuchEntity, MalformedPolicyDocumentException
  */
 function sessionPolicies(parts: StsParts, params: Params, role: RoleFact): string[] {

@@ -20,7 +20,7 @@ import type { AwsCaller } from '../aws/service.js';
 /** The dependencies of IAM's actions. */
 export interface IamParts {
   readonly directory: Directory;
-  /** civil time in milliseconds since 1970 */
+  /** simulated time in milliseconds since 1970 */
   readonly civil: () => number;
 }
 
@@ -35,7 +35,7 @@ export const principalName = (params: PrincipalParams): string =>
 export const civilSeconds = ({ civil }: IamParts): number => Math.floor(civil() / 1_000);
 export const toDate = (seconds: number): Date => new Date(seconds * 1_000);
 
-/** Responses contain policies in URL encoding (RFC 3986). */
+/** URL-encodes a policy (RFC 3986), as IAM does in responses. */
 export const encodePolicy = (text: string): string =>
   encodeURIComponent(text).replaceAll(
     /[!'()*]/g,
@@ -57,8 +57,8 @@ export function userOf({ directory }: IamParts, account: string, name: string): 
 }
 
 /**
- * The named user, or else the caller.
- * @throws NoSuchEntity; ValidationException if no user is named and the caller is not one
+ * Finds the named user, or else the caller.
+ * @throws NoSuchEntity; ValidationException if no user is named and the caller is not a user
  */
 export function ownerOf(
   parts: IamParts,
@@ -91,10 +91,9 @@ export function principalOf(
 }
 
 /**
- * The part of a commit that keeps a managed policy from being deleted while it is being attached:
- * it writes the policy again, unchanged.
- * @throws NoSuchEntity when the account has no such policy; InvalidInput if the ARN is not a
- * policy's
+ * Returns a commit part that rewrites a managed policy unchanged, which keeps it from being deleted
+ * while it is being attached.
+ * @throws NoSuchEntity if the account has no such policy; InvalidInput if it is not a policy ARN
  */
 export function requirePolicy({ directory }: IamParts, account: string, arn: string): CommitPart {
   if (awsManagedDocument(arn)) return { compares: [], writes: [] };
@@ -106,7 +105,10 @@ export function requirePolicy({ directory }: IamParts, account: string, arn: str
   return { compares: [unchanged(policy)], writes: [putManaged(policy)] };
 }
 
-/** The users and roles that a managed policy is attached to, and those whose boundary it is. */
+/**
+ * Finds the users and roles that a managed policy is attached to, and those that use it as their
+ * boundary.
+ */
 export function usesOf(
   { directory }: IamParts,
   { account, arn }: Pick<ManagedFact, 'account' | 'arn'>,
@@ -118,19 +120,22 @@ export function usesOf(
   };
 }
 
-/** The instance profiles that have a role. */
+/** The instance profiles that contain a given role. */
 export const profilesWith = ({ directory }: IamParts, { account, name }: RoleFact): ProfileFact[] =>
   directory.profiles(account).filter(({ role }) => role === name);
 
 export const part = (compares: Compare[], ...writes: Write[]): CommitPart => ({ compares, writes });
 
-/** Quotas count a policy's characters without white space. */
+/** A policy's length as quotas count it, excluding whitespace. */
 export const policyLength = (text: string): number => text.replaceAll(/\s/g, '').length;
 
-/** Checks a policy of users and roles. @throws MalformedPolicyDocumentException */
+/**
+ * Validates an identity-based policy.
+ * @throws MalformedPolicyDocumentException
+ */
 export function checkPolicy(text: string): PolicyDocument {
   const policy = parsePolicy(text, 'identity');
-  // resource policies may have others
+  // unlike resource policies, these allow only alphanumeric statement ids
   if (policy.statements.every(({ sid = '' }) => /^[0-9A-Za-z]*$/.test(sid))) return policy;
   const sentence =
     'Statement IDs (SID) must be alpha-numeric. Check that your input satisfies the regular ' +
@@ -142,7 +147,7 @@ const POLICY_ARN = /^arn:aws[a-z-]*:iam::(?:\d{12}|aws):policy\/[!-~]*$/;
 
 export const isPolicyArn = (arn: string): boolean => POLICY_ARN.test(arn);
 
-/** @throws InvalidInput if the ARN is not a managed policy's */
+/** @throws InvalidInput if it is not a managed policy ARN */
 export function requirePolicyArn(arn: string): void {
   if (!isPolicyArn(arn)) throw new KeyspanError('InvalidInput', `ARN ${arn} is not valid.`);
 }
@@ -152,7 +157,7 @@ interface Tag {
   readonly value: string;
 }
 
-/** Why these tag keys are invalid: duplicate (case-insensitively) or reserved. */
+/** Returns an error message if tag keys are duplicated (ignoring case) or reserved. */
 export function tagProblem(keys: readonly string[]): string | undefined {
   const known = new Set(keys.map((key) => key.toLowerCase()));
   if (known.size !== keys.length) {
@@ -163,7 +168,7 @@ export function tagProblem(keys: readonly string[]): string | undefined {
 }
 
 /**
- * Adds tags, replacing those with the same key (case-insensitively).
+ * Adds tags, replacing those with the same key (ignoring case).
  * @throws InvalidInput, LimitExceededException
  */
 export function mergeTags(present: readonly Tag[], given: NonNullable<RequestTags>): Tag[] {

@@ -40,7 +40,10 @@ interface PolicyParams {
   readonly PolicyArn: string;
 }
 
-/** Managed policies and their versions. AWS managed policies can be read and attached only. */
+/**
+ * The actions on managed policies and their versions. AWS managed policies can only be read and
+ * attached.
+ */
 export function managedActions(parts: IamParts): QueryActions {
   return {
     CreatePolicy: action(IAM_REQUESTS.CreatePolicy, {
@@ -82,7 +85,7 @@ export function managedActions(parts: IamParts): QueryActions {
   };
 }
 
-/** Tags and attachments of policies. */
+/** The actions on the tags and attachments of policies. */
 function usageActions(parts: IamParts): QueryActions {
   return {
     TagPolicy: action(IAM_REQUESTS.TagPolicy, {
@@ -104,7 +107,10 @@ function usageActions(parts: IamParts): QueryActions {
   };
 }
 
-/** A policy of the caller's account. @throws NoSuchEntity */
+/**
+ * Finds a managed policy in the caller's account.
+ * @throws NoSuchEntity
+ */
 function managedOf(
   { directory }: IamParts,
   { PolicyArn }: PolicyParams,
@@ -122,7 +128,7 @@ function versionOf({ versions }: ManagedFact, id: string): Version {
   throw noSuchEntity(`Policy version ${id} was not found.`);
 }
 
-/** Members of a policy (IAM API, Policy). */
+/** Builds the API's Policy object (IAM API, Policy). */
 function describePolicy(parts: IamParts, policy: ManagedRecord): QueryResult {
   const arn = iamArn('policy', policy);
   return {
@@ -150,8 +156,8 @@ const describeVersion = ({ id, isDefault, createdAt }: Version): QueryResult => 
 });
 
 /**
- * An AWS managed policy. Only the name and the document are real; attachments are those in the
- * caller's account.
+ * Describes an AWS managed policy. Only its name and document are real, and the attachment counts
+ * are for the caller's account.
  */
 const describeAwsManaged = (parts: IamParts, arn: string, account: string): QueryResult => ({
   PolicyName: lastPart(arn),
@@ -243,7 +249,10 @@ function getPolicyVersion(
   return { PolicyVersion: { ...describeVersion(version), Document: encodePolicy(version.text) } };
 }
 
-/** Includes the AWS managed policies that Keyspan has, because tools search for them by name. */
+/**
+ * Lists policies, including the AWS managed policies that Keyspan knows, because tools look them up
+ * by name.
+ */
 function listPolicies(
   parts: IamParts,
   params: IamParams<'ListPolicies'>,
@@ -352,7 +361,10 @@ async function changePolicy(
   return {};
 }
 
-/** The users and roles that a policy is attached to or bounds. IAM groups are not supported. */
+/**
+ * Lists the users and roles that have a policy attached or use it as their boundary. IAM groups are
+ * not supported.
+ */
 function listEntities(
   parts: IamParts,
   params: IamParams<'ListEntitiesForPolicy'>,

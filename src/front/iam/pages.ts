@@ -11,8 +11,8 @@ export interface PageParams {
 const DEFAULT_ITEMS = 100;
 
 /**
- * One page of a list that is sorted by name. The marker contains the last item's name, so it stays
- * valid when the list changes.
+ * Returns one page of a list that is sorted by name. The marker contains the last item's name, so
+ * it stays valid when the list changes.
  * @throws ValidationException for an invalid marker
  */
 export function pageOf<T>(
@@ -44,7 +44,7 @@ export const pageUnderPath = <T extends { readonly name: string; readonly path: 
 /** Names sort case-insensitively. */
 const sortKey = (name: string): string => name.toLowerCase();
 
-/** Sorts a list for `pageOf`. */
+/** Sorts a list for `getPage`. */
 export const sortedByName = <T>(all: readonly T[], nameOf: (item: T) => string): T[] =>
   all.toSorted((a, b) => (sortKey(nameOf(a)) < sortKey(nameOf(b)) ? -1 : 1));
 

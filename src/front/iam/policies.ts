@@ -26,11 +26,11 @@ import {
 import { pageOf, sortedByName, tagPage } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
-/** Access to the user or the role that a request names. */
+/** Reads and changes the user or role that a request names. */
 interface PrincipalAccess {
   readonly kind: PrincipalKind;
   readonly fact: (params: PrincipalParams, caller: AwsCaller) => PrincipalFact;
-  /** changes it in one commit, which is retried after a conflict */
+  /** changes the user or role in one commit, which is retried after a conflict */
   readonly change: (
     params: PrincipalParams,
     caller: AwsCaller,
@@ -67,7 +67,7 @@ function principalAccess(parts: IamParts, kind: PrincipalKind): PrincipalAccess 
   };
 }
 
-/** Names the user or role in a result. */
+/** The UserName or RoleName field of a result. */
 const nameMember = ({ kind, name }: PrincipalFact): QueryResult =>
   kind === 'user' ? { UserName: name } : { RoleName: name };
 

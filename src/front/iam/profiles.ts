@@ -36,8 +36,8 @@ interface ProfileParams {
 }
 
 /**
- * Instance profiles. No EC2 instances exist, but tools that create roles (Ansible, modules of
- * Terraform) create a profile for each.
+ * The actions on instance profiles. There are no EC2 instances, but tools that create roles
+ * (Ansible, Terraform modules) create a profile for each.
  */
 export function profileActions(parts: IamParts): QueryActions {
   return {
@@ -117,7 +117,7 @@ function profileOf(
   throw noSuchEntity(`Instance Profile ${name} cannot be found.`);
 }
 
-/** Members of an instance profile (IAM API, InstanceProfile). */
+/** Builds the API's InstanceProfile object (IAM API, InstanceProfile). */
 function describeProfile({ directory }: IamParts, profile: ProfileRecord): QueryResult {
   const { account, path, name, id, createdAt, tags } = profile;
   const role = profile.role === undefined ? undefined : directory.role(account, profile.role);
@@ -156,7 +156,10 @@ async function createProfile(
   return { InstanceProfile: describeProfile(parts, record) };
 }
 
-/** Writes the role again, unchanged, so that it cannot be deleted at the same time. */
+/**
+ * Adds a role to a profile. The role is rewritten unchanged, so that it cannot be deleted
+ * concurrently.
+ */
 async function addRole(
   parts: IamParts,
   params: IamParams<'AddRoleToInstanceProfile'>,

@@ -34,7 +34,7 @@ import { action, type QueryActions, type QueryResult } from '../aws/query-servic
 
 const SESSION_SECONDS = 3_600;
 
-/** Members of a role (IAM API, Role). */
+/** Builds the API's Role object (IAM API, Role). */
 export const describeRole = (role: RoleRecord): QueryResult => ({
   Path: role.path,
   RoleName: role.name,
@@ -47,7 +47,7 @@ export const describeRole = (role: RoleRecord): QueryResult => ({
   PermissionsBoundary: describeBoundary(role.boundary),
 });
 
-/** The members that only GetRole returns, added. */
+/** Like `describeRole`, plus the fields that only GetRole returns. */
 const describeRoleFully = (role: RoleRecord): QueryResult => ({
   ...describeRole(role),
   RoleLastUsed: {},
@@ -90,7 +90,7 @@ export function roleActions(parts: IamParts): QueryActions {
           ...(Description !== undefined && { description: Description }),
           ...(MaxSessionDuration !== undefined && { maxSessionSeconds: MaxSessionDuration }),
         });
-        // the only change whose response has an empty result element
+        // UpdateRole is the only change whose response has an empty result element
         return { UpdateRoleResult: {} };
       },
     }),
@@ -103,7 +103,9 @@ export function roleActions(parts: IamParts): QueryActions {
   };
 }
 
-/** Actions in a trust policy: case-insensitive, without wildcards. */
+/**
+ * The actions allowed in a trust policy. They are case-insensitive and may not contain wildcards.
+ */
 const TRUST_ACTION =
   /^sts:(?:AssumeRole(?:With(?:SAML|WebIdentity))?|SetContext|SetSourceIdentity|TagSession)$/i;
 

@@ -30,7 +30,7 @@ const roleIn = ({ RoleArn }: { readonly RoleArn?: string }): string | undefined 
 
 const stsActions = (parts: StsParts): QueryActions => ({
   GetCallerIdentity: action(STS_REQUESTS.GetCallerIdentity, {
-    // allowed whatever policies say (AWS STS API, GetCallerIdentity)
+    // always allowed, regardless of policies (AWS STS API, GetCallerIdentity)
     isOpen: true,
     run: (_params, { principal }) => ({
       UserId: parts.directory.of(principal).userId ?? principal.account,
@@ -67,7 +67,7 @@ function getSessionToken(
     const sentence = 'Cannot call GetSessionToken with session credentials';
     throw new KeyspanError('AccessDeniedException', sentence);
   }
-  // an account's root gets an hour (AWS STS API, GetSessionToken)
+  // sessions of an account root last at most an hour (AWS STS API, GetSessionToken)
   const isRoot = principal.type === 'Account';
   const { DurationSeconds = isRoot ? HOUR_SECONDS : SESSION_TOKEN_SECONDS } = params;
   const credentials = parts.sessions.issue({

@@ -30,7 +30,7 @@ import {
 import { pageUnderPath } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
-/** Members of a user (IAM API, User). */
+/** Builds the API's User object (IAM API, User). */
 const describeUser = (user: UserFact): QueryResult => ({
   Path: user.path,
   UserName: user.name,
@@ -86,8 +86,8 @@ export function userActions(parts: IamParts): QueryActions {
 }
 
 /**
- * Lists of credentials that are not supported, always empty: tools read them before they delete a
- * user.
+ * List actions for unsupported credential types. They always return an empty list, because tools
+ * call them before deleting a user.
  */
 function credentialLists(parts: IamParts): QueryActions {
   const empty = (

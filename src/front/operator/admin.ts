@@ -23,7 +23,7 @@ export type AdminHandlers = {
 
 const isAction = (name: string): name is AdminAction => Object.hasOwn(ADMIN_ACTIONS, name);
 
-/** The operator's door: HTTP on a unix socket that only the daemon's user can open. */
+/** The operator's API server: HTTP on a unix socket that only the daemon's user can open. */
 export class AdminDoor {
   readonly #handlers: AdminHandlers;
   readonly #log: Logger;

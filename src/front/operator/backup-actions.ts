@@ -9,7 +9,7 @@ import type { AdminHandlers } from './admin.js';
 export interface BackupActionsOptions {
   readonly backups: BackupRequests;
   readonly events: Events;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
   /** the default account and region of an imported backup */
   readonly account: string;
@@ -48,7 +48,7 @@ export function backupHandlers(
   };
 }
 
-/** Relative paths are refused, because the daemon has another working directory. */
+/** Rejects relative paths, because the daemon has a different working directory. */
 function absolute(path: string): string {
   if (isAbsolute(path)) return path;
   throw new KeyspanError('KeyspanUsage', 'the file path must be absolute');

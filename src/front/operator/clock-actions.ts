@@ -2,7 +2,7 @@ import type { Events } from '../../audit/events.js';
 import type { ClockStatus } from '../../protocol/keyspan/admin.js';
 import type { AdminHandlers } from './admin.js';
 
-/** Civil time, which the operator can move. */
+/** The simulated clock, which the operator can move. */
 export interface AdjustableClock {
   status(): ClockStatus;
   /** @throws KeyspanError KeyspanRefused */
@@ -12,7 +12,7 @@ export interface AdjustableClock {
 }
 
 /**
- * The operator's actions on civil time.
+ * The operator's actions on the simulated clock.
  * @param settled waits until the jobs that are due at the new time have run, so that the operator
  * sees their effects
  */

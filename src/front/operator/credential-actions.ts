@@ -7,19 +7,22 @@ import type { Sessions } from '../../iam/callers/sessions.js';
 import type { AdminHandlers } from './admin.js';
 
 interface CredentialOptions {
-  /** undefined while the daemon starts */
+  /** returns undefined while the daemon is starting */
   readonly callers: () =>
     | { readonly directory: Directory; readonly sessions: Sessions }
     | undefined;
-  /** the account of users and roles that are given by name */
+  /** the account in which user and role names are looked up */
   readonly account: string;
   readonly events: Events;
 }
 
-/** The session name of roles that the operator assumes. */
+/** The session name used when the operator assumes a role. */
 const SESSION_NAME = 'keyspan';
 
-/** Issues credentials of any principal without evaluating policies, as for client certificates. */
+/**
+ * Issues credentials for any principal without evaluating policies, as is done for client
+ * certificates.
+ */
 export function credentialHandlers(
   parts: CredentialOptions,
 ): Pick<AdminHandlers, 'IssueCredentials'> {
@@ -51,7 +54,7 @@ function principalOf(directory: Directory, account: string, given: string): Prin
   return fact && readPrincipal(fact.arn);
 }
 
-/** A role can only be used through a session. */
+/** Converts a role to a session of that role, because a role can only be used through a session. */
 function actingAs(principal: Principal): Principal {
   if (principal.type !== 'Role') return principal;
   const { partition, account, arn } = principal;

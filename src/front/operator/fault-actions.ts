@@ -6,7 +6,7 @@ import { FormError, object, text } from '../../protocol/form.js';
 
 /** Fault injection (needs `up --faults`). */
 export interface FaultControl {
-  /** @param place an HSM id, `next` (the next HSM to start) or `daemon` */
+  /** @param target an HSM id, `next` (the next HSM to start) or `daemon` */
   add(place: string, rule: FaultRule): Promise<number>;
   list(): Promise<readonly (ListedFault & { readonly hsm: string })[]>;
   clear(): Promise<void>;

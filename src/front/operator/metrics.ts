@@ -8,7 +8,8 @@ import type { Logger } from '../../core/system/log.js';
 import { listen } from '../../core/system/server.js';
 
 /**
- * Metrics are served on this machine only. They name HSMs and actions, but no keys or principals.
+ * Metrics are served only to this machine. They name HSMs and actions, but never keys or
+ * principals.
  */
 const ADDRESS = '127.0.0.1';
 

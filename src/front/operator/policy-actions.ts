@@ -6,9 +6,9 @@ import type { AdminHandlers } from './admin.js';
 import { LOCAL_ORIGIN } from '../aws/service.js';
 
 /**
- * Explains how policies decide a request, as if it came to the AWS door from this machine.
- * @param served undefined while the daemon starts
- * @param region of keys that are not named by ARN
+ * Explains how policies would decide a request that reached the AWS endpoint from this machine.
+ * @param served returns undefined while the daemon is starting
+ * @param region the region of keys that are not named by ARN
  */
 export function policyHandlers(
   served: () =>

@@ -9,11 +9,11 @@ import type { AdminHandlers } from './admin.js';
 
 interface XksActionsOptions {
   readonly tenants: XksTenants;
-  /** called after each change of a tenant */
+  /** called after each change to a tenant */
   readonly changed: () => void;
-  /** @throws KeyspanError KeyspanRefused if there is none */
+  /** @throws KeyspanError KeyspanRefused if the installation has no cluster of its own */
   readonly cluster: () => Pick<RunningCluster, 'login' | 'logout'>;
-  /** civil time, in milliseconds since 1970 */
+  /** simulated time, in milliseconds since 1970 */
   readonly civil: () => number;
   readonly events: Pick<Events, 'operatorEvent'>;
 }
@@ -75,7 +75,7 @@ const statusOf = ({
   })),
 });
 
-/** @throws KeyspanError the HSMs' refusal; KeyspanUsage for an admin */
+/** @throws KeyspanError the HSMs' refusal, or KeyspanUsage if the user is an admin */
 async function checkLogin(
   cluster: Pick<RunningCluster, 'login' | 'logout'>,
   username: string,

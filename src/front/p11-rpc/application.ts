@@ -20,7 +20,7 @@ import {
 import { P11Session } from './session.js';
 import { TokenView, type P11User } from './token-view.js';
 
-/** A slot, which stands for one cluster. */
+/** A PKCS #11 slot, which represents one cluster. */
 export interface Slot {
   /** stable while the daemon runs */
   readonly id: number;
@@ -30,7 +30,7 @@ export interface Slot {
 }
 
 export interface P11Options {
-  /** clusters in state ACTIVE */
+  /** one slot for each cluster in the ACTIVE state */
   readonly slots: () => readonly Slot[];
   readonly catalogs: Catalogs;
   readonly events: Events;
@@ -38,11 +38,11 @@ export interface P11Options {
   /** Keyspan's version, as `major.minor…` */
   readonly version: string;
   readonly profile: Profile;
-  /** the application is on this machine, and so can reach the HSMs' own sockets */
+  /** whether the application is on this machine, and so can reach the HSMs' sockets directly */
   readonly isLocal: boolean;
-  /** the crypto-user of a PIN without a user name */
+  /** returns the crypto-user for a PIN that has no username */
   readonly defaultUser: (cluster: RunningCluster) => string | undefined;
-  /** called after a user changed the password */
+  /** called after a user changes their password */
   readonly passwordChanged: (slot: Slot, username: string, password: string) => Promise<void>;
 }
 
@@ -56,7 +56,10 @@ export class Application {
   #mechanisms: readonly MechanismFacts[] | undefined;
   #nextSession = 1;
   isInitialized = false;
-  /** pending C_WaitForSlotEvent calls, which only the end of the application completes */
+  /**
+   * pending C_WaitForSlotEvent calls, which complete only when the application finalizes or
+   * disconnects
+   */
   readonly waiting = new Set<() => void>();
 
   constructor(options: P11Options, version: P11Version) {
@@ -80,14 +83,17 @@ export class Application {
     return view;
   }
 
-  /** The mechanisms of the HSMs that this client's protocol version supports. */
+  /** The HSM mechanisms that this client's protocol version can carry. */
   get #offered(): readonly MechanismFacts[] {
     const { version } = this;
     const carried = version === P11_DIALECT ? new Set(MECHANISMS.keys()) : mechanismsOf(version);
     return (this.#mechanisms ??= mechanismsFor(this.options.profile, carried));
   }
 
-  /** The mechanisms of a token. @throws P11Failure SLOT_ID_INVALID */
+  /**
+   * The mechanisms of a token.
+   * @throws P11Failure SLOT_ID_INVALID
+   */
   mechanismsAt(slot: number): readonly MechanismFacts[] {
     const isFips = this.slot(slot).cluster.record.mode === 'FIPS';
     return isFips ? this.#offered.filter(isInFips) : this.#offered;
@@ -114,7 +120,10 @@ export class Application {
     return [...this.sessions.values()].filter((one) => one.slot === slot);
   }
 
-  /** Deletes the session's objects. Closing the last session of a token logs out. */
+  /**
+   * Closes a session and deletes its objects. Closing the last session on a token logs the user
+   * out.
+   */
   close(session: P11Session): void {
     session.cancel();
     this.sessions.delete(session.handle);
@@ -131,7 +140,7 @@ export class Application {
     }
   }
 
-  /** Ends all sessions, after C_Finalize or a disconnect. */
+  /** Closes all sessions, after C_Finalize or a disconnect. */
   end(): void {
     for (const session of this.sessions.values()) session.cancel();
     this.sessions.clear();

@@ -9,7 +9,10 @@ import type { KeyObject } from '../../protocol/hsm/key-frames.js';
 import { FLAGS, hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
 import type { KnownObject, Unreadable } from './known-object.js';
 
-/** The attributes of objects, from the HSM's description of them (PKCS #11 2.40, section 4). */
+/**
+ * Derives PKCS #11 object attributes from the HSM's description of an object (PKCS #11 2.40,
+ * section 4).
+ */
 
 const CLASSES: Readonly<Record<KeyObject['class'], number>> = {
   'secret-key': CKO.SECRET_KEY,
@@ -36,7 +39,7 @@ const constant =
   () =>
     value;
 
-/** The original value of an attribute that is stored unchanged. */
+/** Returns the raw value of an attribute that is stored verbatim. */
 function extraOf({ facts }: KnownObject, type: number): Uint8Array | undefined {
   return facts.object.extra?.[String(type)];
 }
@@ -109,7 +112,7 @@ const KEY_TYPES: Readonly<Record<KeyObject['type'], number>> = {
 const keyType = ({ facts }: KnownObject): number =>
   facts.object.curve === 'ed25519' ? CKK.EC_EDWARDS : KEY_TYPES[facts.object.type];
 
-/** The key's value, which an HSM reveals only if the key is not sensitive. */
+/** A key's secret value, which an HSM reveals only if the key is extractable and not sensitive. */
 const secretValue: Read = (object) =>
   object.has('sensitive') || !object.has('extractable') ? 'sensitive' : 'content';
 
@@ -238,8 +241,9 @@ const tableOf = ({ facts }: KnownObject): Table =>
   TABLES[`${facts.object.class} ${facts.object.type}`] ?? new Map();
 
 /**
- * The value of an attribute. `absent`: objects of this kind have no such attribute; `sensitive`: it
- * is never revealed; `content`: it is part of the object's value, which only an HSM has.
+ * Returns the value of an attribute, or the reason why it is not available here. `absent`: this
+ * kind of object has no such attribute. `sensitive`: it is never revealed. `content`: it is part of
+ * the object's value, which must be fetched from an HSM.
  */
 export function attributeOf(object: KnownObject, type: number): P11Value | Unreadable {
   const known = object.values.get(type);
@@ -250,7 +254,7 @@ export function attributeOf(object: KnownObject, type: number): P11Value | Unrea
   return value;
 }
 
-/** CKA_VENDOR_DEFINED: applications may store attributes of their own from here on. */
+/** CKA_VENDOR_DEFINED: applications may store custom attributes with this type or higher. */
 const VENDOR = 0x8000_0000;
 const vendorOf = (object: KnownObject, type: number): P11Value | undefined =>
   type >= VENDOR ? extraOf(object, type) : undefined;

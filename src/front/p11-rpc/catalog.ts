@@ -10,7 +10,7 @@ import type { P11Value } from '../../protocol/p11/attributes.js';
 import { attributeOf } from './attribute-values.js';
 import { KnownObject } from './known-object.js';
 
-/** Reads objects from the HSMs, as one user sees them. */
+/** Reads from the HSMs the objects that one user can see. */
 export type ObjectSource = (page: PageRequest, call: Call) => Promise<ObjectPage>;
 
 /** Attributes that applications search by. */
@@ -29,7 +29,7 @@ export class Catalog {
   readonly #objects = new Map<HsmKeyId, KnownObject>();
   readonly #references = new Map<string, KnownObject>();
   readonly #indexes = new Map<number, AttributeIndex>(INDEXED.map((type) => [type, new Map()]));
-  /** to be read again before the next search */
+  /** objects to reread before the next search */
   #changed = new Set<HsmKeyId>();
   #isLoaded = false;
   readonly #read = new SharedRead<void>();
@@ -61,7 +61,7 @@ export class Catalog {
     return this.#objects.size;
   }
 
-  /** A superset of the objects that have these values. */
+  /** Returns a superset of the objects that have these attribute values. */
   candidates(values: ReadonlyMap<number, P11Value>): Iterable<KnownObject> {
     for (const [type, index] of this.#indexes) {
       const value = values.get(type);
@@ -110,7 +110,7 @@ export class Catalog {
     }
   }
 
-  /** Ignores session objects, which belong to one connection. */
+  /** Caches an object, unless it is a session object, which belongs to one connection. */
   #put(facts: KeyInfo): void {
     if (!hasFlag(facts.object.flags, 'token')) return;
     const known = this.#objects.get(facts.id);
@@ -151,7 +151,7 @@ interface SharedCatalog {
   idle: NodeJS.Timeout | undefined;
 }
 
-/** The catalogs, shared by all connections of one user. */
+/** The catalogs, each shared by all connections of one user. */
 export class Catalogs {
   readonly #shared = new Map<string, SharedCatalog>();
 
@@ -161,7 +161,7 @@ export class Catalogs {
     }
   }
 
-  /** @param user undefined: public objects only */
+  /** @param user undefined for public objects only */
   open(cluster: string, user: string | undefined): Catalog {
     const name = `${cluster}/${user ?? ''}`;
     const known = this.#shared.get(name);

@@ -11,7 +11,7 @@ import { IV_BYTES, type TokenView } from './token-view.js';
 
 const COUNTER_BYTES = 16;
 const EMPTY = new Uint8Array(0);
-/** The bytes of whole blocks that fit into one frame. */
+/** The largest whole number of blocks that fits in one frame, in bytes. */
 const CHUNK = LIMITS.p11_chunk_max_bytes - (LIMITS.p11_chunk_max_bytes % 16);
 
 export interface CipherOptions {
@@ -21,26 +21,26 @@ export interface CipherOptions {
   readonly mechanism: FrameMechanism;
   readonly direction: 'encrypt' | 'decrypt';
   readonly budget: InputBudget;
-  /** a limit for the data of one operation, in bytes */
+  /** the most data that one operation may process, in bytes */
   readonly dataMax?: number | undefined;
 }
 
 /**
- * A started encryption or decryption. Block modes are split into complete operations. Each
- * continues with the state that the previous one left: the last block of CBC, the counter of CTR.
- * So any HSM can run each of them, and no HSM keeps state.
+ * An encryption or decryption in progress. For block modes, each part is sent as a self-contained
+ * HSM operation that continues from the previous one's state (the last block for CBC, the counter
+ * for CTR). Any HSM can therefore run any part, and no HSM keeps state.
  */
 export class CipherOperation {
   readonly #options: CipherOptions;
-  /** in bytes */
+  /** the block size in bytes */
   readonly #block: number;
   #iv: Uint8Array | undefined;
-  /** input that is not yet a whole block, or may be the last one; all input of GCM */
+  /** buffered input that is not yet a whole block or may be the last block; for GCM, all input */
   #held: Uint8Array[] = [];
   #heldBytes = 0;
   #isOver = false;
   isMultiPart = false;
-  /** the result of a finished operation, for a caller whose buffer was too small */
+  /** the result of a finished operation, kept for a caller whose buffer was too small */
   #result: Uint8Array | undefined;
 
   constructor(options: CipherOptions) {
@@ -49,12 +49,12 @@ export class CipherOperation {
     this.#iv = options.mechanism.iv;
   }
 
-  /** whether all output was returned */
+  /** whether all output has been returned */
   get isFinished(): boolean {
     return this.#isOver;
   }
 
-  /** The maximum output of `bytes` more input and the end, in bytes. */
+  /** The maximum output length if `bytes` more input is processed and the operation is finished. */
   lengthOf(bytes: number): number {
     const { facts, key, direction } = this.#options;
     if (this.#result) return this.#result.length;
@@ -67,7 +67,7 @@ export class CipherOperation {
     return direction === 'encrypt' ? all - (all % this.#block) + this.#block : all;
   }
 
-  /** The output of an update with `bytes` more input, in bytes. */
+  /** The output length of an update with `bytes` more input. */
   lengthOfUpdate(bytes: number): number {
     const { facts } = this.#options;
     if (facts.pieces === 'gathered') return 0;
@@ -76,19 +76,22 @@ export class CipherOperation {
     return all - (all % this.#block) - back;
   }
 
-  /** Whether the last block must be held back: it may contain the padding. */
+  /** Whether the last block must be held back because it may contain the padding. */
   get #holdsBack(): boolean {
     const { facts, direction } = this.#options;
     return facts.unpadded !== undefined && direction === 'decrypt';
   }
 
-  /** Processes all data at once. */
+  /** Processes all data in a single part. */
   async whole(data: Uint8Array, call: Call): Promise<Uint8Array> {
     this.#result ??= await this.#whole(data, call);
     return this.#result;
   }
 
-  /** By how much GCM's ciphertext is longer than the data: its tag, and CloudHSM's also its IV. */
+  /**
+   * How many bytes longer a GCM ciphertext is than its plaintext: the tag and, for CloudHSM's
+   * variant, the IV.
+   */
   get #overhead(): number {
     const { facts, mechanism } = this.#options;
     if (facts.pieces !== 'gathered') return 0;
@@ -101,7 +104,10 @@ export class CipherOperation {
     return Math.min(CHUNK, dataMax) + (direction === 'decrypt' ? this.#overhead : 0);
   }
 
-  /** Whether an encryption can have produced this many bytes. */
+  /**
+   * Whether an input length is valid. For decryption, it must be a length that encryption could
+   * have produced.
+   */
   #isValidLength(bytes: number): boolean {
     const { facts, key, direction } = this.#options;
     if (direction === 'encrypt') return true;
@@ -151,7 +157,7 @@ export class CipherOperation {
     return await this.#blocks(all.subarray(0, ready), call);
   }
 
-  /** Finishes the operation: pads the rest, or checks it. */
+  /** Finishes the operation, padding the remaining input or checking its padding. */
   async final(call: Call): Promise<Uint8Array> {
     if (this.#isOver) return EMPTY;
     this.#result ??= await this.#final(call);
@@ -176,7 +182,7 @@ export class CipherOperation {
     return await this.#run({ ...mechanism, iv: this.#iv }, rest, call);
   }
 
-  /** The caller has received the result. */
+  /** Marks the operation as finished once the caller has received the result. */
   over(): void {
     this.#isOver = true;
     this.#result = undefined;
@@ -190,7 +196,7 @@ export class CipherOperation {
   /** Processes whole blocks, in as many operations as necessary. */
   async #blocks(data: Buffer, call: Call): Promise<Uint8Array> {
     const { mechanism, facts, direction } = this.#options;
-    // only the last operation pads
+    // use the unpadded mechanism, because only the final operation pads
     const { type, unpadded = type } = facts;
     const made: Uint8Array[] = [];
     for (let at = 0; at < data.length; at += CHUNK) {
@@ -207,7 +213,7 @@ export class CipherOperation {
     return made.length === 1 ? (made[0] as Uint8Array) : Buffer.concat(made);
   }
 
-  /** Advances the counter, which may be shorter than its block. */
+  /** Advances the counter, which may occupy only part of the counter block. */
   #count(blocks: number): void {
     const { counterBits = 128 } = this.#options.mechanism;
     const now = BigInt(`0x${Buffer.from(this.#iv ?? EMPTY).toString('hex')}`);

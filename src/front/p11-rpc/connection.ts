@@ -39,7 +39,7 @@ const HANDLERS = {
   ...DIRECT_CALLS,
 } as Handlers as Readonly<Record<string, AnyHandler | undefined>>;
 
-/** Calls that are audited. Uses of keys are not, as in an HSM. */
+/** The calls that are audited. As in a real HSM, cryptographic uses of keys are not. */
 const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
   'C_SetPIN',
   'C_CreateObject',
@@ -75,15 +75,16 @@ const READS_OBJECTS: ReadonlySet<P11CallName> = new Set([
 ]);
 
 /**
- * One connection of p11-kit's protocol, which is one PKCS #11 application. Calls of one session run
- * in order. Calls of different sessions run concurrently, and responses are sent as they finish.
+ * One p11-kit RPC connection, which represents one PKCS #11 application. Calls on the same session
+ * run in order. Calls on different sessions run concurrently, and their responses are sent as they
+ * finish.
  */
 export class P11Connection {
   readonly #stream: Duplex;
   readonly #options: P11Options;
   readonly #reader = new P11FrameReader();
   #application: Application | undefined;
-  /** codes of requests that are answered only if they fail */
+  /** the codes of requests that get a response only if they fail */
   readonly #quiet = new Set<number>();
   readonly #stall: StallTimer;
   #inflight = 0;
@@ -92,7 +93,10 @@ export class P11Connection {
   #out: Buffer[] = [];
   #isReceiving = false;
   #isEnded = false;
-  /** the client does not read its responses, so its requests are not read either */
+  /**
+   * whether the client has stopped reading responses, in which case its requests are not read
+   * either
+   */
   #isBlocked = false;
   /** queued calls that wait until the client reads again */
   #blockedCalls: (() => void)[] = [];
@@ -144,7 +148,10 @@ export class P11Connection {
     }
   }
 
-  /** Negotiates the protocol version: that of our own module, or the lower of both. */
+  /**
+   * Negotiates the protocol version: Keyspan's dialect if the client offers it, and otherwise the
+   * lower of the two versions.
+   */
   #greet(chunk: Buffer): Buffer {
     const [offer = 0] = chunk;
     const version = (offer === P11_DIALECT ? offer : Math.min(offer, VERSION_MAX)) as P11Version;
@@ -193,7 +200,7 @@ export class P11Connection {
     await work();
   }
 
-  /** @returns undefined if the response was sent at once */
+  /** @returns undefined if the response was sent synchronously */
   #run(code: number, request: P11Request): Promise<void> | undefined {
     const { call } = request;
     if (this.#isEnded) return undefined;
@@ -262,7 +269,7 @@ export class P11Connection {
     this.#quiet.delete(code);
     const rv = returnValue(error);
     if (rv === undefined) {
-      // without arguments, which may contain a PIN or a key
+      // do not log the arguments, which may contain a PIN or a key
       this.#options.log.error({ err: error, call }, 'a PKCS #11 call failed');
     }
     this.#send(writeError(code, rv ?? CKR.GENERAL_ERROR));
@@ -272,12 +279,12 @@ export class P11Connection {
     if (this.#isEnded) return;
     this.#out.push(frame);
     if (this.#isReceiving || this.#out.length > 1) return;
-    // nothing else can join the only response
+    // no other request is in flight, so there is nothing to batch this response with
     if (this.#inflight === 1) this.#flush();
     else setImmediate(() => this.#flush());
   }
 
-  /** Sends the responses of one turn of the event loop with one write. */
+  /** Sends all responses from one event loop turn in a single write. */
   #flush(): void {
     const frames = this.#out;
     if (frames.length === 0 || this.#isEnded) return;
@@ -294,7 +301,10 @@ export class P11Connection {
     this.#pace();
   }
 
-  /** Stops reading requests while too many are in progress or responses are not read. */
+  /**
+   * Pauses reading while too many requests are in progress or the client is not reading its
+   * responses.
+   */
   #pace(): void {
     const isFull =
       this.#isBlocked ||

@@ -19,7 +19,7 @@ import type { TokenView } from './token-view.js';
 
 const EMPTY = new Uint8Array(0);
 
-/** Return values for errors of HSMs, for each kind of operation. */
+/** Maps HSM errors to PKCS #11 return values for each kind of operation. */
 const ERRORS = {
   encrypt: { HsmDataInvalid: 'DATA_LEN_RANGE', HsmKeyNotFound: 'KEY_HANDLE_INVALID' },
   decrypt: { HsmDataInvalid: 'ENCRYPTED_DATA_INVALID', HsmKeyNotFound: 'KEY_HANDLE_INVALID' },
@@ -30,7 +30,7 @@ const ERRORS = {
 
 type Kind = keyof typeof ERRORS;
 
-/** Runs a step of an operation. A failure ends the operation, and so does its last step. */
+/** Runs one step of an operation. The operation ends if the step fails or is the last one. */
 async function step<T>(
   session: P11Session,
   kind: Kind,
@@ -60,20 +60,20 @@ function isCancel(
 
 type Init = [number, P11Mechanism | null, number];
 
-/** An operation that was checked and can start. */
+/** An operation that has been validated and is ready to start. */
 interface Prepared {
   readonly view: TokenView;
   readonly mechanism: FrameMechanism;
   readonly start: (by: FrameMechanism) => void;
 }
 
-/** Verification ignores whether the signature was to be hedged (PKCS #11 3.2, ML-DSA). */
+/** Clears the hedge setting, which verification ignores (PKCS #11 3.2, ML-DSA). */
 function unhedged({ type, parameter }: P11Mechanism): P11Mechanism {
   const isHedge = parameter?.kind === 'sign-context';
   return { type, parameter: isHedge ? { ...parameter, hedge: 0 } : parameter };
 }
 
-/** Checks an operation with a key, and announces it to the HSM that will run it. */
+/** Validates an operation with a key, and wakes up the HSM that will run it. */
 function prepare(
   kind: 'encrypt' | 'decrypt' | 'sign' | 'verify',
   application: Application,
@@ -83,7 +83,7 @@ function prepare(
   if (isCancel(session, kind, mechanism)) return undefined;
   const { view, operations } = session;
   const known = operations[kind];
-  // a finished operation that a client of protocol version 0 could not end
+  // clean up a finished operation that a protocol version 0 client could not end
   if (known instanceof CipherOperation && known.isFinished) session.end(kind);
   if (operations[kind]) throw fail('OPERATION_ACTIVE');
   const { profile } = application.options;
@@ -112,7 +112,7 @@ function keyInit(kind: 'decrypt' | 'sign' | 'verify') {
   };
 }
 
-/** Answers the IV if an HSM made it. */
+/** Starts an encryption. Returns the IV if an HSM generated it. */
 function encryptInit(application: Application, init: Init): [] | Promise<[Uint8Array]> {
   const prepared = prepare('encrypt', application, init);
   if (!prepared) return [];
@@ -127,7 +127,7 @@ function encryptInit(application: Application, init: Init): [] | Promise<[Uint8A
   });
 }
 
-/** The operation of a call that gets all data at once. */
+/** Returns the active operation for a single-part call. */
 function wholeOperation<K extends Kind>(session: P11Session, kind: K): NonNullable<Operations[K]> {
   const operation = session.activeOperation(kind);
   if (operation.isMultiPart) throw fail('OPERATION_ACTIVE');
@@ -138,10 +138,13 @@ function wholeOperation<K extends Kind>(session: P11Session, kind: K): NonNullab
 const fits = (bytes: number, room: P11Room): room is number => room !== 'none' && bytes <= room;
 
 type Step = [number, Uint8Array | null, P11Room];
-/** The output, or its length if it does not fit into the caller's buffer. */
+/** The output, or only its length if it does not fit in the caller's buffer. */
 type Output = [Uint8Array | number];
 
-/** Ends a cipher if the caller gets its last output. */
+/**
+ * Returns the final output and ends the operation, unless the output does not fit in the caller's
+ * buffer.
+ */
 function lastOutput(
   session: P11Session,
   kind: 'encrypt' | 'decrypt',
@@ -171,8 +174,8 @@ function cipherUpdate(kind: 'encrypt' | 'decrypt') {
     const operation = session.activeOperation(kind);
     const input = data ?? EMPTY;
     const length = operation.lengthOfUpdate(input.length);
-    // clients of protocol version 0 send NULL and an empty buffer alike. Applications pass an empty
-    // buffer when they expect no output, so the data is processed
+    // protocol version 0 clients cannot distinguish NULL from an empty buffer. Applications pass an
+    // empty buffer when they expect no output, so process the data
     const isLengthQuery = room === 'none' && application.version > 0;
     const isLengthAsked = isLengthQuery || (length > 0 && !fits(length, room));
     if (isLengthAsked && operation.takesPieces) return [length];
@@ -190,8 +193,8 @@ function cipherFinal(kind: 'encrypt' | 'decrypt') {
     if (kind === 'encrypt' && !fits(most, room) && most > 0) return [most];
     const made = await step(session, kind, operation.final(application.call()), false);
     if (made.length === 0 && room === 'none') {
-      // a length query, or the end with an empty buffer: clients of protocol version 0 send both
-      // alike, and accept an empty response to either
+      // this is either a length query or a final call with an empty buffer: protocol version 0
+      // clients send both the same way, and accept an empty response to either
       operation.over();
       return [EMPTY];
     }
@@ -199,7 +202,10 @@ function cipherFinal(kind: 'encrypt' | 'decrypt') {
   };
 }
 
-/** Signs or digests the input, which ends with `data`, if the result fits into the buffer. */
+/**
+ * Signs or digests the input, with `data` as its last part, if the result fits in the caller's
+ * buffer.
+ */
 async function result(
   application: Application,
   session: P11Session,
@@ -283,7 +289,7 @@ async function verify(
   return [];
 }
 
-/** Calls that digest. */
+/** Calls that compute digests. */
 const DIGEST_CALLS: Handlers = {
   C_DigestInit: (application, [handle, mechanism]) => {
     const session = application.session(handle);
@@ -322,7 +328,7 @@ const CANCEL_FLAGS: readonly (readonly [number, keyof Operations])[] = [
   [CKF_MECHANISM.VERIFY, 'verify'],
 ];
 
-/** Calls about random numbers, and what ends operations. */
+/** Calls that generate random numbers, and calls that save or cancel operations. */
 const OTHER_CALLS: Handlers = {
   C_SeedRandom: (application, [handle]) => {
     application.session(handle);

@@ -11,7 +11,7 @@ import type { MechanismFacts } from '../../protocol/p11/mechanism-table.js';
 import type { FrameMechanism } from '../../protocol/p11/hsm-mechanism.js';
 import type { TokenView } from './token-view.js';
 
-/** A started digest, which an HSM computes. */
+/** A digest in progress, which an HSM computes. */
 export class DigestOperation {
   readonly #view: TokenView;
   readonly #type: number;
@@ -53,8 +53,8 @@ export class DigestOperation {
 }
 
 /**
- * μ of a message, which HSMs sign and verify with ML-DSA. It takes only public data and a hash that
- * tokens lack, so it is computed here.
+ * The message representative μ, which HSMs sign and verify with ML-DSA. It is computed here because
+ * it needs only public data, and a hash function that the tokens lack.
  */
 export class MessageRepresentative {
   readonly #mu: Hash;

@@ -13,14 +13,14 @@ import { factsOf } from './parameters.js';
 
 type Purpose = HsmFields<'direct-use'>['purpose'];
 
-/** What follows an Init, by its number. */
+/** Maps the id of an Init call to the kind of operation that it starts. */
 const PURPOSES: ReadonlyMap<number, Purpose> = new Map(
   Object.values(WHOLE_CALLS).map(({ init, purpose }) => [P11_CALLS[init].id, purpose]),
 );
 
 /**
- * Whether the daemon has a part in the work: it makes what ML-DSA signs, and hands out the IVs with
- * which alone CloudHSM seals.
+ * Whether the daemon must take part in the operation. It computes μ for ML-DSA and, in the CloudHSM
+ * profile, supplies the GCM IVs, as CloudHSM requires.
  */
 const needsDaemon = (
   purpose: Purpose,

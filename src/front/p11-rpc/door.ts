@@ -5,8 +5,9 @@ import { LIMITS } from '../../core/limits.js';
 import type { P11Server, P11ServerOptions } from './server.js';
 
 /**
- * The PKCS #11 door: a unix socket that the daemon's user can open, or a group, and streams from
- * other doors. The server is loaded with the first connection.
+ * The PKCS #11 endpoint. It accepts connections on a unix socket that the daemon's user or a
+ * configured group can open, and streams from other endpoints. The server code is loaded on the
+ * first connection.
  */
 export class P11Door implements AsyncDisposable {
   readonly #options: P11ServerOptions;
@@ -21,14 +22,14 @@ export class P11Door implements AsyncDisposable {
     this.#listener.maxConnections = LIMITS.p11_connections_max;
   }
 
-  /** connections that are open */
+  /** the number of open connections */
   get size(): number {
     return this.#served?.size ?? 0;
   }
 
   /**
-   * @param path of a socket in a directory that others cannot open
-   * @param link for a group's socket: creates a link to it in the owner's directory
+   * @param path the socket's path, in a directory that others cannot open
+   * @param link for a group's socket, where to create a symlink to it in the owner's directory
    */
   async listen(path: string, link?: string): Promise<void> {
     rmSync(path, { force: true });
@@ -44,7 +45,8 @@ export class P11Door implements AsyncDisposable {
 
   /**
    * Serves one application over a stream.
-   * @param cluster the only visible one, for a stream from the network; absent: all are visible
+   * @param cluster for a stream from the network, the only cluster that it may see; if absent, all
+   * are visible
    */
   accept(stream: Duplex, cluster?: string): void {
     if (this.#served) return this.#served.accept(stream, cluster);

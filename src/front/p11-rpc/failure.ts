@@ -1,7 +1,7 @@
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 
-/** A PKCS #11 call that does not return CKR_OK. */
+/** The failure of a PKCS #11 call: any return value other than CKR_OK. */
 export class P11Failure extends Error {
   override readonly name = 'P11Failure';
   /** the return value */
@@ -15,7 +15,7 @@ export class P11Failure extends Error {
 
 export const fail = (name: keyof typeof CKR): P11Failure => new P11Failure(CKR[name]);
 
-/** The default return values for errors of HSMs and clusters. */
+/** The default mapping from HSM and cluster errors to PKCS #11 return values. */
 const CODES: Readonly<Record<string, keyof typeof CKR>> = {
   HsmAttributeRefused: 'ATTRIBUTE_VALUE_INVALID',
   HsmBusy: 'DEVICE_MEMORY',
@@ -33,7 +33,7 @@ const CODES: Readonly<Record<string, keyof typeof CKR>> = {
   HsmUserLocked: 'PIN_LOCKED',
   HsmUserNotFound: 'PIN_INCORRECT',
   VaultBusy: 'DEVICE_MEMORY',
-  // the only HSM with the key is gone
+  // the only HSM that had the key is gone
   VaultKeyMissing: 'DEVICE_REMOVED',
   VaultNotDurable: 'DEVICE_ERROR',
   VaultTimeout: 'DEVICE_ERROR',
@@ -41,8 +41,8 @@ const CODES: Readonly<Record<string, keyof typeof CKR>> = {
 };
 
 /**
- * The return value for an error; undefined for an internal error.
- * @param own more specific return values of this operation
+ * Maps an error to a PKCS #11 return value, or undefined for an internal error.
+ * @param overrides more specific return values for this operation
  */
 export function returnValue(
   error: unknown,
@@ -54,7 +54,7 @@ export function returnValue(
   return CKR[name];
 }
 
-/** Translates errors of `work` into return values of this operation. */
+/** Maps the errors of `work` to this operation's specific return values. */
 export async function withReturnValues<T>(
   own: Readonly<Record<string, keyof typeof CKR>>,
   work: Promise<T>,

@@ -7,21 +7,23 @@ import type { Handlers } from './handlers.js';
 
 const CRYPTOKI = { major: 2, minor: 40 } as const;
 const MANUFACTURER = 'Keyspan';
-/** CK_SLOT_INFO: a token is present, and it is hardware to applications */
+/** the CK_SLOT_INFO flag for a slot that has a token */
 const CKF_TOKEN_PRESENT = 1;
 /** CK_UNAVAILABLE_INFORMATION */
 const UNAVAILABLE = -1;
 /** CK_EFFECTIVELY_INFINITE */
 const INFINITE = 0;
 const TOKEN_FLAGS = CKF.RNG | CKF.LOGIN_REQUIRED | CKF.USER_PIN_INITIALIZED | CKF.TOKEN_INITIALIZED;
-/** a password, or a name of up to 31 characters, a colon and a password */
+/** a PIN is either a password, or a username of up to 31 characters, a colon and a password */
 const PIN_BYTES = {
   min: LIMITS.hsm_password_min_chars,
   max: LIMITS.hsm_user_name_max_chars + 1 + LIMITS.hsm_password_max_chars,
 } as const;
 const DONT_BLOCK = 1;
 
-/** The token's flags, including wrong PINs since the last right one. */
+/**
+ * Returns the token's flags, including whether a wrong PIN was entered since the last correct one.
+ */
 const flagsOf = ({ wrongPins }: Slot): number =>
   TOKEN_FLAGS |
   (wrongPins.has('user') ? CKF.USER_PIN_COUNT_LOW : 0) |
@@ -32,7 +34,7 @@ function versionOf(application: Application): { major: number; minor: number } {
   return { major, minor };
 }
 
-/** A list for a caller with enough room, or else its length. */
+/** Returns the list if the caller's buffer is large enough, and otherwise its length. */
 export const listOrCount = (all: readonly number[], room: number): readonly number[] | number =>
   room >= all.length && room > 0 ? all : all.length;
 

@@ -7,7 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import { fail } from './failure.js';
 
-/** Limits the buffered input of all operations of one connection, in bytes. */
+/** Limits the total bytes of input that the operations of one connection may buffer. */
 export class InputBudget {
   #used = 0;
 
@@ -22,7 +22,7 @@ export class InputBudget {
   }
 }
 
-/** Errors after which another HSM may start over. */
+/** Errors after which the operation can be restarted on another HSM. */
 const RETRYABLE: ReadonlySet<string> = new Set([
   'KeyspanConnection',
   'VaultKeyMissing',
@@ -35,19 +35,20 @@ const RETRYABLE: ReadonlySet<string> = new Set([
 type Open = HsmFields<'stream-open'>;
 
 /**
- * A multi-part digest or MAC. Input that fits into one frame is buffered and becomes a single
- * operation. Longer input goes to one HSM part by part, and is also kept here to start over on
- * another HSM. Beyond the replay limit the operation is bound to its HSM.
+ * A multi-part digest or MAC. Input that fits in one frame is buffered and sent as a single
+ * operation. Longer input is streamed to one HSM and also retained here, so that the operation can
+ * be restarted on another HSM. Once the input exceeds the replay limit, the operation can no longer
+ * fail over.
  */
 export class HsmStream {
   readonly #line: () => OperationRunner;
   readonly #open: Open;
   readonly #budget: InputBudget;
-  /** all input, until the replay limit */
+  /** all input so far, up to the replay limit */
   #kept: Uint8Array[] = [];
   #keptBytes = 0;
   #isKept = true;
-  /** input that was not sent to the HSM yet */
+  /** input that has not been sent to the HSM yet */
   #unsent: Uint8Array[] = [];
   #unsentBytes = 0;
   #at: { readonly hsm: HsmId; readonly stream: number } | undefined;
@@ -58,12 +59,12 @@ export class HsmStream {
     this.#budget = budget;
   }
 
-  /** The whole input, if no part was sent to an HSM. */
+  /** Returns the whole input, provided that none of it has been sent to an HSM. */
   whole(): Uint8Array | undefined {
     return this.#at ? undefined : Buffer.concat(this.#kept);
   }
 
-  /** @param data belongs to the stream afterwards */
+  /** @param data the stream takes ownership of it */
   async push(data: Uint8Array, call: Call): Promise<void> {
     if (data.length === 0) return;
     this.#keep(data);
@@ -153,7 +154,7 @@ export class HsmStream {
   }
 }
 
-/** Joins small parts and splits large ones, to the size of a frame. */
+/** Regroups data into frame-sized chunks, joining small pieces and splitting large ones. */
 export function* inChunks(pieces: readonly Uint8Array[]): Generator<Uint8Array> {
   const max = LIMITS.p11_chunk_max_bytes;
   let waiting: Uint8Array[] = [];

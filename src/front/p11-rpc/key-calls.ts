@@ -41,7 +41,10 @@ import { IV_BYTES } from './token-view.js';
 
 type Named = ReturnType<typeof newObjectAttributes>;
 
-/** Requires a mechanism that generates keys. @throws P11Failure MECHANISM_INVALID, ARGUMENTS_BAD */
+/**
+ * Requires a mechanism that generates keys.
+ * @throws P11Failure MECHANISM_INVALID, ARGUMENTS_BAD
+ */
 function generationMechanism(
   { options }: Application,
   mechanism: P11Mechanism | null,
@@ -217,7 +220,8 @@ async function generatePair(
     publicKey: withMechanism(publicKey, facts.type),
     privateKey: withMechanism(privateKey, facts.type),
   };
-  // if only one is a token object, both are generated as session objects, and that one is copied
+  // if only one half is a token object, generate both as session objects and then copy that half to
+  // the token
   const isSession = !(onToken.open && onToken.secret);
   const made = cluster.objects.generatePair(line, named, { spec, isSession }, call);
   const ids = await withReturnValues(CREATION_ERRORS, made);
@@ -238,7 +242,7 @@ function pairSpec({ publicKey, privateKey }: PairTemplates, facts: MechanismFact
   if (facts.family === 'rsa') return rsaSpec(publicKey);
   if (facts.family !== 'ml-dsa') return ecSpec(publicKey, facts);
   const parameterSet = mlDsaSetOf(publicKey);
-  // the private key has it without being told, but applications may tell it
+  // the private key's template need not repeat the parameter set, but it must match if it does
   privateKey.requireValue(CKA.PARAMETER_SET, ckpOf(parameterSet));
   return { type: 'ml-dsa', parameterSet };
 }
@@ -276,8 +280,8 @@ const WRAP_TERMS = {
 type WrapMechanism = HsmFields<'key-wrap'>['mechanism'];
 
 /**
- * Whether a wrapped key can have this length: RSA wraps to the modulus length, AES-GCM adds a tag
- * and CloudHSM's also an IV, AES key wrap produces whole semiblocks.
+ * Whether a wrapped key can have this length. RSA output is as long as the modulus, AES-GCM adds a
+ * tag (and CloudHSM's variant also an IV), and AES key wrap produces whole semiblocks.
  */
 function hasWrappedLength(
   bytes: number,
@@ -300,7 +304,7 @@ function hasWrappedLength(
   }
 }
 
-/** The HSM's name and parameters of a wrapping mechanism. */
+/** Converts a wrapping mechanism to the name and parameters that the HSM expects. */
 function wrapMechanism(mechanism: P11Mechanism, facts: MechanismFacts): WrapMechanism {
   const { wraps: name } = facts;
   if (!name) throw fail('MECHANISM_INVALID');
@@ -340,11 +344,11 @@ function unwrapKind(template: Template): {
   return { kind: type, as: { class: 'secret-key', type } };
 }
 
-/** What is derived: a secret key, or with CKM_HKDF_DATA a data object. */
+/** The object to derive: a secret key or, with CKM_HKDF_DATA, a data object. */
 interface Derived {
   readonly type: HsmFields<'p11-derive'>['type'];
   readonly named: Named;
-  /** in bytes; undefined: what the mechanism makes */
+  /** in bytes; undefined for the mechanism's default length */
   readonly length: number | undefined;
 }
 
@@ -364,7 +368,7 @@ function derivedBy({ type: by }: MechanismFacts, template: Template, profile: Pr
   if (by === CKM.HKDF_DATA) {
     template.requireValue(CKA.CLASS, CLASS_NUMBERS.data);
     const named = newObjectAttributes(template, { ...common, class: 'data', type: 'none' });
-    // it came from a secret
+    // private by default, because it is derived from a secret
     const given = { ...named.given, private: template.flag(CKA.PRIVATE) ?? true };
     return { type: 'data', named: { ...named, given }, length };
   }

@@ -25,11 +25,11 @@ import {
   type Template,
 } from './template.js';
 
-/** Converts the key values in templates to the formats of HSMs. */
+/** Converts the key values in templates to the formats that HSMs expect. */
 
 export type Content = HsmFields<'object-create'>['content'];
 
-/** An imported object without its other attributes. */
+/** The value of an imported object, without its other attributes. */
 export interface ImportedObject {
   readonly content: Content;
   readonly type: KeyType | 'none';
@@ -196,7 +196,10 @@ const PRIVATE_KEYS: Readonly<Record<PairType, (template: Template) => Buffer>> =
   'ml-dsa': mlDsaPrivate,
 };
 
-/** HSMs store the seed, which an expanded key does not reveal. They compare the two. */
+/**
+ * Requires the seed, because HSMs store it and it cannot be recovered from an expanded key. If both
+ * are given, the HSM checks that they match.
+ */
 function mlDsaPrivate(template: Template): Buffer {
   const set = mlDsaSetOf(template);
   const seed = template.requireBytes(CKA.SEED);
@@ -216,7 +219,10 @@ function rsaPrivate(template: Template): Buffer {
   return exported(() => createPrivateKey({ format: 'jwk', key }).export(PKCS8));
 }
 
-/** Whether the numbers of an RSA key match (RFC 8017, 3.2), which OpenSSL does not check. */
+/**
+ * Whether the components of an RSA key are consistent (RFC 8017, 3.2), which OpenSSL does not
+ * check.
+ */
 function isConsistent(template: Template): boolean {
   const number = (type: number): bigint =>
     BigInt(`0x${asBuffer(template.requireBytes(type)).toString('hex')}`);
@@ -235,7 +241,7 @@ function isConsistent(template: Template): boolean {
 const VERSION_0 = Buffer.from('020100', 'hex');
 const VERSION_1 = Buffer.from('020101', 'hex');
 
-/** The private value is sufficient: OpenSSL computes the point. */
+/** Needs only the private value, because OpenSSL computes the public point. */
 function ecPrivate(template: Template): Buffer {
   const curve = curveOf(template.requireBytes(CKA.EC_PARAMS));
   const value = template.requireBytes(CKA.VALUE);
@@ -250,7 +256,7 @@ function ecPrivate(template: Template): Buffer {
   }
 }
 
-/** The sensitive attributes of a key that an HSM revealed. */
+/** Splits a key value that an HSM revealed into its sensitive attributes. */
 export function secretsOf(type: KeyType, value: Uint8Array): ReadonlyMap<number, Uint8Array> {
   if (type === 'ml-dsa') {
     const { seed, expanded } = keysOfPkcs8(value) ?? {};

@@ -7,7 +7,7 @@ import type { KnownObject } from './known-object.js';
 import { CKF_MECHANISM, type MechanismFacts } from '../../protocol/p11/mechanism-table.js';
 import type { TokenView } from './token-view.js';
 
-/** The mechanism flag and the object classes of each use of a key. */
+/** The mechanism flag and the object classes that each use of a key requires. */
 const USES = {
   encrypt: { flag: CKF_MECHANISM.ENCRYPT, classes: ['secret-key', 'public-key'] },
   decrypt: { flag: CKF_MECHANISM.DECRYPT, classes: ['secret-key', 'private-key'] },
@@ -20,7 +20,7 @@ const USES = {
 
 export type KeyUse = keyof typeof USES;
 
-/** C_WrapKey and C_UnwrapKey have return values of their own for unsuitable keys. */
+/** C_WrapKey and C_UnwrapKey have separate return values for unsuitable keys. */
 const WORDS = {
   wrap: { handle: 'WRAPPING_KEY_HANDLE_INVALID', type: 'WRAPPING_KEY_TYPE_INCONSISTENT' },
   unwrap: { handle: 'UNWRAPPING_KEY_HANDLE_INVALID', type: 'UNWRAPPING_KEY_TYPE_INCONSISTENT' },
@@ -31,8 +31,8 @@ const isOfFamily = ({ family }: KnownObject, facts: MechanismFacts): boolean =>
   (facts.family === 'secret' && (family === 'aes' || family === 'generic-secret'));
 
 /**
- * Finds the key of a handle and checks that the mechanism can use it. The HSM checks again: this
- * check returns early, and with the specific value.
+ * Finds the key for a handle and checks that the mechanism can use it. The HSM checks this again,
+ * but checking here fails earlier and with a more specific return value.
  * @throws P11Failure KEY_HANDLE_INVALID, KEY_TYPE_INCONSISTENT, KEY_FUNCTION_NOT_PERMITTED,
  * MECHANISM_INVALID
  */

@@ -4,17 +4,17 @@ import { hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { KeyFamily } from '../../protocol/p11/mechanism-table.js';
 
-/** Why an attribute has no value here: see `attributeOf`. */
+/** Why an attribute's value is not available here; see `getAttribute`. */
 export type Unreadable = 'absent' | 'sensitive' | 'content';
 
-/** An object of the cluster, as a connection knows it. */
+/** The daemon's cached view of an object in the cluster. */
 export class KnownObject {
   readonly facts: KeyInfo;
-  /** the session handle of a session object, 0 for token objects */
+  /** the owning session's handle for a session object; 0 for a token object */
   readonly session: number;
   /** cached attributes */
   readonly values = new Map<number, P11Value | Unreadable>();
-  /** attributes in the value of a certificate or data object, once it was read */
+  /** the attributes within the value of a certificate or data object, once it has been read */
   content: ReadonlyMap<number, Uint8Array> | undefined;
 
   constructor(facts: KeyInfo, session = 0) {
@@ -38,7 +38,7 @@ export class KnownObject {
   get family(): KeyFamily {
     const { type, curve } = this.facts.object;
     if (type === 'ec') return curve === 'ed25519' ? 'edwards' : 'ec';
-    // no mechanism uses them
+    // no PKCS #11 mechanism here uses ML-KEM keys
     if (type === 'ml-kem') return 'none';
     return this.isKey ? type : 'none';
   }

@@ -29,7 +29,7 @@ import {
 import type { P11Session } from './session.js';
 import type { TokenView } from './token-view.js';
 
-/** Return values for errors while an object is created. */
+/** The return values for errors that occur while creating an object. */
 export const CREATION_ERRORS = {
   HsmAttributeRefused: 'TEMPLATE_INCONSISTENT',
   // the attributes do not fit into a frame
@@ -51,7 +51,10 @@ function objectAt(view: TokenView, handle: number): KnownObject {
   return object;
 }
 
-/** An object that the session may change or destroy. @throws P11Failure */
+/**
+ * Finds an object that the session may change or destroy.
+ * @throws P11Failure
+ */
 function writableObject(session: P11Session, handle: number): KnownObject {
   const object = objectAt(session.view, handle);
   requireWritable(session, object.has('token'));
@@ -81,7 +84,7 @@ export async function handlesOf(
   return ids.map((id) => view.handleOf(id));
 }
 
-/** Calls about objects. */
+/** Calls that manage objects. */
 export const OBJECT_CALLS: Handlers = {
   C_CreateObject: async (application, [handle, attributes]) => {
     const session = application.session(handle);
@@ -139,7 +142,7 @@ export const OBJECT_CALLS: Handlers = {
   C_GetAttributeValue: (application, [handle, at, rooms]) => {
     const { view } = application.session(handle);
     const object = objectAt(view, at);
-    // an empty response would crash the application: p11-kit's client asserts
+    // an empty response would fail an assertion in p11-kit's client and crash the application
     if (rooms.length === 0) throw fail('ARGUMENTS_BAD');
     const needsContent = rooms.some(({ type }) => attributeOf(object, type) === 'content');
     if (!needsContent) return answer(object, rooms, { version: application.version });
@@ -183,7 +186,8 @@ export const OBJECT_CALLS: Handlers = {
   C_FindObjects: (application, [handle, room]) => {
     const session = application.session(handle);
     const find = session.activeOperation('find');
-    // p11-kit's client also asks for 0 handles when its caller has room for none
+    // a request for 0 handles is a count query only in Keyspan's dialect, because p11-kit's client
+    // also sends it when its caller's buffer is empty
     const counts = room === 0 && application.version === P11_DIALECT;
     if (counts) return [find.handles.length - find.at];
     const handles = find.handles.slice(find.at, find.at + room);
@@ -212,12 +216,12 @@ async function contentOf(
   const { class: kind, type } = object.facts.object;
   const isKey = kind === 'private-key' || kind === 'secret-key';
   const content = isKey ? secretsOf(type as KeyType, value) : new Map([[CKA.VALUE, value]]);
-  // only keys are secret or can change
+  // cache only certificates and data objects; a key's content is secret and may change
   if (!isKey) object.content = content;
   return content;
 }
 
-/** The result of C_GetAttributeValue, and its return value. */
+/** Builds the result and return value of C_GetAttributeValue. */
 function answer(
   object: KnownObject,
   rooms: readonly P11AttributeRoom[],
@@ -229,7 +233,7 @@ function answer(
   const { version, content } = how;
   let rv: number = CKR.OK;
   const attributes = rooms.map(({ type, room }): P11Attribute => {
-    // clients of protocol version 0 crash on a template
+    // protocol version 0 clients crash if they receive a template
     const isCarried = version > 0 || attributeKind(type) !== 'templates';
     const read = isCarried ? attributeOf(object, type) : 'absent';
     const value = read === 'content' ? (content?.get(type) ?? 'absent') : read;
@@ -253,7 +257,7 @@ function asWire(type: number, value: P11Value): P11Value {
   return isBytes && !(value instanceof Uint8Array) ? encodeExtra(value) : value;
 }
 
-/** The objects whose content also has the wanted values. */
+/** Keeps the objects whose content also matches the search values. */
 async function filterByContent(
   view: TokenView,
   objects: readonly KnownObject[],
@@ -272,7 +276,7 @@ async function filterByContent(
   return objects.filter((_, at) => verdicts[at]);
 }
 
-/** The attributes of a copy: those of the original, changed by the template. */
+/** Builds the attributes of a copy: those of the original, overridden by the template. */
 function copyNamed(
   object: KnownObject,
   template: Template,
@@ -285,7 +289,7 @@ function copyNamed(
   const as = { class: kind, type, consumed: new Set<number>(), profile: 'pkcs11' } as const;
   const changed = newObjectAttributes(template, as);
   const label = template.has(CKA.LABEL) ? changed.label : object.facts.label;
-  // other flags are copied
+  // flags that the template omits are copied from the original
   const given: Record<string, boolean> = {};
   for (const flag of FLAGS_OF_A_COPY) {
     const value = template.flag(FLAGS[flag].cka);
@@ -298,7 +302,7 @@ function copyNamed(
   return { ...changed, label, given, id: changed.id ?? id, extra: kept };
 }
 
-/** Attributes that a template can remove from a copy with an empty or false value. */
+/** Attributes that a template can remove from a copy by giving an empty or false value. */
 const ERASABLE = [CKA.LABEL, CKA.SIGN_RECOVER, CKA.VERIFY_RECOVER];
 const COMPUTED: ReadonlySet<string> = new Set([
   'token',
@@ -312,8 +316,8 @@ const FLAGS_OF_A_COPY = FLAG_NAMES.filter((name) => !COMPUTED.has(name));
 const NOT_OF_A_COPY: ReadonlySet<number> = new Set([CKA.CLASS, CKA.KEY_TYPE, CKA.VALUE]);
 
 /**
- * The changes of C_SetAttributeValue.
- * @throws P11Failure for attributes that cannot change this way
+ * Converts the template of C_SetAttributeValue to record changes.
+ * @throws P11Failure for attributes that cannot be changed this way
  */
 function changesOf(object: KnownObject, template: Template): RecordChange[] {
   const changes: RecordChange[] = [];

@@ -23,8 +23,8 @@ import type { KnownObject } from './known-object.js';
 import { IV_BYTES, type TokenView } from './token-view.js';
 
 /**
- * The facts of a mechanism with its parameter.
- * @throws P11Failure MECHANISM_INVALID for an unknown mechanism, or one that the profile lacks
+ * Looks up the info for a mechanism and its parameter.
+ * @throws P11Failure MECHANISM_INVALID if the mechanism is unknown or not in the profile
  */
 export function factsOf(mechanism: P11Mechanism, profile: Profile): MechanismFacts {
   const facts = isInProfile(profile, mechanism.type) ? knownFacts(mechanism) : undefined;
@@ -48,9 +48,9 @@ interface ClientFacts {
 }
 
 /**
- * Whether an HSM must make the IV for AES-GCM, because the application's is all zeros. That has the
- * length of the new one, which takes its place. Only our own module can return it, and CloudHSM
- * seals with no other.
+ * Whether an HSM must generate the AES-GCM IV, which an application requests by passing an all-zero
+ * IV of the length to generate. Only Keyspan's module can return the generated IV, and the CloudHSM
+ * profile encrypts only with generated IVs.
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
 export function needsIv(
@@ -69,7 +69,7 @@ export function needsIv(
   return isMissing;
 }
 
-/** What a derivation needs besides its parameter. */
+/** The inputs of a derivation other than its parameter. */
 interface DerivationNeeds {
   readonly view: TokenView;
   readonly key: KnownObject;
@@ -78,14 +78,14 @@ interface DerivationNeeds {
   readonly profile: Profile;
 }
 
-/** The HSM's fields that say how a key is derived. */
+/** The HSM request fields that describe how a key is derived. */
 type Derivation = Pick<
   HsmFields<'p11-derive'>,
   'length' | 'counterKdf' | 'hkdf' | 'kdf' | 'sharedData' | 'publicData'
 >;
 
 /**
- * Converts the parameter of a mechanism that derives keys.
+ * Converts the parameter of a key derivation mechanism.
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
 export function derivation(parameter: P11Parameter, of: DerivationNeeds): Derivation {
@@ -104,7 +104,10 @@ export function derivation(parameter: P11Parameter, of: DerivationNeeds): Deriva
   }
 }
 
-/** The length of a PRF's output in bytes. @throws P11Failure MECHANISM_PARAM_INVALID */
+/**
+ * The length of a PRF's output in bytes.
+ * @throws P11Failure MECHANISM_PARAM_INVALID
+ */
 function prfBytes(prf: number, { key }: DerivationNeeds): number {
   const facts = MECHANISMS.get(prf);
   const isMac =
@@ -117,12 +120,12 @@ function prfBytes(prf: number, { key }: DerivationNeeds): number {
 }
 
 const COUNTER_BITS = [8, 16, 24, 32] as const;
-/** of CloudHSM's HSMs */
+/** the counter widths that CloudHSM supports */
 const CLOUDHSM_COUNTER_BITS: ReadonlySet<number> = new Set([16, 32]);
 
 /**
- * The input of each round is fixed but for the counter, since the new key's length is known here
- * (PKCS #11 3.0, 2.42).
+ * Converts a counter-mode KDF parameter (PKCS #11 3.0, 2.42). The new key's length is known here,
+ * so the input of each round is fixed except for the counter.
  */
 function counterKdf(
   { prf, inputs }: Extract<P11Parameter, { kind: 'kdf' }>,
@@ -162,7 +165,7 @@ function fixedData(
   return input.isLittleEndian ? encoded : encoded.reverse();
 }
 
-/** CKF_HKDF_SALT_ */
+/** the CKF_HKDF_SALT_ constants */
 const SALT = { NULL: 1, DATA: 2, KEY: 4 } as const;
 
 function hkdf(

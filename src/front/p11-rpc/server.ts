@@ -8,11 +8,11 @@ import { P11Connection } from './connection.js';
 import type { P11User } from './token-view.js';
 
 export type P11ServerOptions = Omit<P11Options, 'slots' | 'catalogs' | 'isLocal'> & {
-  /** clusters in state ACTIVE, in the order of their slots */
+  /** the clusters in the ACTIVE state, in slot order */
   readonly clusters: () => readonly RunningCluster[];
 };
 
-/** Serves the protocol of p11-kit-client.so over authorized streams. */
+/** Serves the p11-kit RPC protocol over streams that are already authorized. */
 export class P11Server implements Disposable {
   readonly #options: P11Options;
   readonly #connections = new Map<Duplex, P11Connection>();
@@ -28,14 +28,15 @@ export class P11Server implements Disposable {
     this.#options = { ...rest, slots, catalogs: this.#catalogs, isLocal: true };
   }
 
-  /** connections that are open */
+  /** the number of open connections */
   get size(): number {
     return this.#connections.size;
   }
 
   /**
    * Serves one application over a stream.
-   * @param cluster the only visible one, for a stream from the network; absent: all are visible
+   * @param cluster for a stream from the network, the only cluster that it may see; if absent, all
+   * are visible
    */
   accept(stream: Duplex, cluster?: string): void {
     if (stream.destroyed || !this.#makeRoom()) {
@@ -70,7 +71,7 @@ export class P11Server implements Disposable {
     for (const connection of this.#connections.values()) connection.end();
   }
 
-  /** Clusters keep their slot ids. */
+  /** Lists the current slots. A cluster always keeps the same slot id. */
   #present(): readonly Slot[] {
     return this.#clusters().map((cluster) => {
       const known = this.#slots.get(cluster.id);

@@ -15,10 +15,10 @@ interface Pin {
 
 /**
  * Parses a PIN, which is `user:password` as in CloudHSM.
- * @throws P11Failure PIN_INCORRECT without a user name, PIN_LEN_RANGE
+ * @throws P11Failure PIN_INCORRECT if no user can be determined, PIN_LEN_RANGE
  */
 function readPin(pin: Uint8Array | null, defaultUser?: string): Pin {
-  // no HSM here has a protected authentication path
+  // a NULL PIN asks for a protected authentication path, which these HSMs do not have
   if (pin === null) throw fail('ARGUMENTS_BAD');
   const max = LIMITS.hsm_user_name_max_chars + 1 + LIMITS.hsm_password_max_chars;
   if (pin.length === 0 || pin.length > max) throw fail('PIN_LEN_RANGE');
@@ -29,7 +29,7 @@ function readPin(pin: Uint8Array | null, defaultUser?: string): Pin {
   return { username: defaultUser.toLowerCase(), password: text };
 }
 
-/** The user of a PIN without a user name. */
+/** The user to assume for a PIN that has no username. */
 function defaultUser(application: Application, handle: number): string | undefined {
   return application.options.defaultUser(application.session(handle).view.cluster);
 }
@@ -52,7 +52,7 @@ async function login(
       cluster.logout(opened);
       throw fail('PIN_INCORRECT');
     }
-    // meanwhile the application may have disconnected, or logged in through another session
+    // in the meantime the application may have disconnected, or logged in through another session
     if (application.sessions.get(session.handle) !== session || view.user) {
       cluster.logout(opened);
       throw fail(view.user ? 'USER_ALREADY_LOGGED_IN' : 'SESSION_CLOSED');
@@ -120,7 +120,7 @@ export const SESSION_CALLS: Handlers = {
     const old = readPin(before, username);
     const next = readPin(after, username);
     if (old.username !== username || next.username !== username) throw fail('PIN_INCORRECT');
-    // a separate login proves the old PIN
+    // verify the old PIN with a separate login
     view.cluster.logout(await view.cluster.login(username, old.password));
     const fields = { username, role: ROLES[view.user], password: next.password };
     await withReturnValues(

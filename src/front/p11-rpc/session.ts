@@ -26,7 +26,7 @@ export class P11Session {
   readonly view: TokenView;
   readonly isReadWrite: boolean;
   readonly operations: Operations = {};
-  /** resolved when the previous call has finished */
+  /** resolves when the previous call has finished */
   tail: Promise<void> | undefined;
 
   constructor(options: { handle: number; slot: number; view: TokenView; isReadWrite: boolean }) {

@@ -23,21 +23,21 @@ interface SignOptions {
   readonly mechanism: FrameMechanism;
   readonly purpose: 'sign' | 'verify';
   readonly budget: InputBudget;
-  /** a limit for the data of one operation, in bytes */
+  /** the most data that one operation may process, in bytes */
   readonly dataMax?: number | undefined;
 }
 
-/** The keys of MACs. */
+/** The key families that compute MACs. */
 const MACS: ReadonlySet<KeyFamily> = new Set<KeyFamily>(['aes', 'des3', 'generic-secret']);
 
-/** A started signature or MAC, to sign or to verify. */
+/** A signing or verification in progress, for a signature or a MAC. */
 export class SignOperation {
   readonly #options: SignOptions;
-  /** the hash of long data */
+  /** the running hash of long or multi-part data */
   #digest: DigestOperation | undefined;
-  /** the MAC of multi-part data */
+  /** the running MAC of multi-part data */
   #mac: HsmStream | undefined;
-  /** what ML-DSA signs */
+  /** the message representative that ML-DSA signs */
   #mu: MessageRepresentative | undefined;
   #taken = 0;
   isMultiPart = false;
@@ -69,7 +69,7 @@ export class SignOperation {
     await this.#digestOf().update(data, call);
   }
 
-  /** Signs `data`, or else the input of the updates. */
+  /** Signs `data` or, without it, the input of the earlier updates. */
   async final(call: Call, data?: Uint8Array): Promise<Uint8Array> {
     const { view, key } = this.#options;
     if (data) this.#count(data);
@@ -85,7 +85,7 @@ export class SignOperation {
     return (await view.line.run('p11-sign', fields, call, key.id)).signature;
   }
 
-  /** Verifies the signature of `data`, or else of the updates. */
+  /** Verifies the signature over `data` or, without it, over the input of the earlier updates. */
   async verify(call: Call, signature: Uint8Array, data?: Uint8Array): Promise<boolean> {
     const { view, key } = this.#options;
     if (data) this.#count(data);
@@ -106,7 +106,7 @@ export class SignOperation {
     this.#mac?.close();
   }
 
-  /** @throws P11Failure DATA_LEN_RANGE beyond the limit */
+  /** @throws P11Failure DATA_LEN_RANGE if the total input exceeds the limit */
   #count({ length }: Uint8Array): void {
     const { dataMax } = this.#options;
     if (dataMax === undefined) return;
@@ -114,7 +114,7 @@ export class SignOperation {
     if (this.#taken > dataMax) throw fail('DATA_LEN_RANGE');
   }
 
-  /** Whether HSMs do not take the data itself. */
+  /** Whether the data must go through updates because it cannot be sent to an HSM as it is. */
   #needsUpdates({ length }: Uint8Array): boolean {
     return length > LIMITS.p11_chunk_max_bytes || this.#options.facts.family === 'ml-dsa';
   }
@@ -180,7 +180,7 @@ export class SignOperation {
     return (this.#digest ??= new DigestOperation(view, digest, budget));
   }
 
-  /** The digest, and the mechanism that signs a digest. */
+  /** Returns the digest, and the mechanism that signs a precomputed digest. */
   async #digested(call: Call): Promise<{ mechanism: FrameMechanism; data: Uint8Array }> {
     const { facts, mechanism } = this.#options;
     if (facts.family === 'ml-dsa') {

@@ -20,7 +20,7 @@ import { encodeExtra } from './attribute-values.js';
 import { fail } from './failure.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
 
-/** Templates of new objects. */
+/** Parses the PKCS #11 templates of new objects. */
 
 const FLAG_OF: ReadonlyMap<number, FlagName> = new Map(
   FLAG_NAMES.map((name) => [FLAGS[name].cka, name]),
@@ -57,7 +57,7 @@ const EXTRAS: ReadonlySet<number> = new Set([
 /** Attributes that may only be false. */
 const NEVER_TRUE: ReadonlySet<number> = new Set([CKA.ALWAYS_AUTHENTICATE, 0x200]);
 /**
- * Applications set them together with CKA_SIGN and CKA_VERIFY, with the same meaning. They are
+ * Applications set these together with CKA_SIGN and CKA_VERIFY, and they mean the same. They are
  * stored unchanged.
  */
 const RECOVERS: ReadonlyMap<number, FlagName> = new Map([
@@ -102,7 +102,7 @@ export class Template {
   flag(type: number): boolean | undefined {
     const value = this.#values.get(type);
     if (value === undefined) return undefined;
-    // the protocol does not know CKA_DESTROYABLE, which arrives as its byte
+    // the p11-kit protocol does not know CKA_DESTROYABLE, so it arrives as a raw byte
     if (value instanceof Uint8Array && value.length === 1) return value[0] === 1;
     if (typeof value !== 'boolean') throw fail('ATTRIBUTE_VALUE_INVALID');
     return value;
@@ -124,7 +124,7 @@ export class Template {
     return bytes;
   }
 
-  /** @throws P11Failure TEMPLATE_INCONSISTENT if the attribute has another value */
+  /** @throws P11Failure TEMPLATE_INCONSISTENT if the attribute has a different value */
   requireValue(type: number, value: number): void {
     const given = this.number(type);
     if (given !== undefined && given !== value) throw fail('TEMPLATE_INCONSISTENT');
@@ -155,7 +155,10 @@ export function classOf(template: Template): ObjectClass {
   return kind;
 }
 
-/** The curve of CKA_EC_PARAMS. @throws P11Failure CURVE_NOT_SUPPORTED */
+/**
+ * Parses CKA_EC_PARAMS into a curve.
+ * @throws P11Failure CURVE_NOT_SUPPORTED
+ */
 export function curveOf(parameters: Uint8Array): Curve {
   const curve = CURVE_NAMES.find((name) => CURVES[name].parameters.equals(parameters));
   if (curve) return curve;
@@ -271,7 +274,10 @@ export function newObjectAttributes(
   };
 }
 
-/** @throws P11Failure ATTRIBUTE_VALUE_INVALID above the size limit of unchanged attributes */
+/**
+ * @throws P11Failure ATTRIBUTE_VALUE_INVALID if the attributes that are stored unchanged exceed
+ * their size limit
+ */
 export function requireExtraSize(extra: Readonly<Record<string, Uint8Array>>): void {
   const bytes = Object.values(extra).reduce((sum, value) => sum + value.length, 0);
   if (bytes > LIMITS.p11_extra_max_bytes) throw fail('ATTRIBUTE_VALUE_INVALID');
@@ -290,14 +296,19 @@ function refuseTrue(value: boolean | undefined): void {
 
 export const isExtra = (type: number): boolean => EXTRAS.has(type) || type >= VENDOR;
 
-/** CKA_LABEL is UTF-8 text. An invalid or too long label is also stored unchanged. */
+/**
+ * Reads CKA_LABEL as UTF-8. If the label is invalid or too long, its raw bytes are stored as well.
+ */
 function labelOf(template: Template): { readonly label: string; readonly raw?: Uint8Array } {
   const bytes = template.bytes(CKA.LABEL);
   if (!bytes) return { label: '' };
   return splitLabel(bytes);
 }
 
-/** Nested templates can only contain flags. @throws P11Failure ATTRIBUTE_VALUE_INVALID */
+/**
+ * Nested templates can only contain flags.
+ * @throws P11Failure ATTRIBUTE_VALUE_INVALID
+ */
 export function flagTemplate(value: P11Value): FlagTemplate {
   let mask = 0;
   let flags = 0;
@@ -313,7 +324,7 @@ export function flagTemplate(value: P11Value): FlagTemplate {
 
 export const isToken = (template: Template): boolean => template.flag(CKA.TOKEN) ?? false;
 
-/** The flag of an attribute type. */
+/** Returns the flag that corresponds to an attribute type. */
 export function flagNamed(type: number): FlagName | undefined {
   return FLAG_OF.get(type);
 }
@@ -334,7 +345,7 @@ export function isSecretLength(type: ReturnType<typeof secretTypeOf>, bytes: num
   return type === 'des3' ? bytes === DES3_BYTES : bytes >= 1 && bytes <= SECRET_LENGTH_MAX;
 }
 
-/** Key types of HMACs are treated as generic secrets. */
+/** HMAC key types are treated as generic secrets. */
 const GENERIC_SECRET_TYPES: ReadonlySet<number> = new Set([
   CKK.GENERIC_SECRET,
   CKK.SHA_1_HMAC,

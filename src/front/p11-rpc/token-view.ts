@@ -20,7 +20,7 @@ interface Login {
   readonly catalog: Catalog;
 }
 
-/** of an IV for AES-GCM that an HSM makes */
+/** the length of an AES-GCM IV that an HSM generates */
 export const IV_BYTES = 12;
 const IVS_AHEAD = 64;
 
@@ -40,10 +40,10 @@ export class TokenView {
   #ivs: Uint8Array = new Uint8Array(0);
   readonly #hasLastingHandles: boolean;
   static #turn = 0;
-  /** the HSM that the application uses without the daemon */
+  /** the HSM that the application connects to directly, bypassing the daemon */
   #direct: HsmId | undefined;
 
-  /** @param hasLastingHandles handles name the same object in each connection */
+  /** @param hasStableHandles if true, a handle refers to the same object in every connection */
   constructor(cluster: RunningCluster, catalogs: Catalogs, hasLastingHandles = false) {
     this.cluster = cluster;
     this.#hasLastingHandles = hasLastingHandles;
@@ -65,14 +65,15 @@ export class TokenView {
     return this.#login.session;
   }
 
-  /** The login session, or else public access. */
+  /** The logged-in session, or the public session if nobody is logged in. */
   get line(): OperationRunner {
     return this.#login?.session ?? this.#public;
   }
 
   /**
-   * The HSM that the application may ask itself about a key. It is the same for all keys, because
-   * the application keeps one connection. Applications take turns, to use all HSMs.
+   * Picks the HSM that the application may contact directly to use a key. The same HSM is kept for
+   * all keys, because the application holds only one direct connection. Applications are assigned
+   * round-robin to spread the load.
    */
   directHsm(key: HsmKeyId): HsmId | undefined {
     const able = this.session.hsmsWith(key);
@@ -83,7 +84,7 @@ export class TokenView {
     return this.#direct;
   }
 
-  /** A new IV for AES-GCM, which an HSM made. They are read ahead. */
+  /** Returns a new HSM-generated IV for AES-GCM. IVs are fetched in batches. */
   async newIv(call: Call): Promise<Uint8Array> {
     if (this.#ivs.length < IV_BYTES) {
       this.#ivs = (await this.line.run('random', { length: IVS_AHEAD * IV_BYTES }, call)).data;
@@ -122,7 +123,10 @@ export class TokenView {
     this.#catalogs.close(this.cluster.id, undefined);
   }
 
-  /** Updates the cached objects. @returns undefined if they are up to date */
+  /**
+   * Updates the cached objects.
+   * @returns undefined if they are up to date
+   */
   refresh(call: Call): Promise<void> | undefined {
     return this.#catalog.refresh((page, own) => this.objects(page, own), call);
   }
@@ -132,7 +136,10 @@ export class TokenView {
     return this.cluster.objects.find(this.#login?.session ?? this.#public, page, call);
   }
 
-  /** Marks objects that this connection changed, without waiting for the ledger. */
+  /**
+   * Marks objects that this connection changed as stale, without waiting for the ledger to report
+   * the change.
+   */
   changed(...ids: readonly HsmKeyId[]): void {
     this.#catalog.changed(ids);
   }
@@ -150,15 +157,16 @@ export class TokenView {
     this.#ids.delete(handle);
   }
 
-  /** The session objects of a session, or of all. */
+  /** Lists the session objects of one session, or of all sessions. */
   ownOf(session?: number): KnownObject[] {
     const all = [...this.#own.values()];
     return session === undefined ? all : all.filter((one) => one.session === session);
   }
 
   /**
-   * Handles are never reused. They start at 1 and are specific to this connection, or they are a
-   * part of the id: then an old one can never mean another object.
+   * Returns the handle of an object. Handles either count up from 1 within this connection, or are
+   * derived from the object's id. They are never reused, so an old handle cannot refer to a
+   * different object.
    */
   handleOf(id: HsmKeyId): number {
     const known = this.#handles.get(id);
@@ -178,7 +186,9 @@ export class TokenView {
     return this.#hasLastingHandles ? this.#rememberedAt(handle) : undefined;
   }
 
-  /** An object whose handle the application has from an earlier connection or login. */
+  /**
+   * Finds an object by a handle that the application obtained in an earlier connection or login.
+   */
   #rememberedAt(handle: number): KnownObject | undefined {
     for (const object of this.#candidates(new Map())) {
       if (lastingHandle(object.id) === handle) return this.objectAt(this.handleOf(object.id));
@@ -191,8 +201,8 @@ export class TokenView {
   }
 
   /**
-   * The objects with these attribute values. `undecided` are those whose value must first be read
-   * from an HSM.
+   * Finds the objects that have these attribute values. `undecided` lists those that can only be
+   * matched after their content is read from an HSM.
    */
   find(values: ReadonlyMap<number, P11Value>): { found: KnownObject[]; undecided: KnownObject[] } {
     const found: KnownObject[] = [];

@@ -17,21 +17,22 @@ interface Known {
 }
 
 /**
- * The streams of PKCS #11 applications on other machines. A stream whose ENI is gone waits for its
- * client at the cluster's other ENIs.
+ * The streams of remote PKCS #11 applications. When a stream's ENI disappears, the stream is kept
+ * so that its client can resume it through another ENI of the cluster.
  */
 export class ApplicationStreams implements Disposable {
   readonly #known = new Map<string, Known>();
   readonly #opened: (stream: ResumableStream) => void;
 
-  /** @param opened serves the application of a new stream */
+  /** @param opened called with each new stream, to handle the application's calls */
   constructor(opened: (stream: ResumableStream) => void) {
     this.#opened = opened;
   }
 
   /**
    * Finds the stream that a client starts or resumes.
-   * @returns what connects it; undefined if it is unknown, over, or another principal's
+   * @returns a function that attaches a connection to the stream; undefined if the stream is
+   * unknown, closed, or belongs to another principal
    */
   find(headers: IncomingHttpHeaders, { arn }: Principal): ((carrier: Carrier) => void) | undefined {
     const id = headers[P11_STREAM_HEADER];

@@ -4,8 +4,8 @@ import type { X509Certificate } from 'node:crypto';
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 
 /**
- * Whether the clients' CA itself issued a certificate for clients, which is valid now. OpenSSL
- * would do this, too, but Node then reads the roots of the web first, which takes 30 ms.
+ * Whether `certificate` is a currently valid client certificate issued directly by `ca`. OpenSSL
+ * could check this too, but Node would first load the public root certificates, which takes 30 ms.
  * @param now real time, in milliseconds
  */
 export function isClientOf(
@@ -19,7 +19,7 @@ export function isClientOf(
     certificate.verify(ca.publicKey) &&
     Date.parse(validFrom) <= now &&
     now <= Date.parse(validTo) &&
-    // the extended usages have this name in Node; undefined if there are none
+    // in Node, `keyUsage` holds the extended key usages; it is undefined if there are none
     String(keyUsage).split(',').includes(CLIENT_AUTH)
   );
 }

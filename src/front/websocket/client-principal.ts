@@ -15,7 +15,8 @@ export function uriNames(subjectAltName: string): string[] {
 }
 
 /**
- * The principal of a connection: the only URI, an ARN, of a certificate signed by the clients' CA.
+ * Returns the principal of a connection. The client certificate must be signed by the client CA and
+ * have exactly one URI, the principal's ARN.
  */
 export function principalOf(socket: TLSSocket): Principal | undefined {
   const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;

@@ -41,11 +41,12 @@ import type { SignatureVerification } from './signed-upgrade.js';
 export interface WebSocketDoorOptions {
   readonly kms: Kms;
   /**
-   * verifies signed upgrades from clients without a certificate; absent: a certificate is required
+   * verifies signed upgrades from clients without a certificate; if absent, a certificate is
+   * required
    */
   readonly callers?: SignatureVerification | undefined;
   readonly dataPlane: Pick<DataPlane, 'perform' | 'userOf'>;
-  /** the cluster of these ENIs */
+  /** the cluster that the ENIs belong to */
   readonly cluster: ClusterId;
   readonly events: Events;
   readonly broadcast: Broadcast;
@@ -55,7 +56,7 @@ export interface WebSocketDoorOptions {
   readonly log: Logger;
   /** the region for the path `/` */
   readonly region: string;
-  /** URLs of the present ENIs, for a client that reached this machine at `host` */
+  /** returns the URLs of the current ENIs, for a client that reached this machine at `host` */
   readonly endpoints: (host: string | undefined) => readonly string[];
   /** serves PKCS #11 applications on other machines */
   readonly pkcs11?: ((stream: Duplex) => void) | undefined;
@@ -71,19 +72,19 @@ export interface ConnectionOptions extends WebSocketDoorOptions {
   readonly socket: Socket;
   readonly principal: Principal;
   /**
-   * Checks that the credentials that signed the upgrade are still valid. Absent: the client has a
-   * certificate.
+   * Checks that the credentials that signed the upgrade are still valid. Absent if the client used
+   * a certificate.
    * @throws KeyspanError
    */
   readonly check?: (() => void) | undefined;
   readonly region: string;
   /** the name or address of this machine that the client used */
   readonly host: string | undefined;
-  /** the HSM whose ENI this is */
+  /** the HSM whose ENI accepted the connection */
   readonly hsm: HsmId;
   readonly load: RequestLoad;
   readonly subprotocol: Subprotocol;
-  /** the upgrade subscribed to changes of the cluster's ENIs */
+  /** whether the upgrade request subscribed to changes of the cluster's ENIs */
   readonly isFollowing: boolean;
 }
 
@@ -134,7 +135,10 @@ export class Connection {
     webSocket.ping();
   }
 
-  /** Connections that only listen are closed as well when their credentials expire. */
+  /**
+   * Checked on each ping, so that connections that only receive events also close when their
+   * credentials expire.
+   */
   #isAuthorized(): boolean {
     try {
       this.#options.check?.();
@@ -145,8 +149,8 @@ export class Connection {
   }
 
   /**
-   * Accepts no more requests, finishes those in flight, and closes the connection: the client
-   * reconnects to another ENI.
+   * Stops accepting requests, finishes those in flight, and closes the connection, so that the
+   * client reconnects to another ENI.
    */
   async leave(): Promise<void> {
     this.#leaving = true;
@@ -230,7 +234,7 @@ export class Connection {
     return this.#once(request, call, { content: [region, action, params] }, work);
   }
 
-  /** Runs an action of an HSM user. Not async, for the same reason. */
+  /** Runs an action for an HSM user. Like `#perform`, it is not async, to save a promise. */
   #performForUser(action: HsmSessionAction, request: ClientRequest, call: Call): Promise<Result> {
     const { dataPlane, principal, cluster } = this.#options;
     const { params } = request;
@@ -263,7 +267,7 @@ export class Connection {
     { token }: ClientRequest,
     call: Call,
     of: {
-      /** what must be equal in a repeated request; not the id, which may change */
+      /** what must match in a retried request; excludes the request id, which may change */
       readonly content: readonly unknown[];
       readonly user?: string | undefined;
       readonly login?: string | undefined;
@@ -293,7 +297,10 @@ export class Connection {
     return { Events: wanted.Events };
   }
 
-  /** Sends the present ENIs at once, because they may have changed before the subscription. */
+  /**
+   * A subscriber to ENI changes gets the current ENIs immediately, because they may have changed
+   * before it subscribed.
+   */
   #subscribeTo(topic: Topic): void {
     this.#options.broadcast.subscribe(topic, this.#listener);
     if (topic === ENDPOINTS_EVENT) this.#sendEndpoints();

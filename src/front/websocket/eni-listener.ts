@@ -8,7 +8,7 @@ import type { Logger } from '../../core/system/log.js';
 import { listen } from '../../core/system/server.js';
 import { isClientOf } from './client-certificate.js';
 
-/** The cluster's key and certificate, and the CA of its clients; PEM. */
+/** The cluster's key and certificate, and the client CA, all in PEM format. */
 export interface TlsIdentity {
   readonly key: string;
   readonly cert: string;
@@ -26,7 +26,7 @@ export interface EniListenerOptions {
   upgrade(request: import('node:http').IncomingMessage, socket: Socket, head: Buffer): void;
 }
 
-/** The HTTPS server of one HSM's ENI, which listens while the HSM serves. */
+/** The HTTPS server of one HSM's ENI. It listens while the HSM is in service. */
 export class EniListener {
   readonly #options: EniListenerOptions;
   readonly #server: Server;
@@ -41,12 +41,12 @@ export class EniListener {
     this.#server = createServer({
       key,
       cert,
-      // none: `isClientOf` checks clients
+      // empty, because `isValidClientCertificate` verifies client certificates instead
       ca: [],
       minVersion: 'TLSv1.2',
       requestCert: true,
-      // a client without a certificate may sign its upgrade instead; #accept rejects a foreign
-      // certificate
+      // a client without a certificate may sign its upgrade instead; #accept rejects untrusted
+      // certificates
       rejectUnauthorized: false,
       handshakeTimeout: LIMITS.handshake_timeout_ms,
       ...HTTP_TIMEOUTS,

@@ -9,24 +9,24 @@ interface Entry {
   readonly expiresMs: number;
 }
 
-/** Identifies a repeated request. */
+/** Identifies a request across retries. */
 export interface RequestIdentity {
-  /** the caller's ARN, followed by the HSM user of an HSM session */
+  /** the caller's ARN, followed by the HSM user if the request uses an HSM session */
   readonly principal: string;
   readonly token: string;
   /** the content of the request */
   readonly request: string;
 }
 
-/** Completed requests in the store, which outlive the daemon. */
+/** Completed requests, kept in the store so that they survive a daemon restart. */
 export interface CompletedRequests {
   of(request: RequestIdentity): Completion;
 }
 
 /**
- * Responses to mutating requests with a token, kept for ten minutes. A client that lost its
- * connection before the response repeats the request, and must not create a second key. Store
- * commits also record the request, for the case that the daemon restarts.
+ * Remembers the responses to mutating requests that have an idempotency token, for ten minutes. A
+ * client that loses its connection before the response arrives retries the request, and the retry
+ * must not create a second key. Store commits also record the request, in case the daemon restarts.
  */
 export class Idempotency {
   readonly #now: () => number;
@@ -40,13 +40,13 @@ export class Idempotency {
   }
 
   /**
-   * Runs `work` once for each token of a principal. A failed request is forgotten: it changed
-   * nothing and may be repeated.
-   * @throws KeyspanError ValidationException when the token belongs to another request
+   * Runs `work` once per principal and token. A failed request is forgotten, because it changed
+   * nothing and may be retried.
+   * @throws KeyspanError ValidationException if the token was used with a different request
    */
   run<T>(
     key: RequestIdentity & {
-      /** the session of an HSM user, whose results are useless in another session */
+      /** the HSM user's session; a result from one session is useless in another */
       readonly login?: string | undefined;
     },
     work: (completion?: Completion) => Promise<T>,
@@ -71,7 +71,7 @@ export class Idempotency {
     return answer;
   }
 
-  /** Removes the oldest entries; the map is in the order of expiry. */
+  /** Removes the oldest entries. The map is ordered by expiry. */
   #makeRoom(): void {
     const now = this.#now();
     for (const [name, { expiresMs }] of this.#answers) {

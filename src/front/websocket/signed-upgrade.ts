@@ -5,10 +5,10 @@ import { INVALID_TOKEN, type AccessKeys } from '../../iam/callers/credentials.js
 import type { Principal } from '../../iam/principal.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
 
-/** What verifies the signature of an upgrade. */
+/** What is needed to verify the signature of an upgrade request. */
 export interface SignatureVerification {
   readonly keys: AccessKeys;
-  /** wire time in milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   readonly wire: () => number;
 }
 
@@ -27,9 +27,10 @@ export const isSigned = ({ headers, url = '' }: IncomingMessage): boolean =>
   headers.authorization !== undefined || queryOf(url).includes('X-Amz-Signature=');
 
 /**
- * Verifies AWS Signature Version 4 (service `kms`) of an upgrade, in its headers or its query.
+ * Verifies the AWS Signature Version 4 (service `kms`) in the headers or the query of an upgrade
+ * request.
  * @param region must match the region of the signature
- * @throws KeyspanError as verifySignature
+ * @throws KeyspanError the errors of `verifySignature`
  */
 export function signedCaller(
   request: IncomingMessage,

@@ -24,7 +24,7 @@ import { isSigned, signedCaller } from './signed-upgrade.js';
 const P11_PATH = /^\/p11\/([a-z0-9-]+)\/?$/;
 const PATH = /^\/(?:v1\/([a-z0-9-]+)\/?)?(?:\?.*)?$/;
 
-/** The WebSocket door: authenticates upgrades and creates connections. */
+/** The WebSocket endpoint: authenticates upgrade requests and creates connections. */
 export class WebSocketDoor {
   readonly #options: WebSocketDoorOptions;
   readonly #server: WebSocketServer;
@@ -94,8 +94,8 @@ export class WebSocketDoor {
   }
 
   /**
-   * The principal of the client certificate, or else of the signature; `error` says why a signature
-   * is refused.
+   * Authenticates the caller by client certificate, or else by signature. `error` says why a
+   * signature was rejected.
    */
   #callerOf(
     request: IncomingMessage,
@@ -115,7 +115,7 @@ export class WebSocketDoor {
     }
   }
 
-  /** Serves a PKCS #11 application on another machine, with the protocol of the local socket. */
+  /** Handles a remote PKCS #11 application, using the same protocol as the local socket. */
   #pkcs11(request: IncomingMessage, socket: Socket, head: Buffer): void {
     const { pkcs11 } = this.#options;
     const region = P11_PATH.exec(request.url ?? '')?.[1] ?? '';
@@ -139,7 +139,7 @@ export class WebSocketDoor {
     });
   }
 
-  /** Closes the connections of one ENI, or all, after their requests in flight. */
+  /** Closes the connections of one ENI, or of all ENIs, once their in-flight requests finish. */
   async leave(hsm?: HsmId): Promise<void> {
     const connections = [...this.#connections].filter(
       (one) => hsm === undefined || one.hsm === hsm,
@@ -160,7 +160,10 @@ export class WebSocketDoor {
     return isRegion(region) ? region : undefined;
   }
 
-  /** After a pause of the daemon, pongs may wait unread: this round is skipped. */
+  /**
+   * Pings all connections. Skips the round if the daemon was paused, because pongs may still be
+   * waiting to be read.
+   */
   #pingAll(): void {
     const sinceMs = monotonic() - this.#pingedAt;
     this.#pingedAt += sinceMs;
@@ -186,7 +189,7 @@ function limitPongs(webSocket: WebSocket): void {
   });
 }
 
-/** The name or address of this machine in a client's request. */
+/** Returns the host name or address that the client used to reach this machine. */
 function hostOf({ headers }: IncomingMessage): string | undefined {
   const url = `wss://${headers.host ?? ''}`;
   return URL.canParse(url) ? new URL(url).hostname : undefined;
@@ -194,7 +197,7 @@ function hostOf({ headers }: IncomingMessage): string | undefined {
 
 const isSubprotocol = (name: string): boolean => (SUBPROTOCOLS as readonly string[]).includes(name);
 
-/** Closes the connection of an application; a client that does not respond is cut off. */
+/** Closes an application's connection, and terminates it if the client does not respond. */
 async function dismiss(webSocket: WebSocket): Promise<void> {
   const timer = setTimeout(() => webSocket.terminate(), LIMITS.close_grace_ms);
   const closed = new Promise((resolve) => webSocket.once('close', resolve));
@@ -203,7 +206,7 @@ async function dismiss(webSocket: WebSocket): Promise<void> {
   clearTimeout(timer);
 }
 
-/** @param error included in the response if it is an AWS error, as at the AWS door */
+/** @param error included in the response if it is an AWS error, as the AWS endpoint does */
 function refuse(socket: Socket, status: number, reason: string, error?: unknown): void {
   const isAwsError = isKeyspanError(error) && error.code.endsWith('Exception');
   const { code, message } = isAwsError ? error : {};

@@ -16,11 +16,14 @@ import { sendBody } from '../aws/response-body.js';
 import { failureOf, type XksRefusal } from './failure.js';
 import type { XksProxy } from './proxy.js';
 
-/** PEM */
+/** All values are in PEM format. */
 export interface XksTls {
   readonly key: string;
   readonly cert: string;
-  /** who may connect; absent: everybody, who still must sign */
+  /**
+   * which client certificates are accepted; if absent, anyone may connect, but requests must still
+   * be signed
+   */
   readonly clients?: { readonly ca: string; readonly commonName: string | undefined } | undefined;
 }
 
@@ -35,7 +38,7 @@ interface Answer {
   readonly body: string;
 }
 
-/** Paths at which load balancers ask, with GET or HEAD. */
+/** Paths for load balancer health checks, with GET or HEAD. */
 const PING_PATHS: ReadonlySet<string> = new Set(['/', '/ping']);
 
 /** The XKS proxy's HTTPS server. */
@@ -77,9 +80,9 @@ export class XksDoor implements AsyncDisposable {
   }
 
   /**
-   * @param at port 0: any free port
+   * @param at port 0 selects any free port
    * @returns the URL
-   * @throws KeyspanError KeyspanConfig when the port is unavailable
+   * @throws KeyspanError KeyspanConfig if the port is unavailable
    */
   async listen(at: { readonly port: number; readonly host: string }): Promise<string> {
     try {
@@ -132,7 +135,10 @@ export class XksDoor implements AsyncDisposable {
     }
   }
 
-  /** Load balancers ask with a GET, which the API itself does not have. */
+  /**
+   * Handles methods other than POST. Load balancers check health with GET, which the XKS API does
+   * not use.
+   */
   #answerWithoutBody({ method, url = '' }: IncomingMessage, response: ServerResponse): Answer {
     const isRead = method === 'GET' || method === 'HEAD';
     if (isRead && PING_PATHS.has(url)) {

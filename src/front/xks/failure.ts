@@ -2,7 +2,7 @@ import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
 import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
 import type { XksErrorName } from '../../protocol/xks/errors.js';
 
-/** A refusal in the words of the XKS proxy API. */
+/** An error as the XKS proxy API reports it. */
 export class XksRefusal extends Error {
   override readonly name = 'XksRefusal';
   readonly errorName: XksErrorName;
@@ -12,7 +12,9 @@ export class XksRefusal extends Error {
     this.errorName = errorName;
   }
 
-  /** What the answer may say: fewer than 512 printable ASCII characters. */
+  /**
+   * The message, reduced to what a response may contain: fewer than 512 printable ASCII characters.
+   */
   get sentence(): string {
     return this.message.replaceAll(/[^ -~]/g, '?').slice(0, XKS_BOUNDS.message_chars);
   }
@@ -23,7 +25,7 @@ const SLOW = 'No HSM answered in time.';
 const BUSY = 'The HSMs have too many requests.';
 const GONE = 'The HSMs have no such key.';
 
-/** What the errors of HSMs mean to KMS. All others are internal. */
+/** Maps HSM errors to the XKS errors that KMS sees. Any other error becomes InternalException. */
 const MEANINGS: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, string]>>> = {
   HsmBusy: ['ThrottlingException', BUSY],
   VaultBusy: ['ThrottlingException', BUSY],
@@ -52,7 +54,7 @@ const MEANINGS: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, strin
   KeyspanConnection: ['InternalException', 'No HSM is active.'],
 };
 
-/** The answer to any error. */
+/** Converts any error to an XKS error. */
 export function failureOf(error: unknown): XksRefusal {
   if (error instanceof XksRefusal) return error;
   const [name, sentence] = (isKeyspanError(error) ? MEANINGS[error.code] : undefined) ?? [

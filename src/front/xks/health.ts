@@ -25,8 +25,8 @@ interface Result {
 }
 
 /**
- * The health of the HSMs for one crypto-user. Each HSM makes a key for this login alone, encrypts
- * and decrypts with it, and drops it.
+ * Checks the health of the HSMs as one crypto-user. Each HSM generates a session key, encrypts and
+ * decrypts with it, and discards it.
  */
 export class HealthCheck {
   readonly #members: () => readonly Member[];
@@ -36,7 +36,7 @@ export class HealthCheck {
 
   constructor(options: {
     readonly members: () => readonly Member[];
-    /** Keyspan's */
+    /** Keyspan's version */
     readonly version: string;
     readonly log: Logger;
   }) {
@@ -72,7 +72,7 @@ export class HealthCheck {
       xksProxyVendor: 'Keyspan',
       xksProxyModel: `Keyspan ${this.#version}`,
       ekmVendor: 'Keyspan',
-      // an answer has no room for all HSMs of a large cluster
+      // the response cannot list all HSMs of a large cluster, so usable ones come first
       ekmFleetDetails: [...best, ...worst].slice(0, XKS_BOUNDS.managers),
     };
   }
@@ -93,7 +93,7 @@ export class HealthCheck {
   }
 }
 
-/** It serves, but slowly. */
+/** Errors that mean the HSM works, but slowly. */
 const SLOW: ReadonlySet<string> = new Set<ErrorCode>([
   'HsmBusy',
   'HsmDeadlineExceeded',
@@ -106,7 +106,7 @@ const isUsable = ({ healthStatus }: { readonly healthStatus: HsmHealth }): boole
 /** @throws Error when the HSM does not decrypt what it encrypted */
 async function testKey(session: ClusterSession, { id: hsm }: Member, call: Call): Promise<void> {
   const keyId = newHsmKeyId();
-  // from a range that is never given out
+  // from a range that is never assigned to real keys
   const reference = `0xf${keyId.slice(0, 15)}`;
   const given = { encrypt: true, decrypt: true };
   const key = { keyId, reference, label: 'health check', given };

@@ -10,7 +10,7 @@ import { referenceOf } from './tenant-keys.js';
 import { XksRefusal } from './failure.js';
 import type { KeyUser } from './key-user.js';
 
-/** Whose key a request needs. */
+/** Identifies the key of a request, and the crypto-user that accesses it. */
 interface NamedKey {
   readonly user: KeyUser;
   readonly keyId: string;
@@ -25,10 +25,10 @@ export interface KeyRequest<Operation extends keyof XksRequests> extends NamedKe
 const AES_256_BYTES = 32;
 const TAG_BYTES = 16;
 const VECTOR_BYTES = 12;
-/** Uses of a key in the order of the specification, with the flags that allow them. */
+/** The flags that allow a key's uses, in the order that the XKS specification lists them. */
 const USES: readonly FlagName[] = ['encrypt', 'decrypt', 'wrap', 'unwrap', 'sign', 'verify'];
 
-/** The metadata of a ciphertext: a version, and the reference of the key that made it. */
+/** Ciphertext metadata consists of a version and the reference of the key that encrypted it. */
 const METADATA_VERSION = 1;
 const METADATA_BYTES = 9;
 
@@ -57,7 +57,7 @@ function requireAes256({ facts }: KnownObject): void {
 
 /** @throws XksRefusal UnsupportedOperationException */
 function requireSize(what: string, data: Uint8Array | undefined): void {
-  // the HSM's additional data also has the metadata
+  // leave space for the metadata, which is also part of the additional data sent to the HSM
   const max = LIMITS.hsm_data_max_bytes - 64;
   if ((data?.length ?? 0) <= max) return;
   const sentence = `${what} has more than ${max} bytes.`;
@@ -94,7 +94,7 @@ export async function encrypt(asked: KeyRequest<'Encrypt'>): Promise<XksAnswers[
       ciphertextMetadata,
     };
     if (request.ciphertextDataIntegrityValueAlgorithm === undefined) return made;
-    // before the check, so that it covers what is answered
+    // computed before the test decryption, so that the test covers exactly what is returned
     const value = integrityValue({ additionalAuthenticatedData, ...made });
     const opened = await user.run('decrypt', { keyId: key.id, iv, aad, data }, call, key.id);
     const isSame = equalConstantTime(opened.data, plaintext);
@@ -124,7 +124,7 @@ export async function decrypt(asked: KeyRequest<'Decrypt'>): Promise<XksAnswers[
   return { plaintext: opened.data };
 }
 
-/** The key that the metadata names. */
+/** Finds the key that the ciphertext metadata refers to. */
 function madeBy(
   keys: readonly KnownObject[],
   metadata: Uint8Array | undefined,

@@ -12,11 +12,11 @@ export interface KeyUserOptions {
   readonly cluster: Pick<RunningCluster, 'login' | 'logout' | 'objects' | 'users'>;
   /** in lower case */
   readonly username: string;
-  /** the present password */
+  /** returns the current password */
   readonly password: () => Promise<string>;
 }
 
-/** The crypto-user of tenants: its login, which lasts, and its keys. */
+/** The crypto-user behind one or more tenants: its long-lived login and its keys. */
 export class KeyUser implements Disposable {
   readonly #options: KeyUserOptions;
   readonly #keys: TenantKeys;
@@ -50,10 +50,10 @@ export class KeyUser implements Disposable {
     return this.#keys.named(id);
   }
 
-  /** @throws KeyspanError the HSMs' refusal of the user; KeyspanDeadlineExceeded */
+  /** @throws KeyspanError if the HSMs reject the login, or KeyspanDeadlineExceeded */
   async session(call: Call): Promise<ClusterSession> {
     const session = this.#session;
-    // a change of the password or the end of the user ends the login
+    // changing the password or deleting the user invalidates the login
     if (session?.role !== undefined) return session;
     if (session) this.#leave(session);
     this.#opening ??= this.#open().finally(() => (this.#opening = undefined));

@@ -31,14 +31,14 @@ export interface XksProxyOptions {
   readonly clock: Pick<Clock, 'wire'>;
   readonly events: Pick<Events, 'requestEvent' | 'refusalEvent'>;
   readonly log: Logger;
-  /** Keyspan's */
+  /** Keyspan's version */
   readonly version: string;
 }
 
 /** A POST as it arrived. */
 export interface ReceivedRequest {
   readonly request: Pick<IncomingMessage, 'method' | 'url' | 'rawHeaders' | 'socket'>;
-  /** undefined: too long */
+  /** undefined if the body is too long */
   readonly body: Uint8Array | undefined;
   /** too many requests are in progress */
   readonly isFull: boolean;
@@ -46,7 +46,7 @@ export interface ReceivedRequest {
 
 type Answer = XksAnswers[keyof XksAnswers];
 
-/** A request whose signature and form are right. */
+/** A request that passed signature verification and validation. */
 interface VerifiedRequest {
   readonly tenant: XksTenant;
   readonly target: XksTarget;
@@ -67,12 +67,12 @@ export class XksProxy implements Disposable {
     this.#options = options;
   }
 
-  /** Whether an HSM serves. */
+  /** Whether at least one HSM is in service. */
   isServing(): boolean {
     return this.#options.cluster.isServing;
   }
 
-  /** Logs in the users of all tenants, and logs out those without any. */
+  /** Logs in the users of all tenants, and logs out users that no longer have a tenant. */
   prepare(): void {
     const wanted = new Set(this.#options.tenants.all().map(({ user }) => user));
     for (const [name, { user }] of this.#users) {
@@ -105,7 +105,7 @@ export class XksProxy implements Disposable {
       this.#options.events.refusalEvent({ door: 'xks', peer, code: failure.errorName });
       throw failure;
     }
-    // KMS waits for 250 ms only; others may be more patient while an HSM hangs
+    // KMS waits only 250 ms, but other callers may wait longer while an HSM hangs
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const call: Call = { requestId: requestIdOf(verified), deadline };
     try {
@@ -119,7 +119,9 @@ export class XksProxy implements Disposable {
     }
   }
 
-  /** Verifies the signature before anything is said about tenants, keys or parameters. */
+  /**
+   * Verifies the signature first, so that errors reveal nothing about tenants, keys or parameters.
+   */
   #verify({ request, body, isFull }: ReceivedRequest): VerifiedRequest {
     const { method = '', url = '', rawHeaders } = request;
     const target = readXksPath(url);
@@ -166,7 +168,7 @@ export class XksProxy implements Disposable {
     return made;
   }
 
-  /** The latest password that a tenant has of this user. */
+  /** Returns the most recent password that any tenant has for this user. */
   async #passwordOf(username: string): Promise<string> {
     const { tenants, secrets, cluster } = this.#options;
     const given = tenants.all().find(({ user, password }) => user === username && password);
@@ -174,7 +176,10 @@ export class XksProxy implements Disposable {
     return await secrets.passwordOf(cluster.id, username);
   }
 
-  /** Logs internal errors, whose cause KMS does not learn. */
+  /**
+   * Converts an error to an XKS error. Internal errors are logged, because their cause is not sent
+   * to KMS.
+   */
   #logged(error: unknown, requestId?: string): XksRefusal {
     const failure = failureOf(error);
     if (failure.errorName === 'InternalException') {
@@ -245,7 +250,7 @@ function readParams({ operation }: XksTarget, value: unknown): VerifiedRequest['
   }
 }
 
-/** KMS's id of its request, under which logs of both sides name it, if it has a usual form. */
+/** Uses the request id from KMS if it is well-formed, so that the logs of both sides match. */
 function requestIdOf({ params }: VerifiedRequest): string {
   const { kmsRequestId } = params.requestMetadata;
   return /^[\w-]{1,64}$/.test(kmsRequestId) ? kmsRequestId : newRequestId();

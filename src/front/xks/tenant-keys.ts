@@ -9,9 +9,9 @@ import type { KnownObject } from '../p11-rpc/known-object.js';
 type Cluster = Pick<RunningCluster, 'objects'>;
 
 /**
- * The AES keys of one crypto-user, by the ids under which KMS knows them: a key's reference, or the
- * label of keys that the user owns. Labels of shared keys do not count, because their owners could
- * give them any.
+ * The AES keys of one crypto-user, indexed by the ids that KMS uses: a key's reference or, for keys
+ * that the user owns, its label. Labels of shared keys are ignored, because their owners could set
+ * them to anything.
  */
 export class TenantKeys implements Disposable {
   readonly #cluster: Cluster;
@@ -25,7 +25,10 @@ export class TenantKeys implements Disposable {
     this.#unwatch = cluster.objects.onChange((id) => this.#catalog.changed([id]));
   }
 
-  /** Reads what changed. @returns undefined if everything is known */
+  /**
+   * Reloads the keys that changed.
+   * @returns undefined if all are up to date
+   */
   refresh(session: ClusterSession, call: Call): Promise<void> | undefined {
     return this.#catalog.refresh(
       (page, own) => this.#cluster.objects.find(session, page, own),
@@ -33,7 +36,7 @@ export class TenantKeys implements Disposable {
     );
   }
 
-  /** The keys with this id, the newest first. Several have one label after a rotation. */
+  /** Returns the keys with this id, newest first. After a rotation, several keys share a label. */
   named(id: string): readonly KnownObject[] {
     if (isKeyReference(id)) {
       const key = this.#catalog.withReference(id);
@@ -43,7 +46,7 @@ export class TenantKeys implements Disposable {
     const own = [...this.#catalog.candidates(label)].filter(
       (one) => isAesKey(one) && one.facts.owner === this.#user,
     );
-    // references are given out in order
+    // references are assigned in ascending order
     return own.sort((a, b) => (referenceOf(a) < referenceOf(b) ? 1 : -1));
   }
 

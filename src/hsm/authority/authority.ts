@@ -10,9 +10,9 @@ import type { UserRecord } from './records.js';
 import type { Refusal } from './refusal.js';
 
 /**
- * The HSM's decisions about operations and users; `key-authority` has those about keys. Pure: the
- * callers read the token, hash and store. No operation reaches the token without a decision of this
- * folder.
+ * The HSM's authorization rules for operations and users; those for keys are in `key-authority`.
+ * The functions are pure: their callers read the token, hash passwords and store results. No
+ * operation reaches the token without being authorized in this folder.
  */
 
 /** A user's login on one connection. */
@@ -58,7 +58,8 @@ export function admit(
 /** Returns a refusal, or the record to verify the password with. */
 export function beginLogin(user: UserRecord | undefined): Refusal | { verify: UserRecord | null } {
   if (user?.locked === true) return { refuse: 'HsmUserLocked' };
-  // the password of an unknown user is checked too, so that the time does not reveal who exists
+  // a password is checked even for an unknown user, so that timing does not reveal which users
+  // exist
   return { verify: user ?? null };
 }
 
@@ -78,8 +79,8 @@ export function endLogin(user: UserRecord | null, matches: boolean): LoginOutcom
 }
 
 /**
- * Users may change their own password, admins any except the appliance user's, which the daemon
- * needs to bring the HSM into service. A new password unlocks the user.
+ * Users may change their own password. Admins may change any password except the appliance user's,
+ * which the daemon needs to bring the HSM into service. A new password unlocks the user.
  */
 export function checkPasswordChange(
   session: Session,

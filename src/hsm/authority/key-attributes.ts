@@ -27,19 +27,22 @@ import {
 } from './records.js';
 import type { Refusal } from './refusal.js';
 
-/** The rules for attributes in a key's record, at creation and for changes. Pure. */
+/**
+ * Rules for setting the attributes in a key's record, at creation and later. The functions are
+ * pure.
+ */
 
-/** What decides the flags of a new object, besides the attributes that its creator gives. */
+/** What determines a new object's flags, besides the attributes that its creator specifies. */
 export interface ObjectTraits {
   readonly class: ObjectClass;
-  /** false: it was imported or unwrapped */
+  /** false if the object was imported or unwrapped */
   readonly local: boolean;
   readonly token: boolean;
   /** the unwrap template of the key that unwraps it */
   readonly template?: KeyObject['unwrapTemplate'];
 }
 
-/** The flags of a new object. */
+/** Computes the flags of a new object. */
 export function flagsOfNewObject(
   attributes: NewKeyAttributes,
   made: ObjectTraits,
@@ -69,8 +72,8 @@ export function flagsOfNewObject(
 const FREE_IN_COPIES: ReadonlySet<string> = new Set(['destroyable', 'private']);
 
 /**
- * The flags of a copy. The caller may change those that could be changed on the original (PKCS #11
- * 2.40, C_CopyObject). A copy is not trusted.
+ * Computes the flags of a copy. The caller may change the flags that could be changed on the
+ * original (PKCS #11 2.40, C_CopyObject). A copy is never trusted.
  */
 export function flagsOfCopy(
   from: KeyObject,
@@ -118,7 +121,7 @@ type Extra = KeyObject['extra'];
 /** An attribute's PKCS #11 number, in decimal. */
 const ATTRIBUTE_NUMBER = /^(?:0|[1-9][0-9]{0,9})$/;
 
-/** Checks the numbers and the total size of attributes that are only stored. */
+/** Checks the type numbers and the total size of attributes that are stored but not interpreted. */
 export function checkExtraAttributes(extra: Extra): Refusal | undefined {
   let size = 0;
   for (const [number, value] of Object.entries(extra ?? {})) {
@@ -166,7 +169,7 @@ export function changedObject(
   return checkExtraAttributes(changed.extra) ?? { object: changed };
 }
 
-/** The users with whom a new key is shared. All must be crypto-users of this HSM. */
+/** Checks the users that a new key is shared with. All must be crypto-users of this HSM. */
 export function checkShares(
   owner: string,
   share: readonly string[] | undefined,
@@ -239,8 +242,8 @@ function checkShareWith(record: KeyRecord, user: UserRecord | undefined): Refusa
 }
 
 /**
- * Whether an authenticated record may replace the present one: it must be a newer record of the
- * same key, or the same one.
+ * Checks whether an authenticated record may replace the current one. It must be either identical
+ * or a newer revision for the same key.
  */
 export function checkReplacement(known: KeyRecord, record: KeyRecord): Refusal | undefined {
   const same =

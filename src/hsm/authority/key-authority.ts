@@ -11,23 +11,24 @@ import type { KeyObject, KeyRecord } from './records.js';
 import type { Refusal } from './refusal.js';
 
 /**
- * What a session may do with a key. Attributes decide for records with an object (AWS CloudHSM User
- * Guide, "Key management"), `usage` for KMS keys without one. Pure, like `authority`.
+ * Decides what a session may do with a key. Records that have an `object` are governed by its
+ * attributes (AWS CloudHSM User Guide, "Key management"). KMS keys without one are governed by
+ * `usage`. The functions are pure, as in `authority`.
  */
 
-/** The object that users see for a KMS key, whose record has none. */
+/** Builds the object that users see for a KMS key whose record has no `object`. */
 function kmsObject(record: KeyRecord): KeyObject {
   const names = ['encrypt', 'decrypt'] as const;
   let { flags } = newKeyFlags('secret-key', { extractable: false }, { local: true, token: true });
   for (const name of names) flags = withFlag(flags, name, record.usage[name]);
   for (const name of ['sign', 'verify'] as const) flags = withFlag(flags, name, false);
-  // from a reserved range, which is never given out
+  // from a reserved range that is never assigned to other keys
   const reference = `0xf${record.id.slice(0, 15)}`;
   const none = { id: new Uint8Array(0), manage: 0, use: 0 };
   return { class: 'secret-key', type: 'aes', reference, flags, length: 32, ...none };
 }
 
-/** The object of a key. Undefined for the cluster's own key, which no user sees. */
+/** Returns a key's object, or undefined for the cluster's own key, which is hidden from users. */
 export function objectOf(record: KeyRecord): KeyObject | undefined {
   if (record.object) return record.object;
   return record.kind === 'aes-256' ? kmsObject(record) : undefined;
@@ -36,7 +37,10 @@ export function objectOf(record: KeyRecord): KeyObject | undefined {
 const isPrivate = ({ object }: KeyRecord): boolean =>
   object === undefined || hasFlag(object.flags, 'private');
 
-/** All crypto-users see public keys, and certificates and data that are not private. */
+/**
+ * Whether all crypto-users can see the object. True for public keys, and for certificates and data
+ * objects that are not private.
+ */
 function isPublic(record: KeyRecord): boolean {
   const { object } = record;
   if (!object) return false;
@@ -50,9 +54,9 @@ export function maySee(session: Session, record: KeyRecord): boolean {
 }
 
 /**
- * Who finds an object through PKCS #11: crypto-users find what they may see, others only objects
- * that are not private. Records without an object, which KMS creates, are visible only to their
- * owner.
+ * Whether a session can find an object through PKCS #11. Crypto-users find everything they may see;
+ * other roles find only objects that are not private. Records without an object, which KMS creates,
+ * are visible only to their owner.
  */
 export function mayFind(session: Session, record: KeyRecord): boolean {
   if (session.role !== 'crypto-user') return !isPrivate(record);
@@ -89,8 +93,8 @@ function allows({ object, usage }: KeyRecord, use: KeyUse): boolean {
 }
 
 /**
- * Whether a session may use a key in this way. Keys of others seem absent. Only crypto-users may
- * use secret and private keys.
+ * Whether a session may use a key in this way. Other users' keys are reported as not found. Only
+ * crypto-users may use secret and private keys.
  */
 export function checkUse(session: Session, record: KeyRecord, use: KeyUse): Refusal | undefined {
   const isUser = session.role === 'crypto-user';
@@ -104,7 +108,7 @@ export function checkUse(session: Session, record: KeyRecord, use: KeyUse): Refu
   return { refuse: 'HsmRoleRefused' };
 }
 
-/** The use of a private key that also permits the opposite one with its public half. */
+/** Maps each use of a public half to the private key's attribute that permits it. */
 const OPPOSITE = { encrypt: 'decrypt', verify: 'sign' } as const;
 
 /** Whether a session may use the public half of a private key. */
@@ -139,7 +143,7 @@ export function checkWrap(
   return { refuse: 'HsmUsageRefused', message };
 }
 
-/** Refuses everyone but the owner. Users who cannot see the key get HsmKeyNotFound. */
+/** Rejects everyone but the owner. Users who cannot see the key get HsmKeyNotFound. */
 export function checkOwner(session: Session, record: KeyRecord, what: string): Refusal | undefined {
   if (!maySee(session, record)) return { refuse: 'HsmKeyNotFound' };
   if (record.owner === session.username) return undefined;
@@ -161,14 +165,17 @@ export function checkFips(isFips: boolean, what: string): Refusal | undefined {
   return refuse && { refuse, message: `${what} is not available in FIPS mode` };
 }
 
-/** The codes of the older two are released. */
+/** The first two keep the error code that they were released with. */
 const NOT_IN_FIPS: ReadonlyMap<string, Refusal['refuse']> = new Map([
   ['rsa-pkcs', 'HsmUsageRefused'],
   ['ed25519', 'HsmUsageRefused'],
   ['des3', 'HsmMechanismInvalid'],
 ]);
 
-/** Only the owner may change a key's record, and only an admin its flag `trusted`. */
+/**
+ * Only the owner may change a key's record, except for the `trusted` flag, which only an admin may
+ * change.
+ */
 export function checkChange(
   session: Session,
   record: KeyRecord,

@@ -8,13 +8,13 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import type { UserRecord } from './records.js';
 
 const HASH_BYTES = 32;
-/** 119 bits in letters and digits */
+/** 20 letters and digits have 119 bits of entropy */
 const RANDOM_MIN_CHARS = 20;
 
-/** The members that determine how a password is hashed. */
+/** The user's fields that determine how a password is hashed. */
 type PasswordOwner = Pick<UserRecord, 'role' | 'random'>;
 
-/** A user whose password an HSM knows by its salt. */
+/** The fields that identify a user's current password. */
 type SaltedUser = Pick<UserRecord, 'username' | 'salt'>;
 
 type ScryptParameters = Pick<UserRecord, 'salt' | 'cost'>;
@@ -22,15 +22,15 @@ type ScryptParameters = Pick<UserRecord, 'salt' | 'cost'>;
 export type PasswordHash = Pick<UserRecord, 'salt' | 'cost' | 'hash'>;
 
 /**
- * Random passwords of the installation are not stretched: they cannot be guessed, and their logins
- * would delay each start.
+ * Random passwords that Keyspan generates for itself are not stretched. They cannot be guessed, and
+ * stretching them would slow down every start.
  */
 const isStretched = ({ role, random }: PasswordOwner): boolean =>
   role !== 'appliance-user' && !random;
 
 /**
- * Hashes passwords with scrypt in other threads, a few at a time. It keeps an HMAC of each password
- * that it set or verified, under a key of this boot, so that later logins are fast.
+ * Hashes passwords with scrypt in other threads, a few at a time. To make later logins fast, it
+ * caches an HMAC of each password that it set or verified, using a key generated at boot.
  */
 export class Passwords {
   readonly #bootKey = randomBytes(32);
@@ -43,7 +43,10 @@ export class Passwords {
     refusal: 'HsmBusy',
   });
 
-  /** @param cost of new hashes; a user's record has the cost of its own */
+  /**
+   * @param cost the cost of new hashes; an existing hash is verified with the cost in the user's
+   * record
+   */
   constructor(cost: number = PASSWORD_COST.max) {
     this.#cost = cost;
   }
@@ -65,8 +68,8 @@ export class Passwords {
   }
 
   /**
-   * Verifies a user's password. For an unknown user it takes as long and returns false.
-   * @throws HsmDeadlineExceeded when the deadline passed before the comparison
+   * Verifies a user's password. For an unknown user, it takes just as long and returns false.
+   * @throws HsmDeadlineExceeded if the deadline passes before the comparison
    */
   async matches(
     user: UserRecord | null,

@@ -14,7 +14,7 @@ import {
 } from '../../protocol/hsm/token.js';
 import type { Session } from './authority.js';
 
-/** A token of this HSM that was not used yet. */
+/** A quorum token that this HSM issued and that has not been used yet. */
 export interface IssuedToken {
   readonly token: Uint8Array;
   readonly service: QuorumService;
@@ -43,16 +43,16 @@ const ONE_AT_A_TIME: ReadonlySet<QuorumService> = new Set<AdminService>([
 const nameOf = (token: Uint8Array): string => asBuffer(token).toString('latin1');
 
 /**
- * The tokens of an HSM, only in memory. They expire, and end with the login and the process.
- * Challenges for second factors are not stored, because anybody may request them. They carry a MAC
- * under a key of this boot, and only used ones are remembered.
+ * An HSM's quorum tokens, kept in memory only. A token is valid until it expires, its session logs
+ * out, or the process exits. MFA challenges are not stored, because anyone may request them.
+ * Instead they carry a MAC made with a key generated at boot, and only used ones are remembered.
  */
 export class QuorumTokens {
   readonly #identity: QuorumTokensOptions['identity'];
   readonly #now: () => number;
   readonly #bootKey = randomBytes(32);
   readonly #issued = new Map<string, IssuedToken>();
-  /** used challenges, with the time when they expire */
+  /** used challenges and their expiry times */
   readonly #used = new Map<string, number>();
 
   constructor({ identity, now }: QuorumTokensOptions) {
@@ -108,7 +108,7 @@ export class QuorumTokens {
     return expiresMs <= this.#now();
   }
 
-  /** A valid token of this login. */
+  /** Finds an unexpired token that was issued to this session. */
   find(session: Session, token: Uint8Array): IssuedToken | undefined {
     const issued = this.#issued.get(nameOf(token));
     return issued?.session === session.id && !this.#isExpired(issued) ? issued : undefined;
@@ -118,7 +118,7 @@ export class QuorumTokens {
     this.#issued.delete(nameOf(token));
   }
 
-  /** the valid tokens */
+  /** Lists the unexpired tokens. */
   list(): (IssuedToken & { readonly expiresInMs: number })[] {
     const now = this.#now();
     return [...this.#issued.values()]
@@ -126,7 +126,9 @@ export class QuorumTokens {
       .map((one) => ({ ...one, expiresInMs: one.expiresMs - now }));
   }
 
-  /** Deletes tokens. Without `username` those of all users, without `among` all tokens. */
+  /**
+   * Deletes tokens. `username` limits the deletion to one user, and `among` to the given tokens.
+   */
   delete(username?: string, among?: readonly Uint8Array[]): void {
     for (const name of among?.map(nameOf) ?? [...this.#issued.keys()]) {
       const issued = this.#issued.get(name);
@@ -135,17 +137,17 @@ export class QuorumTokens {
     }
   }
 
-  /** Deletes the tokens of a login that ended. */
+  /** Deletes the tokens of a closed session. */
   endSession(session: number): void {
     for (const [name, one] of this.#issued) if (one.session === session) this.#issued.delete(name);
   }
 
-  /** A challenge for a login with a second factor. */
+  /** Creates a challenge for a login with a second factor. */
   challenge(username: string): Uint8Array {
     return this.#make({ service: 'mfa', username, session: 0, key: '' });
   }
 
-  /** Whether it is a valid, unused challenge of this boot for this user. */
+  /** Whether `token` is a valid, unused challenge issued to this user since the HSM booted. */
   isChallenge(username: string, token: Uint8Array): boolean {
     const read = parseToken(token);
     if (!read || read.service !== TOKEN_SERVICES.mfa || read.username !== username) return false;

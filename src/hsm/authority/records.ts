@@ -33,11 +33,14 @@ import { publicKey } from '../../protocol/hsm/user-forms.js';
  * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys.
  */
 const version = oneOf(RECORD_VERSION);
-/** For keys with attributes. */
+/** The record version for keys with attributes. */
 const OBJECT_RECORD_VERSION = 2;
-/** For objects with attributes that CloudHSM lacks, certificates and data. */
+/**
+ * The record version for certificates, data objects, and objects with attributes that CloudHSM
+ * lacks.
+ */
 const PKCS11_RECORD_VERSION = 3;
-/** For keys with a parameter set, and of triple DES. */
+/** The record version for triple DES keys and keys with a parameter set. */
 const LATE_TYPE_RECORD_VERSION = 4;
 const revision = int({ min: 1 });
 const clusterId = id<ClusterId>(isClusterId);
@@ -54,23 +57,23 @@ const keyRecord = object({
   id: keyId,
   /** 1 at creation, incremented by each change of the record */
   revision,
-  /** `object`: the member `object` describes it */
+  /** for the kind `object`, the `object` field describes the key */
   kind: oneOf('aes-256', 'cluster-key', 'object'),
-  /** the HSM user who owns the key; lower case */
+  /** the HSM user that owns the key, in lower case */
   owner: name,
   sharedWith: list(name, { max: LIMITS.hsm_users_max }),
   label,
   usage: object({ encrypt: flag, decrypt: flag }),
   /** the store revision at the key's creation */
   stamp,
-  /** the proof that all correct copies have: 16 bytes */
+  /** a 16-byte value that every correct copy of the key produces */
   proof: bytes({ min: 16, max: 16 }),
   object: optional(keyObject),
 });
 export type KeyRecord = FormOf<typeof keyRecord>;
 export type { KeyObject } from '../../protocol/hsm/key-frames.js';
 
-/** The lowest version that supports all members of this object. */
+/** Returns the lowest record version that supports all fields of this object. */
 export const versionOf = (of: KeyObject | undefined): KeyRecord['version'] => {
   if (!of) return RECORD_VERSION;
   if (of.parameterSet || of.type === 'des3') return LATE_TYPE_RECORD_VERSION;
@@ -78,11 +81,14 @@ export const versionOf = (of: KeyObject | undefined): KeyRecord['version'] => {
 };
 
 /**
- * Users with a public key have this version, so that older HSMs refuse them instead of dropping the
- * key.
+ * The record version for users with a public key. Older HSMs reject it, instead of silently
+ * dropping the key.
  */
 const USER_WITH_KEY_VERSION = 2;
-/** For users with a cost, whose password an older HSM would take for wrong. */
+/**
+ * The record version for users with a custom hash cost. An older HSM would reject their correct
+ * password.
+ */
 const USER_WITH_COST_VERSION = 3;
 
 const userMembers = object({
@@ -93,29 +99,32 @@ const userMembers = object({
   revision,
   salt: bytes({ min: 16, max: 16 }),
   hash: bytes({ min: 32, max: 32 }),
-  /** of the hash, if it is below the default */
+  /** the cost of the hash, if it is below the default */
   cost: optional(int(PASSWORD_COST)),
-  /** its password is random and not stretched */
+  /** the password is random, so it is not stretched */
   random: optional(oneOf(true)),
   /** failed logins since the last success */
   failures: int({ min: 0 }),
   locked: flag,
   /** SubjectPublicKeyInfo, DER: an RSA-2048 key for the second factor, approvals, or both */
   publicKey: optional(publicKey),
-  /** it logs in with a signature by this key */
+  /** logging in requires a signature made with `publicKey` */
   mfa: optional(oneOf(true)),
-  /** it approves with this key */
+  /** the user signs quorum approvals with `publicKey` */
   quorum: optional(oneOf(true)),
 });
 export type UserRecord = FormOf<typeof userMembers>;
 
-/** The user with the lowest version that supports all its members. */
+/** Adds the lowest record version that supports all of the user's fields. */
 export function withVersion(user: Omit<UserRecord, 'version'>): UserRecord {
   if (user.cost !== undefined) return { ...user, version: USER_WITH_COST_VERSION };
   return { ...user, version: user.publicKey ? USER_WITH_KEY_VERSION : RECORD_VERSION };
 }
 
-/** A public key has at least one purpose, and a purpose has a key. */
+/**
+ * A public key must be used for MFA, quorum approval or both, and each of these requires a public
+ * key.
+ */
 const userRecord: Form<UserRecord> = (value) => {
   const user = userMembers(value);
   const { version: form, publicKey, mfa = false, quorum = false } = user;
@@ -124,7 +133,7 @@ const userRecord: Form<UserRecord> = (value) => {
   throw new FormError('has members of another version');
 };
 
-/** The user with this public key for these purposes, or without a key. */
+/** Returns the user with this public key registered for the given purposes, or with no key. */
 export function withKey(
   user: UserRecord,
   { publicKey, mfa, quorum }: { publicKey?: Uint8Array | undefined; mfa: boolean; quorum: boolean },
@@ -137,7 +146,7 @@ export function withKey(
 
 export const encodeKeyRecord = (record: KeyRecord): Buffer => encodeCbor(record);
 
-/** Distinguishes records of the same revision, independent of their encoding. */
+/** Hashes a record, independently of its encoding, to tell apart records with the same revision. */
 export function digestOfRecord(record: KeyRecord): Buffer {
   const { version: form, id: key, revision: at, kind, owner, sharedWith, label } = record;
   const { usage, stamp = null, proof } = record;
@@ -149,7 +158,7 @@ export function digestOfRecord(record: KeyRecord): Buffer {
 const digestOfMembers = (members: readonly unknown[]): Buffer =>
   createHash('sha256').update(encodeCbor(members)).digest();
 
-/** Sorted by name, because the order in an encoded record may differ. */
+/** Fields are sorted by name, because their order may differ between encodings. */
 function digestOfObject(members: readonly unknown[], of: KeyObject): Buffer {
   const { extra, ...rest } = of;
   const sorted = sortedMembers(rest);
@@ -186,7 +195,7 @@ export const decodeUserRecord = (data: Uint8Array): UserRecord =>
 
 const users = list(blob, { max: LIMITS.hsm_users_max });
 
-/** All users, for a joining HSM. */
+/** Encodes all users for a joining HSM. */
 export const encodeUsers = (records: readonly UserRecord[]): Buffer =>
   encodeCbor(records.map(encodeUserRecord));
 export const decodeUsers = (data: Uint8Array): UserRecord[] =>
@@ -205,12 +214,12 @@ const digestOf = (object: DataObject): Buffer =>
     .update(encodeCbor([object.id, object.revision, object.body]))
     .digest();
 
-/** The value of a data object, with a hash that reveals torn objects. */
+/** Encodes the value of a data object, with a hash that detects partial writes. */
 export function packDataObject(item: DataObject): Buffer {
   return encodeCbor([RECORD_VERSION, item.id, item.revision, item.body, digestOf(item)]);
 }
 
-/** `undefined` when the value is torn or foreign. */
+/** Returns undefined if the value was partially written or was not written by Keyspan. */
 export function unpackDataObject(value: Uint8Array): DataObject | undefined {
   try {
     const [, item, at, body, digest] = decode(dataObject, value, 'data object');

@@ -1,7 +1,7 @@
 import { hasPassed, type Deadline } from '../../core/deadline.js';
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 
-/** The refusal of an operation. Decisions return it; `enforce` throws it. */
+/** Why an operation is denied. Authorization checks return it, and `enforce` throws it. */
 export interface Refusal {
   readonly refuse: ErrorCode;
   readonly message?: string;
@@ -11,14 +11,14 @@ export function enforce(refusal: Refusal | undefined): void {
   if (refusal) throw new KeyspanError(refusal.refuse, refusal.message);
 }
 
-/** The result of a decision. Throws a refusal. */
+/** Returns the result of a check, or throws if the result is a refusal. */
 export function granted<T extends object>(decision: Refusal | T): T {
   if ('refuse' in decision) throw new KeyspanError(decision.refuse, decision.message);
   return decision;
 }
 
 /**
- * Called before work starts, because the caller no longer waits after the deadline.
+ * Called before work starts, because the caller stops waiting at the deadline.
  * @throws KeyspanError HsmDeadlineExceeded
  */
 export function checkDeadline(deadline: Deadline): void {

@@ -29,7 +29,7 @@ export function readUserKey(der: Uint8Array): Uint8Array {
   throw new KeyspanError('HsmFactorRefused', message);
 }
 
-/** Identifies a key, to compare it across HSMs. */
+/** Returns a fingerprint for comparing a key across HSMs. */
 export const hashOfKey = (publicKey: Uint8Array): string =>
   createHash('sha256').update(publicKey).digest('hex');
 
@@ -52,7 +52,8 @@ export function isSignatureValid(
 }
 
 /**
- * Verifies that the private key signed a token of this login. The caller consumes the token.
+ * Verifies that the matching private key signed a registration token issued to this session. The
+ * caller consumes the token.
  * @throws KeyspanError HsmFactorRefused
  */
 export function verifyPossession(
@@ -70,7 +71,7 @@ export function verifyPossession(
   throw new KeyspanError('HsmFactorRefused', 'InvalidQuorumSignature');
 }
 
-/** Verifies the second factor of a login. Users without one need none. */
+/** Verifies the second factor of a login. Always true for users without MFA. */
 export function isFactorValid(
   tokens: QuorumTokens,
   user: UserRecord | null,

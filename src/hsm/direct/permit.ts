@@ -5,9 +5,9 @@ import type { Machine } from '../state/machine.js';
 import { authorizeKey } from '../operations/p11-operations.js';
 
 /**
- * Lets the user's application use a key without the daemon.
- * @throws KeyspanError HsmUsageRefused where nothing listens for applications, and with injected
- * faults, which strike the daemon's requests
+ * Allows the user's application to use a key directly, bypassing the daemon.
+ * @throws KeyspanError HsmUsageRefused if the HSM has no socket for applications, or if fault
+ * injection is on, because faults affect only the daemon's requests
  */
 export async function permitDirectUse(
   machine: Machine,
@@ -17,7 +17,7 @@ export async function permitDirectUse(
   const { directSocket: socket, faults } = machine;
   if (socket === undefined || faults) throw new KeyspanError('HsmUsageRefused');
   authorizeKey(machine, session, fields.keyId, fields.purpose);
-  // loaded with the first use, because most HSMs never need it
+  // loaded on first use, because most HSMs never need it
   machine.directService ??= import('./service.js').then(({ DirectService }) =>
     DirectService.listen(machine, socket),
   );

@@ -23,9 +23,9 @@ const isWhole = (call: string | undefined): call is WholeCall =>
   call !== undefined && Object.hasOwn(WHOLE_CALLS, call);
 
 /**
- * Serves PKCS #11 applications that come past the daemon, with the calls that Keyspan's module
- * would send there. It answers successes only: whatever it refuses, the module asks the daemon,
- * which finds another HSM or the right return value.
+ * Handles PKCS #11 applications that connect directly, using the same calls that Keyspan's module
+ * would send to the daemon. Only successful results count: if a call is rejected here, the module
+ * retries it through the daemon, which picks another HSM or the correct return value.
  */
 export class DirectService {
   readonly #machine: Machine;
@@ -46,7 +46,7 @@ export class DirectService {
     return service;
   }
 
-  /** Ends all connections, and removes the socket. */
+  /** Closes all connections and removes the socket. */
   close(): void {
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
@@ -70,7 +70,7 @@ class DirectLine {
   readonly #stall: StallTimer;
   #greeting: Buffer = Buffer.alloc(0);
   #login: number | undefined;
-  /** the Init of the next call */
+  /** the Init request that belongs to the next call */
   #init: P11Request | undefined;
 
   private constructor(machine: Machine, permits: PermitFile, socket: Socket) {
@@ -102,12 +102,15 @@ class DirectLine {
       });
       if (!this.#serveOne(frames)) void this.#serveRest(frames);
     } catch {
-      // no such ticket, or no frames: the module asks the daemon
+      // invalid ticket or malformed frames: the module falls back to the daemon
       this.#socket.destroy();
     }
   }
 
-  /** The first bytes are the ticket. @returns what follows it */
+  /**
+   * Reads the ticket that starts the connection.
+   * @returns the bytes that follow it
+   */
   #greet(chunk: Buffer): Buffer {
     const length = LIMITS.direct_ticket_chars;
     const bytes = Buffer.concat([this.#greeting, chunk]);
@@ -166,7 +169,7 @@ class DirectLine {
         }
       }
     } catch {
-      // the daemon says why
+      // the module retries through the daemon, which reports the actual error
     }
     return writeError(code, CKR.FUNCTION_REJECTED);
   }
@@ -179,7 +182,7 @@ interface Step {
   readonly permits: PermitFile;
 }
 
-/** The values of a successful call; undefined if it is not for this HSM. */
+/** Runs a call and returns its results, or undefined if the daemon must handle it instead. */
 function perform(machine: Machine, session: Session, step: Step): [] | [Uint8Array] | undefined {
   const { call, init, request, permits } = step;
   const [, mechanism, handle] = init.args as [number, P11Mechanism | null, number];

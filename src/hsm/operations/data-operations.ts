@@ -10,7 +10,7 @@ import type { Machine } from '../state/machine.js';
 import { enforce } from '../authority/refusal.js';
 import { requireKeyApproval } from './key-approval.js';
 
-/** The handle of an AES key that this session may use in this way. */
+/** Returns the handle of an AES key, after checking that this session may use it in this way. */
 export function aesKeyFor(machine: Machine, session: Session, id: HsmKeyId, use: KeyUse): Handle {
   const { keyring } = machine.member;
   const entry = keyring.get(id);

@@ -24,7 +24,7 @@ import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operat
 
 type Fields = HsmFields<'p11-derive'>;
 
-/** Finds a key from which its owner may derive others. */
+/** Finds the base key of a derivation. Only its owner may derive from it. */
 export function baseKey(
   machine: Machine,
   session: Session,
@@ -59,7 +59,7 @@ export function deriveKey(
   }
 }
 
-/** @throws KeyspanError HsmMechanismInvalid when the function cannot use the key */
+/** @throws KeyspanError HsmMechanismInvalid if the derivation function does not support the key */
 function derivationOf(
   machine: Machine,
   session: Session,

@@ -10,18 +10,18 @@ import { openSealed } from '../state/held-keys.js';
 import type { Machine } from '../state/machine.js';
 import { authorizeKey } from './p11-operations.js';
 
-/** ML-KEM. Both directions need the attribute `derive` of the private key. */
+/** ML-KEM. Both encapsulation and decapsulation require the private key's `derive` attribute. */
 
-/** m of FIPS 203, algorithm 20 */
+/** the length of m in FIPS 203, algorithm 20 */
 const RANDOM_BYTES = 32;
 
-/** @throws KeyspanError HsmMechanismInvalid for other keys */
+/** @throws KeyspanError HsmMechanismInvalid if the key is not an ML-KEM private key */
 function setOf({ class: of, parameterSet }: KeyObject): MlKemSet {
   if (of === 'private-key' && parameterSet && !isMlDsa(parameterSet)) return parameterSet;
   throw new KeyspanError('HsmMechanismInvalid');
 }
 
-/** Makes a shared secret with the public half of a key. */
+/** Creates a shared secret using the public half of a key. */
 export function encapsulateSecret(
   machine: Machine,
   session: Session,
@@ -39,7 +39,7 @@ export function encapsulateSecret(
   }
 }
 
-/** @throws KeyspanError HsmDataInvalid for a ciphertext of a wrong length */
+/** @throws KeyspanError HsmDataInvalid if the ciphertext has the wrong length */
 export function decapsulateSecret(
   machine: Machine,
   session: Session,

@@ -47,7 +47,10 @@ export async function changeMfa(
   return {};
 }
 
-/** A user has one key for logins and approvals. So a new key for logins needs `changeQuorum`. */
+/**
+ * A user has a single key for both MFA and quorum approvals, so replacing it for MFA requires
+ * `changeQuorum`.
+ */
 function requireSameKey(
   user: UserRecord,
   publicKey: Uint8Array | undefined,

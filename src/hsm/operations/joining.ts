@@ -32,9 +32,9 @@ import { witnessMasking } from '../state/masking.js';
 import { openUsers, sealUsers, replaceUsers } from './user-table.js';
 
 /**
- * How an HSM becomes a member. The first one creates the masking keys. Others get them from a
- * member, which verifies their certificates (src/hsm/DESIGN.md, "Masking"). The last step writes
- * the fact `member`; without it the phase stays `new`.
+ * How an HSM becomes a member of a cluster. The first HSM creates the masking keys. Later ones get
+ * them from a member, which verifies their certificates (src/hsm/DESIGN.md, "Masking"). The last
+ * step writes the `member` record; until then the phase stays `new`.
  */
 export function identity(machine: Machine): HsmResults['identity'] {
   const { token } = machine;
@@ -81,19 +81,19 @@ export async function found(
 export function joinOffer(machine: Machine): HsmResults['join-offer'] {
   const { hsm, cluster } = machine.identity;
   const offer = asOfficer(machine, () => {
-    // one offer at a time
+    // only one offer can be open at a time
     if (machine.joinKey) abandonJoin(machine.token, machine.joinKey);
     machine.joinKey = undefined;
     return beginJoin(machine.token, machine.identity.soPin);
   });
   machine.joinKey = offer;
-  // the identity key is private, so signing needs the user's login; the join key survives the
-  // switch
+  // signing needs the user's login because the identity key is private; the join key survives the
+  // change of login
   const transcript = joinTranscript(cluster, hsm, offer.publicKey);
   return { publicKey: offer.publicKey, signature: signAsIdentity(machine.token, transcript) };
 }
 
-/** Runs work as the officer, then logs the user in again, even after an error. */
+/** Runs `work` as the security officer, then logs the user back in, even after an error. */
 function asOfficer<T>(machine: Machine, work: () => T): T {
   const { soPin, userPin } = machine.identity;
   machine.token.loginOfficer(soPin);
@@ -214,7 +214,7 @@ function newHandover(machine: Machine, publicKey: Uint8Array): MaskingHandover {
   };
 }
 
-/** False also for a key of an unsuitable type. */
+/** Also returns false if the key has an unsuitable type. */
 function isSignatureValid(
   signer: X509Certificate,
   message: Uint8Array,
@@ -251,5 +251,5 @@ function readCertificate(pem: string): X509Certificate {
   }
 }
 
-/** Writes the last entry of the audit log, before the daemon deletes the token. */
+/** Exists only to produce the last audit log entry before the daemon deletes the token. */
 export const leave = (): HsmResults['leave'] => ({});

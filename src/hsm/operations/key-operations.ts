@@ -32,7 +32,7 @@ import { decodeKeyRecord, type KeyRecord } from '../authority/records.js';
 
 const NOTHING = new Uint8Array(0);
 
-/** The fields of a new key of KMS or the cluster. */
+/** The fields of a new KMS key or cluster key. */
 type NewKeyFields = HsmFields<'generate'>;
 
 function newRecord(session: Session, fields: NewKeyFields, proof: Uint8Array): KeyRecord {
@@ -77,7 +77,7 @@ export function importMaterial(
   }
 }
 
-/** Proves and masks a session key, and destroys its object. */
+/** Computes the proof of a session key, masks the key, and destroys its object. */
 function maskNew(
   machine: Machine,
   session: Session,
@@ -95,8 +95,8 @@ function maskNew(
 }
 
 /**
- * The key of the cluster's CSR and certificate. It is sealed, not a key object, because the
- * daemon's TLS server needs it.
+ * Generates the key for the cluster's CSR and certificate. It is stored as a sealed secret rather
+ * than a key object, because the daemon's TLS server needs its bytes.
  */
 async function generateClusterKey(
   machine: Machine,
@@ -114,7 +114,7 @@ async function generateClusterKey(
   }
 }
 
-/** The pregenerated key, which is used only once, or a new one. */
+/** Returns the pregenerated key the first time, and generates a new one otherwise. */
 async function rsaClusterKey(machine: Machine): Promise<Buffer> {
   const made = machine.clusterKey ?? newClusterKey();
   machine.clusterKey = undefined;
@@ -131,7 +131,7 @@ export async function insert(
   const deadline = deadlineIn(timeoutMs);
   const { object, record } = unmask(machine.masking, fields.masked);
   enforce(checkTransfer(session, record));
-  // no await may follow between this check and the entry below
+  // there must be no await between this check and adding the `installing` entry below
   while (machine.installing.has(record.id)) await machine.installing.get(record.id);
   checkDeadline(deadline);
   const known = existingRecord(machine, record.id);
@@ -179,7 +179,7 @@ function insertSealed(machine: Machine, record: KeyRecord, blob: Uint8Array): Hs
   return { keyId: record.id, revision: record.revision, proof: record.proof };
 }
 
-/** A public key is stored in its record, so the proof covers only that. */
+/** A public key is stored in its record, so its proof covers only those public bytes. */
 function proofOfSealed(machine: Machine, { record, blob }: SealedKey): Buffer {
   const { object, id } = record;
   if (object?.class === 'public-key') return proofOfSecret(object.public ?? NOTHING, id);
@@ -219,7 +219,7 @@ function maskedCopy(machine: Machine, session: Session, id: HsmKeyId): Uint8Arra
   return mask(context, entry.record, blob);
 }
 
-/** Keys for a backup. The daemon requests missing ones from another HSM. */
+/** Returns masked keys for a backup. The daemon requests missing ones from another HSM. */
 export function backupKeys(
   machine: Machine,
   session: Session,
@@ -256,8 +256,8 @@ export function destroy(
 }
 
 /**
- * Destroys the copy of an abandoned or deleted key. Idempotent. It waits for a copy that is being
- * written, so that none appears after the answer.
+ * Destroys this HSM's copy of an abandoned or deleted key. Idempotent. It waits for any write of
+ * the key in progress, so that no copy appears after the response.
  */
 export async function discard(
   machine: Machine,
@@ -318,7 +318,7 @@ const notesOf = (keyring: Keyring, ids: readonly HsmKeyId[]): NotedKey[] =>
     return note ? [[id, note] as const] : [];
   });
 
-/** This HSM's copies and their proofs. The first page includes all sealed keys. */
+/** Lists this HSM's key copies and their proofs. The first page includes all sealed keys. */
 export function inventory(
   machine: Machine,
   _session: Session,
@@ -333,7 +333,7 @@ export function inventory(
   const first = noted.filter(hasFirstRecord);
   if (fields.after === '') {
     const shelved = [...secrets.keys()].map(({ record }): NotedKey => [record.id, noteOf(record)]);
-    // all are on one page, so thousands must be packed to fit into a frame
+    // sealed keys are all on one page, so large numbers must be packed to fit into a frame
     const isMany = shelved.length > LIMITS.hsm_inventory_page_max;
     for (const one of shelved) {
       if (isMany && hasFirstRecord(one)) first.push(one);
@@ -358,7 +358,10 @@ export function clusterKey(
   return { privateKey: openSecret(machine.masking, secret.blob, fields.keyId) };
 }
 
-/** The newest store revisions that this token knows. A store with a lower one is an old copy. */
+/**
+ * Returns the newest store revisions that this token has seen. A store with a lower revision is an
+ * outdated copy.
+ */
 export function storeSeen(
   machine: Machine,
   _session: Session,

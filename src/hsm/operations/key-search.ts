@@ -16,7 +16,10 @@ export interface FoundKey {
 
 type Test = (found: FoundKey) => boolean;
 
-/** Other types match no attribute. */
+/**
+ * Converts a filter value to a string. Values of other types get a placeholder that matches no
+ * attribute.
+ */
 function textOf(value: unknown): string {
   if (typeof value === 'string') return value;
   const isPlain = typeof value === 'boolean' || typeof value === 'number';
@@ -76,7 +79,7 @@ export function findKeys(
   const matched: FoundKey[] = [];
   forEachRecord(machine, session, (record) => {
     if (record.object && !isKeyClass(record.object.class)) return;
-    // checked early, because objects of KMS keys must be computed
+    // checked early, because building the object of a KMS key takes time
     if (!record.object && !maySee(session, record)) return;
     const object = objectOf(record);
     if (object && matches({ record, object }) && maySee(session, record)) {
@@ -86,7 +89,7 @@ export function findKeys(
   const rest = after === '' ? matched : matched.filter(({ object }) => object.reference > after);
   rest.sort((a, b) => (a.object.reference < b.object.reference ? -1 : 1));
   const page = rest.slice(0, limit);
-  // in lists an admin sees only references and labels
+  // when listing, an admin sees only references and labels
   const isList = session.role === 'admin' && filter.reference === undefined;
   return {
     keys: !verbose || isList ? page.map(summaryOf) : page.map(keyInfoOf),

@@ -12,7 +12,7 @@ import { digestOfRecord, type KeyRecord } from '../authority/records.js';
 import { requireKeyApproval } from './key-approval.js';
 import { copyContent } from './object-content.js';
 
-/** The record for a cluster where the key is new: revision 1, without a stamp. */
+/** Returns the record for a cluster that does not have the key yet: revision 1 and no watermark. */
 function withFirstRevision(record: KeyRecord): KeyRecord {
   const { stamp: _, ...rest } = record;
   return { ...rest, revision: 1 };
@@ -37,7 +37,7 @@ export function exportKey(
   return { masked: mask(context, first, blob), proof: record.proof };
 }
 
-/** Exports a key as a new one, with an id and a reference of its own. */
+/** Exports a key as a new key, with its own id and reference. */
 function exportCopy(
   machine: Machine,
   session: Session,

@@ -72,7 +72,7 @@ function sealedBytes(machine: Machine, held: HeldKey): Buffer {
   }
 }
 
-/** Blob and proof of a copy with another id. */
+/** Computes the blob and proof for a copy of the key that has a different id. */
 export function copyContent(
   machine: Machine,
   held: HeldKey,
@@ -97,7 +97,7 @@ export function copyContent(
   }
 }
 
-/** An object that can be wrapped, unlike working copies. */
+/** Returns a handle that can be wrapped. Working copies cannot be. */
 function wrappableHandle(machine: Machine, { entry, sessionKey }: HeldKey): Handle {
   if (sessionKey?.handle) return sessionKey.handle;
   if (entry && machine.member.keyring.prove(entry)) return entry.handle;
@@ -114,7 +114,10 @@ const sealed = (
   proof: proofOfSecret(bytes, id),
 });
 
-/** Creates an object from given bytes. @throws KeyspanError HsmDataInvalid, HsmAttributeRefused */
+/**
+ * Creates an object from given bytes.
+ * @throws KeyspanError HsmDataInvalid, HsmAttributeRefused
+ */
 export function objectOfContent(
   machine: Machine,
   { kind, type, value }: Content,
@@ -179,8 +182,9 @@ export function keyOfBytes(
 }
 
 /**
- * The seed of an ML-DSA or ML-KEM key. Undefined for other keys, and for an expanded key alone.
- * @throws KeyspanError HsmDataInvalid when the expanded key is not that of the seed
+ * Extracts the seed of an ML-DSA or ML-KEM key. Returns undefined for other keys, and for an
+ * expanded key without its seed.
+ * @throws KeyspanError HsmDataInvalid if the expanded key does not match the seed
  */
 function seedOf(pkcs8: Uint8Array): ReturnType<typeof seedOfPkcs8> {
   const keys = keysOfPkcs8(pkcs8);
@@ -230,7 +234,7 @@ function privateKeyOfBytes(
   }
 }
 
-/** @throws KeyspanError HsmDataInvalid for data other than a public key of a supported type */
+/** @throws KeyspanError HsmDataInvalid if the data is not a public key of a supported type */
 export function readPublic(der: Uint8Array): {
   readonly type: KeyType;
   readonly curve?: Curve;

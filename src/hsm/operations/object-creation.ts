@@ -53,7 +53,7 @@ export interface NewObject {
   /** SubjectPublicKeyInfo, DER */
   readonly spki?: Uint8Array | undefined;
   readonly check?: Uint8Array | undefined;
-  /** for key objects of the token */
+  /** set for keys that are stored as key objects on the token */
   readonly kind?: KeyKind | undefined;
 }
 
@@ -71,7 +71,7 @@ export type CreationOptions = Pick<
   'share' | 'quorum' | 'isSession' | 'stamp'
 >;
 
-/** Decided before the key is generated, which may take seconds. */
+/** What is decided up front, before the key is generated, which may take seconds. */
 export interface ObjectPlan {
   readonly flags: number;
   readonly sharedWith: readonly string[];
@@ -135,7 +135,7 @@ function recordOf(
   throw new KeyspanError('HsmAttributeRefused', 'The attributes of the key are too long');
 }
 
-/** Creates the record and masks the key, or stores a session key. */
+/** Creates the record, then masks the key or, for a session key, stores it. */
 export function finishObject(
   machine: Machine,
   session: Session,
@@ -147,7 +147,7 @@ export function finishObject(
   const { proof, blob, spki } = key;
   const created = { proof, ...(spki && { public: spki }) };
   if (!as.common.isSession) return { masked: mask(machine.masking, record, blob), ...created };
-  // the login may have ended during the generation
+  // the session may have closed while the key was being generated
   if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
   const handle = isSealed(record) ? undefined : sessionObject(machine, key);
   machine.sessionKeys.add({ session: session.id, record, handle, blob });
@@ -159,7 +159,7 @@ const sessionObject = (machine: Machine, { blob, kind }: NewObject): Handle => {
   return unwrapToSession(machine.token, machine.masking.masking.wrap, blob, kind);
 };
 
-/** Proves and wraps a session object, and destroys it. */
+/** Computes the proof of a session object, wraps the object, and destroys it. */
 export function wrapNewKey(
   machine: Machine,
   handle: Handle,
@@ -189,11 +189,11 @@ const KWP_BYTES = 8;
 const lengthOf = (kind: KeyKind, blob: Uint8Array): number =>
   'lengthBytes' in kind ? kind.lengthBytes : blob.length - KWP_BYTES;
 
-/** CKA_CHECK_VALUE of a key pair or a certificate, from its public bytes. */
+/** Computes CKA_CHECK_VALUE of a key pair or a certificate from its public bytes. */
 export const checkOf = (bytes: Uint8Array): Buffer =>
   createHash('sha1').update(bytes).digest().subarray(0, 3);
 
-/** A key that is stored sealed. The caller wipes the secret. */
+/** Creates a key that is stored as a sealed secret. The caller wipes the secret. */
 export function sealedKey(
   machine: Machine,
   secret: Uint8Array,
@@ -211,7 +211,10 @@ export function sealedKey(
   return { class: 'private-key', type: 'ec', curve: 'ed25519', spki, check, ...rest };
 }
 
-/** A triple DES key. The caller wipes it. @throws KeyspanError HsmMechanismInvalid in FIPS mode */
+/**
+ * Creates a triple DES key. The caller wipes the secret.
+ * @throws KeyspanError HsmMechanismInvalid in FIPS mode
+ */
 export function des3Key(machine: Machine, secret: Uint8Array, keyId: string): NewObject {
   enforce(checkFips(machine.fips, 'des3'));
   const { token } = machine;
@@ -224,7 +227,7 @@ export function des3Key(machine: Machine, secret: Uint8Array, keyId: string): Ne
   }
 }
 
-/** A key that is stored as its seed. The caller wipes it. */
+/** Creates a key that is stored as its seed. The caller wipes the seed. */
 export function seedKey(
   machine: Machine,
   { set, seed }: { readonly set: ParameterSet; readonly seed: Uint8Array },
@@ -240,7 +243,7 @@ export function seedKey(
   };
 }
 
-/** A public key, which is stored in its record. */
+/** Creates a public key, which is stored in its record. */
 export function publicKey(
   spki: Uint8Array,
   of: Pick<NewObject, 'type' | 'curve' | 'parameterSet'> & { readonly keyId: string },
@@ -259,7 +262,7 @@ export function publicKey(
   };
 }
 
-/** Makes a key of random bytes, and wipes them. */
+/** Creates a key from random bytes, then wipes them. */
 function fromRandom(
   { token }: Machine,
   length: number,
@@ -273,7 +276,10 @@ function fromRandom(
   }
 }
 
-/** Generates a secret key. @throws KeyspanError HsmAttributeRefused */
+/**
+ * Generates a secret key.
+ * @throws KeyspanError HsmAttributeRefused
+ */
 export function generateSecret(
   machine: Machine,
   { spec, key }: HsmFields<'key-generate'>,
@@ -298,7 +304,7 @@ export function generateSecret(
   );
 }
 
-/** The last bit of each byte of a DES key makes the number of ones odd. */
+/** Sets the last bit of each byte of a DES key so that the byte has odd parity. */
 function setParity(key: Uint8Array): void {
   for (const [at, byte] of key.entries()) {
     const others = (byte >> 1).toString(2).replaceAll('0', '').length;
@@ -311,10 +317,10 @@ const invalidSpec = (sentence: string): KeyspanError =>
 
 /** the public exponent of new RSA keys */
 export const PUBLIC_EXPONENT = 65_537;
-/** an Ed25519 key */
+/** the seed length of an Ed25519 key */
 export const SEED_BYTES = 32;
 
-/** Generates the private key of a pair. RSA takes up to seconds, so another thread does it. */
+/** Generates the private key of a pair. RSA can take seconds, so it runs in another thread. */
 export async function generatePrivate(
   machine: Machine,
   { spec, privateKey }: HsmFields<'key-pair-generate'>,

@@ -21,7 +21,10 @@ import {
 } from './object-creation.js';
 import type { KeyRecord } from '../authority/records.js';
 
-/** Generates a secret key. Only session keys are stored on this HSM now. */
+/**
+ * Generates a secret key. A session key is stored on this HSM right away; any other key is returned
+ * masked.
+ */
 export function generateKey(
   machine: Machine,
   session: Session,
@@ -82,7 +85,7 @@ export function importPublic(
   return finishObject(machine, session, key, publicHalf, { plan, common });
 }
 
-/** Turns a session key into a key of the cluster, with a new id. */
+/** Turns a session key into a persistent cluster key with a new id. */
 export function keepSessionKey(
   machine: Machine,
   session: Session,
@@ -164,7 +167,10 @@ export function revealObject(
   return { value: contentOf(machine, held) };
 }
 
-/** Checks whether the user may delete a key. The ledger's commit deletes it. */
+/**
+ * Checks whether the user may delete a key. The deletion itself happens with the commit to the
+ * ledger.
+ */
 export function checkDestroyable(
   machine: Machine,
   session: Session,

@@ -9,7 +9,10 @@ import { forEachRecord, keyInfoOf, type FoundKey } from './key-search.js';
 import type { Machine } from '../state/machine.js';
 import type { KeyRecord } from '../authority/records.js';
 
-/** The objects that a login finds, sorted by reference: all, or only those in `ids`. */
+/**
+ * Lists the objects that a session can find, sorted by reference. `ids` limits the search to those
+ * objects.
+ */
 export function findObjects(
   machine: Machine,
   session: Session,
@@ -17,7 +20,7 @@ export function findObjects(
 ): HsmResults['object-find'] {
   const found: FoundKey[] = [];
   const visit = (record: KeyRecord): void => {
-    // cheap, and excludes thousands of other users' keys
+    // checked first because it is cheap and may exclude thousands of other users' keys
     if (!mayFind(session, record)) return;
     const object = objectOf(record);
     if (object && object.reference > after) found.push({ record, object });
@@ -41,7 +44,7 @@ function visitByIds(
   }
 }
 
-/** As many objects as fit into one answer, and at least one. */
+/** Takes as many objects as fit into one response, but at least one. */
 function pageOf(found: readonly FoundKey[], limit: number): KeyInfo[] {
   const page: KeyInfo[] = [];
   let size = 0;
@@ -53,10 +56,10 @@ function pageOf(found: readonly FoundKey[], limit: number): KeyInfo[] {
   return page;
 }
 
-/** An upper limit for the names and numbers of an encoded object. */
+/** An upper bound on the size of an encoded object's field names and numbers. */
 const FIXED_BYTES = 512;
 
-/** An upper limit for the encoded size of an object. */
+/** Returns an upper bound on the encoded size of an object. */
 function sizeOf({
   record: { label, sharedWith },
   object: { id, extra = {}, public: spki },

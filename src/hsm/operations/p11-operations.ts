@@ -39,7 +39,7 @@ export interface AuthorizedKey {
   readonly object: KeyObject;
 }
 
-/** Checks that the login may use a key in this way, including approvals. */
+/** Checks that the session may use a key in this way, including any required approvals. */
 export function authorizeKey(
   machine: Machine,
   session: Session,
@@ -59,7 +59,10 @@ export function authorizeKey(
 
 export const mechanismInvalid = (): KeyspanError => new KeyspanError('HsmMechanismInvalid');
 
-/** The RSA padding of a mechanism. @throws KeyspanError HsmMechanismInvalid */
+/**
+ * The RSA padding of a mechanism.
+ * @throws KeyspanError HsmMechanismInvalid
+ */
 function rsaPadding({ type, hash, mgf, label }: Mechanism): RsaPadding {
   if (type === CKM.RSA_PKCS) return { name: 'pkcs1' };
   if (type === CKM.RSA_X_509) return { name: 'none' };
@@ -115,7 +118,7 @@ function requireMechanism({ type }: Mechanism, object: KeyObject): void {
   if (!isMechanismFor(type, object)) throw mechanismInvalid();
 }
 
-/** For ML-DSA, Ed25519ctx and Ed25519ph, which the token lacks. */
+/** Builds the input for ML-DSA, Ed25519ctx and Ed25519ph, which the token does not support. */
 function seedInput(
   { type, signs, context, deterministic }: Mechanism,
   data: Uint8Array,

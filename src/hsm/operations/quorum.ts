@@ -11,7 +11,7 @@ import type { UserRecord } from '../authority/records.js';
 import { isSignatureValid } from '../authority/user-factors.js';
 import type { Approval } from '../../protocol/hsm/user-forms.js';
 
-/** What needs approvals: a service for admins, or a key. */
+/** What requires quorum approval: an admin service, or an operation on a key. */
 export type ApprovalRequirement =
   | { readonly service: AdminService }
   | {
@@ -22,7 +22,7 @@ export type ApprovalRequirement =
         readonly owner: string;
         readonly sharedWith: readonly string[];
       };
-      /** M; 0 and 1: no approvals are needed */
+      /** the M of "M of N"; 0 and 1 mean that no approvals are needed */
       readonly approvals: number;
     };
 
@@ -36,7 +36,8 @@ const refused = (message?: string): KeyspanError => new KeyspanError('HsmQuorumR
 
 /**
  * Checks the approvals of M of N users, and consumes the token.
- * @throws KeyspanError HsmQuorumRequired; HsmQuorumRefused, after which the token is still valid
+ * @throws KeyspanError HsmQuorumRequired, or HsmQuorumRefused, in which case the token remains
+ * valid
  */
 export function requireApproval(
   machine: Machine,
@@ -47,7 +48,7 @@ export function requireApproval(
   const needed =
     'approvals' in requirement ? requirement.approvals : quorumValues(machine)[requirement.service];
   if (needed <= 1) return;
-  // CloudHSM has another message for keys
+  // CloudHSM uses a different message for keys
   if (!approval) throw 'key' in requirement ? refused() : new KeyspanError('HsmQuorumRequired');
   const { data, signatures } = approval;
   if (signatures.length === 0) throw refused(NO_SIGNATURES);

@@ -12,8 +12,9 @@ import { requireKeyApproval } from './key-approval.js';
 import { digestOfRecord, type KeyRecord } from '../authority/records.js';
 
 /**
- * Changes a key's record in two steps. One HSM decides and authenticates the new record. After the
- * commit every HSM applies it. So no HSM has a record that was not committed.
+ * The first of two steps that change a key's record: one HSM authorizes the change and
+ * authenticates the new record. After the commit, every HSM applies it. This way no HSM holds an
+ * uncommitted record.
  */
 export function prepareRecord(
   machine: Machine,
@@ -28,12 +29,12 @@ export function prepareRecord(
   const changed = granted(changedRecord(session, record, change, { users, stamp }));
   // last, because it consumes the approval
   requireKeyApproval(machine, session, record, { service: 'key-management', approval });
-  // session keys exist only on this HSM, without a commit
+  // session keys exist only on this HSM, so they need no commit
   if (held.sessionKey) updateRecord(machine, held, changed.record);
   return authenticated(machine, changed.record);
 }
 
-/** Writes on the main thread, because changes are rare and must take effect before the answer. */
+/** Writes on the main thread, because changes are rare and must take effect before the response. */
 export async function applyRecord(
   machine: Machine,
   _session: Session,
@@ -51,7 +52,7 @@ export async function applyRecord(
   return { revision: record.revision, digest };
 }
 
-/** This HSM's record, for a ledger with an older one. */
+/** Returns this HSM's record of a key, to update a ledger that has an older one. */
 export function extractRecord(
   machine: Machine,
   session: Session,
@@ -63,8 +64,8 @@ export function extractRecord(
 }
 
 /**
- * Takes a key back to an earlier record. The key itself is unchanged, and no HSM has the result
- * before it is committed.
+ * Reverts a key to an earlier record. The key material is unchanged, and no HSM stores the result
+ * until it is committed.
  */
 export function renewKey(
   machine: Machine,

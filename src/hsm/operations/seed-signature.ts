@@ -12,18 +12,21 @@ import type { KeyObject } from '../authority/records.js';
 import { openSealed, type HeldKey } from '../state/held-keys.js';
 import type { Machine } from '../state/machine.js';
 
-/** Signatures that the token lacks: this process makes them from the key's seed. */
+/**
+ * Signature algorithms that the token does not support. This process computes them from the key's
+ * seed.
+ */
 
 /** ML-DSA's random bytes (FIPS 204, section 3.4) */
 const RANDOM_BYTES = 32;
 
 export interface SeedSignatureInput {
   readonly data: Uint8Array;
-  /** ML-DSA: `data` is a message's representative μ */
+  /** for ML-DSA: `data` is the message representative μ */
   readonly digested: boolean;
-  /** ML-DSA: zeros take the place of random bytes */
+  /** for ML-DSA: use zeros instead of random bytes */
   readonly deterministic?: boolean | undefined;
-  /** of Ed25519 keys */
+  /** for Ed25519 keys */
   readonly variant?: Ed25519Variant | undefined;
 }
 

@@ -15,14 +15,14 @@ import type { KeyObject } from '../authority/records.js';
 
 /** Maps CloudHSM's names and PKCS #11's numbers to the token's signature mechanisms. */
 type AnyMechanism = HsmFields<'key-sign'>['mechanism'];
-/** Those that the token lacks and this process computes. */
+/** Mechanisms that the token does not support, so this process computes them. */
 type OwnName = 'ed25519ph' | 'ml-dsa';
 type NamedMechanism = AnyMechanism & { readonly name: Exclude<AnyMechanism['name'], OwnName> };
 
 export const isOfToken = (named: AnyMechanism): named is NamedMechanism =>
   named.name !== 'ed25519ph' && named.name !== 'ml-dsa';
 
-/** The keys that support a kind of signature. */
+/** For each kind of signature, a test of whether a key supports it. */
 const KEY_RULES: Readonly<Record<ReturnType<typeof signatureKind>, (key: KeyObject) => boolean>> = {
   rsa: ({ type }) => type === 'rsa',
   pss: ({ type }) => type === 'rsa',
@@ -46,7 +46,10 @@ export function isMechanismFor(type: number, object: KeyObject): boolean {
   return KEY_RULES[kind](object) && (kind !== 'mac' || macKeyType(type) === object.type);
 }
 
-/** The token's input for a mechanism of PKCS #11. @throws KeyspanError as `signatureInput` */
+/**
+ * Builds the token's input for a PKCS #11 mechanism.
+ * @throws KeyspanError the errors of `signatureInput`
+ */
 export const inputFor = (
   object: KeyObject,
   mechanism: SignatureMechanism,
@@ -94,10 +97,7 @@ export function checkKey(
   throw new KeyspanError('HsmUsageRefused', `the key does not support the mechanism ${named.name}`);
 }
 
-/**
- * @throws KeyspanError HsmDataInvalid when the data is not a digest, or for `rsa-pkcs` not a
- * DigestInfo
- */
+/** @throws KeyspanError HsmDataInvalid if the data is not a digest (a DigestInfo for `rsa-pkcs`) */
 function checkDigest({ name, hash = 'sha256' }: NamedMechanism, data: Uint8Array): void {
   if (name === 'ed25519') return;
   const { bytes, prefix } = HASHES[hash];
@@ -111,8 +111,8 @@ function checkDigest({ name, hash = 'sha256' }: NamedMechanism, data: Uint8Array
 }
 
 /**
- * The token's input for a mechanism of CloudHSM.
- * @param digested `data` is the digest; for `rsa-pkcs` the DigestInfo in DER
+ * Builds the token's input for a CloudHSM mechanism name.
+ * @param digested `data` is already a digest (a DER DigestInfo for `rsa-pkcs`)
  * @throws KeyspanError HsmDataInvalid, HsmMechanismParamInvalid
  */
 export function namedInput(

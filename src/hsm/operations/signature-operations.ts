@@ -10,7 +10,7 @@ import { requireKeyApproval } from './key-approval.js';
 import { signWithSeed, verifyOfSeed, type SeedSignatureInput } from './seed-signature.js';
 import { checkKey, isOfToken, namedInput } from './sign-mechanism.js';
 
-/** For ML-DSA and Ed25519ph. */
+/** Builds the input for ML-DSA and Ed25519ph. */
 const seedInput = ({
   data,
   digested,

@@ -18,8 +18,8 @@ import { isFactorValid, hashOfKey } from '../authority/user-factors.js';
 import { granted, enforce } from '../authority/refusal.js';
 
 /**
- * Called after hashing a password, because the login may have ended meanwhile. After a pause of
- * this HSM, an old request must not undo newer changes.
+ * Called after hashing a password, because the session may have closed in the meantime. If this HSM
+ * was paused, an old request must not undo newer changes.
  * @throws KeyspanError HsmNotLoggedIn
  */
 export function requireActive(machine: Machine, { id }: Session): void {
@@ -27,8 +27,8 @@ export function requireActive(machine: Machine, { id }: Session): void {
 }
 
 /**
- * The logins of one name run one after the other. Otherwise many guesses at once could find a
- * password before the first ones lock the user.
+ * Logins with the same user name run one at a time. Otherwise, many concurrent guesses could find
+ * the password before the first ones lock the user.
  */
 export function login(
   machine: Machine,
@@ -150,8 +150,8 @@ export function listUsers(machine: Machine): HsmResults['user-list'] {
 }
 
 /**
- * Decides before hashing the password. So all HSMs decide concurrent requests in the same order,
- * although the hashing may end in another.
+ * Runs the checks before hashing the password. This way all HSMs decide concurrent requests in the
+ * same order, even if the hashing finishes in a different order.
  */
 export async function createUser(
   machine: Machine,
@@ -198,7 +198,7 @@ export async function changePassword(
   if (!user) throw new KeyspanError('HsmUserNotFound');
   const { approval, deregisterMfa = false, deregisterQuorum = false } = fields;
   const isOwn = user.username === session.username;
-  // admins change their own password without approvals, but not their keys
+  // admins need no approval to change their own password, but do to deregister their keys
   if (session.role === 'admin' && (!isOwn || deregisterMfa || deregisterQuorum)) {
     requireApproval(machine, session, { service: 'user' }, approval);
   }

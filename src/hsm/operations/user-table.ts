@@ -20,8 +20,8 @@ import {
 import { isSame } from './user-transfer.js';
 
 /**
- * All users of an HSM, sealed with mask-seal, for HSMs that join or missed changes. The stamp
- * identifies the last change.
+ * All users of an HSM. The table is sealed with mask-seal and sent to HSMs that join or have missed
+ * changes. The watermark (`stamp`) identifies the last change.
  */
 export interface UserTable {
   readonly users: readonly UserRecord[];
@@ -30,10 +30,10 @@ export interface UserTable {
   readonly stamp: number;
 }
 
-/** The sealed content. Old backups lack the quorum values, and joining HSMs get no stamp. */
+/** The sealed content. Old backups lack the quorum values, and joining HSMs get no watermark. */
 type Sealed = [users: Uint8Array, epoch: number, quorum?: Uint8Array, stamp?: number];
 
-/** The fact with the stamp of the last change. */
+/** The name of the record that holds the watermark of the last change. */
 const FACT = 'users';
 /** The record with the names of the users that were deleted since that change. */
 const DELETED = 'deleted-users';
@@ -46,7 +46,7 @@ function stampOf({ member }: Machine): number {
   return typeof stamp === 'number' ? stamp : 0;
 }
 
-/** @param stamp of the last change; absent for joining HSMs and backups */
+/** @param stamp the watermark of the last change; absent for joining HSMs and backups */
 export function sealUsers(machine: Machine, ...stamp: [number?]): Buffer {
   const quorum = encodeQuorumValues(quorumValues(machine));
   return seal(machine, [...machine.users.values()], quorum, ...stamp);
@@ -70,7 +70,7 @@ export function openUsers(machine: Machine, sealed: Uint8Array): UserTable {
 }
 
 /**
- * Replaces all users. The stamp is written last, so that an interrupted replacement is repeated.
+ * Replaces all users. The watermark is written last, so that an interrupted replacement is retried.
  * @param by the caller's session, which stays open
  */
 export function replaceUsers(machine: Machine, table: UserTable, by?: Session): UserChange[] {

@@ -48,7 +48,7 @@ export function insertUser(
   return { username, role };
 }
 
-/** Compares name, role, password and keys, but not the state on an HSM. */
+/** Compares name, role, password and keys. Per-HSM state, such as failed logins, is ignored. */
 export function isSame(one: UserRecord, other: UserRecord): boolean {
   const [a, b] = [one, other].map(
     ({ username, role, salt, hash, random = false, publicKey = null, mfa, quorum }) =>

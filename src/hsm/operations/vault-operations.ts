@@ -21,7 +21,7 @@ import { baseKey } from './derive-operations.js';
 import { PUBLIC_EXPONENT, SEED_BYTES } from './object-creation.js';
 import { cipherData } from './p11-operations.js';
 
-/** What only KMS asks for, besides AES-256-GCM. */
+/** Operations that only KMS uses, other than AES-256-GCM. */
 
 const NOTHING = new Uint8Array(0);
 
@@ -54,7 +54,7 @@ function encryptTo(
   try {
     return cipherData(machine, session, { keyId, mechanism, data, direction, half: 'public' });
   } catch (error) {
-    // not the error of a ciphertext that does not open
+    // use a different code, because HsmDataInvalid would mean that the source ciphertext is invalid
     if (!isKeyspanError(error, 'HsmDataInvalid')) throw error;
     throw new KeyspanError('HsmUsageRefused', error.message);
   }
@@ -73,7 +73,7 @@ function open(
   return gcmDecrypt(machine.token, key, iv, aad, data);
 }
 
-/** Agrees on a secret with another party. */
+/** Computes an ECDH shared secret with another party. */
 export function agree(
   machine: Machine,
   session: Session,
@@ -88,7 +88,7 @@ export function agree(
   return { secret: deriveEcdh(machine.token, key, { curve, publicData: point }) };
 }
 
-/** Generates a key pair that this HSM forgets, with its private key encrypted. */
+/** Generates a key pair and returns its private key encrypted. The HSM does not keep the pair. */
 export async function dataKeyPair(
   machine: Machine,
   session: Session,
@@ -96,7 +96,7 @@ export async function dataKeyPair(
   timeoutMs: number,
 ): Promise<HsmResults['data-key-pair']> {
   enforce(checkFips(machine.fips, spec.curve ?? spec.type));
-  // found again below, because the key may change during the generation
+  // looked up again below, because the key may change while the pair is being generated
   aesKeyFor(machine, session, keyId, 'encrypt');
   const { pkcs8, spki } = await newPair(machine, spec, deadlineIn(timeoutMs));
   let isReturned = false;

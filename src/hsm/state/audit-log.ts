@@ -40,17 +40,17 @@ interface Waiting {
 type Counters = Pick<HsmAuditEntry, 'sequence' | 'reboot'>;
 
 const NEWLINE = 0x0a;
-/** more than a hundred entries */
+/** enough for more than a hundred entries */
 const TAIL_BYTES = 65_536;
 
 /**
- * The audit log of this HSM. An entry is in its file when `write` returns, before the command is
- * answered, so a killed process loses none.
+ * This HSM's audit log. An entry is in the file by the time `write` returns, before the command is
+ * answered, so no entry is lost if the process is killed.
  *
- * Entries are numbered without gaps when they are written. An incomplete line, from a killed
- * process or a full disk, is truncated, because its command was not answered. While writing fails,
- * commands continue and entries wait. Entries over the limit are lost, and leave a gap of their
- * number.
+ * Entries are numbered consecutively as they are written. An incomplete line, left by a killed
+ * process or a full disk, is truncated, because its command was never answered. While writing
+ * fails, commands continue and entries are queued. Entries beyond the queue limit are lost and
+ * leave a matching gap in the numbering.
  */
 export class HsmAuditLog {
   readonly #path: string;
@@ -60,7 +60,7 @@ export class HsmAuditLog {
   readonly #filesMax: number;
   readonly #waitingMax: number;
   readonly #waiting: Waiting[] = [];
-  /** lost entries, all later than the waiting ones */
+  /** the number of lost entries, which are all newer than the queued ones */
   #lost = 0;
   #failing = false;
   /** the end marker was written, so no entries may follow */
@@ -80,7 +80,7 @@ export class HsmAuditLog {
     this.#waitingMax = options.waitingMax ?? LIMITS.hsm_audit_waiting_max;
   }
 
-  /** Never throws. Entries wait if writing fails, which is logged once. */
+  /** Never throws. If writing fails, the entries are queued and the failure is logged once. */
   write(events: readonly AuditEvent[]): void {
     const usecs = this.#now() * 1_000;
     for (const event of events) {
@@ -99,7 +99,7 @@ export class HsmAuditLog {
   #take(entry: Waiting): void {
     if (this.#waiting.length > 0) this.#drain();
     const kept = this.#waiting.length;
-    // after a lost entry none may wait, because numbers must keep the order
+    // once an entry is lost, later ones cannot be queued, because the numbering must stay in order
     if (kept >= this.#waitingMax || (this.#lost > 0 && kept > 0)) {
       this.#lost += 1;
       return;
@@ -186,13 +186,16 @@ function readTail(file: number, size: number, bytes: number): Buffer {
   return tail.subarray(0, read);
 }
 
-/** Truncates an incomplete last line. @returns the file's new size */
+/**
+ * Truncates an incomplete last line.
+ * @returns the file's new size
+ */
 function endLastLine(file: number): number {
   const { size } = fstatSync(file);
   const tail = readTail(file, size, TAIL_BYTES);
   const kept = tail.lastIndexOf(NEWLINE) + 1;
   if (kept === tail.length) return size;
-  // no entry is this long, so the foreign data stays
+  // no entry is this long, so something else wrote this data; keep it
   if (kept === 0 && tail.length < size) return size + writeSync(file, '\n');
   ftruncateSync(file, size - tail.length + kept);
   return size - tail.length + kept;
@@ -212,7 +215,10 @@ function lastCounters(path: string, file: number, size: number): Counters | unde
 const countersAfter = (last: Counters | undefined): Counters =>
   last ? { sequence: last.sequence + 1, reboot: last.reboot + 1 } : { sequence: 0, reboot: 0 };
 
-/** Damaged lines after the last readable one count too. */
+/**
+ * Returns the counters of the last line. Damaged lines after the last readable one still advance
+ * the sequence number.
+ */
 function lastIn(bytes: Buffer): Counters | undefined {
   const lines = bytes.toString('utf8').split('\n').slice(0, -1).reverse();
   for (const [damaged, line] of lines.entries()) {

@@ -7,13 +7,15 @@ const MODULUS_BITS = 2048;
 const encode = ({ privateKey }: { privateKey: KeyObject }): Buffer =>
   privateKey.export({ format: 'der', type: 'pkcs8' });
 
-/** A P-256 private key of a cluster's certificate (PKCS #8, DER); the caller wipes it. */
+/**
+ * Generates a P-256 private key for a cluster's certificate (PKCS #8, DER). The caller wipes it.
+ */
 export const newEllipticClusterKey = (): Buffer =>
   encode(generateKeyPairSync('ec', { namedCurve: 'P-256' }));
 
 /**
- * The RSA private key of a cluster's CSR and certificate (PKCS #8, DER); the caller wipes it. Takes
- * a few hundred milliseconds in another thread.
+ * Generates an RSA private key for a cluster's CSR and certificate (PKCS #8, DER). The caller wipes
+ * it. Takes a few hundred milliseconds, in another thread.
  */
 export function newClusterKey(): Promise<Buffer> {
   const made = generate('rsa', { modulusLength: MODULUS_BITS }).then(encode);

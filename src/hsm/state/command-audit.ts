@@ -40,7 +40,10 @@ interface Command<Op extends HsmOperation> {
   readonly result: HsmResults[Op] | undefined;
 }
 
-/** Returns the entries of a successful command. A failed one has only the first. */
+/**
+ * For each command, a function that returns its audit entries. If the command failed, only the
+ * first entry is written.
+ */
 type Rules = {
   readonly [Op in HsmOperation]?: (command: Command<Op>) => readonly AuditItem[];
 };
@@ -139,7 +142,7 @@ const RULES: Rules = {
   'key-drop': ({ fields }) => [{ opcode: 'CN_DESTROY_OBJECT', key: fields.keyId }],
   'object-create': ({ fields }) => [{ opcode: 'CN_CREATE_OBJECT', key: fields.key.keyId }],
   'object-copy': ({ fields }) => [{ opcode: 'CN_CREATE_OBJECT', key: fields.key.keyId }],
-  // exporting a key is logged like wrapping; other objects are only read
+  // exporting a key is logged like wrapping it; reading other objects is not logged
   'object-reveal': ({ machine, session, fields: { keyId: key } }) => {
     const held = machine.phase === 'member' ? findHeld(machine, session, key) : undefined;
     const object = held?.record.object;
@@ -159,7 +162,7 @@ const ofSession = (session: Session | undefined): Pick<AuditItem, 'user'> =>
 const opcodeOf = ({ share, unshare }: RecordChange): Opcode =>
   share || unshare ? 'CN_SHARE_OBJECT' : 'CN_MODIFY_OBJECT';
 
-/** The key id of a record that was already authenticated. */
+/** Reads the key id from a record that was already authenticated. */
 const keyOfRecord = (masked: Uint8Array): string =>
   decodeKeyRecord(decodeMaskedRecordBody(splitMasked(masked).body).record).id;
 
@@ -175,7 +178,7 @@ function eventOf(item: AuditItem, session: number, response: string): AuditEvent
   return { ...rest, logType: 'MGMT_KEY_DETAILS_LOG', key };
 }
 
-/** Handles an operation. The session exists if the operation requires a role. */
+/** Handles an operation. `session` is defined whenever the operation requires a role. */
 export type Handler = (
   machine: Machine,
   session: Session | undefined,
@@ -191,8 +194,8 @@ type AnyRule = (command: {
 }) => readonly AuditItem[];
 
 /**
- * Wraps the handler of a management command, so that it writes its entries before it returns. Other
- * handlers are returned unchanged.
+ * Wraps the handler of a management command so that it writes its audit entries before returning.
+ * Other handlers are returned unchanged.
  */
 export function audited(operation: HsmOperation, handler: Handler): Handler {
   const rule = RULES[operation] as AnyRule | undefined;
@@ -227,7 +230,10 @@ function sessionIn(result: unknown): number {
   return session ?? 0;
 }
 
-/** The log distinguishes unknown users from wrong passwords, unlike the answer to the client. */
+/**
+ * The audit log distinguishes unknown users from wrong passwords, although the response to the
+ * client does not.
+ */
 function responseTo({ opcode, user }: AuditItem, error: unknown): string {
   const code = codeOf(error);
   const unknown = opcode === 'CN_LOGIN' && user?.role === undefined;

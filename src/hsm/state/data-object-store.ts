@@ -14,9 +14,9 @@ interface StoredItem extends DataObject {
 
 /** Data objects that are already known, so that the token need not be searched. */
 export interface KnownObjects {
-  /** from the manifest: nothing is read before the first change */
+  /** values from the manifest; with them, the token is not read until the first change */
   readonly fromManifest?: readonly DataObject[] | undefined;
-  /** all data objects of the token, if several stores are loaded */
+  /** all data objects on the token, listed once when several stores are loaded */
   readonly fromToken?: DataByApplication | undefined;
 }
 
@@ -33,7 +33,7 @@ export class DataObjectStore {
   readonly #token: Token;
   readonly #application: string;
   #items = new Map<string, StoredItem>();
-  /** values from the manifest, until a change needs the objects */
+  /** values from the manifest, used until a change requires the real objects */
   #fromManifest: Items | undefined;
 
   private constructor(token: Token, application: string) {
@@ -86,7 +86,7 @@ export class DataObjectStore {
     return [...(this.#fromManifest ?? this.#items).values()];
   }
 
-  /** As durable as the token when it returns. */
+  /** Writes a value. When this returns, the value is as durable as the token's files. */
   put(id: string, body: Uint8Array): void {
     if (this.#fromManifest) this.#read();
     const old = this.#items.get(id);

@@ -8,8 +8,9 @@ export type HsmLog = Record<
 >;
 
 /**
- * A log whose library is loaded with the first line, because most starts write none.
- * @param members members of every line
+ * Creates a log that loads its library only when the first line is written, because most HSM starts
+ * log nothing.
+ * @param bindings fields added to every line
  */
 export function deferredLog(path: string, members: object = {}): HsmLog {
   let opening: Promise<Logger> | undefined;

@@ -3,16 +3,16 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 
-/** What an application may do with a key on this HSM without asking the daemon. */
+/** What an application may do with a key on this HSM without going through the daemon. */
 export type DirectUse = HsmFields<'direct-use'>;
 
-/** What names a use in the application's calls. */
+/** The fields that identify a permitted use in the application's calls. */
 type Named = Pick<DirectUse, 'purpose' | 'mechanism' | 'handle'>;
 
 const nameOf = ({ purpose, mechanism, handle }: Named): string =>
   `${purpose} ${mechanism} ${handle}`;
 
-/** The uses of one login. */
+/** The permitted uses of one session. */
 interface Permit {
   readonly session: number;
   readonly ticket: string;
@@ -20,16 +20,19 @@ interface Permit {
 }
 
 /**
- * The uses of keys that the daemon has checked for PKCS #11 applications. They end with their
- * login, and with any change of the key: the next call asks the daemon again.
+ * The key uses that the daemon has authorized for PKCS #11 applications. A use is revoked when its
+ * session closes or the key changes; the next call then goes through the daemon again.
  */
 export class DirectUses {
   readonly #bySession = new Map<number, Permit>();
   readonly #byTicket = new Map<string, Permit>();
-  /** the uses so far, for the metrics */
+  /** the number of direct calls so far, for metrics */
   count = 0;
 
-  /** At the limit the oldest use gives way. @returns the secret that proves the login */
+  /**
+   * Permits a use. At the limit, the oldest use is evicted.
+   * @returns the secret ticket that identifies the session
+   */
   permit(session: number, use: DirectUse): string {
     const permit = this.#bySession.get(session) ?? this.#open(session);
     const { uses } = permit;
@@ -47,7 +50,7 @@ export class DirectUses {
     return permit;
   }
 
-  /** The session of a ticket; undefined after its end. */
+  /** Returns the session that a ticket belongs to, or undefined once the session has closed. */
   sessionOf(ticket: string): number | undefined {
     return this.#byTicket.get(ticket)?.session;
   }
@@ -56,14 +59,14 @@ export class DirectUses {
     return this.#bySession.get(session)?.uses.get(nameOf(named));
   }
 
-  /** Ends all uses of a key. */
+  /** Revokes all uses of a key. */
   endKey(id: HsmKeyId): void {
     for (const { uses } of this.#bySession.values()) {
       for (const [name, { keyId }] of uses) if (keyId === id) uses.delete(name);
     }
   }
 
-  /** Ends a login's uses. */
+  /** Revokes all uses of a session. */
   end(session: number): void {
     const permit = this.#bySession.get(session);
     if (!permit) return;

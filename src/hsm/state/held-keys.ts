@@ -22,7 +22,7 @@ export interface HeldKey {
   readonly sessionKey?: SessionKey | undefined;
 }
 
-/** Finds a key of the cluster or of this session. */
+/** Finds a key among the cluster's keys and this session's keys. */
 export function findHeld(
   machine: Machine,
   session: Session | undefined,
@@ -44,7 +44,7 @@ export function heldKey(machine: Machine, session: Session | undefined, id: HsmK
   return held;
 }
 
-/** Replaces a key's record, first on the token. */
+/** Replaces a key's record, writing it to the token first. */
 export function updateRecord(machine: Machine, held: HeldKey, record: KeyRecord): void {
   machine.directUses.endKey(record.id);
   const { keyring, secrets } = machine.member;
@@ -54,7 +54,7 @@ export function updateRecord(machine: Machine, held: HeldKey, record: KeyRecord)
 }
 
 /**
- * The bytes of a sealed key or object. The caller wipes them.
+ * Decrypts a sealed key or object. The caller wipes the result.
  * @throws KeyspanError HsmUsageRefused for keys that are not sealed
  */
 export function openSealed(machine: Machine, { record, sealed, sessionKey }: HeldKey): Buffer {
@@ -65,8 +65,9 @@ export function openSealed(machine: Machine, { record, sealed, sessionKey }: Hel
 }
 
 /**
- * The object handle for cryptographic operations.
- * @throws KeyspanError HsmKeyUnproven, HsmUsageRefused for what the token cannot use
+ * Returns the object handle to use for cryptographic operations.
+ * @throws KeyspanError HsmKeyUnproven, or HsmUsageRefused for objects that the token cannot compute
+ * with
  */
 export function workingHandle(machine: Machine, held: HeldKey): Handle {
   if (held.entry) return machine.member.keyring.working(held.entry);

@@ -2,7 +2,7 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Handle } from '../../token/token.js';
 
-/** A cache of session objects for sealed keys. A new one evicts the oldest. */
+/** A cache of session objects for sealed keys. When it is full, the oldest entry is evicted. */
 export class HotSecrets {
   readonly #destroy: (handle: Handle) => void;
   readonly #handles = new Map<HsmKeyId, Handle>();

@@ -29,14 +29,17 @@ interface Settings {
   readonly cluster: ClusterId;
 }
 
-/** The main thread's side of an install-worker, which starts with its first task, or before. */
+/**
+ * The main thread's handle on an install worker. The worker starts with its first task, or earlier
+ * if `start` is called.
+ */
 class TokenThread {
   readonly #settings: Settings;
   readonly #waiting = new Map<number, Waiting>();
   #worker: Worker | undefined;
   /** the worker's first message has the id 0 */
   #nextId = 1;
-  /** it takes tasks without a delay */
+  /** whether the worker has started and can take tasks without delay */
   isReady = false;
 
   constructor(settings: Settings) {
@@ -67,7 +70,8 @@ class TokenThread {
     const worker = startThread('dist/hsm/install-worker.cjs', options);
     worker.unref();
     worker.on('message', (answer: Answer) => this.#settle(answer));
-    // the module may be in any state after a crash of the thread, so the process ends and restarts
+    // the PKCS #11 module may be in any state after the thread crashes, so let the process exit and
+    // be restarted
     worker.on('error', (error) => {
       throw error;
     });
@@ -86,14 +90,14 @@ class TokenThread {
 }
 
 /**
- * A thread takes more than ten times as long to start as a key to be written. So it starts after so
- * many keys, and the HSM writes them itself until the thread is ready.
+ * Starting a thread takes more than ten times as long as writing a key. So the thread is started
+ * only after this many keys, and the main thread writes keys until it is ready.
  */
 const OWN_COPIES = 16;
 
 /**
- * Runs slow work outside the main thread: writing keys takes milliseconds, generating RSA keys
- * seconds. Each has its own thread.
+ * Runs slow work outside the main thread. Writing a key takes milliseconds and generating an RSA
+ * key takes seconds, so each kind of work has its own thread.
  */
 export class Installer {
   readonly #writing: TokenThread;

@@ -19,15 +19,17 @@ import { UnlistedKeys } from './unlisted-keys.js';
 
 /** A key object on this token. */
 export interface KeyEntry {
-  /** the newest one; decisions read it each time, so that changes take effect immediately */
+  /**
+   * the key's newest record; it is read for every authorization, so changes take effect immediately
+   */
   record: KeyRecord;
   /** the token object */
   readonly handle: Handle;
-  /** a copy is used only after its proof; a failed one is kept for diagnosis */
+  /** a copy is used only after its proof is verified; a copy that failed is kept for diagnosis */
   proof: 'due' | 'good' | 'failed';
   /** the working copy; at most LIMITS.hsm_hot_keys_max entries have one */
   hot: Handle | undefined;
-  /** its index among the working copies */
+  /** the entry's index among the working copies */
   place: number;
   /** whether it was used since the last search for a copy to evict */
   isUsed: boolean;
@@ -36,36 +38,39 @@ export interface KeyEntry {
 const NOT_CACHED = { hot: undefined, place: -1, isUsed: false } as const;
 
 export interface KeyringOptions {
-  /** the token's content, so that its objects can be read later */
+  /** describes the token's content, so that reading its objects can be deferred */
   readonly manifest?: Manifest | undefined;
   /** the token's data objects, if already read */
   readonly found?: DataByApplication | undefined;
-  /** from 0 to below 1, as Math.random */
+  /** returns a number from 0 up to but excluding 1, like Math.random */
   readonly random?: () => number;
 }
 
-/** CKA_APPLICATION of the data objects that hold changed records of keys. */
+/** CKA_APPLICATION of the data objects that hold updated key records. */
 const CHANGED_RECORDS = 'keyspan-record';
 
 /**
- * When the cache is full, one miss in this many replaces a copy that was not used recently. The
- * others use the token object, at half the cost of replacing a copy. Replacing gains nothing if
- * keys are used at random, and a new set of frequently used keys is still cached after a few dozen
- * uses of each (bimodal insertion; Qureshi et al., 2007).
+ * When the cache is full, only one miss in this many replaces a copy that was not used recently.
+ * The other misses use the token object, which costs half as much as replacing a copy. Replacing
+ * gains nothing if keys are used at random, and a new set of hot keys still gets cached after a few
+ * dozen uses of each (bimodal insertion; Qureshi et al., 2007).
  */
 const MISSES_PER_COPY = 32;
 
 /**
- * An index of the token's keys, because a search on the token takes time for each object.
- * Cryptographic operations use copies that are session objects, because SoftHSM checks the file of
- * a token object at each use.
+ * An in-memory index of the token's keys, because searching the token gets slower with every
+ * object. Cryptographic operations use working copies, which are session objects, because SoftHSM
+ * checks a token object's file on every use.
  */
 export class Keyring {
   readonly #token: Token;
-  /** changed records by key id; the first record is in the key object, which is never modified */
+  /**
+   * updated records by key id; a key's first record is stored in the key object, which is never
+   * modified
+   */
   readonly #records: DataObjectStore;
   readonly #entries = new Map<HsmKeyId, KeyEntry>();
-  /** deleted keys that a snapshot has: nothing finds them */
+  /** deleted keys that a snapshot still needs; they are hidden from all lookups */
   readonly #withheld = new Map<HsmKeyId, KeyEntry>();
   /** entries with a working copy, by `place` */
   readonly #hot: KeyEntry[] = [];
@@ -73,7 +78,7 @@ export class Keyring {
   readonly #unproven: HsmKeyId[] = [];
   readonly #random: () => number;
   #sorted: HsmKeyId[] | undefined;
-  /** undefined after all objects were read */
+  /** undefined once all objects have been read */
   #unlisted: UnlistedKeys | undefined;
   #unreadable = 0;
   /** the trusted key that wraps working copies; undefined until the masking keys are loaded */
@@ -113,7 +118,7 @@ export class Keyring {
     return record;
   }
 
-  /** Reads up to `count` objects of the token. False when none is left. */
+  /** Reads up to `count` objects from the token. Returns false when none are left. */
   listSome(count: number): boolean {
     for (let done = 0; done < count; done += 1) if (!this.#listNext()) return false;
     return this.#unlisted !== undefined;
@@ -127,15 +132,15 @@ export class Keyring {
     return undefined;
   }
 
-  /** Reads objects until this key is found, which is in the manifest. */
+  /** Reads objects until it finds this key, which the manifest lists. */
   #listUntil(id: HsmKeyId): KeyEntry | undefined {
     while (!this.#entries.has(id) && this.#listNext());
     return this.#entries.get(id);
   }
 
   /**
-   * A killed process may leave two copies of a key. One is destroyed only if the other has proved
-   * to be the same key. Copies without a proof are kept but not used.
+   * A killed process may leave two copies of a key. One is destroyed only after the other has
+   * passed its proof for the same key. Copies that fail their proof are kept but not used.
    */
   #resolveDuplicate(known: KeyEntry, duplicate: KeyEntry): void {
     const same = equalConstantTime(known.record.proof, duplicate.record.proof);
@@ -168,8 +173,8 @@ export class Keyring {
   }
 
   /**
-   * Notes about all keys, for a manifest. Undefined if a key is unreadable or unproven, or not all
-   * were read.
+   * Returns notes about all keys, for a manifest. Undefined if a key is unreadable, failed its
+   * proof, or has not been read yet.
    */
   notes(): KeyNotes | undefined {
     if (this.#unlisted || this.#withheld.size > 0) return undefined;
@@ -192,7 +197,7 @@ export class Keyring {
     return entry;
   }
 
-  /** The changed record of this key, if it is newer. */
+  /** Returns the key's updated record if there is a newer one, and otherwise its first record. */
   #newest(first: KeyRecord): KeyRecord {
     const body = this.#records.get(first.id);
     const changed = body && readRecord(body);
@@ -208,8 +213,8 @@ export class Keyring {
   }
 
   /**
-   * Destroys the key, then its changed record. In the other order a crash would restore the first
-   * record. Idempotent after a crash.
+   * Destroys the key, then its updated record. In the opposite order, a crash in between would
+   * bring back the first record. Safe to repeat after a crash.
    */
   delete(id: HsmKeyId): void {
     this.withhold(id);
@@ -219,7 +224,7 @@ export class Keyring {
     this.#records.delete(id);
   }
 
-  /** Hides a key as if it were deleted. After a restart of this process it is there again. */
+  /** Hides a key as if it were deleted. It reappears if this process restarts. */
   withhold(id: HsmKeyId): void {
     const entry = this.get(id);
     if (!entry) return;
@@ -229,7 +234,10 @@ export class Keyring {
     this.#withheld.set(id, entry);
   }
 
-  /** Shows a hidden key again, if it is good and has this record. Otherwise destroys it. */
+  /**
+   * Makes a hidden key visible again if it matches this record and passes its proof. Otherwise
+   * destroys it.
+   */
   release({ id, revision, proof }: KeyRecord): KeyEntry | undefined {
     const entry = this.#withheld.get(id);
     if (!entry) return undefined;
@@ -245,7 +253,7 @@ export class Keyring {
     return entry;
   }
 
-  /** The highest stamp among the records. */
+  /** The highest watermark among the records. */
   newestStamp(): number {
     let newest = this.#unlisted?.stamp ?? 0;
     for (const { record } of this.#entries.values()) newest = Math.max(newest, record.stamp ?? 0);
@@ -267,13 +275,16 @@ export class Keyring {
     return { ids, more: start + limit < this.#sorted.length };
   }
 
-  /** Proves a copy, if it was not done yet. Returns whether the copy is good. */
+  /** Verifies a copy's proof, unless that was already done. Returns whether the copy is valid. */
   prove(entry: KeyEntry): boolean {
     if (entry.proof === 'due') entry.proof = this.#proves(entry) ? 'good' : 'failed';
     return entry.proof === 'good';
   }
 
-  /** A process that was killed while writing leaves objects that load but fail. */
+  /**
+   * Computes and compares the proof. A process killed while writing can leave objects that load but
+   * do not work.
+   */
   #proves({ handle, record }: KeyEntry): boolean {
     try {
       return equalConstantTime(proveCopy(this.#token, handle, record), record.proof);
@@ -283,7 +294,7 @@ export class Keyring {
     }
   }
 
-  /** Proves up to `count` copies. False when none is left. */
+  /** Verifies up to `count` copies. Returns false when none are left. */
   proveSome(count: number): boolean {
     for (let done = 0; done < count; done += 1) {
       const id = this.#unproven.pop();
@@ -294,7 +305,10 @@ export class Keyring {
     return this.#unproven.length > 0;
   }
 
-  /** The object handle for cryptographic operations. @throws KeyspanError HsmKeyUnproven */
+  /**
+   * The object handle for cryptographic operations.
+   * @throws KeyspanError HsmKeyUnproven
+   */
   working(entry: KeyEntry): Handle {
     if (entry.proof !== 'good' && !this.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
     entry.isUsed = true;
@@ -319,8 +333,8 @@ export class Keyring {
   }
 
   /**
-   * Creates working copies with this key from now on, which makes them faster. Discards the old
-   * copies.
+   * Sets the key used to create working copies, which makes the copies faster. Discards the
+   * existing ones.
    */
   useMaskWrap(maskWrap: Handle): void {
     for (let last = this.#hot.at(-1); last; last = this.#hot.at(-1)) this.#cool(last);
@@ -328,8 +342,8 @@ export class Keyring {
   }
 
   /**
-   * An entry that was not used recently (second-chance algorithm). Tracking the exact order would
-   * slow down each use.
+   * Finds an entry that was not used recently (second-chance algorithm). Tracking the exact order
+   * would slow down every use.
    */
   #leastUsed(): KeyEntry {
     for (;;) {
@@ -344,7 +358,7 @@ export class Keyring {
     if (entry.hot === undefined) return;
     destroyObject(this.#token, entry.hot);
     entry.hot = undefined;
-    // move the last entry to the free place
+    // move the last entry into the freed slot
     const last = this.#hot.pop() as KeyEntry;
     if (last === entry) return;
     last.place = entry.place;

@@ -6,10 +6,10 @@ import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import { digestOfRecord, type DataObject, type KeyRecord } from '../authority/records.js';
 
-/** A key on the token, known without reading its object. */
+/** What is known about a key on the token without reading its object. */
 export interface KeyNote {
   readonly revision: number;
-  /** the proof that a correct copy has */
+  /** the proof that a correct copy produces */
   readonly proof: Uint8Array;
   /** the record's digest; empty for a key's first record */
   readonly digest: Uint8Array;
@@ -17,16 +17,17 @@ export interface KeyNote {
 
 const NO_DIGEST = new Uint8Array(0);
 
-/** The note for a key with this record. */
+/** Builds the note for a key from its record. */
 export function noteOf(record: KeyRecord): KeyNote {
   const { revision, proof } = record;
   return { revision, proof, digest: revision > 1 ? digestOfRecord(record) : NO_DIGEST };
 }
 
 /**
- * The content of a token after a clean stop. Reading a key's record takes 60 µs and each search 16
- * µs per object, most of the time of a start with thousands of keys. If the fingerprint shows that
- * no file has changed, the next start uses the manifest and reads each object before its first use.
+ * A summary of a token's content, written at a clean stop. Reading a key's record takes 60 µs and
+ * each search takes 16 µs per object, which dominates startup when there are thousands of keys. If
+ * the fingerprint shows that no file has changed, the next start uses the manifest and defers
+ * reading each object until it is needed.
  */
 export interface Manifest extends KeyNotes {
   /** the fingerprint of the token's files */
@@ -34,14 +35,14 @@ export interface Manifest extends KeyNotes {
 }
 
 export interface KeyNotes {
-  /** the highest stamp among the records */
+  /** the highest watermark among the records */
   readonly stamp: number;
   readonly keys: ReadonlyMap<HsmKeyId, KeyNote>;
   /** by application */
   readonly dataObjects: Readonly<Record<string, readonly DataObject[]>>;
 }
 
-/** The location of a manifest, and the secrets that open it. */
+/** The location of a manifest, and the secret needed to decrypt it. */
 export interface ManifestLocation {
   readonly directory: string;
   readonly hsm: HsmId;
@@ -71,7 +72,9 @@ type Body = [
   dataObjects: [application: string, objects: [string, number, Uint8Array][]][],
 ];
 
-/** Writes atomically, but without a sync, because a lost manifest costs only time. */
+/**
+ * Writes atomically, but without fsync, because losing a manifest only slows down the next start.
+ */
 export function writeManifest(location: ManifestLocation, manifest: Manifest): void {
   const { fingerprint, stamp, keys, dataObjects } = manifest;
   const notes = [...keys.values()];
@@ -96,7 +99,7 @@ export function writeManifest(location: ManifestLocation, manifest: Manifest): v
   renameSync(`${path}.new`, path);
 }
 
-/** `undefined` without a readable manifest for this fingerprint. */
+/** Returns undefined if there is no readable manifest for this fingerprint. */
 export function readManifest(
   location: ManifestLocation,
   fingerprint: string,
@@ -120,7 +123,7 @@ function open(location: ManifestLocation, file: Buffer): Buffer {
   return Buffer.concat([decipher.update(sealed), decipher.final()]);
 }
 
-/** This HSM sealed the content, so it is not validated. */
+/** The content is not validated, because this HSM encrypted and authenticated it. */
 function decode(bytes: Buffer): Manifest {
   const [fingerprint, stamp, ids, revisions, proofs, digests, dataObjects] = decodeCbor(
     bytes,

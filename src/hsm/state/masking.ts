@@ -108,7 +108,7 @@ export function openSecret(context: MaskingContext, sealed: Uint8Array, name: st
 
 const WITNESS = Buffer.from('keyspan masking v1');
 
-/** A value that only these masking keys can produce, to verify them later. */
+/** Creates a value that only these masking keys can produce, so that they can be verified later. */
 export function witnessMasking(context: MaskingContext): Buffer {
   const { token, masking } = context;
   const key = generateSessionKey(token);
@@ -122,9 +122,9 @@ export function witnessMasking(context: MaskingContext): Buffer {
 }
 
 /**
- * Verifies the masking keys. A damaged file may still load as a key, and such an HSM must not
- * serve.
- * @param witness from `witnessMasking`
+ * Verifies the masking keys. A damaged file may still load as a key, and an HSM with such a key
+ * must not go into service.
+ * @param witness the result of `witnessMasking`
  * @throws KeyspanError HsmDeviceError
  */
 export function verifyMasking(context: MaskingContext, witness: Uint8Array): void {

@@ -39,7 +39,7 @@ export function openToken(settings: Launch, pins: Pins, log: HsmLog): Token {
   }
 }
 
-/** Initialises a new token if the daemon expects none, and logs in. */
+/** Initializes a new token if the daemon does not expect an existing one, then logs in. */
 function initializeAndLogin(token: Token, settings: Launch, pins: Pins): Token {
   const { directory } = settings;
   const { initialized, serial } = token.info;
@@ -49,7 +49,7 @@ function initializeAndLogin(token: Token, settings: Launch, pins: Pins): Token {
     const found = initialized ? `the token ${serial}` : 'no token';
     throw new KeyspanError('HsmDeviceError', `expected token ${settings.serial}, found ${found}`);
   }
-  // before the login, which writes the file
+  // must precede the login, which writes to the token file
   keepTokenFile(directory);
   const isDisputed = differsFromCopy(directory);
   // if both PINs work, it is the copy that is damaged

@@ -15,7 +15,10 @@ export const proofOfSecret = (secret: Uint8Array, keyId: string): Buffer =>
     .digest()
     .subarray(0, PROOF_BYTES);
 
-/** The token's kind of a key. Undefined if it is not a key object. */
+/**
+ * Returns the kind of token object for a key, or undefined if the key is not stored as a key
+ * object.
+ */
 export function kindOf({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): KeyKind | undefined {
   if (kind === 'aes-256') return { class: 'secret-key', type: 'aes', lengthBytes: 32 };
   if (!object || object.class === 'public-key') return undefined;

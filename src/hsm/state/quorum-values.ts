@@ -23,7 +23,7 @@ function decodeValues(body: Uint8Array): HsmQuorumValues {
   return { user, quorum, cluster };
 }
 
-/** The quorum values. 1: no approval by another admin is needed. */
+/** Reads the quorum values. A value of 1 means that no other admin needs to approve. */
 export function quorumValues(machine: Machine): HsmQuorumValues {
   const body = machine.member.facts.get(FACT);
   return body ? decodeValues(body) : DEFAULTS;
@@ -51,16 +51,16 @@ export function putQuorumValues({ member: { facts } }: Machine, values: HsmQuoru
   facts.put(FACT, encodeQuorumValues(values));
 }
 
-/** @param body undefined: an old backup without values */
+/** @param body undefined for an old backup that has no quorum values */
 export function replaceQuorumValues({ member: { facts } }: Machine, body?: Uint8Array): void {
   if (!body) return facts.delete(FACT);
   decodeValues(body);
   const present = facts.get(FACT);
-  // each write to the token takes milliseconds
+  // skip an unchanged value, because each write to the token takes milliseconds
   if (!present || !asBuffer(present).equals(body)) facts.put(FACT, body);
 }
 
-/** Why a value cannot be set, or undefined. Pure. */
+/** Returns the reason why a value cannot be set, or undefined if it can. */
 export function quorumValueError(
   values: HsmQuorumValues,
   service: AdminService,

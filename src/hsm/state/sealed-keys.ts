@@ -17,9 +17,9 @@ export interface SealedKey {
 }
 
 /**
- * Whether a key is stored as a data object: keys that the token cannot wrap (the cluster's key,
- * Ed25519, ML-DSA and ML-KEM keys, generic secrets), triple DES keys, public keys, which are in
- * their record, certificates and data.
+ * Whether an object is stored as a data object. This applies to keys that the token cannot wrap
+ * (the cluster's key, Ed25519, ML-DSA and ML-KEM keys, and generic secrets), triple DES keys,
+ * public keys (whose bytes are in their record), certificates and data.
  */
 export function isSealed({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): boolean {
   if (kind === 'cluster-key') return true;
@@ -32,11 +32,11 @@ export function isSealed({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): 
 
 const isKey = ({ record: { object } }: SealedKey): boolean => !object || isKeyClass(object.class);
 
-/** The keys, certificates and data of an HSM that are data objects of its token. */
+/** An HSM's keys, certificates and data that are stored as data objects on its token. */
 export class SealedKeys {
   readonly #store: DataObjectStore;
   readonly #read = new Map<HsmKeyId, SealedKey>();
-  /** undefined after a change */
+  /** cached; reset by every change */
   #keyCount: number | undefined;
 
   constructor(store: DataObjectStore) {

@@ -7,8 +7,8 @@ import type { Token } from '../../token/token.js';
 import { importKnownKey } from '../../token/keys/known-answer-key.js';
 
 /**
- * Known-answer tests, which run before the HSM serves. AES-256-GCM: test case 16 of "The
- * Galois/Counter Mode of Operation" (McGrew, Viega); AES-256-CMAC: NIST SP 800-38B, D.3, example 2
+ * Known-answer tests that run before the HSM goes into service. AES-256-GCM: test case 16 of "The
+ * Galois/Counter Mode of Operation" (McGrew, Viega). AES-256-CMAC: NIST SP 800-38B, D.3, example 2
  * (16 bytes).
  */
 const GCM = {

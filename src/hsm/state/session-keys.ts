@@ -56,7 +56,7 @@ export class SessionKeys {
     return true;
   }
 
-  /** Destroys the keys of a session that ended. */
+  /** Destroys the keys of a closed session. */
   end(session: number): void {
     if (this.#keys.size === 0) return;
     // deleting from a Map during its iteration is safe

@@ -8,11 +8,11 @@ export interface Stream {
   readonly session: number;
   readonly purpose: 'digest' | 'sign' | 'verify';
   readonly work: MultiPartOperation;
-  /** for MACs, which occupy a session of the token */
+  /** set for MACs, each of which occupies a token session */
   readonly keyId?: HsmKeyId | undefined;
 }
 
-/** The multi-part digests and MACs of all logins. A stream ends with its login. */
+/** The multi-part digests and MACs of all sessions. A stream closes with its session. */
 export class Streams {
   readonly #streams = new Map<number, Stream>();
   #next = 1;
@@ -45,21 +45,24 @@ export class Streams {
     return id;
   }
 
-  /** @throws KeyspanError HsmKeyNotFound for a stream of another login */
+  /** @throws KeyspanError HsmKeyNotFound if the stream is unknown or belongs to another session */
   get(session: number, id: number): Stream {
     const stream = this.#streams.get(id);
     if (stream?.session === session) return stream;
     throw new KeyspanError('HsmKeyNotFound', 'unknown stream');
   }
 
-  /** Removes and returns a stream. @throws as `get` */
+  /**
+   * Removes and returns a stream.
+   * @throws the same errors as `get`
+   */
   take(session: number, id: number): Stream {
     const stream = this.get(session, id);
     this.#streams.delete(id);
     return stream;
   }
 
-  /** Closes the streams of a login that ended. */
+  /** Closes the streams of a closed session. */
   end(session: number): void {
     for (const [id, stream] of this.#streams) {
       if (stream.session !== session) continue;

@@ -5,7 +5,7 @@ import type { KeyNote, Manifest } from './manifest.js';
 
 /** Keys in the manifest whose objects were not read yet. */
 export class UnlistedKeys {
-  /** the highest stamp among all records in the manifest */
+  /** the highest watermark among all records in the manifest */
   readonly stamp: number;
   readonly #notes: Map<HsmKeyId, KeyNote>;
   readonly #objects: Iterator<ListedKey>;
@@ -34,7 +34,10 @@ export class UnlistedKeys {
     return done ? undefined : value;
   }
 
-  /** Removes a key that is now in the index. @returns whether it was in the manifest */
+  /**
+   * Removes a key that is now in the index.
+   * @returns whether it was in the manifest
+   */
   found(id: HsmKeyId): boolean {
     return this.#notes.delete(id);
   }

@@ -9,8 +9,8 @@ import { unmask, type MaskingContext } from './masking.js';
 import { kindOf, proveCopy } from './proofs.js';
 
 /**
- * Unwraps a masked key to the token and proves the copy, which takes milliseconds. A copy that
- * fails its proof is destroyed.
+ * Unwraps a masked key onto the token and verifies the copy's proof, which takes milliseconds. A
+ * copy that fails is destroyed.
  */
 export function writeCopy(context: MaskingContext, masked: Uint8Array): Installed {
   const { token } = context;
@@ -25,7 +25,7 @@ export function writeCopy(context: MaskingContext, masked: Uint8Array): Installe
   throw new KeyspanError('HsmKeyUnproven');
 }
 
-/** Destroys a copy that fails its proof. */
+/** Computes the proof of a copy, and destroys the copy if that fails. */
 function proveOrDestroy(token: Token, handle: Handle, record: KeyRecord): Buffer {
   try {
     return proveCopy(token, handle, record);

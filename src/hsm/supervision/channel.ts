@@ -30,7 +30,7 @@ export interface ChannelRequest<Op extends HsmOperation> {
   readonly operation: Op;
   readonly fields: HsmFields<Op>;
   readonly deadline: Deadline;
-  /** 0: without a session */
+  /** 0 for a request without a session */
   readonly session?: number;
   /** the cluster's epoch; required by mutating operations */
   readonly epoch?: number;
@@ -44,13 +44,13 @@ const load = new LoadGauge();
 /** The interval for checking deadlines, with one timer for all requests. */
 const SWEEP_MS = 20;
 
-/** The error of requests whose channel closed before the answer. */
+/** The error for requests whose channel closed before the response arrived. */
 export const channelLost = (): KeyspanError =>
   new KeyspanError('KeyspanConnection', 'the connection to the HSM was lost');
 
 /**
- * The daemon's side of a connection to an HSM. Requests run concurrently, and answers arrive in any
- * order.
+ * The daemon's side of a connection to an HSM. Requests run concurrently, and responses arrive in
+ * any order.
  */
 export class Channel {
   readonly #socket: Socket;
@@ -80,9 +80,9 @@ export class Channel {
   }
 
   /**
-   * Connects and exchanges hellos.
-   * @param options.traced send the ids of clients' requests to the HSM. Only for debug logs,
-   * because ids make frames larger
+   * Connects and exchanges hello frames.
+   * @param options.traced send clients' request ids to the HSM; only for debug logging, because the
+   * ids make frames larger
    * @throws KeyspanError KeyspanConnection, HsmProtocol
    */
   static async connect(options: {
@@ -115,7 +115,7 @@ export class Channel {
     return this.#pending.size;
   }
 
-  /** the number of requests sent, without `info` */
+  /** the number of requests sent, not counting `info` */
   get requestCount(): number {
     return this.#requested;
   }
@@ -126,8 +126,8 @@ export class Channel {
   }
 
   /**
-   * @throws KeyspanError the HSM's error; KeyspanConnection when the channel closes before the
-   * answer; HsmDeadlineExceeded; HsmBusy when too many requests are pending
+   * @throws KeyspanError the HSM's error; KeyspanConnection if the channel closes before the
+   * response; HsmDeadlineExceeded; HsmBusy if too many requests are pending
    */
   request<Op extends HsmOperation>(request: ChannelRequest<Op>): Promise<HsmResults[Op]> {
     return new Promise((resolve, reject) => {
@@ -154,8 +154,8 @@ export class Channel {
   }
 
   /**
-   * Announces a request, so that the HSM polls for it. Does nothing while other requests run,
-   * because they need the processor.
+   * Tells the HSM that a request is coming, so that it polls for it. Does nothing while other
+   * requests are running, because they need the CPU.
    */
   wakeUp(): void {
     if (load.isConcurrent() || this.#closed.signal.aborted) return;

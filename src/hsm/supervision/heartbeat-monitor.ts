@@ -10,28 +10,31 @@ import {
 } from './silence.js';
 
 /**
- * The state in a heartbeat. `turned`: the main thread's event loop turned since the last one;
- * `busy`: it did not; `beginning`: sent by the main thread, because the heartbeat thread, if the
- * system needs one, does not run yet.
+ * What a heartbeat reports. `turned`: the main thread's event loop ran since the last heartbeat.
+ * `busy`: it did not. `beginning`: the main thread sent it, because the heartbeat thread that this
+ * system needs has not started yet.
  */
 export type Beat = 'turned' | 'busy' | 'beginning';
 
-/** Other observations when heartbeats are missing. */
+/** Other information to consider when heartbeats are missing. */
 export interface Environment {
-  /** another HSM serves and sends heartbeats */
+  /** whether another HSM is in service and sending heartbeats */
   readonly hasOther: boolean;
-  /** read only when needed, because it reads a file */
+  /** a function, so that the underlying file is read only when needed */
   processState(): ProcessState;
 }
 
-/** The maximum that one check counts. Longer intervals mean that the daemon itself was delayed. */
+/**
+ * The most time that a single check may count. A longer interval means that the daemon itself was
+ * delayed.
+ */
 const CHECK_MAX_MS = 1.5 * LIMITS.heartbeat_interval_ms;
-/** A later heartbeat says more than the state of the process. */
+/** After a heartbeat this recent, the process state is not consulted. */
 const RECENT_MS = LIMITS.heartbeat_interval_ms / 2;
 
 /**
- * Decides from heartbeats and the state of a process whether it is alive. It does not read the
- * clock: callers pass monotonic milliseconds.
+ * Decides whether a process is alive from its heartbeats and its state. It does not read the clock;
+ * callers pass monotonic milliseconds.
  */
 export class HeartbeatMonitor {
   #lastBeat: number;
@@ -46,7 +49,10 @@ export class HeartbeatMonitor {
     this.#lastBeat = this.#lastLook = now;
   }
 
-  /** No recent heartbeat at the last check. A stored value, because each request reads it. */
+  /**
+   * Whether the last check found no recent heartbeat. The value is cached, because every request
+   * reads it.
+   */
   get isLate(): boolean {
     return this.#isLate;
   }
@@ -57,7 +63,8 @@ export class HeartbeatMonitor {
   }
 
   /**
-   * It sent a heartbeat recently and its main thread is not stuck, so it could replace another HSM.
+   * Whether the HSM could take over from another one: it sent a heartbeat recently and its main
+   * thread is not stuck.
    */
   isHealthy(now: number): boolean {
     const { heartbeat_missed_ms, hsm_busy_max_ms } = LIMITS;
@@ -66,7 +73,7 @@ export class HeartbeatMonitor {
 
   /**
    * Records the latest heartbeat.
-   * @returns whether this ends a reported silence
+   * @returns true if the HSM had been reported as silent and has now recovered
    */
   beat(now: number, beat: Beat): boolean {
     this.#lastBeat = now;
@@ -80,9 +87,9 @@ export class HeartbeatMonitor {
   }
 
   /**
-   * Call it every LIMITS.heartbeat_interval_ms. After a pause of the daemon itself, a check counts
-   * for one interval only, and pending heartbeats are read before the next.
-   * @returns the new verdict, if it changed for the worse
+   * Call this every LIMITS.heartbeat_interval_ms. If the daemon itself was paused, a check counts
+   * as only one interval, so that pending heartbeats can be read before the next check.
+   * @returns the new verdict, if it got worse
    */
   check(now: number, environment: Environment): Verdict | undefined {
     const sinceLook = Math.min(now - this.#lastLook, CHECK_MAX_MS);

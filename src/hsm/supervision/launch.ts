@@ -21,9 +21,9 @@ import {
 } from '../../protocol/form.js';
 
 /**
- * The first line on an HSM process's standard input. PINs must not be in arguments or environment
- * variables, which other users can read. The pipe stays open; its end means that the daemon has
- * ended.
+ * The first line on an HSM process's standard input. It carries the PINs, because other users can
+ * read arguments and environment variables. The pipe stays open; when it closes, the daemon has
+ * exited.
  */
 const path = text({ max: 4_096 });
 const base64 = text({ max: 1_024 });
@@ -40,23 +40,29 @@ export const launch = object({
   log: path,
   /** the path of the audit log */
   audit: path,
-  /** the serial number of the expected token; null: create a new one */
+  /** the serial number of the expected token, or null to create a new token */
   serial: nullable(text({ max: 64 })),
-  /** the HSM will make the RSA key of the cluster's CSR */
+  /** whether this HSM will generate the RSA key for the cluster's CSR */
   makesCsr: optional(flag),
   /** allow only what FIPS 140 allows */
   fips: optional(flag),
-  /** the initial fault rules; absent: fault injection is disabled */
+  /** the initial fault rules; if absent, fault injection is disabled */
   faults: optional(list(faultRule, { max: LIMITS.faults_max })),
   soPin: base64,
   userPin: base64,
 });
 export type Launch = FormOf<typeof launch>;
 
-/** Where an HSM listens for PKCS #11 applications, beside its socket for the daemon. */
+/**
+ * Returns the path of the socket for PKCS #11 applications, which is next to the HSM's socket for
+ * the daemon.
+ */
 export const applicationSocketOf = (socket: string): string => socket.replace(/sock$/, 'app');
 
-/** The line on an HSM process's standard output: it serves, or why it cannot. */
+/**
+ * The line that an HSM process writes to standard output: either that it is listening, or why it
+ * failed to start.
+ */
 export const listening = object({ listening: oneOf(true), serial: text({ max: 64 }) });
 export const failed = object({ failed: text({ max: 64 }), message: text({ min: 0, max: 4_096 }) });
 export type Launched = FormOf<typeof listening> | FormOf<typeof failed>;

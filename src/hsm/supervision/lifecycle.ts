@@ -7,18 +7,21 @@ import type { HsmState } from '../../protocol/keyspan/admin.js';
  */
 export interface Life {
   readonly phase: Phase;
-  /** what the operator wants; the store keeps it */
+  /** the state that the operator wants; persisted in the store */
   readonly intent: Intent;
-  /** consecutive starts that did not lead to service */
+  /** consecutive starts that failed to reach service */
   readonly failures: number;
-  /** whether the current process has served */
+  /** whether the current process has been in service */
   readonly served: boolean;
 }
 
 /**
- * `down`: no process. `starting`: the process does not listen yet. `preparing`: it listens, and
- * joins or gets what it missed. `active`: it serves. `hung`: no heartbeats. `leaving`: it was told
- * to end.
+ * `down`: there is no process.
+ * `starting`: the process is not listening yet.
+ * `preparing`: it is listening, and is joining the cluster or catching up.
+ * `active`: it is in service.
+ * `hung`: it sends no heartbeats.
+ * `leaving`: it was told to exit.
  */
 export type Phase = 'down' | 'starting' | 'preparing' | 'active' | 'hung' | 'leaving';
 export type Intent = 'run' | 'stop' | 'kill' | 'pause';
@@ -32,7 +35,7 @@ export type LifeEvent =
   | { readonly type: 'channel-lost' }
   | { readonly type: 'exited' }
   | { readonly type: 'silent' }
-  /** silent for so long, without another HSM to replace it, that it must be restarted */
+  /** it has been silent too long and no other HSM can take over, so it must be restarted */
   | { readonly type: 'lost' }
   | { readonly type: 'heard' }
   /** `isStarved`: the start is slow because the machine is busy */
@@ -40,7 +43,7 @@ export type LifeEvent =
 
 type Plain = 'spawn' | 'kill' | 'terminate' | 'sigstop' | 'sigcont' | 'isolate' | 'prepare';
 
-/** A change of the phase clears the timer. */
+/** Any change of phase also clears the timer. */
 export type Effect = { readonly do: Plain } | { readonly do: 'timer'; readonly ms: number };
 
 type Step = readonly [Life, readonly Effect[]];
@@ -54,7 +57,7 @@ export const newLife = (intent: Intent): Life => ({
 
 const effects = (...list: Plain[]): Effect[] => list.map((name) => ({ do: name }));
 
-/** The pause before the next start: exponential, with a maximum. */
+/** The delay before the next start: exponential backoff with a cap. */
 export function backoffMs(failures: number): number {
   const ms = LIMITS.restart_backoff_first_ms * 2 ** Math.min(failures, 16);
   return Math.min(ms, LIMITS.restart_backoff_max_ms);
@@ -94,7 +97,7 @@ function setIntent(life: Life, intent: Intent): Step {
   if (intent === 'run') return setIntentRun(life);
   if (life.phase === 'down') return [next, []];
   if (intent === 'kill') {
-    // the process may not exist yet, so the timer kills again
+    // the process may not exist yet, so the timer repeats the kill
     const phase = life.phase === 'starting' ? life.phase : 'leaving';
     return [{ ...next, phase }, effects('isolate', 'kill')];
   }
@@ -111,7 +114,7 @@ function setIntentRun(life: Life): Step {
   return [{ ...next, phase: 'preparing' }, effects('sigcont', 'prepare')];
 }
 
-/** The timer ends a start that takes too long. */
+/** Starts the process, with a timer that aborts a start that takes too long. */
 function start(life: Life): Step {
   const wait: Effect = { do: 'timer', ms: LIMITS.hsm_start_timeout_ms };
   return [{ ...life, phase: 'starting', served: false }, [wait, { do: 'spawn' }]];
@@ -119,20 +122,20 @@ function start(life: Life): Step {
 
 function prepareFailed(life: Life): Step {
   if (life.phase !== 'preparing') return [life, []];
-  // the process may be in an inconsistent state, so a new one reads the token again
+  // the process may be in an inconsistent state, so replace it with one that rereads the token
   return [{ ...life, phase: 'leaving', served: false }, effects('isolate', 'kill')];
 }
 
 function channelLost(life: Life): Step {
   if (life.phase !== 'active' && life.phase !== 'preparing') return [life, []];
-  // usually the process has died and its exit follows; otherwise reconnect
+  // usually the process has died and its exit event will follow; if not, reconnect
   return [{ ...life, phase: 'preparing' }, [{ do: 'isolate' }, { do: 'timer', ms: 50 }]];
 }
 
 function exited(life: Life): Step {
   const next: Life = { ...life, phase: 'down', served: false };
   if (life.intent !== 'run') return [next, effects('isolate')];
-  // a process that served restarts without a delay
+  // a process that was in service restarts without delay
   const failures = life.served ? 0 : life.failures + 1;
   const ms = backoffMs(failures);
   return [{ ...next, failures }, [{ do: 'isolate' }, { do: 'timer', ms }]];
@@ -157,7 +160,7 @@ function heard(life: Life): Step {
 function timer(life: Life, isStarved: boolean): Step {
   const again: Effect = { do: 'timer', ms: LIMITS.hsm_start_timeout_ms };
   if (life.phase === 'starting' && life.intent === 'run' && isStarved) return [life, [again]];
-  // also for a cancelled start, because the operator may want the HSM again
+  // this also applies to a cancelled start, because the operator may want the HSM running again
   if (life.phase === 'starting') return killAgain(life, LIMITS.hsm_start_timeout_ms);
   if (life.intent !== 'run') return [life, []];
   if (life.phase === 'down') return start(life);

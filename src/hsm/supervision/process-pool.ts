@@ -3,15 +3,15 @@ import { HSM_FLAGS } from '../../core/node-flags.js';
 import { packageFile } from '../../core/package-file.js';
 
 /**
- * Prestarted HSM processes without a launch line. Starting Node and loading the code takes most of
- * an HSM's start, and runs while the daemon loads its own code.
+ * Prestarted HSM processes that have not received a launch line yet. Starting Node and loading the
+ * code is most of an HSM's startup time, so it overlaps with the daemon loading its own code.
  */
 const waiting: ChildProcess[] = [];
 /**
- * The module allocates and frees dozens of small objects for each operation. These settings make
- * glibc cache them instead of consolidating them at each large free. Caching 200 of each size would
- * save another microsecond of fifteen, but fragments the heap, which then grows for millions of
- * operations. Other C libraries ignore this.
+ * The PKCS #11 module allocates and frees dozens of small objects per operation. These settings
+ * make glibc cache them instead of consolidating them on every large free. Caching 200 of each size
+ * would save another microsecond out of fifteen, but it fragments the heap, which then keeps
+ * growing for millions of operations. Other C libraries ignore these settings.
  */
 const ALLOCATOR = 'glibc.malloc.mxfast=0:glibc.malloc.tcache_count=40';
 const FORWARDED = [
@@ -28,7 +28,7 @@ function start(): ChildProcess {
   // the bundle of program.ts, from scripts/pack.mjs
   const program = packageFile('dist/hsm/program.cjs');
   return spawn(process.execPath, [...HSM_FLAGS, program], {
-    // stdin: the launch line; 3: heartbeats
+    // stdin carries the launch line, and descriptor 3 the heartbeats
     stdio: ['pipe', 'pipe', 'inherit', 'pipe'],
     env: { ...env, GLIBC_TUNABLES: ALLOCATOR },
     cwd: '/',
@@ -45,7 +45,7 @@ export function warm(count: number): void {
   }
 }
 
-/** A process that waits for its launch line. */
+/** Returns a process that is waiting for its launch line. */
 export function takeProcess(): ChildProcess {
   for (let child = waiting.shift(); child; child = waiting.shift()) {
     if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) {
@@ -55,7 +55,7 @@ export function takeProcess(): ChildProcess {
   return start();
 }
 
-/** Ends the unused processes. */
+/** Kills the unused processes. */
 export function dismiss(): void {
   for (const child of waiting.splice(0)) child.kill('SIGKILL');
 }

@@ -10,16 +10,18 @@ const STATE = 0;
 const USER_TIME = 11;
 const SYSTEM_TIME = 12;
 
-/** Whether this system tells the states of processes. */
+/** Whether this system exposes process states. */
 export const TELLS_STATES = existsSync('/proc/self/task');
 
-/** The fields after the command, which is in parentheses and may contain spaces. */
+/**
+ * Reads the fields that follow the command name, which is in parentheses and may contain spaces.
+ */
 function fieldsOf(path: string): string[] {
   const text = readFileSync(path, 'utf8');
   return text.slice(text.lastIndexOf(')') + 2).split(' ');
 }
 
-/** @param threads the fields of each */
+/** @param threads the stat fields of each thread */
 function stateIn(threads: readonly string[][]): ProcessState {
   const has = (letters: string): boolean =>
     threads.some((fields) => letters.includes(fields[STATE] ?? '?'));
@@ -37,14 +39,14 @@ export function processStateOf(pid: number): ProcessState {
   try {
     return stateIn(readdirSync(folder).map((id) => fieldsOf(`${folder}/${id}/stat`)));
   } catch {
-    // also when a thread has just ended; the next check finds out
+    // also happens when a thread has just exited; the next check gets the real state
     return undefined;
   }
 }
 
 /**
- * Observes the main thread of one process again and again, and so tells running from waiting. It
- * reads one small file, in 20 µs.
+ * Samples the main thread of one process repeatedly, which lets it distinguish running from
+ * waiting. Each sample reads one small file and takes 20 µs.
  */
 export class ProcessObserver {
   #cpuMs = 0;

@@ -17,20 +17,20 @@ import { isStarved } from './silence.js';
 import { cpuMsOf, processStateOf, ProcessObserver } from './process-state.js';
 
 export interface ProcessEvents {
-  /** the process listens, or reports why it cannot */
+  /** the process is listening, or reported why it cannot start */
   readonly launched: (line: Launched) => void;
-  /** @param how undefined after a normal exit */
+  /** @param how describes an unexpected exit; undefined after a normal one */
   readonly exited: (how?: string) => void;
-  /** it hangs, and other HSMs can replace it */
+  /** the process hangs, and other HSMs can take over */
   readonly silent: () => void;
-  /** it has hung for so long, without another HSM to replace it, that it must be restarted */
+  /** the process has hung too long and no other HSM can take over, so it must be restarted */
   readonly lost: () => void;
-  /** a heartbeat after a silence */
+  /** a heartbeat arrived after a silence */
   readonly heard: () => void;
 }
 
 const KILL_TRIES_MAX = 500;
-/** the bytes that an HSM sends */
+/** the heartbeat bytes that an HSM sends */
 const BEATS: Readonly<Record<string, Beat>> = { a: 'turned', b: 'busy', c: 'beginning' };
 
 /** The daemon's view of an HSM's operating-system process. */
@@ -43,7 +43,7 @@ export class HsmProcess {
   #endWatch: (() => void) | undefined;
   #heartbeats = new HeartbeatMonitor(monotonic());
 
-  /** @param options.hasOther whether another HSM serves and sends heartbeats */
+  /** @param options.hasOther whether another HSM is in service and sending heartbeats */
   constructor(options: { launch: Launch; events: ProcessEvents; hasOther: () => boolean }) {
     const { launch, events, hasOther } = options;
     const observer = new ProcessObserver();
@@ -84,8 +84,8 @@ export class HsmProcess {
   }
 
   /**
-   * Sends SIGTERM, then SIGKILL after the deadline. A process that waits for the processor gets
-   * longer, because a clean stop makes its next start faster.
+   * Sends SIGTERM, then SIGKILL after the deadline. A process that is waiting for a CPU gets more
+   * time, because a clean stop makes its next start faster.
    */
   async stop(deadline: Deadline): Promise<void> {
     this.signal('SIGTERM');
@@ -99,12 +99,12 @@ export class HsmProcess {
     if (this.pid !== undefined) await this.#exit;
   }
 
-  /** It sends heartbeats, and could replace another HSM. */
+  /** Whether the process sends heartbeats and could take over from another HSM. */
   get isHealthy(): boolean {
     return this.pid !== undefined && this.#heartbeats.isHealthy(monotonic());
   }
 
-  /** It missed heartbeats, for any reason, so other HSMs are preferred. */
+  /** Whether the process missed heartbeats, for any reason. Other HSMs are then preferred. */
   get isLate(): boolean {
     return this.#heartbeats.isLate;
   }
@@ -114,7 +114,7 @@ export class HsmProcess {
     return this.#heartbeats.silentMs(monotonic());
   }
 
-  /** Its start is slow because the machine is busy. */
+  /** Whether the process is slow to start because the machine is busy. */
   get isStarved(): boolean {
     const { pid } = this;
     return (
@@ -141,7 +141,7 @@ export class HsmProcess {
     try {
       rmSync(join(this.#directory, HSM_PID_FILE), { force: true });
     } catch {
-      // the directory may be read-only; the start time shows that the pid file is stale
+      // the directory may be read-only; a stale pid file is recognized by its start time
     }
     this.#events.exited(how);
   }
@@ -205,15 +205,15 @@ function killQuietly(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
-    // it has already ended
+    // it has already exited
   }
 }
 
 /**
- * Kills the process that an earlier daemon left on the token in `directory`, even if it is stopped,
- * because only one process may use a token.
- * @returns whether there was one
- * @throws KeyspanError HsmDeviceError when it cannot be killed
+ * Kills any process that an earlier daemon left running on the token in `directory`, even a stopped
+ * one, because only one process may use a token.
+ * @returns whether there was such a process
+ * @throws KeyspanError HsmDeviceError if it cannot be killed
  */
 export async function endLeftover(directory: string): Promise<boolean> {
   const file = join(directory, HSM_PID_FILE);

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 
-/** All checks run together, because each time that the daemon wakes costs 0.2 ms of CPU. */
+/** All checks share one timer, because each wakeup of the daemon costs 0.2 ms of CPU. */
 const checks = new Set<() => void>();
 let timer: NodeJS.Timeout | undefined;
 
@@ -10,7 +10,7 @@ function runAll(): void {
 
 /**
  * Runs `check` every LIMITS.heartbeat_interval_ms.
- * @returns what ends that
+ * @returns a function that stops the checks
  */
 export function checkRegularly(check: () => void): () => void {
   checks.add(check);

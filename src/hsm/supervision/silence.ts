@@ -1,35 +1,39 @@
 import { LIMITS } from '../../core/limits.js';
 
 /**
- * Decides whether an HSM hangs or the machine is busy, since both delay heartbeats. The time of a
- * silence is divided by its likely cause, and limits apply to each. Pure; `heartbeat-monitor` keeps
- * the times.
+ * Decides whether an HSM hangs or the machine is just busy, since both delay heartbeats. Time
+ * without heartbeats is attributed to its likely cause, and each cause has its own limit. The
+ * functions are pure; `heartbeat-monitor` tracks the times.
  */
 
 /**
- * The state of a process's threads. `stopped`: by a signal. `running`: it used processor time since
- * the last look. `waiting`: for a processor or a disk, or, at one look alone, also running. `idle`:
- * neither. Undefined: unknown on this system.
+ * The state of a process's threads.
+ * `stopped`: stopped by a signal.
+ * `running`: it used CPU time since the last sample.
+ * `waiting`: it is waiting for a CPU or a disk; a single sample also reports a running process this
+ * way.
+ * `idle`: none of these.
+ * undefined: not available on this system.
  */
 export type ProcessState = 'stopped' | 'running' | 'waiting' | 'idle' | undefined;
 
 /**
- * Whether a process that sends no heartbeats is in a long PKCS #11 call: it could send them
- * otherwise.
+ * Whether a process without heartbeats is in a long PKCS #11 call. In these states, nothing else
+ * would keep it from sending them.
  */
 export const isInCall = (state: ProcessState): boolean => state === 'running' || state === 'idle';
 
 export interface Observation {
   readonly processState: ProcessState;
-  /** another HSM serves and sends heartbeats */
+  /** whether another HSM is in service and sending heartbeats */
   readonly hasOther: boolean;
 }
 
 /** The likely cause of a silence. */
 export type SilenceCause =
-  /** the HSM itself: it could have run, as others did */
+  /** the HSM itself is at fault: it could have run, as the others did */
   | 'own'
-  /** the HSM waits for the processor or disk, while others run */
+  /** the HSM is waiting for a CPU or disk while others run */
   | 'starved'
   /** no HSM sends heartbeats */
   | 'common'
@@ -48,22 +52,25 @@ export const NO_SILENCE: Silence = { own: 0, starved: 0, common: 0, machine: 0 }
 
 export interface Evidence {
   readonly silence: Silence;
-  /** whether a heartbeat came that counts fully; before that a longer silence is allowed */
+  /**
+   * whether a heartbeat other than `beginning` has arrived; until then, a longer silence is allowed
+   */
   readonly isHeard: boolean;
-  /** how long the main thread's event loop has not turned, in milliseconds */
+  /** how long the main thread's event loop has been blocked, in milliseconds */
   readonly stuckMs: number;
   readonly hasOther: boolean;
 }
 
 /**
- * `well`: no action. `hung`: other HSMs replace it until its next heartbeat. `lost`: silent for so
- * long, without another HSM to replace it, that it must be restarted.
+ * `well`: no action is needed.
+ * `hung`: other HSMs take over until its next heartbeat.
+ * `lost`: it has been silent too long and no other HSM can take over, so it must be restarted.
  */
 export type Verdict = 'well' | 'hung' | 'lost';
 
 /**
- * An HSM is never `hung` while no other can serve, because its requests would be refused instead of
- * delayed.
+ * An HSM is never judged `hung` while no other HSM can take over, because its requests would then
+ * be rejected instead of delayed.
  */
 export function judge({ silence, isHeard, stuckMs, hasOther }: Evidence): Verdict {
   const { heartbeat_missed_ms, heartbeat_first_ms, heartbeat_starved_max_ms } = LIMITS;
@@ -83,6 +90,6 @@ export function isStarved(start: {
   cpuMs: number | undefined;
 }): boolean {
   const { processState, cpuMs } = start;
-  // with this much processor time it should already listen
+  // after this much CPU time it should already be listening
   return processState === 'waiting' && (cpuMs ?? Infinity) < LIMITS.hsm_start_timeout_ms / 2;
 }

@@ -21,20 +21,20 @@ export interface SupervisorOptions {
   readonly id: HsmId;
   readonly intent: Intent;
   readonly log: Logger;
-  /** the launch line, for each start */
+  /** builds the launch line for each start */
   launch(): Promise<Launch>;
   /** stores the serial number of the process's token, before the token is used */
   tokenCreated(serial: string): Promise<void>;
-  /** brings the HSM up to date; afterwards it serves */
+  /** brings the HSM up to date, after which it goes into service */
   prepare(channel: Channel): Promise<void>;
   /** whether the HSM was ever a member */
   joined(): boolean;
   changed(state: HsmState): void;
-  /** whether another HSM can replace this one */
+  /** whether another HSM can take over from this one */
   hasOther(): boolean;
 }
 
-/** A silence of this length is shown to users. */
+/** A silence of at least this length is shown to users. */
 const SILENCE_TOLD_MS = 1_000;
 
 /** Keeps an HSM's process in the state that the operator wants. */
@@ -47,7 +47,7 @@ export class Supervisor {
   #channel: Channel | undefined;
   /** the number of process starts */
   #starts = 0;
-  /** requests over earlier channels */
+  /** the number of requests sent over earlier channels */
   #requested = 0;
   /** the launch line of the current process */
   #launch: Launch | undefined;
@@ -56,11 +56,11 @@ export class Supervisor {
   /** identifies the current attempt, so that results of older ones are ignored */
   #attempt = 0;
   #disposed = false;
-  /** why the last attempt to serve failed */
+  /** why the last attempt to bring the HSM into service failed */
   #reason: string | undefined;
-  /** the last `noteDirect` */
+  /** the arguments of the last `noteDirect` call */
   #direct: { readonly boot?: BootId | undefined; readonly count: number } = { count: 0 };
-  /** the number of that start */
+  /** the number of the start that `#reason` refers to */
   #explained = 0;
 
   constructor(options: SupervisorOptions) {
@@ -83,22 +83,22 @@ export class Supervisor {
     return this.#process?.pid;
   }
 
-  /** The channel, if the HSM serves. */
+  /** The channel, if the HSM is in service. */
   get channel(): Channel | undefined {
     return this.#life.phase === 'active' ? this.#channel : undefined;
   }
 
-  /** It serves, but other HSMs are preferred. */
+  /** Whether the HSM missed heartbeats. It stays in service, but other HSMs are preferred. */
   get isLate(): boolean {
     return this.#process?.isLate === true;
   }
 
-  /** It serves, and could replace another HSM. */
+  /** Whether the HSM is in service and could take over from another one. */
   get isHealthy(): boolean {
     return this.#life.phase === 'active' && this.#process?.isHealthy === true;
   }
 
-  /** Why the HSM does not serve, although it should. */
+  /** Why the HSM is not in service although it should be. */
   get reason(): string | undefined {
     const { phase, failures, intent } = this.#life;
     if (intent !== 'run') return undefined;
@@ -117,23 +117,29 @@ export class Supervisor {
     return Math.max(0, this.#starts - 1);
   }
 
-  /** the number of the HSM's operations: requests sent to it, and those of `noteDirect` */
+  /**
+   * the number of operations on this HSM: the daemon's requests plus the direct calls from
+   * `noteDirect`
+   */
   get requestCount(): number {
     return this.#requested + (this.#channel?.requestCount ?? 0);
   }
 
-  /** Notes how many operations came to this process of the HSM past the daemon, since its start. */
+  /**
+   * Records how many direct calls, bypassing the daemon, the HSM's process has handled since it
+   * started.
+   */
   noteDirect(boot: BootId | undefined, count: number): void {
     this.#requested += this.#direct.boot === boot ? count - this.#direct.count : count;
     this.#direct = { boot, count };
   }
 
-  /** The HSM is supposed to serve, and has not failed since it last did. */
+  /** Whether the HSM should be running and has not failed since it was last in service. */
   get isExpected(): boolean {
     return !this.#disposed && this.#life.intent === 'run' && this.#life.failures === 0;
   }
 
-  /** consecutive starts that did not lead to service */
+  /** consecutive starts that failed to reach service */
   get failures(): number {
     return this.#life.failures;
   }
@@ -155,7 +161,7 @@ export class Supervisor {
     this.#disposed = true;
     clearTimeout(this.#timer);
     this.#isolate();
-    // a stopped process cannot end itself
+    // a stopped process cannot exit by itself
     if (this.#life.phase === 'hung') this.#process?.signal('SIGKILL');
     await this.#process?.stop(deadlineIn(LIMITS.hsm_stop_timeout_ms));
   }
@@ -249,7 +255,7 @@ export class Supervisor {
     this.#explained = this.#starts;
   }
 
-  /** @param how how it ended, unless the process reported it */
+  /** @param how describes the exit; ignored if the process already reported a reason */
   #exited(how?: string): void {
     if (how !== undefined && this.#explained !== this.#starts) this.#setReason(how);
     this.#dispatch({ type: 'exited' });

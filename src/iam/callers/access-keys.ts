@@ -23,12 +23,12 @@ export interface AccessKeyPair {
 }
 
 /** The customary credentials of emulators, so that copied examples work. */
-/** The access key of a new installation, which everybody knows. */
+/** The well-known access key of a new installation. */
 export const KNOWN_ACCESS_KEY: AccessKeyPair = { accessKeyId: 'test', secretAccessKey: 'test' };
 
 /**
- * The access keys in the store. Each is encrypted as a whole; a decrypted snapshot makes lookups
- * free of I/O.
+ * The access keys in the store. Each is encrypted as a whole. A cache of the decrypted keys keeps
+ * lookups free of I/O.
  */
 export class StoredAccessKeys implements AsyncDisposable {
   readonly #store: Store;
@@ -49,8 +49,8 @@ export class StoredAccessKeys implements AsyncDisposable {
   }
 
   /**
-   * Loads the keys and follows changes. Creates the root's access key if it is missing, and
-   * replaces it if the configuration has another one.
+   * Loads the keys and watches for changes. Creates the root's access key if it is missing, and
+   * replaces it if the configuration has a different one.
    */
   static async open(options: {
     store: Store;
@@ -68,9 +68,9 @@ export class StoredAccessKeys implements AsyncDisposable {
   }
 
   /**
-   * The active access key with this id.
-   * @throws UnrecognizedClientException for a deactivated key; KeyspanError while the snapshot may
-   * be out of date, since a revoked key must not work
+   * Finds the active access key with this id.
+   * @throws UnrecognizedClientException for a deactivated key; KeyspanError while the cache may be
+   * stale, since a revoked key must not work
    */
   find(id: string): AccessKey | undefined {
     const key = this.#snapshot.get(KEYSPACE.accessKey(id))?.value;
@@ -78,7 +78,10 @@ export class StoredAccessKeys implements AsyncDisposable {
     return key;
   }
 
-  /** The access key, active or not. @throws as `find` while the snapshot may be out of date */
+  /**
+   * Finds an access key, active or not.
+   * @throws the same error as `find` while the cache may be stale
+   */
   stored(
     id: string,
   ): { readonly value: StoredAccessKey; readonly modRevision: number } | undefined {

@@ -5,7 +5,7 @@ import type { AccessKey, AccessKeys, Signer } from './credentials.js';
 import { parsePrincipal } from '../principal.js';
 import type { Sessions } from './sessions.js';
 
-/** All credentials of callers: stored access keys, and sessions by their tokens. */
+/** Looks up any caller's credentials: stored access keys, and sessions by their tokens. */
 export class CallerKeys implements AccessKeys {
   readonly #stored: StoredAccessKeys;
   readonly #sessions: Sessions;
@@ -25,9 +25,9 @@ export class CallerKeys implements AccessKeys {
 const UNSIGNED = 'unsigned';
 
 /**
- * As CallerKeys, but accepts any credentials, for tests with made-up ones. An unknown access key is
- * the root of the account that its id names, or of the installation's own account. So is an
- * unsigned request.
+ * Like CallerKeys, but accepts any credentials, for tests that use made-up ones. An unknown access
+ * key acts as an account root: of the account that its id names, or else of the installation's
+ * account. Unsigned requests act as the installation's root too.
  */
 export class PermissiveKeys extends CallerKeys {
   readonly #account: string;

@@ -5,10 +5,10 @@ import { deriveSigningKey, writeScope, type Scope } from '../../protocol/aws/sig
 import { HmacSha256 } from './hmac-sha256.js';
 import { readPrincipal, type Principal } from '../principal.js';
 
-/** What AWS Signature Version 4 signs with. */
+/** A key for AWS Signature Version 4. */
 export interface SigningKey {
   readonly id: string;
-  /** the secret access key as text, in UTF-8 */
+  /** the secret access key, UTF-8 encoded */
   readonly secret: Uint8Array;
 }
 
@@ -20,7 +20,7 @@ export interface AccessKey extends SigningKey {
 /** A stored long-term credential. */
 export interface StoredAccessKey extends AccessKey {
   readonly active: boolean;
-  /** civil time in seconds since 1970 */
+  /** simulated time in seconds since 1970 */
   readonly createdAt: number;
 }
 
@@ -32,7 +32,7 @@ export interface Signer<Key extends SigningKey = AccessKey> {
   readonly token: string | undefined;
 }
 
-/** Looks up the access keys of signatures, for each request and therefore without I/O. */
+/** Looks up the access key of a signature. This runs for every request, so it must not do I/O. */
 export interface AccessKeys<Key extends SigningKey = AccessKey> {
   /**
    * @param token the session token of the request
@@ -40,16 +40,17 @@ export interface AccessKeys<Key extends SigningKey = AccessKey> {
    */
   find(id: string, token?: string): Key | undefined;
   /**
-   * The principal of an unknown access key, without verification. Absent: unknown keys are refused.
+   * Returns a substitute for an unknown access key, whose signature is then not verified. If
+   * absent, unknown keys are rejected.
    */
   unknownKey?(id: string): Key;
-  /** The signer of unsigned requests. Absent: they are refused. */
+  /** The signer assumed for unsigned requests. If absent, they are rejected. */
   readonly unsigned?: Signer<Key>;
 }
 
 export const INVALID_TOKEN = 'The security token included in the request is invalid.';
 
-/** IAM's format of access key ids, but also short ones such as `test`, which emulators use. */
+/** Accepts IAM's access key ids, and also short ones such as `test`, which emulators use. */
 export const isAccessKeyId = (text: string): boolean => /^\w{3,128}$/.test(text);
 export const isSecretAccessKey = (text: string): boolean => /^[!-~]{1,128}$/.test(text);
 

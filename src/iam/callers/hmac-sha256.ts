@@ -5,13 +5,13 @@ const BLOCK_BYTES = 64;
 const DIGEST_BYTES = 32;
 const INNER = 0x36;
 const OUTER = 0x5c;
-/** strings to sign are shorter; longer ones get separate memory */
+/** enough for a typical string to sign; longer ones get their own buffer */
 const TEXT_BYTES = 1_024;
 
 /**
- * HMAC-SHA-256 (RFC 2104) for many short texts under one key: two plain hashes over preallocated
- * memory. Node's HMAC allocates an OpenSSL object for each text, which costs four times as much,
- * and the same again for garbage collection.
+ * HMAC-SHA-256 (RFC 2104) for many short strings under one key, computed as two plain hashes over
+ * preallocated buffers. Node's HMAC allocates an OpenSSL object for each string, which costs four
+ * times as much, and as much again in garbage collection.
  */
 export class HmacSha256 {
   readonly #inner: Buffer = Buffer.alloc(BLOCK_BYTES + TEXT_BYTES, INNER);
@@ -26,7 +26,10 @@ export class HmacSha256 {
     }
   }
 
-  /** @param text latin1 @returns the MAC in hexadecimal */
+  /**
+   * @param text a latin1 string
+   * @returns the MAC in hexadecimal
+   */
   hex(text: string): string {
     const length = BLOCK_BYTES + text.length;
     const inner = length <= this.#inner.length ? this.#inner : this.#longer(length);

@@ -57,8 +57,8 @@ export function readPresigned(query: string): Presigned | undefined {
 }
 
 /**
- * The payload hash of a signature that does not cover the body. It is accepted only for an empty
- * body, which nobody can have changed.
+ * Returns the payload hash for a signature that does not cover the body. Such a signature is
+ * accepted only if the body is empty, so that there is nothing to tamper with.
  */
 export function unsignedPayload(
   parameters: ReadonlyMap<string, string>,

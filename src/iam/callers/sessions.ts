@@ -23,7 +23,7 @@ export interface SessionCredentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken: string;
-  /** wire time in milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   readonly expiresAtMs: number;
 }
 
@@ -33,14 +33,15 @@ const VERSION = 2;
 const name = text({ max: 2_048 });
 const tagKey = text({ max: 128 });
 /**
- * The encrypted content of a session token: the whole session, so that nothing has to be stored.
+ * The content of a session token before encryption. It holds the whole session, so that nothing has
+ * to be stored.
  */
 const contentForm = object({
   v: oneOf(...VERSIONS),
   principal: name,
   of: name,
   secret: bytes({ min: 1, max: 128 }),
-  /** wire time in milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   issuedAtMs: number,
   expiresAtMs: number,
   policies: list(text({ max: LIMITS.session_content_max_bytes }), { max: 1 }),
@@ -61,9 +62,9 @@ interface KnownSession {
 
 export interface SessionsOptions {
   readonly sealer: Sealer;
-  /** wire time in milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   readonly wire: () => number;
-  /** the present id of a principal, if it exists */
+  /** returns the current id of a principal, if it exists */
   readonly idOf: (principal: Principal) => string | undefined;
 }
 
@@ -72,9 +73,9 @@ export interface SessionsOptions {
  */
 export class Sessions {
   readonly #options: SessionsOptions;
-  /** by access key id: a cache of decrypted tokens */
+  /** a cache of decrypted tokens, by access key id */
   readonly #known = new Map<string, KnownSession>();
-  /** by the ARN of a role session: the latest session that this daemon has seen */
+  /** the latest session that this daemon has seen, by role session ARN */
   readonly #latest = new Map<
     string,
     Pick<KnownSession, 'expiresAtMs'> & { principal: SessionPrincipal }
@@ -119,7 +120,7 @@ export class Sessions {
   }
 
   /**
-   * The key of a session, if the token matches it.
+   * Finds the access key of a session, if the token matches it.
    * @throws ExpiredTokenException
    */
   find(id: string, token: string): AccessKey | undefined {
@@ -132,13 +133,14 @@ export class Sessions {
       const sentence = 'The security token included in the request is expired';
       throw new KeyspanError('ExpiredTokenException', sentence);
     }
-    // a deleted principal's sessions are invalid, even if another has the same name now
+    // a deleted principal's sessions stay invalid, even if a new principal has the same name
     return this.#options.idOf(key.principal) === key.principal.session.of ? key : undefined;
   }
 
   /**
-   * A principal as its requests would have it, for explanations without credentials: a role session
-   * with its session policies if this daemon has seen it, or else as a new session.
+   * Returns the principal as it would appear in a real request, for policy explanations made
+   * without credentials. A role session gets its session policies if this daemon has seen it;
+   * otherwise it is treated as a new session.
    */
   asCaller(principal: Principal): Principal {
     if (principal.type !== 'AssumedRole' && principal.type !== 'Role') return principal;
@@ -180,7 +182,8 @@ export class Sessions {
 
   #unseal(id: string, token: string): Content | undefined {
     const sealed = Buffer.from(token, 'base64');
-    // the decoder ignores invalid characters, but a token must have exactly one valid spelling
+    // the base64 decoder ignores invalid characters, but a token must have exactly one valid
+    // encoding
     if (sealed.toString('base64') !== token) return undefined;
     try {
       const plain = this.#options.sealer.open(sealed, sealedAs(id));

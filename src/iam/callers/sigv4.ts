@@ -32,7 +32,7 @@ export interface Verification<Key extends SigningKey = AccessKey> {
   readonly keys: AccessKeys<Key>;
   /** the service name in credential scopes; undefined accepts the one that the client names */
   readonly service: string | undefined;
-  /** wire time: milliseconds since 1970 */
+  /** real time in milliseconds since 1970 */
   readonly nowMs: number;
 }
 
@@ -60,7 +60,7 @@ interface Claim {
   readonly token: string | undefined;
   /** for a signature in the query */
   readonly presigned?: {
-    /** its validity, if the client limits it */
+    /** how long the signature is valid, if the client limits it */
     readonly expiresSeconds: number | undefined;
     /** the query without the signature */
     readonly query: string;
@@ -69,10 +69,10 @@ interface Claim {
 }
 
 /**
- * Verifies AWS Signature Version 4 on the original request: in the Authorization header, or else in
- * the query, with the session token of temporary credentials. With `AccessKeys.unknownKey`,
- * signatures of unknown keys are not verified. With `AccessKeys.unsigned`, no signature is
- * required.
+ * Verifies AWS Signature Version 4 on the original request. The signature is taken from the
+ * Authorization header, or else from the query, together with the session token of temporary
+ * credentials. With `AccessKeys.unknownKey`, signatures of unknown keys are not verified. With
+ * `AccessKeys.unsigned`, no signature is required.
  * @throws MissingAuthenticationTokenException, IncompleteSignatureException,
  * InvalidSignatureException, UnrecognizedClientException, ExpiredTokenException, with AWS's
  * messages
@@ -109,7 +109,7 @@ const signerOf = <Key extends SigningKey>({ scope, token }: Claim, key: Key): Si
   token,
 });
 
-/** The substitute for an unknown access key, if any keys are accepted. */
+/** Returns the substitute for an unknown access key, if unknown keys are accepted. */
 function unverifiedKey<Key extends SigningKey>(
   { accessKeyId, token }: Claim,
   keys: AccessKeys<Key>,
@@ -143,7 +143,7 @@ function readClaim({ target, headers, body }: WireRequest): Claim | undefined {
   return claimOf(...readUnusual(authorizations.join(', '), headers), headers);
 }
 
-/** The usual header format: matching it proves that all parts are valid. */
+/** The usual header format. A header that matches it needs no further syntax checks. */
 const USUAL =
   /^AWS4-HMAC-SHA256 Credential=([^ ,=]+), ?SignedHeaders=([^ ,=]+), ?Signature=([^ ,=]+)$/;
 

@@ -22,7 +22,7 @@ import {
 } from './principal-records.js';
 import type { Principal } from '../principal.js';
 
-/** The cached facts about a principal, valid until IAM data changes. */
+/** Cached information about a principal, valid until IAM data changes. */
 interface CachedPrincipal {
   readonly generation: number;
   /** `AIDA…`, `AROA…`, or an account */
@@ -41,16 +41,18 @@ const DENY_ALL = JSON.stringify({
 });
 
 /**
- * The users, roles and managed policies of all accounts. Reads are synchronous, from a snapshot
- * that follows the store. Results per principal are cached until the next change.
+ * The users, roles and managed policies of all accounts. Reads are synchronous, from a cache that
+ * watches the store. Results for each principal are cached until the next change.
  */
 export class Directory implements Identities, AsyncDisposable {
   readonly keys: StoredAccessKeys;
   readonly #store: Store;
   readonly #snapshot: Snapshot<IamFact>;
-  /** quotas depend on the present number, which other daemons must not change meanwhile */
+  /**
+   * quota checks depend on the current counts, which other daemons must not change in the meantime
+   */
   readonly #quotas: Quotas;
-  /** number of changes, which invalidates caches */
+  /** counts changes, to invalidate cached results */
   readonly #changes: { count: number };
   readonly #known = new WeakMap<Principal, CachedPrincipal>();
   /** resolved when the last queued change has finished */
@@ -82,14 +84,16 @@ export class Directory implements Identities, AsyncDisposable {
   }
 
   /**
-   * @throws KeyspanError while the snapshot may be out of date, since it must not allow anything
-   * then
+   * @throws KeyspanError while the cache may be stale, because nothing may be allowed on stale data
    */
   of(principal: Principal): Identity {
     return this.#lookUp(principal).identity;
   }
 
-  /** The id of a user, of a session's role, or the account of a root. @throws as `of` */
+  /**
+   * Returns a user's id, the id of a session's role, or a root's account id.
+   * @throws the same error as `of`
+   */
   idOf(principal: Principal): string | undefined {
     return this.#lookUp(principal).id;
   }
@@ -137,13 +141,13 @@ export class Directory implements Identities, AsyncDisposable {
   }
 
   /**
-   * Commits a change, and decides it again after a conflict. When this returns, reads include the
+   * Commits a change, calling `decide` again after a conflict. When this returns, reads include the
    * change.
-   * @throws StoreConflict after too many conflicts, and what `decide` throws
+   * @throws StoreConflict after too many conflicts, and whatever `decide` throws
    */
   change(decide: () => CommitPart): Promise<void> {
-    // this daemon's own changes run one at a time, because tools often change one role in many ways
-    // at once
+    // this daemon's changes run one at a time, because tools often make many concurrent changes to
+    // one role
     const turn = this.#turn.then(() => this.#change(decide));
     this.#turn = turn.catch(() => undefined);
     return turn;
@@ -187,7 +191,7 @@ export class Directory implements Identities, AsyncDisposable {
   }
 
   #lookUp(principal: Principal): CachedPrincipal {
-    // throws if the snapshot may be out of date, even for cached results
+    // throws if the cache may be stale, even when the result is already known
     this.#snapshot.readRevision();
     const known = this.#known.get(principal);
     if (known?.generation === this.#changes.count) return known;
@@ -218,7 +222,7 @@ export class Directory implements Identities, AsyncDisposable {
     return { generation, id: fact.id, identity };
   }
 
-  /** Finds a user or a role by full ARN, and the role of a session by name. */
+  /** Finds a user or role by its full ARN, or a session's role by name. */
   #factOf({ type, arn, account, names }: Principal): PrincipalFact | undefined {
     if (type === 'AssumedRole') return this.role(account, lastPart(names.at(-1) ?? ''));
     const name = lastPart(arn);

@@ -19,8 +19,8 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 
 /**
- * The records of users, roles, managed policies and instance profiles in the store, and their
- * parsed form in snapshots.
+ * The stored records of users, roles, managed policies and instance profiles, and their parsed
+ * versions in the cache.
  */
 const VERSION = 1;
 
@@ -34,13 +34,13 @@ const tags = list(object({ key: word, value: text({ min: 0, max: 1_024 }) }), {
 
 const common = {
   v: oneOf(VERSION),
-  /** `AIDA…`, `AROA…`, `ANPA…`, `AIPA…`: a recreated resource of the same name gets another id */
+  /** `AIDA…`, `AROA…`, `ANPA…` or `AIPA…`; a resource recreated with the same name gets a new id */
   id: word,
   account,
   name: word,
   /** begins and ends with a slash */
   path: word,
-  /** civil time in seconds since 1970 */
+  /** simulated time in seconds since 1970 */
   createdAt: number,
   tags,
 };
@@ -88,7 +88,7 @@ export type RoleRecord = Omit<FormOf<typeof roleForm>, 'v'>;
 export type ManagedRecord = Omit<FormOf<typeof managedForm>, 'v'>;
 export type ProfileRecord = Omit<FormOf<typeof profileForm>, 'v'>;
 
-/** The store key of a record, and what is derived from it. */
+/** A record's store key and revision, and the values derived from the record. */
 interface StoredRecord {
   readonly key: string;
   readonly modRevision: number;
@@ -153,8 +153,8 @@ export const absent = ({ key }: Put): Compare => ({ key, modRevision: null });
 type Place = Pick<UserRecord, 'account' | 'name'>;
 
 /**
- * Makes the write function of one kind of record. Only `members` are stored, because parsed records
- * have more.
+ * Creates the write function for one kind of record. Only `fields` are stored, because parsed
+ * records have additional ones.
  */
 const putter =
   <T extends Place>(
@@ -186,14 +186,14 @@ export const putManaged = putter<ManagedRecord>(KEYSPACE.iamPolicy, [
 ]);
 export const putProfile = putter<ProfileRecord>(KEYSPACE.iamProfile, [...COMMON, 'role']);
 
-/** Changed members of a user or role. */
+/** The changed fields of a user or role. */
 export type PrincipalChange = Partial<
   Pick<UserRecord, 'policies' | 'attached' | 'boundary' | 'tags'>
 >;
 export const putPrincipal = (fact: PrincipalFact, change: PrincipalChange): Put =>
   fact.kind === 'user' ? putUser({ ...fact, ...change }) : putRole({ ...fact, ...change });
 
-/** Omits members that are not part of the record. */
+/** Omits fields that are not part of the stored record. */
 function membersOf<T extends object>(record: T, names: readonly (keyof T)[]): Partial<T> {
   const members: Partial<T> = {};
   for (const name of names) if (record[name] !== undefined) members[name] = record[name];

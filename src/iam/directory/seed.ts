@@ -83,11 +83,11 @@ const NONE: Step = { compares: [], writes: [] };
 const SESSION_SECONDS = 3_600;
 
 /**
- * Creates managed policies, users, roles and access keys, in few commits. Existing ones are updated
- * and keep their ids. Others are not touched. Idempotent.
- * @param createdAt civil time in seconds since 1970
+ * Creates managed policies, users, roles and access keys, in as few commits as possible. Existing
+ * ones are updated and keep their ids; anything not in the seed is left alone. Idempotent.
+ * @param createdAt simulated time in seconds since 1970
  * @throws MalformedPolicyDocumentException, ValidationException, NoSuchEntity for an unknown
- * policy, EntityAlreadyExists for an access key of another principal
+ * policy, EntityAlreadyExists for another principal's access key
  */
 export async function seedPrincipals(
   directory: Directory,
@@ -145,7 +145,7 @@ function nextBatch(steps: readonly (() => Step)[]): { part: CommitPart; count: n
   for (const step of steps) {
     const { compares: more, writes: those } = step();
     const size = Math.max(compares.length + more.length, writes.length + those.length);
-    // the directory adds one compare
+    // leave space for the one compare that the directory adds
     if (count > 0 && size >= LIMITS.store_commit_writes_max) break;
     compares.push(...more);
     writes.push(...those);

@@ -8,7 +8,7 @@ export interface Tag {
 /** Condition keys in lower case with their values. */
 export type Conditions = readonly (readonly [string, readonly string[]])[];
 
-/** The values of a request for action-specific condition keys. */
+/** The attributes of a request that action-specific condition keys refer to. */
 export interface ActionFacts {
   /** tags of the resource */
   readonly resourceTags?: readonly Tag[] | undefined;

@@ -1,8 +1,8 @@
 import { parsePolicy, type PolicyDocument } from './policy-document.js';
 
 /**
- * The AWS managed policies (`arn:aws:iam::aws:policy/…`) for the supported services, with their
- * actions in AWS's reference, without those of other services.
+ * The AWS managed policies (`arn:aws:iam::aws:policy/…`) for the supported services. Their actions
+ * come from AWS's reference, omitting those of other services.
  */
 const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   AdministratorAccess: ['*'],

@@ -4,8 +4,8 @@ import { readTemplate, resolve, textOf, type ConditionContext } from './policy-v
 import { matchesPattern, matchesArn, type Pattern } from './wildcard.js';
 
 /**
- * Compares a value of the request with a value in a policy. A policy variable without a value
- * matches nothing, so negated operators hold, in Allow as in Deny (IAM user guide, "Policy
+ * Compares a request value with a policy value. A policy variable without a value matches nothing,
+ * so negated operators are true, in both Allow and Deny statements (IAM user guide, "Policy
  * variables with no value").
  */
 export type Test = (given: string, context: ConditionContext) => boolean;
@@ -15,13 +15,13 @@ type Reader = (value: string, variables: boolean) => Test | undefined;
 
 interface Operator {
   readonly read: Reader;
-  /** true for operators that hold when nothing matches */
+  /** true for operators that are satisfied when nothing matches */
   readonly negated: boolean;
 }
 
 /**
- * Makes a reader for operators that support policy variables: string, ARN and Boolean ones (IAM
- * user guide, "Condition operators"; its page on variables differs on Booleans).
+ * Creates a reader for operators that support policy variables: string, ARN and Boolean operators
+ * (IAM user guide, "Condition operators"; the guide's page on variables disagrees about Booleans).
  * @param kind.prepare returns `undefined` for a value of the wrong type
  */
 function templated<T>(
@@ -43,7 +43,7 @@ function templated<T>(
   };
 }
 
-/** Makes a reader for typed operators. Request values of another type never match. */
+/** Creates a reader for typed operators. Request values of another type never match. */
 function typed<T>(
   read: (value: string) => T | undefined,
   compare: (given: T, wanted: T) => boolean,
@@ -86,7 +86,7 @@ const greater = (given: number, wanted: number): boolean => given > wanted;
 const greaterOrEqual = (given: number, wanted: number): boolean => given >= wanted;
 
 const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/;
-/** the W3C profile of ISO 8601, from a year alone to a time with its zone */
+/** the W3C profile of ISO 8601: anything from a bare year to a full time with a zone */
 const DATE = /^\d{4}(?:-\d\d(?:-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d))?)?)?$/;
 
 function readBool(value: string): string | undefined {

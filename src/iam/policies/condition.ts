@@ -16,7 +16,9 @@ export interface Condition {
   readonly negated: boolean;
   readonly ifExists: boolean;
   readonly quantifier: 'one' | 'any' | 'all';
-  /** false if a value has the wrong type for the operator: the condition never holds */
+  /**
+   * false if a value has the wrong type for the operator, in which case the condition never holds
+   */
   readonly isReadable: boolean;
 }
 
@@ -25,8 +27,8 @@ const OPERATOR = /^(?:(ForAnyValue|ForAllValues):)?([A-Za-z]+?)(IfExists)?$/;
 /**
  * Parses one operator with its key and values.
  * @param options.variables whether `${…}` is a policy variable
- * @returns `undefined` for an unknown operator: the whole policy is refused, because an unknown
- * condition must not be ignored
+ * @returns `undefined` for an unknown operator; the whole policy is then rejected, because an
+ * unknown condition must not be ignored
  */
 export function readCondition(
   operator: string,

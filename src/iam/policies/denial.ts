@@ -14,7 +14,9 @@ export interface Denial extends DeniedAction {
 export const denialSentence = (denial: Denial, reason: DenyReason): string =>
   refusalSentence(denial, `on resource: ${denial.resource}`, reason);
 
-/** As `denialSentence`, for a resource that is not named by its ARN, or not named at all. */
+/**
+ * Like `formatDenial`, for a resource that is not identified by its ARN, or not mentioned at all.
+ */
 export const refusalSentence = (denial: DeniedAction, on: string, reason: DenyReason): string =>
   [opening(denial), on, because(reason, denial.action)].filter((part) => part !== '').join(' ');
 

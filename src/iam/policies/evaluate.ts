@@ -15,7 +15,7 @@ import { holds } from './condition.js';
 
 export interface AccessRequest {
   readonly principal: Principal;
-  /** as in `kms:Encrypt` */
+  /** for example `kms:Encrypt` */
   readonly action: string;
   /** the resource's ARN; `*` for actions without a resource */
   readonly resource: string;
@@ -25,21 +25,21 @@ export interface AccessRequest {
 
 export interface Policies {
   /**
-   * The resource policy (of a key, a role or a backup), and the account that owns it. Absent for
-   * actions that only the caller's own policies decide.
+   * The resource policy (of a key, a role or a backup) and the account that owns it. Absent for
+   * actions that are decided by the caller's policies alone.
    */
   readonly resource?: { readonly document: PolicyDocument; readonly account: string } | undefined;
   /** the principal's identity policies */
   readonly identity: readonly PolicyDocument[];
   /** its permissions boundary */
   readonly boundary?: PolicyDocument | undefined;
-  /** its session policies; empty or absent: unrestricted */
+  /** its session policies; if empty or absent, they impose no restriction */
   readonly session?: readonly PolicyDocument[] | undefined;
   /** see Identity */
   readonly names?: readonly string[] | undefined;
 }
 
-/** The caller in the form that statements match. */
+/** Describes the caller for matching against statements. */
 export const subjectOf = (principal: Principal, { names, boundary }: Policies): PolicySubject => ({
   principal,
   isKnown: names !== undefined,
@@ -83,7 +83,7 @@ export type Decision =
   | { readonly allowed: true }
   | { readonly allowed: false; readonly reason: DenyReason };
 
-/** The matches of policies for one request, computed as the decision needs them. */
+/** How the policies match one request, computed lazily as the decision needs it. */
 export interface PolicyMatches {
   /** the first type of policy with an applicable Deny */
   denying(): PolicyType | undefined;
@@ -105,8 +105,8 @@ export function evaluate(request: AccessRequest, policies: Policies): Decision {
 }
 
 /**
- * Whether permissions boundary and session policies allow what is granted to the principal's role,
- * by a grant or a resource policy.
+ * Whether the permissions boundary and session policies permit an access that a grant or a resource
+ * policy gives to the principal's role.
  */
 export const isWithinLimits = (request: AccessRequest, policies: Policies): boolean =>
   limited(policies, new IndexedMatches(request, policies)).allowed;
@@ -211,7 +211,7 @@ class IndexedMatches implements PolicyMatches {
     return this.#find(type, 'Allow', always);
   }
 
-  /** @param isEnough whether an applicable statement ends the search */
+  /** @param isEnough whether the search can stop at an applicable statement */
   #find(
     type: PolicyType,
     effect: Statement['effect'],

@@ -31,7 +31,7 @@ export interface Explanation {
   readonly decision: Decision;
 }
 
-/** An explained statement, and how it names the caller. */
+/** An explained statement, and how specifically its principals match the caller. */
 interface EvaluatedStatement {
   readonly type: PolicyType;
   readonly effect: Statement['effect'];
@@ -40,7 +40,7 @@ interface EvaluatedStatement {
 }
 
 /**
- * Decides like `evaluate`, with the same rules, and reports for every statement whether it applies,
+ * Makes the same decision as `evaluate`, and also reports for every statement whether it applies
  * and which of its parts match. Pure.
  */
 export function explain(request: AccessRequest, policies: Policies): Explanation {

@@ -3,15 +3,16 @@ import type { Principal } from '../principal.js';
 
 /** The policies, names and tags that a principal's account defines for it. */
 export interface Identity {
-  /** its identity policies; for a session those of its role */
+  /** its identity policies; for a session, those of its role */
   readonly policies: readonly PolicyDocument[];
   /** its permissions boundary: identity policies allow nothing beyond it */
   readonly boundary?: PolicyDocument | undefined;
   /** its session policies */
   readonly session?: readonly PolicyDocument[] | undefined;
   /**
-   * The ARNs that name it in policies and grants, including the full ARN of a session's role.
-   * Absent if the account does not know the principal: then `Principal.names` applies.
+   * The ARNs that refer to the principal in policies and grants, including the full ARN of a
+   * session's role. Absent if the account does not know the principal, in which case
+   * `Principal.names` applies.
    */
   readonly names?: readonly string[] | undefined;
   /** its tags, for aws:PrincipalTag */
@@ -27,7 +28,8 @@ export const principalArn = (principal: Principal, identity: Identity): string =
   identity.arn ?? principal.names.at(-1) ?? principal.arn;
 
 /**
- * A principal's unique id if known. Does not throw, because audit records must always be written.
+ * Returns a principal's unique id, if known. Never throws, because audit records must always be
+ * written.
  */
 export function userIdOf(identities: Identities, principal: Principal): string | undefined {
   try {
@@ -37,7 +39,7 @@ export function userIdOf(identities: Identities, principal: Principal): string |
   }
 }
 
-/** Looks up principals, for each request and therefore without I/O. */
+/** Looks up principals. This runs for every request, so it must not do I/O. */
 export interface Identities {
   /** an unknown principal has no policies */
   of(principal: Principal): Identity;

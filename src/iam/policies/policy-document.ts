@@ -47,17 +47,21 @@ export function parsePolicy(text: string, kind: PolicyKind): PolicyDocument {
   return document;
 }
 
-/** Since August 2025 (AWS's notice to owners of such keys; KMS developer guide, "Resource"). */
+/**
+ * AWS has enforced this since August 2025 (AWS's notice to owners of affected keys; KMS developer
+ * guide, "Resource").
+ */
 const OTHER_RESOURCE = 'The only valid value of the Resource element in a key policy is "*".';
 /** IAM JSON policy elements: Resource */
 const OPEN_SERVICE = 'Resource vendor must be fully qualified and cannot contain regexes.';
 
-/** Whether an ARN has a wildcard in its service. */
+/** Whether an ARN has a wildcard in its service part. */
 const hasOpenService = (text: string): boolean =>
   text !== '*' && !/^[^*?]+$/.test(text.split(':')[2] ?? '');
 
 /**
- * As `parsePolicy`, without the checks that newer releases added, so that old seeds remain valid.
+ * Like `parsePolicy`, but without the checks that newer releases added, so that old seed data stays
+ * valid.
  */
 export function parseSeededPolicy(text: string, kind: PolicyKind): PolicyDocument {
   const document = readPolicy(text, kind);
@@ -70,9 +74,9 @@ const SYNTAX = 'Syntax errors in policy.';
 const TOKENS = /("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g;
 
 /**
- * Whether an object has a duplicate member, which the policy grammar forbids. JSON.parse would keep
+ * Whether any object has a duplicate field, which the policy grammar forbids. JSON.parse would keep
  * the last one and silently drop a condition.
- * @param json well-formed
+ * @param json well-formed JSON
  */
 function repeatsMember(json: string): boolean {
   const objects: Set<string>[] = [];
@@ -89,8 +93,8 @@ function repeatsMember(json: string): boolean {
 }
 
 /**
- * Parses a stored policy. It must never become stricter, because stored policies must stay
- * readable.
+ * Parses a stored policy. This function must never become stricter, because stored policies must
+ * stay readable.
  */
 function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
   let json: unknown;
@@ -121,7 +125,7 @@ const OVERLY_PERMISSIVE =
   'key matches requests without the specified [encryption context or tag] or with an unspecified ' +
   '[encryption context or tag]. To fix, remove ForAllValues.';
 
-/** Condition keys that distinguish KMS keys, which is pointless in a key's own policy. */
+/** Condition keys that tell KMS keys apart, which is pointless in a key's own policy. */
 const KEY_DISTINGUISHING = /^(aws:resourcetag\/|kms:resourcetag|kms:resourcealiases$)/;
 const NOT_PERMITTED =
   'These condition keys are not permitted in a key policy: aws:ResourceTag, kms:ResourceTag, ' +
@@ -195,7 +199,7 @@ function readStatement(given: unknown, { kind, version }: PolicyContext): Statem
   };
 }
 
-/** Reads a member that has a `Not` form. Exactly one of the two must be present. */
+/** Reads an element that also has a `Not` variant. Exactly one of the two must be present. */
 function eitherForm(
   statement: Json,
   member: 'Action' | 'Resource' | 'Principal',

@@ -16,7 +16,7 @@ export interface Template {
 }
 
 interface Variable {
-  /** a condition key in lower case; `undefined` for keys that have no value as a variable */
+  /** a condition key in lower case; `undefined` for keys that cannot be used as variables */
   readonly key: string | undefined;
   /** the default if the request has no such key */
   readonly fallback: string | undefined;
@@ -81,8 +81,9 @@ function variableKey(name = ''): string | undefined {
 }
 
 /**
- * Replaces the variables for one request. Wildcards in their values are literal.
- * @returns `undefined` if a variable without a default has no value, or several
+ * Substitutes the variables for one request. Wildcard characters in their values are taken
+ * literally.
+ * @returns `undefined` if a variable without a default has no value or several values
  */
 export function resolve(template: Template, context: ConditionContext): Pattern | undefined {
   if (template.fixed) return template.fixed;
@@ -100,5 +101,5 @@ export function resolve(template: Template, context: ConditionContext): Pattern 
   return units;
 }
 
-/** The text of a pattern without wildcards. */
+/** Converts a pattern without wildcards back to a string. */
 export const textOf = (pattern: Pattern): string => String.fromCharCode(...pattern);

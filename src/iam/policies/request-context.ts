@@ -10,7 +10,7 @@ export interface RequestFacts {
   readonly identity: Identity;
   readonly region: string;
   readonly origin: RequestOrigin | undefined;
-  /** civil time in milliseconds */
+  /** simulated time in milliseconds */
   readonly nowMs: number;
 }
 
@@ -70,8 +70,9 @@ export const listed = (value: Value): readonly string[] | undefined =>
   typeof value === 'string' ? [value] : value;
 
 /**
- * The values of all tags whose keys are equal case-insensitively, so that none can hide another.
- * @param name in lower case
+ * Returns the values of all tags whose keys match case-insensitively, so that one tag cannot hide
+ * another.
+ * @param name the tag key in lower case
  */
 export function tagValues(
   tags: Iterable<readonly [string, string]>,
@@ -84,7 +85,10 @@ export function tagValues(
   return values;
 }
 
-/** Whether the caller's own address is known: not through another service or a VPC endpoint. */
+/**
+ * Whether the request came directly from the caller's address, rather than through another service
+ * or a VPC endpoint.
+ */
 const isDirect = (origin: RequestOrigin | undefined): boolean =>
   origin?.viaService === undefined && origin?.sourceVpc === undefined;
 
@@ -110,8 +114,8 @@ const tokenIssueTime = ({ session }: Principal): Value =>
   session && new Date(session.issuedAtMs).toISOString();
 
 /**
- * Adds action-specific condition values, which take precedence over the global ones. Keys that are
- * equal case-insensitively have the values of all of them, as in `tagValues`.
+ * Adds action-specific condition values, which take precedence over the global ones. Values of keys
+ * that differ only in case are combined, as in `tagValues`.
  */
 export function withConditions(
   context: ConditionContext,

@@ -2,9 +2,9 @@ import type { CloudHsmAction } from '../../protocol/aws/cloudhsm.js';
 import type { IamAction } from '../../protocol/aws/iam.js';
 
 /**
- * The resource type and the action-specific condition keys of each action of IAM, STS and CloudHSM
- * (Service Authorization Reference). The doors authorize by these tables. For KMS see
- * kms/access/access-context.
+ * The resource type and the action-specific condition keys of each IAM, STS and CloudHSM action
+ * (Service Authorization Reference). The endpoints use these tables to authorize requests. For KMS,
+ * see kms/access/access-context.
  */
 export interface ActionAccess<Permission extends string = string> {
   /** absent: the resource is `*` */
@@ -68,7 +68,10 @@ const list = (resource: ResourceType): ActionAccess<never> => ({
   isList: true,
 });
 
-/** The permissions in policies: the supported actions, and others that they require. */
+/**
+ * The permissions that policies can name: the supported actions, and other permissions that those
+ * actions require.
+ */
 export type IamPermission = IamAction | 'PassRole';
 
 export const IAM_ACCESS: Readonly<Record<IamPermission, ActionAccess<IamPermission>>> = {

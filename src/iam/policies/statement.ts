@@ -19,7 +19,7 @@ export interface Statement {
 export interface PatternMatch {
   /** as written */
   readonly texts: readonly string[];
-  /** NotAction, NotResource */
+  /** true for NotAction and NotResource */
   readonly negated: boolean;
   /** whether `*` is one of the values */
   readonly everything: boolean;
@@ -34,7 +34,7 @@ export interface PatternMatch {
 export interface PrincipalMatch {
   /** as written, with their type */
   readonly texts: readonly string[];
-  /** `*` */
+  /** whether the principal is `*` */
   readonly everyone: boolean;
   /** users, roles and sessions by ARN */
   readonly arns: ReadonlySet<string>;
@@ -42,23 +42,25 @@ export interface PrincipalMatch {
   readonly pathless: ReadonlySet<string>;
   /** accounts, by the ARN of their root */
   readonly roots: ReadonlySet<string>;
-  /** NotPrincipal */
+  /** true for NotPrincipal */
   readonly negated: boolean;
 }
 
 /** The caller: a principal, the ARNs that name it, and whether it has a permissions boundary. */
 export interface PolicySubject {
   readonly principal: Principal;
-  /** whether IAM knows it; otherwise role ARNs in `names` have no path */
+  /** whether IAM knows the principal; if not, role ARNs in `names` have no path */
   readonly isKnown: boolean;
   readonly names: readonly string[];
   readonly isBounded: boolean;
 }
 
 /**
- * How the principals of a statement match the caller: not at all; by its account, so that the
- * caller's own policies decide; by its role; or directly, as everyone or by the ARN of the user,
- * session or root itself.
+ * How a statement's principals match the caller.
+ * `none`: not at all.
+ * `account`: through its account, so the caller's own policies decide.
+ * `named`: through its role.
+ * `direct`: as everyone, or by the ARN of the user, session or root itself.
  */
 export type PrincipalMatchLevel = 'none' | 'account' | 'named' | 'direct';
 
@@ -98,7 +100,7 @@ function isExcepted(principals: PrincipalMatch, subject: PolicySubject): boolean
 
 /**
  * Whether a value matches an element or, for a `Not` element, does not match it. A pattern whose
- * variable has no value matches no resource, so NotResource excludes nothing by it (IAM user guide,
+ * variable has no value matches no resource, so in NotResource it excludes nothing (IAM user guide,
  * "Policy variables with no value").
  */
 export function matchesElement(

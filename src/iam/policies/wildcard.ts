@@ -9,7 +9,7 @@ export function readPattern(text: string): Pattern {
   return codeUnits(text).map((unit) => (unit === STAR ? ANY : unit === QUESTION ? ONE : unit));
 }
 
-/** A pattern that matches a literal text. */
+/** Builds a pattern that matches a literal string. */
 export function codeUnits(text: string): number[] {
   return Array.from({ length: text.length }, (_, at) => text.charCodeAt(at));
 }
@@ -21,8 +21,8 @@ const QUESTION = 0x3f;
 const COLON = 0x3a;
 
 /**
- * Whether `text` matches the pattern. Without regular expressions, so that the author of a policy
- * cannot make matching slow: the time is at most proportional to the product of both lengths.
+ * Whether `text` matches the pattern. Avoids regular expressions, so that a policy's author cannot
+ * make matching slow: the time is at most proportional to the product of the two lengths.
  */
 export function matchesPattern(pattern: Pattern, text: string): boolean {
   let at = 0;

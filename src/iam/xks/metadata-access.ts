@@ -5,7 +5,10 @@ import type { PolicyDocument } from '../policies/policy-document.js';
 import type { ConditionContext } from '../policies/policy-variables.js';
 import { parsePrincipal } from '../principal.js';
 
-/** What KMS says about the request of its own caller (XKS proxy API, "RequestMetadata fields"). */
+/**
+ * What KMS reports about the original request that it received (XKS proxy API, "RequestMetadata
+ * fields").
+ */
 export interface RequestMetadata {
   readonly kmsOperation: string;
   readonly awsPrincipalArn: string;
@@ -15,7 +18,7 @@ export interface RequestMetadata {
   readonly kmsViaService?: string | undefined;
 }
 
-/** The condition keys, in lower case, with the members that have their values. */
+/** Maps condition keys, in lower case, to the metadata fields that hold their values. */
 const CONDITIONS: ReadonlyMap<string, keyof RequestMetadata> = new Map([
   ['aws:principalarn', 'awsPrincipalArn'],
   ['aws:sourcevpc', 'awsSourceVpc'],
@@ -25,14 +28,15 @@ const CONDITIONS: ReadonlyMap<string, keyof RequestMetadata> = new Map([
 ]);
 
 /**
- * Principals in the metadata are not verified and may have any form, so policies compare them in
- * conditions. The policy restricts a root, to whom everything else is allowed.
+ * Principals in the metadata are unverified and may have any format, so policies match them with
+ * conditions. The tenant's policy is evaluated as a session policy of this placeholder root, which
+ * is otherwise allowed everything.
  */
 const ANYBODY = parsePrincipal(rootArn('000000000000'));
 
 /**
- * Whether a tenant's policy allows an operation with an external key. Its resource is the KMS key,
- * or `*` as long as there is none. Pure.
+ * Whether a tenant's policy allows an operation with an external key. The resource is the KMS key,
+ * or `*` if that key does not exist yet. Pure.
  */
 export function isAllowedBy(
   policy: PolicyDocument,

@@ -11,14 +11,14 @@ import {
 } from '../../protocol/form.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 
-/** The stored form of a tenant. It contains secrets, and is stored encrypted as a whole. */
+/** The stored record of a tenant. It contains secrets, so it is encrypted as a whole. */
 const VERSION = 1;
 
 const credential = object({
   id: text({ max: 30 }),
-  /** the secret access key as text, in UTF-8 */
+  /** the secret access key, UTF-8 encoded */
   secret: bytes({ min: 43, max: 64 }),
-  /** civil time in milliseconds since 1970 */
+  /** simulated time in milliseconds since 1970 */
   createdAt: int({ min: 0 }),
 });
 

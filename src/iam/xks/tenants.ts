@@ -34,28 +34,28 @@ export interface XksKey extends SigningKey {
   readonly tenant: XksTenant;
 }
 
-/** The tenant of a new credential. */
+/** Describes the tenant that a new credential is for. */
 export interface TenantTerms {
   readonly uriPath: string;
   readonly user: string;
-  /** absent: stored elsewhere */
+  /** absent if the password is stored elsewhere */
   readonly password?: Uint8Array | undefined;
-  /** absent: keeps the present one */
+  /** if absent, the current policy is kept */
   readonly policy?: string | undefined;
 }
 
 type ChangeTenant = (present: TenantRecord | undefined) => TenantRecord | undefined;
 
 /**
- * The tenants of the XKS proxy and their credentials, encrypted in the store. A snapshot makes
- * lookups free of I/O, and changes take effect at once.
+ * The tenants of the XKS proxy and their credentials, encrypted in the store. A cache keeps lookups
+ * free of I/O, and changes take effect immediately.
  */
 export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   readonly #store: Store;
   readonly #sealer: Sealer;
   readonly #snapshot: Snapshot<XksTenant>;
   readonly #changes = new KeyedMutex();
-  /** the credentials of one revision of the snapshot */
+  /** the credentials by id, as of one revision of the cache */
   #keys: ReadonlyMap<string, XksKey> = new Map();
   #revision = -1;
 
@@ -72,14 +72,17 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
     return new XksTenants(store, sealer, snapshot);
   }
 
-  /** All tenants, by path. @throws as `find` */
+  /**
+   * Lists all tenants, sorted by path.
+   * @throws the same error as `find`
+   */
   all(): readonly XksTenant[] {
     return this.#snapshot.entries().map(({ value }) => value);
   }
 
   /**
-   * The credential with this access key id.
-   * @throws KeyspanError while the snapshot may be out of date, since a deleted one must not work
+   * Finds the credential with this access key id.
+   * @throws KeyspanError while the cache may be stale, since a deleted credential must not work
    */
   find(id: string): XksKey | undefined {
     const revision = this.#snapshot.readRevision();
@@ -93,7 +96,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   #index(): ReadonlyMap<string, XksKey> {
     const keys = this.all().flatMap((tenant) =>
       tenant.credentials.map((one): [string, XksKey] => {
-        // the same object as before, whose signing keys are cached
+        // reuse the existing object, because its signing keys are cached
         const known = this.#keys.get(one.id);
         return [one.id, known?.tenant === tenant ? known : { ...one, tenant }];
       }),
@@ -102,8 +105,8 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   }
 
   /**
-   * Adds a credential to a tenant, which it creates if it is missing.
-   * @throws KeyspanRefused for another user than the tenant's, or when a quota is reached;
+   * Adds a credential to a tenant, creating the tenant if needed.
+   * @throws KeyspanRefused if the tenant belongs to a different user or a quota is reached;
    * MalformedPolicyDocumentException
    */
   async create(terms: TenantTerms, nowMs: number): Promise<TenantCredential> {
@@ -130,7 +133,10 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
     return made;
   }
 
-  /** Deletes a credential, and its tenant with the last one. @returns false if there is none */
+  /**
+   * Deletes a credential. Deleting a tenant's last credential also deletes the tenant.
+   * @returns false if the credential does not exist
+   */
   async delete(id: string): Promise<boolean> {
     const tenant = this.find(id)?.tenant;
     if (!tenant) return false;
@@ -155,8 +161,8 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   }
 
   /**
-   * Changes a tenant, one after the other, so that the quotas hold.
-   * @param to returns undefined to delete the tenant
+   * Changes a tenant. Changes run one at a time, so that quotas cannot be exceeded.
+   * @param to returns the new record, or undefined to delete the tenant
    */
   #change(uriPath: string, to: ChangeTenant): Promise<void> {
     return this.#changes.run('tenants', () => this.#changeNow(uriPath, to));

@@ -11,7 +11,7 @@ export interface AccessDetails {
   readonly permission?: string;
   readonly encryptionContext?: EncryptionContext | undefined;
   readonly encryptionAlgorithm?: string;
-  /** the ciphertext names the key, not the request */
+  /** whether the key is identified by the ciphertext rather than by the request */
   readonly isOfCiphertext?: boolean;
   /** the alias by which the request names the key */
   readonly alias?: string | undefined;

@@ -24,8 +24,8 @@ export interface AccessCheck {
 }
 
 /**
- * Ends a simulated request at its authorization, with all that the decision depends on. An
- * explanation so uses the same facts as a request.
+ * Thrown to stop a simulated request at its authorization step. It carries everything that the
+ * decision depends on, so an explanation uses the same inputs as a real request.
  */
 export class SimulationResult extends Error {
   readonly questions: readonly AccessCheck[];
@@ -36,13 +36,16 @@ export class SimulationResult extends Error {
   }
 }
 
-/** Ends the simulation at its permission; other permissions of the same request are skipped. */
+/**
+ * Stops the simulation when it reaches the permission being explained. The request's other
+ * permissions are skipped.
+ */
 function endSimulation(permission: string, questions: readonly AccessCheck[]): void {
   if (questions[0]?.access.action === permission) throw new SimulationResult(questions);
 }
 
 /**
- * Authorizes a request on a key: by the key's policy, the caller's own policies, and grants.
+ * Authorizes a request on a key, using the key's policy, the caller's own policies, and grants.
  * @throws AccessDeniedException
  */
 export function authorizeKey<A extends KmsAction>(
@@ -64,7 +67,7 @@ export function authorizeKey<A extends KmsAction>(
 
 /**
  * Finds the key that a request names by id or ARN, and authorizes the request.
- * @throws as findKeyById and authorizeKey
+ * @throws the errors of `findKeyById` and `authorizeKey`
  */
 export function findAuthorized<A extends KmsAction>(
   kms: KmsContext,
@@ -77,8 +80,8 @@ export function findAuthorized<A extends KmsAction>(
 }
 
 /**
- * Authorizes an action without a key, by the caller's own policies only: on a resource without a
- * policy (an alias), or on none (`*`).
+ * Authorizes an action that involves no key, using only the caller's own policies. The resource is
+ * either one without a policy, such as an alias, or `*`.
  * @throws AccessDeniedException
  */
 export function authorizeAccount<A extends KmsAction>(
@@ -96,8 +99,8 @@ export function authorizeAccount<A extends KmsAction>(
 }
 
 /**
- * Authorizes an action on an alias, which needs the permission on the alias and on its present and
- * new key.
+ * Authorizes an action on an alias. The caller needs the permission on the alias and on both its
+ * current and its new key.
  * @throws AccessDeniedException
  */
 export function authorizeAlias(
@@ -115,7 +118,7 @@ export function authorizeAlias(
   }
 }
 
-/** @param alias absent: only the permissions on the keys */
+/** @param alias if absent, only the permissions on the keys are checked */
 export function aliasChecks(
   kms: KmsContext,
   { caller, action }: Pick<KmsRequest, 'caller' | 'action'>,
@@ -131,9 +134,9 @@ export function aliasChecks(
 }
 
 /**
- * Authorizes the tags of a new key, by the caller's own policies (API reference, CreateKey).
- * @param arn of the new key
- * @throws AccessDeniedException, which names no resource
+ * Authorizes the tags of a new key, using the caller's own policies (API reference, CreateKey).
+ * @param arn the ARN of the new key
+ * @throws AccessDeniedException whose message names no resource
  */
 export function authorizeTags(
   kms: KmsContext,
@@ -153,7 +156,7 @@ const NO_DETAILS: AccessDetails = {};
 const PREFIX = 'kms:';
 const permissions = new Map<string, string>();
 
-/** Cached strings; the number of actions is fixed. */
+/** The strings are cached without a limit, because the number of actions is fixed. */
 function permissionName(action: string): string {
   const known = permissions.get(action);
   if (known !== undefined) return known;
@@ -163,8 +166,8 @@ function permissionName(action: string): string {
 }
 
 /**
- * Whether a grant allows what the policies do not allow, unless they deny it explicitly.
- * @param tokens store paths of the grants whose tokens the request has
+ * Whether a grant allows an access that the policies neither allow nor explicitly deny.
+ * @param tokens the store paths of the grants whose tokens are in the request
  */
 export function isGranted(
   access: Access & { readonly key: KeyFact },
@@ -218,7 +221,7 @@ function requireAllowed(decision: Decision, access: Access, resource: string): v
   throw new KeyspanError('AccessDeniedException', denialMessage(access, resource, decision.reason));
 }
 
-/** Reveals no more about a key to other accounts than they know. */
+/** Builds a denial message that tells other accounts nothing new about the key. */
 function denialMessage(access: Access, resource: string, reason: DenyReason): string {
   const { caller, action, key, details } = access;
   const { principal } = caller;
@@ -231,5 +234,5 @@ function denialMessage(access: Access, resource: string, reason: DenyReason): st
   return refusalSentence(denial, on ?? `on resource: ${resource}`, reason);
 }
 
-/** AWS's description of a key that only the ciphertext names. */
+/** How AWS refers to a key that is identified only by the ciphertext. */
 export const OF_CIPHERTEXT = 'on the resource associated with this ciphertext';

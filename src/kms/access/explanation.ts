@@ -14,9 +14,9 @@ import { invalid } from '../facts/key-spec.js';
 import type { KmsCaller, KmsContext } from '../facts/request.js';
 
 /**
- * Explains how policies and grants decide a request, without running it. If it takes several
- * decisions, explains the first denial, or else the last decision.
- * @param caller in the region of the key, unless an ARN names it
+ * Explains how policies and grants decide a request, without running it. If the request involves
+ * several decisions, this explains the first denial, or else the last decision.
+ * @param caller a caller in the key's region, unless the key's ARN names the region
  * @throws ValidationException, NotFoundException
  */
 export async function explainAccess(
@@ -57,7 +57,7 @@ function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
 }
 
 const nameOf = (action: string): string => action.slice('kms:'.length);
-/** Permissions without a key (AWS KMS permissions, "Resources"). */
+/** Permissions that apply to no key (AWS KMS permissions, "Resources"). */
 const WITHOUT_KEY = /^(CreateKey|GenerateRandom|List(Aliases|Keys|RetirableGrants)|.*KeyStores?)$/;
 
 /** @throws ValidationException for permissions that policies alone do not decide */

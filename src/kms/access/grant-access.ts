@@ -20,15 +20,17 @@ export interface GrantCheck {
   readonly encryptionContext?: ConstrainedRequest['encryptionContext'];
   /** for CreateGrant: the terms of the new grant */
   readonly terms?: GrantTerms | undefined;
-  /** store paths of the grants whose tokens the request has */
+  /** the store paths of the grants whose tokens are in the request */
   readonly tokens?: ReadonlySet<string> | undefined;
-  /** Whether the caller's own policies allow it, as grants to the whole account require. */
+  /**
+   * Whether the caller's own policies allow the operation. Grants to a whole account require this.
+   */
   readonly isDelegated: () => boolean;
   /** Whether the caller's permissions boundary and session policy allow it. */
   readonly isWithinLimits: () => boolean;
 }
 
-/** Whether a grant allows the operation. The caller has checked for an explicit deny. */
+/** Whether a grant allows the operation. An explicit deny must already have been ruled out. */
 export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
   const { caller, key, operation, encryptionContext, tokens } = question;
   const { grants } = kms.facts;
@@ -59,8 +61,8 @@ export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
 }
 
 /**
- * Whether a grant is in effect. With eventual consistency its creation and its end take effect
- * later.
+ * Whether a grant is in effect. With simulated eventual consistency, creating, revoking and
+ * retiring a grant take effect after a delay.
  */
 function isInEffect(
   { clock, grantDelayMs }: KmsContext,
@@ -73,12 +75,13 @@ function isInEffect(
   return tokens?.has(path) === true || now >= createdAt * 1_000 + grantDelayMs;
 }
 
-/** Whether the end of a grant has taken effect. */
+/** Whether the revocation or retirement of a grant has taken effect. */
 export const hasEnded = ({ clock, grantDelayMs }: KmsContext, { endedAt }: GrantFact): boolean =>
   endedAt !== undefined && clock.civil() >= endedAt * 1_000 + grantDelayMs;
 
 /**
- * The store paths of the grants whose tokens a request has. They may have been deleted.
+ * Returns the store paths of the grants whose tokens are in the request. The grants may no longer
+ * exist.
  * @throws InvalidGrantTokenException
  */
 export function readTokens(kms: KmsContext, request: KmsRequest): ReadonlySet<string> | undefined {

@@ -24,9 +24,9 @@ export interface Simulation {
 }
 
 /**
- * The permissions that a request would need, in the order of their decisions. Runs the action's own
- * code up to the authorization, so that conditions see what a request would supply. Nothing
- * changes.
+ * Returns the permissions that a request would need, in the order they are checked. It runs the
+ * action's own code up to the authorization, so that conditions see the values of a real request.
+ * Nothing is changed.
  */
 export async function simulatedChecks(
   kms: KmsContext,
@@ -87,8 +87,8 @@ const isAliasAction = (
   /^(Create|Update|Delete)Alias$/.test(action);
 
 /**
- * A request with all parameters that actions read before they authorize, from the key owner's root,
- * so that the key is found. ReEncrypt uses the same key twice.
+ * Builds a request with all parameters that actions read before they authorize. It comes from the
+ * root of the key's account, so that the key is found. ReEncrypt uses the same key twice.
  */
 function requestOf(
   { question, caller, found }: Simulation,
@@ -133,15 +133,15 @@ function requestOf(
   };
 }
 
-/** Members that a grant requires, and a question may omit. */
+/** Condition keys for fields that a real grant requires but a policy question may omit. */
 const OPTIONAL_IN_QUESTIONS: ReadonlySet<string> = new Set([
   'kms:GrantOperations',
   'kms:GranteePrincipal',
 ]);
 
 /**
- * The operator's conditions take precedence over computed ones. Those of parameters that only a
- * condition can give, such as a region, are absent without it.
+ * The operator's conditions take precedence over computed ones. A condition key for a parameter
+ * that only the operator can supply, such as a region, is absent unless supplied.
  */
 function withConditions(details: AccessDetails, question: PolicyQuestion): AccessDetails {
   const { keys, grant } = details;
@@ -156,8 +156,8 @@ function withConditions(details: AccessDetails, question: PolicyQuestion): Acces
 }
 
 /**
- * Applies conditions on the origin to the request itself, because other condition keys depend on
- * it.
+ * Applies the operator's origin conditions to the request itself, because other condition keys
+ * depend on the origin.
  */
 function originOf({ question, caller }: Simulation): KmsCaller['origin'] {
   const [viaService] = valuesOf(question, 'kms:ViaService') ?? [caller.origin?.viaService];

@@ -39,7 +39,10 @@ function requireNoColon(name: string): void {
   if (name.includes(':')) throw invalid(`${name} contains invalid characters for an alias`);
 }
 
-/** Finds the target of an alias: a key, not an alias, of the caller's account and region. */
+/**
+ * Finds the target of an alias. It must be a key, not another alias, in the caller's account and
+ * region.
+ */
 function findTarget(kms: KmsContext, request: KmsRequest<'CreateAlias' | 'UpdateAlias'>): KeyFact {
   const { principal } = request.caller;
   const given = request.params.TargetKeyId;

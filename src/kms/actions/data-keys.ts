@@ -111,7 +111,7 @@ async function makeDataKey(
   return { key, material, dataKey, recipient };
 }
 
-/** The key that encrypts a data key, authorized. */
+/** Finds and authorizes the key that encrypts a data key. */
 function dataKeySource(
   kms: KmsContext,
   request: KmsRequest<

@@ -9,8 +9,8 @@ import { civilSecondsAfter, type KeyFact, type KeyRecord } from '../facts/record
 import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 
 /**
- * From the returned date on, requests no longer find the key; a job then removes it. A primary key
- * with replicas waits until they are removed, and has no date before.
+ * From the returned date on, requests no longer find the key, and a job then removes it. A primary
+ * key with replicas has no deletion date until its replicas are removed.
  */
 export async function scheduleKeyDeletion(
   kms: KmsContext,
@@ -48,8 +48,8 @@ function pendingDeletion(
 }
 
 /**
- * A primary key after the deletion of a replica. After the last one its own waiting period has
- * begun: with the day of the replica that was deleted latest.
+ * Returns a primary key's record after one of its replicas was deleted. Once the last replica is
+ * gone, the primary key's own waiting period runs from the latest deletion date among the replicas.
  */
 export function withoutReplica(
   primary: KeyRecord,
@@ -63,7 +63,10 @@ export function withoutReplica(
   return { ...primary, replicaRegions, pendingWindowDays: undefined, ...pending };
 }
 
-/** @throws ValidationException, because AWS allows less than its API model */
+/**
+ * @throws ValidationException outside the range that AWS accepts, which is narrower than in its API
+ * model
+ */
 function pendingWindow(days: number = LIMITS.kms_deletion_window_max_days): number {
   const { kms_deletion_window_min_days: min, kms_deletion_window_max_days: max } = LIMITS;
   if (days >= min && days <= max) return days;

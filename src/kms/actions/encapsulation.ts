@@ -24,7 +24,7 @@ export async function encapsulate(
   };
 }
 
-/** A ciphertext of the right length always has a secret (implicit rejection, FIPS 203). */
+/** Any ciphertext of the right length yields a secret (implicit rejection, FIPS 203). */
 export async function decapsulate(
   kms: KmsContext,
   request: KmsRequest<'Decapsulate'>,

@@ -112,7 +112,7 @@ export async function reEncrypt(
     algorithm: fromAlgorithm,
     context: params.SourceEncryptionContext,
   });
-  // of an external key store only the proxy knows how long the data is
+  // for a key in an external key store, only the proxy knows the length of the plaintext
   const isExternal = from.origin === 'EXTERNAL_KEY_STORE';
   if (source.ciphertext && !isExternal) requireRoom(target, source.ciphertext.ciphertext.length);
   const blob = await move(opened, target, call);
@@ -155,7 +155,7 @@ interface CiphertextSource extends FoundKey {
   readonly blob: Uint8Array | undefined;
   readonly ciphertext: ParsedCiphertext | undefined;
   readonly ignored: boolean;
-  /** the ciphertext names the key, not the request */
+  /** whether the key is identified by the ciphertext rather than by the request */
   readonly isOfCiphertext: boolean;
 }
 
@@ -199,7 +199,7 @@ function keyOf(
   return account === undefined ? undefined : kms.facts.key(account, caller.region, keyId);
 }
 
-/** A bare key id refers to the caller's account, except if the ciphertext names the same key. */
+/** A bare key id refers to the caller's account, unless the ciphertext names the same key. */
 function otherAccountsKey(
   kms: KmsContext,
   seeker: LookupContext,

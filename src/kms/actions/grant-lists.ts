@@ -51,7 +51,7 @@ interface GrantFilter {
   readonly limit: number;
 }
 
-/** Grants that have not ended, sorted by id. */
+/** Lists a key's grants that have not been revoked or retired, sorted by id. */
 function grantsOf(
   kms: KmsContext,
   key: KeyFact,
@@ -76,7 +76,7 @@ function grantsOf(
   return found.slice(0, limit);
 }
 
-/** The first `limit` matching grants that exist and have not ended. */
+/** Returns the first `limit` matching grants that exist and have not been revoked or retired. */
 function firstMatching(
   kms: KmsContext,
   paths: readonly string[],

@@ -90,7 +90,10 @@ function grantQuota({ facts }: KmsContext, key: KeyFact, path: string): QuotaIte
   };
 }
 
-/** Deletes grants whose end has taken effect, a few with each change of the key's grants. */
+/**
+ * Deletes grants whose revocation or retirement has taken effect. A few are deleted with each
+ * change to the key's grants.
+ */
 function endedGrantRemovals(kms: KmsContext, key: KeyFact, except?: GrantFact): CommitPart[] {
   const parts: CommitPart[] = [];
   for (const grant of kms.facts.grants.ended(key)) {
@@ -151,7 +154,7 @@ function findRetirable(kms: KmsContext, request: KmsRequest<'RetireGrant'>): Gra
   return grant;
 }
 
-/** Finds a grant that has not ended. */
+/** Finds a grant that has not been revoked or retired. */
 export function findGrant(kms: KmsContext, key: KeyFact, id: string): GrantFact | undefined {
   const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id as GrantId);
   const grant = kms.facts.grants.at(path);

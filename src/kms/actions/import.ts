@@ -27,7 +27,7 @@ import { commitPrepared, isHeld, materialLabel, unwrappedMaterialId } from '../k
 import { relatedKeys } from '../keys/related-keys.js';
 import { currentWrappingKey } from '../keys/wrapping-keys.js';
 
-/** The wrapping algorithms of the KMS API, as HSMs know them. */
+/** Maps the wrapping algorithms of the KMS API to HSM mechanisms. */
 const MECHANISMS = {
   RSAES_OAEP_SHA_1: { name: 'rsa-oaep', hash: 'sha1' },
   RSAES_OAEP_SHA_256: { name: 'rsa-oaep', hash: 'sha256' },
@@ -38,7 +38,9 @@ type Supported = keyof typeof MECHANISMS;
 const isSupported = (algorithm: string): algorithm is Supported =>
   Object.hasOwn(MECHANISMS, algorithm);
 
-/** A public key of the HSMs, and a token for an import under it. */
+/**
+ * Returns a public wrapping key from the HSMs, and a token for importing material wrapped with it.
+ */
 export async function getParametersForImport(
   kms: KmsContext,
   request: KmsRequest<'GetParametersForImport'>,
@@ -68,7 +70,8 @@ export async function getParametersForImport(
 }
 
 /**
- * RSA encrypts no private key of RSA, and RSA_2048 none on P-521 (API reference).
+ * Plain RSA-OAEP cannot wrap an RSA private key, and with RSA_2048 it cannot wrap a P-521 key
+ * either (API reference).
  * @throws ValidationException
  */
 function requireRoomFor({ spec }: KeyFact, algorithm: Supported, wrapping: RsaSpec): void {
@@ -82,7 +85,7 @@ function requireRoomFor({ spec }: KeyFact, algorithm: Supported, wrapping: RsaSp
   );
 }
 
-/** Imports key material, or imports it again. It is in clear only inside HSMs. */
+/** Imports or reimports key material. The material is in plaintext only inside HSMs. */
 export async function importKeyMaterial(
   kms: KmsContext,
   request: KmsRequest<'ImportKeyMaterial'>,
@@ -93,12 +96,12 @@ export async function importKeyMaterial(
   const terms = kms.importTokens.read(params.ImportToken, key, civilSeconds(kms.clock));
   const unwrapped = await unwrap(kms, request, key, terms);
   const id = unwrappedMaterialId(key.id, unwrapped);
-  // requests in flight go on with the HSM key that is there
+  // keep an existing HSM key, because requests in flight may be using it
   const isThere = isHeld(kms.facts.material(key, id));
   if (isThere) unwrapped.abandon();
   const answer = { KeyId: key.arn, ...(isSymmetric(key) && { KeyMaterialId: id }) };
   await commitPrepared(kms, call, isThere ? [] : [unwrapped], () => {
-    // the key may have changed during the work of the HSMs
+    // the key may have changed while the HSMs were working
     const now = findImportable(kms, request);
     const known = kms.facts.material(now, id);
     if (isHeld(known) !== isThere) throw new KeyspanError('StoreConflict');
@@ -122,7 +125,7 @@ export async function importKeyMaterial(
 type ImportParams = KmsParams<'ImportKeyMaterial'>;
 
 /**
- * When the material will expire; undefined: never.
+ * Returns when the material expires, or undefined if it never does.
  * @throws ValidationException
  */
 function readValidTo(
@@ -145,7 +148,7 @@ function readValidTo(
 function findImportable(kms: KmsContext, request: KmsRequest<'ImportKeyMaterial'>): KeyFact {
   const { ExpirationModel, ValidTo } = request.params;
   const key = findAuthorized(kms, request, {
-    // unlike others, these keys are absent when the parameter is
+    // unlike most condition keys, these are absent if the parameter is omitted
     keys: () => [
       ...(ExpirationModel ? [['kms:ExpirationModel', [ExpirationModel]] as const] : []),
       ...(ValidTo === undefined ? [] : [['kms:ValidTo', [String(ValidTo)]] as const]),
@@ -174,7 +177,10 @@ const unsupportedMember = (member: string, { spec }: KeyFact): KeyspanError =>
     `${member} is not supported for key spec ${spec}.`,
   );
 
-/** Lets an HSM open the material. @throws InvalidCiphertextException */
+/**
+ * Lets an HSM open the material.
+ * @throws InvalidCiphertextException
+ */
 async function unwrap(
   kms: KmsContext,
   { params, call }: KmsRequest<'ImportKeyMaterial'>,
@@ -199,15 +205,15 @@ async function unwrap(
     if (isKeyspanError(error, 'VaultDataInvalid')) {
       throw new ExplainedError('InvalidCiphertextException', error.message);
     }
-    // civil time was moved: the wrapping key has ended, and its tokens with it
+    // the simulated clock was moved, so the wrapping key has expired along with its tokens
     if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
     throw new KeyspanError('ExpiredImportTokenException');
   }
 }
 
 /**
- * Whether a key can have this material: a first one, the same again, or another one for its next
- * rotation.
+ * Checks that the key can accept this material: as its first material, as a reimport, or as new
+ * material for its next rotation.
  * @throws IncorrectKeyMaterialException, KMSInvalidStateException
  */
 function requireExpected(
@@ -237,7 +243,7 @@ function requireExpected(
 const incorrectMaterial = (reason: string): KeyspanError =>
   new ExplainedError('IncorrectKeyMaterialException', reason, ERRORS.IncorrectKeyMaterialException);
 
-/** What the record of a material says of its import. */
+/** Builds the `imported` field of a material's record. */
 function importedMembers(
   key: KeyFact,
   known: MaterialRecord | undefined,
@@ -270,7 +276,7 @@ export async function deleteImportedKeyMaterial(
     throw new KeyspanError('NotFoundException', sentence);
   }
   const answer = { KeyId: key.arn, ...(id && isSymmetric(key) && { KeyMaterialId: id }) };
-  // as at AWS, without effect
+  // a no-op, as in AWS
   if (!material?.hsmKey) return answer;
   await kms.facts.change(call, await destroyMaterialPart(kms, key, material), answer);
   return answer;

@@ -24,7 +24,7 @@ import { changedPlace, readPlace, type GivenPlace } from '../stores/key-store-pa
 
 const LIST_LIMIT = 100;
 
-/** A repetition of the request finds the disconnected store that it made, as at AWS. */
+/** As in AWS, repeating the request returns the disconnected store that it created earlier. */
 export async function createCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'CreateCustomKeyStore'>,
@@ -68,7 +68,7 @@ async function create(
 const storesOf = ({ facts }: KmsContext, { principal, region }: KmsCaller): KeyStoreFact[] =>
   facts.keyStores({ account: principal.account, region });
 
-/** Whether a request describes a disconnected store as it is. */
+/** Whether a request exactly matches an existing, disconnected store. */
 function isRepeated(kms: KmsContext, store: KeyStoreFact, { place, secret }: GivenPlace): boolean {
   if (connectionState(store, kms.clock.civil()) !== 'DISCONNECTED') return false;
   const known = kms.connections.secretsOf(store);
@@ -109,7 +109,7 @@ function storeQuota(kms: KmsContext, caller: KmsCaller, path: string): QuotaItem
   };
 }
 
-/** Lists the key stores by id. */
+/** Lists the key stores, sorted by id. */
 export async function describeCustomKeyStores(
   kms: KmsContext,
   request: KmsRequest<'DescribeCustomKeyStores'>,
@@ -194,7 +194,7 @@ async function update(
   }
 }
 
-/** Begins to connect. The state of the store tells how that ends. */
+/** Starts connecting. The store's connection state later shows the outcome. */
 export async function connectCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'ConnectCustomKeyStore'>,
@@ -243,7 +243,7 @@ export async function deleteCustomKeyStore(
   authorizeAccount(kms, request);
   const store = findKeyStore(kms.facts, request.caller, request.params.CustomKeyStoreId);
   requireConnection(kms, store, 'DISCONNECTED');
-  // only a connected store gets new keys, and the commit requires that it is unchanged
+  // only a connected store can get new keys, and the commit requires the store to be unchanged
   if (await kms.facts.hasKeysIn(store.id)) {
     const sentence = `The custom key store ${store.id} contains KMS keys.`;
     throw new KeyspanError('CustomKeyStoreHasCMKsException', sentence);

@@ -67,7 +67,7 @@ export async function createKey(
 
 /**
  * Checks the custom key store of a new key.
- * @returns the part of a commit that requires it to stay as it is
+ * @returns the part of a commit that requires the store to be unchanged
  * @throws CustomKeyStoreNotFoundException, CustomKeyStoreInvalidStateException,
  * UnsupportedOperationException
  */
@@ -83,7 +83,7 @@ function requireKeyStore(kms: KmsContext, { caller, params }: KmsRequest<'Create
   return keyStoreUnchanged(store);
 }
 
-/** KeyMetadata with the members of a key in a custom key store. */
+/** Adds the custom key store fields to KeyMetadata. */
 export const withKeyStore = (
   { facts }: Pick<KmsContext, 'facts'>,
   key: KeyRecord,
@@ -104,11 +104,14 @@ async function createEmptyKey(
 
 interface NewKeyOptions {
   readonly isSeeded?: boolean;
-  /** the key is the replica of a multi-Region key */
+  /** whether the key is a replica of a multi-Region key */
   readonly isReplica?: boolean;
 }
 
-/** The record of a new key, before it has a material. @throws as CreateKey */
+/**
+ * Builds the record of a new key that has no material yet.
+ * @throws the errors of CreateKey
+ */
 export function newKey(
   kms: KmsContext,
   request: KmsRequest<'CreateKey'>,
@@ -136,8 +139,8 @@ export function newKey(
 }
 
 /**
- * The record that a request describes, without checks of permission.
- * @throws as CreateKey, for unsupported keys
+ * Builds the record that a request describes, without checking permissions.
+ * @throws the errors of CreateKey for unsupported keys
  */
 export function requestedKey(
   { caller, params }: Pick<KmsRequest<'CreateKey'>, 'caller' | 'params'>,
@@ -213,15 +216,15 @@ export function keyQuota(
   };
 }
 
-/** A key in the state that it is shown in. */
+/** A key with the state that clients see. */
 type ShownKey = Omit<KeyRecord, 'state'> & {
   readonly state: KeyState;
   readonly transition?: KeyState | undefined;
 };
 
 /**
- * KMS API, KeyMetadata
- * @param replicaRegions of a multi-Region key
+ * Builds the KeyMetadata of the KMS API.
+ * @param replicaRegions the replica regions of a multi-Region key
  */
 export function metadataOf(key: ShownKey, replicaRegions: readonly string[] = []): Answer {
   const { transition: state = key.state, imported, currentMaterial } = key;
@@ -265,7 +268,9 @@ function regionsOf(key: ShownKey, replicaRegions: readonly string[]): Answer {
   };
 }
 
-/** The members of KeyMetadata and of a rotation that say whether imported material expires. */
+/**
+ * The fields of KeyMetadata, and of a rotation entry, that say whether imported material expires.
+ */
 export const expirationMembers = ({ validTo }: { readonly validTo?: number | undefined }): Answer =>
   validTo === undefined
     ? { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' }

@@ -36,7 +36,7 @@ export async function verifyMac(
   const { key, material, vault, input } = macKey(kms, request);
   const { params, call } = request;
   const isValid = await vault.verifyMac(material.hsmKey, { ...input, mac: params.Mac }, call);
-  // as at AWS, without a message
+  // AWS returns no message here
   if (!isValid) throw new KeyspanError('KMSInvalidMacException', '');
   if (params.DryRun) throw dryRun();
   request.used = key;

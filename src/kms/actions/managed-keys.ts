@@ -16,8 +16,8 @@ import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 import { enabledAt } from '../keys/rotation-schedule.js';
 
 /**
- * AWS managed keys: each belongs to an account and a service, and is created on its first use
- * through that service. Its policy cannot be changed, and allows no other changes.
+ * AWS managed keys. Each belongs to an account and a service, and is created on first use through
+ * that service. Its policy cannot be changed, and does not allow any other change to the key.
  */
 interface ManagedService {
   /** its alias, without `alias/aws/` */
@@ -54,12 +54,13 @@ const SERVICES: readonly ManagedService[] = [
   managedService('ssm', 'SSM'),
 ];
 const PREFIX = 'alias/aws/';
-/** fixed (developer guide, rotating AWS managed keys) */
+/** AWS uses a fixed period (developer guide, rotating AWS managed keys) */
 const ROTATION_DAYS = 365;
 const BY_ALIAS = new Map(SERVICES.map((one) => [PREFIX + one.name, one]));
 
 /**
- * An alias for ListAliases. Without `fact` its key was not created yet, and it has no TargetKeyId.
+ * An alias for ListAliases. Without `record`, its key has not been created yet, so it has no
+ * TargetKeyId.
  */
 export interface ListedAlias extends Pick<AliasFact, 'name' | 'arn'> {
   readonly fact?: AliasFact;
@@ -91,9 +92,9 @@ export const mayNeedManagedKey = ({ action, caller }: KmsRequest): boolean =>
   action === 'DescribeKey' || caller.origin?.viaService !== undefined;
 
 /**
- * Creates missing AWS managed keys that the request names, if it comes through their service, or
- * describes them (API reference, DescribeKey).
- * @throws what the vault throws
+ * Creates any missing AWS managed keys that the request names, if the request comes through their
+ * service or is DescribeKey (API reference, DescribeKey).
+ * @throws the vault's errors
  */
 export async function createManagedKeys(kms: KmsContext, request: KmsRequest): Promise<void> {
   const params: Answer = request.params;
@@ -107,7 +108,7 @@ export async function createManagedKeys(kms: KmsContext, request: KmsRequest): P
   }
 }
 
-/** The alias name in a key reference of the caller's account and region. */
+/** Extracts the alias name from a key reference in the caller's account and region. */
 function aliasOf({ caller }: KmsRequest, given: string): string | undefined {
   if (given.startsWith(PREFIX)) return given;
   const arn = parseArn(given);
@@ -121,8 +122,8 @@ const isForService = ({ action, caller }: KmsRequest, { service }: ManagedServic
   caller.origin?.viaService === `${service}.${caller.region}.amazonaws.com`;
 
 /**
- * Whether the key's policy would allow the request. A request without permissions creates no keys.
- * Services are trusted to act for authorized callers.
+ * Whether the key's policy would allow the request, so that unauthorized requests create no keys.
+ * Services are trusted to act only for authorized callers.
  */
 function mayUse(kms: KmsContext, { action, caller }: KmsRequest, service: ManagedService): boolean {
   if (action !== 'DescribeKey') return true;

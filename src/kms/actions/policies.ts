@@ -19,9 +19,9 @@ import { formatPolicy } from '../facts/policy-text.js';
 import type { KeyFact } from '../facts/records.js';
 import type { Answer, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
 
-/** The only supported name of key policies. */
+/** The only supported key policy name. */
 const POLICY_NAME = 'default';
-/** The policy of keys that AWS RAM shares, which is not supported. */
+/** The name of the policy on keys shared through AWS RAM, which is not supported. */
 const SHARING_POLICY = 'AWS_RAM';
 const LIST_LIMIT = 100;
 
@@ -43,15 +43,15 @@ export const defaultPolicy = (account: string): string =>
 
 /**
  * Validates a new key policy.
- * @throws MalformedPolicyDocumentException, also if the caller could not change the policy again
- * and did not bypass this check; LimitExceededException
+ * @throws MalformedPolicyDocumentException if the policy is invalid, or would lock the caller out
+ * and the lockout check is not bypassed; LimitExceededException
  */
 export function checkPolicy(
   kms: KmsContext,
   text: string,
   caller: KmsCaller,
   options: {
-    /** the existing key, or `details` of a new one */
+    /** the existing key; for a new key, pass `details` instead */
     readonly key?: KeyFact;
     readonly details?: AccessDetails;
     readonly keyArn: string;
@@ -87,8 +87,8 @@ export function checkPolicy(
 }
 
 /**
- * Requires that the principals of a policy exist. Every account root exists, and sessions exist
- * with their role.
+ * Requires that the principals of a policy exist. Account roots always exist, and a session exists
+ * if its role does.
  * @throws MalformedPolicyDocumentException for an unknown user or role
  */
 function requirePrincipals({ identities }: KmsContext, { statements }: PolicyDocument): void {

@@ -11,7 +11,7 @@ import { currentMaterial, vaultOf } from '../keys/materials.js';
 import { recipientOf, secretMember, withRecipient } from '../recipients/recipient.js';
 import { dryRun } from './dry-run.js';
 
-/** Works while no HSM serves, because the key's record has its public key. */
+/** Works even if no HSM is in service, because the public key is in the key's record. */
 export async function getPublicKey(
   kms: KmsContext,
   request: KmsRequest<'GetPublicKey'>,
@@ -34,7 +34,7 @@ export async function getPublicKey(
   };
 }
 
-/** ECDH: the x-coordinate of the shared point. */
+/** Runs ECDH. The secret is the x-coordinate of the shared point. */
 export async function deriveSharedSecret(
   kms: KmsContext,
   request: KmsRequest<'DeriveSharedSecret'>,

@@ -10,16 +10,16 @@ import { repeatedReplication } from './replication.js';
 import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 
 /**
- * Repeats the result of a completed request whose response was lost. Most results were stored; long
- * or secret ones are built again.
+ * Replays the result of a completed request whose response was lost. Most results are stored; long
+ * or secret ones are rebuilt.
  */
 export async function repeatResult(
   kms: KmsContext,
   request: KmsRequest,
   kept: CompletionResult,
 ): Promise<Answer> {
-  // the snapshot must include the request's changes, even if the first attempt timed out waiting
-  // for that
+  // the cache must include the request's changes, even if the first attempt timed out waiting for
+  // them
   await kms.facts.catchUp(request.call.deadline);
   if (request.action === 'CreateKey') {
     return createdKey(kms, request as KmsRequest<'CreateKey'>, kept);
@@ -32,7 +32,7 @@ export async function repeatResult(
   return { ...kept };
 }
 
-/** Names the key for the audit record, unless it was deleted. */
+/** Sets the request's key for the audit record, unless the key was deleted. */
 function recordResource({ facts }: KmsContext, request: KmsRequest): void {
   const { KeyId: given } = request.params as { readonly KeyId?: string };
   if (given === undefined) return;
@@ -52,7 +52,7 @@ function createdKey(
   assert(isKmsKeyId(key), 'a key was made');
   const made = requestedKey(request, { id: key, createdAt: Number(createdAt) });
   request.resource = keyArn(made.region, made.account, key);
-  // a key that awaits its import has none
+  // a key that is pending import has no material
   if (!isMaterialId(currentMaterial)) return { KeyMetadata: metadataOf(made) };
   return { KeyMetadata: withKeyStore(kms, made, metadataOf({ ...made, currentMaterial })) };
 }

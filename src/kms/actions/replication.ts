@@ -16,8 +16,8 @@ import { replicaMaterials } from '../keys/replica-materials.js';
 import { keyQuota, metadataOf, newKey, requestedKey } from './keys.js';
 
 /**
- * Makes a key with the same id and materials in another region. The answer describes it as AWS
- * does: as still being created.
+ * Creates a key with the same id and materials in another region. As in AWS, the response shows it
+ * as still being created.
  */
 export async function replicateKey(
   kms: KmsContext,
@@ -43,10 +43,11 @@ export async function replicateKey(
 }
 
 /**
- * Makes the replica of a primary key, in one commit.
- * @param own the record as of any new key in its region
- * @param complete the part of the commit that else belongs to the replica
- * @throws as replicaMaterials; StoreConflict when the primary key changed meanwhile
+ * Creates the replica of a primary key, in one commit.
+ * @param own the record that an ordinary new key would have in the replica's region
+ * @param complete returns anything else to commit together with the replica
+ * @throws the errors of `replicaMaterials`; StoreConflict if the primary key changed in the
+ * meantime
  */
 export async function addReplica(
   kms: KmsContext,
@@ -71,7 +72,7 @@ export async function addReplica(
   return replica;
 }
 
-/** The answer to a replication that was made before. */
+/** Rebuilds the response to a replication that has already completed. */
 export function repeatedReplication(
   request: KmsRequest<'ReplicateKey'>,
   kept: CompletionResult,
@@ -99,7 +100,10 @@ function replicationAnswer(
   };
 }
 
-/** The CreateKey in the replica's region, which needs its own permission and audit record. */
+/**
+ * Builds the CreateKey request in the replica's region, which needs its own permission and audit
+ * record.
+ */
 function creationOf(
   request: KmsRequest<'ReplicateKey'>,
   { spec, usage, origin }: Pick<KeyRecord, 'spec' | 'usage' | 'origin'>,

@@ -54,7 +54,7 @@ function isImported({ facts, clock }: KmsContext, key: KeyFact, id: MaterialId):
   });
 }
 
-/** The imported material that awaits the rotation becomes current, in all regions. */
+/** Makes the imported material that is pending rotation the current one, in all regions. */
 async function rotateToImported(
   kms: KmsContext,
   { call }: KmsRequest<'RotateKeyOnDemand'>,
@@ -84,9 +84,9 @@ async function rotateToImported(
 
 /**
  * Adds a new material to a key and its replicas, and audits the rotation.
- * @param change the other changes, from the key's state after the material was created. Creating
- * one takes much longer than other changes, so a rotation based on the state before could conflict
- * forever
+ * @param change computes the other changes from the key's state after the material was created.
+ * Creating a material takes much longer than other changes, so a rotation based on the earlier
+ * state could conflict forever
  */
 async function rotate(
   kms: KmsContext,
@@ -152,7 +152,10 @@ function requireAutomaticRotation(key: KeyFact): void {
   requireOrigin(key, 'AWS_KMS');
 }
 
-/** Rotation is a shared property of multi-Region keys. @throws UnsupportedOperationException */
+/**
+ * Rotation is a shared property of multi-Region keys.
+ * @throws UnsupportedOperationException
+ */
 function refuseReplica(key: KeyFact, action: string): void {
   if (!isReplica(key)) return;
   const sentence = `${key.arn} is a multi-region replica key which is not valid for ${action}.`;
@@ -215,8 +218,8 @@ export async function getKeyRotationStatus(
 }
 
 /**
- * Rotates a key that is due, unless its schedule changed.
- * @throws what vaults and the store throw; StoreConflict when the key changed meanwhile
+ * Rotates a key that is due, unless its schedule has changed.
+ * @throws the errors of the vault and the store; StoreConflict if the key changed in the meantime
  */
 export async function rotateDueKey(kms: KmsContext, due: DueKey, call: Call): Promise<void> {
   const find = (): KeyFact | undefined => {
@@ -248,7 +251,7 @@ export async function listKeyRotations(
   return { Rotations: items.map((material) => entryOf(kms, key, material)), ...members };
 }
 
-/** KMS API, RotationsListEntry: a first material has no rotation */
+/** KMS API, RotationsListEntry. A key's first material has no rotation. */
 function entryOf(kms: KmsContext, key: KeyFact, material: MaterialFact): Answer {
   const { rotation, imported } = material;
   return {

@@ -33,7 +33,7 @@ export async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Pr
   const signature = rawSignature(key, input, params.Signature);
   const vault = pairsOf(vaultOf(kms, material));
   const isValid = signature && (await vault.verify(material.hsmKey, { ...input, signature }, call));
-  // as at AWS, without a message
+  // AWS returns no message here
   if (!isValid) throw new KeyspanError('KMSInvalidSignatureException', '');
   if (params.DryRun) throw dryRun();
   request.used = key;
@@ -59,7 +59,10 @@ const conditionKeys = (params: KmsParams<'Sign'>): [string, string[]][] => [
   ['kms:MessageType', [params.MessageType ?? 'RAW']],
 ];
 
-/** A signature as vaults take it. Undefined for one that is malformed, and so wrong. */
+/**
+ * Converts a signature to the format that vaults expect. Returns undefined for a malformed
+ * signature, which is therefore invalid.
+ */
 function rawSignature(
   { spec }: KeyFact,
   { scheme }: SignInput,

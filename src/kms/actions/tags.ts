@@ -11,7 +11,10 @@ import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 
 const LIST_LIMIT = 50;
 
-/** Validates new tags. @throws TagException */
+/**
+ * Validates new tags.
+ * @throws TagException
+ */
 export function readTags(given: KmsParams<'CreateKey'>['Tags'] = []): Tag[] {
   if (given.length > LIMITS.kms_tags_max) throw refused('Too many tags');
   const tags = requestTags(given);

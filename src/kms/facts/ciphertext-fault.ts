@@ -7,8 +7,8 @@ import type { Facts } from './facts.js';
 import type { KmsRequest } from './request.js';
 
 /**
- * Whether a blob was converted to text and back: it contains 60 random bytes, which are never valid
- * UTF-8.
+ * Whether a blob was converted to text and back. An intact blob contains 60 random bytes, which in
+ * practice are never valid UTF-8.
  */
 export const wasConvertedToText = (blob: Uint8Array): boolean => isUtf8(blob);
 
@@ -18,8 +18,9 @@ const HEX = /^(?:[0-9a-f]{2})+\s*$/i;
 const FILE = 'KEYSPANENV';
 
 /**
- * Why a ciphertext could not be decrypted, as far as it can be determined. AWS returns no message,
- * so this goes to the audit record, with the names of the encryption context but no values.
+ * Diagnoses why a ciphertext could not be decrypted, as far as possible. AWS returns no message, so
+ * the result goes into the audit record. It includes the names in the encryption context, but not
+ * the values.
  */
 export function ciphertextFault(
   code: ErrorCode,

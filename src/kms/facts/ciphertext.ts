@@ -28,18 +28,18 @@ const KIND_UUID = 0x00;
 const KIND_MULTI_REGION = 0x01;
 const MRK = 'mrk-';
 
-/** Name-value pairs that decryption must repeat, in any order. */
+/** Name-value pairs that must be given again, in any order, to decrypt. */
 export type EncryptionContext = ReadonlyMap<string, string>;
 const NO_CONTEXT: EncryptionContext = new Map();
 
-/** A parsed blob, whose byte strings are views of the blob. */
+/** A parsed blob. Its byte arrays are views into the blob. */
 export interface ParsedCiphertext extends Sealed {
   readonly keyId: KmsKeyId;
   readonly materialId: MaterialId;
   readonly header: Uint8Array;
 }
 
-/** The first 53 bytes of every blob under this material. */
+/** Encodes the first 53 bytes of every blob encrypted with this material. */
 export function encodeHeader(keyId: KmsKeyId, materialId: MaterialId): Uint8Array {
   const multiRegion = keyId.startsWith(MRK);
   const hex = multiRegion ? keyId.slice(MRK.length) : keyId.replaceAll('-', '');
@@ -64,7 +64,9 @@ export function formatCiphertext(header: Uint8Array, sealed: Sealed): Uint8Array
   return blob;
 }
 
-/** Parses a blob without authenticating it; `undefined` if the format is not ours. */
+/**
+ * Parses a blob without authenticating it. Returns `undefined` if it is not in Keyspan's format.
+ */
 export function parseCiphertext(blob: Uint8Array): ParsedCiphertext | undefined {
   const { header_bytes, iv_bytes, tag_bytes } = CIPHERTEXT;
   if (blob.length > LIMITS.kms_ciphertext_max_bytes) return undefined;

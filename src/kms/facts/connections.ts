@@ -19,13 +19,13 @@ import { unsupported } from './key-spec.js';
 import { changeKeyStorePart, type KeyStoreFact, type KeyStoreRecord } from './key-store-records.js';
 import type { Facts } from './facts.js';
 
-/** How long AWS takes, in milliseconds; estimates. The time scale multiplies them. */
+/** Estimates of how long AWS takes, in milliseconds. They are multiplied by the time scale. */
 const STEP_TIMES_MS = { connect: 300_000, disconnect: 60_000 } as const;
-/** the longest pause, because civil time can be moved */
+/** the longest single sleep, because the simulated clock can be moved in the meantime */
 const POLL_MS = 500;
 const START_POLL_MS = 100;
 
-/** Points right after steps of the work, where faults can be injected. */
+/** Points right after each step of the work, where faults can be injected. */
 export type KeyStoreStep =
   | 'key-store.created'
   | 'key-store.connecting'
@@ -41,7 +41,7 @@ export interface ConnectionsOptions {
   readonly sealer: Sealer;
   readonly log: Logger;
   readonly connectors: KeyStoreConnectors;
-  /** factor for the durations of AWS's steps: 0 for none, 1 for the same */
+  /** scales AWS's durations: 0 for no delay, 1 for the same delay as AWS */
   readonly timeScale: number;
   /**
    * Whether the daemon has started. No store is connected earlier, because it may be backed by the
@@ -52,13 +52,13 @@ export interface ConnectionsOptions {
 }
 
 /**
- * The connections to custom key stores. The store has the facts: a daemon that starts again goes on
- * with what was asked.
+ * The connections to custom key stores. Their state is kept in the store, so a restarted daemon
+ * resumes whatever was requested.
  */
 export class Connections implements AsyncDisposable {
   readonly #options: ConnectionsOptions;
   readonly #vaults = new Map<string, Vault>();
-  /** connecting takes turns for each store, and changes of stores take turns */
+  /** serializes connection attempts per key store, and changes across all key stores */
   readonly #turns = new KeyedMutex();
   readonly #work = new Set<Promise<void>>();
   readonly #closing = new AbortController();
@@ -67,7 +67,9 @@ export class Connections implements AsyncDisposable {
     this.#options = options;
   }
 
-  /** Connects again the stores that were connected, and goes on with those that were connecting. */
+  /**
+   * Reconnects the key stores that were connected, and resumes those that were still connecting.
+   */
   start(): void {
     for (const store of this.#options.facts.keyStores()) {
       if (store.connection === 'CONNECTING') this.begin(store.id, store);
@@ -75,7 +77,7 @@ export class Connections implements AsyncDisposable {
     }
   }
 
-  /** The directory with the vaults of connected stores, by the store's id. */
+  /** Extends a vault directory with the vaults of connected key stores, by key store id. */
   directory(vaults: VaultDirectory): VaultDirectory {
     return {
       own: (region) => vaults.own(region),
@@ -90,17 +92,17 @@ export class Connections implements AsyncDisposable {
   /** @throws UnsupportedOperationException */
   connector(type: KeyStoreType): KeyStoreConnector {
     const connector = this.#options.connectors[type];
-    // a connector gets only stores of its type
+    // a connector only receives key stores of its own type
     if (connector) return connector;
     throw unsupported(`CustomKeyStoreType ${type}`);
   }
 
-  /** Runs changes that depend on other stores one after the other. */
+  /** Runs changes that depend on other key stores one at a time. */
   inTurn<T>(change: () => Promise<T>): Promise<T> {
     return this.#turns.run('', change);
   }
 
-  /** The civil time when a step that begins now is complete. */
+  /** The simulated time at which a step that begins now will complete. */
   dueMs(step: keyof typeof STEP_TIMES_MS): number {
     const { clock, timeScale } = this.#options;
     return clock.civil() + STEP_TIMES_MS[step] * timeScale;
@@ -110,7 +112,10 @@ export class Connections implements AsyncDisposable {
     return this.#options.sealer.seal(secret, path);
   }
 
-  /** The secrets of a store, the current one first. The caller wipes them. @throws StoreCorrupt */
+  /**
+   * Decrypts a key store's secrets, the current one first. The caller wipes them.
+   * @throws StoreCorrupt
+   */
   secretsOf({ secrets, path }: Pick<KeyStoreFact, 'secrets' | 'path'>): Uint8Array[] {
     return secrets.map((sealed) => this.#options.sealer.open(sealed, path));
   }
@@ -126,14 +131,14 @@ export class Connections implements AsyncDisposable {
     this.#work.add(work);
   }
 
-  /** Ends the connection of a store, if there is one. */
+  /** Closes a key store's connection, if it has one. */
   end({ id, place }: Pick<KeyStoreFact, 'id' | 'place'>): void {
     const vault = this.#vaults.get(id);
     this.#vaults.delete(id);
     if (vault) this.connector(place.type).disconnect(vault);
   }
 
-  /** Applies a change of a connected store. */
+  /** Applies changed settings to a connected key store. */
   renew({ account, region, id }: Pick<KeyStoreFact, 'account' | 'region' | 'id'>): void {
     const store = this.#options.facts.keyStore(account, region, id);
     if (store?.connection !== 'CONNECTED') return;
@@ -192,7 +197,10 @@ export class Connections implements AsyncDisposable {
     }
   }
 
-  /** Changes a store while `current` finds it. @returns whether it did */
+  /**
+   * Changes a key store, as long as `current` still finds it.
+   * @returns whether it was changed
+   */
   async #change(
     current: () => KeyStoreFact | undefined,
     change: (store: KeyStoreRecord) => Partial<KeyStoreRecord>,
@@ -214,7 +222,7 @@ export class Connections implements AsyncDisposable {
     }
   }
 
-  /** @returns false when the daemon stops, or the store is not being connected any more */
+  /** @returns false if the daemon is stopping or the key store is no longer connecting */
   async #waitUntilDue(current: () => KeyStoreFact | undefined): Promise<boolean> {
     const { signal } = this.#closing;
     for (;;) {
@@ -235,7 +243,10 @@ export class Connections implements AsyncDisposable {
 const disconnected = (): ConnectionFailure =>
   new ConnectionFailure('INTERNAL_ERROR', 'the key store was disconnected meanwhile');
 
-/** The new secret is set, so that the former one is useless. */
+/**
+ * The changes after a successful connection. The new secret is now set, so the previous one is
+ * dropped.
+ */
 const connected = ({ secrets }: KeyStoreRecord): Partial<KeyStoreRecord> => ({
   connection: 'CONNECTED',
   dueMs: undefined,

@@ -1,12 +1,12 @@
 /** A change that has not taken effect yet. */
 interface Change<T> {
-  /** the previous value, in effect until then; undefined: none */
+  /** the previous value, which stays in effect until `until`; undefined if there was none */
   readonly previous: T | undefined;
   /** monotonic milliseconds */
   readonly until: number;
 }
 
-/** The maximum of pending changes per value. Beyond it, the oldest takes effect early. */
+/** The maximum number of pending changes per value. Beyond it, the oldest takes effect early. */
 const PENDING_MAX = 64;
 
 /** Simulates the eventual consistency of AWS: changes take effect after a delay. */
@@ -14,7 +14,7 @@ export class ConsistencyDelay<T> {
   readonly #delayMs: number;
   readonly #monotonic: () => number;
   readonly #current = new Map<string, T>();
-  /** by path, the latest changes last */
+  /** pending changes by path, with the most recently changed path last */
   readonly #changes = new Map<string, Change<T>[]>();
 
   constructor(options: { readonly delayMs: number; readonly monotonic: () => number }) {
@@ -22,7 +22,7 @@ export class ConsistencyDelay<T> {
     this.#monotonic = options.monotonic;
   }
 
-  /** Adds a value that is in effect at once. */
+  /** Adds a value that takes effect immediately. */
   setInitial(path: string, value: T): void {
     this.#current.set(path, value);
   }
@@ -40,7 +40,7 @@ export class ConsistencyDelay<T> {
     else this.#current.set(path, value);
   }
 
-  /** Lets all pending changes take effect now. */
+  /** Makes all pending changes take effect now. */
   settle(): void {
     this.#changes.clear();
   }
@@ -65,7 +65,7 @@ export class ConsistencyDelay<T> {
     return pending ? pending.previous : this.#current.get(path);
   }
 
-  /** Removes changes in effect. All have the same delay, so the oldest are first. */
+  /** Removes changes that have taken effect. All have the same delay, so the oldest come first. */
   #removeExpired(now: number): void {
     for (const [path, changes] of this.#changes) {
       if (changes.some(({ until }) => until > now)) return;

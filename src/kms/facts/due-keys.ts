@@ -10,8 +10,8 @@ import { civilMs, encodeKey, isReplica, type KeyFact, type KeyRecord } from './r
 import type { WrappingKey, WrappingKeyPlace } from './wrapping-key-records.js';
 
 /**
- * The index of keys that are due for deletion, expiry or rotation, sorted by date. Each commit that
- * changes a key updates it, so no daemon has to scan all keys, not even at its start.
+ * The index of keys that are due for deletion, expiry or rotation, sorted by date. Every commit
+ * that changes a key updates it, so no daemon has to scan all keys, not even at startup.
  */
 const VERSION = 1;
 const dueRecord = object({ v: oneOf(VERSION) });
@@ -20,7 +20,7 @@ const dueRecord = object({ v: oneOf(VERSION) });
 export interface DueKey {
   /** its path in the index */
   readonly path: string;
-  /** civil time, in milliseconds */
+  /** simulated time, in milliseconds */
   readonly atMs: number;
   readonly account: string;
   readonly region: string;
@@ -42,8 +42,9 @@ type ScheduledKey = Pick<
 >;
 
 /**
- * When a key is due for deletion or rotation, or its imported material for destruction, in
- * milliseconds. Disabled keys are not rotated, and replicas only with their primary key.
+ * When a key is next due for deletion or rotation, or its imported material for destruction, in
+ * milliseconds. Disabled keys are not rotated, and replicas are rotated only with their primary
+ * key.
  */
 export function dueAtMs(key: ScheduledKey): number | undefined {
   const dates = [scheduledAt(key), key.imported?.nextExpiry].filter((at) => at !== undefined);
@@ -74,7 +75,7 @@ export function createKeyPart(key: KeyRecord): CommitPart {
   };
 }
 
-/** The key's entries in indexes, besides that of its last use. */
+/** The paths of the key's index entries, other than the entry for its last use. */
 const indexPaths = (key: KeyRecord): string[] =>
   [duePath(key), pathInKeyStore(key)].filter((path) => path !== undefined);
 
@@ -117,7 +118,7 @@ export const removeDuePart = ({ path }: Due): CommitPart => ({
   writes: [{ op: 'delete', key: path }],
 });
 
-/** A snapshot of the index that follows the store. */
+/** A cache of the index that watches the store. */
 export class DueKeys implements AsyncDisposable {
   readonly #entries: Snapshot<unknown>;
 
@@ -125,13 +126,19 @@ export class DueKeys implements AsyncDisposable {
     this.#entries = entries;
   }
 
-  /** @param changed called after each change. @throws StoreClosed, StoreFailed */
+  /**
+   * @param changed called after each change.
+   * @throws StoreClosed, StoreFailed
+   */
   static async open(store: Store, changed: () => void): Promise<DueKeys> {
     const decode = ({ value }: { value: Uint8Array }): unknown => decodeValue(value, dueRecord);
     return new DueKeys(await Snapshot.open(store, KEYSPACE.kmsDue, decode, { onChange: changed }));
   }
 
-  /** The key that is due first, or next after another. @throws StoreCorrupt */
+  /**
+   * Returns the entry that is due first, or the next one after `after`.
+   * @throws StoreCorrupt
+   */
   next(after?: Due): Due | undefined {
     const page = after ? { limit: 1, after: after.path } : { limit: 1 };
     const [entry] = this.#entries.entries(KEYSPACE.kmsDue, page);

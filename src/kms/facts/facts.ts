@@ -37,7 +37,7 @@ export interface PageRequest {
   readonly limit: number;
 }
 
-/** A lookup result, valid for one revision of the snapshot. */
+/** A lookup result, valid for one revision of the cache. */
 interface Cached<T> {
   revision: number;
   fact: T | undefined;
@@ -62,7 +62,9 @@ type Indexed =
 
 const GRANTS = 'kms/grant/';
 
-/** Indexes for lookups that the store's order does not support. They may contain deleted values. */
+/**
+ * Indexes for lookups that the store's key order does not support. They may contain deleted values.
+ */
 class FactIndex {
   readonly #places = new Map<KmsKeyId, KeyPlace>();
   readonly #keysByPlace = new Map<string, Set<string>>();
@@ -95,7 +97,7 @@ class FactIndex {
     this.#places.set(id, { account, region, path, next, key, material });
   }
 
-  /** Indexes an alias by its target. An unreadable alias has none. */
+  /** Indexes an alias by its target. An unreadable alias is skipped. */
   #putAlias(entry: Entry): void {
     try {
       const fact = decodeFact(entry);
@@ -116,14 +118,16 @@ class FactIndex {
     else removeFrom(this.#aliasesByKey, fact.targetPath, path);
   }
 
-  /** The place of the present or deleted key with this id in a region. */
+  /** The location of the existing or deleted key with this id in a region. */
   place(id: KmsKeyId, region: string): KeyPlace | undefined {
     let place = this.#places.get(id);
     while (place && place.region !== region) place = place.next;
     return place;
   }
 
-  /** The account of the present or deleted keys with this id. An id belongs to one forever. */
+  /**
+   * The account of the existing or deleted keys with this id. An id belongs to one account forever.
+   */
   accountOf(id: KmsKeyId): string | undefined {
     return this.#places.get(id)?.account;
   }
@@ -154,8 +158,8 @@ function removeFrom(sets: Map<string, Set<string>>, name: string, member: string
 }
 
 /**
- * The state of KMS in the store. Reads are synchronous, from a snapshot that follows the store.
- * Writes are commits.
+ * KMS's records in the store. Reads are synchronous, from a cache that watches the store. Writes
+ * are commits.
  */
 export class Facts implements AsyncDisposable {
   readonly #store: Store;
@@ -189,7 +193,7 @@ export class Facts implements AsyncDisposable {
   }
 
   /**
-   * @param delay for policies and aliases that take effect later
+   * @param delay delays changes to policies and aliases
    * @throws StoreClosed, StoreFailed
    */
   static async open(store: Store, clock: Clock, delay?: ConsistencyDelay<Entry>): Promise<Facts> {
@@ -211,12 +215,12 @@ export class Facts implements AsyncDisposable {
     return new Facts(store, clock, opened.snapshot, index, delay);
   }
 
-  /** A key that exists at the present civil time. */
+  /** Finds a key that exists at the current simulated time. */
   key(account: string, region: string, id: KmsKeyId): KeyFact | undefined {
     return this.#present(this.storedKey(account, region, id));
   }
 
-  /** As `key`, but includes keys that are past their deletion date and not yet removed. */
+  /** Like `key`, but includes keys that are past their deletion date and not yet removed. */
   storedKey(account: string, region: string, id: KmsKeyId): KeyFact | undefined {
     const place = this.#index.place(id, region);
     const fact =
@@ -244,7 +248,10 @@ export class Facts implements AsyncDisposable {
     return this.#present(fact && this.#delay ? inForce(fact, this.#delay) : fact);
   }
 
-  /** Called for each request, so keys that no day changes cost only one comparison. */
+  /**
+   * Returns the key as of the current simulated time. This runs for every request, so a key with no
+   * deletion or expiry date costs only one comparison.
+   */
   #present(key: KeyFact | undefined): KeyFact | undefined {
     if (key === undefined || key.trueUntilMs === Infinity) return key;
     const present = keyAt(key, this.#clock.civil());
@@ -325,8 +332,8 @@ export class Facts implements AsyncDisposable {
   }
 
   /**
-   * Whether a key with this id exists, or existed, where it excludes another one: in another
-   * account, or, unless it is a multi-Region key, in another region.
+   * Whether a key with this id exists or existed somewhere that rules out this one: in another
+   * account or, unless it is a multi-Region key, in another region.
    */
   isElsewhere({ account, region, id }: Pick<KeyFact, 'account' | 'region' | 'id'>): boolean {
     const owner = this.#index.accountOf(id);
@@ -338,7 +345,7 @@ export class Facts implements AsyncDisposable {
     return this.#index.keyCount(account, region);
   }
 
-  /** Whether a custom key store has keys, in the store itself. */
+  /** Whether a custom key store has keys. Reads the store directly, not the cache. */
   async hasKeysIn(store: KeyStoreId): Promise<boolean> {
     const { entries } = await this.#store.range(KEYSPACE.kmsKeyStoreKeys(store), { limit: 1 });
     return entries.length > 0;
@@ -349,22 +356,25 @@ export class Facts implements AsyncDisposable {
     return this.#index.hasKey(path);
   }
 
-  /** @returns the revision for `waitFor`. @throws as Store.commit */
+  /**
+   * @returns the revision to pass to `waitFor`
+   * @throws the errors of `Store.commit`
+   */
   async commit(part: CommitPart): Promise<number> {
     return this.#store.commit(part);
   }
 
   /**
-   * Commits the change of a request, and waits until later requests see it.
-   * @param kept the result, stored for a repeated request
-   * @throws as Store.commit
+   * Commits a request's change, and waits until later requests can see it.
+   * @param kept the result to store in case the request is retried
+   * @throws the errors of `Store.commit`
    */
   async change(call: Call, part: CommitPart, kept?: CompletionResult): Promise<void> {
     const revision = await this.#store.commit(joinParts(part, completionPart(call, kept)));
     await this.waitFor(revision, call.deadline);
   }
 
-  /** Lets delayed changes of policies and aliases take effect now. */
+  /** Makes delayed changes to policies and aliases take effect now. */
   settle(): void {
     this.#delay?.settle();
   }
@@ -385,8 +395,8 @@ export class Facts implements AsyncDisposable {
   }
 
   /**
-   * As `#fact`, cached for one revision: a lookup among tens of thousands of paths costs more than
-   * most other steps of a request.
+   * Like `#getRecord`, but memoized for one revision, because a lookup among tens of thousands of
+   * paths costs more than most other steps of a request.
    */
   #cached<K extends Fact['kind']>(
     found: Cached<Extract<Fact, { kind: K }>>,
@@ -416,7 +426,7 @@ export class Facts implements AsyncDisposable {
 
 const AWS_ALIAS = /^kms\/alias\/[^/]+\/[^/]+\/alias\/aws\//;
 
-/** Delays changes of policies and aliases. The other kinds take effect at once. */
+/** Delays changes to policies and aliases. Other kinds of records take effect immediately. */
 function recordChange(
   delay: ConsistencyDelay<Entry>,
   entry: Entry,
@@ -431,8 +441,9 @@ function recordChange(
 }
 
 /**
- * The key with the policy that is in effect. A new key's policy is in effect at once. A replica is
- * still being created, and a changed primary key updated.
+ * Returns the key with the policy that is currently in effect. A new key's policy takes effect
+ * immediately. During the delay, a new replica shows as Creating, and a key that becomes or stops
+ * being the primary shows as Updating.
  */
 function inForce(key: KeyFact, delay: ConsistencyDelay<Entry>): KeyFact {
   if (!delay.isPending(key.path)) return key;

@@ -5,7 +5,7 @@ import type { GrantRecord, GrantTerms } from './grant-records.js';
 type Constraints = GrantRecord['constraints'];
 type Pairs = NonNullable<Constraints['equals']>;
 
-/** Operations without an encryption context, which such constraints do not restrict. */
+/** Operations that have no encryption context, so context constraints do not restrict them. */
 const WITHOUT_CONTEXT: ReadonlySet<string> = new Set<GrantOperation>([
   'CreateGrant',
   'DescribeKey',
@@ -56,7 +56,7 @@ export function meetsConstraints(constraints: Constraints, request: ComparableRe
   return !subset || comparable(subset).every((pair) => request.pairs.includes(pair));
 }
 
-/** Whether a new grant allows no more than the grant through which it is created. Pure. */
+/** Whether a new grant allows no more than the grant that authorizes its creation. Pure. */
 export function isWithin(child: GrantTerms, parent: GrantTerms): boolean {
   const { operations, constraints: given } = child;
   const { equals, subset, sourceArn } = parent.constraints;
@@ -72,8 +72,8 @@ const isSame = (a: Pairs, b: Pairs): boolean =>
   joinPairs(comparable(a)) === joinPairs(comparable(b));
 
 /**
- * The index keys of a grant's constraints: every request that meets them has each of these. One is
- * enough for the index; the most selective one is best.
+ * The index keys for a grant's constraints. Any request that meets the constraints has all of these
+ * keys, so the index needs only one of them, ideally the most selective.
  */
 export function constraintIndexKeys(
   constraints: Constraints,

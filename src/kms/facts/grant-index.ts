@@ -17,7 +17,10 @@ interface KeyPlace {
   readonly id: KmsKeyId;
 }
 
-/** Reads the grant at a path. @throws StoreCorrupt, or a store error */
+/**
+ * Reads the grant at a path.
+ * @throws StoreCorrupt, or a store error
+ */
 type Read = (path: string) => GrantFact | undefined;
 
 /** Reads a page of grants under a prefix. */
@@ -67,13 +70,13 @@ const byUse = (grantee: string, operation: string, under: string): string =>
   `use\n${grantee}\n${operation}\n${under}`;
 
 /**
- * The grants of one key, indexed by grantee, operation and constraints, so that a decision among
- * thousands reads only a few. The index is built on first use, which keeps the start fast.
+ * The grants of one key, indexed by grantee, operation and constraints, so that a decision reads
+ * only a few out of thousands. The index is built on first use, which keeps startup fast.
  */
 class KeyGrants {
   readonly paths = new Set<string>();
   readonly #index = new PathIndex();
-  /** the index keys of each path; undefined: not indexed yet */
+  /** the index keys of each path; undefined until the index is built */
   #indexed: Map<string, readonly string[]> | undefined;
 
   put(entry: Entry): void {
@@ -92,7 +95,7 @@ class KeyGrants {
 
   files(read: Read): PathIndex {
     if (!this.#indexed) {
-      // read all before indexing any: after an error the index must not stay incomplete
+      // read all grants before indexing any, so that an error cannot leave the index incomplete
       const grants = readAll(this.paths, read);
       this.#indexed = new Map();
       for (const grant of grants) this.#add(grant);
@@ -224,12 +227,12 @@ export class GrantFacts {
     return this.#index.of(key) !== undefined;
   }
 
-  /** Includes grants whose end has not taken effect yet. */
+  /** Finds the grant at a path, even if it was revoked or retired but not yet deleted. */
   at(path: string): GrantFact | undefined {
     return path.startsWith('kms/grant/') ? this.#read(path) : undefined;
   }
 
-  /** The number of grants that have not ended. */
+  /** The number of grants that have not been revoked or retired. */
   count(key: KeyPlace): number {
     const grants = this.#index.of(key);
     return grants ? grants.paths.size - grants.files(this.#read).size(ENDED) : 0;
@@ -253,7 +256,7 @@ export class GrantFacts {
     return undefined;
   }
 
-  /** Grants that ended and are not deleted yet. */
+  /** Grants that were revoked or retired but are not deleted yet. */
   *ended(key: KeyPlace): Iterable<GrantFact> {
     const files = this.#index.of(key)?.files(this.#read);
     for (const grant of this.#facts(files?.of(ENDED) ?? [])) {

@@ -20,7 +20,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
 import { decodeValue, encodeValue, membersOf } from '../../store/value.js';
 
-/** Grants in the store, and their parsed form in snapshots. */
+/** The stored records of grants, and their parsed versions in the cache. */
 const GRANT_VERSION = 1;
 const NAME_VERSION = 1;
 
@@ -35,7 +35,7 @@ const constraints = object({
   subset: optional(pairs),
   sourceArn: optional(text({ max: 512 })),
 });
-/** civil time in seconds since 1970 */
+/** simulated time in seconds since 1970 */
 const time = number;
 
 const grantMembers = {
@@ -57,7 +57,7 @@ const grantMembers = {
   /** the root of the issuing account */
   issuer: principal,
   createdAt: time,
-  /** retired or revoked, with eventual consistency */
+  /** when it was retired or revoked; only stored when eventual consistency is simulated */
   endedAt: optional(time),
 };
 const grantRecord = object(grantMembers);
@@ -77,7 +77,7 @@ export interface GrantFact extends GrantRecord {
   readonly keyArn: string;
 }
 
-/** Omits members that are not part of the record. */
+/** Omits fields that are not part of the stored record. */
 export function encodeGrant(grant: GrantRecord): Uint8Array {
   const record = membersOf(grant, GRANT_MEMBERS);
   grantRecord({ v: GRANT_VERSION, ...record });
@@ -104,7 +104,8 @@ export function decodeGrant(entry: Entry): GrantFact {
 }
 
 /**
- * A hash of the name and terms, equal for repeated requests; undefined for a grant without a name.
+ * Hashes the name and terms, which are equal for repeated requests. Undefined for a grant without a
+ * name.
  */
 export function digestOf(terms: GrantTerms): string | undefined {
   if (terms.name === undefined) return undefined;
@@ -158,7 +159,10 @@ export function removeGrant(grant: GrantFact): CommitPart {
   };
 }
 
-/** The part of a commit that ends a grant, with eventual consistency. */
+/**
+ * The part of a commit that marks a grant as revoked or retired, when eventual consistency is
+ * simulated.
+ */
 export function endGrant(grant: GrantFact, endedAt: number): CommitPart {
   return {
     compares: [{ key: grant.path, modRevision: grant.modRevision }],
@@ -169,7 +173,9 @@ export function endGrant(grant: GrantFact, endedAt: number): CommitPart {
   };
 }
 
-/** An ended grant has released its name already, and another grant may use it. */
+/**
+ * A revoked or retired grant has already released its name, which another grant may now be using.
+ */
 function releaseName(grant: GrantFact): CommitPart['writes'] {
   const name = grant.endedAt === undefined ? namePath(grant, grant) : undefined;
   return name === undefined ? [] : [{ op: 'delete', key: name }];

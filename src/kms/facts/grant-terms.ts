@@ -136,7 +136,7 @@ function readPairs(context: EncryptionContext = new Map()): [string, string][] {
 }
 
 /**
- * Requires that the terms suit the key.
+ * Requires that the terms are valid for this key.
  * @throws ValidationException
  */
 export function requireGrantable(

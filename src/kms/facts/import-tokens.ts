@@ -18,14 +18,16 @@ const terms = object({
   wrappingKey: id<HsmKeyId>(isHsmKeyId),
   spec: oneOf('RSA_2048', 'RSA_3072', 'RSA_4096'),
   algorithm: oneOf(...WRAPPING_ALGORITHMS),
-  /** civil time in seconds */
+  /** simulated time in seconds */
   validTo: number,
 });
 
-/** What GetParametersForImport promised for the import into a key. */
+/** The terms that GetParametersForImport set for an import into a key. */
 export type ImportTerms = Omit<FormOf<typeof terms>, 'v'>;
 
-/** Import tokens: the wrapping key and algorithm for one KMS key, until a time. */
+/**
+ * Import tokens. Each names the wrapping key and algorithm for one KMS key, and has an expiry time.
+ */
 export class ImportTokens {
   readonly #tokens: SealedTokens;
 
@@ -38,8 +40,8 @@ export class ImportTokens {
   }
 
   /**
-   * @param nowSeconds civil time
-   * @throws InvalidImportTokenException, also for a token of another key;
+   * @param nowSeconds simulated time
+   * @throws InvalidImportTokenException if the token is invalid or for another key;
    * ExpiredImportTokenException
    */
   read(token: Uint8Array, { path }: Pick<KeyFact, 'path'>, nowSeconds: number): ImportTerms {

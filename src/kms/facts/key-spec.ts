@@ -44,7 +44,7 @@ const ALGORITHMS = {
   SM2: { ENCRYPT_DECRYPT: ['SM2PKE'], SIGN_VERIFY: ['SM2DSA'], KEY_AGREEMENT: ECDH },
 } as const satisfies Readonly<Record<KeySpec, Algorithms>>;
 
-/** The member of KeyMetadata that lists the algorithms of each usage. */
+/** For each usage, the KeyMetadata field that lists its algorithms. */
 const ALGORITHM_MEMBERS = {
   ENCRYPT_DECRYPT: 'EncryptionAlgorithms',
   SIGN_VERIFY: 'SigningAlgorithms',
@@ -86,8 +86,8 @@ const PURPOSES = {
 } as const;
 
 /**
- * What a vault must make for a KMS key. @throws UnsupportedOperationException for a spec that
- * Keyspan does not support
+ * The kind of key that a vault must create for a KMS key.
+ * @throws UnsupportedOperationException for a spec that Keyspan does not support
  */
 export function vaultKindOf({ spec, usage }: KeyKind): VaultKeyKind {
   if (spec === 'SYMMETRIC_DEFAULT') return SYMMETRIC;
@@ -123,7 +123,7 @@ export function readKeyKind(params: KmsParams<'CreateKey'>): KeyKind {
 }
 
 /**
- * Checks what a key in a custom key store needs, and what no other key has.
+ * Checks the parameters that keys in custom key stores require and other keys must not have.
  * @throws ValidationException, UnsupportedOperationException
  */
 function checkKeyStore(params: KmsParams<'CreateKey'>, spec: KeySpec): void {

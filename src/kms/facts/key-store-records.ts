@@ -30,13 +30,15 @@ const record = object({
   account: id<string>((value): value is string => isAccount(value)),
   region: id<string>((value): value is string => isRegion(value)),
   name: given,
-  /** civil time in seconds since 1970 */
+  /** simulated time in seconds since 1970 */
   createdAt: number,
-  /** what was asked last, or came of it; `connectionState` says what is shown */
+  /**
+   * the last requested state, or its outcome; `connectionState` gives the state that clients see
+   */
   connection: oneOf('CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'),
-  /** civil time in milliseconds until which connecting or disconnecting takes */
+  /** when connecting or disconnecting completes, in milliseconds of simulated time */
   dueMs: optional(number),
-  /** why it failed */
+  /** why connecting failed */
   failure: optional(oneOf(...CONNECTION_ERRORS)),
   cloudHsm: optional(object({ cluster: given, trustAnchor: text({ max: 5_000 }) })),
   proxy: optional(
@@ -49,7 +51,7 @@ const record = object({
       serviceOwner: optional(given),
     }),
   ),
-  /** sealed: see KeyStoreSecrets */
+  /** encrypted; see KeyStoreSecrets */
   secrets: list(bytes({ max: 1_024 }), { min: 1, max: 2 }),
 });
 type StoredKeyStore = Omit<FormOf<typeof record>, 'v'>;
@@ -63,7 +65,7 @@ export interface KeyStoreFact extends KeyStoreRecord {
   readonly modRevision: number;
 }
 
-/** Omits members that are not part of the record. */
+/** Omits fields that are not part of the stored record. */
 export function encodeKeyStore(store: KeyStoreRecord): Uint8Array {
   const { account, region, name, createdAt, connection, dueMs, failure, secrets } = store;
   const members = { id: store.id, account, region, name, createdAt, connection, dueMs, failure };
@@ -72,11 +74,11 @@ export function encodeKeyStore(store: KeyStoreRecord): Uint8Array {
   return encodeValue(VERSION, present({ ...members, ...of, secrets }));
 }
 
-/** Whether two descriptions name the same place, whatever members they leave out. */
+/** Whether two descriptions refer to the same location, ignoring undefined fields. */
 export const isSamePlace = (one: KeyStorePlace, other: KeyStorePlace): boolean =>
   isDeepStrictEqual(present(one), present(other));
 
-/** CBOR has no undefined members. */
+/** Drops undefined fields, so that they are not encoded. */
 const present = (members: object): object =>
   Object.fromEntries(Object.entries(members).filter(([, value]) => value !== undefined));
 
@@ -100,7 +102,10 @@ function placeOf({ cloudHsm, proxy }: Pick<StoredKeyStore, 'cloudHsm' | 'proxy'>
   return { type: 'EXTERNAL_KEY_STORE', ...proxy };
 }
 
-/** The state at a civil time. A store is disconnected from the request on, and shown so later. */
+/**
+ * The state at a given simulated time. A key store is disconnected as soon as that is requested,
+ * but shows as DISCONNECTING until `dueMs`.
+ */
 export const connectionState = (
   { connection, dueMs = 0 }: Pick<KeyStoreRecord, 'connection' | 'dueMs'>,
   nowMs: number,

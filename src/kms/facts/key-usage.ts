@@ -18,7 +18,7 @@ const useRecord = object({
   v: oneOf(VERSION),
   action: text({ max: 64 }),
   requestId: text({ max: LIMITS.request_id_max_chars }),
-  /** civil time in whole seconds since 1970: the eventTime of its audit record */
+  /** the eventTime of its audit record: simulated time in whole seconds since 1970 */
   at: number,
   /** the eventID of its audit record */
   eventId: text({ max: 64 }),
@@ -33,16 +33,16 @@ export interface KeyUsageOptions {
   readonly events: Events;
   readonly clock: Clock;
   readonly log: Logger;
-  /** while true nothing is written, because the store may be an old copy */
+  /** while this returns true, nothing is written, because the store may be an outdated copy */
   readonly isHeld?: (() => boolean) | undefined;
 }
 
 const DAY_S = 86_400;
 
 /**
- * Tracks the last use of each key. A request only writes to memory. New uses are stored from time
- * to time, and when the daemon stops. A daemon that is killed loses those since the last write.
- * With several daemons the last write wins.
+ * Tracks the last use of each key. A request only writes to memory. New uses are stored
+ * periodically and when the daemon stops, so a killed daemon loses the uses since its last write.
+ * With several daemons, the last write wins.
  */
 export class KeyUsage implements AsyncDisposable {
   readonly #options: KeyUsageOptions;
@@ -61,8 +61,8 @@ export class KeyUsage implements AsyncDisposable {
   }
 
   /**
-   * Records a use after its audit record was written. Called for each cryptographic request, so it
-   * mostly just sets members of an existing object.
+   * Records a use after its audit record was written. This runs for every cryptographic request, so
+   * it usually just sets fields on an existing object.
    * @param record the number of the audit record
    */
   note(key: KeyFact, action: string, requestId: string, record: number): void {
@@ -103,9 +103,9 @@ export class KeyUsage implements AsyncDisposable {
   }
 
   /**
-   * The condition key for disabling and deleting keys (KMS developer guide): whole days since the
-   * last use, or since tracking started.
-   * @throws as lastUse
+   * Computes the condition key for disabling and deleting keys (KMS developer guide): whole days
+   * since the last use, or since tracking started.
+   * @throws the errors of `lastUse`
    */
   async idleTime(key: KeyFact): Promise<readonly [string, readonly string[]]> {
     const at = (await this.lastUse(key))?.at ?? this.trackedSince(key);
@@ -120,7 +120,7 @@ export class KeyUsage implements AsyncDisposable {
     this.#tracked.delete(path);
   }
 
-  /** Forgets the uses that are not stored, for a snapshot's restore. */
+  /** Forgets the uses that are not stored yet. Called when a snapshot is restored. */
   forgetAll(): void {
     for (const path of this.#tracked.keys()) this.forget(path);
   }

@@ -27,18 +27,18 @@ import { decodeGrant, type GrantFact } from './grant-records.js';
 import { decodeKeyStore, type KeyStoreFact } from './key-store-records.js';
 
 /**
- * The records of KMS in the store, one form for each kind, and their parsed form in snapshots.
- * Parsing happens once per change and includes what requests would otherwise compute.
+ * KMS's stored records, with one schema for each kind, and their parsed versions in the cache. A
+ * record is parsed once per change, which also precomputes values that requests need.
  */
 const KEY_VERSION = 1;
-/** Keys with imported material, and multi-Region keys. */
+/** The record version for keys with imported material and for multi-Region keys. */
 const LARGER_KEY_VERSION = 2;
-/** Keys in custom key stores. */
+/** The record version for keys in custom key stores. */
 const KEY_STORE_VERSION = 3;
 const MATERIAL_VERSION = 1;
-/** Materials of key pairs, which have a public key. */
+/** The record version for materials of key pairs, which have a public key. */
 const PAIR_VERSION = 2;
-/** Imported materials. */
+/** The record version for imported materials. */
 const IMPORTED_VERSION = 3;
 const ALIAS_VERSION = 1;
 
@@ -47,12 +47,12 @@ const region = id<string>((value): value is string => isRegion(value));
 const keyId = id<KmsKeyId>(isKmsKeyId);
 const materialId = id<MaterialId>(isMaterialId);
 const hsmKeyId = id<HsmKeyId>(isHsmKeyId);
-/** civil time in seconds since 1970, with fractions like AWS's timestamps */
+/** simulated time in seconds since 1970, with fractions like AWS's timestamps */
 const time = number;
-/** the request's validation has checked its length */
+/** request validation has already checked the length */
 const content = text({ min: 0, max: LIMITS.store_value_max_bytes });
 
-/** Civil time like AWS's timestamps: seconds since 1970, to the millisecond. */
+/** The simulated time as an AWS timestamp: seconds since 1970, to the millisecond. */
 export const civilSeconds = (clock: Clock): number => Math.round(clock.civil()) / 1000;
 
 export const civilSecondsAfter = (days: number, clock: Clock): number =>
@@ -61,13 +61,13 @@ export const civilSecondsAfter = (days: number, clock: Clock): number =>
 /** Converts an AWS timestamp to milliseconds. */
 export const civilMs = (seconds: number): number => Math.round(seconds * 1000);
 
-/** The imported materials of a key, together. Those that await their rotation are not counted. */
+/** A summary of a key's imported materials. Materials that are pending rotation are not counted. */
 const importedMaterials = object({
-  /** the HSMs hold all of them, so the key can be used */
+  /** whether the HSMs hold all of them, so that the key can be used */
   isComplete: flag,
   /** when the first of them expires */
   validTo: optional(time),
-  /** when the HSMs must destroy a material, also one that awaits its rotation */
+  /** when the HSMs must next destroy a material, including one that is pending rotation */
   nextExpiry: optional(time),
 });
 
@@ -84,18 +84,18 @@ const keyMembers = {
   createdAt: time,
   policy: content,
   multiRegion: flag,
-  /** of a multi-Region key: the region of the primary key */
+  /** for a multi-Region key: the region of the primary key */
   primaryRegion: optional(region),
-  /** of a primary key: the regions of its replica keys, sorted */
+  /** for a primary key: the regions of its replicas, sorted */
   replicaRegions: optional(list(region, { max: LIMITS.kms_replicas_max })),
   /**
-   * of a multi-Region key: the vault whose materials it shares with related keys; absent: its
-   * materials are its own
+   * for a multi-Region key: the vault in which it shares materials with related keys; absent if it
+   * does not share them
    */
   sharedVault: optional(text({ max: 256 })),
-  /** absent: KMS's own key store */
+  /** the custom key store; absent for KMS's own key store */
   keyStore: optional(id<KeyStoreId>(isKeyStoreId)),
-  /** in an external key store: the id of the key of the external key manager */
+  /** for a key in an external key store: the key's id in the external key manager */
   xksKey: optional(text({ max: 128 })),
   /** absent before the first import */
   currentMaterial: optional(materialId),
@@ -104,16 +104,21 @@ const keyMembers = {
   /** the number of on-demand rotations, which is limited */
   onDemandRotations: int({ min: 0 }),
   tags: list(object({ key: content, value: content }), { max: LIMITS.kms_tags_max }),
-  /** AWS: an AWS managed key, which rotates every 365 days; absent: a customer managed key */
+  /**
+   * `AWS` for an AWS managed key, which rotates every 365 days; absent for a customer managed key
+   */
   manager: optional(oneOf('AWS')),
   /**
-   * when the key ceases to exist; present while its deletion is pending. While a primary key waits
-   * for its replicas: the earliest date so far
+   * when the key ceases to exist; set while its deletion is pending. For a primary key that is
+   * waiting for its replicas, this is the earliest possible date so far
    */
   deletionDate: optional(time),
-  /** of a primary key that waits for its replicas: the days after the last one's deletion */
+  /**
+   * for a primary key that is waiting for its replicas: the waiting period in days after the last
+   * replica is deleted
+   */
   pendingWindowDays: optional(int({ min: 1, max: LIMITS.kms_deletion_window_max_days })),
-  /** its removal has started, so moving the clock back does not restore it */
+  /** whether removal has started, after which moving the clock back does not restore the key */
   isGoing: optional(flag),
   /** automatic rotation; absent if not enabled */
   rotation: optional(
@@ -136,9 +141,9 @@ const materialRecord = object({
   key: keyId,
   /** the vault that holds the HSM key */
   vault: text({ max: 256 }),
-  /** absent: the imported material was deleted or has expired, and can be imported again */
+  /** absent if the imported material was deleted or has expired; it can then be reimported */
   hsmKey: optional(hsmKeyId),
-  /** of a key pair: SubjectPublicKeyInfo, DER */
+  /** for a key pair: SubjectPublicKeyInfo, DER */
   publicKey: optional(bytes({ min: 16, max: 8_192 })),
   createdAt: time,
   /** absent on a key's first material */
@@ -147,7 +152,7 @@ const materialRecord = object({
     object({
       description: optional(content),
       validTo: optional(time),
-      /** it awaits its rotation, and was never current */
+      /** whether it is pending rotation and has never been the current material */
       isPending: optional(flag),
     }),
   ),
@@ -164,20 +169,20 @@ const aliasRecord = object({
 });
 export type AliasRecord = Omit<FormOf<typeof aliasRecord>, 'v'>;
 
-/** The last use of a key until it is stored: see key-usage. */
+/** The last use of a key, held in memory until it is stored; see key-usage. */
 export interface KeyUse {
   readonly key: Pick<KeyFact, 'path' | 'account' | 'region' | 'id'>;
-  /** whether it still has to be stored; readers ignore others */
+  /** whether it still has to be stored; readers ignore it otherwise */
   isTracked: boolean;
   action: string;
   requestId: string;
-  /** civil time, in whole seconds since 1970 */
+  /** simulated time, in whole seconds since 1970 */
   at: number;
   /** the number of its record in the audit log */
   record: number;
 }
 
-/** What the regions of a key share, besides what never changes. */
+/** The mutable fields that all regions of a multi-Region key share. */
 export type SharedMembers = Pick<KeyRecord, 'currentMaterial' | 'rotation' | 'onDemandRotations'>;
 
 /** Whether a key is the replica of a multi-Region key. */
@@ -187,11 +192,14 @@ export const isReplica = ({
 }: Pick<KeyRecord, 'primaryRegion' | 'region'>): boolean =>
   primaryRegion !== undefined && primaryRegion !== own;
 
-/** Whether a key, or its replicas first, will be deleted. */
+/** Whether a key is scheduled for deletion, possibly after its replicas. */
 export const isPendingDeletion = ({ state }: Pick<KeyRecord, 'state'>): boolean =>
   state === 'PendingDeletion' || state === 'PendingReplicaDeletion';
 
-/** Where the store has a key's materials: under its region, or under a vault that regions share. */
+/**
+ * The path segment under which a key's materials are stored: its region, or the vault that its
+ * regions share.
+ */
 export const materialPlace = ({
   sharedVault,
   region: own,
@@ -203,24 +211,25 @@ export interface KeyFact extends KeyRecord {
   /** its path in the store, and the revision for conditional changes */
   readonly path: string;
   readonly modRevision: number;
-  /** civil time in milliseconds when the key ceases to exist; mostly Infinity */
+  /** when the key ceases to exist, in milliseconds of simulated time; usually Infinity */
   readonly goneAtMs: number;
   /**
-   * the same, or when imported material expires before: until then the fact is true. -Infinity for
-   * a key in a custom key store, whose connection says whether it is available
+   * until when this record is accurate: `goneAtMs`, or the expiry of imported material if that is
+   * earlier. -Infinity for a key in a custom key store, whose availability depends on the
+   * connection
    */
   readonly trueUntilMs: number;
-  /** the store path of its custom key store; empty: none */
+  /** the store path of its custom key store; empty if it has none */
   readonly keyStorePath: string;
   /** the store path of its current material, if it has one */
   readonly materialPath: string;
   readonly document: PolicyDocument;
   /**
-   * the state that is shown in place of `state`: while AWS's delay is simulated, or while the key
-   * store is not connected
+   * the state shown instead of `state` while AWS's delay is simulated or the key store is not
+   * connected
    */
   readonly transition: 'Creating' | 'Updating' | 'Unavailable' | undefined;
-  /** written by key-usage at each use, here to avoid a lookup */
+  /** written by key-usage on every use; kept here to avoid a lookup */
   use: KeyUse | undefined;
 }
 
@@ -243,7 +252,7 @@ export interface AliasFact extends AliasRecord {
 
 export type Fact = KeyFact | MaterialFact | AliasFact | GrantFact | KeyStoreFact;
 
-/** Omits members that are not part of the record. */
+/** Omits fields that are not part of the stored record. */
 export function encodeKey(key: KeyRecord): Uint8Array {
   const version = versionOfKey(key);
   const record = membersOf(key, KEY_MEMBERS);
@@ -256,7 +265,7 @@ function versionOfKey({ origin, multiRegion, keyStore }: KeyRecord): number {
   return origin === 'EXTERNAL' || multiRegion ? LARGER_KEY_VERSION : KEY_VERSION;
 }
 
-/** Omits members that are not part of the record. */
+/** Omits fields that are not part of the stored record. */
 export function encodeMaterial(material: MaterialRecord): Uint8Array {
   const { id, key, vault, hsmKey, publicKey, createdAt, rotation, imported } = material;
   const members = { id, key, vault, hsmKey, publicKey, createdAt, rotation, imported };
@@ -270,7 +279,10 @@ function versionOf({ imported, publicKey }: MaterialRecord): number {
 }
 export const encodeAlias = (alias: AliasRecord): Uint8Array => encodeValue(ALIAS_VERSION, alias);
 
-/** Parses an entry under `kms/`. @throws StoreCorrupt */
+/**
+ * Parses an entry under `kms/`.
+ * @throws StoreCorrupt
+ */
 export function decodeFact(entry: Entry): Fact {
   const [, kind, account = '', region = ''] = entry.key.split('/');
   if (kind === 'key') return decodeKey(entry);
@@ -351,8 +363,9 @@ const currentPath = (key: KeyRecord): string =>
     : '';
 
 /**
- * A key at a civil time. After the day of its deletion there is none. When imported material has
- * expired, the key is pending import, whether the HSMs have destroyed the material or not.
+ * Returns a key as of a given simulated time, or undefined once its deletion date has passed. If
+ * its imported material has expired, the key is pending import, whether or not the HSMs have
+ * destroyed the material yet.
  */
 export function keyAt(key: KeyFact, nowMs: number): KeyFact | undefined {
   if (nowMs < key.trueUntilMs) return key;

@@ -19,7 +19,7 @@ const SYMMETRIC_ACTIONS: ReadonlySet<string> = new Set([
   'VerifyMac',
 ]);
 
-/** Asymmetric keys of each family share one, too. The request's algorithm tells the family. */
+/** Asymmetric keys share one quota per family. The request's algorithm determines the family. */
 const FAMILIES: readonly (readonly [RegExp, string])[] = [
   [/^RSA/, 'cryptographic operations (RSA)'],
   [/^(?:ECD|ED25519|SM2)/, 'cryptographic operations (ECC)'],
@@ -33,7 +33,7 @@ const ALGORITHMS = [
   'KeyAgreementAlgorithm',
   'EncapsulationAlgorithm',
 ] as const;
-/** Data key pairs by their spec. */
+/** Quotas for data key pairs, by spec. */
 const PAIR_QUOTAS: ReadonlyMap<unknown, number> = new Map([
   ['ECC_NIST_P384', 10],
   ['ECC_NIST_P521', 5],
@@ -81,8 +81,8 @@ interface Bucket {
 }
 
 /**
- * AWS's request quotas: a token bucket for each account, region and action, with a capacity of one
- * second.
+ * AWS's request quotas: a token bucket for each account, region and action, which holds one
+ * second's worth of requests.
  */
 export class RequestQuotas {
   readonly #own: Readonly<Record<string, number>>;
@@ -96,8 +96,8 @@ export class RequestQuotas {
 
   /**
    * Counts one request.
-   * @param params as received
-   * @throws ThrottlingException in AWS's words
+   * @param params the unvalidated parameters
+   * @throws ThrottlingException with AWS's message
    */
   take(
     place: { readonly account: string; readonly region: string },
@@ -133,7 +133,10 @@ export class RequestQuotas {
     return { name, rate: QUOTAS[name] ?? MANAGEMENT };
   }
 
-  /** Evicts the least recently used bucket, which would be full by now. */
+  /**
+   * Finds or creates a bucket. At the limit it evicts the least recently used one, which would have
+   * refilled by now.
+   */
   #bucket(name: string, fresh: { readonly capacity: number; readonly now: number }): Bucket {
     const known = this.#buckets.get(name);
     if (known) {

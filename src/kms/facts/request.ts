@@ -21,7 +21,7 @@ import type { WrappingKeyRecords } from './wrapping-key-records.js';
 export interface KmsCaller {
   readonly principal: Principal;
   readonly region: string;
-  /** absent: a request of KMS itself */
+  /** absent for requests that KMS makes itself */
   readonly origin?: RequestOrigin | undefined;
   /** for the audit log */
   readonly credentials?: CredentialFacts | undefined;
@@ -36,7 +36,7 @@ export interface KmsSettings {
   readonly checkPrincipals?: boolean | undefined;
 }
 
-/** Points right after steps of KMS's work, where faults can be injected. */
+/** Points right after each step of KMS's work, where faults can be injected. */
 export type KmsStep =
   | KeyStoreStep
   | 'replication.prepared'
@@ -56,7 +56,7 @@ export interface KmsContext {
   readonly facts: Facts;
   readonly usage: KeyUsage;
   readonly vaults: VaultDirectory;
-  /** to custom key stores */
+  /** the connections to custom key stores */
   readonly connections: Connections;
   readonly clock: Clock;
   /** audits the actions of KMS itself; requests are audited elsewhere */
@@ -66,13 +66,16 @@ export interface KmsContext {
   readonly grantTokens: GrantTokens;
   readonly importTokens: ImportTokens;
   readonly wrappingKeys: WrappingKeyRecords;
-  /** civil time in milliseconds until changes of grants take effect; grant tokens work at once */
+  /**
+   * the delay until grant changes take effect, in milliseconds of simulated time; grant tokens work
+   * immediately
+   */
   readonly grantDelayMs: number;
   /** new key policies may only name existing users and roles */
   readonly checksPrincipals: boolean;
   /** called after each step, for fault injection */
   readonly step?: ((name: KmsStep) => Promise<void>) | undefined;
-  /** the certificates to which attestation documents of enclaves may chain */
+  /** the trusted root certificates for enclave attestation documents */
   readonly attestationRoots: () => readonly X509Certificate[];
 }
 
@@ -86,17 +89,17 @@ export interface KmsRequest<A extends KmsAction = KmsAction> {
   resource: string | undefined;
   /** the ARN of the authorized key, even if the resource is an alias */
   key?: string | undefined;
-  /** the enclave for which the answer is encrypted, as the audit log names it */
+  /** the enclave that the response is encrypted for, as shown in the audit log */
   recipient?: Readonly<Record<string, string>> | undefined;
-  /** the key that did the cryptography, set when nothing can fail any more */
+  /** the key that performed the operation; set once the request can no longer fail */
   used?: KeyFact | undefined;
   /** for ReEncrypt: the key that decrypted */
   usedSource?: KeyFact | undefined;
-  /** what the request did in another region, where it has an audit record of its own */
+  /** what the request did in another region, which gets its own audit record */
   related?: RelatedCall | undefined;
   /**
-   * The permission to explain, as in `kms:ReEncryptTo`, if the request is only simulated. Its
-   * authorization ends the request.
+   * For a simulated request, the permission to explain, such as `kms:ReEncryptTo`. The request
+   * stops when it reaches that authorization.
    */
   readonly simulated?: string | undefined;
 }
@@ -107,7 +110,7 @@ export interface RelatedCall {
   readonly answer: Answer;
 }
 
-/** A result with AWS's member names; blobs are bytes, timestamps seconds since 1970. */
+/** A response with AWS's field names. Blobs are bytes, and timestamps are seconds since 1970. */
 export type Answer = Record<string, unknown>;
 
 /**

@@ -9,7 +9,7 @@ export class SealedTokens {
   readonly #sealer: Sealer;
   readonly #purpose: string;
 
-  /** @param purpose of the tokens: those for other purposes are not accepted */
+  /** @param purpose what the tokens are for; tokens issued for another purpose are rejected */
   constructor(sealer: Sealer, purpose: string) {
     this.#sealer = sealer;
     this.#purpose = purpose;
@@ -19,7 +19,10 @@ export class SealedTokens {
     return Buffer.from(this.#sealer.seal(content, this.#purpose));
   }
 
-  /** The content of a token; undefined if it is foreign, altered or for another purpose. */
+  /**
+   * Returns a token's content, or undefined if the token was not issued by this installation, was
+   * altered, or has another purpose.
+   */
   read(token: Uint8Array): Buffer | undefined {
     try {
       return Buffer.from(this.#sealer.open(token, this.#purpose));

@@ -13,7 +13,7 @@ const scheme = (name: SignatureScheme['name'], hash?: HashName): SignatureScheme
   ...(hash && { hash }),
 });
 
-/** Absent: not supported. */
+/** Algorithms that are not listed are not supported. */
 const SCHEMES: { readonly [A in Algorithm]?: SignatureScheme } = {
   RSASSA_PSS_SHA_256: scheme('rsa-pkcs-pss', 'sha256'),
   RSASSA_PSS_SHA_384: scheme('rsa-pkcs-pss', 'sha384'),
@@ -30,12 +30,12 @@ const SCHEMES: { readonly [A in Algorithm]?: SignatureScheme } = {
 };
 
 const ED25519PH_BYTES = HASHES.sha512.bytes;
-/** μ of FIPS 204 */
+/** the length of μ in FIPS 204 */
 const MU_BYTES = 64;
 
 /**
- * What a vault signs for a request.
- * @throws ValidationException for a message type that the key does not support, or a digest of a
+ * Builds the vault's signing input for a request.
+ * @throws ValidationException for a message type that the key does not support, or a digest of the
  * wrong length
  */
 export function signInput(
@@ -45,7 +45,8 @@ export function signInput(
   const found = SCHEMES[algorithm];
   if (!found) throw unsupported(`Algorithm ${algorithm}`);
   const { name, hash } = found;
-  // made only when needed: an error with its stack costs as much as a signature's whole way
+  // created only when needed, because an error with a stack trace costs as much as a whole Sign
+  // request
   const incompatible = (): KeyspanError =>
     invalid(`Message type ${type} is incompatible with key spec ${spec}.`);
   if (name === 'ed25519ph') {

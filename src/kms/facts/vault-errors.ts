@@ -1,7 +1,7 @@
 import { AssertionError } from '../../core/assert.js';
 import { isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
 
-/** The request that an internal error happened to. */
+/** The request in which an internal error occurred. */
 export interface ErrorContext {
   readonly action: string;
   /** the ARN of the key, if one was found */
@@ -24,8 +24,8 @@ export const invalidCiphertext = (cause?: unknown): KeyspanError =>
   new KeyspanError('InvalidCiphertextException', '', { cause });
 
 /**
- * Translates errors of vaults and the store to errors of the KMS API. AWS errors pass unchanged,
- * and so do broken invariants, which the door must see.
+ * Translates errors from vaults and the store to KMS API errors. AWS errors pass through unchanged,
+ * and so do assertion errors, which the endpoint must see.
  */
 export function toKmsError(error: unknown, place: ErrorContext): KeyspanError | AssertionError {
   if (error instanceof AssertionError) return error;

@@ -14,11 +14,11 @@ const wrappingKey = object({
   hsmKey: id<HsmKeyId>(isHsmKeyId),
   /** SubjectPublicKeyInfo, DER */
   publicKey: bytes({ min: 64, max: 1_024 }),
-  /** civil time in seconds when no import token for it is valid any more */
+  /** when its last import token expires, in seconds of simulated time */
   endsAt: number,
 });
 
-/** An RSA key pair of the HSMs, under which users encrypt the material that they import. */
+/** An RSA key pair in the HSMs, with which users encrypt the material that they import. */
 export type WrappingKey = Omit<FormOf<typeof wrappingKey>, 'v'>;
 
 /** Where a wrapping key is stored. */
@@ -29,7 +29,10 @@ export interface WrappingKeyPlace {
 
 const pathOf = ({ vault, spec }: WrappingKeyPlace): string => KEYSPACE.kmsWrappingKey(vault, spec);
 
-/** The newest wrapping key of each vault and spec. Read from the store, because few need them. */
+/**
+ * The newest wrapping key for each vault and spec. They are read directly from the store, because
+ * few requests need them.
+ */
 export class WrappingKeyRecords {
   readonly #store: Store;
   readonly #turns = new KeyedMutex();
@@ -38,7 +41,7 @@ export class WrappingKeyRecords {
     this.#store = store;
   }
 
-  /** @returns the key and the revision of its record; `null`: there is none */
+  /** @returns the key and the revision of its record, which is `null` if there is no key */
   async find(
     place: WrappingKeyPlace,
   ): Promise<{ readonly key: WrappingKey | undefined; readonly modRevision: number | null }> {
@@ -60,7 +63,10 @@ export class WrappingKeyRecords {
     };
   }
 
-  /** Runs work for the same place one after the other, so that concurrent requests make one key. */
+  /**
+   * Runs work for the same vault and spec one at a time, so that concurrent requests create only
+   * one key.
+   */
   async inTurn<T>(place: WrappingKeyPlace, deadline: Deadline, work: () => Promise<T>): Promise<T> {
     return await within(
       this.#turns.run(pathOf(place), work),

@@ -19,7 +19,7 @@ export interface KeyJobsOptions {
   readonly kms: KmsContext;
   readonly store: Store;
   readonly log: Logger;
-  /** while true nothing is done, because the store may be an old copy */
+  /** while this returns true, no jobs run, because the store may be an outdated copy */
   readonly isHeld?: (() => boolean) | undefined;
 }
 
@@ -30,28 +30,33 @@ interface JobPass {
   /** time until the next key is due, in milliseconds */
   inMs: number;
   failures: number;
-  /** the first rotation in each group of vaults; the others there wait for its outcome */
+  /**
+   * the first rotation in each group of vaults; other rotations in that group wait for its outcome
+   */
   readonly first: Map<string, Promise<void>>;
-  /** where a vault failed, since further rotations would only wait for it, too */
+  /**
+   * the groups in which a vault failed; further rotations there are skipped, since they would wait
+   * for the same vault
+   */
   readonly failed: Set<string>;
 }
 
 /**
- * Deletes and rotates keys, and destroys expired material, when it is due by civil time. Sleeps
- * until the next key is due, and catches up after a downtime. Several daemons may run it at once:
- * commits are conditional, and one of them wins.
+ * Deletes and rotates keys, and destroys expired material, when they are due by the simulated
+ * clock. Sleeps until the next key is due, and catches up after downtime. Several daemons may run
+ * it concurrently: commits are conditional, so only one of them wins.
  */
 export class KeyJobs implements AsyncDisposable {
   readonly #options: KeyJobsOptions;
   readonly #closing = new AbortController();
-  /** The regions of one key take turns, because each removal changes the primary key. */
+  /** Serializes the regions of one key, because each removal changes the primary key. */
   readonly #turns = new KeyedMutex();
   #due!: DueKeys;
   #wakeUp = new AbortController();
   /** the delay after a pass with failures, which grows each time */
   #retryMs: number = LIMITS.kms_jobs_retry_first_ms;
   #work: Promise<void> = Promise.resolve();
-  /** called when a pass that starts from now on has finished */
+  /** callbacks to run when the next pass to start has finished */
   #waiting: (() => void)[] = [];
 
   private constructor(options: KeyJobsOptions) {
@@ -69,7 +74,7 @@ export class KeyJobs implements AsyncDisposable {
     this.#work = this.#runPasses();
   }
 
-  /** Starts a pass now, because civil time was moved or a key is due earlier. */
+  /** Starts a pass now, because the simulated clock was moved or a key is due earlier. */
   wake(): void {
     this.#wakeUp.abort();
   }
@@ -193,12 +198,12 @@ export class KeyJobs implements AsyncDisposable {
     await removeKey(kms, due, call);
   }
 
-  /** @returns false when it was skipped, because a vault failed for another key */
+  /** @returns false if the rotation was skipped because its vault failed for another key */
   async #rotate(due: DueKey, key: KeyFact, call: Call, pass: JobPass): Promise<boolean> {
     const { kms } = this.#options;
     const vaults = materialVaults(kms, key).join();
     const first = pass.first.get(vaults);
-    // no await before the first one is noted
+    // there must be no await before the first rotation is registered
     if (first) await first.catch(() => undefined);
     if (pass.failed.has(vaults)) return false;
     const rotation = rotateDueKey(kms, due, call).catch((error: unknown) => {

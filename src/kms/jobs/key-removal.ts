@@ -20,11 +20,13 @@ import { destroyHsmKey } from '../keys/materials.js';
 import { keyStoreMembers } from '../stores/key-store-lookup.js';
 
 /**
- * Deletes a key that is past its deletion date: its materials on every HSM, its aliases and grants.
- * If they exceed one commit, they are deleted in parts, and the key's record last. After the first
- * part no request finds the key, even if the daemon restarts or the clock moves back. Materials
- * that related keys share stay until the last of these keys goes.
- * @throws what vaults and the store throw; StoreConflict when something changed meanwhile
+ * Deletes a key that is past its deletion date, along with its materials on every HSM, its aliases
+ * and its grants. If these do not fit into one commit, they are deleted in batches, with the key's
+ * record last. After the first batch no request finds the key, even if the daemon restarts or the
+ * clock moves back. Materials shared with related keys stay until the last of those keys is
+ * deleted.
+ * @throws the errors of the vaults and the store; StoreConflict if something changed in the
+ * meantime
  */
 export async function removeKey(kms: KmsContext, due: DueKey, call: Call): Promise<void> {
   for (let isAll = false; !isAll;) {
@@ -46,8 +48,8 @@ export async function removeKey(kms: KmsContext, due: DueKey, call: Call): Promi
 }
 
 /**
- * What CloudTrail says of a key in a custom key store. While the store is not connected, its owner
- * has to delete the HSM key.
+ * The CloudTrail details for a key in a custom key store. If the key store is not connected, its
+ * owner has to delete the HSM key.
  */
 function keyStoreData(kms: KmsContext, key: KeyFact): Readonly<Record<string, string>> | undefined {
   const { CustomKeyStoreId: store, CloudHsmClusterId: cluster } = keyStoreMembers(kms.facts, key);
@@ -63,7 +65,10 @@ function keyStoreData(kms: KmsContext, key: KeyFact): Readonly<Record<string, st
   };
 }
 
-/** Requires that no related key was made or removed meanwhile, since it may share the materials. */
+/**
+ * Requires that no related key was created or removed in the meantime, since it may share the
+ * materials.
+ */
 const primaryPart = (
   primary: KeyFact,
   replica: KeyFact,
@@ -110,7 +115,7 @@ async function materialRemoval(
   return joinParts(await destroyHsmKey(kms, material), gone);
 }
 
-/** The compare keeps aliases that were moved to another key meanwhile. */
+/** The revision check spares aliases that were moved to another key in the meantime. */
 function aliasRemovals(facts: Facts, key: KeyFact): CommitPart[] {
   return facts.aliasesOf(key).map(({ path, modRevision }: AliasFact) => ({
     compares: [{ key: path, modRevision }],

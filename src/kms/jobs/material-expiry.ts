@@ -5,10 +5,11 @@ import type { KmsContext } from '../facts/request.js';
 import { destroyMaterialPart, isUsable } from '../keys/imported-materials.js';
 
 /**
- * Destroys the imported materials of a key that have expired, on every HSM, one in each commit.
- * Requests have not used them since they expired.
+ * Destroys a key's expired imported materials on every HSM, one per commit. Requests already
+ * stopped using them when they expired.
  * @param step called after each commit
- * @throws what vaults and the store throw; StoreConflict when something changed meanwhile
+ * @throws the errors of the vaults and the store; StoreConflict if something changed in the
+ * meantime
  */
 export async function expireMaterials(
   kms: KmsContext,

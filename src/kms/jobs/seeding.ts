@@ -38,9 +38,14 @@ export interface KeySeed {
   readonly id: KmsKeyId;
   readonly account: string;
   readonly region: string;
-  /** of a replica of a multi-Region key: where its primary key is, which exists already */
+  /**
+   * for a replica of a multi-Region key: the region of its primary key, which must already exist
+   */
   readonly primaryRegion?: string | undefined;
-  /** as vaults take them, oldest first; the last one is current; empty: a vault creates one */
+  /**
+   * in the format that vaults import, oldest first, so the last one is current; if empty, a vault
+   * generates one
+   */
   readonly materials: readonly Uint8Array[];
   readonly isEnabled: boolean;
   /** the period of automatic rotation in days; absent: not enabled */
@@ -77,7 +82,7 @@ export function isSeeded({ facts }: Pick<KmsContext, 'facts'>, seed: KeySeed): b
   );
 }
 
-/** The id of a seeded material, which follows from it. */
+/** Derives the id of a seeded material from its bytes. */
 function seededMaterialId({ id, params }: KeySeed, material: Uint8Array): MaterialId {
   const isPair = isPairSpec(vaultKindOf(readKeyKind(params)).spec);
   return isPair ? importedPairId(id, spkiOf(material)) : importedMaterialId(id, material);
@@ -88,9 +93,9 @@ const seedConflict = (sentence: string): KeyspanError =>
 
 /**
  * Creates a key with everything in the seed, in one commit, as CreateKey does.
- * @param request from the account's root
+ * @param request a request from the account's root
  * @returns the result of CreateKey
- * @throws as CreateKey and CreateAlias
+ * @throws the errors of CreateKey and CreateAlias
  */
 export async function seedKey(
   kms: KmsContext,
@@ -126,8 +131,8 @@ export async function seedKey(
     ...materials.map((material) => putMaterial(key, material)),
     ...belongings(kms, key, seed),
   );
-  // without the quota's compare: a large seed would exceed the commit limit, and no other daemon
-  // seeds the same home
+  // omit the quota's compare: a large seed would exceed the commit limit, and no other daemon seeds
+  // the same home
   await commitPrepared(kms, request.call, prepared, () => part, keyQuota(kms.facts, key));
   return { KeyMetadata: metadataOf(key) };
 }
@@ -181,7 +186,7 @@ function seededGrant(key: KeyRecord, terms: GrantTerms, at: number): GrantRecord
   return { ...terms, id, key: key.id, issuer, createdAt: key.createdAt };
 }
 
-/** @throws as CreateAlias, and KeyspanConfig */
+/** @throws the errors of CreateAlias, and KeyspanConfig */
 function checkAliases({ facts }: KmsContext, { account, region, aliases }: KeySeed): void {
   for (const name of aliases) {
     checkAliasName(name);

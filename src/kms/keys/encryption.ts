@@ -68,7 +68,7 @@ function oaepHash(key: KeyFact, { algorithm, context }: EncryptionMethod): HashN
 
 const RSA_BYTES: Readonly<Partial<Record<KeyFact['spec'], number>>> = MODULUS_BYTES;
 
-/** @throws ValidationException when an RSA key cannot encrypt so much (RFC 8017, 7.1.1) */
+/** @throws ValidationException if the data is too long for an RSA key (RFC 8017, 7.1.1) */
 export function requireRoom({ key, method }: SealTarget, length: number): void {
   const modulus = RSA_BYTES[key.spec];
   if (modulus === undefined) return;
@@ -81,7 +81,10 @@ const tooLong = ({ spec }: KeyFact, { algorithm }: EncryptionMethod, max: number
     `Algorithm ${algorithm} and key spec ${spec} cannot encrypt data larger than ${max} bytes.`,
   );
 
-/** What encrypts for a key now. @throws ValidationException */
+/**
+ * Selects the material and vault that currently encrypt for a key.
+ * @throws ValidationException
+ */
 export function sealTarget(kms: KmsContext, key: KeyFact, method: EncryptionMethod): SealTarget {
   const material = currentMaterial(kms, key);
   const vault = vaultOf(kms, material);
@@ -93,7 +96,10 @@ export function sealTarget(kms: KmsContext, key: KeyFact, method: EncryptionMeth
   return { key, method, material, vault, step: { key: hsmKey, aad } };
 }
 
-/** Encrypts. @returns the CiphertextBlob */
+/**
+ * Encrypts.
+ * @returns the CiphertextBlob
+ */
 export async function seal(
   { material, vault, step }: SealTarget,
   plaintext: Uint8Array,
@@ -131,7 +137,7 @@ export function openSource(
   }
   if (!ciphertext) throw invalidCiphertext();
   const material = kms.facts.material(key, ciphertext.materialId);
-  // no ciphertext is made with material that was never current
+  // material that has never been current cannot have encrypted anything
   if (!isHeld(material) || material.imported?.isPending) throw invalidCiphertext();
   // the ciphertext's header equals the material's, because both name the same key and material
   const aad = additionalData(material, method.context);
@@ -140,7 +146,10 @@ export function openSource(
   return { material, vault: vaultOf(kms, material), step: { key: material.hsmKey, input } };
 }
 
-/** Decrypts. @throws VaultDataInvalid */
+/**
+ * Decrypts.
+ * @throws VaultDataInvalid
+ */
 export const open = ({ vault, step }: OpenSource, call: Call): Promise<Uint8Array> =>
   'rsa' in step
     ? pairsOf(vault).rsaDecrypt(step.key, step.rsa, call)

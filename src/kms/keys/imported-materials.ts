@@ -26,7 +26,7 @@ const firstOf = (materials: readonly MaterialRecord[]): number | undefined => {
   return dates.length > 0 ? Math.min(...dates) : undefined;
 };
 
-/** What a key's record says of its imported materials. Pure. */
+/** Summarizes a key's imported materials for its record. Pure. */
 export function summaryOf(materials: readonly MaterialRecord[], nowSeconds: number): Imported {
   const lasting = materials.filter(({ imported }) => !imported?.isPending);
   const isComplete = lasting.every((material) => isUsable(material, nowSeconds));
@@ -39,7 +39,7 @@ export function summaryOf(materials: readonly MaterialRecord[], nowSeconds: numb
   };
 }
 
-/** The state of a key after a change of its materials, as at AWS. */
+/** The state of a key after its materials change, as in AWS. */
 function stateAfter(state: KeyRecord['state'], { isComplete }: Imported): KeyRecord['state'] {
   if (isPendingDeletion({ state })) return state;
   if (!isComplete) return 'PendingImport';
@@ -47,10 +47,10 @@ function stateAfter(state: KeyRecord['state'], { isComplete }: Imported): KeyRec
 }
 
 /**
- * The part of a commit that adds, changes or removes an imported material, with all that the key's
- * record says about it.
- * @param to absent: the key forgets the material
- * @param changes other changes of the key
+ * The part of a commit that adds, changes or removes an imported material, and updates the summary
+ * in the key's record.
+ * @param to the new material record; if absent, the record is deleted
+ * @param changes other changes to the key
  */
 export function changeMaterialPart(
   { facts, clock }: Pick<KmsContext, 'facts' | 'clock'>,
@@ -70,7 +70,10 @@ export function changeMaterialPart(
   });
 }
 
-/** A material that a key remembers, so that the same can be imported. */
+/**
+ * A material's record without its HSM key. The key keeps it so that the same material can be
+ * reimported.
+ */
 function remembered({ imported = {}, ...material }: MaterialRecord): MaterialRecord {
   const { description, isPending } = imported;
   return {
@@ -84,8 +87,8 @@ function remembered({ imported = {}, ...material }: MaterialRecord): MaterialRec
 }
 
 /**
- * The part of a commit by which a new replica knows the materials of its primary key, or all
- * replicas a new one: only these can be imported into them.
+ * The part of a commit that gives replicas the records of their primary key's materials, for a new
+ * replica or a new material. Only these materials can be imported into the replicas.
  */
 export const rememberPart = (
   replicas: readonly KeyRecord[],
@@ -96,8 +99,9 @@ export const rememberPart = (
   );
 
 /**
- * The part of a commit that destroys an imported material on every HSM. The key remembers it, but
- * not if it awaited the rotation of this key: then all regions forget it.
+ * The part of a commit that destroys an imported material on every HSM. The key keeps the
+ * material's record, unless the material was pending rotation on this key; then the record is
+ * deleted in all regions.
  */
 export async function destroyMaterialPart(
   kms: Pick<KmsContext, 'facts' | 'clock' | 'vaults'>,

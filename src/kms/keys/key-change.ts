@@ -4,8 +4,8 @@ import type { KeyFact, KeyRecord } from '../facts/records.js';
 import type { KmsContext, KmsRequest } from '../facts/request.js';
 
 /**
- * Changes members of a key, and returns when later requests see the change.
- * @throws StoreConflict when the key changed since it was read
+ * Changes fields of a key, and returns once later requests can see the change.
+ * @throws StoreConflict if the key changed since it was read
  */
 export async function changeKey(
   kms: KmsContext,

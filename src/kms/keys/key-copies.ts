@@ -8,13 +8,13 @@ import type { KmsContext } from '../facts/request.js';
 /** An HSM key that another vault needs, too. */
 export interface WantedCopy {
   readonly from: Pick<MaterialRecord, 'vault' | 'hsmKey'>;
-  /** the id of the vault */
+  /** the id of the destination vault */
   readonly to: string;
 }
 
 /**
- * Copies HSM keys into other vaults: all of them, or none. The caller commits or abandons them.
- * @throws what the vaults throw
+ * Copies HSM keys into other vaults, all or nothing. The caller commits or abandons the copies.
+ * @throws the vaults' errors
  */
 export async function copyKeys(
   kms: Pick<KmsContext, 'vaults'>,

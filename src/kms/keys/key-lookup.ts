@@ -20,7 +20,7 @@ export interface LookupContext {
 
 /**
  * Resolves a KeyId parameter: an id, a key ARN, an alias name or an alias ARN.
- * @throws NotFoundException in AWS's words; AccessDeniedException for an unknown key of another
+ * @throws NotFoundException with AWS's message; AccessDeniedException for an unknown key in another
  * account
  */
 export function findKey(facts: Facts, seeker: LookupContext, given: string): FoundKey {
@@ -37,7 +37,7 @@ export function findKey(facts: Facts, seeker: LookupContext, given: string): Fou
 }
 
 /**
- * As findKey, for actions that take no alias.
+ * Like `findKey`, for actions that take no alias.
  * @throws NotFoundException, AccessDeniedException
  */
 export function findKeyById(
@@ -55,15 +55,15 @@ export function findKeyById(
   throw undisclosed(request);
 }
 
-/** AWS KMS permissions, "Cross-account use": looking, grants and cryptography. */
+/** AWS KMS permissions, "Cross-account use": reading metadata, grants and cryptography. */
 const ACROSS_ACCOUNTS =
   /^(DescribeKey|GetPublicKey|GetKeyRotationStatus|(Create|Retire|Revoke)Grant|ListGrants)$/;
 const CRYPTOGRAPHY =
   /^(Encrypt|Decrypt|ReEncrypt|Sign|Verify|Generate(DataKey|Mac)|DeriveShared|(En|De)capsulate)/;
 
 /**
- * Whether a permission on a key can be given to other accounts. For the others, a key policy that
- * names other accounts has no effect.
+ * Whether a permission on a key can be given to other accounts. If not, naming other accounts in
+ * the key policy has no effect.
  */
 export const worksAcrossAccounts = (permission: string): boolean =>
   ACROSS_ACCOUNTS.test(permission) || CRYPTOGRAPHY.test(permission);

@@ -5,7 +5,7 @@ import { requireAlgorithm, type KeyKind } from '../facts/key-spec.js';
 
 /** Actions that are refused in the same key states. */
 type StateGroup =
-  /** cryptography and rotation on demand */
+  /** cryptographic operations and on-demand rotation */
   | 'use'
   /** EnableKey, DisableKey */
   | 'switch'
@@ -15,11 +15,11 @@ type StateGroup =
   | 'grant'
   /** automatic rotation, after the check that the key supports it */
   | 'rotation'
-  /** allowed for disabled keys: AWS allows it, although its table says otherwise */
+  /** allowed for disabled keys, as in AWS, although AWS's table of key states says otherwise */
   | 'public-key'
   | 'import'
   | 'replicate'
-  /** the change of the primary key */
+  /** UpdatePrimaryRegion */
   | 'move'
   | 'cancel';
 
@@ -34,8 +34,8 @@ const DELETION = {
 const NOT_PENDING = 'is not pending deletion.';
 
 /**
- * AWS's table of key states: the message with which a state refuses a group of actions; absent:
- * allowed.
+ * AWS's table of key states. For each group of actions, it has the error message of each state that
+ * rejects the group. States that are not listed allow it.
  */
 const REFUSALS: Readonly<Record<StateGroup, Partial<Record<KeyState, string>>>> = {
   use: { ...CREATING, ...DISABLED, ...DELETION, ...IMPORT, Unavailable: 'is unavailable.' },
@@ -99,7 +99,7 @@ export type StatefulAction = keyof typeof STATE_GROUPS;
 interface KeyInState {
   readonly arn: string;
   readonly state: KeyState;
-  /** shown in place of the state */
+  /** shown instead of `state` */
   readonly transition?: KeyState | undefined;
 }
 
@@ -124,7 +124,7 @@ export function requireOrigin(
 
 /**
  * Checks state, usage and algorithm, in AWS's order.
- * @throws as `requireState`; InvalidKeyUsageException
+ * @throws the errors of `requireState`; InvalidKeyUsageException
  */
 export function requireUse(
   key: KeyInState & KeyKind,

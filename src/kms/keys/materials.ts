@@ -35,7 +35,7 @@ export type HeldMaterial = MaterialFact & { readonly hsmKey: HsmKeyId };
 export const isHeld = (material: MaterialFact | undefined): material is HeldMaterial =>
   material?.hsmKey !== undefined;
 
-/** The material for new ciphertexts, of a key whose state allows its use. */
+/** Returns the material for new ciphertexts. The key's state must allow its use. */
 export function currentMaterial(kms: KmsContext, key: KeyFact): HeldMaterial {
   const { currentMaterial: id } = key;
   const material = id && kms.facts.material(key, id);
@@ -43,7 +43,10 @@ export function currentMaterial(kms: KmsContext, key: KeyFact): HeldMaterial {
   return material;
 }
 
-/** GCM's additional authenticated data for a material. @throws ValidationException */
+/**
+ * GCM's additional authenticated data for a material.
+ * @throws ValidationException
+ */
 export function additionalData(
   material: MaterialFact,
   context: EncryptionContext | undefined,
@@ -55,7 +58,10 @@ export function additionalData(
 export const vaultOf = (kms: KmsContext, material: MaterialFact): Vault =>
   kms.vaults.byId(material.vault);
 
-/** The vaults for new material of a key, by id: its own or its key store, and those of replicas. */
+/**
+ * The ids of the vaults that a key's new material goes into: its own vault or key store, then those
+ * of its replicas.
+ */
 export const materialVaults = (
   { vaults, facts }: KmsContext,
   key: KeyRecord,
@@ -65,9 +71,9 @@ export const materialVaults = (
 ];
 
 /**
- * Creates an HSM key, and commits it together with the records from `complete`: either both take
- * effect, or the HSM key is abandoned. If replicas of the key use other vaults, these get copies.
- * @throws what the vault throws; StoreConflict when a record changed meanwhile
+ * Creates an HSM key and commits it together with the records from `complete`: either both take
+ * effect, or the HSM key is abandoned. Other vaults that the key's replicas use get copies.
+ * @throws the vault's errors; StoreConflict if a record changed in the meantime
  */
 export async function addMaterial(
   kms: KmsContext,
@@ -103,7 +109,7 @@ export async function addMaterial(
   await commitPrepared(kms, call, prepared, commit, counted);
 }
 
-/** A key in a custom key store bears the name of the KMS key. */
+/** An HSM key in a custom key store is labelled with the ARN of its KMS key. */
 function newKeyKind(key: KeyRecord): VaultKeyKind {
   const kind = vaultKindOf(key);
   if (key.keyStore === undefined) return kind;
@@ -129,7 +135,7 @@ async function prepareKeys(
   }
 }
 
-/** @throws StoreConflict when a replica in a further vault was made meanwhile */
+/** @throws StoreConflict if a replica was created in another vault in the meantime */
 function requireVaults({ facts }: KmsContext, key: KeyRecord, others: readonly string[]): void {
   // absent if the key is new, or if a restore has removed it together with its replicas
   const now = facts.storedKey(key.account, key.region, key.id);
@@ -164,7 +170,7 @@ export async function destroyHsmKey(
   } catch (error) {
     // the HSM key no longer exists
     if (isKeyspanError(error, 'VaultKeyMissing')) return NOTHING;
-    // as at AWS, a key store that is not connected keeps the HSM key, which its owner can delete
+    // as in AWS, a disconnected key store keeps the HSM key, which its owner can delete
     if (isKeyStoreId(vault) && isKeyspanError(error, 'VaultUnavailable')) return NOTHING;
     throw error;
   }
@@ -205,17 +211,20 @@ export async function commitPrepared(
 const IMPORTED_LABEL = 'keyspan material v1';
 
 /**
- * The id of imported material, the same in every installation with this key id and material, so
- * that they can decrypt each other's ciphertexts. It is an HMAC-SHA-256 of a label and the key id
- * under the material itself, which reveals neither the material nor that two keys share it.
+ * Computes the id of imported material. It is the same in every installation with this key id and
+ * material, so they can decrypt each other's ciphertexts. The id is an HMAC-SHA-256 of a label and
+ * the key id, keyed with the material itself, so it reveals neither the material nor whether two
+ * keys share it.
  */
 export const importedMaterialId = (key: KmsKeyId, material: Uint8Array): MaterialId =>
   createHmac('sha256', material).update(materialLabel(key)).digest('hex') as MaterialId;
 
-/** What an HSM computes the HMAC of for `importedMaterialId`, when only it knows the material. */
+/**
+ * The HMAC input of `importedMaterialId`. An HSM computes the HMAC when only it knows the material.
+ */
 export const materialLabel = (key: KmsKeyId): Buffer => Buffer.from(`${IMPORTED_LABEL}\0${key}`);
 
-/** The id of the material of a pair, which follows from the public key. */
+/** Derives the material id of a key pair from its public key. */
 export const importedPairId = (key: KmsKeyId, publicKey: Uint8Array): MaterialId =>
   createHash('sha256').update(materialLabel(key)).update(publicKey).digest('hex') as MaterialId;
 

@@ -12,7 +12,7 @@ export function readMarker(marker: string | undefined): string | undefined {
   return last;
 }
 
-/** The paging members of a list result. */
+/** Takes one page of a list, and builds the paging fields of the response. */
 export function pageMembers<T>(
   found: readonly T[],
   limit: number,

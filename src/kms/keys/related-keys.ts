@@ -29,16 +29,16 @@ export function relatedKeys(facts: KeyReader, key: KeyRecord): KeyFact[] {
   });
 }
 
-/** The regions where a multi-Region key has replicas at the present civil time, sorted. */
+/** The regions where a multi-Region key has replicas at the current simulated time, sorted. */
 export const replicaRegionsOf = (facts: KeyReader, key: KeyFact): string[] =>
   (primaryOf(facts, key).replicaRegions ?? []).filter((region) =>
     facts.key(key.account, region, key.id),
   );
 
 /**
- * The part of a commit that changes a key, and in all its replicas what they share with it. Each
- * must be unchanged since it was read.
- * @param key not a replica
+ * The part of a commit that changes shared fields in a key and all its replicas. Each must be
+ * unchanged since it was read.
+ * @param key must not be a replica
  */
 export function changeWithReplicas(
   facts: KeyReader,
@@ -49,16 +49,16 @@ export function changeWithReplicas(
   return joinParts(...all.map((one) => changeKeyPart(one, { ...one, ...changes })));
 }
 
-/** The vaults of replicas that have copies of the materials that a key shares, sorted. */
+/** The other vaults in which replicas keep copies of a key's shared materials, sorted. */
 export const otherVaults = (facts: KeyReader, key: KeyRecord): string[] =>
   [...new Set(relatedKeys(facts, key).flatMap(({ sharedVault }) => sharedVault ?? []))]
     .filter((vault) => vault !== key.sharedVault)
     .sort();
 
 /**
- * The record of a new replica. Material that was imported into the primary key must be imported
- * into each replica as well.
- * @param own as of any new key in its region
+ * Builds the record of a new replica. Material that was imported into the primary key must be
+ * imported into each replica as well.
+ * @param own the record that an ordinary new key would have in the replica's region
  */
 export const replicaOf = (
   primary: KeyRecord,

@@ -19,8 +19,9 @@ export interface ReplicaMaterials {
 
 /**
  * Gives a new replica the materials of its primary key. If a related key uses the same vault, they
- * are there. Imported ones it only knows by name.
- * @throws StoreConflict while the last such key is being removed; LimitExceededException
+ * are already there. For imported materials, the replica gets only their records.
+ * @throws StoreConflict while the last related key in that vault is being removed;
+ * LimitExceededException
  */
 export async function replicaMaterials(
   kms: KmsContext,

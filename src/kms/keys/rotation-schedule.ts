@@ -5,7 +5,8 @@ export type Rotation = NonNullable<KeyRecord['rotation']>;
 
 const DAY_SECONDS = 86_400;
 /**
- * A rotation that is later than this was missed, because the key was disabled or the clock moved.
+ * A rotation that is overdue by more than this counts as missed, because the key was disabled or
+ * the clock moved.
  */
 const MISSED_SECONDS = DAY_SECONDS;
 
@@ -23,8 +24,8 @@ export const enabledAt = (now: number, periodDays: number): Rotation => ({
 });
 
 /**
- * The schedule after a rotation. A rotation on time keeps the schedule. A missed one is made once,
- * and restarts the period.
+ * The schedule after a rotation. A rotation on time keeps the schedule. Missed rotations are made
+ * up with a single one, which restarts the period.
  * @param now the time of the rotation, in seconds
  */
 export function rotatedAt(now: number, { periodDays, next }: Rotation): Rotation {

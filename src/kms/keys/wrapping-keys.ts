@@ -11,10 +11,10 @@ import type { WrappingKey } from '../facts/wrapping-key-records.js';
 import { commitPrepared, destroyHsmKey } from './materials.js';
 
 /**
- * The wrapping key for import tokens from now on. Making one takes up to seconds, so each serves
- * all requests to its vault for a day, also those that come after the first one's deadline. When
- * the last of their tokens has ended, a job destroys it.
- * @throws what the vault throws
+ * Returns the wrapping key for new import tokens. Generating one can take seconds, so each is
+ * reused for all requests to its vault for a day, and generation continues even if the first
+ * request times out. A job destroys the key when its last token has expired.
+ * @throws the vault's errors
  */
 export async function currentWrappingKey(
   kms: KmsContext,
@@ -31,7 +31,7 @@ export async function currentWrappingKey(
       try {
         return await findOrCreate(kms, vault, spec, own);
       } catch (error) {
-        // another daemon made one
+        // another daemon created one
         const isConflict = isKeyspanError(error, 'StoreConflict');
         if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
       }
@@ -65,7 +65,10 @@ async function findOrCreate(
   return key as WrappingKey;
 }
 
-/** Destroys a wrapping key that is due. @throws StoreConflict when its record changed meanwhile */
+/**
+ * Destroys a wrapping key that is due.
+ * @throws StoreConflict when its record changed meanwhile
+ */
 export async function destroyWrappingKey(kms: KmsContext, due: DueWrappingKey): Promise<void> {
   const { key, modRevision } = await kms.wrappingKeys.find(due);
   const isNewest = key?.hsmKey === due.hsmKey;

@@ -42,7 +42,10 @@ function readCertificate(der: Uint8Array): X509Certificate {
   }
 }
 
-/** @param chain from the signer to the root. @throws Error */
+/**
+ * @param chain from the signer to the root.
+ * @throws Error
+ */
 function requireChain(
   chain: readonly X509Certificate[],
   roots: readonly X509Certificate[],

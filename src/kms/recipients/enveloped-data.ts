@@ -19,8 +19,8 @@ const OAEP_SHA_256 = sequence(
 const VERSION_2 = Buffer.of(0x02, 0x01, 0x02);
 
 /**
- * An element of indefinite length. KMS answers in this form, and the Nitro Enclaves SDK for C reads
- * no other one.
+ * Encodes an element of indefinite length. KMS uses this encoding, and the Nitro Enclaves SDK for C
+ * accepts no other.
  */
 const indefinite = (tag: number, ...parts: readonly Uint8Array[]): Buffer =>
   Buffer.concat([Buffer.of(tag, 0x80), ...parts, Buffer.of(0, 0)]);

@@ -8,7 +8,7 @@ import { envelop } from './enveloped-data.js';
 /** Condition keys with their values. */
 export type Conditions = readonly (readonly [string, readonly string[]])[];
 
-/** The enclave that a request names, with its values for policies. */
+/** The enclave that a request names, with its condition values for policies. */
 export interface Recipient extends AttestedEnclave {
   readonly keys: Conditions;
 }
@@ -85,8 +85,8 @@ export const withRecipient = (recipient: Recipient | undefined, keys: Conditions
 const NOTHING = new Uint8Array(0);
 
 /**
- * The member of an answer with a secret. If there is a recipient, it is empty, and the secret is
- * encrypted for the recipient and wiped.
+ * Builds the response field for a secret. If there is a recipient, the field is empty, and the
+ * secret is encrypted for the recipient and wiped.
  */
 export function secretMember(
   recipient: Recipient | undefined,

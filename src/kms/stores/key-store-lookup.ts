@@ -12,7 +12,10 @@ import type { Answer, KmsCaller, KmsContext } from '../facts/request.js';
 export const unknownKeyStore = (given: string): KeyspanError =>
   new KeyspanError('CustomKeyStoreNotFoundException', `There is no custom key store ${given}.`);
 
-/** A key store of the caller's account and region. @throws CustomKeyStoreNotFoundException */
+/**
+ * A key store of the caller's account and region.
+ * @throws CustomKeyStoreNotFoundException
+ */
 export function findKeyStore(
   facts: Facts,
   { principal, region }: KmsCaller,
@@ -36,7 +39,7 @@ export function requireConnection(
   throw new KeyspanError('CustomKeyStoreInvalidStateException', sentence);
 }
 
-/** The members of KeyMetadata that only keys in custom key stores have. */
+/** The KeyMetadata fields that only keys in custom key stores have. */
 export function keyStoreMembers(
   facts: Facts,
   { account, region, keyStore, xksKey }: KeyRecord,

@@ -10,7 +10,7 @@ import { invalid } from '../facts/key-spec.js';
 type NewKeyStore = KmsParams<'CreateCustomKeyStore'>;
 type KeyStoreChange = KmsParams<'UpdateCustomKeyStore'>;
 
-/** What a request says of the place and the secret of a key store. */
+/** The location and secret of a key store, as given in a request. */
 export interface GivenPlace {
   readonly place: KeyStorePlace;
   readonly secret: Uint8Array;
@@ -31,7 +31,7 @@ const MEMBERS = {
 const otherType = (type: KeyStoreType): KeyStoreType =>
   type === 'AWS_CLOUDHSM' ? 'EXTERNAL_KEY_STORE' : 'AWS_CLOUDHSM';
 
-/** @throws ValidationException for parameters of the other type */
+/** @throws ValidationException for parameters that belong to the other type of key store */
 function refuseOthers(params: NewKeyStore | KeyStoreChange, type: KeyStoreType): void {
   const given: Readonly<Record<string, unknown>> = { ...params };
   const wrong = MEMBERS[otherType(type)].find((name) => given[name] !== undefined);
@@ -72,7 +72,10 @@ export function readPlace(params: NewKeyStore): GivenPlace {
   return { place: withService(place), secret: Buffer.from(secret) };
 }
 
-/** @throws ValidationException unless the endpoint service is given where it is used */
+/**
+ * @throws ValidationException unless an endpoint service is given exactly when the connectivity
+ * requires one
+ */
 function withService(place: ProxyPlace): ProxyPlace {
   const { type, connectivity, serviceName, serviceOwner } = place;
   if (connectivity === 'VPC_ENDPOINT_SERVICE') {
@@ -83,15 +86,15 @@ function withService(place: ProxyPlace): ProxyPlace {
   throw invalid(`A VPC endpoint service is not valid with XksProxyConnectivity ${connectivity}.`);
 }
 
-/** A key store's place after an update, and the new secret, if there is one. */
+/** A key store's location after an update, and the new secret, if there is one. */
 export interface ChangedPlace {
   readonly place: KeyStorePlace;
   readonly secret: Uint8Array | undefined;
-  /** the change is also possible while the store is connected */
+  /** whether the change is allowed while the key store is connected */
   readonly isLight: boolean;
 }
 
-/** @throws ValidationException for parameters of another type */
+/** @throws ValidationException for parameters that belong to the other type of key store */
 export function changedPlace(place: KeyStorePlace, params: KeyStoreChange): ChangedPlace {
   refuseOthers(params, place.type);
   return place.type === 'AWS_CLOUDHSM'

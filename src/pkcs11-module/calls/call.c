@@ -8,7 +8,7 @@
 
 bool is_initialized;
 
-/* C_OpenSession or C_CloseSession at the daemon. */
+/* Sends C_OpenSession or C_CloseSession to the daemon. */
 static CK_RV open_remote(struct line *line, const struct session *session, CK_ULONG *remote) {
   struct request open = {.id = CALL_C_OpenSession, .operation = NO_OPERATION};
   open.values.form = &CALL_FORMS[open.id];
@@ -33,7 +33,7 @@ static bool look_up(CK_SESSION_HANDLE handle, struct session *into) {
   return session != NULL;
 }
 
-/* The daemon's session, which is opened again after the line was lost. */
+/* Finds the daemon's handle for a session, reopening the session if the connection was lost. */
 static CK_RV enter(struct line *line, CK_SESSION_HANDLE handle, CK_ULONG *remote) {
   struct session found;
   if (!look_up(handle, &found)) return CKR_SESSION_HANDLE_INVALID;
@@ -49,12 +49,12 @@ static CK_RV enter(struct line *line, CK_SESSION_HANDLE handle, CK_ULONG *remote
   if (is_first) session_opened(session, line_number(line), opened);
   *remote = session == NULL ? 0 : session->remote;
   pthread_mutex_unlock(&module_lock);
-  /* another thread did the same, or closed the session: one too many would keep a login */
+  /* another thread opened or closed the session first; an extra session would keep a login alive */
   if (!is_first) close_remote(line, opened);
   return *remote == 0 ? CKR_SESSION_HANDLE_INVALID : CKR_OK;
 }
 
-/* Notes what the daemon did with an operation. */
+/* Updates the state of an operation after the daemon's reply. */
 static void note_part(const struct request *request, CK_RV rv) {
   struct session *session = session_find(request->values.arguments[0].number);
   if (session == NULL) return;
@@ -71,8 +71,8 @@ static void note_part(const struct request *request, CK_RV rv) {
 }
 
 /*
- * After a lost login the daemon shows only public keys: what it says of others has this reason. It
- * does not know operations that began before.
+ * After a lost login, the daemon shows only public keys and has forgotten earlier operations.
+ * Replaces the resulting errors with CKR_USER_NOT_LOGGED_IN, which is their real cause.
  */
 static CK_RV explain(CK_SESSION_HANDLE handle, CK_RV rv) {
   struct session *session = session_find(handle);
@@ -130,7 +130,7 @@ static bool is_ready(void) {
   return found;
 }
 
-/* Makes the call. A daemon that ended before it was sent is found again. */
+/* Makes the call. If the daemon exited before the call was sent, reconnects and retries. */
 static CK_RV perform(struct request *request) {
   CK_RV rv = CKR_UNSENT;
   for (int i = 0; i < ATTEMPTS && rv == CKR_UNSENT; i++) {

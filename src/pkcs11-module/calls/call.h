@@ -3,19 +3,19 @@
 #define CALL_H
 #include "request.h"
 
-/* Whether C_Initialize was called. The lock is held. */
+/* Whether C_Initialize was called. Access it only with the lock held. */
 extern bool is_initialized;
 
 /*
- * Makes a call: its arguments and places for its results follow, as take_values describes. The
- * first argument of a call in a session is its handle.
+ * Makes a call. Its arguments and result pointers follow `id`, as described at take_values. The
+ * first argument of a call in a session is the session handle.
  */
 CK_RV call(enum call_id id, ...);
 
-/* The same, for a part of an operation. */
+/* Like call, for one step of a cryptographic operation. */
 CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...);
 
-/* Opens a session at the daemon, as each call does if need be. */
+/* Opens the daemon's side of a session. Every call also does this if needed. */
 CK_RV call_open(CK_SESSION_HANDLE session);
 
 #endif

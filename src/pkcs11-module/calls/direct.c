@@ -7,7 +7,10 @@
 
 static struct line *direct;
 static char direct_ticket[TICKET_CHARS];
-/* One login has one ticket: applications that use several tokens at once are rare. */
+/*
+ * The slot of the direct connection. There is only one, with the ticket of one login, because
+ * applications rarely use several tokens at the same time.
+ */
 static CK_SLOT_ID direct_slot;
 
 void direct_end(void) {
@@ -20,7 +23,7 @@ void direct_forked(void) {
   direct = NULL;
 }
 
-/* The line with this ticket, connected if need be. */
+/* Makes sure that the direct connection uses this ticket, connecting if needed. */
 static bool open_direct(CK_SLOT_ID slot, char *path, const char *ticket) {
   for (size_t i = DIRECT_PATH_BYTES; i > 0 && path[i - 1] == ' '; i--) path[i - 1] = '\0';
   pthread_mutex_lock(&module_lock);
@@ -61,14 +64,17 @@ static bool is_whole(const struct request *request) {
     case CALL_C_Decrypt:
     case CALL_C_Sign:
     case CALL_C_Verify:
-      /* without a buffer, only the length is asked for */
+      /* without an output buffer, the application only wants the length */
       return data->number <= DIRECT_DATA_MAX && data[1].data != NULL;
     default:
       return false;
   }
 }
 
-/* Takes the Init that is held for this call, and the line; NULL if the call is not for it. */
+/*
+ * Takes the Init that is held for this call, and the direct connection. Returns NULL if the call
+ * cannot go directly to the HSM.
+ */
 static struct buffer *take_init(const struct request *request, struct line **line,
                                 CK_ULONG *remote) {
   struct buffer *init = NULL;
@@ -76,7 +82,7 @@ static struct buffer *take_init(const struct request *request, struct line **lin
   struct session *session = session_find(request->values.arguments[0].number);
   bool is_direct = session != NULL && session->states[request->operation] == HELD &&
                    session->is_direct[request->operation];
-  /* while it is busy, the daemon finds an HSM that is not */
+  /* if the direct connection is busy, the daemon finds an idle HSM instead */
   if (is_direct && direct != NULL && line_enter(direct)) {
     init = session->held[request->operation];
     session->held[request->operation] = NULL;
@@ -87,7 +93,7 @@ static struct buffer *take_init(const struct request *request, struct line **lin
   return init;
 }
 
-/* Ends the operation, or gives the Init back for the daemon. */
+/* Finishes the operation, or puts the Init back so that it can be sent to the daemon. */
 static void settle(const struct request *request, struct buffer *init, bool is_done) {
   enum operation operation = request->operation;
   pthread_mutex_lock(&module_lock);

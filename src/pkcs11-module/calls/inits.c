@@ -13,7 +13,7 @@ struct known_init {
   enum operation operation;
   CK_MECHANISM_TYPE mechanism;
   CK_OBJECT_HANDLE key;
-  /* how often it was held since, and whether an HSM may do the rest without the daemon */
+  /* how often this Init has been repeated, and whether its operations may bypass the daemon */
   unsigned uses;
   enum { UNASKED, DIRECT, REFUSED } way;
 };
@@ -57,8 +57,9 @@ void forget_direct(void) {
 }
 
 /*
- * Keeps an Init that surely succeeds, if the daemon knows of no operation. `is_frequent`: an HSM
- * may soon do the rest without the daemon. The lock is held.
+ * Holds back an Init that is known to succeed, if no operation is active. Sets `is_frequent` when
+ * the Init has been repeated often enough to request a direct connection. The caller holds the
+ * lock.
  */
 static bool hold_init(const struct request *request, struct session *session, bool *is_frequent) {
   const CK_MECHANISM *mechanism = request->values.arguments[1].data;
@@ -78,13 +79,13 @@ static bool hold_init(const struct request *request, struct session *session, bo
   session->held[request->operation] = held;
   session->held_codes[request->operation] = code;
   session->states[request->operation] = HELD;
-  /* the end of the last session was a logout, of which the HSM may not know yet */
+  /* closing the last session logs the user out, which the HSM may not know yet */
   session->is_direct[request->operation] = known->way == DIRECT && session->user != 0;
   *is_frequent = ++known->uses == DIRECT_AFTER && known->way == UNASKED && init.key != 0;
   return true;
 }
 
-/* Asks for the way past the daemon, which the next operations go. */
+/* Requests a direct HSM connection for later operations. */
 static void ask_direct(const struct request *request) {
   bool is_direct = direct_ask(request);
   pthread_mutex_lock(&module_lock);
@@ -102,7 +103,7 @@ bool answer_init(const struct request *request, CK_RV *rv) {
   *rv = CKR_OK;
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(request->values.arguments[0].number);
-  /* what belongs to a lost line, or to the parent process, is over */
+  /* state from a lost connection, or from the parent process, is no longer valid */
   if (session == NULL || session->line != line_current()) {
     pthread_mutex_unlock(&module_lock);
     return false;

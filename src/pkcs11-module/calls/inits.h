@@ -1,21 +1,24 @@
 /*
- * Inits that succeeded in this login, by key and mechanism. The next one is not waited for: it
- * travels with the call that uses it.
+ * Remembers the Inits that succeeded in this login, by key and mechanism. When one is repeated, the
+ * module does not wait for the daemon, but sends it together with the call that uses it.
  */
 #ifndef INITS_H
 #define INITS_H
 #include "request.h"
 
-/* Answers an Init here, if possible. */
+/* Answers an Init locally, if possible. */
 bool answer_init(const struct request *request, CK_RV *rv);
 
-/* An Init succeeded at the daemon. The lock is held. */
+/* Records that the daemon accepted an Init. The caller holds the lock. */
 void remember_init(const struct request *request, const struct session *session);
 
-/* The next operations go to the daemon, until they are frequent again. The lock is held. */
+/*
+ * Sends further operations to the daemon until they become frequent again. The caller holds the
+ * lock.
+ */
 void forget_direct(void);
 
-/* Forgets all: keys, rights or logins changed. */
+/* Forgets all Inits, because keys, permissions or logins have changed. */
 void forget_inits(void);
 
 #endif

@@ -2,9 +2,9 @@
 #include <string.h>
 #include "line.h"
 
-/* of a reply without buffers to fill */
+/* the maximum size of a reply, not counting output buffers */
 #define REPLY_BYTES 4096
-/* the options of a message that is answered only if it fails */
+/* the option byte of a message that is answered only if it fails */
 #define QUIET 1
 
 CK_RV request_put(struct buffer *to, const struct request *request, uint32_t code, CK_ULONG remote,
@@ -26,7 +26,7 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
   return rv;
 }
 
-/* Reads the reply. One that is none of this call ends the line. */
+/* Reads the reply. A reply that does not match this call closes the connection. */
 static CK_RV get_reply(struct line *line, const struct buffer *reply, struct request *request) {
   struct reader from = {reply->bytes, reply->bytes + reply->length, false};
   uint32_t id = get_u32(&from);
@@ -54,7 +54,7 @@ CK_RV request_exchange(struct line *line, struct request *request, CK_ULONG remo
   CK_RV rv = request_put(&message, request, exchange.code, remote, false, &exchange.reply_max);
   if (rv == CKR_OK) rv = line_exchange(line, &exchange, init, &message);
   if (rv == CKR_OK) {
-    /* the daemon has refused the call, too */
+    /* if the Init failed, the daemon has rejected the call too */
     rv = exchange.init_rv != CKR_OK ? exchange.init_rv
                                     : get_reply(line, &exchange.reply, request);
   }

@@ -1,4 +1,4 @@
-/* One call as a message to the daemon, and its reply. */
+/* Encodes one call as a message to the daemon, and decodes its reply. */
 #ifndef REQUEST_H
 #define REQUEST_H
 #include "session.h"
@@ -9,11 +9,11 @@ enum part {
   INIT,
   /* C_SignUpdate and others */
   UPDATE,
-  /* what ends the operation, if it returns a result: C_Sign, C_SignFinal and others */
+  /* calls that finish the operation when they return a result: C_Sign, C_SignFinal and others */
   LAST
 };
 
-/* What a C_ function asked for, and on which session of the daemon it is done. */
+/* A call made by a C_ function, with its arguments and the operation that it belongs to. */
 struct request {
   enum call_id id;
   enum operation operation;
@@ -29,7 +29,7 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
 
 /*
  * Sends the call to the daemon's session `remote`, after the message `init` if there is one, and
- * takes the reply.
+ * reads the reply.
  */
 CK_RV request_exchange(struct line *line, struct request *request, CK_ULONG remote,
                        const struct buffer *init, uint32_t init_code);

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The lower bits of a handle are the place, the others say how often it was used. */
+/* The low bits of a handle are the index in the session table. The other bits are a use counter. */
 #define PLACE_BITS 20
 #define FIRST_COUNT 16
 
@@ -87,7 +87,7 @@ void session_logged(CK_SLOT_ID slot, CK_ULONG user, unsigned long line) {
     if (one->handle == 0 || one->slot != slot) continue;
     one->user = user;
     one->user_line = line;
-    /* a logout ends operations */
+    /* a logout cancels all operations */
     if (user == 0) drop_all(one);
   }
 }

@@ -1,6 +1,6 @@
 /*
- * The application's sessions. Their handles outlive the daemon: a session is opened again on the
- * next line, without its login and operations.
+ * The application's sessions. Their handles survive a daemon restart: a session is reopened on the
+ * next connection, without its login and operations.
  */
 #ifndef SESSION_H
 #define SESSION_H
@@ -8,15 +8,15 @@
 #include "bytes.h"
 #include "pkcs11.h"
 
-/* The kinds of operations of which a session has at most one each. */
+/* The kinds of operations. A session has at most one active operation of each kind. */
 enum operation { ENCRYPT, DECRYPT, DIGEST, SIGN, VERIFY, OPERATIONS, NO_OPERATION = OPERATIONS };
 
 enum operation_state {
-  /* there is none */
+  /* no operation is active */
   IDLE,
-  /* there may be one: only the daemon knows */
+  /* an operation may be active; only the daemon knows */
   STARTED,
-  /* its Init is here, and is sent with the next call */
+  /* the operation's Init is held here, and will be sent with the next call */
   HELD
 };
 
@@ -24,36 +24,36 @@ struct session {
   CK_SESSION_HANDLE handle;
   CK_SLOT_ID slot;
   CK_FLAGS flags;
-  /* the line on which the daemon knows it as `remote` */
+  /* the connection on which the daemon knows this session as `remote` */
   unsigned long line;
   CK_ULONG remote;
-  /* who is logged in, as CK_USER_TYPE + 1, and the line that knows it */
+  /* who is logged in, as CK_USER_TYPE + 1, and the connection on which the login was made */
   CK_ULONG user;
   unsigned long user_line;
   enum operation_state states[OPERATIONS];
   struct buffer *held[OPERATIONS];
   uint32_t held_codes[OPERATIONS];
-  /* whether an HSM may do the rest of a held operation without the daemon */
+  /* whether a held operation may go directly to an HSM */
   bool is_direct[OPERATIONS];
 };
 
-/* All functions are called with the lock held, and the pointers are valid as long. */
+/* Call these functions with the lock held. The pointers are valid only until it is released. */
 
-/* NULL for an unknown handle. */
+/* Returns NULL for an unknown handle. */
 struct session *session_find(CK_SESSION_HANDLE handle);
-/* NULL without memory. The login is that of the slot's other sessions. */
+/* Returns NULL if out of memory. The new session shares the login of the slot's other sessions. */
 struct session *session_add(CK_SLOT_ID slot, CK_FLAGS flags);
 void session_remove(struct session *session);
-/* Those of a slot, or with `every` of all. */
+/* Removes the sessions of a slot, or of all slots if `every` is set. */
 void session_remove_all(CK_SLOT_ID slot, bool every);
 
-/* The daemon knows the session on this line, with no operations. */
+/* Records that the daemon has opened the session on this connection, with no active operations. */
 void session_opened(struct session *session, unsigned long line, CK_ULONG remote);
 
-/* A login (user + 1) or a logout (0) counts for all sessions of a slot. */
+/* Records a login (user + 1) or a logout (0) for all sessions of a slot. */
 void session_logged(CK_SLOT_ID slot, CK_ULONG user, unsigned long line);
 
-/* Whether there was a login, which ended with its line. */
+/* Whether the session had a login that was lost with its connection. */
 bool session_lost_login(const struct session *session, unsigned long line);
 
 /* Forgets an Init that was not sent. */

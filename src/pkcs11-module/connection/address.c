@@ -14,7 +14,7 @@
 #define FILE_MAX 4096
 #define SOCKET_NAME "/pkcs11.sock"
 
-/* A variable; an empty one counts as unset. Programs that run as another user ignore it. */
+/* Reads an environment variable; an empty one counts as unset. Setuid programs ignore it. */
 static const char *variable(const char *name) {
 #ifdef __linux__
   const char *value = secure_getenv(name);
@@ -53,7 +53,7 @@ static bool append(struct address *address, const char *text, size_t count) {
   return true;
 }
 
-/* The socket's folder in the record of a running daemon: {"v":1,...,"runtime":"FOLDER"}. */
+/* Reads the socket's folder from a running daemon's record: {"v":1,...,"runtime":"FOLDER"}. */
 static void read_record(const char *home, struct address *address) {
   static const char MEMBER[] = "\"runtime\":\"";
   char path[FILE_MAX], text[FILE_MAX];
@@ -64,7 +64,7 @@ static void read_record(const char *home, struct address *address) {
   if (at == NULL) return;
   for (at += sizeof MEMBER - 1; *at != '"'; at++) {
     if (*at == '\\') at++;
-    /* other escapes are control characters, which no such path has */
+    /* any other escape is a control character, which these paths never contain */
     if (*at == '\0' || (at[-1] == '\\' && strchr("\\\"/", *at) == NULL)) {
       address->path[0] = '\0';
       return;
@@ -74,7 +74,7 @@ static void read_record(const char *home, struct address *address) {
   address->is_owned = append(address, SOCKET_NAME, sizeof SOCKET_NAME - 1);
 }
 
-/* ~/.keyspan; users without HOME have an entry in the list of users. */
+/* Looks in ~/.keyspan. Without HOME, the home directory comes from the user database. */
 static void read_home(struct address *address) {
   char path[FILE_MAX], entry[FILE_MAX];
   struct passwd user, *found = NULL;
@@ -87,7 +87,7 @@ static void read_home(struct address *address) {
   if (length > 0 && length < (int)sizeof path) read_record(path, address);
 }
 
-/* The line `socket = PATH`. */
+/* Reads the line `socket = PATH` from the configuration file. */
 static void read_configuration(struct address *address) {
   char text[FILE_MAX];
   if (!read_file(CONFIGURATION, text, NULL)) return;

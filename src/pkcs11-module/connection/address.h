@@ -7,15 +7,16 @@
 
 struct address {
   char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
-  /* whether only a process of `owner`, or of root, may answer there */
+  /* whether the listening process must belong to `owner` or to root */
   bool is_owned;
   uid_t owner;
 };
 
 /*
- * The place that is asked in turn, from 0: KEYSPAN_PKCS11_SOCKET; else the home of KEYSPAN_HOME;
- * else ~/.keyspan, then /etc/keyspan/pkcs11.conf. Returns false after the last one; a place without
- * a daemon has an empty path.
+ * Finds the address to try in this `turn`, counting from 0. It comes from KEYSPAN_PKCS11_SOCKET if
+ * that is set, or else from the home in KEYSPAN_HOME. Without either, ~/.keyspan is tried first,
+ * then /etc/keyspan/pkcs11.conf. Returns false after the last one. The path is empty if a location
+ * has no daemon.
  */
 bool find_address(unsigned turn, struct address *address);
 

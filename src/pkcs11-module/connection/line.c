@@ -12,9 +12,14 @@
 
 #define HEAD_BYTES 12
 #define READ_BYTES 32768
-/* Waking a sleeping process takes longer than a short operation: an answer is awaited so long. */
+/*
+ * How long to busy-wait for a reply. Waking a sleeping process takes longer than a short operation.
+ */
 #define AWAKE_NS 150000
-/* After a reply that did not come in this time, so many are awaited asleep; twice as many each time. */
+/*
+ * After a busy-wait times out, this many replies are awaited without one. The number doubles each
+ * time.
+ */
 #define REST_MIN 8
 #define REST_MAX 4096
 
@@ -24,19 +29,19 @@ struct line {
   unsigned long number;
   uint32_t code;
   int timeout_ms;
-  /* calls that use it; the last one frees a broken line */
+  /* the number of calls using the connection; the last one frees it if it is broken */
   unsigned users;
   bool is_broken, is_reading;
-  /* one message at a time */
+  /* ensures that only one message is written at a time */
   pthread_mutex_t writing;
   struct exchange *first, **last;
-  /* the exchange whose reply is being received, and what is missing of it */
+  /* the exchange whose reply is being received, and how many bytes of it are missing */
   struct exchange *receiver;
   size_t missing;
   size_t held;
   unsigned char in[READ_BYTES];
   struct line *next_inherited;
-  /* replies that are still to be awaited asleep, and how many the next time */
+  /* how many more replies to await without a busy-wait, and the count to use next time */
   unsigned rest, next_rest;
 };
 
@@ -44,10 +49,10 @@ pthread_mutex_t module_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t connecting = PTHREAD_MUTEX_INITIALIZER;
 static struct line *current;
 static unsigned long lines;
-/* of the parent process, which a child does not use, and frees when it may */
+/* the parent process's connections, which a child never uses and frees once that is safe */
 static struct line *inherited;
 
-/* The lock is held in functions whose names end in `_locked`. */
+/* Functions whose names end in `_locked` are called with the lock held. */
 
 static void break_locked(struct line *line) {
   for (struct exchange *one = line->first; one != NULL; one = one->next) {
@@ -101,7 +106,7 @@ void line_drop(struct line *line) {
   if (line->users == 0) free_line(line);
 }
 
-/* Connects, while others wait for the same line. */
+/* Connects to the daemon, while other threads wait for the same connection. */
 static struct line *connect_line(void) {
   while (inherited != NULL) {
     struct line *next = inherited->next_inherited;
@@ -181,20 +186,20 @@ void line_forget(void) {
 
 void line_leave(struct line *line) {
   close(line->socket);
-  /* freed later: not all may be done right after a fork */
+  /* freed later, because not every function is safe to call right after fork */
   line->next_inherited = inherited;
   inherited = line;
 }
 
 void line_forked(void) {
   static const pthread_mutex_t FREE = PTHREAD_MUTEX_INITIALIZER;
-  /* a thread that the child does not have may have held it */
+  /* the mutex may be held by a thread that does not exist in the child */
   connecting = FREE;
   if (current != NULL) line_leave(current);
   current = NULL;
 }
 
-/* An error of the Init before a call; the call's own reply follows. */
+/* Reads the error reply to the Init that preceded a call. The call's own reply follows. */
 static void take_init_reply(struct exchange *exchange) {
   struct reader reply = {exchange->reply.bytes, exchange->reply.bytes + exchange->reply.length,
                          false};
@@ -215,7 +220,7 @@ static struct exchange *receiver_of(struct line *line, uint32_t code) {
   return one;
 }
 
-/* Begins a reply. Returns false if nobody waits for it, or if it is too long. */
+/* Starts receiving a reply. Returns false if nobody is waiting for it, or if it is too long. */
 static bool begin_reply(struct line *line, const unsigned char *head) {
   struct reader reader = {head, head + HEAD_BYTES, false};
   uint32_t code = get_u32(&reader), options = get_u32(&reader), body = get_u32(&reader);
@@ -229,7 +234,10 @@ static bool begin_reply(struct line *line, const unsigned char *head) {
   return true;
 }
 
-/* Gives what was received to those who wait for it. Returns false if it is no answer. */
+/*
+ * Delivers received bytes to the calls waiting for them. Returns false if they are not a valid
+ * reply.
+ */
 static bool deliver_locked(struct line *line) {
   size_t at = 0;
   for (;;) {
@@ -258,7 +266,10 @@ static bool deliver_locked(struct line *line) {
   return true;
 }
 
-/* What has arrived: 0 at the end, or -1 with EAGAIN for nothing yet. */
+/*
+ * Reads what has arrived. Returns 0 at the end of the stream, or -1 with EAGAIN if there is nothing
+ * yet.
+ */
 static ssize_t receive(struct line *line) {
   ssize_t got =
       recv(line->socket, line->in + line->held, sizeof line->in - line->held, MSG_DONTWAIT);
@@ -272,7 +283,7 @@ static int64_t now_ns(void) {
   return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-/* Awaits a reply awake, if the last ones came soon. */
+/* Busy-waits for a reply, if recent replies arrived quickly. */
 static bool receive_awake(struct line *line) {
   if (line->rest > 0) {
     line->rest--;
@@ -292,7 +303,7 @@ static bool receive_awake(struct line *line) {
   return false;
 }
 
-/* Reads once, for all. */
+/* Reads once, on behalf of all waiting threads. */
 static bool read_line(struct line *line, int64_t deadline) {
   if (receive_awake(line)) return true;
   for (;;) {
@@ -303,7 +314,7 @@ static bool read_line(struct line *line, int64_t deadline) {
   }
 }
 
-/* Waits for the reply. One of those who wait reads, the others sleep. */
+/* Waits for the reply. One of the waiting threads reads while the others sleep. */
 static void wait_locked(struct line *line, struct exchange *mine) {
   while (mine->state == WAITING) {
     if (line->is_reading) {
@@ -326,7 +337,7 @@ static void leave_locked(struct line *line, struct exchange *mine) {
   *at = mine->next;
   if (line->last == &mine->next) line->last = at;
   if (line->receiver == mine) line->receiver = NULL;
-  /* another one reads from now on */
+  /* hand over reading to another waiting thread */
   struct exchange *next = line->first;
   while (next != NULL && next->state != WAITING) next = next->next;
   if (next != NULL && !line->is_reading) pthread_cond_signal(&next->woken);
@@ -347,7 +358,7 @@ CK_RV line_exchange(struct line *line, struct exchange *mine, const struct buffe
   pthread_mutex_unlock(&module_lock);
 
   pthread_mutex_lock(&line->writing);
-  /* not ours any more: it is neither written nor closed */
+  /* the descriptor is no longer ours, so it must not be written to or closed */
   if (peer_identity(line->socket) != line->identity) line->socket = -1;
   size_t sent = peer_send(line->socket, init == NULL ? NULL : init->bytes, before, message->bytes,
                           message->length, mine->deadline);

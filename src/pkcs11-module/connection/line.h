@@ -1,6 +1,6 @@
 /*
- * The connection to the daemon, which all threads share. Whoever waits for an answer reads for all:
- * there is no thread for it.
+ * The connection to the daemon, which all threads share. There is no reader thread: one of the
+ * threads that wait for a reply reads for all of them.
  */
 #ifndef LINE_H
 #define LINE_H
@@ -8,19 +8,19 @@
 #include "bytes.h"
 #include "pkcs11.h"
 
-/* Codes of the module's own, which no application sees. */
+/* Internal return codes, which applications never see. */
 
-/* The call could not be sent, because the daemon had ended before: it may be repeated. */
+/* The call was not sent because the daemon had already exited, so it can be retried. */
 #define CKR_UNSENT (1UL << 32)
-/* No daemon answers. */
+/* No daemon is reachable. */
 #define CKR_NO_DAEMON (2UL << 32)
 
 struct line;
 
-/* A call on its way. */
+/* A call in flight. */
 struct exchange {
   uint32_t code;
-  /* of the Init that was sent before it, or 0; its failure, or CKR_OK */
+  /* the code of the Init sent before this call, or 0; then that Init's error, or CKR_OK */
   uint32_t init_code;
   CK_RV init_rv;
   /* the largest reply that this call can have */
@@ -34,53 +34,58 @@ struct exchange {
   struct exchange *next;
 };
 
-/* Guards what threads share: lines, exchanges, sessions. Never held while something waits. */
+/*
+ * Guards everything that threads share: connections, exchanges and sessions. Never held while
+ * blocking.
+ */
 extern pthread_mutex_t module_lock;
 
-/* The line to the daemon, connected if need be; NULL without a daemon. */
+/* Returns the connection to the daemon, connecting if needed. NULL if there is no daemon. */
 struct line *line_take(void);
 void line_release(struct line *line);
 
-/* Its number in this process, from 1. */
+/* The connection's number within this process, starting at 1. */
 unsigned long line_number(const struct line *line);
 
-/* The number of the living line, 0 without one. The lock is held. */
+/* The number of the current connection, or 0 if there is none. The caller holds the lock. */
 unsigned long line_current(void);
 
 /*
- * A line that only its owner knows, on a connected socket; NULL if there is none. Calls on it have
- * so many milliseconds.
+ * Creates a private connection on a connected socket, with a timeout for its calls. Returns NULL on
+ * failure.
  */
 struct line *line_open(int socket, int timeout_ms);
-/* Begins to use such a line, until line_release. Returns false if it is busy or broken. The lock is
- * held here and below. */
+/*
+ * Starts using a private connection, until line_release. Returns false if it is busy or broken. The
+ * caller holds the lock, here and in the next functions.
+ */
 bool line_enter(struct line *line);
 bool line_is_broken(const struct line *line);
-/* Ends such a line, now or with its last call. */
+/* Closes a private connection, either now or when its last call finishes. */
 void line_drop(struct line *line);
-/* In a child process: the line is the parent's. */
+/* In a child process: abandons a connection that belongs to the parent. */
 void line_leave(struct line *line);
 
-/* A number for a call. */
+/* Returns a new code to identify a call. */
 uint32_t line_code(struct line *line);
-/* The same of the living line. The lock is held. */
+/* Like line_code, for the current connection. The caller holds the lock. */
 uint32_t line_next_code(void);
 
 /*
- * Sends a message, after that of an Init if there is one, and waits for the reply.
- * Returns CKR_OK, CKR_UNSENT or CKR_DEVICE_ERROR.
+ * Sends a message, preceded by an Init's message if there is one, and waits for the reply. Returns
+ * CKR_OK, CKR_UNSENT or CKR_DEVICE_ERROR.
  */
 CK_RV line_exchange(struct line *line, struct exchange *exchange, const struct buffer *init,
                     const struct buffer *message);
 
-/* Ends a line whose daemon does not keep to the protocol, or that is no longer needed. */
+/* Close a connection whose daemon violates the protocol, or that is no longer needed. */
 void line_break(struct line *line);
 void line_end(void);
 
-/* The next connection may go to another daemon. */
+/* Forgets the daemon's address, so that the next connection may go to a different daemon. */
 void line_forget(void);
 
-/* In a child process after fork: it gets a line of its own. */
+/* Called in the child process after fork, so that it gets its own connection. */
 void line_forked(void);
 
 #endif

@@ -16,7 +16,7 @@
 #include "tables.h"
 
 #ifndef MSG_NOSIGNAL
-/* macOS has an option of the socket instead */
+/* macOS uses a socket option instead */
 #define MSG_NOSIGNAL 0
 #endif
 #ifndef GREETING_TIMEOUT_MS
@@ -75,7 +75,7 @@ size_t peer_send(int socket, const void *first, size_t first_length, const void 
   return sent;
 }
 
-/* Whether the process behind the socket may have a PIN: anybody can listen in /tmp. */
+/* Whether the process behind the socket can be trusted with a PIN. Anyone can listen in /tmp. */
 static bool is_trusted(int socket, const struct address *address) {
   if (!address->is_owned) return true;
 #ifdef __linux__
@@ -102,8 +102,8 @@ static bool receive(int socket, void *into, size_t count, int64_t deadline) {
 }
 
 /*
- * Offers our version and initializes the application with it. Servers that do not know the version
- * answer a lower one.
+ * Offers our protocol version and sends C_Initialize. Servers that do not know the version reply
+ * with a lower one.
  */
 static bool greet(int socket) {
   static const unsigned char REPLY[] = {0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8,
@@ -131,7 +131,7 @@ static bool greet(int socket) {
          receive(socket, reply, sizeof reply, deadline) && memcmp(reply, REPLY, sizeof reply) == 0;
 }
 
-/* A connected socket, or -1. */
+/* Returns a connected socket, or -1. */
 static int open_socket(const struct address *address) {
   struct sockaddr_un place = {.sun_family = AF_UNIX};
   memcpy(place.sun_path, address->path, strlen(address->path) + 1);
@@ -146,7 +146,7 @@ static int open_socket(const struct address *address) {
   int yes = 1;
   setsockopt(found, SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
 #endif
-  /* a daemon that does not accept connections would block the first one beyond its queue */
+  /* without a timeout, connect would block once a daemon stops accepting and its backlog is full */
   struct timeval timeout = {GREETING_TIMEOUT_MS / 1000, GREETING_TIMEOUT_MS % 1000 * 1000};
   setsockopt(found, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
   if (connect(found, (struct sockaddr *)&place, sizeof place) == 0 && is_trusted(found, address)) {
@@ -156,7 +156,7 @@ static int open_socket(const struct address *address) {
   return -1;
 }
 
-/* The socket of a daemon, or -1. */
+/* Connects to a daemon and greets it. Returns the socket, or -1. */
 static int open_daemon(const struct address *address) {
   int found = address->path[0] == '\0' ? -1 : open_socket(address);
   if (found < 0 || greet(found)) return found;
@@ -175,7 +175,10 @@ int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
   return -1;
 }
 
-/* The last one. A child process may lack the variables that named it, as nginx's workers do. */
+/*
+ * The last address that worked. A child process may lack the environment variables that named it,
+ * as nginx's workers do.
+ */
 static struct address last;
 
 void peer_forget(void) { last.path[0] = '\0'; }

@@ -6,26 +6,35 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Milliseconds of a clock that nobody sets. */
+/* Monotonic time in milliseconds. */
 int64_t now_ms(void);
 
-/* Connects and greets the first daemon that is found, the last one first. Returns the socket, or -1. */
+/*
+ * Connects to and greets the first daemon found, trying the last known address first. Returns the
+ * socket, or -1.
+ */
 int peer_connect(void);
 
-/* Connects to an HSM, with a ticket to begin with. Returns the socket, or -1. */
+/* Connects to an HSM and sends the ticket. Returns the socket, or -1. */
 int peer_connect_hsm(const char *path, const char *ticket, size_t length);
 
-/* Forgets the last one. */
+/* Forgets the last known address. */
 void peer_forget(void);
 
-/* Waits until the deadline for data (or, with `writes`, for room). */
+/* Waits until the socket is readable, or writable if `writes` is set, or until the deadline. */
 bool peer_wait(int socket, bool writes, int64_t deadline);
 
-/* Sends two parts as one. Returns what was sent, which is less if the peer ended. */
+/*
+ * Sends two buffers as one message. Returns the number of bytes sent, which is short if the peer
+ * has gone.
+ */
 size_t peer_send(int socket, const void *first, size_t first_length, const void *second,
                  size_t second_length, int64_t deadline);
 
-/* What the descriptor means: an application may close it, and open another one with its number. */
+/*
+ * Identifies the socket behind a descriptor. An application may close the descriptor and open
+ * something else with the same number.
+ */
 ino_t peer_identity(int socket);
 
 /* Whether the peer has closed the connection. */

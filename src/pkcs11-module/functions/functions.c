@@ -1,4 +1,4 @@
-/* What an application finds first: the lists of functions. Nothing else is exported. */
+/* The entry points through which applications get the function lists. Nothing else is exported. */
 #include <stdbool.h>
 #include <string.h>
 #include "tables.h"
@@ -6,10 +6,10 @@
 #define EXPORTED __attribute__((visibility("default")))
 #define ENTRY(name, parameters) name,
 
-/* Functions for messages take parameters that cannot leave the process. */
+/* The message-based functions take parameters that cannot be sent to another process. */
 static CK_RV unsupported(void) { return CKR_FUNCTION_NOT_SUPPORTED; }
 
-/* The interface of 3.0 says so in its information, too. */
+/* C_GetInfo for the 3.0 interface, which reports that version. */
 static CK_RV get_info_3_0(CK_INFO *info) {
   CK_RV rv = C_GetInfo(info);
   if (rv == CKR_OK) info->cryptokiVersion = (CK_VERSION){3, 0};

@@ -12,7 +12,7 @@ static void before_fork(void) { pthread_mutex_lock(&module_lock); }
 
 static void after_fork(void) { pthread_mutex_unlock(&module_lock); }
 
-/* The child goes on with its sessions, on a line of its own and without their logins. */
+/* The child keeps its sessions, but on its own connection and without their logins. */
 static void in_child(void) {
   static const pthread_cond_t UNUSED = PTHREAD_COND_INITIALIZER;
   finalized = UNUSED;
@@ -22,7 +22,7 @@ static void in_child(void) {
   pthread_mutex_unlock(&module_lock);
 }
 
-/* The module has locks of its own, so all ways of locking will do. */
+/* The module uses its own locks, so it accepts any locking option. */
 CK_RV C_Initialize(CK_VOID_PTR given) {
   const CK_C_INITIALIZE_ARGS *args = given;
   if (args != NULL) {
@@ -32,7 +32,7 @@ CK_RV C_Initialize(CK_VOID_PTR given) {
   }
   CK_RV rv = CKR_OK;
   pthread_mutex_lock(&module_lock);
-  /* a child may call it, or not */
+  /* a child process may or may not call C_Initialize again */
   if (is_initialized && !is_inherited) rv = CKR_CRYPTOKI_ALREADY_INITIALIZED;
   is_initialized = true;
   is_inherited = false;
@@ -114,7 +114,10 @@ CK_RV C_InitToken(CK_SLOT_ID slot, CK_UTF8CHAR *pin, CK_ULONG pin_length, CK_UTF
   return call(CALL_C_InitToken2, slot, pin, pin_length, label);
 }
 
-/* Clusters come and go with the daemon: there are no events, only the end. */
+/*
+ * Clusters come and go with the daemon, so there are no slot events. A blocking call waits for
+ * C_Finalize.
+ */
 CK_RV C_WaitForSlotEvent(CK_FLAGS flags, CK_SLOT_ID *slot, CK_VOID_PTR reserved) {
   static const CK_FLAGS DONT_BLOCK = 1;
   if (slot == NULL || reserved != NULL) return CKR_ARGUMENTS_BAD;

@@ -31,7 +31,7 @@ CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK
   return rv;
 }
 
-/* A session that the daemon no longer knows is closed here alone. */
+/* A session that the daemon no longer knows is only closed locally. */
 CK_RV C_CloseSession(CK_SESSION_HANDLE handle) {
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(handle);
@@ -63,7 +63,9 @@ static CK_ULONG state_of(const struct session *session, unsigned long line) {
   return is_writing ? RW_USER : RO_USER;
 }
 
-/* Answered here: only this application changes it, or the end of the line. */
+/*
+ * Answered locally, because the state changes only through this application or a lost connection.
+ */
 CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
   if (info == NULL) return CKR_ARGUMENTS_BAD;
   pthread_mutex_lock(&module_lock);
@@ -80,7 +82,7 @@ CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
   return rv;
 }
 
-/* Notes who is logged in; 0: nobody. */
+/* Records who is logged in; 0 means nobody. */
 static void note_login(CK_SESSION_HANDLE handle, CK_ULONG user) {
   forget_inits();
   pthread_mutex_lock(&module_lock);

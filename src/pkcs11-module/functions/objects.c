@@ -1,4 +1,4 @@
-/* Objects: making, finding, reading and changing them. */
+/* Creating, finding, reading and changing objects. */
 #include "call.h"
 #include "inits.h"
 
@@ -36,7 +36,10 @@ CK_RV C_FindObjectsInit(CK_SESSION_HANDLE session, CK_ATTRIBUTE *template, CK_UL
   return call(CALL_C_FindObjectsInit, session, template, count);
 }
 
-/* Without a place for handles it only counts, up to `max`, as CloudHSM's library does. */
+/*
+ * Without a buffer for handles, it only counts the objects, up to `max`, as CloudHSM's library
+ * does.
+ */
 CK_RV C_FindObjects(CK_SESSION_HANDLE session, CK_OBJECT_HANDLE *objects, CK_ULONG max,
                     CK_ULONG_PTR count) {
   if (count == NULL) return CKR_ARGUMENTS_BAD;

@@ -1,4 +1,4 @@
-/* Work with keys, digests and random numbers. */
+/* Cryptographic operations, digests and random numbers. */
 #include "call.h"
 #include "line.h"
 
@@ -69,7 +69,7 @@ CK_RV C_VerifyFinal(CK_SESSION_HANDLE session, CK_BYTE_PTR signature, CK_ULONG l
   return call_part(VERIFY, LAST, CALL_C_VerifyFinal, session, signature, length);
 }
 
-/* What the daemon refuses has no state here. */
+/* The daemon rejects the following functions, so they need no state here. */
 #undef WHOLE
 #undef KEY_INIT
 #define KEY_INIT(name) \
@@ -126,7 +126,7 @@ CK_RV C_GenerateRandom(CK_SESSION_HANDLE session, CK_BYTE_PTR data, CK_ULONG len
   return rv == CKR_OK && made != length ? CKR_DEVICE_ERROR : rv;
 }
 
-/* From before PKCS #11 2.01, when calls could run in parallel. */
+/* Legacy functions from before PKCS #11 2.01, when calls could run in parallel. */
 CK_RV C_GetFunctionStatus(CK_SESSION_HANDLE session) {
   (void)session;
   return CKR_FUNCTION_NOT_PARALLEL;

@@ -10,7 +10,7 @@ _Static_assert(sizeof(unsigned long) == 8, "the module needs a platform of 64 bi
 
 void wipe(void *at, size_t count) {
   memset(at, 0, count);
-  /* the compiler must not leave it out */
+  /* keeps the compiler from optimizing the memset away */
   __asm__ __volatile__("" : : "r"(at) : "memory");
 }
 
@@ -88,7 +88,7 @@ void put_array(struct buffer *to, const void *bytes, size_t count) {
     put_u32(to, ABSENT);
     return;
   }
-  /* what is longer has no room either */
+  /* a length that overflows 32 bits would not fit into the buffer anyway */
   put_u32(to, (uint32_t)count);
   put_bytes(to, bytes, count);
 }

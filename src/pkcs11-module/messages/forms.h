@@ -1,4 +1,4 @@
-/* The rows of the tables in tables.c, which are made from the protocol's. */
+/* The row types of the tables in tables.c, which are generated from the protocol's definitions. */
 #ifndef FORMS_H
 #define FORMS_H
 #include <stdbool.h>
@@ -34,7 +34,7 @@ enum member_form {
   MEMBER_FLAG,
   /* a pointer at `at`, the length at `more` */
   MEMBER_BYTES,
-  /* the same, and the HSM may choose what is absent or zero */
+  /* like MEMBER_BYTES, but the HSM may choose the value if it is absent or zero */
   MEMBER_RETURNED,
   /* `more` bytes within the struct */
   MEMBER_INLINE,
@@ -46,12 +46,15 @@ enum member_form {
   MEMBER_STRUCT,
   /* a pointer to `more` CK_PRF_DATA_PARAM, whose values are one of `of` */
   MEMBER_LIST,
-  /* the same, each of `of` once: in their order, with a zero byte after the second */
+  /*
+   * like MEMBER_LIST, with each of `of` exactly once; sent in their order, with a zero byte after
+   * the second
+   */
   MEMBER_LABELLED,
-  /* not in this struct */
+  /* a field that this struct lacks */
   MEMBER_NO_ULONG,
   MEMBER_NO_FLAG,
-  /* not on the wire: must be 0 */
+  /* not sent, and must be 0 */
   MEMBER_ZERO
 };
 
@@ -63,11 +66,11 @@ struct member {
   const struct layout *of;
 };
 
-/* A struct, and how its members cross the wire. */
+/* A struct, and how its members are encoded. */
 struct layout {
-  /* the type of an item of a list */
+  /* for a list item: its type */
   CK_ULONG number;
-  /* 0: bytes of any length */
+  /* 0 for bytes of any length */
   size_t size;
   unsigned char code, count;
   const struct member *members;
@@ -85,7 +88,7 @@ extern const struct layout PARAMETER_LAYOUTS[];
 extern const size_t PARAMETER_LAYOUTS_COUNT;
 extern const struct mechanism_form MECHANISM_FORMS[];
 extern const size_t MECHANISM_FORMS_COUNT;
-/* the code of a parameter without a form */
+/* the code of a parameter that is sent as plain bytes */
 extern const unsigned char PARAMETER_BYTES;
 
 #endif

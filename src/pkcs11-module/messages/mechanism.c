@@ -3,7 +3,7 @@
 #include "tables.h"
 
 #define NO_MECHANISM 0xffffffffU
-/* of a parameter without a form */
+/* the maximum size of a parameter that is sent as plain bytes */
 #define PLAIN_MAX 65536
 
 static unsigned char code_of(CK_MECHANISM_TYPE type) {
@@ -37,7 +37,7 @@ static CK_PRF_DATA_PARAM item_at(const unsigned char *base, CK_ULONG index) {
   return item;
 }
 
-/* NULL for an unknown type; NULL members end the layouts. */
+/* Returns NULL for an unknown type. The array of layouts ends with one whose `members` is NULL. */
 static const struct layout *item_layout(const struct layout *items, CK_ULONG type) {
   while (items->members != NULL && items->number != type) items++;
   return items->members == NULL ? NULL : items;
@@ -46,7 +46,7 @@ static const struct layout *item_layout(const struct layout *items, CK_ULONG typ
 static bool has_known_items(const struct member *list, const unsigned char *base) {
   const unsigned char *items = pointer_at(base, list->at);
   CK_ULONG count = ulong_at(base, list->more);
-  /* put_items refuses it */
+  /* put_items will reject this */
   if (items == NULL || count > ATTRIBUTES_MAX) return true;
   for (CK_ULONG i = 0; i < count; i++) {
     if (item_layout(list->of, item_at(items, i).type) == NULL) return false;
@@ -64,7 +64,7 @@ static bool is_layout_of(const struct layout *layout, const CK_MECHANISM *mechan
   return true;
 }
 
-/* The layout of the parameter, by its size and items; NULL if it has none. */
+/* Finds the parameter's layout by its size and items. Returns NULL if none matches. */
 static const struct layout *layout_of(const CK_MECHANISM *mechanism) {
   unsigned char code = code_of(mechanism->mechanism);
   for (size_t i = 0; i < PARAMETER_LAYOUTS_COUNT; i++) {
@@ -77,7 +77,7 @@ static const struct layout *layout_of(const CK_MECHANISM *mechanism) {
 static CK_RV put_members(struct buffer *to, const struct layout *layout, const unsigned char *base,
                          size_t length);
 
-/* The type of an item says what its value is. */
+/* Writes a list item, whose type determines the layout of its value. */
 static CK_RV put_item(struct buffer *to, const struct layout *items, CK_PRF_DATA_PARAM item) {
   const struct layout *one = item_layout(items, item.type);
   bool is_struct = one != NULL && one->size != 0 && item.pValue != NULL;
@@ -119,7 +119,7 @@ static CK_RV put_member(struct buffer *to, const struct member *member, const un
                         size_t length) {
   if (member->form == MEMBER_WHOLE) return put_data(to, base, length);
   if (base == NULL) {
-    /* such as the counter in a feedback mode: only its place matters */
+    /* an item without a value, such as the counter in a feedback mode: only its position matters */
     static const unsigned char NOTHING[sizeof(CK_HKDF_PARAMS)];
     base = NOTHING;
   }

@@ -4,13 +4,22 @@
 #include "bytes.h"
 #include "pkcs11.h"
 
-/* NULL cancels the active operation. Returns what is wrong with the parameter. */
+/*
+ * Writes a mechanism; NULL cancels the active operation. Returns an error if the parameter is
+ * invalid.
+ */
 CK_RV put_mechanism(struct buffer *to, const CK_MECHANISM *mechanism);
 
-/* Whether the HSM may choose a part of the parameter: the application must wait for it. */
+/*
+ * Whether the HSM may choose part of the parameter, in which case the application must wait for the
+ * reply.
+ */
 bool is_chosen_by_hsm(const CK_MECHANISM *mechanism);
 
-/* Writes what the HSM chose into the application's parameter. Without room, `from` is bad. */
+/*
+ * Writes the value that the HSM chose into the application's parameter. Sets `from->is_bad` if it
+ * does not fit.
+ */
 void get_parameter(struct reader *from, const CK_MECHANISM *mechanism);
 
 #endif

@@ -1,4 +1,4 @@
-/* The types and functions of PKCS #11, 2.40 and 3.0, as far as the module has them. */
+/* The types and functions of PKCS #11 2.40 and 3.0 that the module uses. */
 #ifndef PKCS11_H
 #define PKCS11_H
 
@@ -179,7 +179,7 @@ typedef struct CK_FUNCTION_LIST CK_FUNCTION_LIST;
   F(C_CancelFunction, (CK_SESSION_HANDLE)) \
   F(C_WaitForSlotEvent, (CK_FLAGS, CK_SLOT_ID *, CK_VOID_PTR))
 
-/* What 3.0 added, before the functions for messages. */
+/* The functions that 3.0 added, up to the message-based ones. */
 #define CK_FUNCTIONS_3_0(F) \
   F(C_GetInterfaceList, (CK_INTERFACE *, CK_ULONG_PTR)) \
   F(C_GetInterface, (CK_UTF8CHAR *, CK_VERSION *, CK_INTERFACE **, CK_FLAGS)) \

@@ -2,10 +2,13 @@
 #include <string.h>
 #include "tables.h"
 
-/* Type, validity, length and an empty value: no attribute needs more besides its value. */
+/*
+ * The most bytes that an attribute needs besides its value: type, validity, length and an empty
+ * value.
+ */
 #define ATTRIBUTE_HEAD 32
 
-/* The nesting, and how many attributes a list may still have. */
+/* The nesting depth, and how many more attributes a list may have. */
 struct budget {
   CK_ULONG left;
   unsigned depth;
@@ -110,7 +113,9 @@ CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG c
   return put_attributes(to, attributes, count, &budget);
 }
 
-/* The room of an attribute: none without a buffer, and never more than a reply can have. */
+/*
+ * The capacity of an attribute's buffer: 0 without a buffer, and never more than a reply can hold.
+ */
 static uint32_t room_of(const CK_ATTRIBUTE *attribute) {
   if (attribute->pValue == NULL || attribute->ulValueLen == CK_UNAVAILABLE_INFORMATION) return 0;
   return attribute->ulValueLen > BODY_MAX ? BODY_MAX : (uint32_t)attribute->ulValueLen;
@@ -144,7 +149,10 @@ CK_RV put_rooms(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG coun
 
 static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG count, unsigned depth);
 
-/* Copies a value that has room; without a buffer only its length was asked for. */
+/*
+ * Copies a value into the attribute's buffer. Without a buffer, the application only wanted the
+ * length.
+ */
 static void fill(struct reader *from, const CK_ATTRIBUTE *into, const void *value, size_t length) {
   if (room_of(into) == 0 || value == NULL) return;
   if (length > into->ulValueLen) {
@@ -207,7 +215,7 @@ static void get_value(struct reader *from, const CK_ATTRIBUTE *into, size_t leng
   if (!from->is_bad) fill(from, into, bytes, count);
 }
 
-/* The attributes of a template within another have their types from the token. */
+/* Reads attributes. In a nested template, their types come from the token. */
 static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG count,
                            unsigned depth) {
   for (CK_ATTRIBUTE *one = all; one < all + count && !from->is_bad; one++) {
@@ -223,7 +231,7 @@ static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG coun
       continue;
     }
     size_t length = get_u32(from);
-    /* an application reads what it is told */
+    /* the application trusts this length, so it must not exceed the buffer */
     if (room_of(one) != 0 && length > one->ulValueLen) from->is_bad = true;
     get_value(from, one, length, depth);
     if (!from->is_bad) one->ulValueLen = length;
@@ -237,7 +245,7 @@ CK_RV get_template(struct reader *from, CK_ATTRIBUTE *attributes, CK_ULONG count
     CK_ATTRIBUTE *one = attributes + i;
     bool is_empty = one->pValue != NULL && one->ulValueLen == 0;
     get_attributes(from, one, 1, 0);
-    /* the daemon sees no difference between no buffer and an empty one */
+    /* the daemon cannot tell a missing buffer from an empty one */
     bool has_length = one->ulValueLen != 0 && one->ulValueLen != CK_UNAVAILABLE_INFORMATION;
     if (!is_empty || !has_length) continue;
     one->ulValueLen = CK_UNAVAILABLE_INFORMATION;

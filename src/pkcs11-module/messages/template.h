@@ -1,18 +1,21 @@
-/* Lists of attributes, both ways. */
+/* Encodes and decodes lists of attributes. */
 #ifndef TEMPLATE_H
 #define TEMPLATE_H
 #include "bytes.h"
 #include "pkcs11.h"
 
-/* Attributes with their values. Returns what is wrong with them. */
+/* Writes attributes with their values. Returns an error if they are invalid. */
 CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count);
 
-/* Attributes that are to be filled: their buffers. `room` is increased by what may be returned. */
+/*
+ * Writes the types and buffer sizes of attributes to be read. Adds the largest possible result to
+ * `room`.
+ */
 CK_RV put_rooms(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count, size_t *room);
 
 /*
- * Fills the attributes that were asked for. Returns CKR_OK or CKR_BUFFER_TOO_SMALL. If the reply
- * has others, or values without room, `from` is bad.
+ * Fills in the requested attributes. Returns CKR_OK or CKR_BUFFER_TOO_SMALL. Sets `from->is_bad` if
+ * the reply has other attributes, or values that do not fit.
  */
 CK_RV get_template(struct reader *from, CK_ATTRIBUTE *attributes, CK_ULONG count);
 

@@ -53,7 +53,7 @@ CK_RV take_values(struct values *values, enum call_id call, va_list given) {
   void **result = values->results;
   for (const char *at = values->form->reply; *at != '\0' && rv == CKR_OK;) {
     int token = next_token(&at);
-    /* after the attributes follows the call's own return value */
+    /* the attributes are followed by the call's own return value */
     if (token == TWO('a', 'A')) break;
     if (token != 'u' && token != 'v' && token != 's') continue;
     *result = va_arg(list, void *);
@@ -63,7 +63,7 @@ CK_RV take_values(struct values *values, enum call_id call, va_list given) {
   return rv;
 }
 
-/* The size of a buffer: 0 without one, all ones for an empty one. */
+/* Encodes the size of a buffer: 0 if there is none, and all bits set for an empty one. */
 static uint32_t room_word(const struct argument *argument) {
   if (argument->data == NULL) return 0;
   if (argument->number == 0) return UINT32_MAX;
@@ -120,7 +120,9 @@ CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *room
   return to->is_full ? CKR_HOST_MEMORY : CKR_OK;
 }
 
-/* The argument that a result fills: the last one with this token, which such a call has. */
+/*
+ * Finds the argument that a result fills: the last one with this token. Such a call always has one.
+ */
 static struct argument *filled_by(struct values *values, int token) {
   struct argument *argument = values->arguments, *found = argument;
   for (const char *at = values->form->request; *at != '\0'; argument++) {
@@ -129,7 +131,7 @@ static struct argument *filled_by(struct values *values, int token) {
   return found;
 }
 
-/* A result of known length that has no room: its length is the result. */
+/* Handles a result without a large enough buffer, by returning only its length. */
 static CK_RV get_length(struct values *values, struct argument *into, CK_ULONG length) {
   values->is_complete = false;
   *into->length = length;
@@ -181,7 +183,7 @@ static void get_version(struct reader *from, CK_VERSION *into) {
   into->minor = get_u8(from);
 }
 
-/* The attributes, and the call's own return value after them. */
+/* Reads the attributes, followed by the call's own return value. */
 static CK_RV get_attributes_result(struct reader *from, struct values *values) {
   struct argument *into = filled_by(values, TWO('f', 'A'));
   CK_RV found = get_template(from, into->data, into->number);

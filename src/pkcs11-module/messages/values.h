@@ -1,4 +1,4 @@
-/* The arguments and results of a call, by the tokens of its signatures. */
+/* The arguments and results of a call, as described by the tokens of its signatures. */
 #ifndef VALUES_H
 #define VALUES_H
 #include <stdarg.h>
@@ -9,10 +9,12 @@
 #define RESULTS_MAX 18
 
 struct argument {
-  /* a number, or the length of `data`: an answer changes neither, since another may follow it */
+  /*
+   * a number, or the length of `data`; a reply changes neither, because the call may be sent again
+   */
   CK_ULONG number;
   void *data;
-  /* where the length of a result goes, for a buffer that is to be filled */
+  /* for an output buffer: where to write the length of the result */
   CK_ULONG *length;
 };
 
@@ -20,25 +22,27 @@ struct values {
   const struct call_form *form;
   struct argument arguments[ARGUMENTS_MAX];
   void *results[RESULTS_MAX];
-  /* whether the reply had a result, not only its length */
+  /* whether the reply had the result itself, not just its length */
   bool is_complete;
 };
 
 /*
- * Takes what a C_ function passes on: for each token of the request and then of the reply
- *   u y     a CK_ULONG             v s     where the result goes
- *   M s     a pointer              ay aA   a pointer and a CK_ULONG
- *   fy fu   a buffer and the pointer to its length
- *   fA      a pointer and a CK_ULONG
- * Results that fill a buffer, attributes or a mechanism's parameter are not passed again.
- * Returns CKR_ARGUMENTS_BAD for an absent pointer.
+ * Collects the arguments that a C_ function passes on, one for each token of the request and then
+ * of the reply:
+ * u, y: a CK_ULONG
+ * M, s: a pointer
+ * v, s (in the reply): where the result goes
+ * ay, aA, fA: a pointer and a CK_ULONG
+ * fy, fu: a buffer and a pointer to its length
+ * Results that fill a buffer, attributes or a mechanism's parameter are not passed again. Returns
+ * CKR_ARGUMENTS_BAD for a NULL pointer.
  */
 CK_RV take_values(struct values *values, enum call_id call, va_list list);
 
-/* The request's arguments. `room` is increased by the length of the result. */
+/* Writes the request's arguments. Adds the length of the result to `room`. */
 CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *room);
 
-/* The reply's results. `from` is bad if it has others than were asked for. */
+/* Reads the reply's results. Sets `from->is_bad` if they differ from what was requested. */
 CK_RV get_results(struct reader *from, struct values *values);
 
 #endif

@@ -22,7 +22,7 @@ const certificate = bytes({ min: 1, max: 1_024 });
 const register = bytes({ min: 32, max: 64 });
 
 const documentForm = object({
-  /** the enclave that asked for the document */
+  /** the enclave that requested the document */
   module_id: text({ max: 1_024 }),
   digest: oneOf('SHA384'),
   /** milliseconds since 1970 */
@@ -31,9 +31,9 @@ const documentForm = object({
   pcrs: mapOf(register),
   /** DER */
   certificate,
-  /** the certificates above it, beginning with the root */
+  /** the issuing certificates, starting with the root */
   cabundle: list(certificate, { min: 1, max: LIMITS.attestation_certificates_max }),
-  /** SubjectPublicKeyInfo in DER of the enclave's key */
+  /** the enclave's key as a DER SubjectPublicKeyInfo */
   public_key: optional(bytes({ min: 1, max: 1_024 })),
   user_data: optional(bytes({ max: 1_024 })),
   nonce: optional(bytes({ max: 1_024 })),
@@ -56,7 +56,7 @@ const envelope = tuple(
 /** A document with its signature, which the caller verifies. */
 export interface SignedDocument {
   readonly document: AttestationDocument;
-  /** what is signed */
+  /** the bytes that the signature covers */
   readonly signed: Uint8Array;
   /** r and s */
   readonly signature: Uint8Array;
@@ -65,7 +65,7 @@ export interface SignedDocument {
 const toBeSigned = (payload: Uint8Array): Buffer =>
   encodeCborItem(['Signature1', PROTECTED, new Uint8Array(0), payload]);
 
-/** @throws FormError, or an Error for data that is not CBOR */
+/** @throws SchemaError, or an Error for data that is not CBOR */
 export function decodeAttestation(data: Uint8Array): SignedDocument {
   const { attestation_document_max_bytes: max } = LIMITS;
   if (data.length > max) throw new Error(`it has more than ${max} bytes`);
@@ -73,12 +73,12 @@ export function decodeAttestation(data: Uint8Array): SignedDocument {
   const [header, , payload, signature] = envelope(decodeCborItem(untagged));
   if (!PROTECTED.equals(header)) throw new Error('its signature is not ES384');
   const members = Object.entries(decodeCborItem(payload) ?? {});
-  // enclaves send null for what they leave out
+  // enclaves send null for omitted fields
   const given = Object.fromEntries(members.filter(([, value]) => value !== null));
   return { document: documentForm(given), signed: toBeSigned(payload), signature };
 }
 
-/** @param sign with ES384; returns r and s */
+/** @param sign signs with ES384 and returns r and s */
 export function encodeAttestation(
   { pcrs, ...document }: AttestationDocument,
   sign: (signed: Uint8Array) => Uint8Array,

@@ -163,7 +163,7 @@ export type CloudHsmHsm = ResultOf<typeof HSM>;
 export type CloudHsmBackup = ResultOf<typeof BACKUP>;
 export type CloudHsmCertificates = ResultOf<typeof CERTIFICATES>;
 
-/** The members of requests in AWS's model (BaldrApiService 2017-04-28). */
+/** The request fields in AWS's model (BaldrApiService 2017-04-28). */
 export const CLOUDHSM_REQUESTS = {
   CopyBackupToRegion: {
     DestinationRegion: required(REGION),
@@ -231,7 +231,7 @@ export const CLOUDHSM_REQUESTS = {
 export type CloudHsmAction = keyof typeof CLOUDHSM_REQUESTS;
 export type CloudHsmParams<A extends CloudHsmAction> = ParamsOf<(typeof CLOUDHSM_REQUESTS)[A]>;
 
-/** The members of results. */
+/** The response fields. */
 export const CLOUDHSM_RESPONSES = {
   CopyBackupToRegion: {
     DestinationBackup: structure({

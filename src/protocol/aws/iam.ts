@@ -11,7 +11,7 @@ import {
   type ParamsOf,
 } from './shapes.js';
 
-/** The members of IAM's requests (IAM API, 2010-05-08), for the supported actions. */
+/** The request fields of the supported IAM actions (IAM API, 2010-05-08). */
 
 const NAME = pattern(
   '[\\w+=,.@-]+',
@@ -48,7 +48,7 @@ const ROLE_DESCRIPTION = string({
 const SESSION_SECONDS = integer({ min: 3_600, max: 43_200 });
 const VERSION_ID = string({ pattern: pattern('v[1-9][0-9]*(\\.[A-Za-z0-9-]*)?') });
 
-/** STS has the same form. */
+/** STS uses the same format. */
 const TAG_KEY = string({
   min: 1,
   max: 128,

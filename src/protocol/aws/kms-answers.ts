@@ -16,8 +16,8 @@ import {
 } from './shapes.js';
 
 /**
- * The members of KMS results in AWS's model. Those that clients rely on are required, although the
- * model requires almost none.
+ * The fields of KMS responses in AWS's model. Those that clients rely on are marked as required,
+ * although the model requires almost none.
  */
 
 const TEXT = string();
@@ -157,7 +157,7 @@ const LAST_USAGE = structure({
 const NOTHING = {};
 const ONLY_KEY = { KeyId: KEY_ID };
 const PAGE = { Truncated: required(BOOLEAN), NextMarker: TEXT };
-/** With a `Recipient` this replaces the plaintext, which is empty then. */
+/** With a `Recipient`, this replaces the plaintext, which is then empty. */
 const FOR_RECIPIENT = { CiphertextForRecipient: BLOB };
 const DATA_KEY = { KeyId: KEY_ID, CiphertextBlob: required(BLOB), KeyMaterialId: TEXT };
 const DATA_KEY_PAIR = {

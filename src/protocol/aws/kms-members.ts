@@ -13,8 +13,8 @@ import {
 } from './shapes.js';
 
 /**
- * The members of KMS requests, with their limits, patterns and enums: from AWS's model
- * (TrentService 2014-11-01), and from its documentation for newer ones.
+ * The fields of KMS requests, with their limits, patterns and enums. They come from AWS's model
+ * (TrentService 2014-11-01), or from AWS's documentation for newer fields.
  */
 
 const RSA_SPECS = ['RSA_2048', 'RSA_3072', 'RSA_4096'] as const;
@@ -212,7 +212,7 @@ export const RECIPIENT = structure({
 export const CUSTOM_KEY_STORE_ID = string({ min: 1, max: 64 });
 export const CUSTOM_KEY_STORE_NAME = string({ min: 1, max: 256 });
 export const XKS_KEY_ID = string({ min: 1, max: 128, pattern: pattern('^[a-zA-Z0-9-_.]+$') });
-/** members that CreateCustomKeyStore and UpdateCustomKeyStore share */
+/** fields that CreateCustomKeyStore and UpdateCustomKeyStore share */
 export const CUSTOM_KEY_STORE = {
   CloudHsmClusterId: string({
     min: 19,
@@ -223,7 +223,7 @@ export const CUSTOM_KEY_STORE = {
   XksProxyUriEndpoint: string({
     min: 10,
     max: 128,
-    // AWS's pattern has no port, which a proxy on a developer's machine needs
+    // AWS's pattern allows no port, but a proxy on a developer's machine needs one
     pattern: {
       ...pattern('^https://[a-zA-Z0-9.-]+$'),
       regexp: /^https:\/\/[a-zA-Z0-9.-]+(?::\d{1,5})?$/u,
@@ -268,5 +268,5 @@ export const DATA_KEY_PAIR = {
 };
 export const ONLY_KEY = { KeyId: required(KEY_ID) };
 export const ALIAS_OF_KEY = { AliasName: required(ALIAS_NAME), TargetKeyId: required(KEY_ID) };
-/** a page of a key's resources */
+/** the fields for listing one page of a key's resources */
 export const KEY_PAGE = { KeyId: required(KEY_ID), Limit: LIMIT, Marker: MARKER };

@@ -30,8 +30,8 @@ const MAC = {
 };
 
 /**
- * All actions of KMS with the members of their requests in AWS's model (TrentService 2014-11-01).
- * Includes actions that Keyspan does not support yet. All doors validate requests by this table.
+ * All KMS actions with their request fields from AWS's model (TrentService 2014-11-01), including
+ * actions that Keyspan does not support yet. All endpoints validate requests against this table.
  */
 export const KMS_ACTIONS = {
   CancelKeyDeletion: member.ONLY_KEY,
@@ -314,8 +314,8 @@ export const isSilent = (action: string): boolean => SILENT.has(action);
 export const isKmsAction = (action: string): action is KmsAction => PLANS.has(action);
 
 /**
- * Validates a request and converts its members: blobs to bytes, the encryption context to a Map.
- * Blobs of a CBOR request are not copied.
+ * Validates a request and converts its fields: blobs to bytes, and the encryption context to a Map.
+ * Blobs in a CBOR request are not copied.
  * @throws UnknownOperationException, SerializationException, ValidationException
  */
 export function parseKmsRequest(

@@ -8,7 +8,7 @@ const TOKEN = /^[A-Za-z0-9_-]+$/;
 export const formatToken = (last: string): string =>
   Buffer.from(VERSION + last, 'utf8').toString('base64url');
 
-/** The last item of the previous page; undefined for an invalid token. */
+/** Reads the last item of the previous page from a token. Undefined if the token is invalid. */
 export function readToken(token: string): string | undefined {
   const text = TOKEN.test(token) ? Buffer.from(token, 'base64url').toString('utf8') : '';
   const isOurs = text.startsWith(VERSION) && text.length > VERSION.length;
@@ -22,8 +22,8 @@ export interface Page<T> {
 }
 
 /**
- * The first page of the remaining items.
- * @param placeOf what the token contains of the page's last item
+ * Takes the first page of the remaining items.
+ * @param getPosition returns what the token stores about the page's last item
  */
 export function firstPage<T>(
   rest: readonly T[],

@@ -15,13 +15,14 @@ import type {
 import { countMembers } from '../form.js';
 
 /**
- * Parses requests by the shapes of their members. Errors have AWS's own messages, for every door.
+ * Parses requests according to the shapes of their fields. Errors have AWS's own messages, on every
+ * endpoint.
  */
 
 /** Blobs are standard base64 in JSON, and bytes or base64 in CBOR. */
 export type Encoding = 'json' | 'cbor';
 
-/** The members of a structure prepared for parsing, with their names in errors. */
+/** The fields of a structure, prepared for parsing, with the names that errors use for them. */
 export type Plan = readonly PlannedMember[];
 interface PlannedMember {
   readonly name: string;
@@ -32,7 +33,7 @@ interface PlannedMember {
 
 const plans = new WeakMap<Members, Plan>();
 
-/** The plan of a structure, cached. */
+/** Returns the cached plan of a structure. */
 export function planOf(members: Members): Plan {
   const known = plans.get(members);
   if (known) return known;
@@ -49,8 +50,8 @@ export function planOf(members: Members): Plan {
 type NameOf<S> = S extends Shape ? keyof S : never;
 
 /**
- * Adds all missing shape properties, so that all shapes have one hidden class: this makes the
- * parser several times as fast, and it runs for each request.
+ * Adds all missing shape properties, so that all shapes share one hidden class. This makes the
+ * parser, which runs for every request, several times faster.
  */
 function uniform<S extends Member>(shape: S): S {
   const all: {
@@ -85,8 +86,8 @@ interface ParserState {
 }
 
 /**
- * Parses and validates the members of `source`. Unknown members are ignored, and null means absent,
- * as at AWS.
+ * Parses and validates the fields of `source`. As in AWS, unknown fields are ignored and null means
+ * absent.
  * @throws SerializationException for a value of the wrong type, ValidationException with all
  * violated constraints
  */
@@ -114,7 +115,7 @@ export function validationError(problems: readonly string[]): KeyspanError {
   );
 }
 
-/** The constraint violation of a missing member. */
+/** The constraint violation for a missing field. */
 export const missingMember = (path: string): string => problemAt(path, NOT_NULL, 'null');
 
 const NOT_NULL = 'Member must not be null';
@@ -353,7 +354,7 @@ const shownMap = (pairs: ReadonlyMap<string, unknown>): string => {
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
-/** Refuses lone surrogates, which UTF-8 would silently replace. */
+/** Rejects lone surrogates, which UTF-8 encoding would silently replace. */
 function textOf(value: unknown): string {
   if (typeof value !== 'string') throw wrongType(value, 'String');
   if (LONE_SURROGATE.test(value)) {

@@ -7,7 +7,7 @@ const value = text({ min: 0, max: LIMITS.kms_context_max_bytes });
 export const POLICY_QUESTION = object({
   /** an ARN */
   principal: text({ max: 2_048 }),
-  /** as in `kms:Decrypt` */
+  /** for example `kms:Decrypt` */
   action: text({ max: 128, pattern: /^kms:[A-Za-z]+$/ }),
   /** id, ARN, or alias; absent for actions without a key */
   key: optional(text({ max: 2_048 })),

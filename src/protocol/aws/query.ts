@@ -6,8 +6,8 @@ import type { Members, Shape } from './shapes.js';
 export type QueryParameters = ReadonlyMap<string, string>;
 
 /**
- * The parameters in a request's query and body (application/x-www-form-urlencoded), without those
- * of a signature.
+ * Reads the parameters from a request's query and body (application/x-www-form-urlencoded),
+ * skipping signature parameters.
  * @throws SerializationException for duplicate or too many parameters, or invalid UTF-8
  */
 export function readQuery(query: string, body: Uint8Array): QueryParameters {
@@ -34,8 +34,8 @@ function utf8(body: Uint8Array): string {
 }
 
 /**
- * Converts parameters to the structure of a JSON request, for the parser: `Tags.member.1.Key` is a
- * member of the first tag.
+ * Converts parameters to the structure of a JSON request, for the parser. For example,
+ * `Tags.member.1.Key` becomes a field of the first tag.
  * @throws SerializationException for an invalid number or Boolean
  */
 export function queryMembers(
@@ -85,7 +85,9 @@ const malformed = (sentence: string): KeyspanError =>
   new KeyspanError('SerializationException', sentence);
 const unreadable = malformed;
 
-/** The content of a response: members in order; list items become `member` elements. */
+/**
+ * The content of a response. Fields are written in order, and list items become `member` elements.
+ */
 export type XmlValue =
   | string
   | number
@@ -109,7 +111,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 const escapeXml = (text: string): string =>
   text.replaceAll(FORBIDDEN, '\ufffd').replaceAll(/[&<>"\r]/g, (one) => ESCAPES[one] ?? one);
 
-/** Encodes the members that are not undefined. */
+/** Encodes the fields that are not undefined. */
 export function toXml(members: { readonly [name: string]: XmlValue }): string {
   return Object.entries(members)
     .map(([name, value]) => (value === undefined ? '' : element(name, value)))

@@ -1,6 +1,6 @@
 /**
- * Shapes describe the members of AWS requests. TypeScript types are derived from them, and
- * parser.ts validates by them.
+ * Shapes describe the fields of AWS requests. TypeScript types are derived from them, and parser.ts
+ * validates against them.
  */
 export type Shape =
   | StringShape
@@ -14,7 +14,7 @@ export type Shape =
 
 export interface StringShape<V extends string = string> {
   readonly kind: 'string';
-  /** UTF-16 units */
+  /** lengths in UTF-16 code units */
   readonly min?: number;
   readonly max?: number;
   readonly pattern?: Pattern;
@@ -40,7 +40,7 @@ export interface TimestampShape {
 
 export interface BlobShape {
   readonly kind: 'blob';
-  /** bytes */
+  /** lengths in bytes */
   readonly min?: number;
   readonly max?: number;
 }
@@ -54,11 +54,11 @@ export interface ListShape<S extends Shape = Shape> {
 
 export interface MapShape<S extends Shape = Shape> {
   readonly kind: 'map';
-  /** constraints of names; absent: any */
+  /** constraints on the keys; if absent, any key is allowed */
   readonly key?: StringShape;
-  /** shape of the values; absent: unconstrained strings (EncryptionContextType) */
+  /** the shape of the values; if absent, they are unconstrained strings (EncryptionContextType) */
   readonly of?: S;
-  /** number of pairs */
+  /** the maximum number of pairs */
   readonly max?: number;
 }
 
@@ -80,14 +80,14 @@ export interface Pattern {
   readonly refusal?: string | undefined;
 }
 
-/** A pattern for the whole value. */
+/** A pattern that must match the whole value. */
 export const pattern = (text: string, refusal?: string): Pattern => ({
   text,
   regexp: new RegExp(`^(?:${text})$`, 'u'),
   refusal,
 });
 
-/** A pattern for any part of the value. */
+/** A pattern that may match any part of the value. */
 export const unanchored = (text: string): Pattern => ({ text, regexp: new RegExp(text, 'u') });
 
 export const string = (bounds: Omit<StringShape, 'kind' | 'values'> = {}): StringShape => ({

@@ -13,7 +13,7 @@ export interface Scope {
   readonly service: string;
 }
 
-/** The scope in the string to sign, and after an access key's id. */
+/** Formats the scope as it appears in the string to sign and after the access key id. */
 export const writeScope = ({ date, region, service }: Scope): string =>
   `${date}/${region}/${service}/${SCOPE_TERMINATOR}`;
 
@@ -52,7 +52,7 @@ export function stringToSign(canonical: string, date: string, scope: string): st
 const asBytes = (secret: string | Uint8Array): Uint8Array =>
   typeof secret === 'string' ? Buffer.from(secret, 'utf8') : secret;
 
-/** An access key with the member names of AWS's SDKs. */
+/** An access key, with the field names of AWS's SDKs. */
 export interface Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -60,7 +60,7 @@ export interface Credentials {
   readonly sessionToken?: string | undefined;
 }
 
-/** As `Credentials`, also with a secret that is wiped later. */
+/** Like `Credentials`, but the secret may also be bytes, so that it can be wiped later. */
 export interface SigningCredentials extends Omit<Credentials, 'secretAccessKey'> {
   readonly secretAccessKey: string | Uint8Array;
 }
@@ -81,7 +81,7 @@ export function signingHeaders(
     readonly credentials: SigningCredentials;
     readonly region: string;
     readonly service: string;
-    /** wire time in milliseconds since 1970 */
+    /** real time in milliseconds since 1970 */
     readonly nowMs: number;
   },
 ): Record<string, string> {

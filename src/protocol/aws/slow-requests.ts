@@ -7,7 +7,7 @@ const GENERATING: ReadonlySet<string> = new Set<KmsAction>([
   'GetParametersForImport',
 ]);
 
-/** Whether a request to KMS can generate an RSA key, which takes up to seconds. */
+/** Whether a KMS request may generate an RSA key, which can take seconds. */
 export const isSlow = (action: string, params: unknown): boolean =>
   GENERATING.has(action) &&
   Object.values(params ?? {}).some((value) => typeof value === 'string' && /^RSA_\d/.test(value));

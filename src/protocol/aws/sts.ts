@@ -10,7 +10,7 @@ import {
 } from './shapes.js';
 import { TAG_KEYS, TAGS } from './iam.js';
 
-/** The members of STS's requests (AWS STS API, 2011-06-15), for the supported actions. */
+/** The request fields of the supported STS actions (AWS STS API, 2011-06-15). */
 
 /** AWS's pattern; its last range covers all planes after the first. */
 const ARN = string({

@@ -5,8 +5,8 @@ import { accept, int, object, oneOf, optional, text, type Form, type FormOf } fr
 import type { HsmRole } from './frames.js';
 
 /**
- * The audit log of one HSM (AWS CloudHSM User Guide, "Interpreting HSM audit logs"): a line of JSON
- * for each management command. Whoever can read the home can read it.
+ * The audit log of one HSM (AWS CloudHSM User Guide, "Interpreting HSM audit logs"): one line of
+ * JSON for each management command. Anyone who can read the home directory can read it.
  */
 export const HSM_AUDIT_VERSION = 1;
 
@@ -21,7 +21,7 @@ const LOG_TYPES = {
   MGMT_USER_DETAILS_LOG: 2,
 } as const;
 
-/** The operation codes that HSMs write. Null: the guide does not give a number. */
+/** The operation codes that HSMs write. The value is null where the guide gives no number. */
 export const OPCODES = {
   CN_INIT_TOKEN: 0x1,
   CN_CREATE_USER: 0x3,
@@ -88,11 +88,11 @@ export const hsmAuditEntry = object({
   usecs: counter,
   /** 0 for an HSM's first entry, then incremented */
   sequence: counter,
-  /** the number of the HSM's start */
+  /** counts the HSM's restarts */
   reboot: counter,
   commandType: nameIn(COMMAND_TYPES),
   opcode: nameIn(OPCODES),
-  /** 0: no session */
+  /** 0 if there is no session */
   session: counter,
   response: text({ max: 256 }),
   logType: nameIn(LOG_TYPES),
@@ -118,7 +118,7 @@ export const auditFile = (path: string, age: number): string =>
 
 const NO_SUCH_USER = "user isn't initialized or user with this name doesn't exist";
 
-/** The response of a command: the guide's numbers, or 1 for all other errors. */
+/** The response field of an entry, with the guide's error numbers, or 1 for all other errors. */
 export function auditResponse(code?: ErrorCode): string {
   if (code === undefined) return '0:HSM Return: SUCCESS';
   if (code === 'HsmUserNotFound') return `157:HSM Error: ${NO_SUCH_USER}`;

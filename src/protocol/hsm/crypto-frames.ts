@@ -5,25 +5,26 @@ import { newKeyAttributes, type CreatedKey } from './key-frames.js';
 import { SECRET_LENGTH_MAX } from './objects.js';
 
 /**
- * The HSM's frames for PKCS #11 cryptography with users' keys. Mechanisms have their `CKM` numbers
- * and parameters (PKCS #11 2.40, Current Mechanisms). An HSM answers HsmMechanismInvalid to an
- * unsupported mechanism, and HsmMechanismParamInvalid to an invalid parameter.
+ * The HSM's frames for PKCS #11 cryptography with users' keys. Mechanisms are identified by their
+ * `CKM` numbers and parameters (PKCS #11 2.40, Current Mechanisms). An HSM returns
+ * HsmMechanismInvalid for an unsupported mechanism, and HsmMechanismParamInvalid for an invalid
+ * parameter.
  */
 const number = int({ min: 0, max: 0xffff_ffff });
 const p11Data = bytes({ max: LIMITS.p11_chunk_max_bytes });
-/** includes the IV, and the padding or the tag, of a full chunk */
+/** a full chunk, plus its IV and its padding or tag */
 const cipherData = bytes({ max: LIMITS.p11_chunk_max_bytes + 12 + 16 });
 const stream = int({ min: 1, max: Number.MAX_SAFE_INTEGER });
 
 export const p11Mechanism = object({
   type: number,
-  /** CKM_ number of the hash of OAEP or PSS */
+  /** the CKM_ number of the hash, for OAEP or PSS */
   hash: optional(number),
   /** CKG_ number */
   mgf: optional(number),
-  /** PSS, in bytes */
+  /** for PSS, in bytes */
   saltLength: optional(int({ min: 0, max: 512 })),
-  /** of OAEP */
+  /** for OAEP */
   label: optional(bytes({ max: 1_024 })),
   /** for AES-CBC and GCM; for CTR the counter block */
   iv: optional(bytes({ min: 1, max: 128 })),
@@ -36,7 +37,7 @@ export const p11Mechanism = object({
   /** for Ed25519ctx and Ed25519ph (RFC 8032): what is signed */
   signs: optional(oneOf('data', 'hash', 'digest')),
   context: optional(bytes({ max: 255 })),
-  /** ML-DSA: without random bytes, so that the same data has the same signature */
+  /** for ML-DSA: use no random bytes, so that the same data always gets the same signature */
   deterministic: optional(flag),
 });
 
@@ -66,11 +67,11 @@ export const cryptoFields = {
   /** lets the user's PKCS #11 application use a key on this HSM without the daemon */
   directUse: object({
     purpose: oneOf('encrypt', 'decrypt', 'sign', 'verify'),
-    /** the CKM_ number, and the application's handle of the key */
+    /** the CKM_ number, and the application's handle for the key */
     mechanism: number,
     handle: int({ min: 1 }),
     keyId,
-    /** the most data of one operation, in bytes */
+    /** the maximum data size of one operation, in bytes */
     dataMax: optional(int({ min: 0 })),
     /** set by the channel: the use also ends when the permit file no longer has this value */
     generation: optional(int({ min: 0 })),
@@ -84,21 +85,21 @@ export const cryptoFields = {
     data: cipherData,
   }),
   /**
-   * A single-part signature or MAC. CKM_RSA_PKCS signs any data that is short enough, CKM_ECDSA a
-   * digest of any length, CKM_RSA_PKCS_PSS a digest of its hash, CKM_ML_DSA a message's
-   * representative μ. Mechanisms with a hash in their name hash the data.
+   * A single-part signature or MAC. CKM_RSA_PKCS signs any data that is short enough. CKM_ECDSA
+   * signs a digest of any length, CKM_RSA_PKCS_PSS a digest made with its hash, and CKM_ML_DSA a
+   * message representative μ. Mechanisms with a hash in their name hash the data first.
    */
   p11Sign: object({ keyId, mechanism: p11Mechanism, data: p11Data }),
   p11Verify: object({
     keyId,
     mechanism: p11Mechanism,
     data: p11Data,
-    /** ML-DSA's have up to 4,627 bytes */
+    /** ML-DSA signatures are up to 4,627 bytes long */
     signature: bytes({ max: 8_192 }),
   }),
   /** a single-part digest */
   digest: object({ type: number, data: p11Data }),
-  /** multi-part digests and MACs; a stream belongs to the login and ends with it */
+  /** multi-part digests and MACs; a stream belongs to its session and closes with it */
   streamOpen: object({
     purpose: oneOf('digest', 'sign', 'verify'),
     mechanism: p11Mechanism,
@@ -106,15 +107,15 @@ export const cryptoFields = {
     keyId: optional(keyId),
   }),
   streamUpdate: object({ stream, data: p11Data }),
-  /** ends the stream; `signature` only for the purpose `verify` */
+  /** finishes the stream; `signature` is only for the purpose `verify` */
   streamFinal: object({ stream, signature: optional(bytes({ max: 1_024 })) }),
   streamClose: object({ stream }),
-  /** a secret key, from ECDH unless another function is named */
+  /** derives a secret key, with ECDH unless another function is specified */
   p11Derive: object({
     baseId: keyId,
     key: newKeyAttributes,
     type: oneOf('aes', 'generic-secret', 'data'),
-    /** in bytes; default: that of the shared secret, or of HKDF's hash */
+    /** in bytes; defaults to the length of the shared secret, or of HKDF's hash */
     length: optional(int({ min: 1, max: SECRET_LENGTH_MAX })),
     counterKdf: optional(counterKdf),
     hkdf: optional(hkdf),
@@ -130,7 +131,7 @@ export const cryptoFields = {
 
 /** The result of each operation. */
 export interface CryptoResults {
-  /** where the HSM listens for applications, and what proves the login */
+  /** the HSM's socket for applications, and the ticket that identifies the session */
   'direct-use': { readonly socket: string; readonly ticket: string };
   'p11-cipher': { readonly data: Uint8Array };
   'p11-sign': { readonly signature: Uint8Array };

@@ -61,7 +61,7 @@ export class FrameReader {
   }
 }
 
-/** Writes all frames of an event loop turn at once. */
+/** Combines all frames of one event loop iteration into a single write. */
 export class FrameWriter {
   readonly #batch: Batch;
 

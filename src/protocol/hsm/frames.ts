@@ -41,9 +41,9 @@ import { vaultFields, type VaultResults } from './vault-frames.js';
 
 /**
  * The protocol between the daemon and an HSM (src/hsm/DESIGN.md, "Frames"). After a `hello` from
- * each side, a request is `[id, timeoutMs, epoch, operation, session, fields]`, an answer `[id, 0,
- * result]` or `[id, 1, code, message]`. A seventh element of a request is the id of the client's
- * request, for the HSM's log. A daemon sends it if it logs at debug level.
+ * each side, a request is `[id, timeoutMs, epoch, operation, session, fields]`, and a response is
+ * `[id, 0, result]` or `[id, 1, code, message]`. If the daemon logs at debug level, it adds the
+ * client's request id as a seventh element, for the HSM's log.
  */
 export const FRAME_VERSION = 2;
 export const RECORD_VERSION = 1;
@@ -51,7 +51,7 @@ export const RECORD_VERSION = 1;
 export const HSM_ROLES = ['unactivated-admin', 'admin', 'crypto-user', 'appliance-user'] as const;
 export type HsmRole = (typeof HSM_ROLES)[number];
 
-/** A frame without a request: it announces that one will follow. */
+/** A frame that only announces that a request will follow. */
 export const WAKE_UP = { soon: 1 } as const;
 export const isWakeUp = (frame: unknown): boolean =>
   typeof frame === 'object' &&
@@ -85,7 +85,7 @@ export const hello = object({
   recordVersion: int({ min: 1 }),
   hsm: id<HsmId>(isHsmId),
   cluster: id<ClusterId>(isClusterId),
-  /** sent by the HSM only; `epoch`: the newest one on its token */
+  /** only sent by the HSM; `epoch` is the newest one on its token */
   boot: optional(id<BootId>(isBootId)),
   epoch: optional(int({ min: 0 })),
   phase: optional(oneOf('new', 'member')),
@@ -97,7 +97,7 @@ interface Operation {
   /** who may call it; `anyone` needs no session */
   readonly roles: readonly HsmRole[] | 'anyone';
   readonly phase: HsmPhase;
-  /** it changes the token, so the HSM refuses requests with an old epoch */
+  /** whether it changes the token, in which case the HSM rejects requests with an old epoch */
   readonly mutating: boolean;
 }
 
@@ -149,7 +149,7 @@ export const HSM_OPERATIONS = {
   'token-check': operation(noFields, AU),
   /** the masking keys and the users, for a certified backup key */
   backup: operation(MEMBER_FIELDS.backup, AU),
-  /** keys for a backup, without absent keys and those that fail their proof */
+  /** keys for a backup, omitting those that are absent or fail their proof */
   'backup-keys': operation(
     object({ keyIds: list(keyId, { min: 1, max: LIMITS.backup_batch_keys_max }) }),
     AU,
@@ -212,25 +212,29 @@ export const HSM_OPERATIONS = {
     object({
       keyId,
       kind: oneOf('aes-256', 'cluster-key'),
-      /** of a cluster key: P-256, or RSA-2048 if absent */
+      /** for a cluster key: use P-256 instead of RSA-2048 */
       elliptic: optional(flag),
       label,
-      /** the store's revision, which the key's record keeps */
+      /** the store revision to keep in the key's record */
       stamp,
     }),
     CU_OR_AU,
   ),
-  /** like `generate` of an AES-256 key, from given key material */
+  /** like `generate` for an AES-256 key, but from the given key material */
   import: operation(object({ keyId, material, label, stamp }), CU),
   insert: operation(object({ masked }), ANY_ACTIVE, mutating),
   extract: operation(object({ keyId }), ANY_ACTIVE),
   find: operation(object(page), CU),
   destroy: operation(object({ keyId }), CU, mutating),
-  /** `withhold`: hides a key object for a snapshot, until `insert` or another `discard` */
+  /**
+   * with `withhold`, the key is only hidden, for a snapshot, until an `insert` or another `discard`
+   */
   discard: operation(object({ keyId, withhold: optional(flag) }), AU, mutating),
-  /** `recorded`: after a clean stop, use the recorded proofs instead of proving each copy */
+  /**
+   * with `recorded`, the proofs recorded at a clean stop are used instead of verifying each copy
+   */
   inventory: operation(object({ ...page, recorded: optional(flag) }), AU),
-  /** decides a change of a key's record and authenticates the new record, without applying it */
+  /** authorizes a change to a key's record and authenticates the new record, without applying it */
   'record-prepare': operation(
     object({
       keyId,
@@ -244,12 +248,12 @@ export const HSM_OPERATIONS = {
   /** applies a committed record */
   'record-apply': operation(object({ masked }), AU, mutating),
   'record-extract': operation(object({ keyId }), AU),
-  /** an earlier masked key with its record under a later revision, for a snapshot's restore */
+  /** reissues an earlier masked key with a newer revision, to restore a snapshot */
   'key-renew': operation(object({ masked, revision: int({ min: 1 }), stamp }), AU),
   'cluster-key': operation(object({ keyId }), AU),
   /** writes the last entry of the audit log, before the HSM is deleted */
   leave: operation(noFields, AU),
-  /** the newest state of the store that this token knows; `note` updates it */
+  /** the newest state of the store that this token has seen; `note` updates it */
   'store-seen': operation(object({ note: optional(storeSeen) }), AU),
   // keys as objects with attributes
   'key-generate': operation(keyFields.keyGenerate, CU),
@@ -320,9 +324,9 @@ export interface WrappedMaskingKeys {
 /** What an HSM needs to join a cluster, from a member or a backup. */
 export interface MaskingHandover {
   readonly maskingKeyId: MaskingKeyId;
-  /** under the receiver's RSA key (OAEP) */
+  /** wrapped under the receiver's public key */
   readonly wrapped: WrappedMaskingKeys;
-  /** the users and the newest epoch, under mask-seal */
+  /** the users and the newest epoch, encrypted with mask-seal */
   readonly users: Uint8Array;
 }
 
@@ -332,9 +336,9 @@ export interface HsmUser {
   readonly locked: boolean;
   /** whether it logs in with a second factor */
   readonly mfa?: true;
-  /** whether it can approve */
+  /** whether the user can give quorum approvals */
   readonly quorum?: true;
-  /** SHA-256 of the SubjectPublicKeyInfo of the key for either, in hex */
+  /** the hex SHA-256 of the user's registered key, as SubjectPublicKeyInfo */
   readonly keyHash?: string;
 }
 
@@ -345,7 +349,7 @@ export interface UserChange {
   readonly what: 'created' | 'changed' | 'deleted';
 }
 
-/** Keys with their first record: concatenated ids and proofs, 16 bytes each. */
+/** Keys that still have their first record: concatenated ids and proofs, 16 bytes each. */
 export interface PackedItems {
   readonly ids: Uint8Array;
   readonly proofs: Uint8Array;
@@ -399,7 +403,7 @@ export interface HsmResults
     readonly hotKeys: number;
     readonly epoch: number;
     readonly phase: HsmPhase;
-    /** operations of PKCS #11 applications that came without the daemon */
+    /** the number of operations that PKCS #11 applications sent directly, bypassing the daemon */
     readonly direct: number;
   };
   'fault-add': { readonly id: number };
@@ -444,10 +448,13 @@ export interface HsmResults
   'record-extract': AuthenticatedRecord;
   'key-renew': { readonly masked: Uint8Array; readonly record: AuthenticatedRecord };
   'store-seen': {
-    /** the last note; null and 0 without one */
+    /** the last `note`; null and 0 if there was none */
     readonly store: string | null;
     readonly stamp: number;
-    /** the newest stamp of a key's record. Its commit came later, or never if the daemon ended */
+    /**
+     * the newest watermark in any key record. That record was committed at a later revision, or
+     * never if the daemon exited first
+     */
     readonly recordStamp: number;
   };
   'cluster-key': { readonly privateKey: Uint8Array };

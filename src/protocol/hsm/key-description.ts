@@ -5,7 +5,7 @@ import type { FlagTemplate, KeyObject } from './key-frames.js';
 import type { AttributeValue } from './session.js';
 import { FLAG_NAMES, hasFlag, type FlagName } from './objects.js';
 
-/** The order of CloudHSM's CLI. */
+/** The order in which CloudHSM's CLI shows the flags. */
 const FIRST_SHOWN: readonly FlagName[] = ['encrypt', 'decrypt', 'token'];
 const SHOWN = [...FIRST_SHOWN, ...FLAG_NAMES.filter((name) => !FIRST_SHOWN.includes(name)).sort()];
 
@@ -30,7 +30,10 @@ export function attributesOf(object: KeyObject, label: string): Record<string, A
   return { ...described, ...publicPart(object) };
 }
 
-/** ML-DSA keys have the length of their standard's encoding: HSMs store a private key's seed. */
+/**
+ * For ML-DSA keys, reports the length of the standard encoding, although HSMs store only a private
+ * key's seed.
+ */
 function lengthOf({ class: of, length, parameterSet: set, public: spki }: KeyObject): number {
   if (!isMlDsa(set) || !spki) return length;
   return of === 'public-key' ? pointOf(spki).length : expandedKeyBytes(set);
@@ -51,7 +54,7 @@ function publicPart(object: KeyObject): Record<string, AttributeValue> {
   };
 }
 
-/** `{"name": true, ...}` of the flags that a template names. */
+/** Formats the flags that a template names as `{"name": true, ...}`. */
 export function writeTemplate({ mask, flags }: FlagTemplate): string {
   const named = FLAG_NAMES.filter((name) => hasFlag(mask, name));
   return JSON.stringify(Object.fromEntries(named.map((name) => [name, hasFlag(flags, name)])));

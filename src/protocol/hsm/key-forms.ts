@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { FormError, bytes, id, int, oneOf, optional, text, type Form } from '../form.js';
 import { LABEL_MAX_CHARS, isKeyReference, type KeyReference } from './objects.js';
 
-/** Forms of the fields of keys, for all protocols and for records. */
+/** Schemas for the fields of keys, shared by all protocols and by records. */
 export const keyId = id(isHsmKeyId);
 export const maskingKeyId = id(isMaskingKeyId);
 export const keyReference: Form<KeyReference> = (value) => {
@@ -11,11 +11,11 @@ export const keyReference: Form<KeyReference> = (value) => {
   throw new FormError('is not 0x and 16 hex digits');
 };
 export const label = text({ min: 0, max: LABEL_MAX_CHARS });
-/** a store revision, comparable across adoptions of the store */
+/** a watermark: a store revision that stays comparable after `keyspan store adopt` */
 export const stamp = optional(int({ min: 0 }));
 /**
- * Use the public half of a private key, which its record contains. Whoever may decrypt can so
- * encrypt, and whoever may sign can verify.
+ * Use the public half of a private key, which its record contains. This lets anyone who may decrypt
+ * also encrypt, and anyone who may sign also verify.
  */
 export const half = optional(oneOf('public'));
 export const data = bytes({ min: 1, max: LIMITS.hsm_data_max_bytes });

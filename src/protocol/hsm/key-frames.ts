@@ -29,10 +29,13 @@ import { keyQuorum, userNames } from './user-forms.js';
 
 /** The HSM's frames for users' keys with attributes. */
 const flags = int({ min: 0, max: FLAGS_MAX });
-/** flags that another key must have, or gets: `mask` selects them, `flags` has the values */
+/**
+ * flags that another key must have or will be given: `mask` selects them, and `flags` has their
+ * values
+ */
 const template = object({ mask: flags, flags });
 export type FlagTemplate = FormOf<typeof template>;
-/** attributes that are only stored: the PKCS #11 number in decimal, and the value */
+/** attributes that are stored but not interpreted, keyed by their decimal PKCS #11 number */
 const extra = optional(mapOf(bytes({ max: LIMITS.p11_extra_max_bytes })));
 const approvals = int({ min: 0, max: LIMITS.quorum_approvals_max });
 /** A key, certificate or data object with its attributes. */
@@ -44,18 +47,18 @@ export const keyObject = object({
   /** CKA_ID */
   id: bytes({ max: 128 }),
   /**
-   * in bytes: of a secret, a private key's DER (rounded up to a multiple of 8), a modulus, or the
-   * content of a certificate or data object
+   * the length in bytes of a secret, a private key's DER (rounded up to a multiple of 8), a
+   * modulus, or the content of a certificate or data object
    */
   length: int({ min: 0, max: LIMITS.p11_object_max_bytes }),
   curve: optional(oneOf(...CURVE_NAMES)),
-  /** of ML-DSA and ML-KEM */
+  /** for ML-DSA and ML-KEM */
   parameterSet: optional(oneOf(...PARAMETER_SETS)),
   /** the public key: SubjectPublicKeyInfo, DER */
   public: optional(bytes({ min: 16, max: LIMITS.hsm_record_max_bytes })),
   /** CKA_CHECK_VALUE */
   check: optional(bytes({ min: 3, max: 3 })),
-  /** how many users must approve changes and uses of the key; 0: none */
+  /** how many users must approve changes and uses of the key; 0 means no approval is needed */
   manage: approvals,
   use: approvals,
   wrapTemplate: optional(template),
@@ -77,7 +80,7 @@ const changeMembers = object({
   extra,
 });
 export type RecordChange = FormOf<typeof changeMembers>;
-/** A change of a key's record, with at least one member. */
+/** A change to a key's record, with at least one field. */
 export const recordChange: Form<RecordChange> = (value) => {
   const change = changeMembers(value);
   if (Object.keys(change).length === 0) throw new FormError('names nothing');
@@ -91,11 +94,14 @@ const newKeyMembers = {
   /** flags by name */
   given: mapOf(flag),
   /**
-   * Use PKCS #11's defaults: flags that `given` does not name are false, except `private` of secret
-   * and private keys, and those that the HSM computes
+   * Use PKCS #11's defaults: flags missing from `given` are false, except for `private` on secret
+   * and private keys, and flags that the HSM computes
    */
   pkcs11: optional(flag),
-  /** the flags that the caller named, if `given` has defaults: an unwrap template replaces those */
+  /**
+   * the flags that the caller set explicitly, if `given` also contains defaults; an unwrap template
+   * overrides only the defaults
+   */
   named: optional(mapOf(flag)),
   extra,
   id: optional(bytes({ max: 128 })),
@@ -107,7 +113,7 @@ export type NewKeyAttributes = FormOf<typeof newKeyAttributes>;
 const common = {
   share: optional(userNames),
   quorum: optional(keyQuorum),
-  /** it exists only on this HSM, until the session ends */
+  /** whether the key exists only on this HSM, until the session closes */
   isSession: optional(flag),
   stamp,
 };
@@ -127,7 +133,7 @@ export const keyFields = {
   }),
   keyPairGenerate: object({
     privateKey: newKeyAttributes,
-    /** absent: only the private key is kept, whose record has the public one */
+    /** if absent, only the private key is kept, with the public key in its record */
     publicKey: optional(newKeyAttributes),
     spec: anyPairSpec,
     ...common,
@@ -148,7 +154,10 @@ export const keyFields = {
     length: optional(int({ min: 1, max: LIMITS.p11_object_max_bytes })),
     /** with `length`: a longer secret key is accepted, up to this many bytes */
     lengthMax: optional(int({ min: 1, max: LIMITS.p11_object_max_bytes })),
-    /** KMS derives the id of the material from the new secret key's HMAC-SHA-256 of this */
+    /**
+     * the data to authenticate with the new secret key (HMAC-SHA-256); KMS derives the material id
+     * from the result
+     */
     macOf: optional(bytes({ min: 1, max: 128 })),
     approval,
     ...common,
@@ -170,7 +179,10 @@ export const keyFields = {
   keyDestroyable: object({ keyId }),
   keyExport: object({
     keyId,
-    /** the copy is a new key of its own; absent: the same key, for its users */
+    /**
+     * if set, the copy becomes a new key with this id and reference; if absent, it is the same key,
+     * for the same users
+     */
     as: optional(object({ keyId, reference: keyReference, stamp })),
   }),
   keyAcceptable: object({ masked }),
@@ -195,7 +207,7 @@ export interface CreatedKey {
 }
 
 export interface UnwrappedKey extends CreatedKey {
-  /** of `macOf` */
+  /** the HMAC of `macOf` */
   readonly mac?: Uint8Array | undefined;
 }
 
@@ -223,7 +235,7 @@ export interface KeyResults {
   'key-unwrap': UnwrappedKey;
   'key-keep': CreatedKey;
   'key-wrap': { readonly data: Uint8Array; readonly iv?: Uint8Array | undefined };
-  /** `KeyFacts` if `verbose` is true */
+  /** `KeyInfo` if `verbose` is true */
   'key-find': {
     readonly keys: readonly (KeyInfo | KeySummary)[];
     readonly total: number;

@@ -49,11 +49,13 @@ const wrapParameters = (blob: BytesForm) => ({
   hash,
   mgf: hash,
 });
-/** `tagBits`, `aad` and `iv` (to unwrap) for GCM; `hash` and `mgf` for OAEP */
+/** `tagBits`, `aad` and, for unwrapping, `iv` apply to GCM; `hash` and `mgf` apply to OAEP */
 export const wrapMechanismForm = (blob: BytesForm): Form<WrapMechanism> =>
   object(wrapParameters(blob));
 export type WrapMechanism = FormOf<ReturnType<typeof object<ReturnType<typeof wrapParameters>>>>;
-/** With what only PKCS #11 names: OAEP's label, and the size of the AES key of `rsa-aes`. */
+/**
+ * Adds the parameters that only PKCS #11 has: the OAEP label, and the AES key size for `rsa-aes`.
+ */
 export const anyWrapMechanism = object({
   ...wrapParameters(bytes),
   label: optional(bytes({ max: 1_024 })),
@@ -66,7 +68,7 @@ export const secretSpec = object({
   length: int({ min: 1, max: SECRET_LENGTH_MAX }),
 });
 export type SecretSpec = FormOf<typeof secretSpec>;
-/** With those that only PKCS #11 makes. */
+/** Adds triple DES, which only PKCS #11 can generate. */
 export const anySecretSpec = object({
   type: oneOf('aes', 'des3', 'generic-secret'),
   length: int({ min: 1, max: SECRET_LENGTH_MAX }),
@@ -83,7 +85,7 @@ export const pairSpec = object({
   parameterSet: optional(oneOf(...ML_DSA_SETS)),
 });
 export type PairSpec = FormOf<typeof pairSpec>;
-/** With ML-KEM, which only KMS has. */
+/** Adds ML-KEM, which only KMS supports. */
 export const anyPairSpec = object({
   type: oneOf('rsa', 'ec', 'ml-dsa', 'ml-kem'),
   ...pairParameters,

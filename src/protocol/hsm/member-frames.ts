@@ -18,7 +18,9 @@ export const MEMBER_FIELDS = {
   found: object({
     ...membership,
     appUser: object({ username, password: hsmPassword }),
-    /** the installation's password, until the activation; `random` as in `user-create` */
+    /**
+     * a password that Keyspan sets until the cluster is activated; `random` is as in `user-create`
+     */
     admin: object({ username, password: hsmPassword, random: optional(flag) }),
   }),
   join: object({ ...membership, wrapped, users: sealedUsers }),

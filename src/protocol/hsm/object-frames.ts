@@ -17,7 +17,9 @@ const content = object({
 
 /** The fields of each operation. */
 export const objectFields = {
-  /** objects of all classes that the login may see, sorted by reference; or only `ids` */
+  /**
+   * objects of all classes that the session may see, sorted by reference; `ids` limits the search
+   */
   objectFind: object({
     /** absent and hidden objects are omitted */
     ids: optional(list(keyId, { max: LIMITS.p11_object_page_max })),
@@ -36,7 +38,7 @@ export const objectFields = {
 
 /** The result of each operation. */
 export interface ObjectResults {
-  /** a page may have fewer objects than `limit`, because the size of an answer is limited */
+  /** a page may have fewer objects than `limit`, because the size of a response is limited */
   'object-find': { readonly objects: readonly KeyInfo[]; readonly more: boolean };
   'object-create': CreatedKey;
   'object-copy': CreatedKey;

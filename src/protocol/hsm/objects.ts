@@ -7,14 +7,14 @@ import { CKA } from '../../core/pkcs11.js';
 const KEY_CLASSES = ['secret-key', 'private-key', 'public-key'] as const;
 export type KeyClass = (typeof KEY_CLASSES)[number];
 
-/** ML-KEM: only keys of KMS. */
+/** Only KMS keys can be ML-KEM keys. */
 const KEY_TYPES = ['aes', 'des3', 'generic-secret', 'rsa', 'ec', 'ml-dsa', 'ml-kem'] as const;
 export type KeyType = (typeof KEY_TYPES)[number];
 
 /** Includes PKCS #11's certificates and data objects, which lists of keys omit. */
 export const OBJECT_CLASSES = [...KEY_CLASSES, 'certificate', 'data'] as const;
 export type ObjectClass = (typeof OBJECT_CLASSES)[number];
-/** `none`: certificates and data. */
+/** `none` is the type of certificates and data objects. */
 export const OBJECT_TYPES = [...KEY_TYPES, 'none'] as const;
 export type ObjectType = (typeof OBJECT_TYPES)[number];
 
@@ -96,7 +96,7 @@ export const FLAGS = {
 export type FlagName = keyof typeof FLAGS;
 export const FLAG_NAMES = Object.keys(FLAGS) as readonly FlagName[];
 
-/** All flags. */
+/** The value with all flags set. */
 export const FLAGS_MAX = 2 ** FLAG_NAMES.length - 1;
 
 const BITS = Object.fromEntries(FLAG_NAMES.map((name, at) => [name, 1 << at])) as Readonly<
@@ -113,7 +113,7 @@ export const flagsOf = (...names: readonly FlagName[]): number =>
 
 export const isFlagName = (name: string): name is FlagName => Object.hasOwn(FLAGS, name);
 
-/** Attributes with other values. */
+/** Attributes that are not Boolean. */
 export const VALUES = {
   'key-type': { settableAtCreation: false, set: 'never' },
   label: { settableAtCreation: false, set: 'any' },
@@ -158,7 +158,7 @@ export interface NewFlags {
   readonly refused?: { readonly name: FlagName; readonly value: boolean };
 }
 
-/** The flags of a new key by CloudHSM's rules. Pure. */
+/** Computes the flags of a new key by CloudHSM's rules. Pure. */
 export function newKeyFlags(
   keyClass: KeyClass,
   given: Readonly<Record<string, boolean>>,
@@ -214,7 +214,7 @@ export function newPkcs11Flags(
     flags = withFlag(flags, name, value);
   }
   flags = computeFlags(objectClass, flags, origin);
-  // a caller may give a computed flag its true value
+  // a caller may specify a computed flag, but only with the value that the HSM computes
   const wrong = named.find(([name, value]) => hasFlag(flags, name) !== value);
   return wrong ? { flags, refused: { name: wrong[0], value: wrong[1] } } : { flags };
 }
@@ -253,7 +253,7 @@ function isAllowedFor(name: FlagName, objectClass: ObjectClass): boolean {
 
 /**
  * Whether a flag may be changed to this value. Pure.
- * @param by the caller
+ * @param by who is making the change
  */
 export function maySetFlag(
   key: { readonly class: ObjectClass; readonly flags: number },

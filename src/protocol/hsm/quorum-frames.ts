@@ -39,7 +39,7 @@ export const QUORUM_FIELDS = {
   'user-change-mfa': object({
     username,
     role,
-    /** absent: removes the second factor */
+    /** if absent, the second factor is removed */
     publicKey: optional(publicKey),
     /** a signed token of the service `registration`, which proves possession of the private key */
     proof: factor,
@@ -51,19 +51,19 @@ export const QUORUM_FIELDS = {
   'user-change-quorum': object({ publicKey, proof: signedToken }),
   'user-extract': object({ username, role }),
   'user-insert': object({ sealed: bytes({ min: 64, max: 8_192 }), approval }),
-  /** `stamp`: the store revision of the last change of users */
+  /** `stamp` is the watermark: the store revision of the last change to the users */
   'users-extract': object({
     stamp: userStamp,
-    /** earlier users from this operation, instead of the present ones */
+    /** users from an earlier call of this operation, to use instead of the current ones */
     earlier: optional(sealedUsers),
-    /** with `earlier`: users who stay as they are */
+    /** with `earlier`: the users that keep their current state */
     unchanged: optional(list(username, { max: LIMITS.hsm_users_max })),
     /** with `earlier`: only these users are taken from it, because this HSM missed their changes */
     missed: optional(list(username, { max: LIMITS.hsm_users_max })),
   }),
   /**
-   * Applied only if the token's stamp is lower than `below`. Without `sealed` the HSM has made the
-   * change itself and only stores the stamp
+   * Applied only if the token's watermark is lower than `below`. Without `sealed`, the HSM has
+   * already made the change itself and only stores the watermark
    */
   'users-apply': object({
     stamp: userStamp,

@@ -92,8 +92,8 @@ const named = object({ label, attributes });
 /** the key exists on one HSM, until the session ends */
 const sessionKey = optional(flag);
 /**
- * false: one HSM is enough for a new key, so the key may be lost with it; true: one is never
- * enough, if a caller created the cluster
+ * false: one HSM is enough for a new key, so the key may be lost with that HSM. true: one HSM is
+ * never enough, in a cluster that a caller created
  */
 const availabilityCheck = optional(flag);
 
@@ -116,7 +116,7 @@ export const HSM_SESSION_ACTIONS = {
   UserMfaTokens: object({ cluster, username, role }),
   UserLogin: object({ cluster, username, role, password, mfa: optional(signedTokens) }),
   UserLogout: object({ session }),
-  // users: only for admins, except changes of one's own password, factor and key
+  // user management: only for admins, except for changing one's own password, second factor and key
   UserCreate: object({ session, username, role, password: chosenPassword, approval: approved }),
   UserDelete: object({ session, username, role, approval: approved }),
   UserChangePassword: object({
@@ -142,7 +142,10 @@ export const HSM_SESSION_ACTIONS = {
   }),
   /** registers the user's key for approvals */
   UserChangeQuorum: object({ session, publicKey: pem, tokens: signedTokens }),
-  /** copies a user to a cluster of the same family; `destination`: an admin's session there */
+  /**
+   * copies a user to a cluster of the same family; `destination` is an admin's session in that
+   * cluster
+   */
   UserReplicate: object({ session, destination: session, username, role }),
   // quorum
   QuorumGenerate: object({
@@ -168,7 +171,10 @@ export const HSM_SESSION_ACTIONS = {
     limit: optional(int({ min: 1, max: LIMITS.key_page_max })),
     /** false: references and labels from one HSM; true: all attributes, compared across HSMs */
     verbose: optional(flag),
-    /** false: also when fewer HSMs serve than the key-availability rule requires */
+    /**
+     * if false, it also works when fewer HSMs are in service than the key-availability rule
+     * requires
+     */
     availabilityCheck: optional(flag),
   }),
   KeyGenerate: object({
@@ -234,8 +240,8 @@ export const HSM_SESSION_ACTIONS = {
     approval: approved,
   }),
   /**
-   * copies a key to a cluster of the same family; `destination`: a session of the user or an admin
-   * there
+   * copies a key to a cluster of the same family; `destination` is a session of the user or an
+   * admin in that cluster
    */
   KeyReplicate: object({ session, destination: session, key: keyReference }),
   KeySign: object({
@@ -298,7 +304,7 @@ export const isChange = (action: HsmSessionAction): boolean => !READ_ONLY.has(ac
 export const isApproved = (params: object): boolean =>
   'approval' in params || 'payloadApproval' in params || 'wrappingApproval' in params;
 
-/** An HSM in the format of CloudHSM's CLI. `hsm-id` is an addition. */
+/** An HSM in the format of CloudHSM's CLI. `hsm-id` is added by Keyspan. */
 export interface HsmInfo {
   readonly 'hsm-id': string;
   readonly vendor: string;
@@ -333,14 +339,14 @@ export interface ListedUser {
   readonly 'missed-by'?: readonly string[];
 }
 
-/** The user whom a command affected. */
+/** The user that a command affected. */
 export interface CliUser {
   readonly username: string;
   readonly role: CliRole;
 }
 
 export interface ChangedUser extends CliUser {
-  /** HSMs that missed the change. They refuse logins of the user until the next change */
+  /** HSMs that missed the change. They reject the user's logins until the next change */
   readonly 'missed-by'?: readonly string[];
 }
 

@@ -19,7 +19,7 @@ export const TOKEN_SERVICES = {
   mfa: 7,
 } as const satisfies Record<TokenService, number>;
 
-/** Prevents the use of signatures for other purposes. The last byte is the version */
+/** Prevents signatures from being reused for other purposes. The last byte is the version. */
 const MAGIC = Buffer.from('KSTOKEN\u0001', 'latin1');
 
 /** The parts of a token with their lengths in bytes. */
@@ -62,11 +62,11 @@ export interface TokenContent {
   /** the cluster's family */
   readonly cluster: string;
   readonly username: string;
-  /** the login that requested it; 0: before a login */
+  /** the session that requested it; 0 before a login */
   readonly session: number;
   /** 32 hex digits */
   readonly boot: string;
-  /** empty: not for a key */
+  /** empty if the token is not for a key */
   readonly key: string;
   /** monotonic time of the HSM, in milliseconds */
   readonly issuedMs: number;

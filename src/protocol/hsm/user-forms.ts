@@ -11,7 +11,7 @@ import {
   type FormOf,
 } from '../form.js';
 
-/** Forms for HSM users and approvals, for all protocols. */
+/** Schemas for HSM users and approvals, shared by all protocols. */
 export const CLI_ROLES = ['admin', 'crypto-user'] as const;
 export type CliRole = (typeof CLI_ROLES)[number];
 
@@ -34,7 +34,7 @@ export const newPassword = (length: { readonly min: number; readonly max: number
 /** SubjectPublicKeyInfo, DER: an RSA-2048 key */
 export const publicKey = bytes({ min: 64, max: 1_024 });
 
-/** The form of bytes in a protocol: raw, or also base64. */
+/** How a protocol encodes bytes: raw only, or also as base64. */
 export type BytesForm = typeof bytes;
 
 /** A token of an HSM with a user's signature. */
@@ -46,7 +46,7 @@ const signature = (blob: BytesForm): Form<Uint8Array> => blob({ min: 64, max: 1_
 export const signedTokenForm = (blob: BytesForm): Form<SignedToken> =>
   object({ token: blob({ min: 16, max: 1_024 }), signature: signature(blob) });
 
-/** The concatenated tokens of all HSMs, with the signatures of those who approve. */
+/** The concatenated tokens of all HSMs, with the approvers' signatures. */
 export interface Approval {
   readonly data: Uint8Array;
   readonly signatures: readonly {
@@ -66,6 +66,6 @@ export const approvalForm = (blob: BytesForm): Form<Approval> =>
   });
 
 const approvals = int({ min: 0, max: LIMITS.quorum_approvals_max });
-/** how many users must approve changes and uses of the key; 0: none */
+/** how many users must approve changes and uses of the key; 0 means no approval is needed */
 export const keyQuorum = object({ manage: approvals, use: approvals });
 export type KeyQuorum = FormOf<typeof keyQuorum>;

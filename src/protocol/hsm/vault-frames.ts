@@ -9,7 +9,7 @@ const aad = optional(bytes({ max: LIMITS.hsm_data_max_bytes }));
 
 /** The fields of each operation. */
 export const vaultFields = {
-  /** decrypts and encrypts again; `mechanism`: RSA-OAEP, absent: AES-256-GCM */
+  /** decrypts and re-encrypts; with `mechanism` it uses RSA-OAEP, otherwise AES-256-GCM */
   reencryptAny: object({
     from: object({
       keyId,
@@ -20,7 +20,7 @@ export const vaultFields = {
     }),
     to: object({ keyId, mechanism: optional(p11Mechanism), aad }),
   }),
-  /** ECDH with the other party's point: the shared secret itself, not a key */
+  /** ECDH with the other party's point; returns the shared secret itself, not a key */
   keyAgree: object({ keyId, point: bytes({ min: 1, max: 1_024 }) }),
   /** generates a key pair that is not kept, and encrypts its private key (PKCS #8, DER) */
   dataKeyPair: object({

@@ -47,7 +47,7 @@ export interface ClusterStatus {
   readonly hsms: readonly HsmStatus[];
 }
 
-/** An installation with a cluster of its own. */
+/** The status of an installation that has its own cluster. */
 export interface StatusDocument {
   readonly state: 'STARTING' | 'READY' | 'DEGRADED' | 'UNAVAILABLE' | 'STOPPING';
   readonly version: string;
@@ -59,9 +59,11 @@ export interface StatusDocument {
   readonly account: string;
   /** the cluster that backs KMS */
   readonly cluster: ClusterStatus & {
-    /** false: a create is acknowledged by one HSM (the default of one-HSM clusters) */
+    /** if false, one HSM is enough to acknowledge a new key (the default for one-HSM clusters) */
     readonly keyAvailabilityCheck: boolean;
-    /** the store is an old copy: no repairs or deletions until `keyspan store adopt` */
+    /**
+     * the store is an outdated copy, so nothing is repaired or deleted until `keyspan store adopt`
+     */
     readonly storeBehind?: boolean;
   };
   /** clusters created with CreateCluster */
@@ -79,22 +81,24 @@ export interface StatusDocument {
   };
   readonly endpoints: {
     readonly websocket: readonly string[];
-    /** for all AWS services; empty while the daemon starts */
+    /** the endpoint for all AWS services; empty while the daemon starts */
     readonly aws: string;
-    /** the same for other machines, if it listens for them */
+    /** the same endpoint for other machines, if the daemon listens for them */
     readonly awsRemote?: string;
-    /** why it does not listen for them, although the setting `bind` has them */
+    /**
+     * why the daemon does not listen for other machines, although the `bind` setting asks for it
+     */
     readonly awsNotice?: string;
     /** the path of the unix socket for p11-kit-client.so */
     readonly pkcs11: string;
     /** for Prometheus, if enabled */
     readonly metrics?: string;
-    /** of the XKS proxy, if enabled */
+    /** the XKS proxy's URL, if enabled */
     readonly xks?: string;
   };
 }
 
-/** Any installation, including those without a cluster of their own (`up --no-cluster`). */
+/** The status of any installation, including one without its own cluster (`up --no-cluster`). */
 export type InstallationStatus = Omit<StatusDocument, 'cluster'> &
   Partial<Pick<StatusDocument, 'cluster'>>;
 
@@ -103,25 +107,28 @@ export interface PlacedFault extends ListedFault {
   readonly hsm: string;
 }
 
-/** The keys of one HSM, compared with the ledger. All numbers but `held` count deviations. */
+/** The keys of one HSM, compared with the ledger. All numbers except `held` count discrepancies. */
 export interface HsmCheck {
   readonly id: string;
   readonly state: string;
-  /** false: it does not serve, and its keys are not known */
+  /** false if the HSM is not in service, so its keys are unknown */
   readonly answered: boolean;
   readonly held: number;
   readonly missing: number;
-  /** integrity check failed: replaced by a repair */
+  /** copies that failed their integrity check; a repair replaces them */
   readonly damaged: number;
-  /** record older than the committed one: replaced by a repair, not served until then */
+  /**
+   * copies whose record is older than the committed one; they are not used until a repair replaces
+   * them
+   */
   readonly superseded: number;
-  /** record newer than the committed one: a repair makes it the valid one */
+  /** copies whose record is newer than the committed one; a repair makes it the valid record */
   readonly ahead: number;
-  /** proof or record differs from the committed one: kept, never served */
+  /** copies whose proof or record differs from the committed one; kept, but never used */
   readonly conflicting: number;
-  /** not in the ledger: kept, never served */
+  /** copies that are not in the ledger; kept, but never used */
   readonly unknown: number;
-  /** to be deleted according to the ledger */
+  /** copies that the ledger says must be deleted */
   readonly toDiscard: number;
   /** ids of unknown keys, as many as fit into a response */
   readonly unknownKeys: readonly string[];
@@ -137,7 +144,7 @@ export interface ClusterCheck {
   readonly intents: number;
   /** deleted keys, of which copies may remain */
   readonly buried: number;
-  /** live keys on fewer HSMs than the key-availability rule requires */
+  /** under-replicated keys: live keys on fewer HSMs than the key-availability rule requires */
   readonly scarce: number;
   /** live keys on none of the HSMs that responded */
   readonly lost: number;
@@ -147,19 +154,19 @@ export interface ClusterCheck {
 /** The copies that the operator discarded. */
 export interface DiscardedCopies {
   readonly discarded: readonly { readonly hsm: string; readonly key: string }[];
-  /** HSMs that do not serve and may still have copies */
+  /** HSMs that are not in service and may still have copies */
   readonly unasked: readonly string[];
 }
 
 export interface CredentialsDocument {
-  /** of the installation's own cluster, if it has one */
+  /** the users of the installation's own cluster, if it has one */
   readonly admin?: { readonly username: string; readonly password: string };
   readonly cryptoUser?: { readonly username: string; readonly password: string };
-  /** the access key of the account's root, for the AWS door */
+  /** the access key of the account's root, for the AWS endpoint */
   readonly rootAccessKey: { readonly accessKeyId: string; readonly secretAccessKey: string };
 }
 
-/** Temporary credentials with the member names of AWS's SDKs. */
+/** Temporary credentials, with the field names of AWS's SDKs. */
 export interface IssuedCredentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -195,7 +202,7 @@ export interface XksTenantStatus {
   }[];
 }
 
-/** The numbers of new keys, and of existing keys, which were not changed. */
+/** How many keys were created, and how many already existed and were left unchanged. */
 export interface SeedResult {
   readonly made: number;
   readonly present: number;
@@ -212,17 +219,17 @@ export interface BackupStatus {
   readonly created: string;
 }
 
-/** Civil time, which the operator can move. */
+/** The simulated clock, which the operator can move. */
 export interface ClockStatus {
-  /** ISO 8601, UTC */
+  /** the simulated time: ISO 8601, UTC */
   readonly civil: string;
   /** the machine's time */
   readonly real: string;
-  /** how far civil time is ahead of the machine's, in milliseconds */
+  /** how far the simulated time is ahead of the machine's, in milliseconds */
   readonly offsetMs: number;
 }
 
-/** What users changed, as it was at some moment. */
+/** A snapshot: the state that users had created at some point in time. */
 export interface SnapshotStatus {
   readonly id: string;
   /** ISO 8601, UTC, by the machine's clock */
@@ -245,7 +252,7 @@ const xksPolicy = text({ max: LIMITS.xks_policy_max_chars });
 
 const offset = int({ min: -LIMITS.civil_offset_max_ms, max: LIMITS.civil_offset_max_ms });
 
-/** The actions, with the forms of their requests. */
+/** The actions, with the schemas of their requests. */
 export const ADMIN_ACTIONS = {
   Status: empty,
   Credentials: empty,
@@ -282,19 +289,19 @@ export const ADMIN_ACTIONS = {
   PolicyExplain: POLICY_QUESTION,
   XksCredentialCreate: object({
     path: xksPath,
-    /** a crypto-user; absent: the one that `up` creates, whose password is known */
+    /** a crypto-user; defaults to the one that `up` creates, whose password is known */
     user: optional(
       object({
         name: text({ max: LIMITS.hsm_user_name_max_chars }),
         password: text({ max: LIMITS.hsm_password_max_chars }),
       }),
     ),
-    /** absent: keeps the tenant's policy */
+    /** if absent, the tenant's policy is kept */
     policy: optional(xksPolicy),
   }),
   XksCredentialList: empty,
   XksCredentialDelete: object({ accessKeyId: text({ max: 30 }) }),
-  /** without `policy`: removes it */
+  /** omit `policy` to remove the tenant's policy */
   XksPolicySet: object({ path: xksPath, policy: optional(xksPolicy) }),
   ClockShow: empty,
   ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
@@ -311,7 +318,7 @@ export const ADMIN_ACTIONS = {
     days: orElse(int({ min: 1, max: 3_650 }), 365),
   }),
   IssueCredentials: object({
-    /** an ARN; a user's name, `user/NAME` or `role/NAME` of the installation's account */
+    /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
     principal: text({ max: 2_048 }),
     /** validity in seconds */
     seconds: orElse(int({ min: 1, max: 43_200 }), 3_600),
@@ -334,7 +341,7 @@ export interface AdminResults extends HsmSessionResults {
   HsmCrash: HsmStatus;
   HsmPause: HsmStatus;
   HsmResume: HsmStatus;
-  /** returned when the new HSM serves */
+  /** returned once the new HSM is in service */
   HsmAdd: HsmStatus;
   HsmRemove: { readonly id: string };
   HsmReplace: HsmStatus;

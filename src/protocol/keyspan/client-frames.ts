@@ -17,9 +17,9 @@ export type Subprotocol = (typeof SUBPROTOCOLS)[number];
 export const P11_SUBPROTOCOL = 'keyspan.p11.v1';
 
 /**
- * The same with a stream that outlives its connection (`resumable-stream.ts`). The first header has
- * its id, which the client chooses so that nobody can guess it; the second says that the client
- * continues a stream.
+ * Like P11_SUBPROTOCOL, but with a stream that outlives its connection (`resumable-stream.ts`). The
+ * first header carries the stream's id, which the client chooses and which must be unguessable. The
+ * second header says that the client is resuming a stream.
  */
 export const P11_RESUMABLE_SUBPROTOCOL = 'keyspan.p11.v2';
 export const P11_STREAM_HEADER = 'keyspan-stream';
@@ -74,9 +74,9 @@ export interface ClientEvent {
 }
 
 /**
- * The event of a cluster's ENIs, `{"Endpoints": [url, …]}`. A client that sends this header with
- * its upgrade receives it at once and after each change. Older daemons ignore the header, and
- * clients without it receive no unsolicited events.
+ * The event that lists a cluster's ENIs: `{"Endpoints": [url, …]}`. A client that sends
+ * FOLLOW_HEADER with its upgrade receives it immediately and after each change. Older daemons
+ * ignore the header, and clients that omit it receive no unsolicited events.
  */
 export const ENDPOINTS_EVENT = 'endpoints';
 export const FOLLOW_HEADER = 'keyspan-follow';
@@ -105,7 +105,7 @@ export const toJson = (message: object): string => JSON.stringify(message, blobs
 
 const writer = new CborWriter();
 
-/** Encodes a message that must be framed before the next one is encoded. */
+/** Encodes a message into a shared buffer, so it must be framed before the next one is encoded. */
 export function encodeForFrame(subprotocol: Subprotocol, message: object): Message {
   if (subprotocol === 'keyspan.v1.json') return toJson(message);
   const length = writer.write(message);
@@ -117,7 +117,10 @@ export function encodeMessage(subprotocol: Subprotocol, message: object): Uint8A
   return toJson(message);
 }
 
-/** Decodes a message without validating it. @throws SyntaxError or Error when it is malformed */
+/**
+ * Decodes a message without validating it.
+ * @throws SyntaxError or Error when it is malformed
+ */
 export function decodeMessage(subprotocol: Subprotocol, data: Uint8Array): unknown {
   if (subprotocol === 'keyspan.v1.cbor') return decodeCborItem(data);
   return JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.length).toString('utf8'));

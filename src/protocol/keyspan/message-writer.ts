@@ -11,13 +11,14 @@ const UINT16_MAX = 0xff_ff;
 const MASK_BYTES = 4;
 const MASKS_BYTES = 4_096;
 
-/** A WebSocket message: a text, or the first `length` bytes of a binary one. */
+/** A WebSocket message: a string, or the first `length` bytes of a buffer. */
 export type Message = string | { readonly bytes: Uint8Array; readonly length: number };
 
 /**
- * Frames WebSocket messages (RFC 6455 §5.2, one frame each), and sends those of one turn of the
- * event loop with one write. The ws library, which reads messages and manages the connection, would
- * write each one separately: at tens of thousands a second that is a tenth of all CPU time.
+ * Frames WebSocket messages (RFC 6455 §5.2, one frame each), and sends all messages of one event
+ * loop iteration in a single write. The ws library, which still reads messages and manages the
+ * connection, would write each one separately. At tens of thousands of messages a second, that
+ * takes a tenth of all CPU time.
  */
 export class MessageWriter {
   readonly #batch: Batch;
@@ -26,7 +27,7 @@ export class MessageWriter {
   readonly #masks = Buffer.alloc(MASKS_BYTES);
   #nextMask = MASKS_BYTES;
 
-  /** @param end frames of clients are masked (RFC 6455 §5.3) */
+  /** @param end which end of the connection this is; clients mask their frames (RFC 6455 §5.3) */
   constructor(end: 'client' | 'server', write: (bytes: Buffer) => void) {
     this.#batch = new Batch(write);
     this.#isMasked = end === 'client';

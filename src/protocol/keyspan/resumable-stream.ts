@@ -2,54 +2,57 @@ import type { EventEmitter } from 'node:events';
 import { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
 
-/** A WebSocket, as the package ws has it. */
+/** The parts of a ws WebSocket that a stream uses. */
 export interface Carrier extends Pick<EventEmitter, 'on'> {
   send(message: string | Uint8Array): void;
   close(code?: number): void;
   terminate(): void;
 }
 
-/** The close code of a stream that is over. After any other, its client may resume it. */
+/** The close code of a finished stream. After any other code, the client may resume the stream. */
 const OVER = 1000;
 const END = 'end';
-/** Stands for the end among the pieces of a direction, where it counts as one byte. */
+/** Marks the end of the data in one direction. It counts as one byte. */
 const END_PIECE = Buffer.alloc(1);
 const POSITION = /^(\d{1,15}) (\d{1,15})$/;
 const PIECE_BYTES = 65_536;
 
 /**
- * A stream of bytes that outlives its connections. Both ends have one, and give it a new WebSocket
- * after the old one broke. Binary messages carry the bytes. The text `RECEIVED TAKEN` begins each
- * connection and follows now and then: how many bytes arrived, which need no repetition, and how
- * many the application took, which limits what may be under way. The text `end` ends a direction.
+ * A byte stream that outlives its connections. Each end has one, and attaches a new WebSocket when
+ * the old one breaks. Binary messages carry the bytes.
+ *
+ * The text message `RECEIVED TAKEN` starts each connection and is repeated periodically. RECEIVED
+ * is the number of bytes that arrived, which need not be resent. TAKEN is the number that the
+ * application has consumed, which limits how much may be in flight. The text message `end` closes
+ * one direction.
  */
 export class ResumableStream extends Duplex {
   readonly #broken: () => void;
   #carrier: Carrier | undefined;
-  /** whether the peer has told its position on this connection */
+  /** whether the peer has reported its position on this connection */
   #isOpen = false;
-  /** the peer has destroyed its stream */
+  /** whether the peer has destroyed its stream */
   #isOver = false;
-  /** sent, and perhaps lost */
+  /** sent but not acknowledged, so possibly lost */
   #sent: Buffer[] = [];
   #unsent: Buffer[] = [];
-  /** positions in the outgoing stream: of the first byte in #sent, and of the next to send */
+  /** positions in the outgoing stream: the first byte in #sent, and the next byte to send */
   #confirmed = 0;
   #next = 0;
-  /** what the peer's application took */
+  /** the number of bytes that the peer's application has consumed */
   #taken = 0;
   /** called when everything is sent */
   #written: (() => void) | undefined;
   /** called when the peer has everything */
   #finished: (() => void) | undefined;
-  /** received, and not yet taken */
+  /** received, but not yet consumed by the application */
   #inbox: Buffer[] = [];
   #inboxBytes = 0;
   #received = 0;
   #told = 0;
   #isWanted = false;
 
-  /** @param broken called when a connection broke and the stream is not over */
+  /** @param broken called when a connection breaks before the stream is finished */
   constructor(broken: () => void) {
     super();
     this.#broken = broken;
@@ -71,7 +74,7 @@ export class ResumableStream extends Duplex {
       (...args: T): void => {
         if (this.#carrier === carrier) work(...args);
       };
-    // 'close' follows
+    // a 'close' event follows every error
     carrier.on('error', () => undefined);
     carrier.on(
       'message',
@@ -143,7 +146,7 @@ export class ResumableStream extends Duplex {
     this.#inboxBytes += piece.length;
     this.#inbox.push(piece);
     if (piece === END_PIECE) this.#tell();
-    // a peer that keeps to the window exceeds it by less than a piece
+    // a peer that respects the window exceeds it by less than one piece
     if (this.#inboxBytes >= LIMITS.p11_window_bytes + PIECE_BYTES) this.#refuse();
     else this.#deliver();
   }
@@ -162,7 +165,10 @@ export class ResumableStream extends Duplex {
     this.#send();
   }
 
-  /** Forgets what the peer has received. @returns false if that cannot be */
+  /**
+   * Drops what the peer has acknowledged.
+   * @returns false if the positions are impossible
+   */
   #confirm(received: number, taken: number): boolean {
     if (received < this.#confirmed || received > this.#next) return false;
     if (taken < this.#taken || taken > received) return false;

@@ -3,17 +3,20 @@ import { CKA } from '../../core/pkcs11.js';
 import { P11WireError, type P11Reader, type P11Version, type P11Writer } from './wire.js';
 
 /**
- * How an attribute value is encoded. Types that the protocol does not know are `bytes`: numbers
- * among them are in the memory format of the client (little-endian on all platforms of p11-kit
- * today).
+ * How an attribute value is encoded. Types that the protocol does not know are sent as `bytes`, so
+ * any numbers in them are in the client's memory format (little-endian on all of p11-kit's current
+ * platforms).
  */
 export type P11Kind = 'byte' | 'ulong' | 'bytes' | 'date' | 'mechanisms' | 'templates';
 
 /**
- * By kind: `byte` is a boolean, `ulong` a number (-1 is CK_UNAVAILABLE_INFORMATION), `bytes` and
- * `date` are bytes, `mechanisms` a list of numbers, `templates` a list of attributes. `undefined`:
- * the value cannot be returned (the length is CK_UNAVAILABLE_INFORMATION). `null`: a NULL pointer,
- * which in a template is an empty value, and in a result means that only the length was requested.
+ * An attribute value. By kind, `byte` is a boolean, `ulong` a number (-1 is
+ * CK_UNAVAILABLE_INFORMATION), `bytes` and `date` are bytes, `mechanisms` is a list of numbers, and
+ * `templates` a list of attributes.
+ *
+ * `undefined` means that the value cannot be returned (its length is CK_UNAVAILABLE_INFORMATION).
+ * `null` is a NULL pointer: in a template it is an empty value, and in a result it means that only
+ * the length was requested.
  */
 export type P11Value =
   | boolean
@@ -128,7 +131,7 @@ export function attributeLength(value: P11Value): number {
   return value.length * (typeof value[0] === 'number' ? ULONG_BYTES : ATTRIBUTE_BYTES);
 }
 
-/** The remaining number of attributes for a list, including nested templates. */
+/** How many more attributes a list may have, including those in nested templates. */
 interface Budget {
   left: number;
 }
@@ -144,7 +147,10 @@ function countWithin(reader: P11Reader, itemBytes: number, budget: Budget, depth
   return count;
 }
 
-/** Reads a list of attributes with their values (`aA`). @throws P11WireError */
+/**
+ * Reads a list of attributes with their values (`aA`).
+ * @throws P11WireError
+ */
 export function readAttributes(reader: P11Reader): P11Attribute[] {
   return readTemplate(reader, { left: LIMITS.p11_attributes_max }, 1);
 }
@@ -232,14 +238,15 @@ function writeMechanisms(writer: P11Writer, types: readonly number[]): void {
 }
 
 /**
- * Which attributes of a list to be filled are followed by a nested list: templates with a buffer,
- * none (before 0.25.4), or all templates (0.25.4 and 0.25.5, by mistake).
+ * Which attributes in a list of buffers are followed by a nested list: templates that have a
+ * buffer, none (p11-kit before 0.25.4), or all templates (0.25.4 and 0.25.5, by mistake).
  */
 type Nesting = 'withRoom' | 'none' | 'all';
 
 /**
- * Reads the buffers of an attribute list (`fA`), the last part of a body. Clients of version 1 nest
- * templates in one of three ways: the right one is that by which the list ends with the body.
+ * Reads the buffer sizes of an attribute list (`fA`), which is the last part of a body. Version 1
+ * clients nest templates in one of three ways; the correct one is the one that consumes exactly the
+ * whole body.
  * @throws P11WireError
  */
 export function readRooms(reader: P11Reader, version: P11Version): P11AttributeRoom[] {

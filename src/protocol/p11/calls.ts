@@ -51,7 +51,7 @@ interface ReplyValues {
   aA: readonly P11Attribute[];
   /** see `updatedParameter` */
   P: boolean | null;
-  /** the initialization vector that an HSM made, `null`: the parameter is unchanged */
+  /** the initialization vector that an HSM generated; `null` if the parameter is unchanged */
   aP: Uint8Array | null;
 }
 
@@ -80,7 +80,7 @@ interface Signature<Q extends string, R extends string, A extends string> {
   readonly id: number;
   readonly request: Q;
   readonly response: R;
-  /** what the reply has besides in the dialect of Keyspan's module */
+  /** the additional reply tokens in the dialect of Keyspan's module */
   readonly added: A;
   /** the protocol version that added it */
   readonly since: P11Version;
@@ -102,8 +102,8 @@ function call<const Q extends string, const R extends string, const A extends st
 }
 
 /**
- * A call of Keyspan's module alone: may it take the calls for a key to an HSM, after this Init with
- * this mechanism? The reply has the HSM's socket, and a ticket to begin with there.
+ * A call that only Keyspan's module makes. It asks whether calls with this key, Init and mechanism
+ * may go directly to an HSM. The reply has the HSM's socket, and the ticket to present there.
  */
 const DIRECT_USE = {
   ...call(128, 'uuuu', 'ss', { sizes: [LIMITS.direct_path_max_bytes, LIMITS.direct_ticket_chars] }),
@@ -206,7 +206,7 @@ export const P11_CALLS = {
 
 export type P11CallName = keyof typeof P11_CALLS;
 
-/** What an HSM takes without the daemon: calls that do all of an operation, with their Inits. */
+/** The calls that an HSM accepts directly: single-part operations, with their Inits. */
 export const WHOLE_CALLS = {
   C_Encrypt: { init: 'C_EncryptInit', purpose: 'encrypt' },
   C_Decrypt: { init: 'C_DecryptInit', purpose: 'decrypt' },
@@ -214,7 +214,7 @@ export const WHOLE_CALLS = {
   C_Verify: { init: 'C_VerifyInit', purpose: 'verify' },
 } as const;
 
-/** Calls whose first argument is no session. They need not wait for other calls. */
+/** Calls whose first argument is not a session. They need not wait for other calls. */
 export const CALLS_WITHOUT_SESSION: ReadonlySet<P11CallName> = new Set<P11CallName>([
   'C_Initialize',
   'C_Finalize',
@@ -254,11 +254,11 @@ export interface P11Call {
   readonly since: P11Version;
   readonly requestFields: readonly P11RequestField[];
   readonly reply: P11ReplyForm;
-  /** the same in the dialect of Keyspan's module */
+  /** the reply in the dialect of Keyspan's module */
   readonly ownReply: P11ReplyForm;
 }
 
-/** The form of a reply. */
+/** The format of a reply. */
 export interface P11ReplyForm {
   readonly signature: string;
   readonly fields: readonly P11ReplyField[];

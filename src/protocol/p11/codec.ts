@@ -100,7 +100,7 @@ function roomOf(given: number): P11Room {
   return given === EMPTY_ROOM ? 0 : given;
 }
 
-/** Decodes a text up to a NUL, without trailing blanks. */
+/** Decodes a string up to the first NUL, without trailing blanks. */
 export function readText(reader: P11Reader, size?: number): string {
   const bytes = reader.array();
   if (size !== undefined && bytes?.length !== size) {
@@ -111,7 +111,7 @@ export function readText(reader: P11Reader, size?: number): string {
   return bytes.toString('utf8', 0, nul === -1 ? bytes.length : nul).replace(/ +$/, '');
 }
 
-/** Pads a text with blanks to its size, or truncates it between characters. */
+/** Pads a string with blanks to its size, or truncates it at a character boundary. */
 export function writeText(writer: P11Writer, text: string, size: number): void {
   const bytes = Buffer.alloc(size, ' ');
   bytes.write(text);
@@ -124,7 +124,7 @@ export const ANY_STOCK: StockVersion = 2;
 export const replyOf = (known: P11Call, version: P11Version): P11ReplyForm =>
   version === P11_DIALECT ? known.ownReply : known.reply;
 
-/** Encodes a reply. `code` is that of the request. */
+/** Encodes a reply. `code` is the request's code. */
 export function writeReply<N extends P11CallName>(
   code: number,
   call: N,

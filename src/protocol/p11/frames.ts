@@ -5,14 +5,17 @@ import { P11WireError } from './wire.js';
 export interface P11Frame {
   /** chosen by the client for each call, never 0; replies repeat it */
   readonly code: number;
-  /** the name of the client's module; empty in replies. In the dialect see `isQuiet` */
+  /**
+   * the name of the client's module; empty in replies. For its use in Keyspan's dialect, see
+   * `isQuiet`
+   */
   readonly options: Buffer;
   readonly body: Buffer;
 }
 
 /**
- * Whether a request of the dialect is answered only if it fails. So Keyspan's module sends an Init
- * with the call that uses it.
+ * Whether a request in Keyspan's dialect is answered only if it fails. This lets Keyspan's module
+ * send an Init together with the call that uses it.
  */
 export const isQuiet = ({ options }: P11Frame): boolean => options.length === 1;
 
@@ -36,7 +39,8 @@ export class P11FrameReader {
 
   /**
    * Returns the frames that `chunk` completes.
-   * @throws P11WireError for a length over its limit or a code 0: the stream cannot be read further
+   * @throws P11WireError for a length over its limit or a code of 0, after which the stream is
+   * unusable
    */
   push(chunk: Buffer): P11Frame[] {
     let bytes = chunk;

@@ -10,13 +10,13 @@ export type FrameMechanism = HsmFields<'p11-sign'>['mechanism'];
 
 const AES_BLOCK_BYTES = 16;
 const AES_BITS: ReadonlySet<number> = new Set([128, 192, 256]);
-/** of Ed25519 and of ML-DSA */
+/** the maximum context length for Ed25519 and ML-DSA */
 const CONTEXT_MAX_BYTES = 255;
 const CKZ_DATA_SPECIFIED = 1;
 const LABEL_MAX_BYTES = 1_024;
 const GCM_TAG_BITS: ReadonlySet<number> = new Set([32, 64, 96, 104, 112, 120, 128]);
 
-/** The facts of a mechanism with its parameter; undefined for an unknown mechanism. */
+/** Looks up a mechanism, taking its parameter into account. Undefined for an unknown mechanism. */
 export function knownFacts({ type, parameter }: P11Mechanism): MechanismFacts | undefined {
   const facts = MECHANISMS.get(type);
   const isPrehashed = parameter?.kind === 'eddsa' && parameter.isPrehashed;
@@ -25,7 +25,9 @@ export function knownFacts({ type, parameter }: P11Mechanism): MechanismFacts | 
 
 const OPTIONAL: ReadonlySet<string> = new Set(['none', 'eddsa', 'bytes', 'sign-context']);
 
-/** Whether the parameter may be absent. That of CKM_HASH_ML_DSA names the hash. */
+/**
+ * Whether the parameter may be absent. CKM_HASH_ML_DSA needs its parameter, which names the hash.
+ */
 const mayLackParameter = ({ type, parameter }: MechanismFacts): boolean =>
   OPTIONAL.has(parameter) && type !== CKM.HASH_ML_DSA;
 
@@ -38,7 +40,7 @@ export function hsmMechanism(
   if (mayLackParameter(facts) && (!parameter || isEmpty(parameter))) return own;
   if (parameter?.kind !== facts.parameter) return undefined;
   const members = membersOf(parameter, facts);
-  // a spread takes 1.5 µs, in each operation
+  // an object spread would add 1.5 µs to every operation
   return members && Object.assign(own, members);
 }
 
@@ -74,7 +76,7 @@ function membersOf(parameter: P11Parameter, facts: MechanismFacts): Members | un
   }
 }
 
-/** The only IVs of AES key wrap that applications may name (RFC 3394, RFC 5649). */
+/** The only IVs that applications may specify for AES key wrap (RFC 3394, RFC 5649). */
 const WRAP_IVS = { padded: Buffer.from('a65959a6', 'hex'), other: Buffer.alloc(8, 0xa6) } as const;
 
 const isWrapIv = (iv: Uint8Array, { wraps }: MechanismFacts): boolean =>
@@ -121,7 +123,7 @@ function gcm(
   if (aad && aad.length > LIMITS.p11_aad_max_bytes) return undefined;
   const isInData = type === CKM.CLOUDHSM_AES_GCM;
   if (isInData && !isBlank(iv)) return undefined;
-  // no spreads: an HSM converts one for each operation
+  // no object spreads, because an HSM runs this for every operation
   const members: { iv?: Uint8Array; aad?: Uint8Array; tagBits: number } = { tagBits };
   if (iv.length > 0 && !isInData) members.iv = iv;
   if (aad && aad.length > 0) members.aad = aad;
@@ -151,10 +153,10 @@ function oaep({
   return { hash, mgf, ...(hasLabel && { label }) };
 }
 
-/** Whether an HSM is to make the IV. */
+/** Whether an IV is empty or all zeros, which asks the HSM to generate it. */
 export const isBlank = (iv: Uint8Array): boolean => iv.every((byte) => byte === 0);
 
-/** Length of a MAC in bytes; a CMAC has one block. */
+/** The length of a MAC in bytes. A CMAC is one block long. */
 export const macBytes = (facts: MechanismFacts): number =>
   facts.hash === undefined ? blockBytes(facts) : HASHES[facts.hash].bytes;
 

@@ -59,9 +59,9 @@ export interface MechanismFacts {
   readonly unpadded?: number;
   /** the hash of the data, or of the MAC */
   readonly hash?: HashName | undefined;
-  /** the HSM's name of the mechanism that wraps keys */
+  /** the HSM's name for this mechanism when it wraps keys */
   readonly wraps?: HsmFields<'key-wrap'>['mechanism']['name'];
-  /** the HSM's number, where it differs */
+  /** the mechanism number that the HSM uses, if it differs */
   readonly hsmType?: number;
 }
 
@@ -88,12 +88,14 @@ const CURVE = EC_F_P | EC_NAMED | EC_UNCOMPRESSED;
 const RSA = { family: 'rsa', min: 2_048, max: 4_096 } as const;
 const EC = { family: 'ec', min: 224, max: 521 } as const;
 const EDWARDS = { family: 'edwards', min: 255, max: 255 } as const;
-/** measured by the public key */
+/** the sizes are those of the public key */
 const ML_DSA = { family: 'ml-dsa', min: 1_312, max: 2_592 } as const;
 const AES = { family: 'aes', min: 16, max: 32 } as const;
 const DES3 = { family: 'des3', min: 24, max: 24 } as const;
 const SECRET = { family: 'generic-secret', min: 1, max: 800 } as const;
-/** generation measures generic secrets in bits (PKCS #11 2.40, 2.6.3 of Mechanisms) */
+/**
+ * for key generation, the sizes of generic secrets are in bits (PKCS #11 2.40, 2.6.3 of Mechanisms)
+ */
 const SECRET_BITS = { family: 'generic-secret', min: 8, max: 6_400 } as const;
 /** the key from which others are derived */
 const BASE = { family: 'secret', min: 1, max: 800 } as const;
@@ -114,7 +116,7 @@ const one = (
   ...rest,
 });
 
-/** One mechanism for each hash that has one. */
+/** Creates one mechanism for each hash that supports it. */
 const hashed = (
   by: 'digest' | 'rsaPkcs' | 'rsaPss' | 'ecdsa' | 'hmac' | 'hmacGeneral' | 'mlDsa',
   keys: Pick<MechanismFacts, 'family' | 'min' | 'max'>,
@@ -126,7 +128,7 @@ const hashed = (
     return type === undefined ? [] : one(type, keys, flags, { parameter, pieces: 'hashed', hash });
   });
 
-/** The names of one kind of AES key wrap. */
+/** Creates the mechanisms that are aliases for one kind of AES key wrap. */
 const keyWrap = (
   wraps: NonNullable<MechanismFacts['wraps']>,
   ...types: readonly number[]
@@ -139,7 +141,8 @@ const GCM = { pieces: 'gathered', parameter: 'gcm' } as const;
 /** All mechanisms that applications can use. */
 const ALL: readonly MechanismFacts[] = [
   one(CKM.RSA_PKCS_KEY_PAIR_GEN, RSA, GENERATE_KEY_PAIR),
-  // the token generates primes as FIPS 186-4, B.3.6 says, which has the conditions of X9.31
+  // the token generates primes according to FIPS 186-4, B.3.6, which has the same conditions as
+  // X9.31
   one(CKM.RSA_X9_31_KEY_PAIR_GEN, RSA, GENERATE_KEY_PAIR),
   one(CKM.RSA_PKCS, RSA, CIPHER | SIGNS | WRAPS, { wraps: 'rsa-pkcs' }),
   one(CKM.RSA_X_509, RSA, CIPHER | SIGNS),
@@ -193,7 +196,7 @@ const ALL: readonly MechanismFacts[] = [
   ...hashed('hmacGeneral', SECRET, SIGNS, 'length'),
 ];
 
-/** The block of a cipher or of its MAC, in bytes. */
+/** The block size of a cipher or of its MAC, in bytes. */
 export const blockBytes = ({ family }: MechanismFacts): number => (family === 'des3' ? 8 : 16);
 
 export const MECHANISMS: ReadonlyMap<number, MechanismFacts> = new Map(
@@ -216,19 +219,20 @@ const NOT_IN_CLOUDHSM: ReadonlySet<number> = new Set([
   CKM.HKDF_DERIVE,
   CKM.HKDF_DATA,
   ...HASH_NAMES.map((hash) => HASHES[hash].hmacGeneral),
-  // CloudHSM has ML-DSA under numbers of its own, which are only in the header of AWS's client
+  // CloudHSM uses its own numbers for ML-DSA, which are published only in the header of AWS's
+  // client
   ...ALL.filter(({ family }) => family === 'ml-dsa').map(({ type }) => type),
 ]);
 
 export type Profile = 'pkcs11' | 'cloudhsm';
 
-/** Whether the profile has a mechanism that the HSMs have. */
+/** Whether a mechanism that the HSMs support is available in this profile. */
 export const isInProfile = (profile: Profile, type: number): boolean =>
   profile !== 'cloudhsm' || !NOT_IN_CLOUDHSM.has(type);
 
 /**
- * The most data that CloudHSM processes at once, in bytes (User Guide, "Maximum data size for each
- * mechanism").
+ * The maximum data size that CloudHSM processes in one operation, in bytes (User Guide, "Maximum
+ * data size for each mechanism").
  */
 const CLOUDHSM_DATA_MAX: ReadonlyMap<number, number> = new Map([
   [CKM.SHA_1_HMAC, 16_288],
@@ -243,12 +247,12 @@ const CLOUDHSM_DATA_MAX: ReadonlyMap<number, number> = new Map([
   [CKM.CLOUDHSM_EDDSA, 16_000],
 ]);
 
-/** The profile's limit of the data of one operation; undefined: none of its own. */
+/** The profile's limit on the data of one operation; undefined if the profile adds no limit. */
 export function dataMaxIn(
   profile: Profile,
   { type, family, hash }: MechanismFacts,
 ): number | undefined {
-  // what is hashed first has none
+  // data that is hashed first has no limit
   const isHashed = hash !== undefined && family !== 'generic-secret';
   return profile === 'cloudhsm' && !isHashed ? CLOUDHSM_DATA_MAX.get(type) : undefined;
 }
@@ -265,7 +269,9 @@ export const CALLS_NOT_IN_CLOUDHSM: ReadonlySet<string> = new Set([
   'C_SetPIN',
 ]);
 
-/** Whether clusters in FIPS mode have keys for a mechanism (src/hsm/authority/key-authority.ts). */
+/**
+ * Whether clusters in FIPS mode can have keys for a mechanism (src/hsm/authority/key-authority.ts).
+ */
 export const isInFips = ({ family }: MechanismFacts): boolean =>
   family !== 'des3' && family !== 'edwards';
 

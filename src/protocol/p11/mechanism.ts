@@ -65,14 +65,14 @@ const WITH_PARAMETERS: Readonly<Record<StockKind, readonly number[]>> = {
   bytes: [CKM.DH_PKCS_DERIVE],
 };
 
-/** The kinds of mechanisms' parameters in p11-kit's versions. */
+/** The kind of parameter for each mechanism, in p11-kit's own protocol versions. */
 export const PARAMETER_KINDS: ReadonlyMap<number, StockKind> = new Map(
   (Object.keys(WITH_PARAMETERS) as StockKind[]).flatMap((kind) =>
     WITH_PARAMETERS[kind].map((type) => [type, kind]),
   ),
 );
 
-/** The parameters that only the dialect carries. */
+/** The parameters that only Keyspan's dialect can carry. */
 const OWN_PARAMETERS: readonly (readonly [number, ParameterKind])[] = [
   [CKM.ECDH1_COFACTOR_DERIVE, 'ecdh'],
   [CKM.RSA_AES_KEY_WRAP, 'rsa-aes'],
@@ -91,7 +91,7 @@ const OWN_PARAMETERS: readonly (readonly [number, ParameterKind])[] = [
   [0x8000_0001, 'kdf'], // SP800_108_COUNTER_KDF of CloudHSM
 ];
 
-/** The kinds of all parameters that are no plain bytes, as Keyspan's module sends them. */
+/** The kinds of all parameters that are not plain bytes, as Keyspan's module sends them. */
 export const MECHANISM_PARAMETERS: ReadonlyMap<number, ParameterKind> = new Map([
   ...PARAMETER_KINDS,
   ...OWN_PARAMETERS,
@@ -111,9 +111,9 @@ export function isOpaque({ type }: P11Mechanism): boolean {
 }
 
 /**
- * Reads a mechanism (`M`); `null` for a NULL pointer. The encoding depends on the client's version:
- * before version 2, an absent byte array follows a mechanism without parameter. In the dialect the
- * parameter says its kind.
+ * Reads a mechanism (`M`), or `null` for a NULL pointer. The encoding depends on the client's
+ * version. Before version 2, a mechanism without a parameter is followed by an absent byte array.
+ * In Keyspan's dialect, the parameter starts with its kind.
  * @throws P11WireError
  */
 export function readMechanism(reader: P11Reader, version: P11Version): P11Mechanism | null {
@@ -142,7 +142,7 @@ export function updatedParameter({ type, parameter }: P11Mechanism): boolean | n
   return PARAMETER_KINDS.has(type) ? parameter !== undefined : null;
 }
 
-/** Mechanisms that clients support up to 0.24.1. */
+/** Mechanisms that p11-kit supports up to 0.24.1. */
 const FIRST_MECHANISMS: readonly number[] = [
   // RSA, with OAEP (9) and PSS (d)
   [0x0, 0x1, 0x2, 0x3, 0x5, 0x6, 0x7, 0x8, 0x9, 0xa, 0xb, 0xc, 0xd, 0x40, 0x41, 0x42],
@@ -182,7 +182,7 @@ const ALL: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * The mechanisms that p11-kit's module of this version supports. It refuses all others and removes
+ * The mechanisms that p11-kit's module of this version supports. It rejects all others and removes
  * them from a token's list, so the list should not contain them.
  */
 export function mechanismsOf(version: StockVersion): ReadonlySet<number> {

@@ -3,7 +3,7 @@ import { P11WireError, type P11Reader } from './wire.js';
 
 /** A part of the input of each round of a key derivation (NIST SP 800-108). */
 export type KdfInput =
-  /** the counter of the rounds, or nothing but its place in feedback mode */
+  /** the round counter; in feedback mode, only its position matters */
   | { readonly type: 'counter'; readonly isLittleEndian: boolean; readonly bits: number }
   /** the length of the key, or of all segments */
   | {
@@ -22,13 +22,13 @@ export type OwnParameter =
       readonly oaep: Omit<Extract<StockParameter, { kind: 'oaep' }>, 'kind'>;
     }
   | { readonly kind: 'eddsa'; readonly isPrehashed: boolean; readonly context: Uint8Array | null }
-  /** of ML-DSA */
+  /** for ML-DSA */
   | {
       readonly kind: 'sign-context';
-      /** CKH_ */
+      /** a CKH_ constant */
       readonly hedge: number;
       readonly context: Uint8Array | null;
-      /** of CKM_HASH_ML_DSA, else 0 */
+      /** the hash for CKM_HASH_ML_DSA, otherwise 0 */
       readonly hash: number;
     }
   | { readonly kind: 'kdf'; readonly prf: number; readonly inputs: readonly KdfInput[] }
@@ -86,24 +86,24 @@ export type StockParameter =
 
 export type ParameterKind = P11Parameter['kind'];
 
-/** A member of a parameter: its name here, and how it crosses the wire. */
+/** A field of a parameter: its name here, and how it is encoded. */
 export type P11Member<N extends string = string> =
   | { readonly name: N; readonly as: 'ulong' | 'flag' | 'bytes' | 'bytesOrNull' }
-  /** a number from 1 */
+  /** encoded as an index that starts at 1 */
   | { readonly name: N; readonly as: 'choice'; readonly of: readonly string[] }
   | { readonly name: N; readonly as: 'struct'; readonly of: readonly P11Member[] }
   | { readonly name: N; readonly as: 'list'; readonly of: readonly P11Variant[] };
 
-/** One form of the items in a list, by their member `type`. */
+/** One variant of the items in a list, identified by their `type` field. */
 export interface P11Variant {
   readonly type: string;
   readonly code: number;
   readonly members: readonly P11Member[];
 }
 
-/** The members of a parameter in the order of its C struct. */
+/** The fields of a parameter, in the order of its C struct. */
 export interface ParameterForm<N extends string = string> {
-  /** never changes; 0 is no parameter */
+  /** must never change; 0 means no parameter */
   readonly code: number;
   readonly members: readonly P11Member<N>[];
 }
@@ -132,7 +132,7 @@ const KDF_INPUTS: readonly P11Variant[] = [
   { type: 'bytes', code: 4, members: [bytes('value')] },
 ];
 
-/** The forms of all parameters. Those of p11-kit's module have its encoding. */
+/** The formats of all parameters. Those that p11-kit's module sends use its encoding. */
 export const PARAMETER_FORMS: { readonly [K in ParameterKind]: ParameterForm<NamesOf<K>> } = {
   pss: { code: 1, members: [ulong('hash'), ulong('mgf'), ulong('saltLength')] },
   oaep: { code: 2, members: OAEP },
@@ -170,7 +170,10 @@ const KINDS: ReadonlyMap<number, ParameterKind> = new Map(
   ]),
 );
 
-/** The kind with this code. @throws P11WireError */
+/**
+ * The kind with this code.
+ * @throws P11WireError
+ */
 export function parameterOfCode(code: number): ParameterKind {
   const kind = KINDS.get(code);
   if (kind === undefined) throw new P11WireError(`no parameter has the code ${code}`);

@@ -1,6 +1,6 @@
 /**
- * The primitives of p11-kit's RPC protocol: big-endian integers, and byte arrays after their
- * length. No memory is allocated for announced data that is missing.
+ * The primitives of p11-kit's RPC protocol: big-endian integers and length-prefixed byte arrays. No
+ * memory is allocated for data that is announced but not present.
  */
 
 /** Malformed data, after which the connection cannot be read further. */
@@ -12,8 +12,9 @@ export class P11WireError extends Error {
 export type StockVersion = 0 | 1 | 2;
 
 /**
- * The version that Keyspan's own module offers: version 2, but a mechanism carries each parameter,
- * and replies have what the token changed in it. Servers of p11-kit answer at most 2.
+ * The version that Keyspan's own module offers. It is version 2, except that mechanisms can carry
+ * any parameter, and replies include the token's changes to the parameter. p11-kit's servers reply
+ * with version 2 at most.
  */
 export const P11_DIALECT = 0x4b;
 
@@ -23,7 +24,7 @@ export type P11Version = StockVersion | typeof P11_DIALECT;
 /** CK_UNAVAILABLE_INFORMATION (64 one bits). */
 export const UNAVAILABLE = -1;
 
-/** Any other 64-bit integer above 2^53, which is no valid handle, size or id. */
+/** Any other 64-bit integer above 2^53, which cannot be a valid handle, size or id. */
 export const BEYOND = -2;
 
 /** The length of an absent byte array, as distinct from an empty one. */
@@ -72,7 +73,10 @@ export class P11Reader {
     return high === 0xffff_ffff && low === 0xffff_ffff ? UNAVAILABLE : BEYOND;
   }
 
-  /** Reads a count of items with at least `itemBytes` each, which must fit into the rest. */
+  /**
+   * Reads the number of items in a list. With at least `itemBytes` each, they must fit into the
+   * remaining bytes.
+   */
   count(itemBytes: number): number {
     const count = this.u32();
     if (count * itemBytes > this.left) {
@@ -104,7 +108,10 @@ export class P11Reader {
     }
   }
 
-  /** Skips `count` bytes. @returns their start */
+  /**
+   * Skips `count` bytes.
+   * @returns their start
+   */
   #skip(count: number): number {
     const at = this.#at;
     if (count > this.#bytes.length - at) {

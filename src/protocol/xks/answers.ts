@@ -4,7 +4,7 @@ import { DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
 const name = text({ max: 1_024 });
 
-/** Answers of an XKS proxy with status 200, as JSON. Members of unknown names are ignored. */
+/** An XKS proxy's JSON responses with status 200. Unknown fields are ignored. */
 export const XKS_ANSWERS = {
   GetHealthStatus: open({
     xksProxyFleetSize: int({ min: 1 }),
@@ -28,7 +28,7 @@ export const XKS_ANSWERS = {
     keyStatus: oneOf('ENABLED', 'DISABLED'),
   }),
   Encrypt: open({
-    /** as long as the plaintext */
+    /** the same length as the plaintext */
     ciphertext: DATA,
     initializationVector: VECTOR,
     authenticationTag: TAG,

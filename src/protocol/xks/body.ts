@@ -1,6 +1,6 @@
 import { formatBase64 } from '../../core/bytes.js';
 
-/** The JSON of a request or an answer, with the bytes among its members in Base64. */
+/** Encodes a request or response as JSON, with byte fields in Base64. */
 export function writeXksBody(value: object): string {
   const members = Object.entries(value).map(([name, member]: [string, unknown]) => [
     name,

@@ -1,10 +1,10 @@
 /** Sizes that the XKS proxy API sets ("External Key Store Proxy API Specification", version 1). */
 export const XKS_BOUNDS = {
-  /** KMS gives up after this */
+  /** how long KMS waits for a response */
   answer_ms: 250,
-  /** a proxy may refuse more, with UnsupportedOperationException */
+  /** a proxy may reject more with UnsupportedOperationException */
   data_bytes: 4_300,
-  /** a proxy may refuse more, as above */
+  /** a proxy may reject more, in the same way */
   aad_bytes: 8_192,
   metadata_bytes: 20,
   tag_bytes: 16,
@@ -14,10 +14,10 @@ export const XKS_BOUNDS = {
   uri_chars: 256,
   message_chars: 511,
   key_usages: 10,
-  /** external key managers in an answer about health */
+  /** the maximum number of external key managers in a health response */
   managers: 10,
-  /** a signature's time may differ this much from the proxy's */
+  /** how far a signature's time may differ from the proxy's clock */
   clock_skew_ms: 300_000,
-  /** a result of a health check may be repeated for so long */
+  /** how long the result of a health check may be reused */
   health_age_ms: 60_000,
 } as const;

@@ -3,8 +3,9 @@ import { FormError, base64, type Form } from '../form.js';
 import { XKS_BOUNDS } from './bounds.js';
 
 /**
- * The parts of a ciphertext in requests and answers. Data is bounded by what a request can hold: a
- * proxy refuses less with UnsupportedOperationException, not as malformed.
+ * The parts of a ciphertext in requests and responses. Data is limited here only by the request
+ * size, so that a proxy can reject data over its own limit with UnsupportedOperationException
+ * instead of as malformed.
  */
 export const DATA = base64({ min: 1, max: LIMITS.request_size_max_bytes });
 export const ADDITIONAL_DATA = base64({ max: LIMITS.request_size_max_bytes });

@@ -19,7 +19,7 @@ export const XKS_ERRORS = {
 
 export type XksErrorName = keyof typeof XKS_ERRORS;
 
-/** What an answer says that is not a success. */
+/** The body of an error response. */
 export interface XksErrorAnswer {
   readonly errorName: XksErrorName;
   /** printable ASCII */
@@ -35,7 +35,7 @@ const errorAnswer = open({
 
 const isErrorName = (name: string): name is XksErrorName => Object.hasOwn(XKS_ERRORS, name);
 
-/** @returns `undefined` for an answer that names no error of this API, or breaks its form */
+/** @returns `undefined` if the response is malformed or names no error of this API */
 export function readXksError(value: unknown): XksErrorAnswer | undefined {
   const answer: FormOf<typeof errorAnswer> | undefined = accept(errorAnswer, value);
   if (!answer || !isErrorName(answer.errorName)) return undefined;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 
-/** What belongs to a ciphertext of a proxy besides its data. */
+/** The data that accompanies a proxy's ciphertext. */
 export interface Accompanied {
   readonly additionalAuthenticatedData?: Uint8Array | undefined;
   readonly ciphertextMetadata?: Uint8Array | undefined;
@@ -9,8 +9,9 @@ export interface Accompanied {
 const NOTHING = new Uint8Array();
 
 /**
- * The additional data of AES-GCM. Metadata is bound to the ciphertext as well, each part after its
- * length, so that neither can pass for the other. Without metadata the data is as KMS sent it.
+ * Builds the additional data for AES-GCM. Metadata is bound to the ciphertext as well, with each
+ * part prefixed by its length so that neither can be mistaken for the other. Without metadata, the
+ * data is exactly what KMS sent.
  */
 export function boundData(parts: Accompanied): Uint8Array {
   const { additionalAuthenticatedData: aad = NOTHING, ciphertextMetadata: metadata } = parts;
@@ -21,8 +22,8 @@ export function boundData(parts: Accompanied): Uint8Array {
 }
 
 /**
- * The ciphertext data integrity value, by SHA-256. A proxy computes it before it decrypts the
- * ciphertext as a check: damage in between would stay unseen the other way round.
+ * Computes the ciphertext data integrity value with SHA-256. A proxy computes it before its test
+ * decryption; in the opposite order, corruption between the two steps would go unnoticed.
  */
 export function integrityValue(
   encrypted: Accompanied & {

@@ -10,7 +10,7 @@ const KEY_OPERATIONS = {
 
 type LastPart = keyof typeof KEY_OPERATIONS;
 export type XksKeyOperation = (typeof KEY_OPERATIONS)[LastPart];
-/** The operations of the XKS proxy API; each is a POST to a path of its own. */
+/** The operations of the XKS proxy API. Each is a POST to its own path. */
 export type XksOperation = XksKeyOperation | 'GetHealthStatus';
 
 const LAST_PARTS: Readonly<Record<XksKeyOperation, LastPart>> = {
@@ -19,9 +19,9 @@ const LAST_PARTS: Readonly<Record<XksKeyOperation, LastPart>> = {
   Decrypt: 'decrypt',
 };
 
-/** What a path asks for. */
+/** The operation that a path refers to. */
 export type XksTarget = {
-  /** AWS's XksProxyUriPath: `/kms/xks/v1`, after a prefix that tells one tenant from another */
+  /** AWS's XksProxyUriPath: `/kms/xks/v1`, after a prefix that identifies the tenant */
   readonly uriPath: string;
 } & (
   | { readonly operation: 'GetHealthStatus' }
@@ -29,12 +29,15 @@ export type XksTarget = {
 );
 
 const URI_PATH = '((?:/[A-Za-z0-9/_-]+)?/kms/xks/v1)';
-/** A path of dots would mean another one to whatever normalizes it on the way. */
+/**
+ * Excludes `.` and `..`, which any intermediary that normalizes paths would turn into a different
+ * path.
+ */
 const KEY_ID = '(?!\\.{1,2}/)([A-Za-z0-9._-]{1,128})';
 const HEALTH_PATH = new RegExp(`^${URI_PATH}/health$`);
 const KEY_PATH = new RegExp(`^${URI_PATH}/keys/${KEY_ID}/(metadata|encrypt|decrypt)$`);
 
-/** Reads a request's path; `undefined` for one that this API does not have. */
+/** Parses a request's path. Returns `undefined` if it is not a path of this API. */
 export function readXksPath(path: string): XksTarget | undefined {
   const health = HEALTH_PATH.exec(path)?.[1];
   if (health !== undefined) return { uriPath: health, operation: 'GetHealthStatus' };
@@ -43,7 +46,7 @@ export function readXksPath(path: string): XksTarget | undefined {
   return { uriPath, operation: KEY_OPERATIONS[last as LastPart], keyId };
 }
 
-/** The path of a request, as `readXksPath` reads it. */
+/** Builds a request's path; the inverse of `readXksPath`. */
 export function writeXksPath(target: XksTarget): string {
   if (target.operation === 'GetHealthStatus') return `${target.uriPath}/health`;
   return `${target.uriPath}/keys/${target.keyId}/${LAST_PARTS[target.operation]}`;

@@ -2,7 +2,7 @@ import { oneOf, open, optional, text, type FormOf } from '../form.js';
 import { XKS_BOUNDS } from './bounds.js';
 import { ADDITIONAL_DATA, DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
-/** Names and ids are opaque: a proxy must take whatever KMS sends. */
+/** Names and ids are opaque: a proxy must accept whatever KMS sends. */
 const opaque = text({ min: 0, max: XKS_BOUNDS.arn_chars });
 
 const ORIGIN = {
@@ -17,8 +17,8 @@ const ORIGIN = {
 const AES_GCM = oneOf('AES_GCM');
 
 /**
- * Requests of KMS to an XKS proxy, as JSON. Members of unknown names are ignored, because later
- * versions of KMS may send more.
+ * KMS's JSON requests to an XKS proxy. Unknown fields are ignored, because later versions of KMS
+ * may send more.
  */
 export const XKS_REQUESTS = {
   GetHealthStatus: open({

@@ -75,7 +75,7 @@ function checkCounter({ type, counterBits = 128 }: AesCipher, data: Uint8Array):
 const isBlockAligned = (data: Uint8Array): boolean => data.length % BLOCK === 0;
 
 /**
- * Encrypts; with CKM_CLOUDHSM_AES_GCM the token makes the IV, which precedes the ciphertext.
+ * Encrypts. With CKM_CLOUDHSM_AES_GCM the token generates the IV, which precedes the ciphertext.
  * @throws KeyspanError HsmDataInvalid for a length that the mode does not allow, or more blocks
  * than the counter can count; HsmMechanismParamInvalid, HsmMechanismInvalid
  */
@@ -87,7 +87,8 @@ export function aesEncrypt(token: Token, key: Handle, cipher: AesCipher, data: U
   const mechanism = mechanismOf(cipher);
   const isUnpadded = cipher.type === CKM.AES_ECB || cipher.type === CKM.AES_CBC;
   if (isUnpadded && !isBlockAligned(data)) throw new KeyspanError('HsmDataInvalid');
-  // applications mean by it that the HSM makes one, and the caller has not asked for it
+  // applications pass an all-zero IV to have the HSM generate one, so it must never be used as the
+  // IV itself
   const isGcm = cipher.type === CKM.AES_GCM;
   if (isGcm && cipher.iv?.every((byte) => byte === 0)) throw invalidParameter();
   checkCounter(cipher, data);
@@ -98,8 +99,9 @@ export function aesEncrypt(token: Token, key: Handle, cipher: AesCipher, data: U
 }
 
 /**
- * As `aesEncrypt`.
- * @throws KeyspanError HsmDataInvalid also when the padding or the tag is wrong
+ * The inverse of `aesEncrypt`.
+ * @throws KeyspanError the errors of `aesEncrypt`, and HsmDataInvalid if the padding or the tag is
+ * wrong
  */
 export function aesDecrypt(token: Token, key: Handle, cipher: AesCipher, data: Uint8Array): Buffer {
   if (cipher.type === CKM.CLOUDHSM_AES_GCM) {

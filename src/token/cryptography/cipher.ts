@@ -16,7 +16,7 @@ export const DECRYPTION_FAILURES: ReadonlySet<number> = new Set([
 
 /**
  * A single-part encryption in the token.
- * @param overheadBytes by how much the ciphertext may be longer than the data
+ * @param overheadBytes how much longer than the data the ciphertext may be
  */
 export function encryptWith(
   token: Token,

@@ -42,7 +42,10 @@ export function des3Encrypt(
   return encryptWith(token, key, mechanism, data, BLOCK);
 }
 
-/** As `des3Encrypt`. @throws KeyspanError HsmDataInvalid also when the padding is wrong */
+/**
+ * The inverse of `des3Encrypt`.
+ * @throws KeyspanError the errors of `des3Encrypt`, and HsmDataInvalid if the padding is wrong
+ */
 export function des3Decrypt(
   token: Token,
   key: Handle,

@@ -2,7 +2,10 @@ import { createHash, hash } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { hashNamed, type HashName } from '../../core/hashes.js';
 
-/** One digest (FIPS 180-4). @throws KeyspanError HsmMechanismInvalid */
+/**
+ * Computes a single-part digest (FIPS 180-4).
+ * @throws KeyspanError HsmMechanismInvalid
+ */
 export function digestOf(type: number, data: Uint8Array): Buffer {
   return hash(digestName(type), data, 'buffer');
 }

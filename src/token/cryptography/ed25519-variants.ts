@@ -4,12 +4,15 @@ import { KeyspanError } from '../../core/errors.js';
 import { ed25519Curve, edwardsCurves } from './noble-curves.js';
 
 /**
- * Ed25519ph and Ed25519ctx (RFC 8032, 5.1), which neither the token nor OpenSSL 3.0 supports, in
- * JavaScript. It does not run in constant time, and numbers derived from the seed stay in memory
- * until they are collected.
+ * Ed25519ph and Ed25519ctx (RFC 8032, 5.1) in JavaScript, because neither the token nor OpenSSL 3.0
+ * supports them. The code does not run in constant time, and numbers derived from the seed stay in
+ * memory until they are garbage collected.
  */
 export interface Ed25519Variant {
-  /** what is signed: the data (Ed25519ctx), its SHA-512, or `data` that is this digest already */
+  /**
+   * what is signed: the data itself (Ed25519ctx), its SHA-512 hash, or data that already is that
+   * digest
+   */
   readonly signs: 'data' | 'hash' | 'digest';
   /** up to 255 bytes */
   readonly context?: Uint8Array | undefined;

@@ -20,8 +20,8 @@ const ID_PREFIX = Buffer.from(`${OWN_KEY_PREFIX}identity:`);
 const SCALAR_BYTES = 32;
 
 /**
- * Generates the HSM's identity: a P-256 key. CKA_ID of the private key holds the public key, so
- * that one object is written once.
+ * Generates the HSM's identity, a P-256 key. The public key is stored in the private key's CKA_ID,
+ * so that only one object has to be written, once.
  */
 export function makeIdentity(token: Token): Identity {
   const pair = generateP256(token, true, [
@@ -43,9 +43,9 @@ export function makeIdentity(token: Token): Identity {
 }
 
 /**
- * The HSM's identity, after the user's login; `undefined` when the token has none. It is searched
- * for each time, because a new login invalidates handles of private objects.
- * @throws KeyspanError HsmDeviceError when the token has several
+ * Finds the HSM's identity; the user must be logged in. Returns `undefined` if the token has none.
+ * It is looked up each time, because a new login invalidates the handles of private objects.
+ * @throws KeyspanError HsmDeviceError if the token has several
  */
 export function findIdentity(token: Token): Identity | undefined {
   const template = [

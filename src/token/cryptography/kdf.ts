@@ -3,11 +3,11 @@ import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { HASHES, type HashName } from '../../core/hashes.js';
 
-/** Key derivation functions, none of which the token has. Callers wipe what they return. */
+/** Key derivation functions, none of which the token provides. Callers wipe the results. */
 
 const NOTHING = new Uint8Array(0);
 
-/** The first `length` bytes of blocks that are numbered from 1. */
+/** Concatenates blocks, numbered from 1, and returns the first `length` bytes. */
 function fromBlocks(
   length: number,
   block: (counter: number, previous: Uint8Array) => Buffer,
@@ -50,7 +50,7 @@ export type Prf = (data: Uint8Array) => Buffer;
 export interface CounterInput {
   /** fixed data before the counter */
   readonly before: Uint8Array;
-  /** size of the counter: 8, 16, 24 or 32 */
+  /** the size of the counter in bits: 8, 16, 24 or 32 */
   readonly bits: number;
   readonly littleEndian: boolean;
   /** fixed data after the counter */
@@ -80,8 +80,8 @@ export interface Hkdf {
 const HKDF_BLOCKS_MAX = 255;
 
 /**
- * @param length default: that of the hash, which is also the only length of `extract`
- * @throws KeyspanError HsmMechanismParamInvalid for a length that HKDF cannot make
+ * @param length defaults to the hash length, which is also the only length allowed for `extract`
+ * @throws KeyspanError HsmMechanismParamInvalid for a length that HKDF cannot produce
  */
 export function hkdf(
   key: Uint8Array,

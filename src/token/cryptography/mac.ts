@@ -8,10 +8,10 @@ import { tokenMechanism, type SignatureMechanism } from './signature-mechanism.j
 import type { MultiPartOperation } from './digest.js';
 
 const CMAC_BYTES = 16;
-/** a key's proof is the CMAC of this text and the key's id */
+/** a key's proof is the CMAC of this label and the key's id */
 const PROOF_LABEL = 'keyspan proof v1';
 
-/** AES-CMAC (NIST SP 800-38B, RFC 4493), 16 bytes. `data` is not empty. */
+/** Computes a 16-byte AES-CMAC (NIST SP 800-38B, RFC 4493). `data` must not be empty. */
 export function cmac(token: Token, key: Handle, data: Uint8Array): Buffer {
   if (data.length === 0) throw new KeyspanError('HsmBadFrame', 'a MAC needs data');
   const { cryptoki, sessions } = token;
@@ -33,7 +33,7 @@ export function proveKey(token: Token, key: Handle, keyId: string): Buffer {
 }
 
 /**
- * A multi-part MAC. It occupies a session of the token until it ends. An error ends it.
+ * Starts a multi-part MAC. It occupies a token session until it finishes or fails.
  * @throws KeyspanError HsmBusy, HsmMechanismParamInvalid
  */
 export function beginMac(

@@ -11,7 +11,10 @@ export interface MlDsaInput {
   readonly digested: boolean;
 }
 
-/** ML-DSA.Sign_internal and Verify_internal after μ (FIPS 204), which the package's types lack. */
+/**
+ * ML-DSA.Sign_internal and Verify_internal with a precomputed μ (FIPS 204). The package's type
+ * declarations lack them.
+ */
 interface MuSigner {
   keygen(seed: Uint8Array): { readonly publicKey: Uint8Array; readonly secretKey: Uint8Array };
   /** Wipes μ. */
@@ -42,9 +45,9 @@ export const mlDsaExpandedKey = (set: MlDsaSet, seed: Uint8Array): Buffer =>
   asBuffer(signerOf(set).keygen(seed).secretKey);
 
 /**
- * Signs in JavaScript. It does not run in constant time, and numbers derived from the seed stay in
- * memory until they are collected.
- * @param key `seed`: 32 bytes; the caller wipes it
+ * Signs in JavaScript. The code does not run in constant time, and numbers derived from the seed
+ * stay in memory until they are garbage collected.
+ * @param key `seed` is 32 bytes; the caller wipes it
  * @param random 32 bytes, for a hedged signature
  * @throws KeyspanError HsmDataInvalid for a μ that is not 64 bytes long
  */

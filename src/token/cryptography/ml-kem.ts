@@ -4,8 +4,8 @@ import type { MlKemSet } from '../../core/post-quantum.js';
 import { mlKemModule } from './noble-post-quantum.js';
 
 /**
- * ML-KEM (FIPS 203) in JavaScript. It does not run in constant time, and numbers derived from the
- * seed stay in memory until they are collected.
+ * ML-KEM (FIPS 203) in JavaScript. The code does not run in constant time, and numbers derived from
+ * the seed stay in memory until they are garbage collected.
  */
 
 const KEMS = {
@@ -33,9 +33,10 @@ export function encapsulate(
 }
 
 /**
- * The shared secret of a ciphertext; of a wrong one, another secret (implicit rejection).
- * @param key `seed`: 64 bytes; the caller wipes it
- * @throws KeyspanError HsmDataInvalid for a ciphertext of a wrong length
+ * Recovers the shared secret from a ciphertext. An invalid ciphertext yields a different secret
+ * (implicit rejection).
+ * @param key `seed` is 64 bytes; the caller wipes it
+ * @throws KeyspanError HsmDataInvalid if the ciphertext has the wrong length
  */
 export function decapsulate(
   { set, seed }: { readonly set: MlKemSet; readonly seed: Uint8Array },

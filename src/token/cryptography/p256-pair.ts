@@ -15,7 +15,7 @@ export interface P256Pair {
   readonly privateHandle: Handle;
 }
 
-/** the SubjectPublicKeyInfo of a P-256 key before its point (RFC 5480) */
+/** the bytes that precede the point in the SubjectPublicKeyInfo of a P-256 key (RFC 5480) */
 const SPKI_PREFIX = Buffer.from('3059301306072a8648ce3d020106082a8648ce3d030107034200', 'hex');
 const POINT_BYTES = 65;
 export const P256_SPKI_BYTES = SPKI_PREFIX.length + POINT_BYTES;

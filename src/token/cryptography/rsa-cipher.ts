@@ -27,7 +27,10 @@ function pad(padding: RsaPadding, data: Uint8Array, n: Buffer): Buffer {
   return rawBlock(data, n);
 }
 
-/** The data as a number of the modulus's length. @throws KeyspanError HsmDataInvalid */
+/**
+ * Left-pads the data with zeros to the length of the modulus.
+ * @throws KeyspanError HsmDataInvalid
+ */
 export function rawBlock(data: Uint8Array, n: Buffer): Buffer {
   if (data.length > n.length) throw new KeyspanError('HsmDataInvalid', 'the data is too long');
   const block = Buffer.concat([Buffer.alloc(n.length - data.length), data]);
@@ -35,13 +38,13 @@ export function rawBlock(data: Uint8Array, n: Buffer): Buffer {
   throw new KeyspanError('HsmDataInvalid', 'the data is not less than the modulus');
 }
 
-/** The token does not check the padding. */
+/** No return value indicates bad padding, because the token does not check it. */
 const NO_CODES: ReadonlySet<number> = new Set();
 
 /**
- * Decrypts with a private key. The token does the arithmetic; the padding is removed here.
- * @param key `spki`: its public key
- * @throws KeyspanError HsmDataInvalid, without the reason
+ * Decrypts with a private key. The token does the arithmetic, and the padding is removed here.
+ * @param key `spki` is its public key
+ * @throws KeyspanError HsmDataInvalid, which does not give the reason
  */
 export function rsaDecryptData(
   token: Token,

@@ -4,8 +4,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { HASHES, type HashName } from '../../core/hashes.js';
 
 /**
- * The paddings of RSA encryption that the token lacks (RFC 8017, 7). They are removed in constant
- * time, and all errors are the same.
+ * The RSA encryption paddings that the token lacks (RFC 8017, 7). They are removed in constant
+ * time, and every failure gives the same error.
  */
 export interface Oaep {
   readonly hash: HashName;
@@ -35,7 +35,10 @@ function xor(into: Buffer, other: Uint8Array): void {
 const tooLong = (): KeyspanError =>
   new KeyspanError('HsmDataInvalid', 'the key is too long for the RSA key that wraps it');
 
-/** EME-OAEP. @throws KeyspanError HsmDataInvalid when the message is too long */
+/**
+ * EME-OAEP.
+ * @throws KeyspanError HsmDataInvalid when the message is too long
+ */
 export function padOaep(message: Uint8Array, size: number, oaep: Oaep): Buffer {
   const { hash, mgf, label: name = NO_LABEL } = oaep;
   const length = HASHES[hash].bytes;
@@ -74,8 +77,8 @@ export function unpadOaep(padded: Uint8Array, oaep: Oaep): Buffer {
 }
 
 /**
- * The offset after the first `mark`. 0 when there is no mark, or a byte other than `filler` before
- * it. Without `filler`, any bytes may precede the mark.
+ * Returns the offset after the first `mark`, or 0 if there is no mark or a byte other than `filler`
+ * precedes it. Without `filler`, any bytes may precede the mark.
  */
 function offsetAfter(block: Buffer, from: number, mark: number, filler?: number): number {
   let start = 0;
@@ -91,12 +94,15 @@ function offsetAfter(block: Buffer, from: number, mark: number, filler?: number)
   return start * (1 ^ bad);
 }
 
-/** 1 or 0, without a branch. */
+/** Returns 1 for zero and 0 otherwise, without branching. */
 const isZero = (value: number): number => ((value | -value) >>> 31) ^ 1;
 
 const PKCS1_OVERHEAD = 11;
 
-/** EME-PKCS1-v1_5. @throws KeyspanError HsmDataInvalid when the message is too long */
+/**
+ * EME-PKCS1-v1_5.
+ * @throws KeyspanError HsmDataInvalid when the message is too long
+ */
 export function padPkcs1(message: Uint8Array, size: number): Buffer {
   const free = size - message.length - 3;
   if (size - message.length < PKCS1_OVERHEAD) throw tooLong();

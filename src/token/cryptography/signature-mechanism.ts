@@ -9,13 +9,13 @@ import { rawBlock } from './rsa-cipher.js';
 
 /** The mechanisms of signatures and MACs, and how each maps to a mechanism of the token. */
 
-/** A mechanism with its parameter, in the numbers of PKCS #11. */
+/** A mechanism with its parameter, using PKCS #11's constants. */
 export interface SignatureMechanism {
-  /** CKM_ */
+  /** a CKM_ number */
   readonly type: number;
-  /** CKM_ of a hash */
+  /** the CKM_ number of a hash */
   readonly hash?: number | undefined;
-  /** CKG_ */
+  /** a CKG_ number */
   readonly mgf?: number | undefined;
   /** in bytes */
   readonly saltLength?: number | undefined;
@@ -31,7 +31,7 @@ interface MechanismInfo {
   readonly hash?: HashName | undefined;
   /** the token's mechanism, where it differs */
   readonly tokenType?: number;
-  /** of general MACs, whose length the caller chooses */
+  /** the maximum length of a general MAC, whose length the caller chooses */
   readonly macMaxBytes?: number;
 }
 
@@ -147,13 +147,14 @@ function pssInput(
 }
 
 const PKCS1_OVERHEAD = 11;
-/** of RSA-2048, the shortest key */
+/** the modulus size of RSA-2048, the shortest key */
 const MODULUS_MIN_BYTES = 256;
 
 function rsaInput(type: number, data: Buffer, spki: Uint8Array | undefined): Buffer {
   const isRaw = type === CKM.RSA_X_509;
   if (!isRaw && type !== CKM.RSA_PKCS) return data;
-  // every DigestInfo is this short, and reading the modulus is the slowest step here
+  // skip reading the modulus, the slowest step here, for data that fits any key, as every
+  // DigestInfo does
   if (!isRaw && data.length <= MODULUS_MIN_BYTES - PKCS1_OVERHEAD) return data;
   const { n } = rsaPartsOf(spki ?? NONE);
   if (isRaw) return rawBlock(data, n);
@@ -162,7 +163,8 @@ function rsaInput(type: number, data: Buffer, spki: Uint8Array | undefined): Buf
 }
 
 /**
- * The token's mechanism for a mechanism of PKCS #11. @throws KeyspanError HsmMechanismParamInvalid
+ * The token's mechanism for a mechanism of PKCS #11.
+ * @throws KeyspanError HsmMechanismParamInvalid
  */
 export function tokenMechanism(mechanism: SignatureMechanism): Mechanism {
   const { type, hash: digest, mgf, saltLength = 0 } = mechanism;
@@ -178,7 +180,7 @@ export function tokenMechanism(mechanism: SignatureMechanism): Mechanism {
   return { mechanism: CKM.RSA_PKCS_PSS, parameter };
 }
 
-/** Only general MACs are truncated, and to one byte at least. */
+/** Only general MACs may be truncated, and not to less than one byte. */
 function checkMacLength({ type, macLength }: SignatureMechanism): void {
   const { kind, tokenType, macMaxBytes } = infoOf(type);
   const isGeneral = kind === 'mac' && tokenType !== undefined;

@@ -31,7 +31,7 @@ export function sign(
   return signature.subarray(0, macLength);
 }
 
-/** Returned for a wrong signature. The session can be reused. */
+/** The return values for an invalid signature. The session can be reused after them. */
 const INVALID_SIGNATURE: ReadonlySet<number> = new Set([
   CKR.SIGNATURE_INVALID,
   CKR.SIGNATURE_LEN_RANGE,

@@ -46,7 +46,7 @@ export function readModule(cryptoki: WholeBinding, question: ShowQuestion): Modu
   }
 }
 
-/** Some modules work with threads only when told so, others refuse to be told. */
+/** Some modules need CKF_OS_LOCKING_OK to work with threads, while others reject that flag. */
 export function initialize(module: Pick<Module, 'initialize'>): void {
   try {
     module.initialize({ flags: CKF.OS_LOCKING_OK });
@@ -57,7 +57,10 @@ export function initialize(module: Pick<Module, 'initialize'>): void {
   }
 }
 
-/** A PIN that is tried on the wrong token would count against it. */
+/**
+ * Requires an unambiguous token, because trying a PIN on the wrong one would count as a failed
+ * login there.
+ */
 function checkChoice(slots: readonly Slot[], { pin, token }: ShowQuestion): void {
   const labels = slots.filter(isUsable).map((slot) => text(slot.getToken().label));
   if (token !== undefined && !labels.includes(token)) {
@@ -110,7 +113,7 @@ const NAMES: ReadonlyMap<number, string> = new Map(
   Object.entries(CKM).map(([name, type]) => [type, name]),
 );
 
-/** Our table has the names of the newer standard. */
+/** Prefers our own table, which has the names from the newer standard. */
 export const mechanismName = (type: number): string =>
   NAMES.get(type) ?? nameOf(MechanismEnum, type);
 
@@ -145,7 +148,7 @@ function readObject(object: SessionObject): ObjectReport {
   };
 }
 
-/** @returns undefined if the object does not have it, or does not show it */
+/** @returns undefined if the object lacks the attribute or does not reveal it */
 function attribute(object: SessionObject, type: number): Buffer | undefined {
   try {
     return object.getAttribute(type);

@@ -7,8 +7,8 @@ import { readModule } from './contents.js';
 import { probeModule } from './suitability.js';
 
 /**
- * A process that examines a PKCS #11 module, which may crash or hang it. It reads a question on
- * standard input and writes messages to descriptor 3.
+ * A separate process that examines a PKCS #11 module, because the module may crash or hang. It
+ * reads a request from standard input and writes messages to descriptor 3.
  */
 
 const MESSAGES = 3;
@@ -16,10 +16,10 @@ const MESSAGES = 3;
 const tell = (message: ModuleMessage): void =>
   void writeSync(MESSAGES, `${JSON.stringify(message)}\n`);
 
-/** the last call that failed: others may follow, which clean up */
+/** the last call that failed; cleanup calls may follow it */
 let failed = '';
 
-/** The module, which tells each call before it makes it. */
+/** Wraps the module so that each call is reported before it is made. */
 function traced(cryptoki: WholeBinding): WholeBinding {
   let last = '';
   return new Proxy(cryptoki, {
@@ -52,7 +52,7 @@ try {
 } catch (error) {
   const code = ckrOf(error);
   const { message, cause } = error as Error;
-  // the loader's own reason says more than ours
+  // the loader's error is more informative than ours
   const refusal = cause instanceof Error ? `it cannot be loaded: ${cause.message}` : message;
   tell(code === undefined ? { refusal } : { failed, returned: ckrName(code) });
 }

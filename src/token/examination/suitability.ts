@@ -7,16 +7,16 @@ import { ckrOf } from '../ckr.js';
 import { PARAMS, type Cryptoki, type Handle, type Template } from '../cryptoki.js';
 import { initialize } from './contents.js';
 
-/** What HSMs need of a PKCS #11 module (src/token/DESIGN.md), tried on a new token. */
+/** Tests on a new token whether a PKCS #11 module has what HSMs need (src/token/DESIGN.md). */
 
-/** what opencryptoki wants of a new token; others take any */
+/** the PIN that opencryptoki requires for a new token; other modules accept any */
 const SO_PIN = '87654321';
 const PIN = '12345678';
 const LABEL_BYTES = 32;
 const GCM_IV_BYTES = 12;
 const GCM_TAG_BITS = 128;
 
-/** Makes a token and tries it. */
+/** Creates a token and runs the checks on it. */
 export function probeModule(cryptoki: Cryptoki, question: ProbeQuestion): ProbeReport {
   initialize({ initialize: (options) => cryptoki.C_Initialize(options) });
   try {

@@ -12,11 +12,11 @@ import { destroyObject } from '../objects.js';
 import type { Handle, Token } from '../token.js';
 
 const CKD_NULL = 1;
-/** CKD_SHA1_KDF_SP800, which those of the other hashes follow */
+/** CKD_SHA1_KDF_SP800; the KDFs for the other hashes have the following numbers */
 const FIRST_SP800_KDF = 0xe;
 /**
- * With this bit the standard's numbers are taken as CloudHSM's KDFs of ANSI X9.63
- * (CKD_CLOUDHSM_X963_), which is assumed: AWS publishes only the names.
+ * A standard KDF number with this bit set is taken to be CloudHSM's ANSI X9.63 KDF
+ * (CKD_CLOUDHSM_X963_). This is an assumption, because AWS publishes only the names.
  */
 const VENDOR_DEFINED = 0x8000_0000;
 
@@ -30,12 +30,12 @@ function kdfNumbered(kdf: number): HashKdf | undefined {
 
 export interface EcdhParameters {
   readonly curve: EcCurve;
-  /** CKD_; default: none */
+  /** a CKD_ number; by default no KDF is applied */
   readonly kdf?: number | undefined;
   readonly sharedData?: Uint8Array | undefined;
   /** the other party's point, raw or as a DER OCTET STRING */
   readonly publicData: Uint8Array;
-  /** in bytes; default: that of a coordinate */
+  /** in bytes; defaults to the length of a coordinate */
   readonly length?: number | undefined;
 }
 
@@ -54,7 +54,7 @@ export function deriveEcdh(token: Token, key: Handle, parameters: EcdhParameters
     if (by) return hashKdf(shared, by, length ?? shared.length, sharedData);
     const bytes = length ?? shared.length;
     if (bytes > shared.length) throw new KeyspanError('HsmMechanismParamInvalid');
-    // PKCS #11 truncates at the leading end
+    // PKCS #11 truncates by dropping the leading bytes
     return Buffer.from(shared.subarray(shared.length - bytes));
   } finally {
     wipe(shared);
@@ -79,7 +79,7 @@ function uncompressedPoint({ publicData, curve }: EcdhParameters): Buffer {
       // the point at infinity is valid, but its encoding is not uncompressed
       if (converted[0] === UNCOMPRESSED) return converted;
     } catch {
-      // try the next form
+      // try the next encoding
     }
   }
   throw new KeyspanError('HsmMechanismParamInvalid', 'the point is not on the curve');
@@ -94,7 +94,7 @@ function octetsOf(der: Buffer): Buffer {
 
 function sharedSecret(token: Token, key: Handle, point: Buffer): Buffer {
   const { cryptoki, anchor } = token;
-  // always as an OCTET STRING: SoftHSM mistakes one in 256 raw points for one
+  // always pass an OCTET STRING, because SoftHSM mistakes one in 256 raw points for one
   const publicData = octetString(point);
   const parameter = { type: PARAMS.ECDH, kdf: CKD_NULL, publicData };
   const handle = attempt('C_DeriveKey', () =>

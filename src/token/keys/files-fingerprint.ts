@@ -6,7 +6,7 @@ import { isObjectFile, tokenFolders } from '../softhsm.js';
 function* objectFiles(directory: string): Generator<[path: string, stats: Stats]> {
   for (const folder of tokenFolders(directory)) {
     for (const name of readdirSync(folder).filter(isObjectFile).sort()) {
-      // `join` would look at each character of thousands of paths
+      // `join` would scan every character of thousands of paths
       const path = `${folder}/${name}`;
       yield [path, statSync(path)];
     }
@@ -14,9 +14,9 @@ function* objectFiles(directory: string): Generator<[path: string, stats: Stats]
 }
 
 /**
- * A fingerprint of the metadata of a token's object files. If two are equal, no file was changed in
- * between, because programs cannot set a file's ctime. It takes a tenth of the time of reading the
- * files.
+ * Computes a fingerprint from the metadata of a token's object files. If two fingerprints are
+ * equal, no file changed in between, because programs cannot set a file's ctime. This takes a tenth
+ * of the time of reading the files.
  */
 export function fingerprintOf(directory: string): string {
   const lines: string[] = [];
@@ -26,7 +26,7 @@ export function fingerprintOf(directory: string): string {
   return createHash('sha256').update(lines.join('\n')).digest('hex');
 }
 
-/** Whether an object file that changed at `sinceMs` (civil time) or later is torn. */
+/** Whether any object file that changed at or after `sinceMs` (simulated time) is torn. */
 export function hasTornFiles(directory: string, sinceMs: number): boolean {
   for (const [path, { ctimeMs }] of objectFiles(directory)) {
     if (ctimeMs >= sinceMs && tornReason(readFileSync(path)) !== undefined) return true;

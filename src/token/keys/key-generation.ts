@@ -19,7 +19,7 @@ export interface KeyPair {
   readonly spki: Buffer;
 }
 
-/** Generates an AES key as a session object, with the attributes of a token object. 30 µs. */
+/** Generates an AES key as a session object, with the attributes of a token object. Takes 30 µs. */
 export function generateAes(token: Token, lengthBytes: 16 | 24 | 32): Handle {
   const kind: KeyKind = { class: 'secret-key', type: 'aes', lengthBytes };
   const template = withLength(storedKey(kind, { place: 'session' }), lengthBytes);
@@ -50,7 +50,7 @@ export function generateRsa(token: Token, of: { bits: number; exponent: number }
   });
 }
 
-/** Generates an RSA key, proves it, and returns it wrapped. It leaves no object behind. */
+/** Generates an RSA key, computes its proof, and returns it wrapped. It leaves no object behind. */
 export function generateWrappedRsa(
   token: Token,
   wrapping: Handle,

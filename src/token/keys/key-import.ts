@@ -28,7 +28,7 @@ function parse(pkcs8: Uint8Array): KeyObject {
   try {
     return createPrivateKey({ key: asBuffer(pkcs8), format: 'der', type: 'pkcs8' });
   } catch {
-    // without a cause, which might reveal key material
+    // the cause is omitted, because it might reveal key material
     throw new KeyspanError('HsmDataInvalid', 'the data is not a private key');
   }
 }
@@ -51,7 +51,7 @@ export function privateKeyKind(pkcs8: Uint8Array): PrivateKeyKind {
   throw new KeyspanError('HsmDataInvalid', 'the type of the private key is not supported');
 }
 
-/** The PKCS #8 encoding of an Ed25519 key before its seed (RFC 8410). */
+/** The bytes that precede the seed in the PKCS #8 encoding of an Ed25519 key (RFC 8410). */
 const ED25519_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 
 /** PKCS #8 of an Ed25519 key with this seed of 32 bytes. The caller wipes it. */

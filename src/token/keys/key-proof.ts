@@ -14,11 +14,11 @@ const PROOF_TEXT = Buffer.from('keyspan proof v1');
 
 /**
  * Proves that this HSM's copy of a key is correct. The proof is the same on every HSM. For a secret
- * key it is a CMAC. A private key signs, the signature is verified, and the proof is a hash of the
- * public key.
- * @param of `spki`: the public key, for a private key
+ * key it is a CMAC. For a private key it is a hash of the public key, returned only after a test
+ * signature verifies.
+ * @param of `spki` is the public key, for a private key
  * @returns 16 bytes that reveal nothing about the key
- * @throws KeyspanError HsmKeyUnproven when the private key does not match the public key
+ * @throws KeyspanError HsmKeyUnproven if the private key does not match the public key
  */
 export function proveHandle(
   token: Token,

@@ -55,9 +55,9 @@ export function importKey(token: Token, kind: KeyKind, bytes: Uint8Array): Handl
 }
 
 /**
- * The bytes of a key. They must stay in this process, and the caller wipes them.
+ * Exports the bytes of a key. They must stay in this process, and the caller wipes them.
  * @param maskWrap the trusted key that may wrap all users' keys
- * @returns the form that `importKey` accepts
+ * @returns the format that `importKey` accepts
  */
 export const exportKeyBytes = (
   token: Token,
@@ -66,7 +66,7 @@ export const exportKeyBytes = (
   kind: KeyKind,
 ): Buffer => openWrappedBytes(token, maskWrap, wrapKey(token, maskWrap, key), kind);
 
-/** As `exportKeyBytes`, for a key that `maskWrap` has wrapped. */
+/** Like `exportKeyBytes`, for a key that is already wrapped with `maskWrap`. */
 export function openWrappedBytes(
   token: Token,
   maskWrap: Handle,

@@ -32,7 +32,7 @@ export type WrapMechanism =
   | ({ readonly name: 'rsa-oaep' } & Oaep)
   | ({
       readonly name: 'rsa-aes';
-      /** of the new AES key that wraps the payload; default: 256 */
+      /** the size of the temporary AES key that wraps the payload; default: 256 */
       readonly aesBits?: 128 | 192 | 256 | undefined;
     } & Oaep)
   | { readonly name: 'aes-no-pad' | 'aes-pkcs5-pad' | 'aes-zero-pad' | 'rsa-pkcs' };
@@ -91,7 +91,7 @@ export function wrapPayload(
 
 /**
  * Unwraps the bytes of a key. The caller wipes them.
- * @throws KeyspanError HsmDataInvalid, without the reason
+ * @throws KeyspanError HsmDataInvalid, which does not give the reason
  */
 export function unwrapPayload(
   token: Token,
@@ -125,7 +125,9 @@ type Gcm = Extract<WrapMechanism, { name: 'aes-gcm' | 'cloudhsm-aes-gcm' }>;
 
 const TAG_BYTES = 16;
 
-/** The token computes tags of 128 bits. Shorter tags are truncated ones (NIST SP 800-38D). */
+/**
+ * The token computes 128-bit tags. Shorter tags are produced by truncating them (NIST SP 800-38D).
+ */
 function wrapGcm(
   token: Token,
   key: WrappingKey,
@@ -271,7 +273,7 @@ function rsaDecrypt(
     );
     return unpad(padded);
   } catch {
-    // the same error for all reasons
+    // use the same error whatever the reason
     throw new KeyspanError('HsmDataInvalid');
   } finally {
     wipe(out);

@@ -49,8 +49,8 @@ const MECHANISMS: Record<Role, Buffer> = {
 const ALL_USES = [...Object.values(USES).flat(), CKA.DERIVE];
 
 /**
- * Generates a cluster's masking keys. It logs in the officer, then the user, which destroys the
- * user's private session objects. So call it before the HSM serves.
+ * Generates a cluster's masking keys. It logs in the officer and then the user, which destroys the
+ * user's private session objects, so call it before the HSM goes into service.
  */
 export function createMaskingKeys(
   token: Token,
@@ -101,9 +101,9 @@ export function finishJoin(
 export const abandonJoin = (token: Token, joinKey: JoinKey): void => destroyPair(token, joinKey);
 
 /**
- * The masking keys on the token, after the user's login. `undefined` unless all three exist with
- * the same id.
- * @throws KeyspanError HsmDeviceError when there are several sets, or one with wrong attributes
+ * Finds the masking keys on the token; the user must be logged in. Returns `undefined` unless all
+ * three exist with the same id.
+ * @throws KeyspanError HsmDeviceError if there are several sets, or one with wrong attributes
  */
 export function findMaskingKeys(token: Token): MaskingKeys | undefined {
   const whole = [...listSets(token)].filter(([, set]) => ROLES.every((role) => set[role]));
@@ -120,7 +120,7 @@ export function findMaskingKeys(token: Token): MaskingKeys | undefined {
 
 /**
  * Wraps the masking keys for a joining HSM or a backup. The caller has verified the public key.
- * @throws KeyspanError as `wrapFor`
+ * @throws KeyspanError the errors of `wrapFor`
  */
 export function wrapForJoiner(
   token: Token,
@@ -168,7 +168,8 @@ function forEachRole(token: Token, make: (role: Role) => Handle): RoleHandles {
 
 /**
  * Logs the user in and copies the officer's public session objects to private token objects. Public
- * token objects would be stored in clear. CKA_TRUSTED and the allowed mechanisms survive the copy.
+ * token objects would be stored in plaintext. CKA_TRUSTED and the allowed mechanisms survive the
+ * copy.
  */
 function persist(
   token: Token,
@@ -207,8 +208,8 @@ function destroyPartialSets(token: Token): void {
 }
 
 /**
- * Searches by attributes that are stored in clear, because one damaged object makes a search by
- * private attributes fail. Users' keys have CKA_WRAP_WITH_TRUSTED true.
+ * Searches by attributes that are stored in plaintext, because one damaged object makes any search
+ * by private attributes fail. Users' keys are excluded because they have CKA_WRAP_WITH_TRUSTED set.
  */
 function listSets(token: Token): Map<MaskingKeyId, Partial<RoleHandles>> {
   const sets = new Map<MaskingKeyId, Partial<RoleHandles>>();

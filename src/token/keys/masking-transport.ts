@@ -17,10 +17,10 @@ import { withAes256Length } from '../template.js';
 import type { Handle, Token } from '../token.js';
 
 /**
- * Wraps masking keys for a receiver, so that they never leave a token in clear. A joining HSM and a
- * backup have a P-256 key. The sender generates an ephemeral key pair, derives an AES key (ECDH),
- * and sends its public key followed by the wrapped masking key (RFC 5649). The backup key of an
- * older home is RSA and uses OAEP.
+ * Wraps masking keys for a receiver, so that they never leave a token in plaintext. A joining HSM
+ * and a backup each have a P-256 key. The sender generates an ephemeral key pair, derives an AES
+ * key (ECDH), and sends its public key followed by the wrapped masking key (RFC 5649). Older homes
+ * have an RSA backup key, which uses OAEP instead.
  */
 
 /**

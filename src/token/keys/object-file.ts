@@ -46,7 +46,7 @@ const CKK_RSA = 0;
  * key's proof checks the value.
  */
 export function tornReason(bytes: Uint8Array): string | undefined {
-  // its methods are fast from the first call, unlike those of a Buffer
+  // unlike a Buffer's, a DataView's methods are fast from the first call
   const file = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   if (bytes.length < 2 * WORD) return 'the file ends before its first attribute';
   const summary: ObjectSummary = { lastType: -1, nonEmpty: new Set() };

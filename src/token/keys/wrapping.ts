@@ -9,10 +9,12 @@ import { AES_256, type KeyKind } from '../key-kind.js';
 import { withAes256Length, storedAesKey, storedKey, asPublicObject } from '../template.js';
 import type { Handle, Token } from '../token.js';
 
-/** the longest wrapped key, of RSA-4096, has about 2.4 KiB */
+/** the longest wrapped key, RSA-4096, takes about 2.4 KiB */
 const WRAPPED_MAX_BYTES = 8 * 1024;
 
-/** Generates an AES-256 key as a session object, with the attributes of a token object. 30 µs. */
+/**
+ * Generates an AES-256 key as a session object, with the attributes of a token object. Takes 30 µs.
+ */
 export function generateSessionKey(token: Token): Handle {
   const template = withAes256Length(storedAesKey({ place: 'session' }));
   return attempt('C_GenerateKey', () =>
@@ -35,8 +37,8 @@ export function wrapKey(token: Token, wrapping: Handle, key: Handle): Buffer {
 
 /**
  * Unwraps a key to a private token object.
- * @param attributes `recordBytes`: 1 to LIMITS.hsm_record_max_bytes
- * @throws KeyspanError HsmDataInvalid when the blob was modified or wrapped by another key
+ * @param attributes `recordBytes` must be 1 to LIMITS.hsm_record_max_bytes long
+ * @throws KeyspanError HsmDataInvalid if the blob was modified or wrapped by another key
  */
 export function unwrapToToken(
   token: Token,
@@ -64,9 +66,9 @@ export function unwrapToSession(
 }
 
 /**
- * Copies a key to a session object for cryptographic operations. It is two to four times as fast as
- * the token object, whose file SoftHSM checks at each use, and a third faster than a copy by
- * C_CopyObject, which stays private. The copy is as sensitive as the key, and lives until it is
+ * Copies a key to a session object for cryptographic operations. The copy is two to four times as
+ * fast as the token object, whose file SoftHSM checks on every use, and a third faster than a
+ * C_CopyObject copy, which stays private. It is as sensitive as the key, and lives until it is
  * destroyed.
  * @param maskWrap the trusted key that may wrap all users' keys
  */
@@ -86,8 +88,8 @@ export function canUnwrap(token: Token, unwrapping: Handle, blob: Uint8Array): b
 }
 
 /**
- * @throws KeyspanError HsmDataInvalid, also for general failures: a session object has no other
- * reason to fail
+ * @throws KeyspanError HsmDataInvalid, even for a general failure, because creating a session
+ * object cannot fail for any other reason
  */
 export function unwrapInMemory(
   token: Token,

@@ -1,6 +1,6 @@
 import type { Probe } from './probe.js';
 
-/** A rule of the XKS proxy API that can be seen from outside. */
+/** A rule of the XKS proxy API that can be checked from outside. */
 export interface Clause {
   readonly rule: string;
   /** @throws Violation, XksFailure */

@@ -6,19 +6,19 @@ import { KEY_CLAUSES } from './key-clauses.js';
 import { Probe, Violation, type Exchange } from './probe.js';
 import { SERVICE_CLAUSES } from './service-clauses.js';
 
-/** What an examination found out about one clause. */
+/** The result of checking one clause. */
 export interface Finding {
   readonly rule: string;
   readonly passed: boolean;
   /** why it failed */
   readonly reason?: string;
-  /** the last request for it; in a failed one what the proxy did wrong */
+  /** the clause's last request; if the clause failed, it shows what the proxy did wrong */
   readonly exchange: Exchange | undefined;
 }
 
 /**
- * Examines a proxy clause by clause.
- * @param keyId an external key that may be used
+ * Checks a proxy clause by clause.
+ * @param keyId an external key that the checks may use
  */
 export async function* examine(
   access: ProxyAccess,

@@ -71,7 +71,7 @@ const invalid = (what: string, change: object): Clause => ({
 
 const longArn = `${REQUEST.awsPrincipalArn}/`.padEnd(XKS_BOUNDS.arn_chars, 'a');
 
-/** "GetKeyMetadata", "Encrypt", "Decrypt", "Error codes" */
+/** From the specification's sections "GetKeyMetadata", "Encrypt", "Decrypt" and "Error codes". */
 export const KEY_CLAUSES: readonly Clause[] = [
   {
     rule: 'GetKeyMetadata describes an enabled AES_256 key that encrypts and decrypts',

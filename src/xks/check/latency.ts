@@ -5,7 +5,7 @@ import type { ProxyClient } from '../proxy-client.js';
 import { REQUEST } from './clause.js';
 
 export interface Load {
-  /** requests a second */
+  /** requests per second */
   readonly rate: number;
   readonly seconds: number;
 }
@@ -13,18 +13,18 @@ export interface Load {
 /** How a proxy kept up with a load. Times in milliseconds. */
 export interface LatencyReport extends Load {
   readonly requests: number;
-  /** no answer in time, or an error */
+  /** requests that got an error or no response in time */
   readonly failed: number;
   readonly median: number;
   readonly p99: number;
   readonly max: number;
-  /** at least 99 % of the requests were answered in the time that KMS gives them */
+  /** whether at least 99% of the requests were answered within the time that KMS allows */
   readonly passed: boolean;
 }
 
 /**
- * Encrypts at a steady rate, whether the proxy keeps up or not. The time of a request counts from
- * when it was due, so that a queue on our side shows as well.
+ * Encrypts at a steady rate, whether or not the proxy keeps up. Each request is timed from when it
+ * was due, so that queueing on our side is included.
  */
 export async function measureLatency(
   client: ProxyClient,

@@ -14,7 +14,7 @@ import { HttpsLine, type HttpAnswer, type HttpRequest, type LineSettings } from 
 import { parseJson } from '../proxy-client.js';
 import { signedRequest, type ProxyAccess } from '../signed-request.js';
 
-/** What a proxy does that the specification does not allow. */
+/** A proxy's violation of the specification. */
 export class Violation extends Error {
   override readonly name = 'Violation';
 }
@@ -23,34 +23,34 @@ export function requireThat(holds: boolean, otherwise: string): asserts holds {
   if (!holds) throw new Violation(otherwise);
 }
 
-/** One request and its answer, in words. */
+/** A description of one request and its response. */
 export interface Exchange {
   readonly sent: string;
-  /** absent: there was none */
+  /** absent if there was no response */
   answered?: string;
 }
 
-/** What a request has that those of KMS do not have. */
+/** How a test request deviates from those that KMS sends. */
 export interface Oddity {
-  /** in place of the operation's path */
+  /** used instead of the operation's path */
   readonly target?: string;
   readonly method?: string;
-  /** sent in place of the body that was signed */
+  /** sent instead of the body that was signed */
   readonly body?: string;
   readonly service?: string;
-  /** of the signature's time */
+  /** the offset of the signature's time */
   readonly skewMs?: number;
   readonly secretAccessKey?: Uint8Array;
   readonly unsigned?: boolean;
-  /** in place of the key of the examination */
+  /** used instead of the key given for the check */
   readonly keyId?: string;
 }
 
-/** enough to see how late an answer is; KMS does not wait so long */
+/** long enough to show how late a response is; KMS does not wait this long */
 const PATIENCE_MS = 5_000;
 const SHOWN_CHARS = 300;
 
-/** Sends requests to a proxy under examination, and remembers the last one. */
+/** Sends requests to the proxy being checked, and remembers the last one. */
 export class Probe implements Disposable {
   readonly #access: ProxyAccess;
   readonly #keyId: string;
@@ -63,7 +63,7 @@ export class Probe implements Disposable {
     this.#line = new HttpsLine(access.endpoint, settings);
   }
 
-  /** @throws Violation when the answer is no success, or not as specified */
+  /** @throws Violation if the response is not a success, or does not match the specification */
   async succeed<O extends XksOperation>(
     operation: O,
     content: object,
@@ -81,7 +81,7 @@ export class Probe implements Disposable {
     }
   }
 
-  /** @throws Violation when the answer is none of these errors */
+  /** @throws Violation if the response is not one of these errors */
   async refuse(
     names: readonly XksErrorName[],
     operation: XksOperation,
@@ -96,7 +96,7 @@ export class Probe implements Disposable {
     requireThat(isRight, `the answer is not ${expected}`);
   }
 
-  /** @throws XksFailure when there is no answer */
+  /** @throws XksFailure if there is no response */
   async send(operation: XksOperation, content: object, oddity: Oddity = {}): Promise<HttpAnswer> {
     const request = this.#request(operation, content, oddity);
     const { method, target, body } = request;

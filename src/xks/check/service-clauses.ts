@@ -20,7 +20,7 @@ const unauthenticated = (rule: string, oddity: () => Oddity): Clause => ({
 
 const beyondSkewMs = XKS_BOUNDS.clock_skew_ms + 60_000;
 
-/** "API operations", "GetHealthStatus", "Authentication" */
+/** From the specification's sections "API operations", "GetHealthStatus" and "Authentication". */
 export const SERVICE_CLAUSES: readonly Clause[] = [
   {
     rule: 'GetHealthStatus describes the proxy and its key managers',

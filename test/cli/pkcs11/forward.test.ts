@@ -25,7 +25,7 @@ afterAll(async () => {
   await fixture[Symbol.asyncDispose]();
 });
 
-/** A program, and the lines that it prints. */
+/** A child process whose output can be read line by line. */
 class Program {
   readonly child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
@@ -74,7 +74,7 @@ describe('keyspan pkcs11 forward', () => {
     expect(existsSync(socket)).toBe(false);
   });
 
-  test('replaces the socket of an ended process, and nothing else', async () => {
+  test('replaces the socket of a process that has exited, but no other file', async () => {
     const run = async (socket: string): Promise<string> =>
       (await keyspan(['pkcs11', 'forward', '--listen', socket, ...remote])).stderr;
     const folder = temporaryDirectory();
@@ -99,7 +99,7 @@ describe('keyspan pkcs11 forward', () => {
     await once(next.child, 'exit');
   });
 
-  test('says what is wrong with its options', async () => {
+  test('explains invalid options', async () => {
     const run = async (...words: string[]): Promise<[number | null, string]> => {
       const env = { KEYSPAN_ENDPOINTS: '', KEYSPAN_CA: '' };
       const { code, stderr } = await keyspan(['pkcs11', 'forward', ...words], { env });

@@ -23,7 +23,7 @@ const run = (words: readonly string[], env: Readonly<Record<string, string>> = {
   quickKeyspan(['pkcs11', ...words], { home: fixture.daemon.home.root, env });
 const reportOf = ({ stdout }: Outcome): ModuleReport => JSON.parse(stdout.toString());
 
-/** A SoftHSM2 token with an AES key, as another application has one. */
+/** Creates a SoftHSM2 token with an AES key, such as another application might have. */
 function softhsm(): Readonly<Record<string, string>> {
   const folder = temporaryDirectory();
   mkdirSync(join(folder, 'tokens'));
@@ -39,7 +39,7 @@ function softhsm(): Readonly<Record<string, string>> {
   return { SOFTHSM2_CONF };
 }
 
-/** A module that breaks in its first call. */
+/** Compiles a module that fails in its first call. */
 function broken(body: string): string {
   const folder = temporaryDirectory();
   const source = join(folder, 'broken.c');
@@ -67,7 +67,7 @@ describe('keyspan pkcs11 show', () => {
     expect(text).toMatch(/^AES_GCM +16–32 +encrypt decrypt/m);
   });
 
-  test('shows the private objects of another module to those who have its PIN', async () => {
+  test('shows the private objects of another module only if given its PIN', async () => {
     const env = softhsm();
     const words = ['show', '--module', findModuleLibrary(), '--json', '--token', 'theirs'];
     expect(reportOf(await run(words, env)).slots[0]?.token?.objects).toEqual([]);
@@ -87,19 +87,19 @@ describe('keyspan pkcs11 show', () => {
     ['*(volatile int *)0 = 1; return 0;', /it ended its process in C_Initialize \(SIGSEGV\)/],
     ['exit(3);', /it ended its process in C_Initialize \(exit code 3\)/],
     ['return 0x30;', /C_Initialize returned CKR_DEVICE_ERROR/],
-  ])('says what a module did that runs "%s"', async (body, sentence) => {
+  ])('reports the failure of a module that runs "%s"', async (body, sentence) => {
     const { code, stderr } = await run(['show', '--module', broken(body)]);
     expect([code, stderr]).toEqual([1, expect.stringMatching(sentence)]);
   });
 
-  test('says that a file is no module', async () => {
+  test('reports a file that is not a module', async () => {
     const { code, stderr } = await run(['show', '--module', packageFile('package.json')]);
     expect([code, stderr]).toEqual([1, expect.stringContaining('cannot be loaded')]);
   });
 });
 
 describe('keyspan pkcs11 probe', () => {
-  test('writes a profile that HSMs stand on', async () => {
+  test('writes a profile that can be used as an HSM backend', async () => {
     const out = join(temporaryDirectory(), 'profile.json');
     const library = findModuleLibrary();
     const { code, stderr } = await run(['probe', library, '--out', out, '--name', 'other']);
@@ -118,7 +118,7 @@ describe('keyspan pkcs11 probe', () => {
     }
   });
 
-  test('says why HSMs cannot stand on a module', async () => {
+  test('explains why a module cannot be used as an HSM backend', async () => {
     const own = packageFile('dist/pkcs11-module/libkeyspan_pkcs11.so');
     const { code, stderr } = await run(['probe', own], { KEYSPAN_HOME: fixture.daemon.home.root });
     expect([code, stderr]).toEqual([1, expect.stringContaining('No slot has an empty token')]);

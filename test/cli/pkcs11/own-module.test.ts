@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 afterEach(() => vi.unstubAllEnvs());
 
 describe('the module for applications', () => {
-  test('is compiled at its first use, and again when its sources are newer', async () => {
+  test('is compiled on first use, and again when its sources are newer', async () => {
     const { path } = await applicationModule();
     expect(path.endsWith(MODULE_NAME)).toBe(true);
     expect(findModule()).toBe(path);
@@ -25,7 +25,7 @@ describe('the module for applications', () => {
     expect(findModule([folder])).toBeUndefined();
   });
 
-  test("is p11-kit's where there is no compiler, and says so", async () => {
+  test("falls back to p11-kit's module if there is no compiler, and says so", async () => {
     vi.stubEnv('PATH', '');
     vi.stubEnv('CC', '');
     const { path, reason } = await applicationModule({}, [temporaryDirectory()]);
@@ -33,18 +33,18 @@ describe('the module for applications', () => {
     expect(reason).toMatch(/needs a C compiler.+Applications use .+p11-kit-client\.so instead/);
   });
 
-  test('is in a folder of the user where the package cannot be written', async () => {
+  test('is built in a user folder if the package folder is not writable', async () => {
     const users = join(temporaryDirectory(), 'data');
     const { path } = await applicationModule({}, ['/nonexistent', users]);
     expect(path).toBe(join(users, MODULE_NAME));
   });
 
-  test("is p11-kit's on request", async () => {
+  test("is p11-kit's module if that is requested", async () => {
     expect(await applicationModule({ stock: true })).toEqual({ path: findClientModule() });
   });
 });
 
-test('an installation is found by KEYSPAN_HOME, else in the home directory', () => {
+test('an installation is found through KEYSPAN_HOME, or else in the home directory', () => {
   const folder = temporaryDirectory();
   vi.stubEnv('HOME', folder);
   const [own, other] = ['.keyspan', 'other'].map((name) => findHome(join(folder, name)));

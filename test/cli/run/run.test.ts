@@ -26,7 +26,7 @@ const ONE = ['--hsms', '1', '--'];
 const codeOf = (stderr: string): string =>
   (JSON.parse(stderr) as { error: { code: string } }).error.code;
 
-/** A program that calls KMS as any program would, by its environment alone. */
+/** A program that calls KMS as any application would, configured only by its environment. */
 const ENCRYPT = `
 const { KMSClient, CreateKeyCommand, EncryptCommand } = require('@aws-sdk/client-kms');
 const kms = new KMSClient();
@@ -49,16 +49,19 @@ describe('keyspan run', () => {
     expect(place.left()).toEqual([]);
   });
 
-  test('leaves the streams to the command, and ends as it does', async () => {
-    const script = 'read line; echo "$line" "$2"; echo problem >&2; exit 7';
-    const command = place.start([...ONE, 'sh', '-c', script, 'sh', '--home', 'a b']);
-    command.child.stdin?.end('typed\n');
-    const expected = { code: 7, signal: null, stdout: 'typed a b\n', stderr: 'problem\n' };
-    expect(await command.ended).toEqual(expected);
-    const killed = await place.run([...ONE, 'sh', '-c', 'kill -TERM $$']);
-    expect(killed).toMatchObject({ code: null, signal: 'SIGTERM', stderr: '' });
-    expect(place.left()).toEqual([]);
-  });
+  test(
+    'passes the standard streams to the command, ' + 'and exits with its code or signal',
+    async () => {
+      const script = 'read line; echo "$line" "$2"; echo problem >&2; exit 7';
+      const command = place.start([...ONE, 'sh', '-c', script, 'sh', '--home', 'a b']);
+      command.child.stdin?.end('typed\n');
+      const expected = { code: 7, signal: null, stdout: 'typed a b\n', stderr: 'problem\n' };
+      expect(await command.ended).toEqual(expected);
+      const killed = await place.run([...ONE, 'sh', '-c', 'kill -TERM $$']);
+      expect(killed).toMatchObject({ code: null, signal: 'SIGTERM', stderr: '' });
+      expect(place.left()).toEqual([]);
+    },
+  );
 
   test('keeps the logs of a failed command', async () => {
     const logs = join(temporaryDirectory(), 'deep', 'logs');
@@ -73,7 +76,7 @@ describe('keyspan run', () => {
     expect(place.left()).toEqual([]);
   });
 
-  test('uses a home that is named, and deletes it too', async () => {
+  test('uses the home given by --home, and deletes it afterwards', async () => {
     const home = join(place.path, 'home');
     const script = 'test -d "$KEYSPAN_HOME/store" && echo "$KEYSPAN_HOME"';
     const outcome = await place.run(['--home', home, ...ONE, 'sh', '-c', script]);
@@ -98,7 +101,7 @@ describe('a signal', () => {
     expect(place.left()).toEqual([]);
   });
 
-  test('of a terminal reaches the command once', async () => {
+  test('from a terminal reaches the command once', async () => {
     const args = ['run', ...ONE, 'sh', '-c', WAITING];
     const steps = [['ready', '\u0003']] as const;
     const { code, screen } = await atTerminal('dist/cli/keyspan.cjs', args, { home: '/', steps });
@@ -106,9 +109,9 @@ describe('a signal', () => {
     expect(screen.match(/got INT/g)).toHaveLength(1);
   });
 
-  test('during the start prevents the command', async () => {
+  test('during startup prevents the command from running', async () => {
     const trace = join(temporaryDirectory(), 'trace');
-    // as soon as there is something that could be left behind
+    // send the signal as soon as there is a file that could be left behind
     const watcher = watch(place.path);
     const begun = once(watcher, 'change');
     const command = place.start([...ONE, 'touch', trace]);
@@ -130,7 +133,7 @@ describe('a signal', () => {
   });
 });
 
-test('what a killed daemon left is removed by the next run', async () => {
+test('the next run removes the files that a killed daemon left', async () => {
   const first = place.start([...ONE, 'sh', '-c', 'echo "$KEYSPAN_HOME"; cat']);
   await first.says('keyspan-run-');
   const { pid } = JSON.parse(readFileSync(join(first.stdout.trim(), 'daemon.json'), 'utf8')) as {
@@ -177,7 +180,7 @@ test('PATH entries that cannot be searched are skipped', async () => {
   expect(outcome).toMatchObject({ code: 0, stdout: 'sh\n', stderr: '' });
 });
 
-describe('a run that cannot begin says why in one line, and leaves nothing behind', () => {
+describe('a run that cannot start explains why in one line, and leaves nothing behind', () => {
   test.each([
     ['no command', 127, 'There is no program nonsense on the PATH.', ['--', 'nonsense'], {}],
     ['no file', 127, 'There is no program ./nonsense.', ['--', './nonsense'], {}],
@@ -195,7 +198,7 @@ describe('a run that cannot begin says why in one line, and leaves nothing behin
     expect(place.left()).toEqual([]);
   });
 
-  test('a program without its interpreter', async () => {
+  test('a program whose interpreter is missing', async () => {
     const program = join(temporaryDirectory(), 'program');
     writeFileSync(program, '#!/nowhere/python\n', { mode: 0o755 });
     const { code, stderr } = await place.run([...ONE, program]);
@@ -204,7 +207,7 @@ describe('a run that cannot begin says why in one line, and leaves nothing behin
     expect(place.left()).toEqual([]);
   });
 
-  test('a wrong seed', async () => {
+  test('an invalid seed file', async () => {
     const seed = join(temporaryDirectory(), 'seed.yaml');
     writeFileSync(seed, 'keys: [{ id: x }]');
     const { code, stderr } = await place.run(['--seed', seed, ...ONE, 'true']);
@@ -213,7 +216,7 @@ describe('a run that cannot begin says why in one line, and leaves nothing behin
     expect(place.left()).toEqual([]);
   });
 
-  test('a port that is taken', async () => {
+  test('a port that is in use', async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const port = String((server.address() as AddressInfo).port);
@@ -224,7 +227,7 @@ describe('a run that cannot begin says why in one line, and leaves nothing behin
     expect(place.left()).toEqual([]);
   });
 
-  test('no room', async ({ skip }) => {
+  test('a full disk', async ({ skip }) => {
     const folder = join(place.path, 'small');
     mkdirSync(folder);
     using disk = smallDisk(folder, 256);
@@ -235,7 +238,7 @@ describe('a run that cannot begin says why in one line, and leaves nothing behin
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test('a permanent home, which stays as it is', async () => {
+  test('a persistent home, which is left unchanged', async () => {
     const home = join(place.path, 'home');
     mkdirSync(join(home, 'store'), { recursive: true });
     writeFileSync(join(home, 'store', 'store.db'), 'data');

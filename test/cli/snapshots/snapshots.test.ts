@@ -24,7 +24,7 @@ test.each<[string[], string, object, string, unknown]>([
   expect(place.calls).toEqual([1, 2].map(() => ({ action, params })));
 });
 
-test('a restore needs an id', async () => {
+test('restore and delete require exactly one id', async () => {
   for (const args of [['restore'], ['delete'], ['restore', 'a', 'b']]) {
     expect((await run(...args)).code).toBe(252);
   }

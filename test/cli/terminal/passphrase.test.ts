@@ -8,10 +8,10 @@ const SECRET = 'schöne Grüße';
 const mark = '\ufeff';
 const sixteen = Buffer.from(`${mark}${SECRET}\r\n`, 'utf16le');
 const page = Buffer.from(SECRET, 'latin1');
-/** How Keyspan 0.1.0 read a file. */
+/** Reads a passphrase file the way Keyspan 0.1.0 did. */
 const oldOf = (bytes: Buffer): string => bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
 
-/** the passphrase of the file */
+/** the passphrase that the backup file was encrypted with */
 let sealed = '';
 const place = useForeignInstallation((action, params) => {
   if (action === 'BackupImport' && (params as { passphrase: string }).passphrase !== sealed) {
@@ -71,7 +71,7 @@ test('a new backup needs a readable passphrase', async () => {
   }
 });
 
-test('refuses two different lines, without waiting for the end of the pipe', async () => {
+test('refuses two lines that differ, without waiting for the pipe to close', async () => {
   const twice = Buffer.from(`${SECRET}\n${SECRET}\n`);
   expect(await run('export backup-a -o x', twice, 'pipe')).toMatchObject({ code: 0 });
   const others = Buffer.from(`${SECRET}\nanother one\n`);

@@ -38,7 +38,7 @@ test('restores the terminal', () => {
   expect(listeners()).toEqual(before);
 });
 
-test('crops a picture to the screen, and overwrites the previous one', () => {
+test('crops a frame to the screen, and overwrites the previous frame', () => {
   const terminal = new Terminal();
   using screen = new Screen(terminal);
   terminal.written = '';

@@ -4,7 +4,7 @@ import { TextInput } from '../../../src/cli/terminal/text-input.js';
 
 const TEXT = 'login --username cu1\nKöln 👩\nquit';
 
-/** Decodes bytes in pieces of this size. */
+/** Decodes `bytes` in chunks of `size` bytes. */
 async function read(bytes: Buffer, size: number): Promise<{ got: string; fault?: string }> {
   const input = new TextInput();
   const got = text(input);
@@ -13,7 +13,7 @@ async function read(bytes: Buffer, size: number): Promise<{ got: string; fault?:
   return { got: await got, ...(input.fault && { fault: input.fault.message }) };
 }
 
-test.each([1, 2, 3, 7, 100])('decodes a pipe like a file, in pieces of %i bytes', async (size) => {
+test.each([1, 2, 3, 7, 100])('decodes a pipe like a file, in chunks of %i bytes', async (size) => {
   const sixteen = Buffer.from(`\ufeff${TEXT}`, 'utf16le');
   const all = [
     Buffer.from(TEXT),

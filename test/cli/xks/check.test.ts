@@ -34,15 +34,18 @@ afterAll(async () => {
 const check = (...args: string[]): Promise<Outcome> =>
   quickKeyspan(['xks', 'check', proxy.endpoint, '--credential', credential, ...args]);
 
-test('each clause is a line with what was sent and answered, and so is the latency', async () => {
-  const load = ['--rate', '5', '--seconds', '1'];
-  const { stdout } = await check('--key', 'external-1', '--ca', ca, ...load);
-  const text = stdout.toString();
-  expect(text).toMatch(/^passed {2}GetHealthStatus describes the proxy/);
-  expect(text).toMatch(/POST \/tenant\/kms\/xks\/v1\/health, \d+ bytes\n\s+200 in \d+ ms: \{/);
-  expect(text).toMatch(/5 Encrypt requests, 5 a second for 1 s/);
-  expect(text).toMatch(/half within [\d.]+ ms, 99 % within [\d.]+ ms, all within [\d.]+ ms/);
-});
+test(
+  'prints a line for each clause with its ' + 'request and response, and a line for the latency',
+  async () => {
+    const load = ['--rate', '5', '--seconds', '1'];
+    const { stdout } = await check('--key', 'external-1', '--ca', ca, ...load);
+    const text = stdout.toString();
+    expect(text).toMatch(/^passed {2}GetHealthStatus describes the proxy/);
+    expect(text).toMatch(/POST \/tenant\/kms\/xks\/v1\/health, \d+ bytes\n\s+200 in \d+ ms: \{/);
+    expect(text).toMatch(/5 Encrypt requests, 5 a second for 1 s/);
+    expect(text).toMatch(/half within [\d.]+ ms, 99 % within [\d.]+ ms, all within [\d.]+ ms/);
+  },
+);
 
 test('the exit code is 1 when a clause failed', async () => {
   proxy.fault = (response) => response.writeHead(200).end('hello');
@@ -53,7 +56,7 @@ test('the exit code is 1 when a clause failed', async () => {
   expect(clauses.some(({ passed }) => passed)).toBe(false);
 });
 
-test('a wrong URL or file is refused before anything is sent', async () => {
+test('an invalid URL or file is refused before anything is sent', async () => {
   const before = proxy.seen.length;
   const wrong = file('wrong.json', '{}');
   const key = ['--credential', credential, '--key', 'a'];

@@ -38,7 +38,7 @@ async function written(content: BackupContent, sealing = SEALING): Promise<Buffe
   return await readBackupFile(path);
 }
 
-/** The sealed pieces of a file, each with its length. */
+/** Splits a file into its encrypted chunks, each with its length prefix. */
 function piecesOf(file: Buffer): Buffer[] {
   const pieces: Buffer[] = [];
   for (let at = HEADER_BYTES; at < file.length;) {
@@ -52,7 +52,7 @@ function piecesOf(file: Buffer): Buffer[] {
 const joined = (file: Buffer, pieces: readonly Buffer[]): Buffer =>
   Buffer.concat([file.subarray(0, HEADER_BYTES), ...pieces]);
 
-describe('the file of a backup', () => {
+describe('a backup file', () => {
   test.each([0, 1, 127, 128, 129, 300])('contains %i keys', async (count) => {
     const content = backupContent(count);
     const { head, keys } = await openBackup(await written(content), SEALING);
@@ -84,7 +84,7 @@ describe('the file of a backup', () => {
 });
 
 describe('a file is refused', () => {
-  test('that is truncated', async () => {
+  test('if it is truncated', async () => {
     const file = await written(backupContent(2));
     for (let length = 0; length < file.length; length += 1) {
       const cut = file.subarray(0, length);
@@ -92,7 +92,7 @@ describe('a file is refused', () => {
     }
   });
 
-  test('with a changed bit', async () => {
+  test('if a bit was changed', async () => {
     const file = await written(backupContent(1));
     const magic = HEADER_BYTES - SALT_BYTES;
     for (let at = magic; at < file.length; at += 1) {
@@ -102,7 +102,7 @@ describe('a file is refused', () => {
     }
   });
 
-  test('with pieces that are omitted, moved, repeated or from another backup', async () => {
+  test('if chunks are omitted, moved, repeated or from another backup', async () => {
     const file = await written(backupContent(300));
     const pieces = piecesOf(file);
     expect(pieces).toHaveLength(5);
@@ -125,7 +125,7 @@ describe('a file is refused', () => {
     expect((await openBackup(joined(file, pieces), SEALING)).keys.size).toBe(300);
   });
 
-  test('with another name, or from another installation', async () => {
+  test('if it has another name, or is from another installation', async () => {
     const file = await written(backupContent(1));
     const foreign = new Sealer(new InstallationKey(randomBytes(32)));
     for (const wrong of [
@@ -136,7 +136,7 @@ describe('a file is refused', () => {
     }
   });
 
-  test('that is not a backup, too large or absent', async () => {
+  test('if it is not a backup, is too large or does not exist', async () => {
     const path = newPath();
     await expect(readBackupFile(path)).rejects.toEqual(REFUSED);
     for (const text of ['', 'KSBACKUP', 'x'.repeat(1_000), `KSBACKUP\u0002${'x'.repeat(100)}`]) {
@@ -148,7 +148,7 @@ describe('a file is refused', () => {
   });
 });
 
-test('only the right passphrase opens a file', async () => {
+test('only the right passphrase decrypts a file', async () => {
   const salt = randomBytes(SALT_BYTES);
   const path = newPath();
   const content = backupContent(3);

@@ -35,7 +35,7 @@ test('the hardware certifies the backup key, which is generated once', async () 
   expect(await new BackupKey(store, secrets).certificates()).toEqual(chains[0]);
 });
 
-test('a joining HSM gets the masking keys, as from a member', async () => {
+test('a joining HSM receives the masking keys as it would from a cluster member', async () => {
   const { store, secrets } = await newShelf();
   const recovery = new BackupKey(store, secrets);
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
@@ -81,7 +81,7 @@ test('unwrapped masking keys are wiped', async () => {
   for (const key of held) expect(key.every((byte) => byte === 0)).toBe(true);
 });
 
-test('an RSA key of an older home opens its backups', async () => {
+test('the RSA backup key of an older home still decrypts its backups', async () => {
   const { store, secrets } = await newShelf();
   const { publicKey, privateKey } = rsaPair();
   const hardware = await secrets.authority('hardware');

@@ -42,7 +42,7 @@ describe('the backups of a cluster', () => {
     backupRecord({ cluster: CLUSTER, createdMs, ...changes });
   const source = { region: 'eu-west-1', backup: newBackupId(), cluster: CLUSTER };
 
-  test('the latest is the newest complete one, without deleted ones and copies', () => {
+  test('the latest is the newest complete one, ignoring deleted ones and copies', () => {
     const wanted = made(3);
     const others = [
       made(2),
@@ -63,31 +63,34 @@ describe('the backups of a cluster', () => {
 
   const days = (count: number) => (): number => count;
 
-  test('the policy expires old ones, except the last, copies and kept ones', () => {
-    const old = made(1);
-    const kept = [made(2, { neverExpires: true }), made(3, { source }), made(4)];
-    const all = [old, ...kept];
-    const nowMs = 7 * DAY_MS + 1;
-    expect(expired(all, nowMs - 1, days(7))).toEqual([]);
-    expect(expired(all, nowMs, days(7))).toEqual([old]);
-    expect(expired(all, 400 * DAY_MS, days(7))).toEqual([old]);
-    expect(expired(all, nowMs, days(8))).toEqual([]);
-  });
+  test(
+    'the retention policy expires old ones, ' + 'except the last, copies and never-expiring ones',
+    () => {
+      const old = made(1);
+      const kept = [made(2, { neverExpires: true }), made(3, { source }), made(4)];
+      const all = [old, ...kept];
+      const nowMs = 7 * DAY_MS + 1;
+      expect(expired(all, nowMs - 1, days(7))).toEqual([]);
+      expect(expired(all, nowMs, days(7))).toEqual([old]);
+      expect(expired(all, 400 * DAY_MS, days(7))).toEqual([old]);
+      expect(expired(all, nowMs, days(8))).toEqual([]);
+    },
+  );
 
-  test('the last policy of a deleted cluster applies', () => {
+  test("a deleted cluster's last retention policy still applies", () => {
     const old = made(0, { retentionDays: 10 });
     const gone = (): undefined => undefined;
     expect(expired([old, made(1)], 10 * DAY_MS - 1, gone)).toEqual([]);
     expect(expired([old, made(1)], 10 * DAY_MS, gone)).toEqual([old]);
   });
 
-  test('a deleted one ends after the grace period, also the last', () => {
+  test('a deleted one is removed after the grace period, even if it is the last', () => {
     const deleted = made(0, { deleteMs: DELETION_GRACE_MS, neverExpires: true });
     expect(expired([deleted], DELETION_GRACE_MS - 1, days(7))).toEqual([]);
     expect(expired([deleted], DELETION_GRACE_MS, days(7))).toEqual([deleted]);
   });
 
-  test('the oldest over the limit are removed, except needed and kept ones', () => {
+  test('the oldest over the limit are removed, except needed and never-expiring ones', () => {
     const [needed, kept, old, newer] = [made(1), made(2, { neverExpires: true }), made(3), made(4)];
     const all = [newer, made(0, { source }), old, kept, needed];
     const ids = new Set([needed.id]);
@@ -102,7 +105,7 @@ describe('the backups of a cluster', () => {
 });
 
 describe('the Backup object', () => {
-  test('has the common members', () => {
+  test('has the common fields', () => {
     const record = backupRecord({ createdMs: 1_534_461_854_640 });
     const tags = [{ key: 'team', value: 'a' }];
     expect(describeBackup(record, tags, 0)).toEqual({

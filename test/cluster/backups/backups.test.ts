@@ -13,7 +13,7 @@ import { newShelf, type Shelf } from '../../support/backup-shelf.js';
 const REFUSED = expect.objectContaining({ code: 'KeyspanBackupRefused' });
 const KEY_BYTES = Buffer.alloc(32, 7);
 
-/** A backup whose masking keys are wrapped for the shelf's installation. */
+/** Adds a backup whose masking keys are wrapped for this installation. */
 async function added(
   { backups }: Shelf,
   changes: Partial<BackupRecord> = {},
@@ -40,7 +40,7 @@ const maskingKeyOf = async (shelf: Shelf, id: BackupRecord['id']): Promise<Buffe
 };
 
 describe('a backup', () => {
-  test('exists when its file is complete, also for the next daemon', async () => {
+  test('exists once its file is complete, and survives a daemon restart', async () => {
     const shelf = await newShelf();
     const { record, content } = await added(shelf);
     for (const backups of [shelf.backups, await shelf.reopened()]) {
@@ -52,7 +52,7 @@ describe('a backup', () => {
     }
   });
 
-  test('leaves nothing if its file cannot be written', async () => {
+  test('leaves nothing behind if its file cannot be written', async () => {
     const shelf = await newShelf();
     const failed = new Error('the disk is full');
     await expect(shelf.backups.add(backupRecord(), () => Promise.reject(failed), 0)).rejects.toBe(
@@ -62,7 +62,7 @@ describe('a backup', () => {
     expect((await shelf.store.range(KEYSPACE.backups)).entries).toEqual([]);
   });
 
-  test('that a crash left incomplete is removed, and foreign files stay', async () => {
+  test('that a crash left incomplete is removed, and unrelated files are kept', async () => {
     const shelf = await newShelf();
     const { record } = await added(shelf);
     const half = backupRecord({ readyMs: null });
@@ -101,7 +101,7 @@ describe('a backup', () => {
     expect(shelf.backups.all()).toEqual([record]);
   });
 
-  test('cannot be replaced by one of another installation', async () => {
+  test('cannot be replaced by one from another installation', async () => {
     const [here, there] = [await newShelf(), await newShelf()];
     const [own, foreign] = [await added(here), await added(there)];
     const bytes = readFileSync(there.backups.pathOf(foreign.record.id));
@@ -132,7 +132,7 @@ describe('a copy', () => {
     expect(await maskingKeyOf(shelf, copy.id)).toEqual(KEY_BYTES);
   });
 
-  test('of a damaged backup is refused and leaves nothing', async () => {
+  test('of a damaged backup is refused and leaves nothing behind', async () => {
     const shelf = await newShelf();
     const { record } = await added(shelf);
     writeFileSync(shelf.backups.pathOf(record.id), 'damaged');
@@ -164,14 +164,14 @@ describe('an export with a passphrase', () => {
     expect(await maskingKeyOf(there, imported.id)).toEqual(KEY_BYTES);
   });
 
-  test('is refused with a wrong passphrase or if damaged, and leaves nothing', async () => {
+  test('is refused with a wrong passphrase or if damaged, and leaves nothing behind', async () => {
     const [here, there] = [await newShelf(), await newShelf()];
     const { record } = await added(here);
     const path = join(here.home.root, 'exported');
     await here.backups.exportTo(record.id, path, PASSPHRASE);
     const other = there.backups.importFrom(path, `${PASSPHRASE} `, PLACE);
     await expect(other).rejects.toEqual(REFUSED);
-    // the file of an installation is none that a passphrase opens
+    // an installation's internal backup file cannot be decrypted with a passphrase
     const inside = here.backups.pathOf(record.id);
     const local = there.backups.importFrom(inside, PASSPHRASE, PLACE);
     await expect(local).rejects.toEqual(REFUSED);

@@ -16,7 +16,7 @@ const AAD = Buffer.from('context');
 const KEYS = 40;
 
 let fixture: PartsFixture;
-/** what each key of the first cluster sealed: its own id */
+/** for each key of the first cluster, the ciphertext of the key's own id */
 const sealed = new Map<HsmKeyId, Sealed>();
 
 async function newKey(): Promise<HsmKeyId> {
@@ -37,7 +37,10 @@ afterAll(async () => {
   await fixture?.[Symbol.asyncDispose]();
 });
 
-/** The first cluster's crypto-user on another one of its family: which keys open what they made. */
+/**
+ * Logs in to a related cluster as the first cluster's crypto-user, and counts the keys that can
+ * decrypt their ciphertexts there.
+ */
 async function opened(cluster: RunningCluster): Promise<number> {
   const password = await fixture.secrets.passwordOf(fixture.own.id, USERS.kms);
   const session = await cluster.login(USERS.kms, password);
@@ -110,7 +113,7 @@ describe('a cluster from a backup', () => {
     expect(await opened(fixture.own)).toBe(KEYS);
   });
 
-  test('serves after a restart', async () => {
+  test('works after a restart', async () => {
     const { id } = relative;
     await fixture.close();
     await fixture.open();
@@ -120,7 +123,7 @@ describe('a cluster from a backup', () => {
   });
 });
 
-describe('a cluster without HSMs after their deletion', () => {
+describe('a cluster whose HSMs were all deleted', () => {
   let relative: RunningCluster;
 
   test('is active, and its next HSM gets the keys of the latest backup', async () => {
@@ -131,7 +134,8 @@ describe('a cluster without HSMs after their deletion', () => {
     expect(await opened(relative)).toBe(KEYS);
     const [gone, kept] = [...sealed.keys()];
     if (!gone || !kept) expect.unreachable();
-    // destroyed after the backup that it was made from: it must not come back
+    // this key is destroyed after the backup that the cluster was created from, and must not come
+    // back
     await fixture.store.commit(relative.ledger.tombstone(gone));
     const [first] = relative.members;
     if (!first) expect.unreachable();
@@ -182,7 +186,7 @@ describe('a cluster without HSMs after their deletion', () => {
   });
 });
 
-test("the operator can add an HSM to the installation's cluster without HSMs", async () => {
+test("the operator can add an HSM to the installation's cluster when it has none", async () => {
   const empty = await PartsFixture.start(['--hsms', '1']);
   try {
     const { own, parts } = empty;

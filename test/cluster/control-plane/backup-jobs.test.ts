@@ -15,7 +15,7 @@ afterAll(async () => {
   await fixture?.[Symbol.asyncDispose]();
 });
 
-/** The newest first. */
+/** Returns all backups, newest first. */
 const all = (): BackupRecord[] => fixture.parts.backups.present().toSorted(newestFirst);
 
 const count = (wanted: number): Promise<true> =>
@@ -52,7 +52,7 @@ test('an active cluster without a backup gets one', async () => {
   ]);
 });
 
-test('a backup follows when an HSM joined or left', async () => {
+test('a backup is taken when an HSM joins or leaves', async () => {
   const { own } = fixture;
   const { id } = await own.membership.add();
   await count(2);
@@ -60,7 +60,7 @@ test('a backup follows when an HSM joined or left', async () => {
   await count(3);
 });
 
-test('a backup follows daily, with the keys', async () => {
+test('a backup is taken daily, and contains the keys', async () => {
   const key = await newKey();
   fixture.clock.nowMs += DAY_MS;
   await count(4);
@@ -103,9 +103,9 @@ test('expired backups are removed with their files', async () => {
   );
 });
 
-test('a missed backup is made up for when an HSM serves', async () => {
+test('a missed backup is taken once an HSM is available again', async () => {
   const { own, clock } = fixture;
-  // in no backup yet
+  // a key that is not in any backup yet
   await newKey();
   for (const { id } of own.members) await own.setIntent(id, 'stop');
   await eventually(
@@ -125,7 +125,7 @@ test('a missed backup is made up for when an HSM serves', async () => {
   await count(3);
 });
 
-test('a backup that is interrupted by a stop leaves nothing', async () => {
+test('a backup that is interrupted by a shutdown leaves nothing behind', async () => {
   const before = all().length;
   fixture.parts.jobs.request(fixture.own.id);
   await fixture.close();

@@ -75,7 +75,7 @@ describe('a backup that is deleted', () => {
 });
 
 test.each(['copy', 'delete', 'keep', 'share'] as const)(
-  'nothing is done to one that is not ready: %s',
+  'a backup that is not ready refuses the request: %s',
   async (verb) => {
     const scene = await newScene(1);
     const record = await added(scene, {}, scene.clock.nowMs + 1);

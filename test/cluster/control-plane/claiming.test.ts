@@ -20,13 +20,13 @@ beforeAll(async () => {
   secrets = { authority } as unknown as Secrets;
 });
 
-/** A cluster whose HSM makes keys; its record changes as the store's would. */
+/** A fake cluster whose HSM generates keys. Its record changes as it would in the store. */
 class Claimable {
   static #made = 0;
   readonly #which = (Claimable.#made += 1) % 4;
   record: ClusterRecord;
   readonly keys = new Map<HsmKeyId, Uint8Array>();
-  /** what happens between the reading of the record and its change */
+  /** runs between reading the record and changing it */
   meanwhile = (): void => undefined;
 
   constructor(record: Partial<ClusterRecord> = {}) {
@@ -40,7 +40,7 @@ class Claimable {
     return id;
   }
 
-  /** a copy: who asks wipes it */
+  /** returns a copy, because the caller wipes it */
   async clusterKey(id: HsmKeyId): Promise<Uint8Array> {
     return Uint8Array.from(this.keys.get(id) ?? []);
   }
@@ -54,7 +54,7 @@ class Claimable {
     return this as unknown as RunningCluster;
   }
 
-  /** As the operator's CA signs it. */
+  /** Returns the cluster's certificate, signed by the operator's CA. */
   async signed(): Promise<{ signedCert: string; trustAnchor: string }> {
     const operator = makeAuthority('Operator');
     const [privateKey = new Uint8Array()] = this.keys.values();
@@ -74,7 +74,7 @@ describe('the CSR', () => {
     expect([...made.keys.keys()]).toEqual([clusterKey]);
     await prepareClaim(made.cluster, secrets);
     expect(made.record.ceremony).toBe(ceremony);
-    // the copy that was asked for is wiped, the key is not
+    // the requested copy is wiped, but the key itself is not
     const [key = new Uint8Array()] = made.keys.values();
     expect(() =>
       createPrivateKey({ key: Buffer.from(key), format: 'der', type: 'pkcs8' }),
@@ -122,7 +122,7 @@ describe('a claim', () => {
     await expect(claim(made.cluster, signed, claimed, Date.now())).rejects.toMatchObject(INVALID);
   });
 
-  test('is refused after a concurrent one', async () => {
+  test('is refused if a concurrent claim succeeded first', async () => {
     const made = new Claimable();
     await prepareClaim(made.cluster, secrets);
     const signed = await made.signed();

@@ -18,7 +18,7 @@ describe('the HSM type', () => {
   const HSM2 = 'hsm2m.medium';
   const wanted = { account: '1'.repeat(12), region: REGION, subnetIds: SUBNETS, retentionDays: 90 };
 
-  /** A control plane whose civil clock is ours. */
+  /** Creates a control plane whose simulated clock the test controls. */
   async function controlOf(
     records: ClusterRecord[],
     timeScale = 0,
@@ -88,7 +88,7 @@ describe('the HSM type', () => {
     expect((await control.create(hsm1)).record.hsmType).toBe(HSM1);
   });
 
-  test('the default is the only cluster', async () => {
+  test('the default cluster is the only one that exists', async () => {
     const { control } = await controlOf([]);
     const usage = { code: 'KeyspanUsage' };
     expect(() => control.find(undefined)).toThrow(expect.objectContaining(usage) as Error);

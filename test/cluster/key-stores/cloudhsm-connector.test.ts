@@ -5,7 +5,7 @@ import { eventually } from '../../support/daemon-fixture.js';
 import { OpensslAuthorities } from '../../support/openssl-authorities.js';
 import { KeyStoreScene, KMS_PASSWORD } from '../../support/key-store-scene.js';
 
-/** One cluster with two HSMs beside KMS's own; the tests follow each other. */
+/** The tests run in order and share one cluster of two HSMs, in addition to KMS's own cluster. */
 let scene: KeyStoreScene;
 let store = '';
 let key: kms.KeyMetadata;
@@ -76,7 +76,7 @@ test('KMS takes over kmsuser, and its keys are on the HSMs', async () => {
   expect(Plaintext).toHaveLength(32);
 });
 
-test('ReEncrypt moves data from a key of KMS into the store and back', async () => {
+test('ReEncrypt moves data from a standard KMS key into the store and back', async () => {
   const { KeyMetadata } = await scene.client.send(new kms.CreateKeyCommand({}));
   const move = async (CiphertextBlob: Uint8Array, to?: string): Promise<Uint8Array> => {
     const input = { CiphertextBlob, DestinationKeyId: to };
@@ -89,7 +89,7 @@ test('ReEncrypt moves data from a key of KMS into the store and back', async () 
   for (const blob of [there, back, inside]) expect(await scene.decrypt(blob)).toBe('dear bob');
 });
 
-test('a daemon that starts again connects the store again', async () => {
+test('a restarted daemon reconnects the store', async () => {
   await scene.restart({ cluster: true, hsms: 1 });
   expect(await scene.decrypt(sealed)).toBe('dear bob');
   expect(await scene.state(store)).toBe('CONNECTED');
@@ -126,15 +126,18 @@ const reconnect = async (): Promise<string> => {
 };
 
 describe('a connection fails', () => {
-  test('INVALID_CREDENTIALS: the password was changed, until the store knows it', async () => {
-    expect(await scene.connect(store)).toBe('FAILED INVALID_CREDENTIALS');
-    await scene.disconnect(store);
-    expect(await reconnect()).toBe('CONNECTED');
-    expect(await scene.decrypt(sealed)).toBe('dear bob');
-    await scene.disconnect(store);
-  });
+  test(
+    'INVALID_CREDENTIALS: the password was changed, until ' + 'the store is given the new one',
+    async () => {
+      expect(await scene.connect(store)).toBe('FAILED INVALID_CREDENTIALS');
+      await scene.disconnect(store);
+      expect(await reconnect()).toBe('CONNECTED');
+      expect(await scene.decrypt(sealed)).toBe('dear bob');
+      await scene.disconnect(store);
+    },
+  );
 
-  test('USER_LOCKED_OUT: five wrong passwords, until the admin sets one', async () => {
+  test('USER_LOCKED_OUT: five wrong passwords, until the admin sets a new one', async () => {
     for (let attempt = 0; attempt < 5; attempt += 1) {
       await expect(scene.loginAsKmsUser('wrong-password')).rejects.toThrow();
     }
@@ -188,37 +191,40 @@ describe('a connection fails', () => {
   });
 });
 
-test('CLUSTER_NOT_FOUND: it was deleted, until one from its backup takes over', async () => {
-  const { account, cluster } = scene;
-  for (const { HsmId } of await account.active(cluster, 2)) {
-    await account.deleteHsm(cluster, { HsmId });
-  }
-  await eventually(async () => {
-    const { Hsms = [] } = await account.cluster(cluster);
-    return Hsms.length === 0 ? true : undefined;
-  }, 'the HSMs are gone');
-  // a connected store stays connected
-  expect(await scene.state(store)).toBe('CONNECTED');
-  expect(await nameOf(scene.decrypt(sealed))).toBe('KMSInvalidStateException');
-  await account.delete(cluster);
-  await scene.disconnect(store);
-  expect(await scene.connect(store)).toBe('FAILED CLUSTER_NOT_FOUND');
-  await scene.disconnect(store);
-  const backups = await account.client.send(
-    new hsm.DescribeBackupsCommand({ SortAscending: false }),
-  );
-  const { ClusterId = '' } = await account.create({
-    SourceBackupId: backups.Backups?.[0]?.BackupId,
-  });
-  await scene.fill(ClusterId);
-  const moved = { CustomKeyStoreId: store, CloudHsmClusterId: ClusterId };
-  await scene.client.send(new kms.UpdateCustomKeyStoreCommand(moved));
-  expect(await scene.connect(store)).toBe('CONNECTED');
-  expect(await scene.decrypt(sealed)).toBe('dear bob');
-  scene.cluster = ClusterId;
-});
+test(
+  'CLUSTER_NOT_FOUND: the cluster was deleted, until ' + 'one restored from its backup takes over',
+  async () => {
+    const { account, cluster } = scene;
+    for (const { HsmId } of await account.active(cluster, 2)) {
+      await account.deleteHsm(cluster, { HsmId });
+    }
+    await eventually(async () => {
+      const { Hsms = [] } = await account.cluster(cluster);
+      return Hsms.length === 0 ? true : undefined;
+    }, 'the HSMs are gone');
+    // a connected store stays connected
+    expect(await scene.state(store)).toBe('CONNECTED');
+    expect(await nameOf(scene.decrypt(sealed))).toBe('KMSInvalidStateException');
+    await account.delete(cluster);
+    await scene.disconnect(store);
+    expect(await scene.connect(store)).toBe('FAILED CLUSTER_NOT_FOUND');
+    await scene.disconnect(store);
+    const backups = await account.client.send(
+      new hsm.DescribeBackupsCommand({ SortAscending: false }),
+    );
+    const { ClusterId = '' } = await account.create({
+      SourceBackupId: backups.Backups?.[0]?.BackupId,
+    });
+    await scene.fill(ClusterId);
+    const moved = { CustomKeyStoreId: store, CloudHsmClusterId: ClusterId };
+    await scene.client.send(new kms.UpdateCustomKeyStoreCommand(moved));
+    expect(await scene.connect(store)).toBe('CONNECTED');
+    expect(await scene.decrypt(sealed)).toBe('dear bob');
+    scene.cluster = ClusterId;
+  },
+);
 
-test('a key whose material somebody deleted stays enabled and cannot be used', async () => {
+test('a key whose material was deleted stays enabled but cannot be used', async () => {
   await scene.disconnect(store);
   await scene.resetPassword();
   const session = await scene.loginAsKmsUser();

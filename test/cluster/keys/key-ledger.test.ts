@@ -49,7 +49,7 @@ test('listeners are called after the ledger shows a change', async () => {
   expect(heard).toHaveLength(states.length);
 });
 
-describe('the life of a key', () => {
+describe('the lifecycle of a key', () => {
   test("an intent becomes live with its proof, together with the caller's writes", async () => {
     const intent = await intend();
     expect(await stateOf(intent)).toBe('intent');
@@ -60,19 +60,22 @@ describe('the life of a key', () => {
     expect(await store.get('kms/key')).toBeDefined();
   });
 
-  test('an id can have one intent', async () => {
+  test('an id can have only one intent', async () => {
     const { id } = await intend();
     await expectCode(ledger.createIntent(id, { epoch: 3, purpose: 'kms' }), 'StoreConflict');
   });
 
-  test("an abandoned key cannot become live, nor can the caller's writes", async () => {
-    const intent = await intend();
-    expect(await ledger.abandon(intent.id)).toBe(true);
-    const asker = { compares: [], writes: [putOf('kms/key', 'facts')] };
-    await expectCode(store.commit(joinParts(ledger.live(intent, PROOF), asker)), 'StoreConflict');
-    expect(await stateOf(intent)).toBe('abandoned');
-    expect(await store.get('kms/key')).toBeUndefined();
-  });
+  test(
+    'an abandoned key cannot become live, ' + "and the caller's writes are not committed",
+    async () => {
+      const intent = await intend();
+      expect(await ledger.abandon(intent.id)).toBe(true);
+      const asker = { compares: [], writes: [putOf('kms/key', 'facts')] };
+      await expectCode(store.commit(joinParts(ledger.live(intent, PROOF), asker)), 'StoreConflict');
+      expect(await stateOf(intent)).toBe('abandoned');
+      expect(await store.get('kms/key')).toBeUndefined();
+    },
+  );
 
   test('a live key cannot be abandoned', async () => {
     const intent = await live();
@@ -80,7 +83,7 @@ describe('the life of a key', () => {
     expect(await stateOf(intent)).toBe('live');
   });
 
-  test('of a concurrent commit and abandonment exactly one wins', async () => {
+  test('exactly one of a concurrent commit and abandonment wins', async () => {
     const seen = new Set<string>();
     for (let round = 0; round < 40; round += 1) {
       const intent = await intend();
@@ -141,7 +144,7 @@ describe('a change of a record', () => {
     expect(ledger.get(id)?.state).toBe('tombstone');
   });
 
-  test('wins over a concurrent change, or loses', async () => {
+  test('succeeds for only one of two concurrent changes', async () => {
     const { id } = await live();
     const from = await ledger.liveEntry(id);
     const both = await Promise.all([
@@ -152,7 +155,7 @@ describe('a change of a record', () => {
     expect(ledger.get(id)?.record?.digest[0]).toBe(5);
   });
 
-  test('loses against a deletion', async () => {
+  test('fails if the key was deleted in the meantime', async () => {
     const { id } = await live();
     const from = await ledger.liveEntry(id);
     await store.commit(ledger.tombstone(id));

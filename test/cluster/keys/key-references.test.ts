@@ -5,8 +5,8 @@ import { isKeyReference } from '../../../src/protocol/hsm/objects.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { clusterRecord } from '../../support/cluster-record.js';
 
-describe('references of keys', () => {
-  test('are unique over all daemons of a store', async () => {
+describe('key references', () => {
+  test('are unique across all daemons that share a store', async () => {
     const store = new MemoryStore();
     const record = clusterRecord();
     const one = new KeyReferences(store, record.id, () => record);
@@ -20,14 +20,14 @@ describe('references of keys', () => {
     expect(all).toContain('0x0000000000000001');
   });
 
-  test('of a cluster from a backup have another range', async () => {
+  test('use a different range in a cluster created from a backup', async () => {
     const store = new MemoryStore();
     const record = { ...clusterRecord(), sourceBackupId: newBackupId() };
     const [first = ''] = await new KeyReferences(store, record.id, () => record).allocate(1);
     expect(first).toMatch(/^0x[4-7][0-9a-f]{5}0000000001$/);
   });
 
-  test('have another range after an adoption', async () => {
+  test('use a different range after an adoption', async () => {
     const store = new MemoryStore();
     let record = clusterRecord();
     const references = new KeyReferences(store, record.id, () => record);

@@ -4,13 +4,13 @@ import type { LedgerEntry } from '../../../src/cluster/keys/key-ledger.js';
 import { compare, type Difference, type Differences } from '../../../src/cluster/keys/reconcile.js';
 
 const PROOF = new Uint8Array(16).fill(1);
-/** the digest of a first record */
+/** the digest of a key's initial record */
 const FIRST = new Uint8Array(0);
 const COPIES = {
   none: undefined,
   good: PROOF,
   other: new Uint8Array(16).fill(2),
-  /** what an HSM says of a copy that failed its own proof */
+  /** what an HSM reports for a copy that failed its own proof */
   unproven: new Uint8Array(0),
 };
 const digest = (mark: number): Uint8Array => new Uint8Array(32).fill(mark);
@@ -34,7 +34,7 @@ const entry = (state: LedgerEntry['state'], proof: Uint8Array | null): LedgerEnt
   record: null,
 });
 
-/** What is to be done about one key, by the state of its entry and of the copy. */
+/** The expected difference for one key, by the state of its ledger entry and of its copy. */
 const TABLE: Record<
   (typeof STATES)[number],
   Record<keyof typeof COPIES, keyof Differences | ''>
@@ -72,7 +72,7 @@ describe('compare', () => {
     expect(found.conflicting).toEqual([id]);
   });
 
-  /** What is to be done about a copy by the revision and digest of its record. */
+  /** The expected difference for a copy, by the revision and digest of its record. */
   const RECORDS: readonly [string, number, number, Difference | ''][] = [
     ['the record of the commit', 3, 1, ''],
     ['an older record', 2, 2, 'superseded'],
@@ -93,7 +93,7 @@ describe('compare', () => {
     });
   });
 
-  test('a copy with a changed record, but the ledger has the first', () => {
+  test('a copy is ahead if its record was changed and the ledger has the initial one', () => {
     const id = newHsmKeyId();
     const copy = { id, revision: 2, proof: PROOF, digest: digest(1) };
     expect(compare([[id, entry('live', PROOF)]], [copy])).toEqual({ ...NOTHING, ahead: [id] });

@@ -7,7 +7,7 @@ import { StoreAge } from '../../../src/cluster/keys/store-age.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { silentLog } from '../../support/silent-log.js';
 
-/** A token that remembers what it is told, as an HSM does. */
+/** A fake token that remembers the watermarks sent to it, as an HSM does. */
 class RememberingToken {
   readonly id: HsmId = newHsmId();
   store: string | null = null;
@@ -37,14 +37,14 @@ const compare = (): Promise<void> => {
   return age.compare(token.id, { channel, session: 1, role: 'appliance-user' });
 };
 
-/** As after a restart of the daemon. */
+/** Simulates a restart of the daemon. */
 function restart(openedAt = 0): StoreAge {
   Object.assign(store, { openedAt });
   age = new StoreAge({ store, record: () => ({ adoption }) as ClusterRecord, log: silentLog() });
   return age;
 }
 
-/** The operator's adoption. */
+/** Simulates the operator adopting the store. */
 function adopt(): void {
   adoption = age.nextAdoption();
   age.adopted();
@@ -61,13 +61,13 @@ afterEach(() => store[Symbol.asyncDispose]());
 const write = (key: string): Promise<number> =>
   store.commit({ compares: [], writes: [{ op: 'put', key, value: Buffer.from('x') }] });
 
-test('a store is current if no token has a higher stamp', async () => {
+test('a store is current if no token has a higher watermark', async () => {
   await compare();
   expect(age.isBehind).toBe(false);
   await write('a');
   await age.note(member());
   expect(token).toMatchObject({ store: store.id, stamp: age.stampAt(1) });
-  // its process was restarted, then the daemon
+  // restart the HSM's process, and then the daemon
   await compare();
   expect(age.isBehind).toBe(false);
   restart(1);
@@ -75,7 +75,7 @@ test('a store is current if no token has a higher stamp', async () => {
   expect(age.isBehind).toBe(false);
 });
 
-test('what a start writes does not hide that the store lacks a change', async () => {
+test('writes during startup do not hide that the store lacks a change', async () => {
   Object.assign(token, { store: store.id, stamp: age.stampAt(2) });
   restart(1);
   for (const key of ['a', 'b', 'c']) await write(key);
@@ -94,12 +94,12 @@ test("a key's record may be one commit ahead, after a daemon was killed", async 
   expect(age.isBehind).toBe(true);
 });
 
-test('a store is behind a token with a higher stamp', async () => {
+test('a store is behind a token with a higher watermark', async () => {
   await write('a');
   Object.assign(token, { store: store.id, stamp: age.stampAt(2) });
   await compare();
   expect(age.isBehind).toBe(true);
-  // and it teaches the token nothing
+  // and such a store does not update the token's watermark
   await write('b');
   await write('c');
   await age.note(member());
@@ -113,7 +113,7 @@ test('a different store is always behind', async () => {
   expect(age.isBehind).toBe(true);
 });
 
-test('an adopted store is ahead of all tokens, also after a restart', async () => {
+test('an adopted store is ahead of all tokens, even after a restart', async () => {
   Object.assign(token, { store: store.id, stamp: age.stampAt(1_000) });
   await compare();
   adopt();
@@ -155,7 +155,7 @@ test('a repair waits for starting HSMs, but not forever', async () => {
   token = other;
   await compare();
   await settled;
-  // one that is never heard of
+  // an HSM that never reports
   age.expect([newHsmId()]);
   await age.settled();
   await age.settled();

@@ -68,7 +68,7 @@ describe('a new cluster', () => {
     expect((await store.range('')).revision).toBe(before + 1);
   });
 
-  test('of one HSM requires one copy of keys', async () => {
+  test('with one HSM requires only one copy of each key', async () => {
     const alone = new ClusterRecords(store, await create(1));
     expect((await alone.cluster()).availability).toBe(1);
   });

@@ -18,7 +18,7 @@ describe('the state of a cluster', () => {
     ['MODIFY_IN_PROGRESS', 'ACTIVE'],
     ['ROLLBACK_IN_PROGRESS', 'ACTIVE'],
     ['DELETE_IN_PROGRESS', 'DELETED'],
-  ])('%s becomes %s when its time is over', (state, after) => {
+  ])('%s becomes %s when its due time is reached', (state, after) => {
     const record = clusterRecord({ state, dueMs: NOW });
     expect(shownState(record, NOW - 1)).toBe(state);
     expect(shownState(record, NOW)).toBe(after);
@@ -32,7 +32,7 @@ describe('the state of a cluster', () => {
   });
 
   test.each(['UNINITIALIZED', 'INITIALIZED', 'ACTIVE'] as const)(
-    '%s does not change by itself',
+    '%s does not change on its own',
     (state) => {
       expect(shownState(clusterRecord({ state, dueMs: null }), NOW)).toBe(state);
     },
@@ -51,18 +51,21 @@ test('the duration of a step is scaled', () => {
   expect(dueAt('modifyType', NOW, 1, 3)).toBe(NOW + 3 * STEP_TIMES_MS.modifyType);
 });
 
-test('an HSM is being created until its time, the first one until its certificates exist', () => {
-  const active = clusterRecord({ certificate: 'x' });
-  expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW - 1)).toBe(true);
-  expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW)).toBe(false);
-  expect(isBeingCreated(clusterRecord(), hsmRecord(), NOW)).toBe(true);
-  const [csr, one, two, three] = ['csr', '1', '2', '3'];
-  const ceremony = {
-    csr,
-    hsmCertificate: one,
-    awsHardwareCertificate: two,
-    manufacturerHardwareCertificate: three,
-  };
-  expect(isBeingCreated(clusterRecord({ ceremony }), hsmRecord(), NOW)).toBe(false);
-  expect(isBeingCreated(clusterRecord({ origin: 'installation' }), hsmRecord(), NOW)).toBe(false);
-});
+test(
+  'an HSM is being created until its due ' + 'time, and the first one until its certificates exist',
+  () => {
+    const active = clusterRecord({ certificate: 'x' });
+    expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW - 1)).toBe(true);
+    expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW)).toBe(false);
+    expect(isBeingCreated(clusterRecord(), hsmRecord(), NOW)).toBe(true);
+    const [csr, one, two, three] = ['csr', '1', '2', '3'];
+    const ceremony = {
+      csr,
+      hsmCertificate: one,
+      awsHardwareCertificate: two,
+      manufacturerHardwareCertificate: three,
+    };
+    expect(isBeingCreated(clusterRecord({ ceremony }), hsmRecord(), NOW)).toBe(false);
+    expect(isBeingCreated(clusterRecord({ origin: 'installation' }), hsmRecord(), NOW)).toBe(false);
+  },
+);

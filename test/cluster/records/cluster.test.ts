@@ -10,7 +10,7 @@ import {
 import { encodeValue } from '../../../src/store/value.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
 
-/** A record without what it did not have when the first installations were made. */
+/** Removes fields from a record, to imitate the first installations, which did not have them. */
 const without = (record: object, members: readonly string[]): object =>
   Object.fromEntries(Object.entries(record).filter(([name]) => !members.includes(name)));
 
@@ -22,7 +22,7 @@ describe('the records of a cluster', () => {
     expect(decodeHsm(encodeHsm(hsm))).toEqual({ v: 1, ...hsm });
   });
 
-  test('of old installations get default members', () => {
+  test('from old installations get defaults for missing fields', () => {
     const later = {
       origin: 'installation',
       dueMs: null,

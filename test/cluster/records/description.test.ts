@@ -17,7 +17,7 @@ const RECORD = clusterRecord({
 
 const HSM = hsmRecord({ id: 'hsm-ted36yp5b2x' as HsmId, eniId: 'eni-5d7ade72' });
 
-/** a moment at which nothing is under way */
+/** a time at which no state change is in progress */
 const NOW = Date.UTC(2026, 0);
 
 const member = (
@@ -79,7 +79,7 @@ describe('a cluster', () => {
     expect(groupOf('cluster-aaaaaaaaaaa')).not.toBe(groupOf('cluster-bbbbbbbbbbb'));
   });
 
-  test('omits absent members', () => {
+  test('omits absent fields', () => {
     const record = { ...RECORD, certificate: null, createdMs: null };
     const cluster = describeCluster({ record, members: [] }, [], NOW);
     expect(cluster).toMatchObject({ Certificates: {}, Hsms: [], TagList: [] });

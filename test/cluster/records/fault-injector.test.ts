@@ -14,7 +14,7 @@ const rule = (operation: string, action: FaultAction = { do: 'drop' }): FaultRul
   action,
 });
 
-/** An HSM that takes faults, or one whose channel is of no use. */
+/** A fake HSM that accepts faults. Without `rules`, its channel is broken. */
 function member(id: string, rules?: FaultRules): Member {
   const request = async (frame: { operation: string; fields: { rule: FaultRule } }) => {
     if (!rules) throw new KeyspanError('KeyspanConnection');
@@ -62,7 +62,7 @@ describe('a fault can be added', () => {
   });
 });
 
-describe('it refuses', () => {
+describe('the injector refuses', () => {
   const desk = new FaultInjector(() => [member('hsm-a', new FaultRules())]);
 
   test.each([
@@ -90,7 +90,7 @@ test('all steps and operations can have faults', async () => {
   expect(await desk.list()).toHaveLength(STEPS.length + 5);
 });
 
-test('a list omits HSMs that do not answer', async () => {
+test('a list omits HSMs that do not respond', async () => {
   const rules = new FaultRules();
   const idle = { id: 'hsm-d', channel: undefined } as unknown as Member;
   const desk = new FaultInjector(() => [member('hsm-c'), idle, member('hsm-a', rules)]);

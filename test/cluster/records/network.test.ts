@@ -77,7 +77,7 @@ describe('claimBlock', () => {
   });
 
   test('fails without a free block', async () => {
-    // an address that is not of this machine
+    // an address that does not belong to this machine
     await expectCode(
       claimBlock({ home: '/x', reservations, mode: 'ports', bind: '192.0.2.1', hsms: 1 }),
       'KeyspanConfig',

@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const BLOCK = '127.64.1';
 
-test('a block belongs to one home, until that is deleted', () => {
+test('a block belongs to one home until that home is deleted', () => {
   const [folder, home] = [temporaryDirectory(), temporaryDirectory()];
   const first = new Reservations(home, folder);
   const second = new Reservations(temporaryDirectory(), folder);
@@ -20,7 +20,7 @@ test('a block belongs to one home, until that is deleted', () => {
   expect(readdirSync(folder)).toHaveLength(2);
 });
 
-test('a folder that is open to others or cannot be made stops no home', () => {
+test('a folder that others can access, or that cannot be created, does not block a home', () => {
   const open = temporaryDirectory();
   chmodSync(open, 0o777);
   for (const folder of [open, join(import.meta.filename, 'below a file')]) {

@@ -11,7 +11,7 @@ import { expectCode } from '../../support/store-calls.js';
 
 const newSealer = (): Sealer => new Sealer(new InstallationKey(randomBytes(32)));
 
-test('secrets are sealed in the store', async () => {
+test('secrets are encrypted in the store', async () => {
   await using store = new MemoryStore();
   const secrets = new Secrets(store, newSealer());
   const [cluster, hsm] = [newClusterId(), newHsmId()];

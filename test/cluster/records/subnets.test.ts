@@ -60,10 +60,10 @@ describe('subnets', () => {
     });
   });
 
-  test('of one zone are refused', async () => {
+  test('in the same zone are refused', async () => {
     const subnets = subnetsOn();
     await subnets.of(HERE, [A, B]);
-    // the zone that is free where C is named alone is the one that A has
+    // C is created without A, so it gets the same zone as A
     const [c] = await subnets.of({ ...HERE }, [C, B]);
     expect(c?.az).toBe('us-west-2a');
     await expect(subnets.of(HERE, [A, C])).rejects.toMatchObject({

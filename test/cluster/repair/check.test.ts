@@ -133,11 +133,11 @@ describe('two inspections', () => {
       scarce: 0,
       lost: 0,
     });
-    // one that was given up and stands there still is to be seen
+    // an abandoned key that is still in the ledger is reported
     expect(both(before, now)).toMatchObject({ clean: false, buried: 1 });
   });
 
-  test('use the second one of an HSM that did not answer before', () => {
+  test('use the second result for an HSM that did not respond the first time', () => {
     const ledger = ledgerOf({ [k1]: 'live' });
     const before = { ledger, members: [away('a')] };
     const now = { ledger, members: [hsm('a', [], { missing: [k1] })] };

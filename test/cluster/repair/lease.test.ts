@@ -22,14 +22,14 @@ afterEach(async () => {
 
 const [first, second] = [0, 1].map((at) => () => leases[at] ?? expect.unreachable());
 
-test('one of two daemons holds it', async () => {
+test('only one of two daemons holds the lease', async () => {
   expect(await first?.().hold()).toBe(true);
   expect(await second?.().hold()).toBe(false);
   expect(await first?.().hold()).toBe(true);
   expect(await second?.().hold()).toBe(false);
 });
 
-test('one of two daemons holds it after concurrent attempts', async () => {
+test('only one of two daemons holds the lease after concurrent attempts', async () => {
   const held = await Promise.all(leases.map((lease) => lease.hold()));
   expect(held.filter(Boolean)).toHaveLength(1);
 });
@@ -41,7 +41,7 @@ test('each cluster has its own lease', async () => {
   expect(await other.hold()).toBe(true);
 });
 
-test('another daemon can acquire it after its release', async () => {
+test('another daemon can acquire the lease after it is released', async () => {
   await first?.().hold();
   await first?.()[Symbol.asyncDispose]();
   expect(await store.get(KEYSPACE.lease(cluster))).toBeUndefined();
@@ -57,7 +57,7 @@ test('an unused store session is closed', async () => {
   expect((await store.get(KEYSPACE.lease(cluster)))?.lease).toBeDefined();
 });
 
-test('a holder that hung for too long loses it', async () => {
+test('a holder that hangs for too long loses the lease', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   let now = 0;
   await using frozen = new MemoryStore({ now: () => now });
@@ -70,7 +70,7 @@ test('a holder that hung for too long loses it', async () => {
   expect(await holder.hold()).toBe(false);
 });
 
-test('an error of the store is thrown', async () => {
+test('a store error is propagated', async () => {
   await store[Symbol.asyncDispose]();
   await expectCode(first?.().hold() ?? Promise.resolve(), 'StoreClosed');
 });

@@ -23,7 +23,7 @@ async function frames(id: string): Promise<FrameClient> {
   return (await FrameClient.connect(join(scene.daemon.home.runtime, `${id}.sock`))).greet();
 }
 
-/** The newest epoch on each token. */
+/** Returns the newest epoch on each token. */
 async function epochs(): Promise<number[]> {
   const hsms = await scene.daemon.hsms();
   return await Promise.all(
@@ -87,26 +87,26 @@ describe('an HSM leaves', () => {
   test('only if the others have every key', async () => {
     const [first, away, ...others] = await scene.daemon.hsms();
     const id = first?.id ?? '';
-    // three are left: one that stays away, and two more that the new key will be on
+    // keep three HSMs: one that stays down, and two that will hold the new key
     for (const { id: gone } of others.slice(1)) await ask('HsmRemove', { id: gone });
     await ask('HsmKill', { id: away?.id });
     await keepOne();
     await expect(ask('HsmRemove', { id })).rejects.toMatchObject({ code: 'KeyspanRefused' });
     await expect(ask('HsmReplace', { id })).rejects.toMatchObject({ code: 'KeyspanRefused' });
-    // it is a member as before: alone with one more it is enough for a new key
+    // the HSM is still a member: it and one other HSM are enough to create a key
     await keepOne();
     await ask('HsmStart', { id: away?.id });
     await isWhole(scene);
   });
 
-  test('also if it no longer serves', async () => {
+  test('even if it no longer responds', async () => {
     const added = await ask('HsmAdd');
     await ask('HsmPause', { id: added.id });
     await ask('HsmRemove', { id: added.id });
     await isWhole(scene);
   });
 
-  test('until one is left, which needs one copy of keys', async () => {
+  test('until only one is left, and then one copy of each key is enough', async () => {
     const isChecked = async (): Promise<boolean> =>
       (await scene.daemon.status()).cluster.keyAvailabilityCheck;
     const [stays, ...others] = await scene.daemon.hsms();
@@ -150,7 +150,7 @@ test('members survive a restart of the daemon', async () => {
   await isWhole(scene);
 });
 
-// these come last: loads leave many keys, and each costs a later join its time
+// these tests come last: a load leaves many keys behind, and each key slows down later joins
 test('an HSM can leave under load, and its directory is deleted', async () => {
   const leaver = await last();
   await scene.survive('hsm remove', leaver, async () => {
@@ -162,10 +162,13 @@ test('an HSM can leave under load, and its directory is deleted', async () => {
 });
 
 describe('a new HSM on the same ENI', () => {
-  // two must be left for a new key
+  // two HSMs must remain so that keys can be created
   beforeAll(() => ask('HsmAdd'));
 
-  /** Who is connected goes on, and who connects to that ENI is served by the new HSM. */
+  /**
+   * Checks that connected clients keep working, and that new clients of the ENI are served by the
+   * new HSM.
+   */
   async function takesOver(change: (old: HsmStatus) => Promise<HsmStatus>): Promise<void> {
     const old = await scene.hsm(1);
     const endpoint = await scene.daemon.endpoint(old.id);
@@ -179,7 +182,7 @@ describe('a new HSM on the same ENI', () => {
     const Plaintext = Buffer.from('again');
     expect((await connected.call('Encrypt', { KeyId, Plaintext })).hsm).toBeDefined();
     await using anew = await scene.daemon.client({ endpoints: [endpoint] });
-    // a busy HSM that missed heartbeats is passed over for a moment
+    // a busy HSM that missed heartbeats is skipped for a moment
     await expect
       .poll(async () => (await anew.call('Encrypt', { KeyId, Plaintext })).hsm)
       .toBe(fresh.id);

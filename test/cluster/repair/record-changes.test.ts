@@ -42,7 +42,7 @@ async function login(username: string): Promise<ClusterSession> {
   return await cluster.login(username, await secrets.passwordOf(cluster.id, username));
 }
 
-/** On which HSMs the other user can work with the key, each asked itself. */
+/** Tries the key on each HSM as the other user, and returns whether each HSM allowed it. */
 async function opensOn(key: HsmKeyId): Promise<boolean[]> {
   return await Promise.all(
     fixture.cluster.members.map(async (one) => {
@@ -82,13 +82,13 @@ describe('a change of a record', () => {
     await fixture.clean();
     expect(await opensOn(key)).toEqual([true, true, true]);
     await change(key, { unshare: [FRIEND] });
-    // no waiting here: whoever has it not yet does not serve
+    // no need to wait: an HSM that does not have the change yet is not used for the key
     expect(await opensOn(key)).toEqual([false, false, false]);
     await fixture.clean();
     expect(await revisions(key)).toEqual([3, 3, 3]);
   });
 
-  test('is refused by the HSMs for all but the owner', async () => {
+  test('is refused by the HSMs for everyone but the owner', async () => {
     const key = await fixture.makeKeyEverywhere();
     await expectCode(change(key, { share: [FRIEND] }, friend), 'HsmKeyNotFound');
     await change(key, { share: [FRIEND] });
@@ -98,7 +98,7 @@ describe('a change of a record', () => {
     expect(await revisions(key)).toEqual([2, 2, 2]);
   });
 
-  test('raises the stamp on the tokens', async () => {
+  test('raises the watermark on the tokens', async () => {
     const key = await fixture.makeKeyEverywhere();
     const seen = async (): Promise<number> =>
       (await member(0).ask('store-seen', {}, deadlineIn(30_000))).recordStamp;
@@ -157,12 +157,12 @@ describe('a change of a record', () => {
 });
 
 describe('an HSM that missed a change', () => {
-  test('gets it before it serves, even if no HSM has it', async () => {
+  test('receives it before handling requests, even if no other HSM can provide it', async () => {
     const key = await fixture.makeKeyEverywhere();
     await change(key, { share: [FRIEND] });
     await whileAway(member(0), async () => {
       await change(key, { unshare: [FRIEND] });
-      // only the ledger can give it
+      // now only the ledger can provide the change
       for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'stop');
     });
     expect(await opensOn(key)).toEqual([false, false, false]);
@@ -171,7 +171,7 @@ describe('an HSM that missed a change', () => {
     await fixture.clean();
   });
 
-  /** As if the frames were lost that tell it of a changed record. */
+  /** Simulates the loss of the frames that notify this HSM of a changed record. */
   function deafen(one: Member): () => void {
     const ask = one.ask.bind(one);
     const deaf = (...asked: Parameters<typeof ask>): unknown =>
@@ -186,14 +186,14 @@ describe('an HSM that missed a change', () => {
     await fixture.clean();
     const hear = deafen(member(1));
     await change(key, { unshare: [FRIEND] });
-    // by its own record it would let the other user in
+    // going by its own record, this HSM would still allow the other user
     expect((await revisions(key))[1]).toBe(2);
     expect(await opensOn(key)).toEqual([false, false, false]);
     const request = call(member(1));
     const input = { aad: NO_AAD, plaintext: DATA };
     const sealed = await fixture.cluster.vault.encrypt(key, input, request);
     expect(request.servedBy).not.toBe(member(1).id);
-    // neither by itself nor as what another key is worked with from
+    // the HSM is not used for the key directly, nor when the key is the source of a re-encryption
     const again = call(member(1));
     const from = { key, input: { ...sealed, aad: NO_AAD } };
     await fixture.cluster.vault.reencrypt(from, { key: other, aad: NO_AAD }, again);
@@ -206,7 +206,7 @@ describe('an HSM that missed a change', () => {
     expect(await revisions(key)).toEqual([3, 3, 3]);
   });
 
-  test('gets it after the copy, even if the source lacks it', async () => {
+  test('receives it after the key is copied, even if the source HSM lacks it', async () => {
     let key: HsmKeyId | undefined;
     const hear = [member(1), member(2)].map((other) => deafen(other));
     await whileAway(member(0), async () => {
@@ -218,7 +218,7 @@ describe('an HSM that missed a change', () => {
       const fields = { keyId: key, change: { label: 'two' } };
       const carried = await owner.run('record-prepare', fields, call(), key);
       await ledger.updateRecord(await ledger.liveEntry(key), carried);
-      // the repairs that this calls for are over when it comes back
+      // wait so that the repairs this triggers are finished before the HSM comes back
       await pause(2 * LIMITS.repair_pause_ms);
     });
     expect(await revisions(key ?? expect.unreachable())).toEqual([2, 1, 1]);
@@ -226,16 +226,19 @@ describe('an HSM that missed a change', () => {
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
   });
 
-  test('does not count: with two of three gone the change is refused', async () => {
-    const key = await fixture.makeKeyEverywhere();
-    for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'kill');
-    await expectCode(change(key, { label: 'alone' }), 'VaultNotDurable');
-    for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'run');
-    await fixture.clean();
-    expect(await revisions(key)).toEqual([1, 1, 1]);
-  });
+  test(
+    'does not count as a copy: the change ' + 'is refused when two of three HSMs are down',
+    async () => {
+      const key = await fixture.makeKeyEverywhere();
+      for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'kill');
+      await expectCode(change(key, { label: 'alone' }), 'VaultNotDurable');
+      for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'run');
+      await fixture.clean();
+      expect(await revisions(key)).toEqual([1, 1, 1]);
+    },
+  );
 
-  test('a kill of one in three does not prevent the change', async () => {
+  test('does not prevent the change when it is the only one of three that was killed', async () => {
     const key = await fixture.makeKeyEverywhere();
     signal(member(0).supervisor.pid, 'SIGKILL');
     await change(key, { label: 'two' });
@@ -244,7 +247,7 @@ describe('an HSM that missed a change', () => {
   });
 });
 
-test("a newer record of an HSM replaces the ledger's", async () => {
+test("an HSM's newer record replaces the ledger's", async () => {
   const key = await fixture.makeKeyEverywhere();
   const ledgerKey = KEYSPACE.ledgerKey(fixture.cluster.id, key);
   const before = await fixture.store.get(ledgerKey);
@@ -253,10 +256,11 @@ test("a newer record of an HSM replaces the ledger's", async () => {
   await change(key, { unshare: [FRIEND] });
   await fixture.clean();
   for (const old of [before, shared]) {
-    // as after the adoption of an older store
+    // simulates the adoption of an older store
     const value = old?.value ?? expect.unreachable();
     await fixture.store.commit({ compares: [], writes: [{ op: 'put', key: ledgerKey, value }] });
-    // an entry that names a changed record is seen to, and soon; one that names none is as it was
+    // an entry that refers to a changed record is repaired promptly; an entry that refers to none
+    // is left as it was
     if (old === before) {
       const { hsms } = await fixture.cluster.check(false);
       expect(hsms.map(({ ahead }) => ahead)).toEqual([1, 1, 1]);
@@ -279,7 +283,7 @@ test('an HSM refuses a forged record from the ledger', async () => {
   await expectCode(sendRecord(member(0), key, ledger), 'HsmBadRecord');
   expect(await fixture.cluster.check(true)).toMatchObject({ clean: false });
   expect(await revisions(key)).toEqual([1, 1, 1]);
-  // nothing works with it: no HSM has the record that counts
+  // the key is unusable, because no HSM has the authoritative record
   await expectCode(
     fixture.cluster.vault.encrypt(key, { aad: NO_AAD, plaintext: DATA }, call()),
     'VaultUnavailable',
@@ -288,7 +292,7 @@ test('an HSM refuses a forged record from the ledger', async () => {
   await fixture.clean();
 });
 
-test('a logout ends the sessions on all HSMs', async () => {
+test('a logout closes the sessions on all HSMs', async () => {
   const sessions = async (): Promise<number[]> =>
     (
       await Promise.all(

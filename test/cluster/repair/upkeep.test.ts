@@ -40,7 +40,7 @@ async function objectsOf({ id }: Member): Promise<Set<string>> {
   return new Set(names.map((name) => join(tokens, token, name)));
 }
 
-/** A new key, and the file of its copy on one HSM. */
+/** Creates a key, and finds the file of its copy on one HSM. */
 async function keyWithFile(on: Member): Promise<{ key: HsmKeyId; file: string }> {
   const before = await objectsOf(on);
   const key = await fixture.makeKeyEverywhere();
@@ -49,7 +49,7 @@ async function keyWithFile(on: Member): Promise<{ key: HsmKeyId; file: string }>
   return { key, file: added[0] ?? '' };
 }
 
-/** Does something to an HSM's files while it has ended. */
+/** Runs `work` on an HSM's files while the HSM is stopped. */
 async function whileStopped(on: Member, work: () => void): Promise<void> {
   await fixture.cluster.setIntent(on.id, 'stop');
   await eventually(async () => (on.supervisor.pid === undefined ? true : undefined), 'its end');
@@ -58,7 +58,9 @@ async function whileStopped(on: Member, work: () => void): Promise<void> {
   await eventually(async () => on.channel, 'it serves again');
 }
 
-/** This HSM itself works with the key, and another opens what it sealed. */
+/**
+ * Checks that this HSM encrypts with the key itself, and that another HSM can decrypt the result.
+ */
 async function serves(on: Member, key: HsmKeyId): Promise<void> {
   const request = call(on);
   const sealed = await fixture.cluster.vault.encrypt(key, input, request);
@@ -72,15 +74,15 @@ async function serves(on: Member, key: HsmKeyId): Promise<void> {
   expect(Buffer.from(opened)).toEqual(PLAINTEXT);
 }
 
-describe('a copy that was damaged while its HSM was absent is replaced', () => {
-  test('with a deleted file', async () => {
+describe('a copy that was damaged while its HSM was stopped is replaced', () => {
+  test('if its file was deleted', async () => {
     const { key, file } = await keyWithFile(member(0));
     await whileStopped(member(0), () => rmSync(file));
     await fixture.clean();
     await serves(member(0), key);
   });
 
-  test('with a torn file', async () => {
+  test('if its file was truncated', async () => {
     const { key, file } = await keyWithFile(member(1));
     const bytes = readFileSync(file);
     await whileStopped(member(1), () => writeFileSync(file, bytes.subarray(0, bytes.length / 2)));
@@ -90,7 +92,7 @@ describe('a copy that was damaged while its HSM was absent is replaced', () => {
     expect(torn.map((name) => file.endsWith(name))).toContain(true);
   });
 
-  test('with another key in an intact file', async () => {
+  test('if its file is intact but holds a different key', async () => {
     const { key, file } = await keyWithFile(member(2));
     await whileStopped(member(2), () => changeValue(file));
     await fixture.clean();
@@ -99,8 +101,8 @@ describe('a copy that was damaged while its HSM was absent is replaced', () => {
 });
 
 /**
- * Changes the first byte of a key's value: it is sealed with AES-CBC behind its initialization
- * vector, and a byte of that changes a byte of the value and nothing else.
+ * Changes the first byte of a key's value. The value is encrypted with AES-CBC and stored after its
+ * IV, so changing a byte of the IV changes one byte of the value and nothing else.
  */
 function changeValue(file: string): void {
   const bytes = readFileSync(file);
@@ -126,12 +128,12 @@ test('an unknown copy is kept, reported and not used', async () => {
   await on.ask('insert', { masked: made.masked }, deadline);
   const expected = { clean: false, hsms: [{ unknown: 1 }, { unknown: 0 }, { unknown: 0 }] };
   expect(await fixture.cluster.check(false)).toMatchObject(expected);
-  // neither a repair nor a new life of the HSM lets it go
+  // neither a repair nor a restart of the HSM discards the copy
   expect(await fixture.cluster.check(true)).toMatchObject(expected);
   await whileStopped(on, () => undefined);
   expect(await fixture.cluster.check(true)).toMatchObject(expected);
   await expectCode(fixture.cluster.vault.encrypt(keyId, input, call(on)), 'VaultKeyMissing');
-  // the operator's word does, and names who could not be asked
+  // the operator's command discards it, and lists the HSMs that could not be reached
   await fixture.cluster.setIntent(member(1).id, 'stop');
   await eventually(async () => (member(1).channel ? undefined : true), 'it is away');
   expect(await fixture.cluster.unknown.discard()).toEqual({
@@ -152,7 +154,7 @@ test('an active HSM that lost a copy gets it again after an error', async () => 
   });
   const request = call(on);
   await fixture.cluster.vault.encrypt(key, input, request);
-  // another did it, and told of the one that could not
+  // another HSM handled the request, and the one that failed was reported
   expect((request as { servedBy?: string }).servedBy).not.toBe(on.id);
   await fixture.clean();
   await serves(on, key);

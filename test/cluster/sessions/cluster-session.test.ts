@@ -15,21 +15,23 @@ import type { Channel } from '../../../src/hsm/supervision/channel.js';
 import type { Supervisor } from '../../../src/hsm/supervision/supervisor.js';
 import { expectCode } from '../../support/store-calls.js';
 
-/** A foreign peer: an HSM that answers as it is told, and counts what it is asked. */
+/**
+ * A fake HSM that responds as the test configures it, and records the requests that it receives.
+ */
 class Peer {
   readonly member: Member;
   readonly asked: string[] = [];
   inflight = 0;
   active = true;
-  /** it is to serve, and has not failed to */
+  /** the HSM is supposed to become active, and has not failed to start */
   isExpected = false;
   failure: ErrorCode | undefined;
   loginFailure: ErrorCode | undefined;
-  /** it ended the login */
+  /** the HSM has closed the login */
   ended = false;
   boot = newBootId();
   readonly channel: Channel;
-  /** the channel that the HSM serves through */
+  /** the channel that the HSM currently uses */
   served: Channel;
 
   constructor() {
@@ -99,7 +101,7 @@ describe('an operation runs', () => {
     expect(peers.map(({ work }) => work)).toEqual([0, 1, 0]);
   });
 
-  test('on the least busy one if it takes long, whatever the ENI', async () => {
+  test('on the least busy HSM if it is a slow operation, regardless of the ENI', async () => {
     peers[1].inflight = 1;
     const [keyId, point] = [newHsmKeyId(), Buffer.alloc(65)];
     const asked = call(peers[1]);
@@ -107,21 +109,24 @@ describe('an operation runs', () => {
     expect(asked.servedBy).toBe(peers[0].member.id);
   });
 
-  test('beside the other session keys if it makes one, though their HSM is busy', async () => {
-    const make = async (): Promise<HsmId | undefined> => {
-      const asked = call(peers[1]);
-      const key = { keyId: newHsmKeyId(), reference: '0x1', label: '', given: {} };
-      const spec = { type: 'aes', length: 32 } as const;
-      await session.run('key-generate', { key, spec, isSession: true }, asked);
-      return asked.servedBy;
-    };
-    peers[1].inflight = 1;
-    expect(await make()).toBe(peers[0].member.id);
-    session.addSessionKey(newHsmKeyId(), peers[1].member.id);
-    expect(await make()).toBe(peers[1].member.id);
-  });
+  test(
+    'on the HSM that has the other session keys ' + 'if it creates one, even if that HSM is busy',
+    async () => {
+      const make = async (): Promise<HsmId | undefined> => {
+        const asked = call(peers[1]);
+        const key = { keyId: newHsmKeyId(), reference: '0x1', label: '', given: {} };
+        const spec = { type: 'aes', length: 32 } as const;
+        await session.run('key-generate', { key, spec, isSession: true }, asked);
+        return asked.servedBy;
+      };
+      peers[1].inflight = 1;
+      expect(await make()).toBe(peers[0].member.id);
+      session.addSessionKey(newHsmKeyId(), peers[1].member.id);
+      expect(await make()).toBe(peers[1].member.id);
+    },
+  );
 
-  test('on the least busy one if that is inactive', async () => {
+  test("on the least busy HSM if the ENI's HSM is inactive", async () => {
     peers[1].active = false;
     peers[0].inflight = 3;
     const asked = call(peers[1]);
@@ -138,14 +143,14 @@ describe('an operation runs', () => {
     expect(asked.servedBy).not.toBe(peers[0].member.id);
   });
 
-  test('not on an HSM with a new channel without a login', async () => {
+  test('not on an HSM whose new channel has no login yet', async () => {
     for (const peer of peers) peer.served = new Peer().channel;
     expect(session.size).toBe(0);
     await expectCode(run(call()), 'VaultUnavailable');
   });
 });
 
-describe('while no HSM serves', () => {
+describe('while no HSM is active', () => {
   beforeEach(() => {
     for (const peer of peers) peer.active = false;
   });
@@ -191,7 +196,7 @@ describe('an operation that fails on one HSM', () => {
   });
 
   test.each(['HsmDataInvalid', 'HsmRoleRefused', 'HsmUsageRefused', 'HsmBadFrame'] as const)(
-    '%s is the answer',
+    '%s is returned without trying another HSM',
     async (code) => {
       for (const peer of peers) peer.failure = code;
       await expectCode(run(call(peers[0])), code);
@@ -206,13 +211,14 @@ describe('an operation that fails on one HSM', () => {
   });
 
   test.each(['KeyspanConnection', 'HsmDeadlineExceeded', 'HsmBusy', 'HsmDeviceError'] as const)(
-    'a refusal stands when the others answer %s, and asks for no repair',
+    'a refusal is returned when the others fail with %s, and triggers no repair',
     async (code) => {
       for (const refusing of peers) {
         for (const peer of peers) peer.failure = code;
         refusing.failure = 'HsmKeyNotFound';
         reports = [];
-        // asked first: whoever ends a request asks no other
+        // the refusing HSM is tried first, because an error that ends the request would keep it
+        // from being tried
         await expectCode(run(call(refusing)), 'HsmKeyNotFound');
         expect(reports.map(([id]) => id)).not.toContain(refusing.member.id);
       }
@@ -254,7 +260,7 @@ describe('the login', () => {
   });
 
   test.each(['KeyspanConnection', 'HsmBusy'] as const)(
-    'that %s kept from being judged is tried again',
+    'that could not be checked because of %s is retried',
     async (code) => {
       const [peer] = peers;
       peer.loginFailure = code;
@@ -266,7 +272,7 @@ describe('the login', () => {
     },
   );
 
-  test('that one HSM ended is renewed once for all waiting operations', async () => {
+  test('that one HSM closed is renewed once for all waiting operations', async () => {
     const [peer] = peers;
     peer.ended = true;
     const before = peer.asked.length;
@@ -278,7 +284,7 @@ describe('the login', () => {
     expect(asked.servedBy).toBe(peer.member.id);
   });
 
-  test('that the only HSM ended is renewed', async () => {
+  test('that the only HSM closed is renewed', async () => {
     const [peer, ...others] = peers;
     for (const other of others) other.active = false;
     peer.ended = true;
@@ -286,7 +292,7 @@ describe('the login', () => {
     expect(peer.asked.slice(-3)).toEqual(['random', 'login', 'random']);
   });
 
-  test('that has ended is not retried', async () => {
+  test('that was logged out is not retried', async () => {
     const [peer] = peers;
     session.logout();
     const before = peer.asked.length;

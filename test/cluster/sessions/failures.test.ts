@@ -13,7 +13,7 @@ test.each<[ErrorCode, ErrorCode]>([
   ['HsmCredentialsRefused', 'KeyspanConnection'],
   ['HsmUsageRefused', 'HsmKeyNotFound'],
   ['HsmDeviceError', 'KeyspanConnection'],
-])('%s says more than %s, whichever comes first', (code, other) => {
+])('%s is more decisive than %s, whichever comes first', (code, other) => {
   const [one, two] = [failed(code), failed(other)];
   expect(moreDecisive(one, two)).toBe(one);
   expect(moreDecisive(two, one)).toBe(one);
@@ -25,7 +25,7 @@ test('the later of two equally decisive errors is used', () => {
   expect(moreDecisive(undefined, one)).toBe(one);
 });
 
-test('a refusal is a decision of an HSM', () => {
+test('only a decision by an HSM counts as a refusal', () => {
   const codes: ErrorCode[] = ['HsmKeyNotFound', 'HsmUsageRefused', 'HsmBusy', 'KeyspanConnection'];
   expect(codes.map((code) => isRefusal(failed(code)))).toEqual([true, true, false, false]);
   expect(isRefusal(undefined)).toBe(false);

@@ -24,7 +24,7 @@ describe('selectHsm', () => {
     expect(selectHsm([a, b], c.id)).toBe(b);
   });
 
-  test('never selects one to avoid, even if preferred', () => {
+  test('never selects an excluded HSM, even if preferred', () => {
     expect(selectHsm([a, b, c], b.id, set(b))).toBe(a);
     expect(selectHsm([a, b, c], undefined, set(a, b))).toBe(c);
     expect(selectHsm([a, b, c], a.id, set(a, b, c))).toBeUndefined();
@@ -38,7 +38,7 @@ describe('selectHsm', () => {
     expect(selectHsm([a, b, c], undefined, set(a), 6)).toBe(b);
   });
 
-  test('selects silent ones last, even if preferred', () => {
+  test('selects unresponsive HSMs last, even if preferred', () => {
     const [late, later] = [
       { ...hsm('d'), isLate: true },
       { ...hsm('e', 1), isLate: true },

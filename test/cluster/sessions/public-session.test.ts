@@ -7,7 +7,7 @@ import { KeyspanError, type ErrorCode } from '../../../src/core/errors.js';
 import { newHsmId, newHsmKeyId } from '../../../src/core/ids.js';
 import { refused } from '../../support/refusal.js';
 
-/** An HSM that answers with its own name, or always fails so. */
+/** A fake HSM that responds with its own id, or always fails with a configured error. */
 class Answerer {
   readonly id = newHsmId();
   readonly asked: unknown[] = [];
@@ -59,7 +59,7 @@ describe('an operation on any HSM', () => {
     'HsmKeyUnproven',
     'HsmNotLoggedIn',
     'HsmPhase',
-  ])('is asked of another when one answers %s', async (name) => {
+  ])('is sent to another HSM when one fails with %s', async (name) => {
     const members = three();
     members[0].fails(name);
     members[1].fails(name);
@@ -86,7 +86,7 @@ describe('an operation on any HSM', () => {
     await expect(mistaken).rejects.toThrow(TypeError);
   });
 
-  test('ends at its deadline', async () => {
+  test('fails at its deadline', async () => {
     const members = three();
     for (const each of members) each.fails('HsmBusy');
     const asked = lineOf(members).run('random', { length: 1 }, newCall(-1));
@@ -123,7 +123,7 @@ describe('an operation on one HSM', () => {
     expect(members.map((one) => one.asked.length)).toEqual([0, 2, 0]);
   });
 
-  test('fails if it is inactive', async () => {
+  test('fails if that HSM is inactive', async () => {
     const [gone, other] = three();
     gone.channel = undefined;
     const line = lineOf([gone, other]);

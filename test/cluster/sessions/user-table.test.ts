@@ -53,17 +53,17 @@ async function want(intent: 'run' | 'stop', ...members: Member[]): Promise<void>
   }
 }
 
-/** What is done while an HSM stands still; nobody wants that. */
+/** Runs `work` while an HSM hangs, rather than being stopped on purpose. */
 async function withoutSign(one: Member, work: () => Promise<void>): Promise<void> {
   const { pid } = one.supervisor;
   signal(pid, 'SIGSTOP');
   await eventually(async () => (one.channel ? undefined : true), 'it is seen to hang');
   await work();
-  // it was ended and started anew if that took long
+  // if the work took long, the HSM has already been killed and restarted
   if (one.supervisor.pid === pid) signal(pid, 'SIGCONT');
 }
 
-/** On this HSM alone. */
+/** Logs in on this HSM only. */
 async function logIn(one: Member, username: string, password: string): Promise<void> {
   const { channel } = one;
   if (!channel) return expect.unreachable();
@@ -75,7 +75,7 @@ async function userOn(one: Member, username: string): Promise<HsmUser | undefine
   return users.find((user) => user.username === username);
 }
 
-/** Registers a key of the user's, as a second factor and to approve with. */
+/** Registers a user's public key, as a second factor or for quorum approvals. */
 async function register(name: string, how: 'mfa' | 'quorum'): Promise<void> {
   const session = await fixture.cluster.login(name, OLD);
   const tokens = (await newTokens(session, { service: 'registration' })).map(({ token }) => ({
@@ -91,7 +91,7 @@ async function register(name: string, how: 'mfa' | 'quorum'): Promise<void> {
 interface Change {
   readonly what: string;
   readonly make: (name: string) => Promise<unknown>;
-  /** what each HSM has to say of it */
+  /** checks that an HSM has applied the change */
   readonly holds: (one: Member, name: string) => Promise<unknown>;
 }
 
@@ -130,23 +130,26 @@ const CHANGES: readonly Change[] = [
   },
 ];
 
-test('an absent HSM gets every kind of change, even without other HSMs', async () => {
-  const names = CHANGES.map((_, at) => `user_${at}`);
-  for (const name of names) await create(name);
-  const [away, ...others] = fixture.cluster.members;
-  if (!away) return expect.unreachable();
-  await withoutSign(away, async () => {
-    for (const [at, { make }] of CHANGES.entries()) await make(names[at] ?? '');
-    await create('late');
-    await want('stop', ...others);
-  });
-  await serves(away);
-  for (const [at, { holds }] of CHANGES.entries()) await holds(away, names[at] ?? '');
-  await logIn(away, 'late', OLD);
-  await want('run', ...others);
-});
+test(
+  'an HSM that was down receives every kind ' + 'of change, even if no other HSM is running',
+  async () => {
+    const names = CHANGES.map((_, at) => `user_${at}`);
+    for (const name of names) await create(name);
+    const [away, ...others] = fixture.cluster.members;
+    if (!away) return expect.unreachable();
+    await withoutSign(away, async () => {
+      for (const [at, { make }] of CHANGES.entries()) await make(names[at] ?? '');
+      await create('late');
+      await want('stop', ...others);
+    });
+    await serves(away);
+    for (const [at, { holds }] of CHANGES.entries()) await holds(away, names[at] ?? '');
+    await logIn(away, 'late', OLD);
+    await want('run', ...others);
+  },
+);
 
-test('it also gets quorum values', async () => {
+test('an HSM that was down also receives quorum values', async () => {
   await createUser(admin, { username: 'second', role: 'admin', password: OLD });
   await withoutSign(member(0), () => setQuorumValue(admin, { service: 'quorum', value: 2 }));
   await serves(member(0));
@@ -185,7 +188,7 @@ describe('an active HSM', () => {
   });
 });
 
-test('different decisions of HSMs are left to the operator', async () => {
+test("differences between the HSMs' decisions are left to the operator", async () => {
   await create('erin');
   const [one, two] = [member(0), member(1)];
   const { channel } = one;
@@ -193,7 +196,7 @@ test('different decisions of HSMs are left to the operator', async () => {
   const { cluster, secrets } = fixture;
   const password = await secrets.passwordOf(cluster.id, USERS.admin);
   const line = await Member.login(channel, { username: USERS.admin, password }, deadlineIn(30_000));
-  // behind everybody's back
+  // delete the user on one HSM only, bypassing the cluster
   await channel.request({
     operation: 'user-delete',
     fields: crypto('erin'),
@@ -222,7 +225,7 @@ test('logins with an old password do not lock the user on a returning HSM', asyn
   for (const login of logins) fixture.cluster.logout(login);
 });
 
-test('concurrent changes of a password end with the same one on all HSMs', async () => {
+test('concurrent password changes leave the same password on all HSMs', async () => {
   await create('heidi');
   const passwords = ['password-a', 'password-b', 'password-c'];
   await Promise.all(

@@ -47,7 +47,7 @@ const destroy = async (id: HsmKeyId): Promise<unknown> =>
 const isClean = (): Promise<unknown> =>
   eventually(async () => (await fixture.cluster.check(false)).clean || undefined, 'clean');
 
-/** What a restore does with the keys alone. */
+/** Performs only the part of a restore that concerns keys. */
 async function restore(keys: ReadonlyMap<HsmKeyId, SavedKey>): Promise<void> {
   using restoring = new KeyRestore(fixture.cluster, keys);
   const { added, deleted } = restoring.differences(await live());
@@ -91,7 +91,7 @@ test.each([true, false])('deleted keys work again; withheld: %s', async (isWithh
   await isClean();
 });
 
-test('withheld keys are destroyed at the end of the snapshot', async () => {
+test('withheld keys are destroyed when the snapshot is released', async () => {
   const id = await fixture.makeKey();
   const { keys } = await save();
   const release = fixture.cluster.withhold(keys);
@@ -102,7 +102,7 @@ test('withheld keys are destroyed at the end of the snapshot', async () => {
   await eventually(async () => !fixture.cluster.ledger.get(id) || undefined, 'no entry');
 });
 
-test('a restore that is given up leaves deleted keys deleted', async () => {
+test('an abandoned restore leaves deleted keys deleted', async () => {
   const id = await fixture.makeKey();
   const { keys } = await save();
   await destroy(id);
@@ -114,7 +114,7 @@ test('a restore that is given up leaves deleted keys deleted', async () => {
   await isClean();
 });
 
-test('records return under a later revision, also those of deleted keys', async () => {
+test('records are restored under a later revision, including those of deleted keys', async () => {
   const { cluster } = fixture;
   const ids = [await fixture.makeKey(), await fixture.makeKey()] as const;
   const { keys } = await save();
@@ -127,14 +127,14 @@ test('records return under a later revision, also those of deleted keys', async 
   const { keys: found } = await owner.run('find', { after: '', limit: 100 }, call());
   const labels = found.filter(({ id }) => ids.includes(id)).map(({ label }) => label);
   expect(labels).toEqual(['kms', 'kms']);
-  // nothing differs any more
+  // a second restore finds no differences
   await restore(keys);
   expect(revisions()).toEqual([3, 3]);
   release();
   await isClean();
 });
 
-test('a live key cannot return', async () => {
+test('a key that is still live cannot be restored', async () => {
   const id = await fixture.makeKey();
   await expectCode(
     fixture.cluster.ledger.createReturn(id, { epoch: 1, purpose: 'kms' }),

@@ -42,7 +42,7 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Runs one line of the documentation in the folder of its files. */
+/** Runs one command from the documentation, in the folder that holds its files. */
 const run = (line: string): string =>
   execFileSync('bash', ['-euc', line.replaceAll('<ID>', ID)], {
     cwd: folder,

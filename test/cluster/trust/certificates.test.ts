@@ -41,7 +41,7 @@ function file(name: string, text: string): string {
   return path;
 }
 
-/** What OpenSSL says of a certificate as strictly as it can. */
+/** Verifies a certificate with OpenSSL's strictest checks, and returns its output. */
 function verify(
   certificate: string,
   trust: { root: string; chain?: string; more?: string[] },
@@ -125,7 +125,7 @@ describe("a client's certificate", () => {
   });
 });
 
-test('an authority of another program can be the issuer', () => {
+test('a CA created by another program can be the issuer', () => {
   const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
   const privateKey = key.export({ format: 'der', type: 'pkcs8' });
   const path = file('other.key', privateKeyPem(privateKey));

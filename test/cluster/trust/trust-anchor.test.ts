@@ -32,7 +32,7 @@ async function refusal(changes: Claim): Promise<string> {
   throw error;
 }
 
-/** A CA of its own and the cluster's certificate from it. */
+/** Creates a new CA, and a cluster certificate issued by it. */
 function pair(
   name: string,
   ca: Parameters<OpensslAuthorities['certify']>[1],
@@ -52,11 +52,11 @@ beforeAll(() => {
 afterAll(() => openssl[Symbol.dispose]());
 
 describe('a claim is accepted', () => {
-  test('with a self-signed root and a certificate of X.509 v1', async () => {
+  test('with a self-signed root and an X.509 v1 certificate', async () => {
     expect(await claim()).toEqual({ certificate: signed, trustAnchor: root });
   });
 
-  test('with a root of X.509 v1', async () => {
+  test('with an X.509 v1 root', async () => {
     const trustAnchor = openssl.certify('v1 root');
     const signedCert = openssl.certify('under v1', { ...cluster, issuer: 'v1 root' });
     await expect(claim({ signedCert, trustAnchor })).resolves.toBeDefined();
@@ -85,7 +85,7 @@ describe('a claim is accepted', () => {
     'RSA-3072',
     'RSA-4096',
     'RSA-PSS-2048',
-  ])('with a root of %s', async (key) => {
+  ])('with a root whose key is %s', async (key) => {
     await expect(claim(pair(key, { key }))).resolves.toBeDefined();
   });
 
@@ -105,7 +105,7 @@ describe('a chain', () => {
   const chain: string[] = [];
   let bottom: string;
 
-  /** The root comes last; each other is issued by the next. */
+  /** The root comes last, and every other certificate is issued by the next one. */
   beforeAll(() => {
     const extensions = [...CA, 'keyUsage=critical,keyCertSign,cRLSign'];
     chain.unshift(openssl.certify('c5', { extensions }));
@@ -195,7 +195,7 @@ describe('a chain', () => {
 
 describe('the trust anchor', () => {
   test.each<KeyKind>(['RSA-1024', 'secp256k1', 'P-256 in numbers', 'Ed25519'])(
-    'has no key of %s',
+    'must not have a %s key',
     async (key) => {
       const more = key === 'Ed25519' ? [] : ['-sha256'];
       expect(await refusal(pair(`weak ${key}`, { key }, more))).toBe(
@@ -210,7 +210,7 @@ describe('the trust anchor', () => {
     ['SHA-1', ['-sha1', ...PSS], 'RSA-2048'],
     ['MD5', ['-md5'], 'RSA-2048'],
     ['2.16.840.1.101.3.4.3.14', ['-sha3-256'], 'RSA-2048'],
-  ] as const)('is not signed with %s (%s)', async (digest, more, key) => {
+  ] as const)('must not be signed with %s (%s)', async (digest, more, key) => {
     const refused = await refusal(pair('digest', { key }, more));
     expect(refused).toContain(`TrustAnchor is signed with ${digest}. It must be signed with SHA-`);
   });
@@ -290,12 +290,12 @@ describe('the signed certificate', () => {
   });
 });
 
-describe('a text', () => {
+describe('an input', () => {
   const block = (label: string, body: string): string =>
     `-----BEGIN ${label}-----\n${body}\n-----END ${label}-----\n`;
 
   test.each(['signedCert', 'trustAnchor'] as const)(
-    'that is no certificate: %s',
+    'that is not a certificate is refused: %s',
     async (member) => {
       const name = member === 'signedCert' ? 'SignedCert' : 'TrustAnchor';
       const der = new X509Certificate(root).raw;
@@ -320,7 +320,7 @@ describe('a text', () => {
     },
   );
 
-  test('with a random change is accepted unchanged or refused', async () => {
+  test('with a random change is either accepted as the original or refused', async () => {
     const edit = fc.record({
       at: fc.double({ min: 0, max: 1, noNaN: true }),
       length: fc.nat({ max: 8 }),

@@ -86,7 +86,7 @@ test("an HSM is described with its module's data", () => {
   });
 });
 
-/** Real HSMs, each founded and not activated, as a cluster before its activation has them. */
+/** Uses real HSMs that are initialized but not activated, as in a cluster before its activation. */
 describe('activation', () => {
   let host: HsmHost;
   beforeEach(async () => {
@@ -219,7 +219,7 @@ describe('activation', () => {
     }
     expect(await adminOf(users)).toMatchObject({ role: 'admin', locked: 'inconsistent' });
     await other.hsm.kill();
-    // its end may not be known yet
+    // the HSM's exit may not have been noticed yet
     expect(await adminOf(users)).toMatchObject({ locked: 'false', 'cluster-coverage': 'full' });
     expect((await users.hsmInfo()).map((hsm) => hsm['hsm-id'])).toEqual([one.id]);
     await one.hsm.kill();

@@ -18,7 +18,7 @@ let fixture: PartsFixture;
 let relative: RunningCluster;
 let from: ClusterLogin;
 let to: ClusterLogin;
-/** private keys that were there when the backup was made */
+/** private keys that existed when the backup was taken */
 const before = new Map<string, KeyView>();
 let secret: KeyView;
 const SPECS = {
@@ -106,7 +106,7 @@ test('a cluster from a backup has keys of all kinds', async () => {
       await sign(from, referenceOf(key), mechanism),
       await sign(to, referenceOf(key), mechanism),
     ];
-    // what a key signs by these is the same each time
+    // these mechanisms produce deterministic signatures
     if (kind !== 'ec') expect(signatures[0]).toEqual(signatures[1]);
   }
   const there = await to.cluster.keys.describe(to.session, referenceOf(secret));
@@ -124,7 +124,7 @@ describe('a key of a related cluster', () => {
     expect(there.described.attributes['derive']).toBe(true);
     expect(await sign(to, referenceOf(key))).toHaveLength(64);
     expect(await sign(await end(relative, 'bob'), referenceOf(key))).toHaveLength(64);
-    // again is no error
+    // repeating the copy is not an error
     expect((await replicateKey(from, to, referenceOf(key), newCall())).id).toBe(key.id);
     expect(await relative.check(false)).toMatchObject({ clean: true, lost: 0, scarce: 0 });
   });
@@ -152,7 +152,7 @@ describe('a key of a related cluster', () => {
   test('is refused if it was deleted in the destination', async () => {
     const key = await newPair(from);
     await replicateKey(from, to, referenceOf(key), newCall());
-    // a member that is away keeps the burial on record
+    // while a member is down, the key's tombstone stays in the ledger
     await relative.setIntent(relative.members[0]?.id ?? '', 'stop');
     await to.cluster.keys.delete(to.session, referenceOf(key), newCall());
     await expect(replicateKey(from, to, referenceOf(key), newCall())).rejects.toMatchObject({

@@ -26,7 +26,7 @@ test('different values are inconsistent', () => {
   });
 });
 
-test('tokens for an admin service are merged over all HSMs', () => {
+test('tokens for an admin service are merged across all HSMs', () => {
   const lists = [
     { tokens: [token(), token({ service: 'registration' })], values },
     { tokens: [token({ expiresInMs: 596_100 }), token({ username: 'second' })], values },

@@ -8,7 +8,10 @@ import {
 import { KeyspanError, type ErrorCode } from '../../../src/core/errors.js';
 import { refused } from '../../support/refusal.js';
 
-/** A login on so many HSMs, each of which does it or fails with this code. */
+/**
+ * Creates a fake session with one HSM per argument. Each HSM fails with the given code, or succeeds
+ * if it is undefined.
+ */
 function sessionOf(...answers: readonly (ErrorCode | undefined)[]): UserSession & {
   readonly passwords: string[];
   readonly asked: string[];
@@ -41,7 +44,7 @@ const failed = (what: string, count: string): unknown =>
   });
 
 describe('a change of users', () => {
-  test('succeeds if each HSM made it or already had it', async () => {
+  test('succeeds if each HSM applied it or already had it', async () => {
     await createUser(sessionOf(undefined, undefined), user);
     await createUser(sessionOf('HsmAlreadyExists', undefined), user);
     await deleteUser(sessionOf('HsmUserNotFound', undefined), user);
@@ -87,7 +90,7 @@ describe('a change of users', () => {
   });
 });
 
-test("a session uses its user's new password, also after a partial change", async () => {
+test("a session uses its user's new password, even after a partial change", async () => {
   const session = sessionOf(undefined, undefined);
   await changePassword(session, own);
   expect(session.passwords).toEqual([own.password]);

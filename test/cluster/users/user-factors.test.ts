@@ -14,7 +14,7 @@ test('a public key can be in either PEM format', () => {
   }
 });
 
-test('a private key is refused unread', () => {
+test('a private key is refused without being parsed', () => {
   const pem = privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
   expect(createPublicKey(pem).type).toBe('public');
   for (const wrong of [pem, '', 'x', '-----BEGIN PUBLIC KEY-----\nx\n-----END PUBLIC KEY-----']) {

@@ -28,7 +28,7 @@ let fixture: PartsFixture;
 let alice: ClusterSession;
 let bob: ClusterSession;
 let admin: ClusterSession;
-/** bytes of each object of Alice's that is on the tokens */
+/** the value of each of Alice's token objects */
 const contents = new Map<HsmKeyId, Buffer>();
 
 beforeAll(async () => {
@@ -73,13 +73,14 @@ async function find(
 const idsOf = async (session: ClusterSession): Promise<readonly string[]> =>
   (await find(session)).map(({ id }) => id);
 
-/** What each HSM tells of each object that was made here. */
+/** Checks that every HSM returns the right value for every object that these tests created. */
 async function allHave(cluster: RunningCluster, session: ClusterSession): Promise<void> {
   for (const [keyId, value] of contents) {
     const told = await session.runOnEach('object-reveal', { keyId });
     expect(told).toHaveLength(cluster.members.length);
     const values = told.map((one) => one.status === 'fulfilled' && one.value.value);
-    // comparing thousands of bytes one by one takes longer than all else
+    // use Buffer.equals: comparing thousands of bytes one by one would take longer than the rest of
+    // the test
     expect(values.map((one) => one && value.equals(one))).toEqual(told.map(() => true));
   }
 }
@@ -150,7 +151,7 @@ describe('a new object', () => {
         newCall(),
       )
       .catch((error: { code: string }) => error.code);
-    // no private key encrypts
+    // a private key cannot have the encrypt attribute
     expect(again).toBe('HsmAttributeRefused');
     const back = named('again', { ...KEPT, extractable: true }) as Named;
     const id = await objects.create(alice, 'key-unwrap', { key: back, fields: unwrap }, newCall());

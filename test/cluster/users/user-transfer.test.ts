@@ -19,7 +19,10 @@ import { refused } from '../../support/refusal.js';
 
 const PASSWORD = 'password-1';
 
-/** up's cluster, one that was made from its backup, and a stranger that has the same users. */
+/**
+ * The cluster that `up` created, a cluster restored from its backup, and an unrelated cluster with
+ * the same users.
+ */
 let fixture: PartsFixture;
 type Handlers = {
   readonly [A in HsmSessionAction]: (params: HsmSessionParams<A>) => Promise<HsmSessionResults[A]>;
@@ -114,7 +117,7 @@ test('a partial copy is completed by the next attempt', async () => {
   expect(await replicate()).toMatchObject({ user: { 'cluster-coverage': 'full' } });
 });
 
-test('users are not copied to unrelated clusters, nor the user of KMS', async () => {
+test('users are not copied to unrelated clusters, and kmsuser is never copied', async () => {
   const stranger = { ...relative.record, id: fixture.own.id, family: null };
   const never = { runOnEach: () => expect.unreachable() };
   const from = { cluster: { record: { ...stranger, id: relative.id } }, session: never };

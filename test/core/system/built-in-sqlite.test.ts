@@ -2,7 +2,7 @@ import { createRequire } from 'node:module';
 import { expect, test } from 'vitest';
 import { hasBuiltInSqlite } from '../../../src/core/system/built-in-sqlite.js';
 
-test('tells whether Node.js can load its own SQLite', () => {
+test('reports whether Node.js can load its built-in SQLite', () => {
   const load = (): unknown => createRequire(import.meta.url)('node:sqlite');
   if (hasBuiltInSqlite()) expect(load()).toHaveProperty('DatabaseSync');
   else expect(load).toThrow();

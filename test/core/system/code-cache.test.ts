@@ -17,7 +17,7 @@ exports.fail = () => { throw new Error('where'); };
 const write = (source: string): void => writeFileSync(join(root, 'part.cjs'), source);
 const cacheFile = (): string => join(root, 'cache', readdirSync(join(root, 'cache'))[0] ?? '');
 
-/** What a program prints that loads the bundle as Keyspan's do. */
+/** Runs a program that loads the bundle as Keyspan's programs do, and returns its output. */
 function run(expression: string): string {
   const subject = packageFile('dist/core/system/code-cache.js');
   const program = `
@@ -39,7 +39,7 @@ test('code runs the same from the cache', () => {
   expect(readFileSync(cacheFile())).toEqual(cached);
 });
 
-test('a changed source counts, also if it is as long as the old one', () => {
+test('a changed source is used, even if its length is unchanged', () => {
   write(BUNDLE);
   run('part.answer()');
   write(BUNDLE.replace('41', '22'));
@@ -47,7 +47,7 @@ test('a changed source counts, also if it is as long as the old one', () => {
   expect(run('part.answer()')).toMatch(/^23,/);
 });
 
-test('a damaged cache is not used, but written again', () => {
+test('a damaged cache is ignored and rewritten', () => {
   write(BUNDLE);
   run('part.answer()');
   const whole = readFileSync(cacheFile());
@@ -58,7 +58,7 @@ test('a damaged cache is not used, but written again', () => {
   }
 });
 
-test('without a place for the cache, programs work', () => {
+test('programs work when the cache folder cannot be created', () => {
   write(BUNDLE);
   writeFileSync(join(root, 'cache'), 'a file');
   expect(run('part.answer()')).toMatch(/^42,/);
@@ -70,7 +70,7 @@ test('errors name the line of the bundle', () => {
   for (const _ of ['compiled', 'cached']) expect(run(stack)).toContain('part.cjs:4:');
 });
 
-test('files elsewhere are loaded as always', () => {
+test('files in other folders are loaded normally', () => {
   const elsewhere = join(root, 'elsewhere');
   mkdirSync(elsewhere);
   write(BUNDLE);

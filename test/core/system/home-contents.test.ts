@@ -6,7 +6,7 @@ import { findHome, type Home } from '../../../src/core/system/home.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const HSM = 'hsm-aaaaaaaaaaa';
-/** The files of a home of the first release, which has no marker file. */
+/** The files in a home created by the first release, which has no marker file. */
 const FIRST_RELEASE = [
   'secrets/installation.key',
   'secrets/root.key',
@@ -58,7 +58,7 @@ test('removes a whole home', () => {
   expect(() => readdirSync(home.root)).toThrow('ENOENT');
 });
 
-test("keeps the user's files in folders of the same names", () => {
+test("keeps the user's files in folders that have the same names as Keyspan's", () => {
   const home = write([...FIRST_RELEASE, ...USERS]);
   const kept = new Set(USERS.map((path) => path.split('/')[0] ?? ''));
   expect(removeHome(home).sort()).toEqual([...kept].sort());

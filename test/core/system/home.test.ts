@@ -26,20 +26,20 @@ describe('the home', () => {
 });
 
 describe('its sockets', () => {
-  test("are where the running daemon says, whatever this shell's variables are", () => {
+  test("are where the running daemon recorded them, regardless of this shell's variables", () => {
     const root = temporaryDirectory();
     const others = '/run/user/4711';
     const { runtime, daemonRecord } = newHome(root);
     expect(findHome(root).runtime).toBe(runtime);
     writeFileSync(daemonRecord, JSON.stringify({ v: 1, runtime: `${others}/keyspan` }));
     expect(findHome(root).adminSocket).toBe(`${others}/keyspan/admin.sock`);
-    // a starting daemon chooses its own
+    // a daemon that is starting chooses its own runtime directory
     expect(newHome(root).runtime).toBe(runtime);
     writeFileSync(daemonRecord, 'torn');
     expect(findHome(root).runtime).toBe(runtime);
   });
 
-  test('are never in a missing directory or one of another user', () => {
+  test('are never in a directory that is missing or belongs to another user', () => {
     vi.stubEnv('TMPDIR', '/tmp');
     const root = temporaryDirectory();
     for (const given of ['', '/nowhere/1000', '/proc/1']) {

@@ -20,7 +20,7 @@ function logInFile(): { log: Logger; lines: () => unknown[] } {
   return { log: openLog({ name: 'daemon', fd }), lines };
 }
 
-test('a line is written at once, without the secrets that it was given', () => {
+test('a line is written immediately, with its secrets redacted', () => {
   const { log, lines } = logInFile();
   log.error({ password: 'a', login: { pin: 'b', user: 'c' } }, 'refused');
   const hidden = '[Redacted]';

@@ -6,7 +6,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const PACKAGES = { 'apt-get': 'softhsm2', dnf: 'softhsm', apk: 'softhsm', brew: 'softhsm' };
 
-/** A PATH with only this package manager. */
+/** Returns a PATH that contains only the given package managers. */
 function having(...names: string[]): { PATH: string } {
   const folder = temporaryDirectory();
   for (const name of names) writeFileSync(join(folder, name), '', { mode: 0o755 });
@@ -24,6 +24,6 @@ test.each([
   expect(installCommand(PACKAGES, having(name), false)).toBe(`Run: ${asUser}`);
 });
 
-test('an unknown system gets the name of the package', () => {
+test('on an unknown system, only the package is named', () => {
   expect(installCommand(PACKAGES, having())).toBe('Install the package softhsm2.');
 });

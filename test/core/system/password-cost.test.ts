@@ -14,7 +14,7 @@ test.each(['0', '15', '-1', '4.5', '0x4', ' ', 'low'])('%j is refused', (cost) =
   expect(() => readPasswordCost(at(cost))).toThrow(/^KEYSPAN_PASSWORD_COST is not .* 1 to 14$/);
 });
 
-test('a daemon does not start with a wrong one', async () => {
+test('a daemon does not start with an invalid cost', async () => {
   const starting = DaemonFixture.ofTest().up({ hsms: 1, env: at('low') });
   await expect(starting).rejects.toMatchObject({ code: 'KeyspanConfig' });
 });
@@ -36,7 +36,7 @@ test('passwords work, and can be changed, after a start with another cost', asyn
   expect(await callAdmin(home, 'UserLogin', user)).toHaveProperty('session');
 });
 
-test('an HSM process notes it in the records of new users', async () => {
+test('an HSM process stores the cost in the records of new users', async () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   await using host = await HsmHost.open();
   const recordBytes = async (cost: string): Promise<number> => {
@@ -48,6 +48,6 @@ test('an HSM process notes it in the records of new users', async () => {
     await client.ask('user-create', { ...user, password: PASSWORDS.user }, { session });
     return (await client.ask('user-extract', user, { session })).sealed.length;
   };
-  // records leave only sealed; `cost: 4` has six bytes in CBOR
+  // records leave an HSM only encrypted, so compare their sizes: `cost: 4` takes six bytes in CBOR
   expect((await recordBytes('4')) - (await recordBytes(''))).toBe(6);
 });

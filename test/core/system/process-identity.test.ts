@@ -12,7 +12,7 @@ import {
 } from '../../../src/core/system/process-identity.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-test('tells a process from an earlier one with the same pid', () => {
+test('distinguishes a process from an earlier one with the same pid', () => {
   const own = ownIdentity();
   expect(isRunning(own)).toBe(true);
   expect(isRunning({ ...own, startedAt: '1' })).toBe(false);

@@ -19,7 +19,7 @@ test('an occupied port is an error, and another port works', async () => {
   expect([first.listening, second.listening]).toEqual([false, false]);
 });
 
-test('only its user can open a socket, which replaces a stale one', async () => {
+test('a socket is accessible only to its owner, and replaces a stale one', async () => {
   const path = join(temporaryDirectory(), 'socket');
   writeFileSync(path, 'left behind');
   const server = createServer((_request, response) => void response.end('there'));

@@ -26,7 +26,7 @@ function pass(ms: number, stepMs = 0.05): void {
   }
 }
 
-/** A peer that sends the next request as soon as it has its answer. */
+/** Simulates a peer that sends its next request as soon as it has the response. */
 function exchange(busyWait: BusyWait, times: number, afterMs = 0.1): void {
   for (let i = 0; i < times; i += 1) {
     busyWait.expect();
@@ -72,7 +72,7 @@ describe('a busy wait', () => {
     expect(waits).toBe(1);
   });
 
-  test('continues over an early message, and ends when nothing is expected', () => {
+  test('continues after an early message, and stops when nothing is expected', () => {
     const busyWait = new BusyWait();
     exchange(busyWait, 3);
     busyWait.expect();
@@ -93,7 +93,7 @@ describe('a busy wait', () => {
     busyWait.cancel();
     pass(0.1);
     expect(isAwake()).toBe(false);
-    // the timing of these says nothing about a single request
+    // the timing of concurrent messages says nothing about that of a single request
     for (let i = 0; i < 50; i += 1) busyWait.arrived();
     expect(isAwake()).toBe(false);
   });
@@ -113,7 +113,7 @@ describe('a busy wait', () => {
   test('yields when other processes want the core', () => {
     const busyWait = new BusyWait();
     exchange(busyWait, 20);
-    // another process had the core, three times
+    // simulate another process taking the core three times
     for (let i = 0; i < 3; i += 1) {
       busyWait.expect();
       expect(isAwake()).toBe(true);

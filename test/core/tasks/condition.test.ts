@@ -4,7 +4,7 @@ import { Condition } from '../../../src/core/tasks/condition.js';
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(() => void vi.useRealTimers());
 
-test('a notice wakes all who wait, and leaves no timer', async () => {
+test('a notification wakes all waiters, and leaves no timer', async () => {
   const condition = new Condition();
   const waits = [condition.wait(100), condition.wait(200)];
   condition.notify();
@@ -12,7 +12,7 @@ test('a notice wakes all who wait, and leaves no timer', async () => {
   await Promise.all(waits);
 });
 
-test('without a later notice, a wait takes its time', async () => {
+test('a wait lasts its full time if no notification follows', async () => {
   const condition = new Condition();
   condition.notify();
   const woke = vi.fn();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { KeyedMutex } from '../../../src/core/tasks/keyed-mutex.js';
 
-test('runs the tasks of a key one at a time, in order, also after a failure', async () => {
+test('runs the tasks of a key one at a time, in order, even after a failure', async () => {
   const order = new KeyedMutex();
   const seen: string[] = [];
   const task =

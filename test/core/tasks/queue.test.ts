@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { TaskQueue } from '../../../src/core/tasks/queue.js';
 
-test('limits running and waiting tasks, and refuses the rest at once', async () => {
+test('limits running and waiting tasks, and refuses the rest immediately', async () => {
   const queue = new TaskQueue({ concurrent: 2, waiting: 2, refusal: 'VaultBusy' });
   const finish: (() => void)[] = [];
   const started: number[] = [];

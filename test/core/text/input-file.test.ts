@@ -34,7 +34,7 @@ test('a read error names the file and the reason', () => {
   );
 });
 
-test('a write error does, too', async () => {
+test('a write error names the file and the reason', async () => {
   const nowhere = join(temporaryDirectory(), 'none', 'x');
   const why = `The file ${nowhere} cannot be written: there is no such folder (ENOENT)`;
   expect(() => withFile(nowhere, 'written', () => mkdirSync(nowhere))).toThrow(why);

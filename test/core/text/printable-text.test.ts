@@ -22,7 +22,7 @@ test('a value cannot end the line', () => {
   expect(line`${'a\nb'} is ${7}.\n`).toBe('a\\nb is 7.\n');
 });
 
-test('keeps the lines of a text, and the value of JSON', () => {
+test('preserves line breaks, and the meaning of JSON', () => {
   expect(printableLines('a\n\tb\r\u009b')).toBe('a\n\tb\\u000d\\u009b');
   const value = { text: 'a\nb\u0085\u202e\u{e0041}\u007f', Köln: ['\u2028'] };
   const json = printableLines(JSON.stringify(value, null, 2));

@@ -57,7 +57,7 @@ describe('a seed', () => {
     expect(at.vault.keys.size).toBe(103);
   });
 
-  test('is audited, also when it is refused', async () => {
+  test('is audited, even when it is refused', async () => {
     await using at = await KmsFixture.open();
     const told: OperatorEvent[] = [];
     const events = { operatorEvent: (event: OperatorEvent) => void told.push(event) };
@@ -142,7 +142,7 @@ describe('a seed', () => {
     await expect(early).rejects.toMatchObject({ code: 'KeyspanRefused' });
   });
 
-  test('creates principals, also without a cluster', async () => {
+  test('creates principals, even without a cluster', async () => {
     await using at = await PrincipalsFixture.open();
     const { directory } = at;
     const accounts: Seed['accounts'] = {

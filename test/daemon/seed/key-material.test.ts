@@ -25,7 +25,7 @@ const refusal = (spec: VaultKeySpec, value: unknown): string => {
   throw new Error('the material was accepted');
 };
 
-describe('a private key of a seed', () => {
+describe('a private key in a seed', () => {
   test.each(KEYS)('of spec %s is PKCS #8, in PEM or base64', (spec, key) => {
     const lines = der(key).toString('base64').replaceAll(/.{64}/g, '$&\n');
     for (const given of [pem(key), `\n${pem(key)}\n`, der(key).toString('base64'), lines]) {
@@ -33,7 +33,7 @@ describe('a private key of a seed', () => {
     }
   });
 
-  test("may be in OpenSSL's older forms", () => {
+  test("may be in OpenSSL's older formats", () => {
     const [[, rsa], [, p256]] = KEYS as [(typeof KEYS)[0], (typeof KEYS)[0]];
     const [pkcs1, sec1] = [
       rsa.export({ format: 'pem', type: 'pkcs1' }),
@@ -43,7 +43,7 @@ describe('a private key of a seed', () => {
     expect(materialOf('ECC_NIST_P256')(sec1)).toEqual(der(p256));
   });
 
-  test.each(KEYS)('of spec %s is no key of another spec', (spec, key) => {
+  test.each(KEYS)('of spec %s is refused for any other spec', (spec, key) => {
     for (const [other] of KEYS.filter(([one]) => one !== spec)) {
       expect(refusal(other, pem(key))).toContain(`private key of spec ${other}: it is an `);
     }
@@ -54,7 +54,7 @@ describe('a private key of a seed', () => {
     expect(refusal('ECC_NIST_P256', pem(ec('P-384')))).toMatch(/is an EC key on the curve P-384$/);
   });
 
-  test('is neither a public key, nor encrypted, nor anything else', () => {
+  test('cannot be a public key, an encrypted key or any other data', () => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const seal = { cipher: 'aes-256-cbc', passphrase: 'x', format: 'pem', type: 'pkcs8' } as const;
     const sealed = privateKey.export(seal);
@@ -65,7 +65,7 @@ describe('a private key of a seed', () => {
   });
 });
 
-describe('a secret of a seed', () => {
+describe('a secret key in a seed', () => {
   test.each(['base64', 'hex'] as const)('has up to 128 bytes for HMAC, in %s', (encoding) => {
     const bytes = Buffer.alloc(129, 'a secret');
     const longest = bytes.subarray(1);

@@ -28,7 +28,7 @@ const refusal = async (text: string): Promise<string> => {
 };
 
 describe('a seed can contain', () => {
-  test('a key with all members, in YAML', async () => {
+  test('a key with all fields, in YAML', async () => {
     const yaml = `
 # for tests
 keys:
@@ -99,7 +99,7 @@ keys:
     expect(materials.map((one) => Buffer.from(one))).toEqual([MATERIAL]);
   });
 
-  test('keys of other kinds, with their material or without', async () => {
+  test('keys of other kinds, with or without their material', async () => {
     const secret = Buffer.alloc(64, 'a secret');
     const hmac = { keySpec: 'HMAC_512', keyUsage: 'GENERATE_VERIFY_MAC' };
     const { materials, params } = await first(
@@ -135,7 +135,7 @@ keys:
     expect(await parseSeed(text)).toEqual({ accounts: NONE, keys: [] });
   });
 
-  test('the example of the documentation', async () => {
+  test('the example in the documentation', async () => {
     const page = readFileSync(packageFile('docs/ci.md'), 'utf8');
     const example = /## Seeds[^]*?```yaml\n([^]*?)```/.exec(page)?.[1] ?? '';
     const { accounts, keys } = await parseSeed(example);
@@ -159,7 +159,7 @@ keys:
     expect((await parseSeed(text)).keys).toHaveLength(300);
   });
 
-  test('common members that are merged into each key', async () => {
+  test('common fields that are merged into each key', async () => {
     const text = `
 x-letters: &letters { rotation: 90, tags: { team: post } }
 accounts:

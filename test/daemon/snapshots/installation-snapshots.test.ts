@@ -10,7 +10,7 @@ import { KeyStoreScene } from '../../support/key-store-scene.js';
 
 const EIGHT_DAYS_MS = 691_200_000;
 
-/** An installation without a cluster of its own: its KMS keys are in a customer's. */
+/** An installation without a cluster of its own. Its KMS keys are in a customer's cluster. */
 let scene: KeyStoreScene;
 let store = '';
 beforeAll(async () => {
@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(() => scene?.[Symbol.asyncDispose]());
 
 const take = async (): Promise<string> => (await scene.operate('SnapshotTake')).id;
-/** As `keyspan snapshot restore` waits for it. */
+/** Restores a snapshot, and waits for the result as `keyspan snapshot restore` does. */
 const restore = (id: string): Promise<unknown> =>
   callLongRunning(scene.account.daemon.home, 'SnapshotRestore', { id });
 async function destroy(KeyId: string | undefined): Promise<void> {
@@ -29,7 +29,7 @@ async function destroy(KeyId: string | undefined): Promise<void> {
   await scene.operate('ClockAdvance', { byMs: EIGHT_DAYS_MS });
 }
 
-test('a key store that was connected since stays connected', async () => {
+test('a key store that was connected after the snapshot stays connected', async () => {
   const snapshot = await take();
   expect(await scene.connect(store)).toBe('CONNECTED');
   await scene.asAdmin('UserCreate', {
@@ -47,7 +47,7 @@ test('a key store that was connected since stays connected', async () => {
   await scene.encrypt((await scene.createKey(store)).KeyId);
 });
 
-test('its keys return, also while an HSM hangs', async () => {
+test("a key store's keys are restored, even while an HSM hangs", async () => {
   const { KeyId } = await scene.createKey(store);
   const sealed = await scene.encrypt(KeyId);
   const snapshot = await take();
@@ -67,7 +67,7 @@ test('its keys return, also while an HSM hangs', async () => {
   await scene.account.active(scene.cluster, 2);
 });
 
-test('a deleted key store does not return, and nothing is done then', async () => {
+test('a deleted key store cannot be restored, and the restore then changes nothing', async () => {
   await restore(await take());
   const before = await scene.operate('ClockShow');
   const { Keys = [] } = await scene.client.send(new ListKeysCommand());

@@ -11,7 +11,7 @@ import { XksCaller, type XksResponse } from '../../support/xks-caller.js';
 const HEALTH = '/kms/xks/v1/health';
 const health = { requestMetadata: { kmsRequestId: 'a', kmsOperation: 'KmsHealthCheck' } };
 
-/** Asks with a credential for the health of the HSMs. */
+/** Sends a health check request, signed with the given credential. */
 async function ask(
   daemon: DaemonFixture,
   { endpoints }: StatusDocument,

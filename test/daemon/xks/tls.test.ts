@@ -31,7 +31,7 @@ test('a new certificate has the names of the proxy, and OpenSSL verifies it', as
   expect(stdout.toString()).toBe('proxy.crt: OK\n');
 });
 
-test("the operator's files must fit together", async () => {
+test("the operator's TLS files must match each other", async () => {
   const folder = temporaryDirectory();
   const { server, client, ca } = makeTlsFiles('keys.example.com');
   const file = (name: string, text: string): string => {

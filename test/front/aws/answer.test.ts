@@ -29,7 +29,7 @@ test.each<[ErrorCode, number, object]>([
   });
 });
 
-test('omits the message member of an error without a message', () => {
+test('omits the message field of an error without a message', () => {
   const { status, body } = errorAnswer(new KeyspanError('InvalidCiphertextException', ''));
   expect([status, body]).toEqual([400, '{"__type":"InvalidCiphertextException"}']);
 });

@@ -29,14 +29,14 @@ interface Scene {
   readonly door: AwsDoor;
   /** requests that reached the service */
   readonly asked: unknown[];
-  /** how often its operations were loaded */
+  /** how many times the service's operations were loaded */
   readonly loads: { readonly count: number };
   readonly publicDirectory: string;
   /** closes the audit log and reads its lines */
   readonly lines: () => Promise<Record<string, unknown>[]>;
 }
 
-/** An AWS door with one service, which echoes its request or runs `perform`. */
+/** Starts an AWS server with one service, which echoes its request or runs `perform`. */
 async function scene(
   perform?: AwsOperations['perform'],
   more: Pick<AwsDoorOptions, 'trustServiceHeader'> = {},
@@ -111,7 +111,7 @@ describe('a signed request', () => {
     [true, WAY],
     [false, NOTHING],
     [undefined, NOTHING],
-  ])('carries its origin where that is trusted: %s', async (trust, said) => {
+  ])('carries its origin only if the header is trusted: %s', async (trust, said) => {
     const origins: unknown[] = [];
     const perform: AwsOperations['perform'] = async (_action, _params, { origin }) => {
       origins.push([origin.viaService, origin.sourceArn, origin.sourceVpc]);
@@ -178,7 +178,7 @@ describe('a signed request', () => {
     expect(loads.count).toBe(1);
   });
 
-  test('has headers within the limit', async () => {
+  test('must have headers within the size limit', async () => {
     const { url, asked } = await scene();
     const extra = { 'x-long': 'x'.repeat(LIMITS.aws_header_max_bytes) };
     expect((await awsRequest(url, { target: 'Service.A', extra })).status).toBe(431);
@@ -272,7 +272,7 @@ describe('a refusal', () => {
     expect([status, json]).toMatchObject([400, { __type: 'UnknownOperationException' }]);
   });
 
-  test('of the service keeps its code; internal errors are hidden', async () => {
+  test('by the service keeps its code; internal errors are hidden', async () => {
     const failures = [
       new KeyspanError('CloudHsmInvalidRequestException', 'no'),
       new KeyspanError('VaultUnavailable', 'secret of the inside'),
@@ -348,7 +348,7 @@ describe('a request from a web page', () => {
     { origin: 'http://localhost.example.com' },
     { origin: 'null' },
     { 'sec-fetch-site': 'cross-site' },
-  ])('is refused from another machine, whatever signs it: %j', async (extra) => {
+  ])('is refused from another machine, signed or not: %j', async (extra) => {
     const { url, asked: served } = await scene();
     for (const signed of [true, false]) {
       const { status, headers, json } = await awsRequest(url, {

@@ -16,7 +16,9 @@ interface Scene {
   readonly client: sdk.KMSClient;
 }
 
-/** KMS behind the AWS door, on software vaults, with AWS's own SDK in front. */
+/**
+ * Starts KMS on software vaults behind the AWS endpoint, with an AWS SDK client connected to it.
+ */
 async function scene(settings?: Parameters<typeof KmsFixture.open>[2]): Promise<Scene> {
   const at = await KmsFixture.open(undefined, undefined, settings);
   onTestFinished(() => at[Symbol.asyncDispose]());
@@ -54,7 +56,7 @@ async function scene(settings?: Parameters<typeof KmsFixture.open>[2]): Promise<
   return { at, url, client };
 }
 
-/** The error that AWS's SDK throws. */
+/** Returns the name, HTTP status and message of the error that the AWS SDK throws. */
 async function refusal(work: Promise<unknown>): Promise<unknown[]> {
   const error = (await work.then(
     () => new Error('it was not refused'),
@@ -167,7 +169,7 @@ describe('the HTTP response', () => {
       extra,
     }).then(({ status, json }) => [status, json]);
 
-  test('has the error members of AWS', async () => {
+  test("has AWS's error fields", async () => {
     const { at, url } = await scene();
     const { KeyId } = await at.createKey();
     const CiphertextBlob = Buffer.from('foreign').toString('base64');
@@ -199,7 +201,7 @@ describe('the HTTP response', () => {
     ]);
   });
 
-  test('depends on the service through which the caller comes', async () => {
+  test('depends on the service that the call comes through', async () => {
     const { url } = await scene();
     const body = { KeyId: 'alias/aws/s3', NumberOfBytes: 7 };
     expect(await ask(url, 'GenerateDataKey', body)).toMatchObject([

@@ -18,7 +18,7 @@ const made = certifyServer({ operator, names: ['localhost', '127.0.0.1'] });
 const identity = { cert: made.certificate, key: privateKeyPem(made.privateKey) };
 const ca = operator.certificate;
 
-/** A server that answers with the protocol and the size of a request. */
+/** Starts a server that responds with the protocol and the size of each request. */
 async function scene(
   address?: string,
 ): Promise<{ port: number; listener: Listener; asked: number[] }> {
@@ -42,7 +42,7 @@ async function scene(
 const answerTo = async (ask: (answer: (response: IncomingMessage) => void) => Socket | object) =>
   await text(await new Promise<IncomingMessage>((resolve) => void ask(resolve)));
 
-test('one port answers HTTP and HTTPS, which alone needs a certificate', async () => {
+test('one port serves HTTP and HTTPS, and only HTTPS needs a certificate', async () => {
   const { port, asked } = await scene();
   const plain = (): Promise<string> =>
     answerTo((answer) => get({ port, host: '127.0.0.1' }, answer));
@@ -57,7 +57,7 @@ test('one port answers HTTP and HTTPS, which alone needs a certificate', async (
   expect(asked).toEqual([1]);
 });
 
-test('a large request arrives whole, also when its first byte comes alone', async () => {
+test('a large request arrives intact, even if its first byte arrives separately', async () => {
   const { port } = await scene();
   for (const open of [
     () => connect({ port, host: '127.0.0.1' }),
@@ -75,7 +75,7 @@ test('a large request arrives whole, also when its first byte comes alone', asyn
   }
 });
 
-test('a damaged handshake ends its connection alone', async () => {
+test('a malformed handshake closes only its own connection', async () => {
   const { port } = await scene();
   const socket = connect({ port, host: '127.0.0.1' });
   socket.on('error', () => undefined);
@@ -86,7 +86,7 @@ test('a damaged handshake ends its connection alone', async () => {
   );
 });
 
-test('the end does not wait for silent clients', async () => {
+test('closing does not wait for idle clients', async () => {
   const { port, listener } = await scene();
   const sockets = [
     connect({ port, host: '127.0.0.1' }),
@@ -104,7 +104,7 @@ const other = Object.values(networkInterfaces())
   .find(({ internal, family }) => !internal && family === 'IPv4')?.address;
 
 test.each(['127.0.0.2', '0.0.0.0', ...(other === undefined ? [] : [other])])(
-  'a further address, %s, has the same port as 127.0.0.1',
+  'an additional address, %s, has the same port as 127.0.0.1',
   async (address) => {
     const { port } = await scene(address);
     const further = address === '0.0.0.0' ? '127.0.0.3' : address;
@@ -114,14 +114,17 @@ test.each(['127.0.0.2', '0.0.0.0', ...(other === undefined ? [] : [other])])(
   },
 );
 
-test('an address that this machine does not have is named, and leaves the port free', async () => {
-  const { listener } = await scene();
-  await listener[Symbol.asyncDispose]();
-  // for documentation (RFC 5737)
-  const at = { port: 0, address: '203.0.113.7' };
-  await expect(listener.listen(at)).rejects.toThrow(
-    /^Cannot listen on port \d+ of 203\.0\.113\.7\.$/,
-  );
-  const port = await listener.listen({ port: 0 });
-  expect(await answerTo((answer) => get({ port, host: '127.0.0.1' }, answer))).toBe('http 0');
-});
+test(
+  'an address that this machine does not have is ' + 'named in the error, and the port stays free',
+  async () => {
+    const { listener } = await scene();
+    await listener[Symbol.asyncDispose]();
+    // an address reserved for documentation (RFC 5737)
+    const at = { port: 0, address: '203.0.113.7' };
+    await expect(listener.listen(at)).rejects.toThrow(
+      /^Cannot listen on port \d+ of 203\.0\.113\.7\.$/,
+    );
+    const port = await listener.listen({ port: 0 });
+    expect(await answerTo((answer) => get({ port, host: '127.0.0.1' }, answer))).toBe('http 0');
+  },
+);

@@ -24,7 +24,7 @@ const ALICE = `arn:aws:iam::${ACCOUNT}:user/alice`;
 const place = { account: ACCOUNT, region: REGION };
 const TagList = [{ Key: 'env', Value: 'prod' }];
 
-/** A tagged cluster and a tagged backup, of an account whose user has one policy. */
+/** Sets up a tagged cluster and a tagged backup in an account whose user has one policy. */
 async function scene(Statement: object[]) {
   const log = await AuditLog.open(temporaryDirectory());
   onTestFinished(() => log[Symbol.asyncDispose]());
@@ -44,7 +44,7 @@ async function scene(Statement: object[]) {
     log: silentLog(),
   });
   const arn = `arn:aws:cloudhsm:${REGION}:${ACCOUNT}:backup/${backup.id}`;
-  /** Every member that authorization reads, and the required ones. */
+  /** Every request field that authorization reads, plus the required fields. */
   const members: Readonly<Record<string, unknown>> = {
     BackupId: backup.id,
     ClusterId: cluster.id,

@@ -130,7 +130,7 @@ describe('the backups of a caller', () => {
       expect(tags).toContainEqual(own.TagList);
       const here = new sdk.CopyBackupToRegionCommand({ BackupId, DestinationRegion: REGION });
       await expect(account.client.send(here)).rejects.toMatchObject(INVALID);
-      // each region lists its own
+      // each region lists only its own backups
       const gone = new sdk.DeleteBackupCommand({ BackupId });
       await expect(there.send(gone)).rejects.toMatchObject(NOT_FOUND);
     } finally {
@@ -186,7 +186,7 @@ describe('the backups of a caller', () => {
     expect(await ask('DescribeBackups', { Shared: true })).toEqual([200, { Backups: [] }]);
     expect(await ask('DeleteResourcePolicy', { ResourceArn })).toEqual([200, both]);
     expect(await ask('DeleteResourcePolicy', { ResourceArn })).toEqual(none);
-    // an unreadable date: a Deny with this condition would deny nothing
+    // an unparsable date: a Deny with this condition would deny nothing
     const Condition = { DateLessThan: { 'aws:CurrentTime': 'tomorrow' } };
     for (const wrong of ['{', JSON.stringify({ Statement: { ...Statement, Condition } })]) {
       const broken = await ask('PutResourcePolicy', { ResourceArn, Policy: wrong });
@@ -299,7 +299,7 @@ describe('the backup of another account', () => {
   const policyOf = (...Statement: object[]): string =>
     JSON.stringify({ Version: '2012-10-17', Statement });
 
-  test('can be used by the principals of its policy, by its full ARN', async () => {
+  test('can be used through its full ARN by the principals in its policy', async () => {
     const { record, arn, create } = await scene(policyOf(allow(FRIEND)));
     expect(await create(FRIEND, arn)).toBe('used');
     expect(await create(FRIEND, record.id)).toBe(NOT_FOUND.name);

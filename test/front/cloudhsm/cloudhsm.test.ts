@@ -36,7 +36,7 @@ const clientOf = (region: string, secretAccessKey = 'test'): sdk.CloudHSMV2Clien
     maxAttempts: 1,
   });
 
-/** Sends a raw request, for features that neither SDK nor CLI support yet. */
+/** Sends a raw request, for features that neither the SDK nor the CLI supports yet. */
 const raw = (
   action: string,
   body: object,
@@ -52,7 +52,7 @@ const raw = (
 const describeAll = (): Promise<sdk.DescribeClustersCommandOutput> =>
   client.send(new sdk.DescribeClustersCommand({}));
 
-/** Audit lines of requests at this door. */
+/** Reads the audit lines of CloudHSM API requests. */
 const audited = (): Record<string, unknown>[] =>
   readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8')
     .trimEnd()
@@ -146,7 +146,7 @@ describe('DescribeClusters', () => {
     expect([Clusters, NextToken]).toEqual([[], undefined]);
   });
 
-  test('has one page, and refuses a foreign token', async () => {
+  test('has one page, and refuses a token that it did not issue', async () => {
     const input = { MaxResults: 1 };
     const { NextToken } = await client.send(new sdk.DescribeClustersCommand(input));
     expect(NextToken).toBeUndefined();
@@ -295,7 +295,7 @@ describe('invalid parameters', () => {
   });
 });
 
-describe('the AWS door', () => {
+describe('the AWS endpoint', () => {
   test('refuses a wrong signature', async () => {
     const stranger = clientOf(REGION, 'wrong');
     await expect(stranger.send(new sdk.DescribeClustersCommand({}))).rejects.toMatchObject({

@@ -34,7 +34,7 @@ const callerOf = (arn: string, region = REGION): AwsCaller => ({
 });
 const ROOT = callerOf(`arn:aws:iam::${ACCOUNT}:root`);
 
-/** control plane and backups that no test here uses */
+/** stubs for the control plane and the backups, which these tests do not use */
 const STILL = {
   control: {} as ControlPlane,
   backups: { present: () => [] } as unknown as BackupRequests,
@@ -175,18 +175,21 @@ test('hides internal errors from callers', async () => {
   });
 });
 
-test('reports a request that is refused now as invalid, with the reason', async () => {
-  const service = cloudHsmService({
-    ...STILL,
-    clusters: () => {
-      throw new KeyspanError('KeyspanRefused', 'Not now.');
-    },
-    tags: new ResourceTags(new MemoryStore()),
-    events: new Events(await AuditLog.open(temporaryDirectory()), systemClock()),
-    log: silentLog(),
-  });
-  await expect(ask(service, 'DescribeClusters', {})).rejects.toMatchObject({
-    code: 'CloudHsmInvalidRequestException',
-    message: 'Not now.',
-  });
-});
+test(
+  'reports a request that cannot be performed ' + 'right now as invalid, with the reason',
+  async () => {
+    const service = cloudHsmService({
+      ...STILL,
+      clusters: () => {
+        throw new KeyspanError('KeyspanRefused', 'Not now.');
+      },
+      tags: new ResourceTags(new MemoryStore()),
+      events: new Events(await AuditLog.open(temporaryDirectory()), systemClock()),
+      log: silentLog(),
+    });
+    await expect(ask(service, 'DescribeClusters', {})).rejects.toMatchObject({
+      code: 'CloudHsmInvalidRequestException',
+      message: 'Not now.',
+    });
+  },
+);

@@ -11,14 +11,14 @@ const INVALID = { name: 'CloudHsmInvalidRequestException' };
 const NOT_YET = 'has not yet been fully activated';
 const NOT_FOUND = { name: 'CloudHsmResourceNotFoundException' };
 
-describe('a cluster of a caller', () => {
+describe("a customer's cluster", () => {
   let account: Account;
   beforeAll(async () => {
     account = await Account.open();
   });
   afterAll(() => account[Symbol.asyncDispose]());
 
-  test('exists from the call on, as requested', async () => {
+  test('exists as soon as it is created, with the requested settings', async () => {
     expect(await account.clusters()).toEqual([]);
     const policy = { Type: 'DAYS', Value: '30' } as const;
     const TagList = [{ Key: 'team', Value: 'x' }];
@@ -103,7 +103,7 @@ describe('a cluster of a caller', () => {
     expect(await account.clusters()).toEqual([]);
   });
 
-  test('changes its retention at once, and refuses an incompatible HSM type', async () => {
+  test('changes its retention immediately, and refuses an incompatible HSM type', async () => {
     const { ClusterId } = await account.create();
     onTestFinished(async () => void (await account.delete(ClusterId)));
     const modify = (body: object): ReturnType<typeof awsRequest> =>
@@ -226,7 +226,7 @@ test('a poller sees every state in order when steps take time', async () => {
   ]);
 });
 
-test('the cluster of `up` grows and shrinks by the API, and cannot be deleted', async () => {
+test('the cluster of `up` grows and shrinks through the API, and cannot be deleted', async () => {
   await using account = await Account.open({ cluster: true, hsms: 2 });
   const [own] = await account.clusters();
   const id = own?.ClusterId;
@@ -242,7 +242,7 @@ test('the cluster of `up` grows and shrinks by the API, and cannot be deleted', 
   await active(2);
   await using client = await account.daemon.client();
   const { KeyId } = await client.kms.createKey();
-  // both deletions at once: the last remaining HSM is refused
+  // delete both concurrently: the deletion of the last remaining HSM is refused
   const both = await Promise.allSettled(
     (own?.Hsms ?? []).map(({ HsmId }) => account.deleteHsm(id, { HsmId })),
   );
@@ -328,41 +328,44 @@ describe('a poller that works like Terraform', () => {
     }, 'the HSM is gone');
   }
 
-  test('creates a cluster with HSMs, another from its backup, and deletes all', async () => {
-    await using account = await Account.open({ timeScale: 0.001 });
-    const { ClusterId: id } = await account.create();
-    await waitFor(account, id, 'UNINITIALIZED');
-    const enis = [await applyHsm(account, id, 'a')];
-    // initialization is manual, as the provider documents
-    await account.initialize(id);
-    await eventually(
-      async () => ((await account.cluster(id)).State === 'INITIALIZED' ? true : undefined),
-      'initialized',
-    );
-    await account.activate(id);
-    await eventually(
-      async () => ((await account.cluster(id)).State === 'ACTIVE' ? true : undefined),
-      'active',
-    );
-    enis.push(...(await Promise.all(['a', 'b'].map((zone) => applyHsm(account, id, zone)))));
-    const backup = await eventually(async () => {
-      const { Backups } = await account.client.send(new sdk.DescribeBackupsCommand({}));
-      return Backups?.find(({ BackupState }) => BackupState === 'READY');
-    }, 'a backup');
-    const { ClusterId: second } = await account.create({ SourceBackupId: backup.BackupId });
-    const restored = await waitFor(account, second, 'ACTIVE');
-    expect(restored.Certificates?.ClusterCertificate).toBe(
-      (await account.cluster(id)).Certificates?.ClusterCertificate,
-    );
-    enis.push(await applyHsm(account, second, 'b'));
-    await Promise.all(enis.map((eni) => destroyHsm(account, eni)));
-    for (const cluster of [id, second]) {
-      await account.delete(cluster);
-      await eventually(async () => {
-        const { State } = await account.cluster(cluster);
-        expect(['DELETE_IN_PROGRESS', 'DELETED', undefined]).toContain(State);
-        return State === undefined || State === 'DELETED' ? true : undefined;
-      }, 'the cluster is gone');
-    }
-  });
+  test(
+    'creates a cluster with HSMs and ' + 'another from its backup, and deletes everything',
+    async () => {
+      await using account = await Account.open({ timeScale: 0.001 });
+      const { ClusterId: id } = await account.create();
+      await waitFor(account, id, 'UNINITIALIZED');
+      const enis = [await applyHsm(account, id, 'a')];
+      // initialization is manual, as the provider documents
+      await account.initialize(id);
+      await eventually(
+        async () => ((await account.cluster(id)).State === 'INITIALIZED' ? true : undefined),
+        'initialized',
+      );
+      await account.activate(id);
+      await eventually(
+        async () => ((await account.cluster(id)).State === 'ACTIVE' ? true : undefined),
+        'active',
+      );
+      enis.push(...(await Promise.all(['a', 'b'].map((zone) => applyHsm(account, id, zone)))));
+      const backup = await eventually(async () => {
+        const { Backups } = await account.client.send(new sdk.DescribeBackupsCommand({}));
+        return Backups?.find(({ BackupState }) => BackupState === 'READY');
+      }, 'a backup');
+      const { ClusterId: second } = await account.create({ SourceBackupId: backup.BackupId });
+      const restored = await waitFor(account, second, 'ACTIVE');
+      expect(restored.Certificates?.ClusterCertificate).toBe(
+        (await account.cluster(id)).Certificates?.ClusterCertificate,
+      );
+      enis.push(await applyHsm(account, second, 'b'));
+      await Promise.all(enis.map((eni) => destroyHsm(account, eni)));
+      for (const cluster of [id, second]) {
+        await account.delete(cluster);
+        await eventually(async () => {
+          const { State } = await account.cluster(cluster);
+          expect(['DELETE_IN_PROGRESS', 'DELETED', undefined]).toContain(State);
+          return State === undefined || State === 'DELETED' ? true : undefined;
+        }, 'the cluster is gone');
+      }
+    },
+  );
 });

@@ -101,7 +101,7 @@ test('an unknown cluster is an invalid parameter', async () => {
   });
 });
 
-test('internal codes are not public', () => {
+test('internal error codes are not exposed', () => {
   const own = (Object.keys(ERRORS) as ErrorCode[]).filter(isPublicDataPlaneCode);
   expect(own).toContain('HsmCredentialsRefused');
   expect(own.filter((code) => !code.startsWith('Hsm'))).toEqual([

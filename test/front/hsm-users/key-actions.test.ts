@@ -33,7 +33,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-/** Blobs are in base64 at the operator's door. */
+/** The admin endpoint encodes blobs in base64. */
 const bytesOf = (blob: unknown): Buffer => Buffer.from(String(blob), 'base64');
 const DATA = Buffer.from('what is signed');
 const data = DATA.toString('base64');
@@ -73,8 +73,8 @@ async function describeKey(reference: string, session = alice): Promise<Describe
   return key as DescribedKey | undefined;
 }
 
-describe('a key of a crypto-user', () => {
-  test("has CloudHSM's defaults, and shows the number of its HSMs", async () => {
+describe("a crypto-user's key", () => {
+  test("has CloudHSM's default attributes and reports its cluster coverage", async () => {
     const { open, secret: made } = await pair(
       { type: 'rsa', bits: 2_048 },
       { privateKey: { label: 'as it is' } },
@@ -212,23 +212,29 @@ describe('a key of a crypto-user', () => {
   });
 });
 
-test('with one HSM left no key is created or found, unless one is enough', async () => {
-  const key = await secret('before');
-  const [, ...away] = await daemon.hsms();
-  for (const { id } of away) await ask('HsmStop', { id });
-  for (const { id } of away) await daemon.hsm(id, 'STOPPED');
-  const making = { session: alice, spec: { type: 'aes', length: 32 }, key: { label: 'alone' } };
-  await expect(ask('KeyGenerate', making)).rejects.toEqual(refused('VaultNotDurable'));
-  const find = { session: alice, filter: { reference: key } };
-  await expect(ask('KeyFind', find)).rejects.toEqual(refused('VaultNotDurable'));
-  expect((await ask('KeyFind', { ...find, availabilityCheck: false })).total).toBe(1);
-  const made = await ask('KeyGenerate', { ...making, availabilityCheck: false });
-  for (const { id } of away) await ask('HsmStart', { id });
-  await daemon.allActive();
-  await expect
-    .poll(async () => (await describeKey(referenceOf(made.key)))?.['key-info'], { timeout: 20_000 })
-    .toMatchObject({ 'cluster-coverage': 'full' });
-});
+test(
+  'with one HSM left, keys cannot be created ' +
+    'or found unless the availability check is disabled',
+  async () => {
+    const key = await secret('before');
+    const [, ...away] = await daemon.hsms();
+    for (const { id } of away) await ask('HsmStop', { id });
+    for (const { id } of away) await daemon.hsm(id, 'STOPPED');
+    const making = { session: alice, spec: { type: 'aes', length: 32 }, key: { label: 'alone' } };
+    await expect(ask('KeyGenerate', making)).rejects.toEqual(refused('VaultNotDurable'));
+    const find = { session: alice, filter: { reference: key } };
+    await expect(ask('KeyFind', find)).rejects.toEqual(refused('VaultNotDurable'));
+    expect((await ask('KeyFind', { ...find, availabilityCheck: false })).total).toBe(1);
+    const made = await ask('KeyGenerate', { ...making, availabilityCheck: false });
+    for (const { id } of away) await ask('HsmStart', { id });
+    await daemon.allActive();
+    await expect
+      .poll(async () => (await describeKey(referenceOf(made.key)))?.['key-info'], {
+        timeout: 20_000,
+      })
+      .toMatchObject({ 'cluster-coverage': 'full' });
+  },
+);
 
 describe('attributes', () => {
   test('are changed by the owner, and some only in one direction', async () => {
@@ -264,7 +270,7 @@ describe('attributes', () => {
     await expect(set('label', 'x', admin)).rejects.toEqual(refused('HsmRoleRefused'));
   });
 
-  test('decide which key can wrap which', async () => {
+  test('determine which key can wrap which', async () => {
     const payload = await secret('payload', { 'wrap-with-trusted': true });
     const wrapping = await secret('wrapping', { wrap: true, unwrap: true });
     const mechanism = { name: 'aes-gcm', aad: Buffer.from('bound').toString('base64') };
@@ -349,7 +355,7 @@ test('a public key is imported from PEM, and is not `local`', async () => {
   ).rejects.toEqual(refused('HsmDataInvalid'));
 });
 
-test('a list has pages and filters by attributes', async () => {
+test('key listings are paginated and can be filtered by attributes', async () => {
   for (let at = 0; at < 3; at += 1) await secret('one of three', { derive: true });
   const filter = { attributes: { label: 'one of three', derive: 'true', 'key-type': 'aes' } };
   const first = await ask('KeyFind', { session: alice, filter, limit: 2 });

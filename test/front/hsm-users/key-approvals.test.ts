@@ -52,7 +52,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-/** A token of one user's login, signed by others. */
+/** Generates a quorum token in one user's session and has the given users sign it. */
 async function approved(
   by: readonly Name[],
   of: { who?: Name; service?: 'key-usage' | 'key-management'; key?: string } = {},
@@ -76,17 +76,17 @@ const message = (text: string | RegExp): unknown =>
     message: typeof text === 'string' ? text : expect.stringMatching(text),
   });
 
-test('a key that needs two approvals is used with the approvals of two users', async () => {
+test('a key that needs two approvals can be used once two users approve', async () => {
   await expect(sign()).rejects.toEqual(message('Quorum Failed'));
   expect(await sign(await approved(['alice', 'bob']))).toHaveProperty('signature');
   const forBob = await approved(['alice', 'bob'], { who: 'bob' });
   expect(await sign(forBob, 'bob')).toHaveProperty('signature');
 });
 
-test('an approval is for one use, by one login, of one key', async () => {
+test('an approval is valid for one use, one login and one key', async () => {
   const once = await approved(['alice', 'bob']);
   for (let at = 0; at < 3; at += 1) {
-    // each HSM has its own token, which was used there
+    // each HSM has its own token, so use it up on every HSM
     await sign(once).catch(() => undefined);
   }
   await expect(sign(once)).rejects.toEqual(

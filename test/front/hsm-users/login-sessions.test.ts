@@ -34,7 +34,7 @@ beforeEach(() => {
 });
 afterEach(() => void vi.useRealTimers());
 
-test('a login has an unguessable token, and ends once', async () => {
+test('a login has an unguessable token and can be closed only once', async () => {
   const sessions = new LoginSessions();
   const [one, other] = [await sessions.open(cluster, user()), await sessions.open(cluster, user())];
   expect(one).toMatch(/^[\w-]{32}$/);
@@ -60,7 +60,7 @@ test('a login expires when idle', async () => {
   expect(() => sessions.use(token)).toThrow(expect.objectContaining({ code: 'HsmNotLoggedIn' }));
 });
 
-test('a login belongs to its owner, and to nobody before', async () => {
+test('a login belongs to its owner, and to nobody until it has an owner', async () => {
   const sessions = new LoginSessions();
   const early = await sessions.open(cluster, user());
   const check = (token: string, owner: LoginOwner) => () => sessions.check(token, owner);

@@ -63,7 +63,7 @@ async function factors(signer: TokenSigner): Promise<object[]> {
 describe('a second factor', () => {
   let session = '';
 
-  test('is a key pair that signs a token of each HSM', async () => {
+  test('is a key pair that signs a token from each HSM', async () => {
     session = await desk.logIn(alice);
     const tokens = await desk.tokens(session, 'registration');
     expect(tokens.map(({ hsm }) => hsm).sort()).toEqual([...ids].sort());
@@ -84,21 +84,24 @@ describe('a second factor', () => {
     expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, quorum: [] });
   });
 
-  test('is required at a login, without revealing whether the password is right', async () => {
-    for (const password of [PASSWORD, 'wrong-password']) {
-      await expect(desk.logIn({ ...alice, password })).rejects.toEqual(refused('HsmMfaRequired'));
-    }
-    session = await desk.logIn(alice, await factors(one));
-    expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
-    await expect(desk.challenges('nobody', 'admin')).rejects.toEqual(
-      refused('HsmCredentialsRefused'),
-    );
-  });
+  test(
+    'is required at login, and the error ' + 'does not reveal whether the password is correct',
+    async () => {
+      for (const password of [PASSWORD, 'wrong-password']) {
+        await expect(desk.logIn({ ...alice, password })).rejects.toEqual(refused('HsmMfaRequired'));
+      }
+      session = await desk.logIn(alice, await factors(one));
+      expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
+      await expect(desk.challenges('nobody', 'admin')).rejects.toEqual(
+        refused('HsmCredentialsRefused'),
+      );
+    },
+  );
 
-  test('cannot be replayed: the login does not extend to an HSM that comes back', async () => {
+  test('cannot be replayed: the login does not extend to an HSM that rejoins', async () => {
     await desk.without(ids.slice(0, 1), async () => undefined);
     expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
-    // only HSMs of the login have tokens
+    // only the HSMs that the user is logged in to return tokens
     const tokens = await desk.tokens(session, 'registration');
     expect(tokens.map(({ hsm }) => hsm).sort()).toEqual(ids.slice(1).sort());
     expect(daemon.log()).toContain('a user could not be logged in');
@@ -108,7 +111,7 @@ describe('a second factor', () => {
     await expect(desk.logIn(alice, signed)).rejects.toEqual(refused('HsmCredentialsRefused'));
   });
 
-  test('that is wrong locks the user, like a wrong password', async () => {
+  test('locks the user when it is wrong, as a wrong password does', async () => {
     const signed = await factors(two);
     for (let time = 0; time < 4; time += 1) {
       await expect(desk.logIn(alice, signed)).rejects.toEqual(refused('HsmCredentialsRefused'));
@@ -117,19 +120,23 @@ describe('a second factor', () => {
     await expect(desk.logIn(alice, await factors(one))).rejects.toEqual(refused('HsmUserLocked'));
   });
 
-  test('that one HSM missed is shown as inconsistent, and is repaired as documented', async () => {
-    await desk.without(ids.slice(0, 1), () => changeMfa(admin));
-    expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
-    // disable, change the password, enable again
-    await changeMfa(admin);
-    expect(await desk.listed('alice')).toMatchObject({ mfa: [] });
-    await desk.ask('UserChangePassword', { ...alice, session: admin });
-    session = await desk.logIn(alice);
-    await changeMfa(session, {}, two);
-    expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, locked: 'false' });
-  });
+  test(
+    'is shown as inconsistent when one HSM missed ' +
+      'the change, and can be repaired as documented',
+    async () => {
+      await desk.without(ids.slice(0, 1), () => changeMfa(admin));
+      expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
+      // disable, change the password, enable again
+      await changeMfa(admin);
+      expect(await desk.listed('alice')).toMatchObject({ mfa: [] });
+      await desk.ask('UserChangePassword', { ...alice, session: admin });
+      session = await desk.logIn(alice);
+      await changeMfa(session, {}, two);
+      expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, locked: 'false' });
+    },
+  );
 
-  test('that differs because an HSM died during the change is repaired the same way', async () => {
+  test('can be repaired the same way when an HSM died during the change', async () => {
     const action = { do: 'crash' };
     const rule = { operation: 'user-change-mfa', when: 'before', nth: 1, times: 1, action };
     await desk.ask('FaultAdd', { hsm: ids[1], rule });
@@ -141,7 +148,7 @@ describe('a second factor', () => {
     await changeMfa(admin);
     await desk.ask('UserChangePassword', { ...alice, session: admin });
     expect(await desk.listed('alice')).toMatchObject({ mfa: [] });
-    // different keys on different HSMs are no common second factor
+    // different keys on different HSMs count as inconsistent
     const early = await desk.logIn(alice);
     await changeMfa(early, {}, one);
     await desk.without(ids.slice(2), () => changeMfa(admin, {}, two));
@@ -149,7 +156,7 @@ describe('a second factor', () => {
     await changeMfa(admin);
   });
 
-  test('can be changed with the password', async () => {
+  test('can be changed together with the password', async () => {
     session = await desk.logIn(alice);
     await changeMfa(session, { changeQuorum: true, password: 'password-2' }, one);
     expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, quorum: ENABLED });
@@ -161,14 +168,14 @@ describe('a second factor', () => {
     await desk.logIn(alice);
   });
 
-  test('is refused for the user of KMS', async () => {
+  test('is refused for kmsuser', async () => {
     const kms = { session: admin, username: 'kmsuser', role: 'crypto-user' };
     await expect(desk.ask('UserChangeMfa', kms)).rejects.toEqual(refused('KeyspanRefused'));
   });
 });
 
 describe('quorum approval', () => {
-  test('needs registered keys of the approvers', async () => {
+  test('requires the approvers to register their keys', async () => {
     expect(await desk.register(admin, one)).toEqual({ username: 'admin', role: 'admin' });
     expect(await desk.register(second, two)).toEqual({ username: 'second', role: 'admin' });
     for (const name of ['admin', 'second']) {
@@ -239,7 +246,7 @@ describe('quorum approval', () => {
     expect((await desk.ask('QuorumList')).tokens).toEqual([]);
   });
 
-  test('fails on an HSM without a token, which another approval repairs', async () => {
+  test('fails on an HSM that has no token, and a second approval repairs that HSM', async () => {
     const tokens = await desk.tokens(admin, 'user');
     const two3 = tokens.slice(1).map(({ token }) => Buffer.from(token, 'base64'));
     const partly = desk.approve(Buffer.concat(two3), approvers);
@@ -257,11 +264,11 @@ describe('quorum approval', () => {
     await desk.ask('QuorumDelete', { session: admin, scope: 'all' });
     await create('dave', { approval: await approval() });
     expect(await desk.listed('dave')).toMatchObject({ 'cluster-coverage': 'full' });
-    // unused tokens of the other HSMs are gone as well
+    // the unused tokens on the other HSMs are gone as well
     expect((await desk.ask('QuorumList')).tokens).toEqual([]);
   });
 
-  test('during which an HSM dies is repaired by another approval', async () => {
+  test('can be repeated to repair an HSM that died during the approved action', async () => {
     const action = { do: 'crash' };
     const rule = { operation: 'user-create', when: 'before', nth: 1, times: 1, action };
     await desk.ask('FaultAdd', { hsm: ids[2], rule });
@@ -271,7 +278,7 @@ describe('quorum approval', () => {
     );
     await daemon.allActive();
     expect(await desk.listed('erin')).toMatchObject({ 'cluster-coverage': 'inconsistent' });
-    // an HSM loses its tokens with its process, and used ones stay used
+    // an HSM loses its tokens when its process exits, and used tokens cannot be reused
     await expect(create('erin', { approval: approved })).rejects.toEqual(refused('KeyspanRefused'));
     await desk.ask('QuorumDelete', { session: admin, scope: 'all' });
     await create('erin', { approval: await approval() });
@@ -302,7 +309,7 @@ describe('quorum approval', () => {
 
 const inTime = (seconds: number): boolean => seconds > 500 && seconds <= 600;
 
-test('the audit log has each step, allowed or refused, and no secrets', async () => {
+test('the audit log records each step, allowed or refused, without secrets', async () => {
   const read = (): string => readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
   await expect.poll(read).toMatch(/quorum delete all.*HsmRoleRefused/);
   const text = read();

@@ -104,7 +104,7 @@ describe('a user', () => {
     );
   });
 
-  test('changes name and path, and so do its access keys', async () => {
+  test('can change its name and path, and its access keys follow', async () => {
     await fixture.call('CreateUser', user);
     const { AccessKey } = await fixture.call('CreateAccessKey', user);
     const { AccessKeyId: id } = AccessKey as unknown as { AccessKeyId: string };
@@ -135,32 +135,35 @@ describe('a user', () => {
 });
 
 describe('a role', () => {
-  test('is created, shown, changed and deleted as Terraform does it', async () => {
-    const made = await fixture.call('CreateRole', { ...createRole, Description: 'reads' });
-    expect(made).toMatchObject({
-      Role: {
-        RoleId: expect.stringMatching(/^AROA[A-Z2-7]{17}$/) as string,
-        AssumeRolePolicyDocument: encodeURIComponent(createRole.AssumeRolePolicyDocument),
-        MaxSessionDuration: 3_600,
-        Description: 'reads',
-      },
-    });
-    expect(await fixture.call('ListRolePolicies', role)).toMatchObject({ PolicyNames: [] });
-    expect(await fixture.call('ListAttachedRolePolicies', role)).toMatchObject({
-      AttachedPolicies: [],
-    });
-    expect(await fixture.call('ListInstanceProfilesForRole', role)).toMatchObject({
-      InstanceProfiles: [],
-    });
-    await fixture.call('UpdateRole', { ...role, MaxSessionDuration: 7_200 });
-    expect(await fixture.call('GetRole', role)).toMatchObject({
-      Role: { MaxSessionDuration: 7_200, Description: 'reads' },
-    });
-    await fixture.call('DeleteRole', role);
-    expect(await fixture.refused('GetRole', role)).toBe(
-      'NoSuchEntity: The role with name reader cannot be found.',
-    );
-  });
+  test(
+    'can be created, read, updated and ' + 'deleted with the calls that Terraform makes',
+    async () => {
+      const made = await fixture.call('CreateRole', { ...createRole, Description: 'reads' });
+      expect(made).toMatchObject({
+        Role: {
+          RoleId: expect.stringMatching(/^AROA[A-Z2-7]{17}$/) as string,
+          AssumeRolePolicyDocument: encodeURIComponent(createRole.AssumeRolePolicyDocument),
+          MaxSessionDuration: 3_600,
+          Description: 'reads',
+        },
+      });
+      expect(await fixture.call('ListRolePolicies', role)).toMatchObject({ PolicyNames: [] });
+      expect(await fixture.call('ListAttachedRolePolicies', role)).toMatchObject({
+        AttachedPolicies: [],
+      });
+      expect(await fixture.call('ListInstanceProfilesForRole', role)).toMatchObject({
+        InstanceProfiles: [],
+      });
+      await fixture.call('UpdateRole', { ...role, MaxSessionDuration: 7_200 });
+      expect(await fixture.call('GetRole', role)).toMatchObject({
+        Role: { MaxSessionDuration: 7_200, Description: 'reads' },
+      });
+      await fixture.call('DeleteRole', role);
+      expect(await fixture.refused('GetRole', role)).toBe(
+        'NoSuchEntity: The role with name reader cannot be found.',
+      );
+    },
+  );
 
   test('accepts action names in any case in its trust policy', async () => {
     const AssumeRolePolicyDocument = trusting(ACCOUNT, { Action: ['sts:assumerole'] });
@@ -168,7 +171,7 @@ describe('a role', () => {
     await fixture.call('DeleteRole', role);
   });
 
-  test('cannot be deleted while an instance profile has it', async () => {
+  test('cannot be deleted while it belongs to an instance profile', async () => {
     const profile = { InstanceProfileName: 'web' };
     const made = await fixture.call('CreateInstanceProfile', { ...profile, Path: '/a/' });
     expect(made).toMatchObject({
@@ -216,7 +219,7 @@ describe('a role', () => {
 });
 
 describe('policies', () => {
-  test('inline ones have a common size limit, without white space', async () => {
+  test('inline policies share one size limit, which ignores whitespace', async () => {
     await fixture.call('CreateUser', user);
     const long = policy(`kms:${'a'.repeat(1_500)}`);
     const put = (PolicyName: string, PolicyDocument: string): Promise<unknown> =>
@@ -232,7 +235,7 @@ describe('policies', () => {
     );
   });
 
-  test('have alphanumeric Sids', async () => {
+  test('must have alphanumeric Sids', async () => {
     const PolicyDocument = policy('kms:*', { Sid: 'a b' });
     await fixture.call('CreateUser', user);
     for (const action of ['CreatePolicy', 'PutUserPolicy']) {
@@ -244,43 +247,46 @@ describe('policies', () => {
     }
   });
 
-  test('a managed one can be deleted with one version and no attachments', async () => {
-    const text = policy('kms:*');
-    const made = await fixture.call('CreatePolicy', { PolicyName: 'P', PolicyDocument: text });
-    const { Arn: PolicyArn } = made['Policy'] as unknown as { Arn: string };
-    await fixture.call('CreateRole', createRole);
-    const PermissionsBoundary = PolicyArn;
-    await fixture.call('PutRolePermissionsBoundary', { ...role, PermissionsBoundary });
-    await fixture.call('AttachRolePolicy', { ...role, PolicyArn });
-    expect(await fixture.call('GetPolicy', { PolicyArn })).toMatchObject({
-      Policy: { AttachmentCount: 1, PermissionsBoundaryUsageCount: 1, DefaultVersionId: 'v1' },
-    });
-    const conflict = 'DeleteConflict: Cannot delete a policy attached to entities.';
-    expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
-    await fixture.call('DetachRolePolicy', { ...role, PolicyArn });
-    expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
-    await fixture.call('DeleteRolePermissionsBoundary', role);
-    for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
-      await fixture.call('CreatePolicyVersion', { PolicyArn, PolicyDocument: text });
-    }
-    expect(
-      await fixture.refused('CreatePolicyVersion', { PolicyArn, PolicyDocument: text }),
-    ).toMatch(/^LimitExceededException/);
-    expect(await fixture.refused('DeletePolicy', { PolicyArn })).toMatch(/more than one version/);
-    expect(await fixture.refused('DeletePolicyVersion', { PolicyArn, VersionId: 'v1' })).toMatch(
-      /^DeleteConflict/,
-    );
-    for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
-      await fixture.call('DeletePolicyVersion', { PolicyArn, VersionId: `v${at}` });
-    }
-    await fixture.call('DeletePolicy', { PolicyArn });
-    expect(await fixture.refused('GetPolicy', { PolicyArn })).toMatch(/^NoSuchEntity/);
-    expect(await fixture.refused('AttachRolePolicy', { ...role, PolicyArn })).toBe(
-      `NoSuchEntity: Policy ${PolicyArn} does not exist or is not attachable.`,
-    );
-  });
+  test(
+    'a managed policy can be deleted only ' + 'with a single version and no attachments',
+    async () => {
+      const text = policy('kms:*');
+      const made = await fixture.call('CreatePolicy', { PolicyName: 'P', PolicyDocument: text });
+      const { Arn: PolicyArn } = made['Policy'] as unknown as { Arn: string };
+      await fixture.call('CreateRole', createRole);
+      const PermissionsBoundary = PolicyArn;
+      await fixture.call('PutRolePermissionsBoundary', { ...role, PermissionsBoundary });
+      await fixture.call('AttachRolePolicy', { ...role, PolicyArn });
+      expect(await fixture.call('GetPolicy', { PolicyArn })).toMatchObject({
+        Policy: { AttachmentCount: 1, PermissionsBoundaryUsageCount: 1, DefaultVersionId: 'v1' },
+      });
+      const conflict = 'DeleteConflict: Cannot delete a policy attached to entities.';
+      expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
+      await fixture.call('DetachRolePolicy', { ...role, PolicyArn });
+      expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
+      await fixture.call('DeleteRolePermissionsBoundary', role);
+      for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
+        await fixture.call('CreatePolicyVersion', { PolicyArn, PolicyDocument: text });
+      }
+      expect(
+        await fixture.refused('CreatePolicyVersion', { PolicyArn, PolicyDocument: text }),
+      ).toMatch(/^LimitExceededException/);
+      expect(await fixture.refused('DeletePolicy', { PolicyArn })).toMatch(/more than one version/);
+      expect(await fixture.refused('DeletePolicyVersion', { PolicyArn, VersionId: 'v1' })).toMatch(
+        /^DeleteConflict/,
+      );
+      for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
+        await fixture.call('DeletePolicyVersion', { PolicyArn, VersionId: `v${at}` });
+      }
+      await fixture.call('DeletePolicy', { PolicyArn });
+      expect(await fixture.refused('GetPolicy', { PolicyArn })).toMatch(/^NoSuchEntity/);
+      expect(await fixture.refused('AttachRolePolicy', { ...role, PolicyArn })).toBe(
+        `NoSuchEntity: Policy ${PolicyArn} does not exist or is not attachable.`,
+      );
+    },
+  );
 
-  test('managed ones are listed by name, including those of AWS', async () => {
+  test('managed policies are listed by name, including AWS managed policies', async () => {
     const PolicyDocument = policy('*');
     for (const PolicyName of ['zeta', 'AdministratorAccess']) {
       await fixture.call('CreatePolicy', { PolicyName, PolicyDocument, Path: '/a/' });
@@ -313,7 +319,7 @@ describe('policies', () => {
     expect(await names({ Scope: 'AWS' })).not.toContain('zeta');
   });
 
-  test('a managed one lists its attachments', async () => {
+  test('a managed policy lists its attachments', async () => {
     const PolicyArn = 'arn:aws:iam::aws:policy/AdministratorAccess';
     await fixture.call('CreateUser', user);
     await fixture.call('CreateRole', createRole);
@@ -337,7 +343,7 @@ describe('policies', () => {
     expect(await names({ PathPrefix: '/team/' })).toEqual([]);
   });
 
-  test('ten attached at once are all attached', async () => {
+  test('ten policies added concurrently are all kept', async () => {
     await fixture.call('CreateRole', createRole);
     const names = Array.from({ length: 10 }, (_, at) => `p${at}`);
     await Promise.all(

@@ -46,7 +46,7 @@ async function assumed(params: object = {}, principal: Principal = ALICE): Promi
 }
 
 describe('GetCallerIdentity', () => {
-  test('returns the root, a user and a session, whatever policies say', async () => {
+  test('identifies the root, a user and a session, regardless of policies', async () => {
     const deny = policy('*').replace('Allow', 'Deny');
     await userPolicy(deny);
     await role(trusting(ALICE.arn));
@@ -69,7 +69,7 @@ describe('GetCallerIdentity', () => {
 });
 
 describe('AssumeRole', () => {
-  test('succeeds for a principal in the trust policy without own permissions', async () => {
+  test('needs no identity-based permission if the trust policy names the principal', async () => {
     await role(trusting(ALICE.arn));
     const answer = await fixture.call('AssumeRole', assume, ALICE);
     expect(answer).toMatchObject({
@@ -84,14 +84,17 @@ describe('AssumeRole', () => {
     });
   });
 
-  test('needs own permissions if the trust policy names only the account', async () => {
-    await role(trusting(ACCOUNT));
-    expect(await fixture.refused('AssumeRole', assume, ALICE)).toBe(
-      `${denied(ALICE.arn)} because no identity-based policy allows the sts:AssumeRole action`,
-    );
-    await userPolicy(policy('sts:AssumeRole', { Resource: ROLE }));
-    expect((await assumed()).arn).toBe(SESSION);
-  });
+  test(
+    'needs an identity-based permission if the ' + 'trust policy names only the account',
+    async () => {
+      await role(trusting(ACCOUNT));
+      expect(await fixture.refused('AssumeRole', assume, ALICE)).toBe(
+        `${denied(ALICE.arn)} because no identity-based policy allows the sts:AssumeRole action`,
+      );
+      await userPolicy(policy('sts:AssumeRole', { Resource: ROLE }));
+      expect((await assumed()).arn).toBe(SESSION);
+    },
+  );
 
   test('from another account needs both policies', async () => {
     await fixture.call('CreateUser', { UserName: 'mallory' }, OTHER_ROOT);
@@ -132,7 +135,7 @@ describe('AssumeRole', () => {
     expect(fixture.directory.of(principal).tags).toEqual(new Map([['team', 'blue']]));
   });
 
-  test('restricts the session by a session policy', async () => {
+  test('restricts the session with a session policy', async () => {
     await role(trusting(ALICE.arn));
     const PolicyDocument = policy('iam:*');
     await fixture.call('PutRolePolicy', { RoleName: 'reader', PolicyName: 'p', PolicyDocument });
@@ -144,7 +147,7 @@ describe('AssumeRole', () => {
     expect(malformed).toMatch(/^MalformedPolicyDocumentException/);
   });
 
-  test('is refused to roots, for unknown roles, and with MFA', async () => {
+  test('is refused for the account root, for unknown roles, and with MFA', async () => {
     await role(trusting(ACCOUNT));
     expect(await fixture.refused('AssumeRole', assume)).toBe(
       'AccessDeniedException: Roles may not be assumed by root accounts.',
@@ -160,26 +163,31 @@ describe('AssumeRole', () => {
     );
   });
 
-  test('lasts no longer than the role allows, and one hour from a session', async () => {
-    await role(trusting([ALICE.arn, ROLE]), { MaxSessionDuration: 7_200 });
-    const max =
-      'ValidationException: The requested DurationSeconds exceeds the MaxSessionDuration set for ' +
-      'this role.';
-    const seconds = (DurationSeconds: number): object => ({ ...assume, DurationSeconds });
-    expect(await fixture.refused('AssumeRole', seconds(7_201), ALICE)).toBe(max);
-    const principal = await assumed({ DurationSeconds: 7_200 });
-    expect(await fixture.refused('AssumeRole', seconds(3_601), principal)).toMatch(/role chaining/);
-    expect((await assumed({ DurationSeconds: 3_600 }, principal)).arn).toBe(SESSION);
-    for (const wrong of [899, 43_201]) {
-      expect(await fixture.refused('AssumeRole', seconds(wrong), ALICE)).toMatch(
-        /^ValidationException: 1 validation error detected: Value '\d+' at 'durationSeconds'/,
+  test(
+    "limits the duration to the role's maximum, " + 'and to one hour when roles are chained',
+    async () => {
+      await role(trusting([ALICE.arn, ROLE]), { MaxSessionDuration: 7_200 });
+      const max =
+        'ValidationException: The requested DurationSeconds exceeds the MaxSessionDuration ' +
+        'set for this role.';
+      const seconds = (DurationSeconds: number): object => ({ ...assume, DurationSeconds });
+      expect(await fixture.refused('AssumeRole', seconds(7_201), ALICE)).toBe(max);
+      const principal = await assumed({ DurationSeconds: 7_200 });
+      expect(await fixture.refused('AssumeRole', seconds(3_601), principal)).toMatch(
+        /role chaining/,
       );
-    }
-  });
+      expect((await assumed({ DurationSeconds: 3_600 }, principal)).arn).toBe(SESSION);
+      for (const wrong of [899, 43_201]) {
+        expect(await fixture.refused('AssumeRole', seconds(wrong), ALICE)).toMatch(
+          /^ValidationException: 1 validation error detected: Value '\d+' at 'durationSeconds'/,
+        );
+      }
+    },
+  );
 });
 
 describe('GetSessionToken', () => {
-  test('returns credentials of the user that cannot call IAM', async () => {
+  test('returns user credentials that cannot call IAM', async () => {
     await userPolicy(policy('iam:*'));
     const { Credentials } = await fixture.call('GetSessionToken', {}, ALICE);
     const { AccessKeyId, SessionToken } = Credentials as unknown as Record<string, string>;
@@ -194,7 +202,7 @@ describe('GetSessionToken', () => {
   });
 });
 
-test('roots may assume roles where any credentials are accepted', async () => {
+test('the account root may assume roles when any credentials are accepted', async () => {
   await using open = await PrincipalsFixture.open({ rootMayAssume: true });
   const AssumeRolePolicyDocument = trusting(ACCOUNT);
   await open.call('CreateRole', { RoleName: 'reader', AssumeRolePolicyDocument });

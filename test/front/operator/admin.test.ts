@@ -29,7 +29,7 @@ test.each([
   ['/', 'POST'],
   ['/v1/Status', 'GET'],
   ['/v1/Status', 'DELETE'],
-])('%s by %s is not an action', async (path, method) => {
+])('the path %s with method %s is not an action', async (path, method) => {
   const { status, body } = await daemon.adminRequest(path, '{}', method);
   expect([status, codeOf(body)]).toEqual([404, 'UnknownOperationException']);
 });
@@ -39,12 +39,12 @@ test.each([
   ['null', 'ValidationException'],
   ['[]', 'ValidationException'],
   ['{"more":1}', 'ValidationException'],
-])('a Status of %s is refused', async (text, code) => {
+])('a Status request with the body %s is refused', async (text, code) => {
   const { status, body } = await daemon.adminRequest('/v1/Status', text);
   expect([status, codeOf(body)]).toEqual([400, code]);
 });
 
-test('an empty body has no params', async () => {
+test('an empty body is treated as no parameters', async () => {
   const { status, body } = await daemon.adminRequest('/v1/Status', '');
   expect([status, JSON.parse(body)]).toMatchObject([200, { state: 'READY', pid: daemon.pid }]);
 });
@@ -56,7 +56,7 @@ test('a body over the size limit is refused, and the next request is served', as
   expect((await daemon.status()).pid).toBe(daemon.pid);
 });
 
-test('refusals say why', async () => {
+test('refusals state the reason', async () => {
   const calls = [
     callAdmin(daemon.home, 'HsmKill', { id: 'hsm-aaaaaaaaaaa' }),
     callAdmin(daemon.home, 'HsmCrash', { id: 'hsm-aaaaaaaaaaa' }),
@@ -82,11 +82,11 @@ test('an issued certificate authenticates only its principal', async () => {
   });
   expect(serverCa).toBe(daemon.pems().ca);
   await using client = await daemon.client({ certificate, privateKey, ca: serverCa });
-  // a user of the account cannot create keys without a policy, as the message says
+  // an IAM user cannot create keys without a policy, and the error message names the principal
   await expect(client.kms.createKey()).rejects.toThrow(principal);
 });
 
-test('credentials are those of HSM users', async () => {
+test('Credentials returns the credentials of the HSM users', async () => {
   const { admin, cryptoUser } = await callAdmin(daemon.home, 'Credentials');
   expect(admin?.username).toBe('admin');
   expect(cryptoUser?.username).toBe('crypto_user');

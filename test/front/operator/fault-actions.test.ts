@@ -31,7 +31,7 @@ beforeEach(() => {
   calls.length = 0;
 });
 
-test('these are all actions on faults', () => {
+test('only AddFault, ListFaults and ClearFaults are fault actions', () => {
   const names = ['AddFault', 'ListFaults', 'ClearFaults', 'CreateKey', 'addFault', 'toString'];
   expect(names.filter(isFaultAction)).toEqual(['AddFault', 'ListFaults', 'ClearFaults']);
 });
@@ -56,7 +56,7 @@ describe('the account root', () => {
     ['a rule of another form', { Hsm: 'next', Rule: { ...RULE, nth: 0 } }],
     ['more than that', { Hsm: 'next', Rule: RULE, Times: 1 }],
     ['an HSM that is not there', { Hsm: 'hsm-x', Rule: RULE }],
-  ])('gets a message about %s', async (_, params) => {
+  ])('gets a validation error for %s', async (_, params) => {
     await expectCode(perform('AddFault', params), 'ValidationException');
     expect(calls).toEqual([]);
   });
@@ -66,11 +66,14 @@ describe('the account root', () => {
   });
 });
 
-test.each(['AddFault', 'ListFaults', 'ClearFaults'])('%s is refused to others', async (action) => {
-  const user = parsePrincipal('arn:aws:iam::123456789012:user/alice');
-  const params = { Hsm: 'next', Rule: RULE };
-  await expectCode(performFault(control, user, { action, params }), 'AccessDeniedException');
-  const off = performFault(undefined, root, { action, params });
-  await expectCode(off, 'UnsupportedOperationException');
-  expect(calls).toEqual([]);
-});
+test.each(['AddFault', 'ListFaults', 'ClearFaults'])(
+  '%s is refused for other principals',
+  async (action) => {
+    const user = parsePrincipal('arn:aws:iam::123456789012:user/alice');
+    const params = { Hsm: 'next', Rule: RULE };
+    await expectCode(performFault(control, user, { action, params }), 'AccessDeniedException');
+    const off = performFault(undefined, root, { action, params });
+    await expectCode(off, 'UnsupportedOperationException');
+    expect(calls).toEqual([]);
+  },
+);

@@ -20,7 +20,7 @@ async function get(
   return { status: response.statusCode ?? 0, type, body: Buffer.concat(chunks).toString('utf8') };
 }
 
-describe('the metrics door', () => {
+describe('the metrics server', () => {
   test('serves only GET /metrics', async () => {
     await using door = new MetricsDoor(new Metrics(), silentLog());
     const url = await door.listen(0);
@@ -45,7 +45,7 @@ describe('the metrics door', () => {
     expect((await get(await door.listen(0))).status).toBe(500);
   });
 
-  test('names an unavailable port', async () => {
+  test('names the port when it is unavailable', async () => {
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
     const { port } = other.address() as { port: number };
@@ -71,7 +71,7 @@ describe('a daemon', () => {
     (await get((await daemon.status()).endpoints.metrics ?? '')).body;
   const samples = async (): Promise<Samples> => parseMetrics(await scrape());
 
-  test('serves the same metrics on its own socket', async () => {
+  test('serves the same metrics on its admin socket', async () => {
     const { status, body } = await daemon.adminRequest('/metrics', '', 'GET');
     expect(status).toBe(200);
     const names = (text: string): string[] =>
@@ -147,7 +147,7 @@ describe('a daemon', () => {
       return state(all, 'ACTIVE') === 1 ? all : undefined;
     }, 'the HSM in the metrics');
     expect(again.get(`keyspan_hsm_restarts_total{hsm="${id}"}`)).toBe(1);
-    // the count continues over the channels of both processes
+    // the counter keeps growing across the restart of the HSM process
     const asked = `keyspan_hsm_operations_total{hsm="${id}"}`;
     expect(again.get(asked)).toBeGreaterThan(before.get(asked) ?? 0);
   });

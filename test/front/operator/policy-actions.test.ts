@@ -27,7 +27,7 @@ async function told(
   return allowed ? 'allowed' : reason.replace(/^.* (?=because|with)/, '');
 }
 
-test('KMS explains policies once it runs', async () => {
+test('policies can be explained only once KMS is running', async () => {
   expect(await told(ALICE.principal.arn, 'kms:ListKeys')).toMatch(/^because no identity-based/);
   const question = {
     principal: ALICE.principal.arn,
@@ -39,7 +39,7 @@ test('KMS explains policies once it runs', async () => {
   await expect(early).rejects.toMatchObject({ code: 'KeyspanRefused' });
 });
 
-describe("a role's session", () => {
+describe('a role session', () => {
   const PATH = '/team/x/';
   const inFolder = `arn:aws:iam::${ACCOUNT}:role${PATH}reader`;
   const session = `arn:aws:sts::${ACCOUNT}:assumed-role/reader/one`;
@@ -64,7 +64,7 @@ describe("a role's session", () => {
     return { principal: key.principal, region: REGION, origin: LOCAL_ORIGIN };
   }
 
-  /** The explanation and the outcome of a request. */
+  /** Returns the explanation for a request, and whether the actual request succeeded. */
   async function both(caller: KmsCaller, key: string): Promise<[string, boolean]> {
     const done = at.call('DescribeKey', { KeyId: key }, caller).then(
       () => true,
@@ -84,7 +84,7 @@ describe("a role's session", () => {
     expect(await told(session, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
   });
 
-  test('has the age of its token', async () => {
+  test('is evaluated with the issue time of its token', async () => {
     await rolePolicy('all', policy('kms:*'));
     const { KeyId } = await at.createKey();
     const caller = await assumed();
@@ -100,7 +100,7 @@ describe("a role's session", () => {
     expect(await told(inFolder, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
   });
 
-  test('comes to the AWS door, without TLS', async () => {
+  test('is evaluated as a request to the AWS endpoint, without TLS', async () => {
     const Condition = { Bool: { 'aws:SecureTransport': 'false' } };
     await rolePolicy('all', policy('kms:*'));
     await rolePolicy('tls', policy('*', { Effect: 'Deny', Condition }));
@@ -111,7 +111,7 @@ describe("a role's session", () => {
     expect(await told(session, 'kms:DescribeKey', { key: KeyId, conditions })).toBe('allowed');
   });
 
-  test('is named by its role with the path, in policies and in grants', async () => {
+  test('is identified by its role ARN including the path, in policies and in grants', async () => {
     const caller = await assumed();
     const without = inFolder.replace(PATH, '/');
     for (const [arn, isNamed] of [[inFolder, true] as const, [without, false] as const]) {

@@ -30,7 +30,7 @@ const AES = randomBytes(32);
 let aes = 0;
 
 const P256 = Buffer.from('06082a8648ce3d030107', 'hex');
-/** more than fits into one frame of an HSM */
+/** larger than one HSM frame */
 const LONG = randomBytes(1_300_000);
 
 beforeAll(async () => {
@@ -180,7 +180,7 @@ describe('encryption', () => {
         secret,
       );
     }
-    // random bytes could decrypt to a padding of PKCS #1 v1.5, which begins with 00 02
+    // random bytes could decrypt to valid PKCS #1 v1.5 padding, which begins with 00 02
     const block = randomBytes(256).fill(0, 0, 2);
     const broken = await client.encrypt(session, { type: CKM.RSA_X_509 }, rsa.publicKey, block);
     expect(
@@ -195,7 +195,7 @@ describe('a signature', () => {
     parameter: { kind: 'pss', hash, mgf, saltLength: 32 },
   });
 
-  test('of RSA and ECDSA is verified by OpenSSL, single-part and multi-part', async () => {
+  test('made with RSA or ECDSA is verified by OpenSSL, single-part and multi-part', async () => {
     const { client, session } = opened;
     const [rsaKey, ecKey] = [await outside(rsa.publicKey), await outside(ec.publicKey)];
     const isPss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 32 };
@@ -222,7 +222,7 @@ describe('a signature', () => {
     }
   });
 
-  test('of a digest signs the digest unchanged', async () => {
+  test('over a precomputed digest signs the digest unchanged', async () => {
     const { client, session } = opened;
     const digest = createHash('sha256').update('a message').digest();
     const raw = await client.sign(session, { type: CKM.ECDSA }, ec.privateKey, digest);
@@ -244,7 +244,7 @@ describe('a signature', () => {
     );
   });
 
-  test('of Ed25519 and MACs is verified, too', async () => {
+  test('made with Ed25519 or a MAC can also be verified', async () => {
     const { client, session } = opened;
     const ed = await client.generateKeyPair(
       session,
@@ -302,7 +302,7 @@ describe('a digest', () => {
     expect((await client.random(session, 0)).length).toBe(0);
   });
 
-  test('includes only keys that can be revealed', async () => {
+  test('can include a key only if the key can be revealed', async () => {
     const { client, session } = opened;
     const value = randomBytes(16);
     const open = { [CKA.SENSITIVE]: false, [CKA.EXTRACTABLE]: true };
@@ -346,7 +346,7 @@ describe('keys', () => {
     );
   });
 
-  test('are derived with another party', async () => {
+  test('are derived by key agreement with another party', async () => {
     const { client, session } = opened;
     const other = createECDH('prime256v1');
     other.generateKeys();
@@ -377,7 +377,7 @@ describe('keys', () => {
 });
 
 describe('an operation', () => {
-  test('must be started before it is used, and once', async () => {
+  test('must be initialized exactly once before it is used', async () => {
     const { client, session } = opened;
     const sign = { type: CKM.SHA256_RSA_PKCS };
     expect(await client.code('C_Sign', [session, aad, 512])).toBe(CKR.OPERATION_NOT_INITIALIZED);
@@ -385,7 +385,7 @@ describe('an operation', () => {
     expect(await client.code('C_SignInit', [session, sign, rsa.privateKey])).toBe(
       CKR.OPERATION_ACTIVE,
     );
-    // each kind of operation is separate
+    // operations of different kinds are independent
     await client.call('C_DigestInit', [session, { type: CKM.SHA256 }]);
     await client.call('C_SignUpdate', [session, aad]);
     expect(await client.code('C_Sign', [session, aad, 512])).toBe(CKR.OPERATION_ACTIVE);
@@ -410,7 +410,7 @@ describe('an operation', () => {
     expect(Buffer.from(back as Uint8Array)).toEqual(aad);
   });
 
-  test('needs an existing key of the right type with permission', async () => {
+  test('needs an existing key of the right type that permits it', async () => {
     const { client, session } = opened;
     const init = async (mechanism: P11Mechanism, key: number): Promise<number> =>
       await client.code('C_SignInit', [session, mechanism, key]);
@@ -425,7 +425,7 @@ describe('an operation', () => {
     expect(await init({ type: CKM.AES_CMAC }, narrow)).toBe(CKR.MECHANISM_INVALID);
   });
 
-  test('waits for the previous one of its session only', async () => {
+  test('waits only for the previous operation in its own session', async () => {
     const { client, slot, session } = opened;
     const other = await client.open(slot);
     const order: string[] = [];
@@ -441,7 +441,7 @@ describe('an operation', () => {
     expect(order).toEqual(['other session', 'pair', 'same session']);
   });
 
-  test('with data of a wrong length ends with a specific error', async () => {
+  test('fails with a specific error when the data has the wrong length', async () => {
     const { client, session } = opened;
     const ecb = { type: CKM.AES_ECB };
     expect(await refusal(client.encrypt(session, ecb, aes, aad))).toBe(CKR.DATA_LEN_RANGE);
@@ -450,7 +450,7 @@ describe('an operation', () => {
     );
     const rsaData = client.sign(session, { type: CKM.RSA_PKCS }, rsa.privateKey, randomBytes(250));
     expect(await refusal(rsaData)).toBe(CKR.DATA_LEN_RANGE);
-    // and the next one starts normally
+    // the next operation starts normally
     expect(await client.code('C_EncryptInit', [session, ecb, aes])).toBe(CKR.OK);
     await client.call('C_EncryptInit', [session, null, 0]);
     const short = { data: aad, signature: Buffer.alloc(10) };

@@ -30,7 +30,7 @@ afterAll(async () => {
   await fixture[Symbol.asyncDispose]();
 });
 
-/** As OpenSSL encrypts. */
+/** Encrypts with OpenSSL, as the reference. */
 function sealed({ type }: P11Mechanism, data: Uint8Array): Buffer {
   const isEcb = type === CKM.DES3_ECB;
   const cipher = createCipheriv(isEcb ? 'des-ede3' : 'des-ede3-cbc', KEY, isEcb ? null : IV);
@@ -42,7 +42,7 @@ test.each([
   ['ECB', ECB, 1_200_000],
   ['CBC', CBC, 1_200_000],
   ['CBC with padding', PADDED, 1_200_003],
-])('%s is that of OpenSSL, whole and in pieces', async (_, mechanism, long) => {
+])('%s matches OpenSSL, single-part and multi-part', async (_, mechanism, long) => {
   const { client, session } = opened;
   for (const length of [0, 24, long]) {
     const data = randomBytes(length);
@@ -56,7 +56,7 @@ test.each([
   }
 });
 
-test('a generated key has its attributes, and leaves wrapped', async () => {
+test('a generated key has the expected attributes and can be exported by wrapping', async () => {
   const { client, session } = opened;
   const made = await client.generateKey(session, { type: CKM.DES3_KEY_GEN }, template(OPEN));
   const value = await client.valueOf(session, made);
@@ -75,7 +75,7 @@ test('a generated key has its attributes, and leaves wrapped', async () => {
   expect(await client.valueOf(session, back)).toEqual(value);
 });
 
-test('a CMAC is that of OpenSSL', async () => {
+test('a CMAC matches OpenSSL', async () => {
   const { client, session } = opened;
   const data = randomBytes(1_000);
   using openssl = new OpenSsl();
@@ -89,7 +89,7 @@ test('a CMAC is that of OpenSSL', async () => {
   }
 });
 
-test('another HSM goes on with an operation', async () => {
+test('an operation fails over to another HSM', async () => {
   const { client, session } = opened;
   const data = randomBytes(48);
   for (const at of [0, 1]) {
@@ -104,7 +104,7 @@ test('another HSM goes on with an operation', async () => {
   }
 });
 
-test('what does not fit has its return value', async () => {
+test('invalid input gets a specific return value', async () => {
   const { client, session } = opened;
   const long: P11Mechanism = { type: CKM.DES3_CBC, parameter: { kind: 'iv', iv: randomBytes(16) } };
   const refused: [P11Mechanism, number][] = [
@@ -122,7 +122,7 @@ test('what does not fit has its return value', async () => {
   expect(await refusal(odd)).toBe(CKR.DATA_LEN_RANGE);
   const cut = client.decrypt(session, PADDED, key, randomBytes(12));
   expect(await refusal(cut)).toBe(CKR.ENCRYPTED_DATA_LEN_RANGE);
-  // no padding ends with a 9
+  // 9 is not a valid last byte of padding for 8-byte blocks
   const wrong = sealed(CBC, Buffer.alloc(16, 9));
   expect(await refusal(client.decrypt(session, PADDED, key, wrong))).toBe(
     CKR.ENCRYPTED_DATA_INVALID,
@@ -136,7 +136,7 @@ test('what does not fit has its return value', async () => {
 });
 
 test('a cluster in FIPS mode has no triple DES', async () => {
-  // a cluster of CloudHSM, unless it is told otherwise
+  // a cluster created through the CloudHSM API is in FIPS mode by default
   await using scene = await KeyStoreScene.open();
   await using client = await P11Client.connect(scene.account.daemon.home.pkcs11Socket);
   const [slot = 0] = await client.slots();

@@ -5,7 +5,9 @@ import type { KdfInput, P11Mechanism, P11Parameter } from '../../../src/protocol
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
 
-/** Mechanisms that derive keys from secret keys, which only our own module carries. */
+/**
+ * Mechanisms that derive keys from secret keys. Only Keyspan's own PKCS #11 module supports them.
+ */
 let fixture: P11Fixture;
 let opened: OpenedSession;
 let aes = 0;
@@ -26,7 +28,7 @@ afterAll(async () => {
 
 const valueOf = (key: number): Promise<Buffer> => opened.client.valueOf(opened.session, key);
 
-/** A generic secret from which others may be derived. */
+/** Creates a generic secret from which other keys may be derived. */
 const secret = (value: Uint8Array): Promise<number> =>
   opened.client.create(opened.session, derived({ [CKA.VALUE]: value, [CKA.DERIVE]: true }));
 
@@ -59,7 +61,7 @@ describe('the KDF in counter mode', () => {
     expect((await valueOf(made)).toString('hex')).toBe('26faf61908ad9ee881b8305c221db53f');
   });
 
-  test('has the length of the key, or of all rounds, in its input', async () => {
+  test('includes the length of the key, or of all rounds, in its input', async () => {
     const { client, session } = opened;
     const inputs = (of: 'keys' | 'segments', isLittleEndian: boolean): KdfInput[] => [
       text('label'),
@@ -157,7 +159,7 @@ describe('HKDF', () => {
     await client.destroy(session, data);
   });
 
-  test('takes the salt from a key, or has none', async () => {
+  test('takes the salt from a key, or works without a salt', async () => {
     const { client, session } = opened;
     const base = await secret(IKM);
     const salted = await client.derive(

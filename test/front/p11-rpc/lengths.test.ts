@@ -46,30 +46,27 @@ const gcm = (ivBytes = 12, tagBits = 128): P11Mechanism => ({
   },
 });
 
-describe('a key under AES-GCM', () => {
+describe('a key wrapped with AES-GCM', () => {
   test.each([
     [12, 128],
     [12, 96],
     [16, 128],
-  ])(
-    'is what OpenSSL makes of it, with an IV of %i bytes and a tag of %i bits',
-    async (ivBytes, tagBits) => {
-      const { client, session } = opened;
-      const value = randomBytes(32);
-      const key = await client.create(session, aesKey(value, OPEN));
-      const mechanism = gcm(ivBytes, tagBits);
-      const wrapped = await client.wrap(session, mechanism, { wrapping: aes, key });
-      const options = { authTagLength: tagBits / 8 };
-      const cipher = createCipheriv('aes-256-gcm', AES, iv.subarray(0, ivBytes), options);
-      const expected = Buffer.concat([cipher.update(value), cipher.final(), cipher.getAuthTag()]);
-      expect(Buffer.from(wrapped)).toEqual(expected);
-      const by = { unwrapping: aes, wrapped };
-      const made = template({ ...SECRET, ...OPEN, [CKA.VALUE_LEN]: 32 });
-      const again = await client.unwrap(session, mechanism, by, made);
-      const read = await client.attribute(session, again, CKA.VALUE);
-      expect(Buffer.from(read as Uint8Array)).toEqual(value);
-    },
-  );
+  ])('matches OpenSSL, with an IV of %i bytes and a tag of %i bits', async (ivBytes, tagBits) => {
+    const { client, session } = opened;
+    const value = randomBytes(32);
+    const key = await client.create(session, aesKey(value, OPEN));
+    const mechanism = gcm(ivBytes, tagBits);
+    const wrapped = await client.wrap(session, mechanism, { wrapping: aes, key });
+    const options = { authTagLength: tagBits / 8 };
+    const cipher = createCipheriv('aes-256-gcm', AES, iv.subarray(0, ivBytes), options);
+    const expected = Buffer.concat([cipher.update(value), cipher.final(), cipher.getAuthTag()]);
+    expect(Buffer.from(wrapped)).toEqual(expected);
+    const by = { unwrapping: aes, wrapped };
+    const made = template({ ...SECRET, ...OPEN, [CKA.VALUE_LEN]: 32 });
+    const again = await client.unwrap(session, mechanism, by, made);
+    const read = await client.attribute(session, again, CKA.VALUE);
+    expect(Buffer.from(read as Uint8Array)).toEqual(value);
+  });
 
   test('is refused with a wrong length', async () => {
     const { client, session } = opened;
@@ -139,7 +136,7 @@ describe('an object', () => {
     expect(await data(1)).toBe(CKR.OK);
   });
 
-  test('has the recover attributes of its uses', async () => {
+  test('has recover attributes that match its usage attributes', async () => {
     const { client, session } = opened;
     const generate = (open: object, secret: object): Promise<[number, number]> =>
       client.call('C_GenerateKeyPair', [
@@ -163,11 +160,11 @@ describe('an object', () => {
   });
 });
 
-describe('an update with a buffer', () => {
+describe('an update call', () => {
   const encrypted = (data: Uint8Array): Buffer =>
     createCipheriv('aes-256-ecb', AES, null).setAutoPadding(false).update(data);
 
-  test('of NULL is a length query: the data is sent again', async () => {
+  test('with a NULL output buffer is a length query, and the data is sent again', async () => {
     const { client, session } = await fixture.open({ offer: 2, pin: fixture.pin });
     const key = await client.create(session, aesKey(AES));
     const data = randomBytes(48);
@@ -190,7 +187,8 @@ describe('an update with a buffer', () => {
   });
 
   test.each([true, false])(
-    'of no bytes takes data in, as the first clients mean it (equal pieces: %s)',
+    'with an empty output buffer consumes the data, as the oldest clients expect (equal ' +
+      'pieces: %s)',
     async (areEqual) => {
       const { client, session } = await fixture.open({ offer: 0, pin: fixture.pin });
       const key = await client.create(session, aesKey(AES));
@@ -205,7 +203,7 @@ describe('an update with a buffer', () => {
   );
 
   test.each<P11Version>([0, 2])(
-    'is refused where data comes as a whole (client of version %i)',
+    'is refused for single-part mechanisms (client version %i)',
     async (offer) => {
       const { client, session } = await fixture.open({ offer, pin: fixture.pin });
       const [publicKey] = await client.call('C_GenerateKeyPair', [

@@ -11,7 +11,7 @@ import { signal } from '../../support/daemon-fixture.js';
 import { refusal } from '../../support/p11-client.js';
 import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
 
-/** Deterministic signatures of OpenSSL 4. */
+/** Deterministic signatures generated with OpenSSL 4. */
 const { message, mlDsa } = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
   message: string;
   mlDsa: Record<string, Record<'signature' | 'withContext' | 'hashed', string>>;
@@ -80,32 +80,35 @@ test.each(SETS)('%s signs as OpenSSL does', async (set, ckp, _, length) => {
   }
 });
 
-test.each(SETS)('%s: a generated pair has its attributes', async (set, ckp, bytes, length) => {
-  const { client, session } = opened;
-  const asked = { [CKA.PARAMETER_SET]: ckp };
-  const { publicKey, privateKey } = await generate({ ...asked, [CKA.TOKEN]: true }, asked);
-  const types = [CKA.KEY_TYPE, CKA.PARAMETER_SET, CKA.KEY_GEN_MECHANISM, CKA.LOCAL];
-  for (const key of [publicKey, privateKey]) {
-    const read = await client.getAttributes(session, key, types);
-    expect(read.map(({ value }) => value)).toEqual([
-      CKK.ML_DSA,
-      ckp,
-      CKM.ML_DSA_KEY_PAIR_GEN,
-      true,
-    ]);
-  }
-  const value = await client.valueOf(session, publicKey);
-  expect(value).toHaveLength(bytes);
-  const spki = (await client.attribute(session, publicKey, CKA.PUBLIC_KEY_INFO)) as Uint8Array;
-  expect(setOfSpki(spki)).toBe(set);
-  expect(pointOf(spki)).toEqual(value);
-  const secrets = [CKA.VALUE, CKA.SEED].map((type) => ({ type, room: 0 }));
-  const { rv } = await client.attributesInto(session, privateKey, secrets);
-  expect(rv).toBe(CKR.ATTRIBUTE_SENSITIVE);
-  const signature = await client.sign(session, ML_DSA, privateKey, MESSAGE);
-  expect(signature).toHaveLength(length);
-  await client.verify(session, ML_DSA, publicKey, { data: MESSAGE, signature });
-});
+test.each(SETS)(
+  '%s: a generated key pair has the expected attributes',
+  async (set, ckp, bytes, length) => {
+    const { client, session } = opened;
+    const asked = { [CKA.PARAMETER_SET]: ckp };
+    const { publicKey, privateKey } = await generate({ ...asked, [CKA.TOKEN]: true }, asked);
+    const types = [CKA.KEY_TYPE, CKA.PARAMETER_SET, CKA.KEY_GEN_MECHANISM, CKA.LOCAL];
+    for (const key of [publicKey, privateKey]) {
+      const read = await client.getAttributes(session, key, types);
+      expect(read.map(({ value }) => value)).toEqual([
+        CKK.ML_DSA,
+        ckp,
+        CKM.ML_DSA_KEY_PAIR_GEN,
+        true,
+      ]);
+    }
+    const value = await client.valueOf(session, publicKey);
+    expect(value).toHaveLength(bytes);
+    const spki = (await client.attribute(session, publicKey, CKA.PUBLIC_KEY_INFO)) as Uint8Array;
+    expect(setOfSpki(spki)).toBe(set);
+    expect(pointOf(spki)).toEqual(value);
+    const secrets = [CKA.VALUE, CKA.SEED].map((type) => ({ type, room: 0 }));
+    const { rv } = await client.attributesInto(session, privateKey, secrets);
+    expect(rv).toBe(CKR.ATTRIBUTE_SENSITIVE);
+    const signature = await client.sign(session, ML_DSA, privateKey, MESSAGE);
+    expect(signature).toHaveLength(length);
+    await client.verify(session, ML_DSA, publicKey, { data: MESSAGE, signature });
+  },
+);
 
 test('a signature covers its context, its hash and the whole message', async () => {
   const { client, session } = opened;
@@ -118,7 +121,7 @@ test('a signature covers its context, its hash and the whole message', async () 
     0,
   );
   await client.verify(session, mechanism, publicKey, { data, signature }, pieces);
-  // only a signature is hedged
+  // the hedge parameter affects only signing, not verification
   const unknown = withContext('orders', { hedge: 9 });
   await client.verify(session, unknown, publicKey, { data, signature });
   const hedged = withContext('orders', { hedge: 1 });
@@ -143,7 +146,7 @@ test('a signature covers its context, its hash and the whole message', async () 
   }
 });
 
-test('keys come from outside, and go there if they may', async () => {
+test('keys can be imported, and exported if their attributes allow it', async () => {
   const { client, session } = opened;
   const { publicKey, privateKey } = await generate({ [CKA.PARAMETER_SET]: 2 }, OPEN);
   const value = await client.valueOf(session, publicKey);
@@ -170,12 +173,12 @@ test('keys come from outside, and go there if they may', async () => {
     const signature = await client.sign(session, ML_DSA, key, MESSAGE);
     await client.verify(session, ML_DSA, open, { data: MESSAGE, signature });
   }
-  // the expanded key of another seed
+  // the expanded key belongs to a different seed
   const wrong = keyOf(CKO.PRIVATE_KEY, { ...both, [CKA.SEED]: SEED });
   expect(await client.code('C_CreateObject', [session, wrong])).toBe(CKR.ATTRIBUTE_VALUE_INVALID);
 });
 
-test('another HSM goes on with an operation', async () => {
+test('an operation fails over to another HSM', async () => {
   const { client, session } = opened;
   const onToken = { [CKA.TOKEN]: true };
   const { publicKey, privateKey } = await generate({ ...onToken, [CKA.PARAMETER_SET]: 1 }, onToken);
@@ -190,7 +193,7 @@ test('another HSM goes on with an operation', async () => {
   }
 });
 
-test('what does not fit has its return value', async () => {
+test('invalid input gets a specific return value', async () => {
   const { client, session } = opened;
   expect(await refusal(generate({}))).toBe(CKR.TEMPLATE_INCOMPLETE);
   expect(await refusal(generate({ [CKA.PARAMETER_SET]: 4 }))).toBe(CKR.ATTRIBUTE_VALUE_INVALID);

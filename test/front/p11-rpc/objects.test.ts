@@ -83,8 +83,8 @@ describe('a secret key', () => {
   });
 });
 
-describe('a pair', () => {
-  test('of RSA and of each curve reveals its public key', async () => {
+describe('a key pair', () => {
+  test('reveals its public key, for RSA and for each curve', async () => {
     const { client, session } = await fixture.open();
     const rsa = await client.generateKeyPair(
       session,
@@ -137,7 +137,7 @@ describe('a pair', () => {
     expect(await find(other, { [CKA.LABEL]: 'apart' })).toHaveLength(1);
   });
 
-  test('is imported from its numbers, and revealed if allowed', async () => {
+  test('is imported from its components, and revealed if allowed', async () => {
     const { client, session } = await fixture.open();
     const { privateKey } = rsaPair();
     const jwk = privateKey.export({ format: 'jwk' }) as Record<string, string>;
@@ -181,7 +181,7 @@ describe('a pair', () => {
       { [CKA.MODULUS_BITS]: 2_048, [CKA.PUBLIC_EXPONENT]: Buffer.of(4) },
       CKR.ATTRIBUTE_VALUE_INVALID,
     ],
-  ])('of RSA is refused with %s', async (_, given, rv) => {
+  ])('is refused for RSA with %s', async (_, given, rv) => {
     const { client, session } = await fixture.open();
     const mechanism = { type: CKM.RSA_PKCS_KEY_PAIR_GEN };
     const asked = client.generateKeyPair(session, mechanism, {
@@ -244,7 +244,7 @@ describe('a certificate', () => {
     expect(await find(nobody, { [CKA.LABEL]: 'door' })).toEqual([]);
   });
 
-  test('of another type, or without a value, is refused', async () => {
+  test('is refused if it has another type or no value', async () => {
     const { client, session } = await fixture.open();
     const { [CKA.VALUE]: _, ...without } = given;
     expect(await refusal(client.create(session, template(without)))).toBe(CKR.TEMPLATE_INCOMPLETE);
@@ -282,7 +282,7 @@ describe('an object', () => {
     expect(await refusal(client.copy(session, object, []))).toBe(CKR.OBJECT_HANDLE_INVALID);
   });
 
-  test('cannot be changed, copied or destroyed against its attributes', async () => {
+  test('cannot be changed, copied or destroyed when its attributes forbid it', async () => {
     const { client, session } = await fixture.open();
     const fixed = {
       [CKA.MODIFIABLE]: false,
@@ -298,7 +298,7 @@ describe('an object', () => {
     expect(await client.code('C_DestroyObject', [session, key])).toBe(CKR.ACTION_PROHIBITED);
   });
 
-  test('never becomes less secret', async () => {
+  test('cannot have its protection weakened', async () => {
     const { client, session } = await fixture.open();
     const key = await client.create(session, aesKey(randomBytes(16), { [CKA.EXTRACTABLE]: true }));
     const set = async (given: Record<number, boolean>): Promise<number> =>
@@ -312,21 +312,25 @@ describe('an object', () => {
     );
   });
 
-  test('of a session ends with it, and is invisible to other applications', async () => {
-    const opened = await fixture.open();
-    const { client, slot } = opened;
-    const second = await client.open(slot);
-    const key = await client.create(second, aesKey(randomBytes(16), { [CKA.LABEL]: 'passing' }));
-    expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([key]);
-    expect(await find(await fixture.open(), { [CKA.LABEL]: 'passing' })).toEqual([]);
-    await client.call('C_CloseSession', [second]);
-    expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([]);
-    expect(await client.code('C_GetObjectSize', [opened.session, key])).toBe(
-      CKR.OBJECT_HANDLE_INVALID,
-    );
-  });
+  test(
+    'that is a session object is destroyed ' +
+      'with its session and invisible to other applications',
+    async () => {
+      const opened = await fixture.open();
+      const { client, slot } = opened;
+      const second = await client.open(slot);
+      const key = await client.create(second, aesKey(randomBytes(16), { [CKA.LABEL]: 'passing' }));
+      expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([key]);
+      expect(await find(await fixture.open(), { [CKA.LABEL]: 'passing' })).toEqual([]);
+      await client.call('C_CloseSession', [second]);
+      expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([]);
+      expect(await client.code('C_GetObjectSize', [opened.session, key])).toBe(
+        CKR.OBJECT_HANDLE_INVALID,
+      );
+    },
+  );
 
-  test('of another user is visible only while it is shared', async () => {
+  test('owned by another user is visible only while it is shared', async () => {
     const admin = await fixture.daemon.client();
     const [name = '', password = ''] = fixture.soPin.split(':');
     const officer = await admin.session({ username: name, password, role: 'admin' });
@@ -348,19 +352,22 @@ describe('an object', () => {
     expect(await find(bob, { [CKA.LABEL]: 'shared' })).toEqual([]);
   });
 
-  test('needs a login, and a read-write session on the token', async () => {
-    const nobody = await fixture.open({});
-    const key = aesKey(randomBytes(16));
-    expect(await refusal(nobody.client.create(nobody.session, key))).toBe(CKR.USER_NOT_LOGGED_IN);
-    const { client, slot } = await fixture.open();
-    const reading = await client.open(slot, CKF.SERIAL_SESSION);
-    const there = aesKey(randomBytes(16), onToken);
-    expect(await refusal(client.create(reading, there))).toBe(CKR.SESSION_READ_ONLY);
-    expect(await refusal(client.create(reading, key))).toBe(CKR.OK);
-  });
+  test(
+    'can be created only after a login, and ' + 'on the token only in a read-write session',
+    async () => {
+      const nobody = await fixture.open({});
+      const key = aesKey(randomBytes(16));
+      expect(await refusal(nobody.client.create(nobody.session, key))).toBe(CKR.USER_NOT_LOGGED_IN);
+      const { client, slot } = await fixture.open();
+      const reading = await client.open(slot, CKF.SERIAL_SESSION);
+      const there = aesKey(randomBytes(16), onToken);
+      expect(await refusal(client.create(reading, there))).toBe(CKR.SESSION_READ_ONLY);
+      expect(await refusal(client.create(reading, key))).toBe(CKR.OK);
+    },
+  );
 });
 
-test('the audit log has each key management call, without secrets', async () => {
+test('the audit log records each key management call, without secrets', async () => {
   const { client, session } = await fixture.open();
   const value = randomBytes(16);
   await client.create(session, aesKey(value, { [CKA.LABEL]: 'audited' }));

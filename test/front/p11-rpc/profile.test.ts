@@ -29,7 +29,7 @@ afterAll(async () => {
   await daemon[Symbol.asyncDispose]();
 });
 
-test('the profile cloudhsm has only the calls and mechanisms of its client', async () => {
+test("the cloudhsm profile offers only the calls and mechanisms of CloudHSM's client", async () => {
   const mechanisms = await client.mechanisms(slot);
   expect(mechanisms).toContain(CKM.AES_GCM);
   expect(mechanisms).not.toContain(CKM.SHA256_HMAC_GENERAL);
@@ -38,7 +38,7 @@ test('the profile cloudhsm has only the calls and mechanisms of its client', asy
   expect(await client.code('C_GetObjectSize', [session, key])).toBe(CKR.FUNCTION_NOT_SUPPORTED);
 });
 
-test('the profile cloudhsm refuses mechanisms that it does not list', async () => {
+test('the cloudhsm profile refuses mechanisms that it does not list', async () => {
   const content = { [CKA.CLASS]: CKO.SECRET_KEY, [CKA.KEY_TYPE]: CKK.GENERIC_SECRET };
   const key = await client.create(session, template({ ...content, [CKA.VALUE]: randomBytes(32) }));
   const general: P11Mechanism = {
@@ -50,7 +50,7 @@ test('the profile cloudhsm refuses mechanisms that it does not list', async () =
   await client.call('C_SignInit', [session, null, 0]);
 });
 
-describe('with our own module, the profile cloudhsm', () => {
+describe("with Keyspan's module, the cloudhsm profile", () => {
   let own: P11Client;
   let work = 0;
   let aes = 0;
@@ -69,7 +69,7 @@ describe('with our own module, the profile cloudhsm', () => {
     parameter: { kind: 'gcm', iv, ivBits: 0, aad: null, tagBits: 128 },
   });
 
-  test("has CloudHSM's own mechanisms", async () => {
+  test("offers CloudHSM's vendor-defined mechanisms", async () => {
     const mechanisms = await own.mechanisms(slot);
     expect(mechanisms).toEqual(
       expect.arrayContaining([
@@ -85,7 +85,7 @@ describe('with our own module, the profile cloudhsm', () => {
     }
   });
 
-  test('encrypts with no IV of an application', async () => {
+  test('refuses to encrypt with an IV that the application supplies', async () => {
     expect(await own.code('C_EncryptInit', [work, gcm(randomBytes(12)), aes])).toBe(
       CKR.MECHANISM_PARAM_INVALID,
     );
@@ -96,7 +96,7 @@ describe('with our own module, the profile cloudhsm', () => {
     expect(Buffer.compare(await own.decrypt(work, by, aes, sealed as Uint8Array), data)).toBe(0);
   });
 
-  test('has the limits of its HSMs', async () => {
+  test("enforces CloudHSM's limits", async () => {
     const generic = { [CKA.CLASS]: CKO.SECRET_KEY, [CKA.KEY_TYPE]: CKK.GENERIC_SECRET };
     const secret = { ...generic, [CKA.VALUE]: randomBytes(32), [CKA.SIGN]: true };
     const key = await own.create(work, template(secret));
@@ -116,7 +116,7 @@ describe('with our own module, the profile cloudhsm', () => {
   });
 });
 
-test("the profile cloudhsm has CloudHSM's defaults, even inconvenient ones", async () => {
+test("the cloudhsm profile uses CloudHSM's defaults, even inconvenient ones", async () => {
   const mechanism = { type: CKM.AES_KEY_GEN };
   const key = await client.generateKey(session, mechanism, template({ [CKA.VALUE_LEN]: 32 }));
   const flags = [CKA.ENCRYPT, CKA.SIGN, CKA.EXTRACTABLE, CKA.SENSITIVE, CKA.PRIVATE];

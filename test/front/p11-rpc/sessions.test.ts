@@ -48,7 +48,7 @@ describe('a slot', () => {
       expect(mechanisms.filter((one) => !carried.has(one))).toEqual([]);
       expect(mechanisms.includes(CKM.AES_GCM)).toBe(offer > 0);
       expect(mechanisms).toContain(CKM.SHA256_RSA_PKCS);
-      // in bits where they are made, and AES keys in bytes, as the standard has it
+      // as in the standard, generated generic secrets are sized in bits and AES keys in bytes
       const sizes = async (type: number): Promise<number[]> =>
         (await client.call('C_GetMechanismInfo', [slot, type])).slice(0, 2);
       expect(await sizes(CKM.GENERIC_SECRET_KEY_GEN)).toEqual([8, 6_400]);
@@ -109,7 +109,7 @@ describe('a connection', () => {
     expect(await waiting).toBe(CKR.CRYPTOKI_NOT_INITIALIZED);
   });
 
-  test('closes after malformed data, and others continue', async () => {
+  test('is closed after malformed data, and other connections are unaffected', async () => {
     const client = await fixture.connect();
     const other = await fixture.connect();
     client.raw(Buffer.from('not a frame at all, and longer than a head'));
@@ -158,7 +158,7 @@ describe('a session', () => {
     expect([first.session, state]).toEqual([second.session, STATES.rwPublic]);
   });
 
-  test('of a disconnected client ends, and so does its login', async () => {
+  test('is closed and logged out when its client disconnects', async () => {
     const before = await hsmSessions();
     const { client } = await fixture.open();
     expect(await hsmSessions()).toBe(before + 2);
@@ -170,7 +170,7 @@ describe('a session', () => {
   });
 });
 
-/** logins on all HSMs */
+/** Counts the logins on all HSMs. */
 async function hsmSessions(): Promise<number> {
   const { cluster } = await fixture.daemon.status();
   const counts = cluster.hsms.map(async ({ id }) => {
@@ -212,7 +212,7 @@ describe('a login', () => {
     expect(await login(fixture.pin, 7)).toBe(CKR.USER_TYPE_INVALID);
   });
 
-  test('is one at a time', async () => {
+  test('is refused while a user is already logged in', async () => {
     const { client, session } = await fixture.open();
     const pin = Buffer.from(fixture.pin);
     expect(await client.code('C_Login', [session, CKU.USER, pin])).toBe(CKR.USER_ALREADY_LOGGED_IN);
@@ -224,7 +224,7 @@ describe('a login', () => {
     );
   });
 
-  test('with the name beside the PIN is that of newer clients', async () => {
+  test('accepts the user name separately from the PIN, as newer clients send it', async () => {
     const client = await fixture.connect();
     const [slot = 0] = await client.slots();
     const session = await client.open(slot);
@@ -234,7 +234,7 @@ describe('a login', () => {
     expect((await client.call('C_GetSessionInfo', [session]))[1]).toBe(STATES.rwUser);
   });
 
-  test('that is wrong five times locks the user, as in CloudHSM', async () => {
+  test('locks the user after five wrong passwords, as in CloudHSM', async () => {
     const user = await fixture.daemon.client();
     const [admin = '', password = ''] = fixture.soPin.split(':');
     const officer = await user.session({ username: admin, password, role: 'admin' });
@@ -246,7 +246,7 @@ describe('a login', () => {
     expect(fixture.daemon.log()).not.toContain('password2');
   });
 
-  test('shows at the token while the last PIN was wrong', async () => {
+  test('sets a token flag as long as the last PIN was wrong', async () => {
     const client = await fixture.connect(0);
     const [slot = 0] = await client.slots();
     const low = async (flag: number): Promise<boolean> =>
@@ -262,7 +262,7 @@ describe('a login', () => {
     expect(await low(CKF.USER_PIN_COUNT_LOW)).toBe(false);
   });
 
-  test('changes its password', async () => {
+  test('lets the user change their password', async () => {
     const user = await fixture.daemon.client();
     const [admin = '', password = ''] = fixture.soPin.split(':');
     const officer = await user.session({ username: admin, password, role: 'admin' });

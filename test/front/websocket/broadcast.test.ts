@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ClientEvent } from '../../../src/protocol/keyspan/client-frames.js';
 import { Broadcast } from '../../../src/front/websocket/broadcast.js';
 
-test('an event goes once to each subscriber of its topic, until it unsubscribes', () => {
+test('an event is delivered once to each subscriber of its topic, until it unsubscribes', () => {
   const broadcast = new Broadcast();
   const heard: [string, ClientEvent][] = [];
   const listener = (name: string) => (event: ClientEvent) => void heard.push([name, event]);

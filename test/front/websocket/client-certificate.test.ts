@@ -9,7 +9,7 @@ import { isClientOf } from '../../../src/front/websocket/client-certificate.js';
 
 const DAY_MS = 86_400_000;
 const clients = makeAuthority('Clients');
-// the same name, another key
+// a CA with the same name but a different key
 const impostor = makeAuthority('Clients');
 const principal = 'arn:aws:iam::123456789012:root';
 

@@ -15,7 +15,7 @@ describe('uriNames', () => {
     [`URI:${ALICE}, URI:urn:x`, [ALICE, 'urn:x']],
     ['URI:"arn:aws:iam::123456789012:user/a,b"', ['arn:aws:iam::123456789012:user/a,b']],
     ['URI:"a\\"b", DNS:c', ['a"b']],
-    // a name that pretends to be two is quoted
+    // a single name that looks like two names is quoted
     [`DNS:"x, URI:${ALICE}"`, []],
   ])('%s', (text, names) => {
     expect(uriNames(text)).toEqual(names);
@@ -33,8 +33,8 @@ function certificate(names: string): X509Certificate {
 const peer = (names: string, authorized = true): TLSSocket =>
   ({ authorized, getPeerX509Certificate: () => certificate(names) }) as unknown as TLSSocket;
 
-describe('principalOf', () => {
-  test('returns the only ARN of the certificate', () => {
+describe('the principal of a TLS client', () => {
+  test('is the only ARN in the certificate', () => {
     expect(principalOf(peer(`URI:${ALICE}`))?.arn).toBe(ALICE);
     expect(principalOf(peer(`DNS:a,URI:${ALICE},email:a@b`))?.arn).toBe(ALICE);
   });
@@ -48,15 +48,15 @@ describe('principalOf', () => {
     ['an ARN of something else', 'URI:arn:aws:kms:us-east-1:123456789012:key/x'],
     ['a DNS name that looks like one', `DNS:${ALICE}`],
     ['an e-mail address that holds one', `email:URI:${ALICE}`],
-  ])('rejects %s', (_what, names) => {
+  ])('is undefined for %s', (_what, names) => {
     expect(principalOf(peer(names))).toBeUndefined();
   });
 
-  test('rejects an unauthorized certificate, whatever its names', () => {
+  test('is undefined for an unauthorized certificate, regardless of its names', () => {
     expect(principalOf(peer(`URI:${ALICE}`, false))).toBeUndefined();
   });
 
-  test('returns undefined without a certificate', () => {
+  test('is undefined without a certificate', () => {
     const socket = { authorized: true, getPeerX509Certificate: () => undefined };
     expect(principalOf(socket as unknown as TLSSocket)).toBeUndefined();
   });

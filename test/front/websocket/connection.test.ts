@@ -41,16 +41,19 @@ async function stranger(): Promise<DoorSocket> {
 }
 
 describe('the data plane', () => {
-  test.each(['keyspan.v1.json', 'keyspan.v1.cbor'] as const)('over %s', async (subprotocol) => {
-    await using other = await daemon.socket({ subprotocol });
-    const { result } = await other.call('UserList');
-    expect(result?.['users']).toContainEqual(
-      expect.objectContaining({ username: 'admin', role: 'admin' }),
-    );
-    const { id } = (await daemon.status()).cluster;
-    const info = (await other.call('HsmInfo', { cluster: id })).result;
-    expect(info?.['hsms']).toHaveLength(2);
-  });
+  test.each(['keyspan.v1.json', 'keyspan.v1.cbor'] as const)(
+    'works over %s',
+    async (subprotocol) => {
+      await using other = await daemon.socket({ subprotocol });
+      const { result } = await other.call('UserList');
+      expect(result?.['users']).toContainEqual(
+        expect.objectContaining({ username: 'admin', role: 'admin' }),
+      );
+      const { id } = (await daemon.status()).cluster;
+      const info = (await other.call('HsmInfo', { cluster: id })).result;
+      expect(info?.['hsms']).toHaveLength(2);
+    },
+  );
 
   test('reports its own error codes', async () => {
     const refusals: [string, object, string][] = [
@@ -92,7 +95,7 @@ describe('the data plane', () => {
     expect(await socket.refusal('UserList', { session })).toBe(isNone);
   });
 
-  test('a mutating request runs once for each token', async () => {
+  test('a mutating request runs once per idempotency token', async () => {
     const session = await login(socket);
     const token = { token: 'make-carol' };
     const made = await socket.call('UserCreate', { session, ...carol }, token);
@@ -106,7 +109,7 @@ describe('the data plane', () => {
     expect(misused.error?.code).toBe('ValidationException');
     const user = { session, username: 'carol', role: 'crypto-user' };
     expect((await socket.call('UserDelete', user)).error).toBe(undefined);
-    // one session, whichever ENI responds
+    // both logins return the same session, whichever ENI responds
     const [one, two] = await Promise.all([
       socket.call('UserLogin', admin, { token: 'in' }),
       second.call('UserLogin', admin, { token: 'in' }),
@@ -114,7 +117,7 @@ describe('the data plane', () => {
     expect(sessionOf(one)).toBe(sessionOf(two));
   });
 
-  test('allows more sessions than the operator has', async () => {
+  test("allows more sessions than the operator's limit", async () => {
     const count = LIMITS.cli_sessions_max + 6;
     const logins = await Promise.all(Array.from({ length: count }, () => login(socket)));
     expect(new Set(logins).size).toBe(count);

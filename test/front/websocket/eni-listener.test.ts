@@ -40,7 +40,7 @@ describe('refused connections', () => {
     expect(await refusedUpgrade({ url, ca, maxVersion: 'TLSv1.2' })).toBe(401);
   });
 
-  test('a certificate of another CA ends the TLS connection', async () => {
+  test('a certificate from another CA closes the TLS connection', async () => {
     const foreign = makeAuthority('Clients of this installation');
     const identity = await certificateFor('arn:aws:iam::123456789012:root', foreign);
     const { ca } = daemon.pems();
@@ -79,7 +79,7 @@ describe('refused connections', () => {
     expect(await refusedUpgrade({ url, ...daemon.pems(), path })).toBe(404);
   });
 
-  test('plain HTTP gets 426, HTTP without TLS no response', async () => {
+  test('a non-WebSocket request gets 426, and HTTP without TLS gets no response', async () => {
     const { ca, certificate, privateKey } = daemon.pems();
     const agent = new Agent({ ca, cert: certificate, key: privateKey });
     const code = await new Promise((resolve, reject) => {
@@ -120,7 +120,9 @@ test('serves the cluster certificate, which any TLS client can verify', async ()
   await expect(openssl('-tls1_1')).rejects.toThrow();
 });
 
-/** Creates the home's CAs as the daemon does, so that the test has the clients' CA too. */
+/**
+ * Creates the home's CAs as the daemon does, so that the test can issue client certificates too.
+ */
 async function foundAuthorities({ home }: DaemonFixture): Promise<KeyAndCertificate> {
   const config = await readConfig(['--home', home.root]);
   await prepareHome(config);
@@ -133,7 +135,7 @@ async function foundAuthorities({ home }: DaemonFixture): Promise<KeyAndCertific
   return await secrets.authority('clients');
 }
 
-/** A client certificate with any URI name. */
+/** Issues a client certificate with an arbitrary URI name. */
 async function certificateFor(
   principal: string,
   issuer = authority,
@@ -142,7 +144,7 @@ async function certificateFor(
   return { certificate: made.certificate, privateKey: privateKeyPem(made.privateKey) };
 }
 
-/** Sends `text` and reads until the server ends the connection. */
+/** Sends `text` and reads until the server closes the connection. */
 async function everything(socket: TLSSocket, text: string): Promise<string> {
   const chunks: Buffer[] = [];
   socket.on('data', (chunk: Buffer) => chunks.push(chunk));

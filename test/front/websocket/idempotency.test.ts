@@ -18,8 +18,8 @@ class Counter {
   readonly work = async (): Promise<number> => (this.count += 1);
 }
 
-describe('one token', () => {
-  test('runs its request once, even while that is in progress', async () => {
+describe('an idempotency token', () => {
+  test('runs its request once, even when repeated while the request is in progress', async () => {
     const idempotency = new Idempotency(() => 0);
     const { work } = new Counter();
     const all = [1, 2, 3].map(() => idempotency.run(key('t'), work));
@@ -27,7 +27,7 @@ describe('one token', () => {
     expect(await idempotency.run(key('t'), work)).toBe(1);
   });
 
-  test('belongs to its principal', async () => {
+  test('is scoped to its principal', async () => {
     const idempotency = new Idempotency(() => 0);
     const { work } = new Counter();
     await idempotency.run(key('t'), work);
@@ -35,7 +35,7 @@ describe('one token', () => {
     expect(await idempotency.run(other, work)).toBe(2);
   });
 
-  test('belongs to its request', async () => {
+  test('cannot be reused for a different request', async () => {
     const idempotency = new Idempotency(() => 0);
     const { work } = new Counter();
     await idempotency.run(key('t'), work);

@@ -27,7 +27,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-/** The result of CreateKey. */
+/** Extracts the key metadata from a CreateKey result. */
 const keyOf = (result: Message['result']): { KeyId: string; Arn: string } =>
   result?.['KeyMetadata'] as { KeyId: string; Arn: string };
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
@@ -36,7 +36,7 @@ const rss = (): number => {
   return Number(/VmRSS:\s+(\d+) kB/.exec(text)?.[1]) * 1024;
 };
 
-/** The daemon accepts and serves a new connection. */
+/** Checks that the daemon accepts a new connection and handles its requests. */
 async function serves(): Promise<void> {
   await using client = await daemon.client();
   const { Plaintext } = await client.kms.decrypt(
@@ -62,7 +62,7 @@ describe('the subprotocols', () => {
     expect(await refusedUpgrade(offers)).toBe('opened');
   });
 
-  test.each(['/', '/v1/us-east-1', '/v1/us-east-1/'])('the path %s', async (path) => {
+  test.each(['/', '/v1/us-east-1', '/v1/us-east-1/'])('the path %s is accepted', async (path) => {
     await using socket = await daemon.socket({ url: new URL(path, url).href });
     const { result } = await socket.call('DescribeKey', { KeyId: keyId });
     expect(result?.['KeyMetadata']).toMatchObject({ Arn: keyArn });
@@ -91,7 +91,7 @@ test('a request through an ENI is served by the HSM of that ENI', async () => {
 
 test('each of many concurrent requests gets its own response, in any order', async () => {
   await using socket = await daemon.socket({ url });
-  // each token creates one key at a time, so these take long together
+  // each token creates one key at a time, so this batch is slow
   const slow = Array.from({ length: 24 }, () => socket.call('CreateKey'));
   const texts = Array.from({ length: 300 }, (_, index) => `text ${index}`);
   const answers = texts.map(async (text) => {
@@ -101,7 +101,7 @@ test('each of many concurrent requests gets its own response, in any order', asy
   });
   expect(await Promise.all(answers)).toEqual(texts);
   for (const create of slow) expect((await create).result).toHaveProperty('KeyMetadata');
-  // the creates came first, and some of the others completed before the last of them
+  // the CreateKey requests were sent first, yet some other requests completed before the last one
   const isCreate = socket.received.map(({ result }) => 'KeyMetadata' in (result ?? {}));
   expect(isCreate.indexOf(false)).toBeLessThan(isCreate.lastIndexOf(true));
 });
@@ -138,7 +138,7 @@ describe('an invalid request gets an error and keeps the connection open', () =>
     await expectRefusedForm(text);
   });
 
-  test('JSON with too many levels', async () => {
+  test('JSON that is nested too deeply', async () => {
     await expectRefusedForm('['.repeat(100_000));
   });
 
@@ -267,20 +267,23 @@ describe('invalid connections', () => {
     ['a reserved bit', 'f1800000000000'],
     ['a control frame that is too long', '89fe007f00000000'],
     ['a length over 2^53', '81ffffffffffffffffff00000000'],
-  ])('%s closes it', async (_what, hex) => {
+  ])('%s closes the connection', async (_what, hex) => {
     await using socket = await daemon.socket({ url });
     rawStream(socket).write(Buffer.from(hex, 'hex'));
     expect(await socket.closed()).toBeGreaterThan(1000);
   });
 
-  test('a client that disconnects within a frame', async () => {
-    await using socket = await daemon.socket({ url });
-    // the header announces 100 bytes, and 3 follow
-    rawStream(socket).write(Buffer.from('81e400000000616263', 'hex'));
-    rawStream(socket).destroySoon();
-    await socket.closed();
-    await serves();
-  });
+  test(
+    'a client that disconnects in the middle ' + 'of a frame does not affect the daemon',
+    async () => {
+      await using socket = await daemon.socket({ url });
+      // the header announces 100 bytes, and 3 follow
+      rawStream(socket).write(Buffer.from('81e400000000616263', 'hex'));
+      rawStream(socket).destroySoon();
+      await socket.closed();
+      await serves();
+    },
+  );
 });
 
 describe('principals', () => {
@@ -304,49 +307,56 @@ describe('a connection', () => {
     expect((await pong).toString()).toBe('echo');
   });
 
-  test('creates one key for a token at any ENI, and refuses another request with it', async () => {
-    await using first = await daemon.socket({ url });
-    await using other = await daemon.socket({ url: second });
-    const params = { Description: 'once' };
-    const token = { token: 'the-same' };
-    const [one, two] = await Promise.all([
-      first.call('CreateKey', params, token),
-      other.call('CreateKey', params, token),
-    ]);
-    const idOf = ({ result }: Message): string => keyOf(result).KeyId;
-    expect(idOf(one)).toBe(idOf(two));
-    expect(idOf(await other.call('CreateKey', params, token))).toBe(idOf(one));
-    expect(idOf(await first.call('CreateKey', params, { token: 'other' }))).not.toBe(idOf(one));
-    const misused = await first.call('CreateKey', { Description: 'twice' }, token);
-    expect(misused.error?.code).toBe('ValidationException');
-    const elsewhere = await first.call('DisableKey', { KeyId: keyId }, token);
-    expect(elsewhere.error?.code).toBe('ValidationException');
-  });
+  test(
+    'creates one key per idempotency token at any ENI, and refuses a different request with ' +
+      'that token',
+    async () => {
+      await using first = await daemon.socket({ url });
+      await using other = await daemon.socket({ url: second });
+      const params = { Description: 'once' };
+      const token = { token: 'the-same' };
+      const [one, two] = await Promise.all([
+        first.call('CreateKey', params, token),
+        other.call('CreateKey', params, token),
+      ]);
+      const idOf = ({ result }: Message): string => keyOf(result).KeyId;
+      expect(idOf(one)).toBe(idOf(two));
+      expect(idOf(await other.call('CreateKey', params, token))).toBe(idOf(one));
+      expect(idOf(await first.call('CreateKey', params, { token: 'other' }))).not.toBe(idOf(one));
+      const misused = await first.call('CreateKey', { Description: 'twice' }, token);
+      expect(misused.error?.code).toBe('ValidationException');
+      const elsewhere = await first.call('DisableKey', { KeyId: keyId }, token);
+      expect(elsewhere.error?.code).toBe('ValidationException');
+    },
+  );
 
-  test('is throttled beyond its requests in flight, which complete', async () => {
-    const [entry] = await daemon.allActive();
-    await using socket = await daemon.socket({ url });
-    const count = LIMITS.connection_inflight_max + 100;
-    // a stopped HSM process keeps its requests in flight
-    signal(entry?.pid, 'SIGSTOP');
-    const answers: Message[] = [];
-    const all = Array.from({ length: count }, async (_, id) => {
-      socket.send({ id, action: 'GenerateRandom', params: { NumberOfBytes: 16 } });
-      answers.push(await socket.until((message) => message.id === id));
-    });
-    await eventually(
-      async () => (socket.received.length >= 100 ? true : undefined),
-      'the refusals',
-    );
-    signal(entry?.pid, 'SIGCONT');
-    await Promise.all(all);
-    const refused = answers.filter(({ error }) => error);
-    expect(refused).toHaveLength(100);
-    expect(new Set(refused.map(({ error }) => error?.code))).toEqual(
-      new Set(['ThrottlingException']),
-    );
-    await daemon.allActive();
-  });
+  test(
+    'is throttled above the limit of requests ' + 'in flight, and the admitted requests complete',
+    async () => {
+      const [entry] = await daemon.allActive();
+      await using socket = await daemon.socket({ url });
+      const count = LIMITS.connection_inflight_max + 100;
+      // a stopped HSM process keeps its requests in flight
+      signal(entry?.pid, 'SIGSTOP');
+      const answers: Message[] = [];
+      const all = Array.from({ length: count }, async (_, id) => {
+        socket.send({ id, action: 'GenerateRandom', params: { NumberOfBytes: 16 } });
+        answers.push(await socket.until((message) => message.id === id));
+      });
+      await eventually(
+        async () => (socket.received.length >= 100 ? true : undefined),
+        'the refusals',
+      );
+      signal(entry?.pid, 'SIGCONT');
+      await Promise.all(all);
+      const refused = answers.filter(({ error }) => error);
+      expect(refused).toHaveLength(100);
+      expect(new Set(refused.map(({ error }) => error?.code))).toEqual(
+        new Set(['ThrottlingException']),
+      );
+      await daemon.allActive();
+    },
+  );
 
   test('closes with 1012 when its HSM stops, and subscribers elsewhere are notified', async () => {
     const [leaving] = await daemon.allActive();
@@ -371,7 +381,7 @@ describe('a connection', () => {
     );
   });
 
-  test('of the client library survives the loss of its ENI', async () => {
+  test('opened by the client library survives the loss of its ENI', async () => {
     const client = await daemon.client();
     const used = client.endpoint as string;
     const index = status.endpoints.websocket.indexOf(used);
@@ -387,7 +397,7 @@ describe('a connection', () => {
   });
 });
 
-test('many connections leave nothing behind', async () => {
+test('opening and closing many connections leaks no memory', async () => {
   await pause(100);
   const before = rss();
   for (let round = 0; round < 20; round += 1) {
@@ -400,7 +410,7 @@ test('many connections leave nothing behind', async () => {
   expect(rss() - before).toBeLessThan(150 << 20);
 });
 
-test('after all this the same process serves, without a memory leak', async () => {
+test('after all these tests the same process is still serving, without a memory leak', async () => {
   await serves();
   const now = await daemon.status();
   expect(now.pid).toBe(status.pid);
@@ -413,7 +423,7 @@ test('after all this the same process serves, without a memory leak', async () =
   expect(faults).toEqual([]);
 });
 
-/** The TLS stream below a WebSocket. */
+/** Returns the TLS stream underneath a WebSocket. */
 function rawStream(socket: DoorSocket): TLSSocket {
   return (socket.webSocket as unknown as { _socket: TLSSocket })._socket;
 }

@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const one of opened.splice(0)) await one[Symbol.asyncDispose]();
 });
 
-/** Certificates of a proxy, and of clients with and without the name of KMS. */
+/** Creates certificates for a proxy, and for clients with and without KMS's common name. */
 function makeFiles(): { ca: string; server: XksTls; readonly client: (name: string) => object } {
   using openssl = new OpensslAuthorities();
   const ca = openssl.certify('ca', { extensions: CA });
@@ -37,7 +37,7 @@ async function open(tls: XksTls, proxy: Partial<XksDoorOptions['proxy']> = {}): 
   return await door.listen({ port: 0, host: '127.0.0.1' });
 }
 
-test('with a CA of clients, only the certificate of that name gets in', async () => {
+test('with a client CA, only a certificate with the configured name is accepted', async () => {
   const { ca, server, client } = makeFiles();
   const url = await open({ ...server, clients: { ca, commonName: NAME } });
   const outcome = async (name: string): Promise<string> => {
@@ -53,22 +53,25 @@ test('with a CA of clients, only the certificate of that name gets in', async ()
   }
 });
 
-test('a request that is too long reaches nobody, and the next one works', async () => {
-  const { ca, server } = makeFiles();
-  const seen: (number | undefined)[] = [];
-  const perform = async ({ body }: ReceivedRequest): Promise<{ plaintext: Uint8Array }> => {
-    seen.push(body?.length);
-    return { plaintext: Buffer.from('a') };
-  };
-  const url = await open(server, { perform });
-  using caller = new XksCaller(url, ANYBODY, { ca });
-  expect((await caller.call('/', 'a'.repeat(70_000))).status).toBe(200);
-  await expect(caller.call('/', 'a'.repeat(8 << 20))).rejects.toThrow();
-  expect((await caller.call('/', 'a')).json).toEqual({ plaintext: 'YQ==' });
-  expect(seen).toEqual([undefined, 1]);
-});
+test(
+  'the body of an oversized request does not ' + 'reach the proxy, and the next request works',
+  async () => {
+    const { ca, server } = makeFiles();
+    const seen: (number | undefined)[] = [];
+    const perform = async ({ body }: ReceivedRequest): Promise<{ plaintext: Uint8Array }> => {
+      seen.push(body?.length);
+      return { plaintext: Buffer.from('a') };
+    };
+    const url = await open(server, { perform });
+    using caller = new XksCaller(url, ANYBODY, { ca });
+    expect((await caller.call('/', 'a'.repeat(70_000))).status).toBe(200);
+    await expect(caller.call('/', 'a'.repeat(8 << 20))).rejects.toThrow();
+    expect((await caller.call('/', 'a')).json).toEqual({ plaintext: 'YQ==' });
+    expect(seen).toEqual([undefined, 1]);
+  },
+);
 
-test('an error that nobody expected says nothing of its cause', async () => {
+test('an unexpected error does not reveal its cause', async () => {
   const { ca, server } = makeFiles();
   const perform = (): Promise<never> => Promise.reject(new Error('a secret'));
   const url = await open(server, { perform, isServing: () => false });
@@ -83,7 +86,7 @@ test('an error that nobody expected says nothing of its cause', async () => {
   expect((await caller.call('/ping', {}, { method: 'GET', signed: false })).status).toBe(503);
 });
 
-test('a port that is taken is named', async () => {
+test('the error names the port when it is in use', async () => {
   const { server } = makeFiles();
   const port = Number(new URL(await open(server)).port);
   const proxy = { perform: () => Promise.reject(new Error()), isServing: () => true };

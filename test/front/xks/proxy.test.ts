@@ -26,14 +26,14 @@ const bytesOf = (value: unknown): Buffer => Buffer.from(String(value), 'base64')
 const refusal = ({ status, json }: XksResponse): string =>
   `${status} ${String(json['errorName'])}: ${String(json['errorMessage'])}`;
 
-/** The additional data of AES-GCM, as the specification composes it. */
+/** Builds the additional data for AES-GCM as the specification defines it. */
 function additionalData(aad: string, metadata: Buffer): Buffer {
   const length = Buffer.alloc(2);
   length.writeUInt16BE(Buffer.byteLength(aad));
   return Buffer.concat([length, Buffer.from(aad), Buffer.of(metadata.length), metadata]);
 }
 
-/** Opens an answer without the HSMs. */
+/** Decrypts a response without using the HSMs. */
 function opened({ json }: XksResponse, key: Uint8Array, aad: string): string {
   const iv = bytesOf(json['initializationVector']);
   const decipher = createDecipheriv('aes-256-gcm', key, iv);
@@ -53,18 +53,24 @@ describe('Encrypt and Decrypt', () => {
   const additionalAuthenticatedData = base64(aad);
   const plaintext = base64('Hello World!');
 
-  test('is AES-256-GCM with the key of that label, and gives the text back', async () => {
-    const sealed = await kms.onKey('orders', 'encrypt', { plaintext, additionalAuthenticatedData });
-    expect(sealed.status).toBe(200);
-    expect(opened(sealed, orders, aad)).toBe('Hello World!');
-    expect(sealed.json).not.toHaveProperty('ciphertextDataIntegrityValue');
-    const back = await kms.onKey(
-      'orders',
-      'decrypt',
-      toDecrypt(sealed, { additionalAuthenticatedData }),
-    );
-    expect(back).toEqual({ status: 200, json: { plaintext } });
-  });
+  test(
+    'use AES-256-GCM with the key that ' + 'has the label, and round-trip the plaintext',
+    async () => {
+      const sealed = await kms.onKey('orders', 'encrypt', {
+        plaintext,
+        additionalAuthenticatedData,
+      });
+      expect(sealed.status).toBe(200);
+      expect(opened(sealed, orders, aad)).toBe('Hello World!');
+      expect(sealed.json).not.toHaveProperty('ciphertextDataIntegrityValue');
+      const back = await kms.onKey(
+        'orders',
+        'decrypt',
+        toDecrypt(sealed, { additionalAuthenticatedData }),
+      );
+      expect(back).toEqual({ status: 200, json: { plaintext } });
+    },
+  );
 
   test('uses the new key for all requests right after a rotation', async () => {
     const encryptAtOnce = (): Promise<XksResponse[]> =>
@@ -80,7 +86,7 @@ describe('Encrypt and Decrypt', () => {
     }
   });
 
-  test('hashes what it answers, if asked', async () => {
+  test('return a hash of the response on request', async () => {
     const algorithm = { ciphertextDataIntegrityValueAlgorithm: 'SHA_256' };
     const members = { plaintext, additionalAuthenticatedData, ...algorithm };
     const { json } = await kms.onKey('orders', 'encrypt', members);
@@ -90,7 +96,7 @@ describe('Encrypt and Decrypt', () => {
     expect(json['ciphertextDataIntegrityValue']).toBe(hash.digest('base64'));
   });
 
-  test('takes as much as the specification asks for, and refuses more', async () => {
+  test('accept the sizes that the specification requires, and refuse larger ones', async () => {
     const [data, more] = [randomBytes(4_300), randomBytes(8_192)];
     const members = { plaintext: base64(data), additionalAuthenticatedData: base64(more) };
     const long = { ...METADATA, awsPrincipalArn: `arn:${'a'.repeat(2_044)}`, newer: { more: [1] } };
@@ -108,7 +114,7 @@ describe('Encrypt and Decrypt', () => {
     }
   });
 
-  test('refuses a ciphertext in which anything was changed', async () => {
+  test('refuse a ciphertext in which anything was changed', async () => {
     const sealed = await kms.onKey('orders', 'encrypt', { plaintext, additionalAuthenticatedData });
     const bound = { additionalAuthenticatedData };
     const other = (name: string): object => {
@@ -131,7 +137,7 @@ describe('Encrypt and Decrypt', () => {
     }
   });
 
-  test('keeps old ciphertexts when another key gets the label', async () => {
+  test('still decrypt old ciphertexts when another key gets the label', async () => {
     const [first, second] = [randomBytes(32), randomBytes(32)];
     await fixture.bringKey('rotated', first);
     const old = await kms.onKey('rotated', 'encrypt', { plaintext });
@@ -145,14 +151,14 @@ describe('Encrypt and Decrypt', () => {
       const back = await kms.onKey('rotated', 'decrypt', toDecrypt(sealed));
       expect(back.json['plaintext']).toBe(plaintext);
     }
-    // a key of another id cannot open it, although the user owns both
+    // a key with a different id cannot decrypt it, although the user owns both
     const foreign = await kms.onKey('orders', 'decrypt', toDecrypt(old));
     expect(refusal(foreign)).toMatch(/^400 InvalidCiphertextException: /);
   });
 });
 
 describe('keys', () => {
-  test('have the uses that their attributes allow', async () => {
+  test('have the usages that their attributes allow', async () => {
     await fixture.bringKey('reader', randomBytes(32), { given: { decrypt: true, unwrap: true } });
     expect(await kms.onKey('reader', 'metadata')).toEqual({
       status: 200,
@@ -166,7 +172,7 @@ describe('keys', () => {
     expect(refusal(short)).toBe('400 InvalidKeyUsageException: The key is not an AES-256 key.');
   });
 
-  test('are found by reference, too, also when others share them', async () => {
+  test('can also be found by reference, including keys that other users share', async () => {
     const { cluster } = fixture.hsms;
     const bob = fixture.sessions.get('bob');
     if (!bob) throw new Error('nobody is bob');
@@ -181,12 +187,12 @@ describe('keys', () => {
       return sealed.status === 200 ? sealed : undefined;
     }, 'the key is shared');
     expect(opened(shared, secret, '')).toBe('shared');
-    // Bob's label cannot take the place of Alice's key
+    // Bob's key with the same label does not shadow Alice's key
     const own = await kms.onKey('orders', 'encrypt', { plaintext: base64('own') });
     expect(opened(own, orders, '')).toBe('own');
   });
 
-  test('that are deleted are gone at once', async () => {
+  test('become unusable as soon as they are deleted', async () => {
     const id = await fixture.bringKey('brief', randomBytes(32));
     const sealed = await kms.onKey('brief', 'encrypt', { plaintext: base64('a') });
     const alice = fixture.sessions.get('alice');
@@ -228,13 +234,13 @@ describe('requests', () => {
       expect(refusal(await team.call(path, health))).toMatch(/^404 InvalidUriPathException: /);
     }
     const foreign = await team.onKey('orders', 'metadata', {}, { prefix: '/team/a' });
-    // Bob has a key of that label as well, from the test above, but not Alice's others
+    // Bob also has a key with that label, from the test above, but none of Alice's other keys
     expect([200, 404]).toContain(foreign.status);
     const other = await team.onKey('rotated', 'metadata', {}, { prefix: '/team/a' });
     expect(refusal(other)).toMatch(/^404 KeyNotFoundException: /);
   });
 
-  test('need the form of the specification', async () => {
+  test('must match the schema of the specification', async () => {
     const good = { plaintext: base64('a') };
     const wrong = [
       {},
@@ -256,7 +262,7 @@ describe('requests', () => {
     }
   });
 
-  test('are decided by the policy of their path, but for those about health', async () => {
+  test('are authorized by the policy of their path, except for health checks', async () => {
     const allowed = { Effect: 'Allow', Action: 'xks:Encrypt', Resource: METADATA.kmsKeyArn };
     const policy = JSON.stringify({ Statement: allowed });
     const uriPath = '/strict/kms/xks/v1';
@@ -272,7 +278,7 @@ describe('requests', () => {
     expect(back.json['plaintext']).toBe(plaintext);
   });
 
-  test('are refused at once while too many are in progress', async () => {
+  test('are refused immediately while too many are in progress', async () => {
     const socket = new Socket();
     const request = { method: 'POST', url: HEALTH, rawHeaders: [], socket };
     const body = Buffer.from('{}');
@@ -281,7 +287,7 @@ describe('requests', () => {
     });
   });
 
-  test('of load balancers get an answer without a signature', async () => {
+  test('from load balancers need no signature', async () => {
     for (const path of ['/', '/ping']) {
       const ping = await kms.call(path, {}, { method: 'GET', signed: false });
       expect(ping.status).toBe(200);
@@ -290,7 +296,7 @@ describe('requests', () => {
     expect(get.status).toBe(405);
   });
 
-  test('stand in the audit log under the id of KMS, without their data', async () => {
+  test("are recorded in the audit log under KMS's request id, without their data", async () => {
     const secret = base64('a secret of Alice');
     const requestMetadata = { ...METADATA, kmsRequestId: 'request-of-kms' };
     await kms.onKey('orders', 'encrypt', { plaintext: secret, requestMetadata });
@@ -309,7 +315,7 @@ describe('requests', () => {
 });
 
 describe('users', () => {
-  test('with a wrong password are not tried again and again', async () => {
+  test('with a wrong password are not retried repeatedly', async () => {
     const wrong = Buffer.from('not-the-password');
     const uriPath = '/wrong/kms/xks/v1';
     const lost = await fixture.caller({ uriPath, user: 'carol', password: wrong });
@@ -366,7 +372,7 @@ describe('HSMs', () => {
       return found.join(' ') === statuses ? true : undefined;
     }, `the HSMs are ${statuses}`);
 
-  /** The refusals of requests that are made while something happens. */
+  /** Sends requests while `disturb` runs, and returns the errors of those that were refused. */
   async function refusedWhile(disturb: () => Promise<unknown>): Promise<readonly string[]> {
     const load = { isOver: false, count: 0 };
     const refused: string[] = [];
@@ -390,7 +396,7 @@ describe('HSMs', () => {
     return refused;
   }
 
-  test('each encrypt and decrypt for the answer about health', async () => {
+  test('each encrypt and decrypt during a health check', async () => {
     await until('ACTIVE ACTIVE');
     expect(await health()).toEqual(
       fixture.hsms.cluster.members.map(({ id }) => ({
@@ -411,7 +417,7 @@ describe('HSMs', () => {
     await until('ACTIVE ACTIVE');
   });
 
-  test('that hang or die fail no request while another one is left', async () => {
+  test('that hang or die cause no failed requests while another HSM is left', async () => {
     const { cluster } = fixture.hsms;
     const [first = '', second = ''] = cluster.members.map(({ id }) => id);
     expect(await refusedWhile(() => cluster.setIntent(first, 'pause'))).toEqual([]);

@@ -32,7 +32,7 @@ const user = (changes: Partial<UserRecord> = {}): UserRecord => ({
   ...changes,
 });
 
-/** What each role may ask for: the whole of it, written down a second time. */
+/** What each role may request: a complete, independent copy of the rules. */
 const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyone', boolean]> = {
   info: ['any', 'anyone', false],
   'store-seen': ['member', ['appliance-user'], false],
@@ -150,11 +150,11 @@ describe('admission', () => {
 });
 
 describe('a login', () => {
-  test('of a locked user is refused before the password is checked', () => {
+  test('by a locked user is refused before the password is checked', () => {
     expect(beginLogin(user({ locked: true }))).toEqual({ refuse: 'HsmUserLocked' });
   });
 
-  test('of an unknown user checks a password too', () => {
+  test('by an unknown user still verifies a password', () => {
     expect(beginLogin(undefined)).toEqual({ verify: null });
     expect(endLogin(null, false)).toEqual({ refuse: 'HsmCredentialsRefused' });
     expect(endLogin(null, true)).toEqual({ refuse: 'HsmCredentialsRefused' });
@@ -185,7 +185,7 @@ describe('a login', () => {
 });
 
 describe('users', () => {
-  test('change their own passwords, admins also those of others', () => {
+  test('can change their own passwords, and admins can also change those of others', () => {
     expect(checkPasswordChange(session('crypto-user'), user(), 'crypto-user')).toBeUndefined();
     expect(checkPasswordChange(session('admin', 'root'), user(), 'crypto-user')).toBeUndefined();
     const other = session('crypto-user', 'bob');
@@ -201,7 +201,7 @@ describe('users', () => {
     expect(checkUserDeletion(admin, undefined, 'crypto-user')?.refuse).toBe('HsmUserNotFound');
   });
 
-  test('only the appliance user changes its password', () => {
+  test("only the appliance user can change the appliance user's password", () => {
     const appliance = user({ username: 'app_user', role: 'appliance-user' });
     const admin = session('admin', 'root');
     expect(checkPasswordChange(admin, appliance, 'appliance-user')?.refuse).toBe('HsmRoleRefused');

@@ -65,7 +65,7 @@ describe('attributes', () => {
     });
   });
 
-  test('of a key that is not modifiable cannot be changed, nor its label', () => {
+  test('of an unmodifiable key cannot be changed, and neither can its label', () => {
     const fixed = objectRecord('secret-key', { modifiable: false }).object as KeyObject;
     expect(changedObject(owner, fixed, { label: 'x' })).toMatchObject({
       refuse: 'HsmAttributeRefused',
@@ -87,7 +87,7 @@ describe('attributes', () => {
     const { flags } = flagsOf({}) as { flags: number };
     expect(hasFlag(flags, 'sign')).toBe(false);
     expect(flagsOf({ sign: true })).toMatchObject({ refuse: 'HsmAttributeRefused' });
-    // a default gives way, unlike what the caller named
+    // the template overrides a default, but not a value that the caller specified
     const plain = { pkcs11: true, named: { private: false } };
     expect(flagsOf({ sign: true, verify: true }, plain)).toEqual({
       flags: withFlag(withFlag(0, 'private', true), 'verify', true) | withFlag(0, 'token', true),
@@ -120,33 +120,40 @@ describe('attributes', () => {
   });
 });
 
-test('a copy may have attributes that the original could get, and is not trusted', () => {
-  const making = { keyId: 'a'.repeat(32), reference: '0x0000000000000001', label: '' };
-  const copy = (record: KeyRecord, given: Record<string, boolean>, more = {}): unknown => {
-    const asked = { ...making, given, ...more } as Parameters<typeof flagsOfCopy>[1];
-    return flagsOfCopy(record.object as KeyObject, asked, true);
-  };
-  const trusted = objectRecord('secret-key', { trusted: true }).object as KeyObject;
-  const flags = withFlag(trusted.flags, 'trusted', false);
-  expect(copy(objectRecord('secret-key', { trusted: true }), {})).toEqual({ flags });
-  const no = { refuse: 'HsmAttributeRefused' };
-  for (const [name, value] of [
-    ['trusted', true],
-    ['token', false],
-    ['private', false],
-    ['local', false],
-  ] as const) {
-    expect(copy(objectRecord('secret-key', { local: true }), { [name]: value })).toMatchObject(no);
-  }
-  expect(copy(objectRecord('data'), { private: false, destroyable: true })).toHaveProperty('flags');
-  const fixed = objectRecord('secret-key', { modifiable: false });
-  expect(copy(fixed, { destroyable: false })).toHaveProperty('flags');
-  expect(copy(fixed, { modifiable: true })).toMatchObject(no);
-  expect(copy(fixed, { wrap: true })).toMatchObject(no);
-  expect(copy(fixed, {}, { extra: { '1': Buffer.of(1) } })).toMatchObject(no);
-});
+test(
+  'a copy accepts only attribute changes that ' + 'the original would accept, and is not trusted',
+  () => {
+    const making = { keyId: 'a'.repeat(32), reference: '0x0000000000000001', label: '' };
+    const copy = (record: KeyRecord, given: Record<string, boolean>, more = {}): unknown => {
+      const asked = { ...making, given, ...more } as Parameters<typeof flagsOfCopy>[1];
+      return flagsOfCopy(record.object as KeyObject, asked, true);
+    };
+    const trusted = objectRecord('secret-key', { trusted: true }).object as KeyObject;
+    const flags = withFlag(trusted.flags, 'trusted', false);
+    expect(copy(objectRecord('secret-key', { trusted: true }), {})).toEqual({ flags });
+    const no = { refuse: 'HsmAttributeRefused' };
+    for (const [name, value] of [
+      ['trusted', true],
+      ['token', false],
+      ['private', false],
+      ['local', false],
+    ] as const) {
+      expect(copy(objectRecord('secret-key', { local: true }), { [name]: value })).toMatchObject(
+        no,
+      );
+    }
+    expect(copy(objectRecord('data'), { private: false, destroyable: true })).toHaveProperty(
+      'flags',
+    );
+    const fixed = objectRecord('secret-key', { modifiable: false });
+    expect(copy(fixed, { destroyable: false })).toHaveProperty('flags');
+    expect(copy(fixed, { modifiable: true })).toMatchObject(no);
+    expect(copy(fixed, { wrap: true })).toMatchObject(no);
+    expect(copy(fixed, {}, { extra: { '1': Buffer.of(1) } })).toMatchObject(no);
+  },
+);
 
-describe('approvals', () => {
+describe('quorum values', () => {
   test.each([
     [undefined, 1, undefined],
     [{ manage: 0, use: 0 }, 1, undefined],
@@ -154,14 +161,14 @@ describe('approvals', () => {
     [{ manage: 1, use: 2 }, 4, /greater than 1$/],
     [{ manage: 0, use: 2 }, 4, /greater than 1$/],
     [{ manage: 3, use: 2 }, 2, /^Invalid quorum value provided/],
-  ])('%j of %i users', (quorum, users, message) => {
+  ])('%j with %i users', (quorum, users, message) => {
     const refusal = checkKeyQuorum(quorum, users);
     if (message) expect(refusal?.message).toMatch(message);
     else expect(refusal).toBeUndefined();
   });
 });
 
-test('a key is shared with crypto-users, ignoring case and its owner', () => {
+test('a key can be shared with crypto-users; case is ignored and the owner is skipped', () => {
   expect(checkShares('alice', ['Carol', 'BOB', 'alice'], users)).toEqual({
     sharedWith: ['bob', 'carol'],
   });
@@ -172,7 +179,7 @@ test('a key is shared with crypto-users, ignoring case and its owner', () => {
   }
 });
 
-describe('a change of a record', () => {
+describe('a record change', () => {
   const changed = (
     change: RecordChange,
     record: Partial<KeyRecord> = {},
@@ -180,7 +187,7 @@ describe('a change of a record', () => {
   ): ReturnType<typeof changedRecord> =>
     changedRecord(owner, kmsKey(record), change, { users, stamp });
 
-  test('increments the revision and keeps the other members', () => {
+  test('increments the revision and keeps the other fields', () => {
     expect(changed({ label: 'new' })).toEqual({ record: kmsKey({ revision: 2, label: 'new' }) });
     const usage = { encrypt: false, decrypt: true };
     expect(changed({ usage: { encrypt: false } })).toEqual({
@@ -201,7 +208,7 @@ describe('a change of a record', () => {
     expect(changed({ share: ['alice'] })).toMatchObject({ refuse: 'HsmAlreadyExists' });
   });
 
-  test('raises the stamp, but never lowers it', () => {
+  test('raises the watermark, but never lowers it', () => {
     expect(changed({}, {}, 7)).toEqual({ record: kmsKey({ revision: 2, stamp: 7 }) });
     expect(changed({}, { stamp: 9 }, 7)).toEqual({ record: kmsKey({ revision: 2, stamp: 9 }) });
     expect(changed({}, { stamp: 9 })).toEqual({ record: kmsKey({ revision: 2, stamp: 9 }) });

@@ -38,7 +38,7 @@ describe('a key', () => {
     expect(maySee(stranger, objectRecord('public-key'))).toBe(true);
   });
 
-  test('can be used as its attributes allow, and seems absent to others', () => {
+  test('can be used as its attributes allow, and appears not to exist to other users', () => {
     const record = objectRecord('private-key', { sign: true });
     expect(checkUse(friend, record, 'sign')).toBeUndefined();
     expect(refused(checkUse(friend, record, 'decrypt'))).toBe('HsmUsageRefused');
@@ -53,7 +53,7 @@ describe('a key', () => {
     expect(refused(checkDelete(owner, kept))).toBe('HsmUsageRefused');
   });
 
-  test('of KMS is not extractable', () => {
+  test('created by KMS is not extractable', () => {
     const object = objectOf(newKeyRecord({ kind: 'aes-256' }));
     expect(object?.reference).toMatch(/^0xf[0-9a-f]{15}$/);
     expect(hasFlag(object?.flags ?? 0, 'extractable')).toBe(false);
@@ -94,7 +94,7 @@ describe('a key can be wrapped', () => {
   });
 });
 
-describe('an object of PKCS #11', () => {
+describe('a PKCS #11 object', () => {
   const appliance = loginOf('app_user', 'appliance-user');
   const users = [owner, friend, stranger, admin, appliance];
 
@@ -106,12 +106,12 @@ describe('an object of PKCS #11', () => {
     ['certificate', true, [true, true, false, false, false]],
     ['certificate', false, [true, true, true, true, true]],
     ['data', false, [true, true, true, true, true]],
-  ])('%s (private: %s) is found by whom it is for', (of, isPrivate, found) => {
+  ])('%s (private: %s) is found only by the users who may see it', (of, isPrivate, found) => {
     const record = objectRecord(of, { private: isPrivate });
     expect(users.map((who) => mayFind(who, record))).toEqual(found);
   });
 
-  test('of KMS is found only by its owner', () => {
+  test('created by KMS is found only by its owner', () => {
     const record = newKeyRecord({ sharedWith: ['bob'] });
     expect(users.map((who) => mayFind(who, record))).toEqual([true, false, false, false, false]);
   });
@@ -146,7 +146,7 @@ describe('an object of PKCS #11', () => {
   });
 });
 
-describe('keys of KMS', () => {
+describe('keys created by KMS', () => {
   test('can be seen and used by the owner and users with whom they are shared', () => {
     for (const use of ['encrypt', 'decrypt'] as const) {
       expect(checkUse(owner, kmsKey(), use)).toBeUndefined();
@@ -160,14 +160,20 @@ describe('keys of KMS', () => {
     ]);
   });
 
-  test('can be used only as their attributes allow, which others cannot learn', () => {
-    const usage = { encrypt: true, decrypt: false };
-    expect(checkUse(owner, kmsKey({ usage }), 'encrypt')).toBeUndefined();
-    expect(checkUse(owner, kmsKey({ usage }), 'decrypt')).toMatchObject({
-      refuse: 'HsmUsageRefused',
-    });
-    expect(checkUse(stranger, kmsKey({ usage }), 'decrypt')).toEqual({ refuse: 'HsmKeyNotFound' });
-  });
+  test(
+    'can be used only as their attributes allow, without revealing those attributes to other ' +
+      'users',
+    () => {
+      const usage = { encrypt: true, decrypt: false };
+      expect(checkUse(owner, kmsKey({ usage }), 'encrypt')).toBeUndefined();
+      expect(checkUse(owner, kmsKey({ usage }), 'decrypt')).toMatchObject({
+        refuse: 'HsmUsageRefused',
+      });
+      expect(checkUse(stranger, kmsKey({ usage }), 'decrypt')).toEqual({
+        refuse: 'HsmKeyNotFound',
+      });
+    },
+  );
 
   test('can be changed only by their owner', () => {
     expect(checkChange(owner, kmsKey(), { label: 'x' })).toBeUndefined();

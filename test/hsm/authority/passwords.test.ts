@@ -6,7 +6,7 @@ import type { UserRecord } from '../../../src/hsm/authority/records.js';
 import type { HsmRole } from '../../../src/protocol/hsm/frames.js';
 import { expectCode } from '../../support/store-calls.js';
 
-/** The real scrypt, counted. */
+/** Counts the calls to the real scrypt. */
 const calls = vi.hoisted(() => ({ scrypt: 0 }));
 vi.mock('node:crypto', async (original) => {
   const real = await original<typeof import('node:crypto')>();
@@ -51,7 +51,7 @@ describe('passwords', () => {
   test.each([
     [undefined, 16_384],
     [4, 16],
-  ])('of the cost %s have the N %i, whoever verifies them', async (cost, N) => {
+  ])("with cost %s are hashed with N = %i, regardless of the verifier's cost", async (cost, N) => {
     const user = await newUser(new Passwords(cost), 'correct horse');
     expect(user.cost).toBe(cost);
     expect(user.hash).toEqual(scryptSync('correct horse', user.salt, 32, { N, r: 8, p: 1 }));
@@ -101,13 +101,13 @@ describe('passwords', () => {
       expect(await passwords.matches(random, `${password}b`)).toBe(false);
     });
     expect(hashes).toBe(0);
-    // the one hash is not the other
+    // a hash of one kind does not verify as the other kind
     expect(await new Passwords().matches(user, password)).toBe(false);
     const short = passwords.hash('a'.repeat(19), kind);
     await expect(short).rejects.toThrow(expect.objectContaining({ code: 'HsmBadFrame' }));
   });
 
-  test('of unknown users take as long and are wrong', async () => {
+  test('of unknown users take as long to check and never match', async () => {
     const passwords = new Passwords();
     for (let time = 0; time < 2; time += 1) {
       expect(await hashesOf(() => passwords.matches(null, 'anything'))).toBe(1);

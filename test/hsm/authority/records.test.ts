@@ -69,7 +69,7 @@ describe('records', () => {
     expect(() => decodeUsers(encodeCbor([1]))).toThrow(refused);
   });
 
-  test('have the lowest version that supports their members', () => {
+  test('have the lowest version that supports their fields', () => {
     const object: KeyObject = {
       class: 'secret-key',
       type: 'aes',
@@ -121,7 +121,7 @@ describe('records', () => {
     }
   });
 
-  test('have digests that do not depend on the order of members', () => {
+  test('have digests that do not depend on the order of fields', () => {
     const record = newKeyRecord();
     const at = (extra: Record<string, Uint8Array>): string => {
       const object = { class: 'data', type: 'none', extra } as unknown as KeyObject;
@@ -133,7 +133,7 @@ describe('records', () => {
     expect(at({ '1': a })).not.toBe(at({ '2': a }));
   });
 
-  test('of users with a public key have version 2 and its purposes', () => {
+  test("of users with a public key have version 2 and record the key's purposes", () => {
     const publicKey = Buffer.alloc(294, 3);
     const both = withKey(user, { publicKey, mfa: true, quorum: true });
     expect(both).toEqual({ ...user, version: 2, publicKey, mfa: true, quorum: true });
@@ -203,7 +203,7 @@ describe('data objects', () => {
     }
   });
 
-  test('are ignored when two are mixed', () => {
+  test('are ignored when parts of two objects are mixed', () => {
     const digest = createHash('sha256')
       .update(encodeCbor(['alice', 5, object.body]))
       .digest();

@@ -9,7 +9,7 @@ import { rsaPair } from '../../support/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
 import { useDefaultPasswordCost } from '../../support/password-cost.js';
 
-// another cost has another version of records
+// a non-default cost would change the record version
 useDefaultPasswordCost();
 
 const PASSWORD = 'password-1';
@@ -31,7 +31,7 @@ afterAll(() => {
 
 const named = (username: string): object => ({ username, role: 'crypto-user' });
 
-/** A user with a login of its own. */
+/** Creates a user and returns a session for that user. */
 async function newUser(username: string): Promise<number> {
   const fields = { ...named(username), password: PASSWORD };
   await fixture.ask('user-create', fields, { session: admin });
@@ -43,7 +43,7 @@ async function proofBy(session: number, by = signer): Promise<SignedToken> {
   return { token, signature: by.sign(token) };
 }
 
-/** Registers a key as second factor. */
+/** Registers a key as the second factor. */
 async function enable(
   session: number,
   username: string,
@@ -69,12 +69,12 @@ async function listed(name: string): Promise<unknown> {
 }
 
 describe('a login with a second factor', () => {
-  test('needs both factors, and does not reveal whether the password is right', async () => {
+  test('needs both factors, and does not reveal whether the password is correct', async () => {
     const session = await newUser('amy');
     const before = await logIn('amy');
     await enable(session, 'amy');
     expect(await listed('amy')).toMatchObject({ mfa: true, keyHash: expect.any(String) as string });
-    // older logins are over, but for the one that asked
+    // earlier sessions are closed, except the one that made the request
     expect(fixture.machine.session(before)).toBeUndefined();
     expect(fixture.machine.session(session)).toBeDefined();
     for (const password of [PASSWORD, 'not the password']) {
@@ -122,20 +122,20 @@ describe('a login with a second factor', () => {
     }
     expect(fixture.machine.user('lea')).toMatchObject({ failures: 5, locked: true });
     await expect(logIn('lea', right)).rejects.toEqual(refused('HsmUserLocked'));
-    // as the documentation repairs it
+    // recover the user as the documentation describes
     await fixture.ask('user-change-mfa', named('lea'), { session: admin });
     const change = { ...named('lea'), password: 'password-2' };
     await fixture.ask('user-change-password', change, { session: admin });
     expect(await logIn('lea', undefined, 'password-2')).toBeGreaterThan(0);
   });
 
-  test('ignores the factor of a user without one', async () => {
+  test('ignores the second factor if the user has not registered one', async () => {
     expect(await logIn('max', await factor('max'))).toBeGreaterThan(0);
   });
 });
 
 describe('registering a key', () => {
-  test('needs the private key and a token of this login', async () => {
+  test('needs the private key and a token issued to this login', async () => {
     const session = await newUser('ron');
     const fields = { ...named('ron'), publicKey: signer.der };
     const change = (proof?: SignedToken, publicKey = signer.der): Promise<unknown> =>
@@ -188,7 +188,7 @@ describe('registering a key', () => {
     );
   });
 
-  test('uses one key for both purposes', async () => {
+  test('uses one key for both MFA and quorum approval', async () => {
     const session = await newUser('tom');
     const approve = async (by = signer): Promise<unknown> => {
       const fields = { publicKey: by.der, proof: await proofBy(session, by) };
@@ -212,7 +212,7 @@ describe('registering a key', () => {
     expect(await listed('tom')).not.toHaveProperty('keyHash');
   });
 
-  test('can be undone with a new password', async () => {
+  test('can be undone as part of a password change', async () => {
     const session = await newUser('uma');
     const change = (more: object): Promise<unknown> =>
       fixture.ask(

@@ -45,17 +45,24 @@ const ECB = { type: CKM.AES_ECB, parameter: undefined };
 const BLOCK = Buffer.alloc(16, 3);
 
 describe('an application with a ticket', () => {
-  test('encrypts as the daemon does, with a parameter of its own each time', async () => {
-    using application = await connect({ mechanism: CKM.AES_GCM });
-    for (const iv of [randomBytes(12), randomBytes(12)]) {
-      const gcm = { kind: 'gcm', iv, ivBits: 96, aad: DATA, tagBits: 128 } as const;
-      const made = await application.run('C_Encrypt', { type: CKM.AES_GCM, parameter: gcm }, DATA);
-      const mechanism = { type: CKM.AES_GCM, iv, aad: DATA, tagBits: 128 };
-      expect(made).toEqual(await crypto.cipher(aes, 'encrypt', mechanism, DATA));
-    }
-  });
+  test(
+    'gets the same ciphertext as through the ' + 'daemon, with a different parameter each time',
+    async () => {
+      using application = await connect({ mechanism: CKM.AES_GCM });
+      for (const iv of [randomBytes(12), randomBytes(12)]) {
+        const gcm = { kind: 'gcm', iv, ivBits: 96, aad: DATA, tagBits: 128 } as const;
+        const made = await application.run(
+          'C_Encrypt',
+          { type: CKM.AES_GCM, parameter: gcm },
+          DATA,
+        );
+        const mechanism = { type: CKM.AES_GCM, iv, aad: DATA, tagBits: 128 };
+        expect(made).toEqual(await crypto.cipher(aes, 'encrypt', mechanism, DATA));
+      }
+    },
+  );
 
-  test('is not read while it reads no replies, and gets them all in the end', async () => {
+  test('is not read from while it reads no replies, and eventually receives them all', async () => {
     using idle = await connect();
     using busy = await connect();
     idle.reads = false;
@@ -90,7 +97,7 @@ describe('an application with a ticket', () => {
     await application.closed();
   });
 
-  test('signs, and verifies what is right', async () => {
+  test('can sign, and only valid signatures verify', async () => {
     const made = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const uses = { secret: ['sign'], open: ['verify'] };
     const { secret, open, publicKey } = await crypto.createPair(made, uses);
@@ -116,7 +123,7 @@ describe('an application with a ticket', () => {
     expect(await verified(Buffer.from(signature).fill(1, 0, 4))).not.toBe(CKR.OK);
   });
 
-  test('is sent to the daemon with whatever was not permitted', async () => {
+  test('is referred to the daemon for anything that was not permitted', async () => {
     using application = await connect({ dataMax: 16 });
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
     const refused = [
@@ -129,35 +136,38 @@ describe('an application with a ticket', () => {
       application.run('C_Encrypt', { ...ECB, type: CKM.AES_CBC }, BLOCK),
     ];
     for (const one of refused) expect(await one).toBe(CKR.FUNCTION_REJECTED);
-    // a call without its Init, and one that no HSM has
+    // a call without its Init call, and a call that HSMs do not handle directly
     application.write(writeRequest(5, 'C_Encrypt', [9, BLOCK, 16], P11_DIALECT));
     expect((await application.reply()).rv).toBe(CKR.FUNCTION_REJECTED);
     application.write(writeRequest(6, 'C_Logout', [9], P11_DIALECT));
     expect((await application.reply()).rv).toBe(CKR.FUNCTION_REJECTED);
   });
 
-  test('loses a key with any change of it, and all with its login', async () => {
-    const { fixture } = crypto;
-    using application = await connect();
-    const change = { usage: { decrypt: false } };
-    await crypto.alice('record-prepare', { keyId: aes, change });
-    expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
-    await permit({});
-    expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
-    const { count } = fixture.machine.directUses;
-    expect((await fixture.ask<'info'>('info', {})).direct).toBe(count);
-    await crypto.alice('logout', {});
-    expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
-    fixture.sessions['alice'] = await fixture.login('alice', passwordOf('alice'));
-  });
+  test(
+    'loses access to a key when the key ' + 'changes, and to all keys when its login ends',
+    async () => {
+      const { fixture } = crypto;
+      using application = await connect();
+      const change = { usage: { decrypt: false } };
+      await crypto.alice('record-prepare', { keyId: aes, change });
+      expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
+      await permit({});
+      expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
+      const { count } = fixture.machine.directUses;
+      expect((await fixture.ask<'info'>('info', {})).direct).toBe(count);
+      await crypto.alice('logout', {});
+      expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
+      fixture.sessions['alice'] = await fixture.login('alice', passwordOf('alice'));
+    },
+  );
 });
 
 describe('the socket', () => {
-  test('is open to its user alone', async () => {
+  test('is accessible only to its owner', async () => {
     expect(statSync((await permit({})).socket).mode & 0o777).toBe(0o600);
   });
 
-  test('ends connections without a ticket, or with anything but frames', async () => {
+  test('closes connections that have no valid ticket or send invalid frames', async () => {
     const { socket, ticket } = await permit({});
     using stranger = new DirectApplication(socket, 'x'.repeat(LIMITS.direct_ticket_chars));
     await stranger.closed();
@@ -166,7 +176,7 @@ describe('the socket', () => {
     await noisy.closed();
   });
 
-  test('takes a ticket in pieces', async () => {
+  test('accepts a ticket that arrives in pieces', async () => {
     const { socket, ticket } = await permit({});
     using application = new DirectApplication(socket, ticket.slice(0, 5));
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -174,7 +184,7 @@ describe('the socket', () => {
     expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
   });
 
-  test('is for users who may use the key', async () => {
+  test('is available only to users who may use the key', async () => {
     const fields = { purpose: 'encrypt', mechanism: CKM.AES_ECB, handle: 1, keyId: aes };
     expect(await crypto.codeOf('bob', 'direct-use', fields)).toBe('HsmKeyNotFound');
     expect(await crypto.codeOf('admin', 'direct-use', fields)).toBe('HsmRoleRefused');

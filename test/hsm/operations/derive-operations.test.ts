@@ -7,7 +7,7 @@ import { refusedWith } from '../../support/refusal.js';
 
 let desk: CryptoFixture;
 const GENERIC = randomBytes(40);
-/** the key and the answer of NIST's vector (CAVS 14.4) for AES-CMAC, with a counter of 32 bits */
+/** the key and input of NIST's vector (CAVS 14.4) for AES-CMAC with a 32-bit counter */
 const AES = Buffer.from('c10b152e8c97b77e18704e0f0bd38305', 'hex');
 const FIXED = Buffer.from(
   '98cd4cbbbebe15d17dc86e6dbad800a2dcbd64f7c7ad0e78e9cf94ffdba89d03' +
@@ -84,7 +84,7 @@ describe('HKDF', () => {
     expect(await derive('generic', { hkdf: { ...hkdf, saltId: keys['aes'] } })).toEqual(salted);
   });
 
-  test('makes data, too', async () => {
+  test('can also derive a data object', async () => {
     const key = desk.p11Making([], { private: true });
     const hkdf = { hash: CKM.SHA512, steps: 'extract', salt };
     const fields = { baseId: keys['generic'], key, type: 'data', hkdf, isSession: true };

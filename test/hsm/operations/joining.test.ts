@@ -23,8 +23,8 @@ const maskingKeys = ({ machine }: MachineFixture): number =>
     ]),
   ).length;
 
-describe('founding', () => {
-  test('creates a member, also after a restart', async () => {
+describe('founding a cluster', () => {
+  test('makes the HSM a member, and it stays one after a restart', async () => {
     using fixture = await MachineFixture.founded();
     expect(fixture.machine.phase).toBe('member');
     expect(fixture.restart()).toBe(true);
@@ -43,7 +43,7 @@ describe('founding', () => {
     expect(fixture.restart()).toBe(true);
   });
 
-  test('that was interrupted continues with the existing keys', async () => {
+  test('continues with the existing keys after an interruption', async () => {
     using fixture = new MachineFixture();
     const { tokens } = fixture;
     const id = newMaskingKeyId();
@@ -58,7 +58,7 @@ describe('founding', () => {
     expect(fixture.restart()).toBe(true);
   });
 
-  test('that missed its last write does not create a member', async () => {
+  test('does not make the HSM a member if the last write was lost', async () => {
     using fixture = await MachineFixture.founded();
     const { token } = fixture.machine;
     for (const { handle, label } of listData(token, 'keyspan-fact')) {
@@ -69,7 +69,7 @@ describe('founding', () => {
 });
 
 describe('an offer to join', () => {
-  test('leaves the user logged in, and only one key pair', async () => {
+  test('leaves the user logged in, and keeps only one key pair', async () => {
     using fixture = new MachineFixture();
     await fixture.ask('identity', {});
     const { token } = fixture.machine;

@@ -39,7 +39,7 @@ const making = (given: Record<string, boolean> = {}, more: object = {}): Making 
 const KEPT = { modifiable: true, destroyable: true };
 const OPEN = { ...KEPT, extractable: true };
 
-/** A session object of Alice's of these bytes. */
+/** Imports the content as a session object owned by Alice. */
 async function create(
   content: object,
   given: Record<string, boolean> = OPEN,
@@ -92,7 +92,7 @@ describe('an imported object', () => {
     ['P-521', () => generateKeyPairSync('ec', { namedCurve: 'P-521' })],
     ['secp256k1', () => generateKeyPairSync('ec', { namedCurve: 'secp256k1' })],
     ['Ed25519', () => generateKeyPairSync('ed25519')],
-  ])('a private key (%s) signs, and comes back as PKCS #8', async (name, generate) => {
+  ])('a private key (%s) signs, and is exported as PKCS #8', async (name, generate) => {
     const pair = generate();
     const content = { kind: 'private-key', value: pkcs8(pair.privateKey) };
     const id = await create(content, { ...OPEN, sign: true });
@@ -149,7 +149,7 @@ describe('an imported object', () => {
         value: pkcs8(rsaPair(1_024).privateKey),
       },
     ],
-  ])('is refused where it is %s', async (_, content) => {
+  ])('is refused when it is %s', async (_, content) => {
     await expect(create(content, {})).rejects.toEqual(refused('HsmDataInvalid'));
   });
 
@@ -163,7 +163,7 @@ describe('an imported object', () => {
   });
 });
 
-describe("by PKCS #11's rules", () => {
+describe('under the rules of PKCS #11', () => {
   const value = randomBytes(32);
   const aes = { kind: 'secret-key', type: 'aes', value };
 
@@ -187,11 +187,11 @@ describe("by PKCS #11's rules", () => {
     ['private', false],
     ['local', true],
     ['token', true],
-  ])('%s may not be given as %s', async (name, is) => {
+  ])('%s cannot be set to %s', async (name, is) => {
     await expect(create(aes, { [name]: is })).rejects.toEqual(refused('HsmAttributeRefused'));
   });
 
-  test('a certificate has no attributes of keys', async () => {
+  test('a certificate cannot have key attributes', async () => {
     const content = { kind: 'certificate', value };
     await expect(create(content, { sign: true })).rejects.toEqual(refused('HsmAttributeRefused'));
     await expect(create(content, { private: true, destroyable: true })).resolves.toBeDefined();

@@ -34,7 +34,7 @@ const named = (given: Record<string, boolean> = {}, label = 'a key'): Record<str
 };
 const DATA = Buffer.from('data');
 
-/** A session key of Alice's: it is on this HSM at once. */
+/** Generates a session key for Alice, which is usable on this HSM immediately. */
 async function own(spec: object, given: Record<string, boolean> = {}): Promise<HsmKeyId> {
   const key = named(given);
   await as('alice', 'key-generate', { key, spec, isSession: true });
@@ -53,7 +53,7 @@ async function pair(
 }
 
 describe('a new key', () => {
-  test('is masked, and has its attributes', async () => {
+  test('is returned masked, with the requested attributes', async () => {
     const key = named({ wrap: true }, 'masked');
     const made: CreatedKey = await as('alice', 'key-generate', {
       key,
@@ -80,7 +80,7 @@ describe('a new key', () => {
   test.each([
     ['an AES key of 20 bytes', { type: 'aes', length: 20 }],
     ['an AES key of 33 bytes', { type: 'aes', length: 33 }],
-  ])('is not %s', async (_, spec) => {
+  ])('cannot be %s', async (_, spec) => {
     await expect(as('alice', 'key-generate', { key: named(), spec })).rejects.toEqual(
       refused('HsmAttributeRefused'),
     );
@@ -90,14 +90,14 @@ describe('a new key', () => {
     ['an RSA key of 2,100 bits', { type: 'rsa', bits: 2_100 }],
     ['an RSA key with an even exponent', { type: 'rsa', exponent: 65_538 }],
     ['an EC key without a curve', { type: 'ec' }],
-  ])('is not %s', async (_, spec) => {
+  ])('cannot be %s', async (_, spec) => {
     const fields = { privateKey: named(), publicKey: named(), spec };
     await expect(as('alice', 'key-pair-generate', fields)).rejects.toEqual(
       refused('HsmAttributeRefused'),
     );
   });
 
-  test('needs existing users and possible quorum values', async () => {
+  test('needs existing users and achievable quorum values', async () => {
     const spec = { type: 'aes', length: 32 };
     const asked = { key: named(), spec };
     const share = { ...asked, share: ['nobody'] };
@@ -117,7 +117,7 @@ describe('a new key', () => {
 });
 
 describe('a session key', () => {
-  test('belongs to its session, and ends with it', async () => {
+  test('belongs to its session, and is destroyed with it', async () => {
     const keyId = await own({ type: 'aes', length: 32 });
     const filter = { filter: { attributes: {} }, limit: 100, verbose: false };
     const ids = async (who: string): Promise<string[]> =>
@@ -142,7 +142,7 @@ describe('a session key', () => {
   test.each([
     ['AES', { type: 'aes', length: 16 }],
     ['a generic secret', { type: 'generic-secret', length: 5 }],
-  ])('%s can become one of the cluster', async (_, spec) => {
+  ])('%s can become a cluster-wide key', async (_, spec) => {
     const fromId = await own(spec);
     const keyId = newHsmKeyId();
     const kept = await as('alice', 'key-keep', { fromId, keyId, stamp: 7 });
@@ -176,7 +176,7 @@ describe('a signature', () => {
     ['ec', { type: 'ec', curve: 'secp384r1' }, { name: 'ecdsa', hash: 'sha512' }],
     ['ed25519', { type: 'ec', curve: 'ed25519' }, { name: 'ed25519' }],
     ['ed25519', { type: 'ec', curve: 'ed25519' }, { name: 'ed25519ph' }],
-  ])('of %s is verified by its other half', async (_, spec, mechanism) => {
+  ])('made with %s is verified by the public key', async (_, spec, mechanism) => {
     const { secret, open } = await pair(spec);
     const fields = { mechanism, data: DATA, digested: false };
     const { signature } = await as('alice', 'key-sign', { keyId: secret, ...fields });
@@ -303,7 +303,7 @@ test('public keys on all supported curves can be read', () => {
   }
 });
 
-describe('parts', () => {
+describe('internals', () => {
   test('keys that the token cannot wrap are data objects', () => {
     expect(isSealed(newKeyRecord({ kind: 'cluster-key' }))).toBe(true);
     expect(isSealed(newKeyRecord())).toBe(false);
@@ -311,14 +311,14 @@ describe('parts', () => {
     expect(kindOf(newKeyRecord())).toMatchObject({ type: 'aes', lengthBytes: 32 });
   });
 
-  test('sealed keys are decoded once, and again after a change', () => {
+  test('encrypted keys are decoded once, and again after a change', () => {
     const shelf = new SealedKeys(fixture.machine.member.facts);
     expect(shelf.get(newHsmKeyId())).toBeUndefined();
     expect(checkOf(Buffer.from('x'))).toHaveLength(3);
     expect(proofOfSecret(Buffer.from('x'), 'id')).toHaveLength(16);
   });
 
-  test('thousands of sealed keys fit into one inventory frame', async () => {
+  test('thousands of encrypted keys fit into one inventory frame', async () => {
     const shelved = Array.from({ length: 20_000 }, () => ({
       record: newKeyRecord({ id: newHsmKeyId() }),
       blob: Buffer.alloc(0),
@@ -354,7 +354,7 @@ describe('parts', () => {
     expect(keys.size).toBe(0);
   });
 
-  test('a filter matches all its attributes', () => {
+  test('a filter matches only if all its attributes match', () => {
     const record = newKeyRecord({ label: 'x' });
     const fits = compileFilter({ attributes: { label: 'x', nothing: 'y' } });
     const object = { flags: 0, id: Buffer.of(1), class: 'secret-key', type: 'aes' } as never;

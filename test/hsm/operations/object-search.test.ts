@@ -4,7 +4,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import type { HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { HsmHost, PASSWORDS, type FrameClient } from '../../support/hsm-host.js';
 
-/** By frames alone: an HSM decides itself who finds what. */
+/** Uses frames only, because the HSM itself decides who can find which objects. */
 let host: HsmHost;
 let client: FrameClient;
 const sessions: Record<string, number> = {};
@@ -28,7 +28,7 @@ const named = (given: object, more: object = {}): { keyId: HsmKeyId } => {
   return { keyId: newHsmKeyId(), ...rest };
 };
 
-/** An object of Alice's on the token. */
+/** Creates a token object owned by Alice. */
 async function create(kind: string, isPrivate: boolean, content: object = {}): Promise<HsmKeyId> {
   const key = named({
     private: isPrivate,
@@ -68,14 +68,14 @@ afterAll(() => host[Symbol.asyncDispose]());
 const namesOf = ({ objects }: Found): (string | undefined)[] =>
   objects.map(({ id }) => Object.entries(ids).find(([, one]) => one === id)?.[0]);
 
-describe('a login finds', () => {
+describe('a search', () => {
   test.each([
     ['alice', ['secret', 'certificate', 'open', 'data', 'shared']],
     ['bob', ['open', 'data', 'shared']],
     ['carol', ['open', 'data']],
     ['admin', ['open', 'data']],
     ['app_user', ['open', 'data']],
-  ])('as %s: %j', async (who, names) => {
+  ])('as %s finds %j', async (who, names) => {
     expect(namesOf(await find(who))).toEqual(names);
     expect(namesOf(await find(who, { ids: Object.values(ids) }))).toEqual(names);
     for (const [name, keyId] of Object.entries(ids)) {
@@ -85,7 +85,7 @@ describe('a login finds', () => {
     }
   });
 
-  test('nothing without a login', async () => {
+  test('is refused without a login', async () => {
     for (const operation of ['object-find', 'object-reveal', 'object-create', 'object-copy']) {
       expect(await codeOf(client.ask(operation as 'object-find', { limit: 1 }))).toBe(
         'HsmNotLoggedIn',
@@ -93,7 +93,7 @@ describe('a login finds', () => {
     }
   });
 
-  test('but cannot change, copy or delete objects of others', async () => {
+  test('finds objects of other users, but they cannot be changed, copied or deleted', async () => {
     for (const [who, keyId, code] of [
       ['bob', ids['shared'], 'HsmRoleRefused'],
       ['carol', ids['open'], 'HsmRoleRefused'],
@@ -107,25 +107,28 @@ describe('a login finds', () => {
     }
   });
 
-  test('no certificates or data among keys, and cannot use them as keys', async () => {
-    const filter = { attributes: {} };
-    const keys = await client.ask<'key-find'>(
-      'key-find',
-      { filter, limit: 100, verbose: false },
-      as('alice'),
-    );
-    expect(keys.keys.map(({ id }) => id)).toEqual([ids['secret']]);
-    const keyId = ids['certificate'];
-    const sign = { keyId, mechanism: { name: 'ecdsa' }, data: Buffer.of(1), digested: false };
-    expect(await codeOf(client.ask('key-sign', sign, as('alice')))).toBe('HsmUsageRefused');
-    const mechanism = { name: 'aes-zero-pad' };
-    const wrap = { payloadId: keyId, wrappingId: ids['secret'], mechanism };
-    expect(await codeOf(client.ask('key-wrap', wrap, as('alice')))).toBe('HsmUsageRefused');
-  });
+  test(
+    'for keys excludes certificates and data objects, ' + 'which cannot be used as keys either',
+    async () => {
+      const filter = { attributes: {} };
+      const keys = await client.ask<'key-find'>(
+        'key-find',
+        { filter, limit: 100, verbose: false },
+        as('alice'),
+      );
+      expect(keys.keys.map(({ id }) => id)).toEqual([ids['secret']]);
+      const keyId = ids['certificate'];
+      const sign = { keyId, mechanism: { name: 'ecdsa' }, data: Buffer.of(1), digested: false };
+      expect(await codeOf(client.ask('key-sign', sign, as('alice')))).toBe('HsmUsageRefused');
+      const mechanism = { name: 'aes-zero-pad' };
+      const wrap = { payloadId: keyId, wrappingId: ids['secret'], mechanism };
+      expect(await codeOf(client.ask('key-wrap', wrap, as('alice')))).toBe('HsmUsageRefused');
+    },
+  );
 });
 
 describe('pages', () => {
-  test('have the requested length and follow each other', async () => {
+  test('have the requested length and continue without gaps', async () => {
     const first = await find('alice', { limit: 2 });
     expect(first.more).toBe(true);
     const after = first.objects.at(-1)?.object.reference;
@@ -157,7 +160,7 @@ describe('pages', () => {
       ({ more } = found);
     }
     expect(pages).toBeGreaterThan(1);
-    // with what everybody finds
+    // plus the two objects that everybody can find
     expect(seen.size).toBe(made + 2);
   });
 });

@@ -93,7 +93,7 @@ describe('AES', () => {
     ['CBC-PAD', { type: CKM.AES_CBC_PAD, iv }, 'aes-256-cbc', 37, true],
     ['CBC-PAD of nothing', { type: CKM.AES_CBC_PAD, iv }, 'aes-256-cbc', 0, true],
     ['CTR', { type: CKM.AES_CTR, iv, counterBits: 128 }, 'aes-256-ctr', 37, false],
-  ])('%s is what OpenSSL makes of it', async (_, mechanism, name, length, padded) => {
+  ])('%s matches OpenSSL', async (_, mechanism, name, length, padded) => {
     const data = randomBytes(length);
     const outside = createCipheriv(name, AES, 'iv' in mechanism ? iv : null);
     outside.setAutoPadding(padded);
@@ -125,7 +125,7 @@ describe('AES', () => {
     ['an IV of zeros', { type: CKM.AES_GCM, iv: Buffer.alloc(12) }, 16, 'HsmMechanismParamInvalid'],
     ['a counter that comes round', { type: CKM.AES_CTR, iv, counterBits: 1 }, 33, 'HsmDataInvalid'],
     ['a mechanism of RSA', { type: CKM.RSA_PKCS }, 16, 'HsmMechanismInvalid'],
-  ])('is refused for %s, and works on', async (_, mechanism, length, code) => {
+  ])('is refused for %s, and the HSM keeps working', async (_, mechanism, length, code) => {
     expect(await refusedWith(cipher('encrypt', mechanism, Buffer.alloc(length, 1)))).toBe(code);
     expect(await cipher('encrypt', { type: CKM.AES_ECB }, Buffer.alloc(16))).toHaveLength(16);
   });
@@ -147,9 +147,9 @@ describe('RSA', () => {
     expect(await cipher('decrypt', { type: CKM.RSA_X_509 }, raw, 'rsa')).toEqual(block);
   });
 
-  test('returns the same error for all reasons', async () => {
+  test('returns the same error whatever the cause', async () => {
     for (const mechanism of [oaep, { type: CKM.RSA_PKCS }]) {
-      // random bytes could decrypt to a padding of PKCS #1 v1.5, which begins with 00 02
+      // random bytes could decrypt to valid PKCS #1 v1.5 padding, which begins with 00 02
       const block = randomBytes(256).fill(0, 0, 2);
       const wrong = await cipher('encrypt', { type: CKM.RSA_X_509 }, block, 'rsaPublic');
       expect(await refusedWith(cipher('decrypt', mechanism, wrong, 'rsa'))).toBe('HsmDataInvalid');
@@ -176,7 +176,7 @@ describe('a signature', () => {
       'sha256',
       { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 32 },
     ],
-  ])('%s is good outside, and one from outside is good', async (_, mechanism, hash, how) => {
+  ])('with %s is verified by OpenSSL, and the reverse', async (_, mechanism, hash, how) => {
     const made = await sign('rsa', mechanism, data);
     expect(verifyOutside(hash, data, { key: rsa.publicKey, ...how }, made)).toBe(true);
     const other = signOutside(hash, data, { key: rsa.privateKey, ...how });
@@ -237,7 +237,7 @@ describe('a signature', () => {
       { type: CKM.SHA256_RSA_PKCS_PSS, hash: CKM.SHA256, mgf: 2, saltLength: 400 },
       'HsmMechanismParamInvalid',
     ],
-  ])('is refused for %s, and the HSM goes on', async (_, key, mechanism, code) => {
+  ])('is refused for %s, and the HSM keeps working', async (_, key, mechanism, code) => {
     expect(await refusedWith(sign(key, mechanism, data))).toBe(code);
     expect(await sign('rsa', { type: CKM.SHA256_RSA_PKCS }, data)).toHaveLength(256);
   });
@@ -252,7 +252,7 @@ describe('a MAC', () => {
       Buffer.from('what do ya want for nothing?').toString('hex'),
     ],
     ['aa'.repeat(131), Buffer.from('Test Using Larger Than Block-Size Key').toString('hex')],
-  ])('of the key %s is that of RFC 4231, with keys of any length', async (key, text) => {
+  ])('with the key %s from RFC 4231 is correct, whatever the key length', async (key, text) => {
     const [value, data] = [Buffer.from(key, 'hex'), Buffer.from(text, 'hex')];
     const content = { kind: 'secret-key', type: 'generic-secret', value };
     ids['hmac'] = await create(content, ['sign', 'verify', 'private', 'modifiable']);
@@ -310,7 +310,7 @@ describe('a key agreement', () => {
     expect(await derive({})).toEqual(shared);
     const wrapped = Buffer.concat([Buffer.of(4, 65), point]);
     expect(await derive({ publicData: wrapped })).toEqual(shared);
-    // bytes go from the leading end (PKCS #11 2.40, ECDH1_DERIVE)
+    // truncation removes the leading bytes (PKCS #11 2.40, ECDH1_DERIVE)
     expect(await derive({ length: 20 })).toEqual(shared.subarray(12));
     expect(await derive({ type: 'aes', length: 16 })).toEqual(shared.subarray(16));
   });
@@ -339,7 +339,7 @@ describe('a key agreement', () => {
 describe('permission', () => {
   const ecb = { direction: 'encrypt', mechanism: { type: CKM.AES_ECB }, data: Buffer.alloc(16) };
 
-  test('depends on the key, and keys of others seem absent', async () => {
+  test("depends on the key, and other users' keys appear not to exist", async () => {
     expect(await refusedWith(as('bob', 'p11-cipher', { keyId: ids['aes'], ...ecb }))).toBe(
       'HsmKeyNotFound',
     );
@@ -350,7 +350,7 @@ describe('permission', () => {
     );
   });
 
-  test('of other roles includes digests and public keys', async () => {
+  test('for other roles covers digests and public keys', async () => {
     const key = making(['verify', 'encrypt', 'modifiable']);
     const content = { kind: 'public-key', value: rsa.publicKey.export(spki) };
     await as('alice', 'object-create', { key, content, isSession: false });
@@ -371,7 +371,7 @@ describe('a stream', () => {
     (await as(who, 'stream-open', fields)).stream;
   const digest = { purpose: 'digest', mechanism: { type: CKM.SHA256 } };
 
-  test('computes a multi-part digest, and ends once', async () => {
+  test('computes a multi-part digest, and can be finalized only once', async () => {
     const stream = await open(digest);
     for (const piece of ['a', '', 'bc']) {
       await as('alice', 'stream-update', { stream, data: Buffer.from(piece) });
@@ -408,7 +408,7 @@ describe('a stream', () => {
     expect(told).toEqual({ valid: true });
   });
 
-  test('counts towards a limit, and ends with its login', async () => {
+  test('counts towards a limit, and is closed when its login ends', async () => {
     const session = await fixture.login('bob', passwordOf('bob'));
     fixture.sessions['later'] = session;
     for (let i = 0; i < LIMITS.p11_streams_max; i += 1) await open(digest, 'later');

@@ -74,14 +74,14 @@ const approvedBy = (data: Uint8Array, ...names: Name[]): Approval => ({
 });
 
 let users = 0;
-/** Makes a user that there is none of yet. */
+/** Creates a user with a name that has not been used yet. */
 const create = (approval?: Approval): Promise<unknown> => {
   users += 1;
   const user = { username: `u${users}`, role: 'crypto-user', password: PASSWORD, random: true };
   return asAdmin('user-create', { ...user, ...(approval && { approval }) });
 };
 
-describe('an operation that M of N approve', () => {
+describe('an operation that needs M of N approvals', () => {
   test('runs once, with enough approvals', async () => {
     await expect(create()).rejects.toEqual(REQUIRED);
     const data = await newToken('admin', { service: 'user' });
@@ -89,7 +89,7 @@ describe('an operation that M of N approve', () => {
       refused('HsmQuorumRefused', 'No token signatures provided'),
     );
     await expect(create(approvedBy(data, 'admin'))).rejects.toEqual(TOO_FEW);
-    // two signatures of one are one approval
+    // two signatures from one user count as one approval
     await expect(create(approvedBy(data, 'admin', 'admin'))).rejects.toEqual(TOO_FEW);
     const approval = approvedBy(data, 'admin', 'admin2');
     expect(await create(approval)).toEqual({});
@@ -122,7 +122,7 @@ describe('an operation that M of N approve', () => {
     const approval = approvedBy(data, 'admin', 'admin2');
     fixture.aheadMs = LIMITS.quorum_token_ttl_ms + 1_000;
     await expect(create(approval)).rejects.toEqual(WRONG);
-    // its place is free again
+    // the expired token no longer blocks a new one
     expect(await newToken('admin', { service: 'user' })).toHaveLength(245);
   });
 
@@ -147,7 +147,7 @@ describe('an operation that M of N approve', () => {
     const session = fixture.machine.session(sessions.admin) ?? expect.unreachable();
     const token = another.issue(session, 'user');
     await expect(create(approvedBy(token, 'admin', 'admin2'))).rejects.toEqual(WRONG);
-    // beside that of another HSM it is good
+    // the approval is valid when this HSM's token is sent along with that of another HSM
     const data = Buffer.concat([token, user]);
     expect(await create(approvedBy(data, 'admin', 'admin2'))).toEqual({});
     expect(await asAdmin('quorum-set', { ...value, approval: forQuorum })).toEqual({});
@@ -166,29 +166,32 @@ describe('an operation that M of N approve', () => {
     await expect(late).rejects.toEqual(WRONG);
   });
 
-  test('includes changes of users by admins, except their own passwords', async () => {
-    const bob = { username: 'bob', role: 'crypto-user' };
-    const own = { username: 'admin2', role: 'admin', password: PASSWORD };
-    await expect(asAdmin('user-delete', bob)).rejects.toEqual(REQUIRED);
-    const change = { ...bob, password: PASSWORD };
-    await expect(asAdmin('user-change-password', change)).rejects.toEqual(REQUIRED);
-    await expect(asAdmin('user-change-mfa', bob)).rejects.toEqual(REQUIRED);
-    const as = { session: sessions.admin2 };
-    expect(await fixture.ask('user-change-password', own, as)).toEqual({});
-    for (const more of [{ deregisterMfa: true }, { deregisterQuorum: true }]) {
-      const weaker = fixture.ask('user-change-password', { ...own, ...more }, as);
-      await expect(weaker).rejects.toEqual(REQUIRED);
-    }
-    const user = { session: sessions.bob };
-    expect(await fixture.ask('user-change-password', change, user)).toEqual({});
-    const data = await newToken('admin', { service: 'user' });
-    const approval = approvedBy(data, 'admin', 'admin2');
-    // what is wrong otherwise does not use it up
-    const missing = { username: 'nobody', role: 'admin', approval };
-    await expect(asAdmin('user-delete', missing)).rejects.toEqual(refused('HsmUserNotFound'));
-    expect(await asAdmin('user-change-password', { ...change, approval })).toEqual({});
-    sessions.bob = await fixture.login('bob', PASSWORD);
-  });
+  test(
+    'can be any change to a user by an ' + "admin, except a change of the admin's own password",
+    async () => {
+      const bob = { username: 'bob', role: 'crypto-user' };
+      const own = { username: 'admin2', role: 'admin', password: PASSWORD };
+      await expect(asAdmin('user-delete', bob)).rejects.toEqual(REQUIRED);
+      const change = { ...bob, password: PASSWORD };
+      await expect(asAdmin('user-change-password', change)).rejects.toEqual(REQUIRED);
+      await expect(asAdmin('user-change-mfa', bob)).rejects.toEqual(REQUIRED);
+      const as = { session: sessions.admin2 };
+      expect(await fixture.ask('user-change-password', own, as)).toEqual({});
+      for (const more of [{ deregisterMfa: true }, { deregisterQuorum: true }]) {
+        const weaker = fixture.ask('user-change-password', { ...own, ...more }, as);
+        await expect(weaker).rejects.toEqual(REQUIRED);
+      }
+      const user = { session: sessions.bob };
+      expect(await fixture.ask('user-change-password', change, user)).toEqual({});
+      const data = await newToken('admin', { service: 'user' });
+      const approval = approvedBy(data, 'admin', 'admin2');
+      // a request that fails for another reason does not use the token up
+      const missing = { username: 'nobody', role: 'admin', approval };
+      await expect(asAdmin('user-delete', missing)).rejects.toEqual(refused('HsmUserNotFound'));
+      expect(await asAdmin('user-change-password', { ...change, approval })).toEqual({});
+      sessions.bob = await fixture.login('bob', PASSWORD);
+    },
+  );
 });
 
 describe('tokens', () => {
@@ -247,7 +250,7 @@ describe('tokens', () => {
     }
   });
 
-  test('are limited until some expire', async () => {
+  test('are limited in number, until some expire', async () => {
     const ask = (): Promise<Uint8Array> => newToken('bob', { service: 'registration' });
     for (let count = 0; count < LIMITS.quorum_tokens_max; count += 1) await ask();
     await expect(ask()).rejects.toEqual(refused('HsmBusy'));
@@ -265,7 +268,7 @@ describe('keys', () => {
     key: { reference, owner, sharedWith },
     approvals,
   });
-  /** as `token-create` would, of a key that this machine has */
+  /** issues a token as `token-create` would for a key on this HSM */
   function given(service: 'key-usage' | 'key-management', key: string): Approval {
     const session = fixture.machine.session(sessions.bob) ?? expect.unreachable();
     const data = fixture.machine.tokens.issue(session, service, key);
@@ -276,7 +279,7 @@ describe('keys', () => {
     requireApproval(fixture.machine, session, what, approval);
   };
 
-  test('need no approvals if the value is 1', () => {
+  test('need no approvals if the quorum value is at most 1', () => {
     expect(asked(need(0))).not.toThrow();
     expect(asked(need(1))).not.toThrow();
     expect(asked(need(2))).toThrow(FAILED);
@@ -301,7 +304,7 @@ describe('keys', () => {
   });
 });
 
-describe('values', () => {
+describe('quorum values', () => {
   const ones = { user: 1, quorum: 1, cluster: 1 };
   test.each([
     ['more than there are admins', ones, 'quorum', 3, 2, 'which is 2'],
@@ -332,7 +335,7 @@ describe('values', () => {
       sessions[name] = await fixture.login(name, PASSWORD);
     }
     expect(fixture.machine.user('alice')).toMatchObject({ version: 2, quorum: true });
-    // a backup that was taken before there were any
+    // as when restoring a backup taken before any quorum values were set
     replaceQuorumValues(fixture.machine);
     expect(await fixture.ask('quorum-values', {})).toEqual(ones);
   });

@@ -4,7 +4,7 @@ import type { HsmResults } from '../../../src/protocol/hsm/frames.js';
 import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../../support/hsm-host.js';
 import { refused } from '../../support/refusal.js';
 
-/** A real HSM process, spoken to without anything of the daemon between. */
+/** Talks to a real HSM process directly, without any daemon code in between. */
 let host: HsmHost;
 let hsm: TestHsm;
 let client: FrameClient;
@@ -56,7 +56,7 @@ test('a change takes effect when it is applied, and can be reverted', async () =
   expect(await apply(shared)).toEqual({ revision: 2, digest: shared.digest });
   expect(await client.decrypt(sessions.bob, keyId, sealed)).toBe('hers');
   expect(await labelOf(keyId, sessions.bob)).toBe('ours');
-  // the request that follows the answer is decided by the new record
+  // the new record applies to the very next request after the response
   await changeKey(keyId, { unshare: ['BOB'] });
   await expect(client.decrypt(sessions.bob, keyId, sealed)).rejects.toEqual(
     refused('HsmKeyNotFound'),
@@ -65,7 +65,7 @@ test('a change takes effect when it is applied, and can be reverted', async () =
   expect(await client.decrypt(sessions.alice, keyId, sealed)).toBe('hers');
 });
 
-test('a change of the usage', async () => {
+test('a change of usage takes effect', async () => {
   const { keyId } = await client.newKey(sessions.alice);
   const sealed = await client.encrypt(sessions.alice, keyId, 'hers');
   await changeKey(keyId, { usage: { encrypt: false } });
@@ -131,7 +131,7 @@ test('an old record changes nothing, and applying one is idempotent', async () =
   );
 });
 
-test('a changed record is transferred with the key, and in the inventory', async () => {
+test('a changed record is transferred with the key, and appears in the inventory', async () => {
   const { keyId } = await client.newKey(sessions.alice);
   const { digest } = await changeKey(keyId, { share: ['bob'], label: 'two' });
   const as = { session: sessions.appliance };
@@ -147,24 +147,27 @@ test('a changed record is transferred with the key, and in the inventory', async
   await client.encrypt(sessions.bob, keyId, 'x');
 });
 
-test('an earlier record returns under a later revision, with the key or without', async () => {
-  const { keyId } = await client.newKey(sessions.alice);
-  const as = { session: sessions.appliance };
-  const { masked } = await client.ask<'extract'>('extract', { keyId }, as);
-  await changeKey(keyId, { share: ['bob'], label: 'changed' });
-  const renew = (fields: object): Promise<HsmResults['key-renew']> =>
-    client.ask<'key-renew'>('key-renew', { masked, revision: 3, ...fields }, as);
-  const { record, masked: whole } = await renew({});
-  expect(await apply(record)).toEqual({ revision: 3, digest: record.digest });
-  expect(await labelOf(keyId, sessions.alice)).toBe('a key');
-  expect(await labelOf(keyId, sessions.bob)).toBeUndefined();
-  await client.ask('discard', { keyId }, as);
-  expect(await client.ask('insert', { masked: whole }, as)).toMatchObject({ keyId, revision: 3 });
-  await expect(renew({ revision: 1 })).rejects.toEqual(refused('HsmRecordStale'));
-  const forged = Buffer.from(masked);
-  forged[20] = (forged[20] ?? 0) ^ 1;
-  await expect(renew({ masked: forged })).rejects.toEqual(refused('HsmBadRecord'));
-});
+test(
+  'an earlier record can be restored under ' + 'a later revision, with or without the key',
+  async () => {
+    const { keyId } = await client.newKey(sessions.alice);
+    const as = { session: sessions.appliance };
+    const { masked } = await client.ask<'extract'>('extract', { keyId }, as);
+    await changeKey(keyId, { share: ['bob'], label: 'changed' });
+    const renew = (fields: object): Promise<HsmResults['key-renew']> =>
+      client.ask<'key-renew'>('key-renew', { masked, revision: 3, ...fields }, as);
+    const { record, masked: whole } = await renew({});
+    expect(await apply(record)).toEqual({ revision: 3, digest: record.digest });
+    expect(await labelOf(keyId, sessions.alice)).toBe('a key');
+    expect(await labelOf(keyId, sessions.bob)).toBeUndefined();
+    await client.ask('discard', { keyId }, as);
+    expect(await client.ask('insert', { masked: whole }, as)).toMatchObject({ keyId, revision: 3 });
+    await expect(renew({ revision: 1 })).rejects.toEqual(refused('HsmRecordStale'));
+    const forged = Buffer.from(masked);
+    forged[20] = (forged[20] ?? 0) ^ 1;
+    await expect(renew({ masked: forged })).rejects.toEqual(refused('HsmBadRecord'));
+  },
+);
 
 test('an applied record survives kill -9', async () => {
   const { keyId } = await client.newKey(sessions.alice);
@@ -177,16 +180,21 @@ test('an applied record survives kill -9', async () => {
   expect(await labelOf(keyId, sessions.bob)).toBe('changed');
 });
 
-test("KMS's operations use AES keys with attributes, and destroy no protected ones", async () => {
-  const given = { encrypt: true, decrypt: true, destroyable: false };
-  const key = { keyId: newHsmKeyId(), reference: '0x0000000000000001', label: '', given };
-  const fields = { key, spec: { type: 'aes', length: 32 } };
-  const alice = { session: sessions.alice };
-  const { masked } = await client.ask<'key-generate'>('key-generate', fields, alice);
-  await client.ask('insert', { masked }, alice);
-  const { keyId } = key;
-  expect((await client.encrypt(sessions.alice, keyId, 'x')).iv).toHaveLength(12);
-  await expect(client.encrypt(sessions.bob, keyId, 'x')).rejects.toEqual(refused('HsmKeyNotFound'));
-  const end = client.ask('destroy', { keyId }, alice);
-  await expect(end).rejects.toEqual(refused('HsmUsageRefused'));
-});
+test(
+  'KMS operations work on AES keys with ' + 'attributes, and do not destroy protected keys',
+  async () => {
+    const given = { encrypt: true, decrypt: true, destroyable: false };
+    const key = { keyId: newHsmKeyId(), reference: '0x0000000000000001', label: '', given };
+    const fields = { key, spec: { type: 'aes', length: 32 } };
+    const alice = { session: sessions.alice };
+    const { masked } = await client.ask<'key-generate'>('key-generate', fields, alice);
+    await client.ask('insert', { masked }, alice);
+    const { keyId } = key;
+    expect((await client.encrypt(sessions.alice, keyId, 'x')).iv).toHaveLength(12);
+    await expect(client.encrypt(sessions.bob, keyId, 'x')).rejects.toEqual(
+      refused('HsmKeyNotFound'),
+    );
+    const end = client.ask('destroy', { keyId }, alice);
+    await expect(end).rejects.toEqual(refused('HsmUsageRefused'));
+  },
+);

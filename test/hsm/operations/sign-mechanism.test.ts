@@ -36,7 +36,7 @@ interface Given {
   readonly digested: boolean;
 }
 
-/** A key as its record has it. */
+/** Builds the key object as it appears in a key record. */
 const keyOf = (spki: Uint8Array): KeyObject =>
   objectRecord('private-key', {}, { ...readPublic(spki), public: spki }).object as KeyObject;
 const signNamed = ({ handle, spki }: KeyPair, mechanism: Named, given: Given): Buffer =>
@@ -55,7 +55,7 @@ function digestOf(hash: HashName): Buffer {
   return createHash(hash).update(DATA).digest();
 }
 
-/** Whether OpenSSL finds it right. */
+/** Whether OpenSSL accepts the signature. */
 function isRight(spki: Uint8Array, signature: Uint8Array, ...how: string[]): boolean {
   const [key, file] = [openssl.file(spki), openssl.file(signature)];
   return openssl.agrees(
@@ -71,7 +71,10 @@ function isRight(spki: Uint8Array, signature: Uint8Array, ...how: string[]): boo
   );
 }
 
-/** Whether the token does; a changed signature and changed data are refused. */
+/**
+ * Whether the token accepts the signature. Also checks that it refuses a modified signature and
+ * modified data.
+ */
 function isVerified(spki: Uint8Array, mechanism: Named, signature: Uint8Array): boolean {
   const changed = Buffer.from(signature);
   changed[5] = (changed[5] ?? 0) ^ 1;
@@ -83,7 +86,7 @@ function isVerified(spki: Uint8Array, mechanism: Named, signature: Uint8Array): 
 }
 
 describe.each(HASH_NAMES)('RSA with %s', (hash) => {
-  test('signs with PKCS #1 v1.5, also a DigestInfo', () => {
+  test('signs a message or a DigestInfo with PKCS #1 v1.5', () => {
     const mechanism = { name: 'rsa-pkcs', hash } as const;
     const signature = made(rsa, mechanism);
     expect(isRight(rsa.spki, signature, `-${hash}`)).toBe(true);
@@ -93,7 +96,7 @@ describe.each(HASH_NAMES)('RSA with %s', (hash) => {
     expect(() => made(rsa, mechanism, digestOf(hash))).toThrow(/not a DigestInfo/);
   });
 
-  test('signs with PSS, also a digest', () => {
+  test('signs a message or a digest with PSS', () => {
     const saltLength = HASHES[hash].bytes;
     const mechanism = { name: 'rsa-pkcs-pss', hash, mgf: hash, saltLength } as const;
     const pss = ['-sigopt', 'rsa_padding_mode:pss', '-sigopt', `rsa_pss_saltlen:${saltLength}`];
@@ -106,7 +109,7 @@ describe.each(HASH_NAMES)('RSA with %s', (hash) => {
 });
 
 describe.each(CURVES)('ECDSA on %s', (curve) => {
-  test.each(HASH_NAMES)('signs with %s, also a digest', (hash) => {
+  test.each(HASH_NAMES)('signs a message or a digest with %s', (hash) => {
     const pair = generateEc(fixture.token, curve);
     const mechanism = { name: 'ecdsa', hash } as const;
     for (const signature of [made(pair, mechanism), made(pair, mechanism, digestOf(hash))]) {
@@ -138,7 +141,7 @@ test('Ed25519 signs with a seed (RFC 8032)', () => {
   expect(isVerified(spki, mechanism, own)).toBe(true);
 });
 
-test('the token computes all signatures but Ed25519ph and ML-DSA', () => {
+test('the token computes all signatures except Ed25519ph and ML-DSA', () => {
   const others = SIGN_MECHANISMS.filter((name) => !isOfToken({ name }));
   expect(others).toEqual(['ed25519ph', 'ml-dsa']);
 });

@@ -38,7 +38,7 @@ describe('activation', () => {
 describe('lockout', () => {
   const wrong = (name: string): Promise<number> => fixture.login(name, 'not the password');
 
-  test('starts with the fifth wrong password and ends with a new one', async () => {
+  test('starts with the fifth wrong password and ends when a new password is set', async () => {
     await create('locky');
     for (let time = 1; time <= LIMITS.hsm_login_failures_max; time += 1) {
       await expect(wrong('locky')).rejects.toEqual(refused('HsmCredentialsRefused'));
@@ -65,7 +65,7 @@ describe('lockout', () => {
     expect(await fixture.login('waity', 'password-1')).toBeGreaterThan(0);
   });
 
-  test('counts across restarts, and a right password resets the counter', async () => {
+  test('counts across restarts, and the correct password resets the counter', async () => {
     await create('county');
     for (let time = 0; time < 3; time += 1) await wrong('county').catch(() => undefined);
     fixture.restart();
@@ -77,7 +77,7 @@ describe('lockout', () => {
 
   test('cannot be avoided with concurrent logins', async () => {
     await create('rushy');
-    // this HSM knows the password from now on without hashing
+    // from now on this HSM can check the password without hashing
     await fixture.login('rushy', 'password-1');
     const guesses = Array.from({ length: 9 }, () => wrong('rushy'));
     const ends = await Promise.allSettled([...guesses, fixture.login('rushy', 'password-1')]);
@@ -129,7 +129,8 @@ describe('users', () => {
 
   test('cannot log in with a password that is replaced during the check', async () => {
     await create('racer');
-    // one hash at a time, and none remembered: the new password is there before the old is checked
+    // with one hash at a time and none cached, the new password is stored before the old one is
+    // checked
     Object.assign(LIMITS, { hsm_hash_concurrent_max: 1 });
     fixture.restart();
     admin = await fixture.login('admin', 'after-activation');
@@ -144,7 +145,7 @@ describe('users', () => {
     expect(await fixture.login('racer', 'password-2')).toBeGreaterThan(0);
   });
 
-  test('stay deleted if a new password is being hashed', async () => {
+  test('stay deleted when deleted while their new password is being hashed', async () => {
     await create('phoenix');
     const changing = change(admin, 'phoenix', 'password-2');
     const fields = { username: 'phoenix', role: 'crypto-user' };

@@ -37,7 +37,7 @@ beforeEach(async () => {
 afterEach(() => fixture[Symbol.dispose]());
 
 describe('users from another HSM', () => {
-  test('replace the present users, and end the logins of changed ones', async () => {
+  test('replace the current users, and close the sessions of those that changed', async () => {
     const alice = await fixture.login('alice', OLD);
     const carol = await fixture.login('carol', OLD);
     const change = { ...crypto('carol'), password: NEW };
@@ -47,7 +47,7 @@ describe('users from another HSM', () => {
     await fixture.ask('quorum-set', { service: 'quorum', value: 1 }, { session: admin });
     const newer = await extract(20);
     expect(await apply({ ...newer, below: 0 })).toEqual(KEPT);
-    // as an HSM that was away has them
+    // revert the users to those of an HSM that missed the changes
     await fixture.ask('user-delete', crypto('dave'), { session: admin });
     await create('bob');
     const back = { ...crypto('carol'), password: OLD };
@@ -69,7 +69,7 @@ describe('users from another HSM', () => {
     expect(isOpen).toEqual([true, false, false, true, true]);
   });
 
-  test('can be earlier ones of this HSM, except those who stay', async () => {
+  test('can be an earlier state of this HSM, except for the users to be kept', async () => {
     const { sealed: earlier } = await extract(20);
     for (const name of ['alice', 'carol']) {
       const change = { ...crypto(name), password: NEW };
@@ -115,14 +115,14 @@ describe('users from another HSM', () => {
     await fixture.login('dave', OLD);
   });
 
-  test('cannot be applied with a newer stamp', async () => {
+  test('cannot be applied with a newer watermark', async () => {
     const { sealed } = await extract(20);
     await expectCode(apply({ stamp: 21, sealed }), 'HsmBadRecord');
     await expectCode(apply({ stamp: 21, sealed: Buffer.alloc(200) }), 'HsmDataInvalid');
   });
 });
 
-test('a change is refused if the login ended during the hashing', async () => {
+test('a change is refused if the login ended while the password was being hashed', async () => {
   const change = { ...crypto('carol'), password: NEW };
   const late = [
     fixture.ask('user-create', { ...crypto('dave'), password: OLD }, { session: admin }),

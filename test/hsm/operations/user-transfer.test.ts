@@ -7,7 +7,7 @@ import { refused } from '../../support/refusal.js';
 
 const alice = { username: 'alice', role: 'crypto-user' };
 
-/** Real HSM processes of one family, and one of another. */
+/** Real HSM processes that share masking keys, and one that does not. */
 let host: HsmHost;
 let source: FrameClient;
 let admin = 0;
@@ -31,7 +31,7 @@ afterAll(async () => {
   await host[Symbol.asyncDispose]();
 });
 
-/** Another member, with what the first one hands over. */
+/** Starts another member and joins it with a handover from the first. */
 async function joiner(): Promise<FrameClient> {
   const hsm = await host.newHsm().start();
   const client = await hsm.connect();
@@ -51,7 +51,7 @@ const adminOn = (client: FrameClient): Promise<number> => client.login('admin', 
 const extract = async (client = source, session = admin): Promise<Uint8Array> =>
   (await client.ask<'user-extract'>('user-extract', alice, { session })).sealed;
 
-/** Logs alice in with a challenge of the one HSM, on the other. */
+/** Logs alice in on `client` with a challenge issued by `challenger`. */
 async function logIn(client: FrameClient, challenger = client): Promise<number> {
   const { token } = await challenger.ask<'mfa-challenge'>('mfa-challenge', { username: 'alice' });
   const mfa = { token, signature: signer.sign(token) };
@@ -81,7 +81,7 @@ describe('a user from a related cluster', () => {
     }
     expect(await usersOf(target)).toEqual(expect.arrayContaining([...(await usersOf(source))]));
     expect(await logIn(target)).toBeGreaterThan(0);
-    // a wrong password there makes no other user of it
+    // a failed login on the target does not make it count as a different user
     const wrong = { username: 'alice', password: 'wrong', mfa: undefined };
     await expect(target.ask('login', wrong)).rejects.toThrow();
     expect(await target.ask('user-insert', { sealed }, { session })).toEqual(alice);
@@ -102,34 +102,37 @@ describe('a user from a related cluster', () => {
     await target.ask('user-delete', { ...alice, role: 'admin' }, { session });
   });
 
-  test('is refused if changed, or sealed for another purpose or family', async () => {
-    const sealed = await extract();
-    const changed = Buffer.from(sealed);
-    changed[20] = (changed[20] ?? 0) ^ 1;
-    const appliance = await source.login('app_user', PASSWORDS.appUser);
-    const joining = host.newHsm();
-    await joining.start();
-    const client = await joining.connect();
-    const { publicKey } = await client.ask<'identity'>('identity', {});
-    const certificates = await host.certify(joining.id, publicKey);
-    const offer = await client.ask<'join-offer'>('join-offer', {});
-    const asked = { hsm: joining.id, certificates, ...offer };
-    const as = { session: appliance };
-    const { users } = await source.ask<'handover'>('handover', asked, as);
-    for (const wrong of [changed, users]) {
-      await expect(target.ask('user-insert', { sealed: wrong }, { session })).rejects.toEqual(
+  test(
+    'is refused if modified, or encrypted ' + 'for another purpose or an unrelated cluster',
+    async () => {
+      const sealed = await extract();
+      const changed = Buffer.from(sealed);
+      changed[20] = (changed[20] ?? 0) ^ 1;
+      const appliance = await source.login('app_user', PASSWORDS.appUser);
+      const joining = host.newHsm();
+      await joining.start();
+      const client = await joining.connect();
+      const { publicKey } = await client.ask<'identity'>('identity', {});
+      const certificates = await host.certify(joining.id, publicKey);
+      const offer = await client.ask<'join-offer'>('join-offer', {});
+      const asked = { hsm: joining.id, certificates, ...offer };
+      const as = { session: appliance };
+      const { users } = await source.ask<'handover'>('handover', asked, as);
+      for (const wrong of [changed, users]) {
+        await expect(target.ask('user-insert', { sealed: wrong }, { session })).rejects.toEqual(
+          refused('HsmDataInvalid'),
+        );
+      }
+      const foreign = await host.newHsm(newClusterId()).start();
+      const door = await foreign.connect();
+      const there = await host.found(foreign, door);
+      await expect(door.ask('user-insert', { sealed }, { session: there })).rejects.toEqual(
         refused('HsmDataInvalid'),
       );
-    }
-    const foreign = await host.newHsm(newClusterId()).start();
-    const door = await foreign.connect();
-    const there = await host.found(foreign, door);
-    await expect(door.ask('user-insert', { sealed }, { session: there })).rejects.toEqual(
-      refused('HsmDataInvalid'),
-    );
-  });
+    },
+  );
 
-  test('can be copied only by an admin, and not the appliance user', async () => {
+  test('can be copied only by an admin, and the appliance user cannot be copied', async () => {
     const crypto = await logIn(source);
     await expect(extract(source, crypto)).rejects.toEqual(refused('HsmRoleRefused'));
     for (const wrong of [

@@ -45,7 +45,7 @@ function openLog(options: Options = {}): HsmAuditLog {
   return new HsmAuditLog({ path, log, now: () => NOW_MS, ...options });
 }
 
-/** As a start of the process that writes `count` entries, and is killed. */
+/** Simulates a process that starts, writes `count` entries and is killed. */
 function writeSome(count: number, options: Options = {}): void {
   const log = openLog(options);
   for (let at = 0; at < count; at += 1) log.write([event('alice')]);
@@ -57,7 +57,7 @@ const sequences = (file = path): (number | undefined)[] =>
   read(file).map((entry) => entry?.sequence);
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
-test('an entry is in the file after write, which only the owner can read', () => {
+test('after write, an entry is in the file, which only the owner can read', () => {
   openLog().write([event('alice'), event('bob')]);
   const common = { version: 1, usecs: NOW_MS * 1_000, reboot: 0 };
   expect(read()).toEqual([
@@ -92,7 +92,7 @@ describe('across restarts', () => {
     }
   });
 
-  test('a file with only an incomplete line is restarted', () => {
+  test('a file with only an incomplete line starts over', () => {
     writeFileSync(path, '{"version":1,"us');
     writeSome(2);
     expect(sequences()).toEqual([0, 1]);
@@ -105,7 +105,7 @@ describe('across restarts', () => {
     expect(sequences()).toEqual([0, 1, undefined, 3]);
   });
 
-  test('so do many zeros, as after a power loss', () => {
+  test('a long run of zeros, as after a power loss, is treated as a damaged line', () => {
     writeSome(2);
     appendFileSync(path, Buffer.alloc(100_000));
     writeSome(1);
@@ -140,11 +140,11 @@ describe('the size limit of a file', () => {
 });
 
 describe('while writing fails', () => {
-  /** a directory where the file should be: nobody, whoever it is, can write to it */
+  /** a directory in place of the file makes writes fail for every user */
   const block = (): void => mkdirSync(path);
   const unblock = (): void => rmSync(path, { recursive: true });
 
-  test('entries wait and are written later in order, and the error is logged once', () => {
+  test('entries are queued and written later in order, and the error is logged once', () => {
     block();
     const log = openLog();
     for (const name of ['a', 'b', 'c']) log.write([event(name)]);
@@ -156,7 +156,7 @@ describe('while writing fails', () => {
     expect(said[1]).toBe('audit entries can be written again 0');
   });
 
-  test('waiting entries are written at a clean stop', () => {
+  test('queued entries are written at a clean stop', () => {
     block();
     const log = openLog();
     log.write([event('a')]);

@@ -4,14 +4,14 @@ import { newHsmKeyId } from '../../../src/core/ids.js';
 import { newClusterKey } from '../../../src/hsm/state/cluster-key.js';
 import { HsmHost, PASSWORDS } from '../../support/hsm-host.js';
 
-test('keys are RSA of 2048 bits, and different', async () => {
+test('cluster keys are 2048-bit RSA keys, and each is different', async () => {
   const [one, two] = await Promise.all([newClusterKey(), newClusterKey()]);
   const read = createPrivateKey({ key: one, format: 'der', type: 'pkcs8' });
   expect(read.asymmetricKeyDetails).toMatchObject({ modulusLength: 2048 });
   expect(one).not.toEqual(two);
 });
 
-test('a pregenerated key is used once, and not where a key on P-256 is wanted', async () => {
+test('a pregenerated key is used once, and not when a P-256 key is requested', async () => {
   await using host = await HsmHost.open();
   const hsm = host.newHsm();
   Object.assign(hsm.launch, { makesCsr: true });

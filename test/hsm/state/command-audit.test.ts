@@ -40,7 +40,7 @@ const entriesOf = (of: TestHsm): HsmAuditEntry[] =>
     .slice(0, -1)
     .map((line) => readAuditLine(line) as HsmAuditEntry);
 
-/** The entries that the work leaves. */
+/** Runs `work` and returns the audit entries that it added. */
 async function left(work: () => Promise<unknown>, of = hsm): Promise<HsmAuditEntry[]> {
   const before = entriesOf(of).length;
   await work();
@@ -49,7 +49,7 @@ async function left(work: () => Promise<unknown>, of = hsm): Promise<HsmAuditEnt
 
 const codes = (entries: readonly HsmAuditEntry[]): string[] => entries.map(({ opcode }) => opcode);
 
-test('the first HSM of a cluster logs the entries of the reference', () => {
+test("the first HSM of a cluster logs the entries that AWS's reference lists", () => {
   const entries = entriesOf(hsm);
   expect(codes(entries)).toEqual([
     'CN_INIT_TOKEN',
@@ -74,7 +74,7 @@ test('the first HSM of a cluster logs the entries of the reference', () => {
   ]);
 });
 
-test('commands for users are logged', async () => {
+test('user commands are logged', async () => {
   const as = { session: sessions.admin };
   const user = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user };
   const alice = { userName: 'alice', userType: 'CN_CRYPTO_USER', response: SUCCESS };
@@ -105,7 +105,7 @@ test('commands for users are logged', async () => {
   expect(found[8]?.session).toBe(found[7]?.session);
 });
 
-test('commands for approvals are logged', async () => {
+test('quorum commands are logged', async () => {
   using signer = new TokenSigner();
   const as = { session: sessions.admin };
   const user = { role: 'admin', password: PASSWORDS.user };
@@ -155,7 +155,7 @@ test('commands for approvals are logged', async () => {
   expect(found.at(-2)).toMatchObject({ userName: 'carol', logType: 'MGMT_USER_DETAILS_LOG' });
 });
 
-test('commands for keys are logged', async () => {
+test('key commands are logged', async () => {
   const as = { session: sessions.alice };
   const appliance = { session: sessions.appliance };
   const user = { username: 'bob', role: 'crypto-user', password: PASSWORDS.user };
@@ -190,7 +190,7 @@ test('commands for keys are logged', async () => {
   expect(found).toMatchObject(found.map(() => about));
 });
 
-test('commands for PKCS #11 objects are logged', async () => {
+test('PKCS #11 object commands are logged', async () => {
   const as = { session: sessions.alice };
   const ids: string[] = [];
   const making = (given: object): object => {
@@ -362,7 +362,7 @@ test('a backup is logged once, not for each key', async () => {
   expect(codes(found)).toEqual(['CN_BACKUP_BEGIN', 'CN_BACKUP_END']);
 });
 
-/** operations that the audit log does not name */
+/** operations that are not audited */
 const SILENT = `
 backup-keys data-key data-key-pair decrypt digest direct-use encrypt fault-add fault-clear
 fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
@@ -394,7 +394,7 @@ describe('across restarts', () => {
       await expect.poll(() => answered.length).toBeGreaterThan(2);
       await hsm.kill();
       await asking;
-      // as a kill within a write would leave it
+      // leave a partial line, as a kill during a write would
       appendFileSync(hsm.launch.audit, '{"version":1,"usecs":1795590736');
       await hsm.start();
       client = await hsm.connect();

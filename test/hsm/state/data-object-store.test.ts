@@ -78,7 +78,7 @@ describe('a store of data objects', () => {
     ['older first', [1, 2]],
     ['newer first', [2, 1]],
     ['three', [2, 3, 1]],
-  ])('after a kill between write and destroy the newer counts: %s', (_, revisions) => {
+  ])('keeps the newer object after a kill between write and destroy: %s', (_, revisions) => {
     for (const revision of revisions) place('a', revision, `revision ${revision}`);
     const newest = Math.max(...revisions);
     const shelf = load();
@@ -88,7 +88,7 @@ describe('a store of data objects', () => {
     expect(load().entries()[0]?.revision).toBe(newest + 1);
   });
 
-  test('destroys a torn object if an older one exists', () => {
+  test('destroys a partially written object if an older one exists', () => {
     place('a', 1, 'before');
     const value = packDataObject({ id: 'a', revision: 2, body: Buffer.from('after') });
     createData(fixture.token, { application: SHELF, label: 'a', value: value.subarray(0, -3) });

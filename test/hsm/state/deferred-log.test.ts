@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { deferredLog } from '../../../src/hsm/state/deferred-log.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-test('a log is opened with its first line, and lines stay in order', async () => {
+test('a log is opened when its first line is written, and lines stay in order', async () => {
   const path = join(temporaryDirectory(), 'log');
   const log = deferredLog(path, { hsm: 'hsm-aaaaaaaaaaa' });
   expect(existsSync(path)).toBe(false);

@@ -11,7 +11,7 @@ const use = (handle: number, keyId = newHsmKeyId()): DirectUse => ({
   dataMax: undefined,
 });
 
-test('a login has one ticket, which ends with it', () => {
+test('a login has one ticket, which expires when the login ends', () => {
   const uses = new DirectUses();
   const ticket = uses.permit(1, use(1));
   expect(uses.permit(1, use(2))).toBe(ticket);
@@ -23,17 +23,20 @@ test('a login has one ticket, which ends with it', () => {
   expect(uses.find(2, use(1))).toBeDefined();
 });
 
-test('a changed key loses its uses by all logins, and no other key does', () => {
-  const uses = new DirectUses();
-  const key = newHsmKeyId();
-  for (const session of [1, 2]) uses.permit(session, use(1, key));
-  uses.permit(1, use(2));
-  uses.endKey(key);
-  expect([uses.find(1, use(1)), uses.find(2, use(1))]).toEqual([undefined, undefined]);
-  expect(uses.find(1, use(2))).toBeDefined();
-});
+test(
+  'changing a key revokes its direct uses ' + 'for all logins, and leaves other keys unaffected',
+  () => {
+    const uses = new DirectUses();
+    const key = newHsmKeyId();
+    for (const session of [1, 2]) uses.permit(session, use(1, key));
+    uses.permit(1, use(2));
+    uses.endKey(key);
+    expect([uses.find(1, use(1)), uses.find(2, use(1))]).toEqual([undefined, undefined]);
+    expect(uses.find(1, use(2))).toBeDefined();
+  },
+);
 
-test('the oldest use gives way at the limit', () => {
+test('the oldest use is evicted at the limit', () => {
   const uses = new DirectUses();
   const { direct_uses_max: max } = LIMITS;
   for (let i = 0; i <= max; i += 1) uses.permit(1, use(i));

@@ -18,20 +18,20 @@ test('nothing happens without a matching rule', async () => {
   expect(faults.list()).toHaveLength(1);
 });
 
-test('an error looks like one of the token', async () => {
+test('an injected error looks like an error from the token', async () => {
   const device = waiting({ do: 'error', ckr: 'CKR_DEVICE_ERROR' });
   await expectCode(strike(device, 'insert', 'before'), 'HsmDeviceError');
   await strike(device, 'insert', 'before');
 });
 
-test('a delay delays', async () => {
+test('a delay fault delays the operation', async () => {
   const begin = monotonic();
   await strike(waiting({ do: 'delay', ms: 40 }), 'insert', 'before');
-  // timers may be a moment early
+  // timers may fire slightly early
   expect(monotonic() - begin).toBeGreaterThan(30);
 });
 
-test('a dropped operation never ends', async () => {
+test('a dropped operation never completes', async () => {
   const struck = strike(waiting({ do: 'drop' }), 'insert', 'before');
   await expectCode(within(struck, deadlineIn(50), 'a strike'), 'KeyspanDeadlineExceeded');
 });

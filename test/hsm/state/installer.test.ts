@@ -32,29 +32,32 @@ const insert = (masked: Uint8Array, timeoutMs?: number): Promise<HsmResults['ins
   client.ask<'insert'>('insert', { masked }, { session, ...(timeoutMs && { timeoutMs }) });
 const keys = async (): Promise<number> => (await client.ask<'info'>('info', {})).keys;
 
-test('an HSM writes its first keys itself, and a thread the others', async () => {
-  const use = async (_: unknown, index: number): Promise<string> => {
-    const { keyId } = await client.newKey(session);
-    const sealed = await client.encrypt(session, keyId, `${index}`);
-    return await client.decrypt(session, keyId, sealed);
-  };
-  const threads = (): number => readdirSync(`/proc/${pid}/task`).length;
-  const idle = threads();
-  const first = await Promise.all(Array.from({ length: 8 }, use));
-  expect(threads()).toBe(idle);
-  const opened = [...first, ...(await Promise.all(Array.from({ length: 16 }, use)))];
-  expect(opened).toEqual([...first.keys(), ...Array.from({ length: 16 }).keys()].map(String));
-  expect(await keys()).toBe(opened.length);
-  expect(threads()).toBeGreaterThan(idle);
-});
+test(
+  'an HSM writes its first keys on the ' + 'main thread, and later ones on a worker thread',
+  async () => {
+    const use = async (_: unknown, index: number): Promise<string> => {
+      const { keyId } = await client.newKey(session);
+      const sealed = await client.encrypt(session, keyId, `${index}`);
+      return await client.decrypt(session, keyId, sealed);
+    };
+    const threads = (): number => readdirSync(`/proc/${pid}/task`).length;
+    const idle = threads();
+    const first = await Promise.all(Array.from({ length: 8 }, use));
+    expect(threads()).toBe(idle);
+    const opened = [...first, ...(await Promise.all(Array.from({ length: 16 }, use)))];
+    expect(opened).toEqual([...first.keys(), ...Array.from({ length: 16 }).keys()].map(String));
+    expect(await keys()).toBe(opened.length);
+    expect(threads()).toBeGreaterThan(idle);
+  },
+);
 
 test('a key is not written after its deadline', async () => {
   let last: Uint8Array | undefined;
-  // keys wait for each other as soon as the thread writes them
+  // once the worker thread writes the keys, they queue behind each other
   const late = async (): Promise<unknown> => {
     const made = await Promise.all(Array.from({ length: 12 }, () => generate()));
     const before = await keys();
-    // each of the others takes the token longer than the last one has
+    // each of the other inserts takes the token longer than the last insert's deadline allows
     const [one, ...first] = made.map(({ masked }) => masked);
     last = one;
     const inTime = first.map((masked) => insert(masked));
@@ -64,7 +67,7 @@ test('a key is not written after its deadline', async () => {
   };
   const isLate = { code: 'HsmDeadlineExceeded', written: 11 };
   await expect.poll(late, { timeout: 30_000 }).toEqual(isLate);
-  // nothing stands in the way of another attempt
+  // the failed insert does not block a retry
   expect(await insert(last ?? expect.unreachable())).toMatchObject({ revision: 1 });
 });
 

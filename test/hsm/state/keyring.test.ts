@@ -17,7 +17,7 @@ import { refused } from '../../support/refusal.js';
 import { listData, listKeys } from '../../support/token-state.js';
 
 const NO_AAD = Buffer.alloc(0);
-/** a bound that can be reached, in this process alone */
+/** a limit low enough to reach, set only in this process */
 const HOT = 4;
 
 let fixture: TokenFixture;
@@ -37,7 +37,7 @@ interface Stored {
   readonly handle: Handle;
 }
 
-/** Puts a key on the token with the proof that it has, or another. */
+/** Stores a key on the token with its correct proof, or with the given one. */
 function store(changes: { id?: HsmKeyId; proof?: Uint8Array; revision?: number } = {}): Stored {
   const { token } = fixture;
   const { id = newHsmKeyId() } = changes;
@@ -88,7 +88,7 @@ describe('a changed record', () => {
     expect(records()).toBe(0);
   });
 
-  test('that a crash left is deleted when the key is deleted again', () => {
+  test('left behind by a crash is deleted when the key is deleted again', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
     const entry = entryOf(keyring, id);
@@ -100,7 +100,7 @@ describe('a changed record', () => {
     expect(records()).toBe(0);
   });
 
-  test('is ignored if the copy has a newer one or is another key', () => {
+  test('is ignored if the copy on the token has a newer record or is a different key', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
     const entry = entryOf(keyring, id);
@@ -149,7 +149,7 @@ describe('a keyring', () => {
     const work = (at: number): Handle => keyring.working(entryOf(keyring, ids[at]));
     const isHot = (at: number): boolean => entryOf(keyring, ids[at]).hot !== undefined;
     for (let at = 0; at < HOT; at += 1) work(at);
-    // all were used alike: one of them goes
+    // all were used equally often, so any one of them may be evicted
     work(HOT);
     const kept = [1, 2, 3].filter(isHot);
     expect([kept.length, isHot(HOT)]).toEqual([3, true]);
@@ -228,7 +228,7 @@ describe('a keyring', () => {
     for (const one of ids) expect(keyring.prove(entryOf(keyring, one))).toBe(true);
     expect(keyring.noted(id)).toBeUndefined();
     while (keyring.listSome(1));
-    // what the manifest did not know is there too, once everything was looked at
+    // after a full scan, keys that are not in the manifest are listed too
     expect(keyring.page('', 9).ids).toEqual([...ids, added].sort());
     expect(keyring.notes()?.keys.size).toBe(4);
   });
@@ -251,14 +251,14 @@ describe('a keyring', () => {
     expect(listKeys(fixture.token)).toHaveLength(1);
   });
 
-  test('hides a withheld key, and shows it again if it is the same', () => {
+  test('hides a withheld key, and shows it again when released with the same record', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
     const { record } = entryOf(keyring, id);
     const isShown = (): boolean[] => [keyring.get(id) !== undefined, keyring.size === 1];
     keyring.withhold(id);
     expect([isShown(), keyring.page('', 10).ids]).toEqual([[false, false], []]);
-    // another start must find it, so that the ledger decides about it
+    // the next start must find the key, so that the ledger can decide whether to keep it
     expect(keyring.notes()).toBeUndefined();
     expect(entryOf(Keyring.load(fixture.token), id).record).toEqual(record);
     expect(keyring.release(record)?.handle).toEqual(handle);
@@ -266,7 +266,7 @@ describe('a keyring', () => {
     expect(keyring.release(record)).toBeUndefined();
   });
 
-  test('destroys a withheld key if another record of it comes, or it is deleted', () => {
+  test('destroys a withheld key if a different record for it arrives, or if it is deleted', () => {
     const ids = [store().id, store().id] as const;
     const keyring = Keyring.load(fixture.token);
     const { record } = entryOf(keyring, ids[0]);
@@ -310,7 +310,7 @@ describe('two copies of one key', () => {
     ['good', 'good'],
     ['good', 'bad'],
     ['bad', 'good'],
-  ] as const)('%s and %s: the one that proves itself stays', (first, second) => {
+  ] as const)('%s and %s: the copy that passes its proof is kept', (first, second) => {
     const id = newTwins(first, second);
     const keyring = Keyring.load(fixture.token);
     expect(keyring.size).toBe(1);

@@ -13,7 +13,7 @@ test('an HSM with damaged masking keys is no member', async () => {
   for (const path of masks) {
     const backup = `${path}.backup`;
     copyFileSync(path, backup);
-    // it loads as a key, and is another one
+    // the object still loads as a key, but has a different value
     exchangeValue(path);
     expect(fixture.restart()).toBe(false);
     copyFileSync(backup, path);
@@ -33,7 +33,7 @@ test('after a clean stop the masking keys are loaded on first use', async () => 
   expect([...fixture.machine.users.keys()].sort()).toEqual(['admin', 'app_user']);
   expect(fixture.machine.masking.masking.id).toBe(fixture.machine.masking.masking.id);
   const again = fixture.machine.notes();
-  // not everything was looked at yet
+  // not all objects have been scanned yet
   expect(again).toBeUndefined();
   while (fixture.machine.member.keyring.listSome(9));
   expect(fixture.machine.notes()).toEqual(notes);

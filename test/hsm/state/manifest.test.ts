@@ -44,11 +44,11 @@ test('a manifest can be read back', () => {
   expect(read?.dataObjects['facts']).toMatchObject([{ id: 'epoch', revision: 4 }]);
 });
 
-test('it is ignored after a change of files', () => {
+test("a manifest is ignored after the token's files change", () => {
   expect(readManifest(place, 'c2')).toBeUndefined();
 });
 
-test('it is ignored if absent, changed, or from another HSM or PIN', () => {
+test('a manifest is ignored if it is missing, modified, or from another HSM or PIN', () => {
   expect(readManifest({ ...place, hsm: newHsmId() }, 'c1')).toBeUndefined();
   expect(readManifest({ ...place, userPin: Buffer.from('another') }, 'c1')).toBeUndefined();
   expect(readManifest({ ...place, directory: temporaryDirectory() }, 'c1')).toBeUndefined();
@@ -65,6 +65,6 @@ test('it is ignored if absent, changed, or from another HSM or PIN', () => {
   expect(readManifest(place, 'c1')).toBeDefined();
 });
 
-test('it is encrypted, and only its owner can read it', () => {
+test('a manifest is encrypted, and only its owner can read it', () => {
   expect(readFileSync(path).includes('epoch')).toBe(false);
 });

@@ -37,7 +37,7 @@ afterAll(() => fixture[Symbol.dispose]());
 const newBlob = (): Buffer =>
   wrapKey(context.token, context.masking.wrap, generateSessionKey(context.token));
 
-/** A masked object that mask-auth vouches for, whatever stands in it. */
+/** Builds a masked object with arbitrary contents and a valid mask-auth MAC. */
 function vouched(
   changes: Partial<Parameters<typeof encodeMaskedBody>[0]>,
   record: KeyRecord,
@@ -122,8 +122,8 @@ describe('a masked object', () => {
   });
 });
 
-describe('a sealed secret', () => {
-  test('opens only with its name', () => {
+describe('an encrypted secret', () => {
+  test('decrypts only under its own name', () => {
     const secret = Buffer.from('a seed of odd length.');
     const sealed = sealSecret(context, secret, 'key a');
     expect(openSecret(context, sealed, 'key a').equals(secret)).toBe(true);
@@ -139,7 +139,7 @@ describe('a sealed secret', () => {
   });
 });
 
-/** A set of masking keys beside the first, with the first one's name. */
+/** A second set of masking keys with the same id as the first. */
 class OtherKeys implements Disposable {
   readonly context: MaskingContext;
 

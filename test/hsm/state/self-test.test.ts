@@ -15,7 +15,7 @@ beforeAll(() => {
 });
 afterAll(() => fixture[Symbol.dispose]());
 
-/** The real token with some members replaced: a fault of the module. */
+/** Wraps the real token and replaces some of its methods, to simulate a faulty module. */
 function faulty<T extends object>(real: T, faults: Partial<T>): T {
   return new Proxy(real, {
     get(target, name) {
@@ -67,7 +67,7 @@ describe('the self-test', () => {
         try {
           opened = cryptoki.C_Decrypt(session, data, out);
         } catch {
-          // as a module that does not look at the tag would
+          // ignore the error, like a module that does not check the tag
         }
         return opened ?? out;
       },

@@ -6,7 +6,7 @@ import { Streams } from '../../../src/hsm/state/streams.js';
 import type { MultiPartOperation } from '../../../src/token/cryptography/digest.js';
 import { refused } from '../../support/refusal.js';
 
-/** What was ended without a result. */
+/** The operations that were closed without a result. */
 const closed: number[] = [];
 const work = (name = 0): MultiPartOperation => ({
   update: () => undefined,
@@ -55,7 +55,7 @@ test('streams are closed when their login ends', () => {
   expect(streams.size).toBe(1);
 });
 
-test('the number of streams is limited for a login, for MACs and in total', () => {
+test('the number of streams is limited per login, for MACs and in total', () => {
   const streams = new Streams();
   const never = (): MultiPartOperation => {
     throw new Error('it was begun');

@@ -9,7 +9,7 @@ beforeAll(() => {
 });
 afterAll(() => fixture[Symbol.dispose]());
 
-test('keys have a note until their object is found', () => {
+test('a key keeps its manifest entry until its object is found on the token', () => {
   const [one, two] = [newHsmKeyId(), newHsmKeyId()];
   const note = { revision: 1, proof: Buffer.alloc(16), digest: Buffer.alloc(0) };
   const keys = new Map([

@@ -24,7 +24,7 @@ const hello = {
   phase: 'member',
 };
 
-/** A foreign HSM: it says what it is told to say. */
+/** A fake HSM that sends whatever the test tells it to. */
 class ForeignHsm {
   readonly path = join(temporaryDirectory(), 's');
   readonly frames: unknown[] = [];
@@ -72,7 +72,7 @@ async function connect(path: string, options: { ms?: number; traced?: boolean } 
   return channel;
 }
 
-/** Others of this process may have asked side by side just now. */
+/** Time to wait because other tests in this process may just have sent concurrent requests. */
 const CROWD_MS = 40;
 
 const greeted = { hello: FRAME_VERSION, recordVersion: RECORD_VERSION, hsm, cluster };
@@ -126,7 +126,7 @@ describe('connecting', () => {
 });
 
 describe('a channel', () => {
-  test('matches answers to requests in any order', async () => {
+  test('matches responses to requests in any order', async () => {
     const asked: unknown[] = [];
     const foreign = await newForeign(([id], at) => {
       asked.push(id);
@@ -156,7 +156,7 @@ describe('a channel', () => {
     }
   });
 
-  test('waits until the deadline, and ignores a late answer', async () => {
+  test('waits until the deadline, and ignores a late response', async () => {
     const late: unknown[] = [];
     const foreign = await newForeign(([id], at) => {
       if (late.length === 0) late.push(id);
@@ -183,7 +183,7 @@ describe('a channel', () => {
     ['hangs up', (at) => at.socket?.destroy()],
     ['sends garbage', (at) => at.socket?.write(Buffer.alloc(8))],
     ['sends no answer', (at) => at.say({ hello: 1 })],
-  ])('to an HSM that %s is lost with all that waits', async (_, act) => {
+  ])('to an HSM that %s is lost, and all pending requests fail', async (_, act) => {
     const foreign = await newForeign((_request, at) => void act(at));
     const channel = await connect(foreign.path);
     const asked = [ask(channel), ask(channel)];
@@ -202,11 +202,11 @@ describe('a channel', () => {
   });
 });
 
-describe('an announced request', () => {
+describe('a wake-up notice', () => {
   const notices = ({ frames }: ForeignHsm): unknown[] =>
     frames.filter((frame) => !Array.isArray(frame) && !(frame as { hello?: number }).hello);
 
-  test('is announced to an idle HSM', async () => {
+  test('is sent to an idle HSM', async () => {
     const foreign = await newForeign(([id], at) => at.say([id, 0, {}]));
     const channel = await connect(foreign.path);
     await sleep(CROWD_MS);
@@ -215,7 +215,7 @@ describe('an announced request', () => {
     expect(notices(foreign)).toEqual([WAKE_UP]);
   });
 
-  test('is not announced during other requests', async () => {
+  test('is not sent during concurrent requests', async () => {
     const foreign = await newForeign(([id], at) => at.say([id, 0, {}]));
     const channel = await connect(foreign.path);
     const both = [ask(channel), ask(channel)];

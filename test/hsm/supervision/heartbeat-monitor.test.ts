@@ -15,7 +15,10 @@ const around = (hasOther = true, standing: ProcessState = 'stopped'): Environmen
   processState: () => standing,
 });
 
-/** Looks every interval from `from` to `until`; what was said, and when. */
+/**
+ * Checks the monitor at every interval from `from` to `until`, and returns each verdict with its
+ * time.
+ */
 function lookOn(
   pulse: HeartbeatMonitor,
   range: { from: number; until: number; beat?: Beat; stepMs?: number },
@@ -31,7 +34,7 @@ function lookOn(
   return verdicts;
 }
 
-/** A pulse that was heard at the time 0. */
+/** Creates a monitor that received a heartbeat at time 0. */
 function heard(beat: Beat = 'turned'): HeartbeatMonitor {
   const pulse = new HeartbeatMonitor(0);
   pulse.beat(0, beat);
@@ -48,7 +51,7 @@ describe('a heartbeat monitor', () => {
     ['the first heartbeat', new HeartbeatMonitor(0), heartbeat_first_ms],
     ['the first of the thread for them', heard('beginning'), heartbeat_first_ms],
     ['a further one', heard(), heartbeat_missed_ms],
-  ])('is silent once when %s does not come, after the bound', (_what, pulse, bound) => {
+  ])('reports a hang once, after the limit, when %s does not arrive', (_what, pulse, bound) => {
     const verdicts = lookOn(pulse, { from: STEP, until: 30_000 });
     expect(verdicts).toEqual([[bound + STEP, 'hung']]);
   });
@@ -67,7 +70,7 @@ describe('a heartbeat monitor', () => {
   });
 
   test.each(['running', 'idle'] as const)(
-    'takes a process without heartbeats that is %s for one in a long call',
+    'assumes that a process without heartbeats is in a long call if it is %s',
     (state) => {
       const range = { from: STEP, until: 60_000 };
       const pulse = heard();
@@ -91,7 +94,7 @@ describe('a heartbeat monitor', () => {
     const pulse = heard();
     expect(pulse.check(STEP, around())).toBeUndefined();
     expect(pulse.check(20_000, around())).toBeUndefined();
-    // the heartbeats that waited are read before the next look
+    // the queued heartbeats are read before the next check
     expect(pulse.beat(20_001, 'turned')).toBe(false);
     expect(lookOn(pulse, { from: 20_100, until: 22_000 })).toHaveLength(1);
   });
@@ -103,7 +106,7 @@ describe('a heartbeat monitor', () => {
     expect(at).toBeLessThan(4 * heartbeat_missed_ms);
   });
 
-  test('tolerates an HSM that waits for the processor, if others may be late too', () => {
+  test('tolerates an HSM that is waiting for a CPU, when others may be late too', () => {
     const until = LIMITS.heartbeat_starved_max_ms;
     const range = { from: STEP, until };
     expect(lookOn(heard(), range, around(true, 'waiting'))).toEqual([]);

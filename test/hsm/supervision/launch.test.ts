@@ -21,7 +21,7 @@ describe('the launch line', () => {
     expect(launch({ ...right, serial: '0123456789abcdef' }).serial).toBe('0123456789abcdef');
   });
 
-  test('is refused with missing, invalid or unknown members', () => {
+  test('is refused with missing, invalid or unknown fields', () => {
     for (const name of Object.keys(right)) {
       const { [name as keyof typeof right]: _, ...without } = right;
       expect(() => launch(without)).toThrow(name);
@@ -33,7 +33,7 @@ describe('the launch line', () => {
   });
 });
 
-test('a process reports that it listens, or why it cannot', () => {
+test('a process reports that it is listening, or why it cannot', () => {
   expect(listening({ listening: true, serial: 'a' })).toEqual({ listening: true, serial: 'a' });
   expect(() => listening({ listening: false, serial: 'a' })).toThrow();
   expect(failed({ failed: 'HsmDeviceError', message: '' }).failed).toBe('HsmDeviceError');

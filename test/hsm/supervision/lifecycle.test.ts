@@ -12,7 +12,7 @@ import {
   type LifeEvent,
 } from '../../../src/hsm/supervision/lifecycle.js';
 
-/** A life after these events, and the effects of the last one. */
+/** Returns the lifecycle state after these events, and the effects of the last event. */
 function after(...events: (LifeEvent | LifeEvent['type'] | Intent)[]): [Life, readonly Effect[]] {
   let life = newLife('stop');
   let effects: readonly Effect[] = [];
@@ -62,7 +62,7 @@ describe('the lifecycle of an HSM', () => {
     expect(step(life, { type: 'exited' })[0]).toMatchObject({ phase: 'down', failures: 0 });
   });
 
-  test('extends the time of a start on a busy machine', () => {
+  test('extends the start timeout on a busy machine', () => {
     const [, effects] = step(after('run')[0], { type: 'timer', isStarved: true });
     expect(effects).toEqual([{ do: 'timer', ms: LIMITS.hsm_start_timeout_ms }]);
   });
@@ -77,7 +77,7 @@ describe('the lifecycle of an HSM', () => {
   test('kills a process that starts too slowly', () => {
     expect(after('run')[1][0]).toEqual({ do: 'timer', ms: LIMITS.hsm_start_timeout_ms });
     expect(names(after('run', 'timer')[1])).toEqual(['kill', 'timer']);
-    // called off before there was a process to kill, and wanted again
+    // the start is cancelled before there is a process to kill, and then requested again
     expect(names(after('run', 'kill', 'timer')[1])).toEqual(['kill', 'timer']);
   });
 
@@ -110,7 +110,7 @@ describe('the lifecycle of an HSM', () => {
     }
   });
 
-  test('pauses, continues and restarts a process', () => {
+  test('pauses, resumes and restarts a process', () => {
     expect(names(after(...UP, 'pause')[1])).toEqual(['isolate', 'sigstop']);
     expect(names(after(...UP, 'pause', 'heard')[1])).toEqual([]);
     expect(names(after(...UP, 'pause', 'run')[1])).toEqual(['sigcont', 'prepare']);
@@ -119,7 +119,7 @@ describe('the lifecycle of an HSM', () => {
     expect(names(after('crash-requested')[1])).toEqual([]);
   });
 
-  test('has a state that users see', () => {
+  test('maps to the state that users see', () => {
     const shown = (joined: boolean, ...events: (LifeEvent['type'] | Intent)[]): string =>
       stateOf(after(...events)[0], joined);
     expect(shown(false, 'run')).toBe('STARTING');
@@ -139,11 +139,14 @@ describe('the lifecycle of an HSM', () => {
   });
 });
 
-/** The world that a life acts on: what the supervisor and the operating system do. */
+/**
+ * A model of what the supervisor and the operating system do in response to the lifecycle's
+ * effects.
+ */
 class World {
   life: Life = newLife('stop');
   timer = false;
-  /** a start that the supervisor prepares */
+  /** whether the supervisor is preparing a start */
   spawning = false;
   alive = false;
   dying = false;
@@ -200,7 +203,9 @@ class World {
     if (phase === 'down') expect(this.alive).toBe(false);
   }
 
-  /** What may happen next, each as the supervisor or the system would do it. */
+  /**
+   * The possible next steps, each modelled on what the supervisor or the operating system would do.
+   */
   readonly moves: Record<string, () => void> = {
     run: () => this.happen(asEvent('run')),
     stop: () => this.happen(asEvent('stop')),
@@ -251,7 +256,7 @@ class World {
     },
   };
 
-  /** From now on nothing goes wrong. */
+  /** Runs the model forward without any further failures. */
   settle(): void {
     const { moves } = this;
     for (let turn = 0; turn < 50; turn += 1) {
@@ -264,7 +269,9 @@ class World {
   }
 }
 
-/** From nothing, or from service: random moves alone seldom get there. */
+/**
+ * Starting points, from not started to in service. Random moves alone rarely reach the later ones.
+ */
 const BEGINNINGS = [[], ['run', 'spawned', 'listens'], ['run', 'spawned', 'listens', 'prepares']];
 const someMoves = fc.array(fc.constantFrom(...Object.keys(new World().moves)), { maxLength: 20 });
 const anyMoves = fc
@@ -277,7 +284,7 @@ const played = (moves: readonly string[]): World => {
 };
 
 describe('after any sequence of events', () => {
-  test('an HSM that should run serves, with one process', () => {
+  test('an HSM that should run ends up serving, with one process', () => {
     fc.assert(
       fc.property(anyMoves, (moves) => {
         const world = played([...moves, 'run']);

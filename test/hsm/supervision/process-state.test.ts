@@ -22,11 +22,11 @@ describe.runIf(process.platform === 'linux')('the state of a process', () => {
     await expect.poll(() => processStateOf(pid), PATIENT).toBe('stopped');
   });
 
-  test('is waiting if it works, with its processor time', async () => {
+  test('is `waiting` while it is busy, and its CPU time is reported', async () => {
     const { pid } = run('for (const end = Date.now() + 30_000; Date.now() < end;);');
     await expect.poll(() => cpuMsOf(pid), PATIENT).toBeGreaterThan(100);
     expect(processStateOf(pid)).toBe('waiting');
-    // a second look tells that it gets its time
+    // a second sample shows that the process is getting CPU time
     const observer = new ProcessObserver();
     observer.stateOf(pid);
     await expect.poll(() => observer.stateOf(pid), PATIENT).toBe('running');
@@ -35,7 +35,7 @@ describe.runIf(process.platform === 'linux')('the state of a process', () => {
   });
 });
 
-test('the state of an absent process is unknown', () => {
+test('the state of a nonexistent process is unknown', () => {
   const pid = 2 ** 30;
   expect([processStateOf(pid), cpuMsOf(pid)]).toEqual([undefined, undefined]);
 });

@@ -23,7 +23,7 @@ afterEach(() => Promise.all(host.hsms.map((hsm) => hsm.kill())));
 const pidOf = (hsm: TestHsm): number => hsm.process?.pid ?? 0;
 const pidFile = (hsm: TestHsm): string => join(hsm.launch.directory, 'pid');
 const isGone = (pid: number): boolean => startTime(pid) === undefined;
-/** the state of a process as proc(5) spells it */
+/** the state of a process, as a letter from proc(5) */
 const stateOf = (pid: number): string | undefined =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.[0];
 
@@ -45,7 +45,7 @@ describe('an HSM process', () => {
     expect(three.map(({ happened }) => happened)).toEqual([['exited'], ['exited'], ['exited']]);
   });
 
-  test('is silent while stopped, and heard after it continues', async () => {
+  test('is reported silent while stopped, and responsive again after it resumes', async () => {
     const hsm = await host.newHsm().start();
     hsm.process?.watchHeartbeat();
     const pid = pidOf(hsm);
@@ -110,8 +110,8 @@ describe('an HSM process', () => {
   });
 });
 
-describe('the end of the pipe to the daemon', () => {
-  test('ends a process that serves', async () => {
+describe('closing the pipe to the daemon', () => {
+  test('stops a process that is serving', async () => {
     const hsm = host.newHsm();
     const child = takeProcess();
     onTestFinished(() => void child.kill('SIGKILL'));
@@ -125,7 +125,7 @@ describe('the end of the pipe to the daemon', () => {
     expect(await soon(exit, 'the end')).toEqual([0, null]);
   });
 
-  test('ends a process without a launch line', async () => {
+  test('stops a process that has not received a launch line', async () => {
     warm(2);
     const child = takeProcess();
     onTestFinished(() => void child.kill('SIGKILL'));
@@ -133,7 +133,7 @@ describe('the end of the pipe to the daemon', () => {
     const exit = once(child, 'exit');
     child.stdin?.end();
     expect(await soon(exit, 'the end')).toEqual([1, null]);
-    // the other is still there to be taken, and killed when nobody does
+    // the other pre-started process is still available; kill it, since nobody will use it
     const other = takeProcess();
     const killed = once(other, 'exit');
     other.kill('SIGKILL');
@@ -143,7 +143,7 @@ describe('the end of the pipe to the daemon', () => {
 });
 
 describe('the leftover process of a killed daemon', () => {
-  /** A daemon of its own process with one HSM. */
+  /** Starts a stand-in for the daemon in a separate process, with one HSM. */
   async function startParent(hsm: TestHsm): Promise<{ parent: ChildProcess; pid: number }> {
     const script = packageFile('test/support/hsm-parent.mjs');
     const parent = spawn(process.execPath, [script, JSON.stringify(hsm.launch)], {
@@ -203,7 +203,7 @@ describe('the leftover process of a killed daemon', () => {
   });
 
   test('is distinguished from a zombie process', async () => {
-    // the shell's child is left to a program that does not wait for it
+    // the shell is replaced by a program that never waits for the shell's child
     const shell = spawn('sh', ['-c', 'sleep 0.5 & echo $!; exec sleep 60']);
     onTestFinished(() => void shell.kill('SIGKILL'));
     const [line] = (await soon(once(shell.stdout, 'data'), 'a pid')) as [Buffer];

@@ -16,14 +16,14 @@ test.each<[ProcessState, boolean, string]>([
   ['stopped', true, 'own'],
   ['idle', true, 'own'],
   ['waiting', true, 'starved'],
-  // macOS: the others alone tell
+  // on macOS the process state is unknown, so only the other HSMs give a clue
   [undefined, true, 'own'],
   ['stopped', false, 'common'],
   ['idle', false, 'common'],
   [undefined, false, 'common'],
   ['waiting', false, 'machine'],
 ])(
-  'a silent process that is %s, another heard: %s, is at fault: %s',
+  'process state %s, another HSM responding: %s; the cause of the silence is %s',
   (standing, hasOther, fault) => {
     expect(causeOf({ processState: standing, hasOther })).toBe(fault);
   },
@@ -65,7 +65,7 @@ test.each<[boolean, ProcessState, number | undefined]>([
   [false, 'idle', 100],
   [false, undefined, undefined],
 ])(
-  'a start is starved: %s, if it is %s after %s ms of CPU time',
+  'isStarved is %s for a starting process that is %s after %s ms of CPU time',
   (starved, processState, cpuMs) => {
     expect(isStarved({ processState, cpuMs })).toBe(starved);
   },

@@ -22,7 +22,7 @@ beforeAll(async () => {
 afterAll(() => host[Symbol.asyncDispose]());
 afterEach(() => restartHungAfter(hung_restart_ms));
 
-/** A supervisor with what a cluster would do reduced to one question. */
+/** A supervisor for which the cluster's preparation of an HSM is reduced to a single request. */
 class Supervised implements AsyncDisposable {
   readonly hsm: TestHsm;
   readonly supervisor: Supervisor;
@@ -63,7 +63,7 @@ class Supervised implements AsyncDisposable {
     return this;
   }
 
-  /** It serves with another process than before. */
+  /** Waits until the HSM is serving from a new process. */
   async replaced(pid: number): Promise<void> {
     await expect.poll(() => this.pid !== 0 && this.pid !== pid, PATIENT).toBe(true);
     await this.until('ACTIVE');
@@ -88,7 +88,7 @@ const askInfo = (channel: Channel): Promise<unknown> =>
 const isStopped = (pid: number): boolean =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') T');
 
-/** Longer than a restart without failures takes to begin. */
+/** Waits longer than a restart without earlier failures takes to begin. */
 const settled = (): Promise<void> => pause(5 * LIMITS.restart_backoff_first_ms);
 
 describe('a supervised HSM', () => {
@@ -152,7 +152,7 @@ describe('a supervised HSM', () => {
     await one.serves();
   });
 
-  test('can be paused and continued, and is not shown as hung', async () => {
+  test('can be paused and resumed, and is not shown as hung', async () => {
     restartHungAfter(50);
     const { pid } = one;
     one.supervisor.setIntent('pause');
@@ -185,7 +185,7 @@ describe('a supervised HSM', () => {
   });
 });
 
-describe('several', () => {
+describe('several supervised HSMs', () => {
   test('start concurrently and stop cleanly', async () => {
     const three = [new Supervised(), new Supervised(), new Supervised()];
     await Promise.all(three.map((one) => one.up()));
@@ -209,7 +209,7 @@ describe('a start', () => {
   });
 
   test.each(['kill', 'stop', 'pause'] as const)(
-    'that is being prepared when the operator wants to %s comes to nothing, and can be made again',
+    'is cancelled if the operator requests %s during its preparation, and can be repeated',
     async (intent) => {
       await using one = new Supervised();
       const { launch } = one;
@@ -233,7 +233,7 @@ describe('a start', () => {
     },
   );
 
-  test('that fails is repeated, and its reason is shown', async () => {
+  test('is retried after a failure, and the reason is shown', async () => {
     await using one = new Supervised();
     const { launch, rise } = one;
     const failures = ['no launch', 'no rise'];

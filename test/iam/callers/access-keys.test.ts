@@ -18,7 +18,7 @@ const scene = (): Scene => ({
 });
 
 describe("the root's access key", () => {
-  test('is made at the first start and stays', async () => {
+  test('is created at the first start and persists', async () => {
     const parts = scene();
     for (const start of [1, 2]) {
       await using keys = await StoredAccessKeys.open({ ...parts, account });
@@ -31,7 +31,7 @@ describe("the root's access key", () => {
     }
   });
 
-  test('is the one that the configuration names, from the next start on', async () => {
+  test('is replaced by the configured key from the next start on', async () => {
     const parts = scene();
     await (await StoredAccessKeys.open({ ...parts, account }))[Symbol.asyncDispose]();
     for (const configured of [OTHER, undefined]) {
@@ -44,7 +44,7 @@ describe("the root's access key", () => {
     expect(keys.root()).toEqual(configured);
   });
 
-  test('stands sealed in the store', async () => {
+  test('is encrypted in the store', async () => {
     const parts = scene();
     await using keys = await StoredAccessKeys.open({ ...parts, account, configured: OTHER });
     const entry = await parts.store.get(KEYSPACE.accessKey(OTHER.accessKeyId));
@@ -57,7 +57,7 @@ describe("the root's access key", () => {
     });
   });
 
-  test('lets nobody in when the store is gone', async () => {
+  test('authenticates nobody after the store is closed', async () => {
     const parts = scene();
     await using keys = await StoredAccessKeys.open({ ...parts, account });
     await parts.store[Symbol.asyncDispose]();

@@ -16,7 +16,7 @@ const key: AccessKey = {
   principal,
 };
 
-test('a signature is another for another day, region, service or secret', () => {
+test('the signature changes with the date, region, service or secret', () => {
   const scope = { date: '20150830', region: 'us-east-1', service: 'iam' };
   const others = [
     signerFor(key, scope),
@@ -31,13 +31,13 @@ test('a signature is another for another day, region, service or secret', () => 
 });
 
 describe('a stored access key', () => {
-  test('is read back', () => {
+  test('can be read back', () => {
     const stored = { ...key, active: false, createdAt: 1_800_000_000 };
     const read = decodeAccessKey(key.id, encodeAccessKey(stored));
     expect({ ...read, secret: Buffer.from(read.secret) }).toEqual(stored);
   });
 
-  test('of the first version is active', async () => {
+  test('in the first format version is active', async () => {
     const { encodeCborItem } = await import('../../../src/core/cbor.js');
     const first = { v: 1, principal: principal.arn, secret: Buffer.from('x') };
     expect(decodeAccessKey('AKID', encodeCborItem(first))).toMatchObject({ active: true });
@@ -55,7 +55,7 @@ describe('a stored access key', () => {
   });
 });
 
-test('what may be an access key', () => {
+test('the format of access key ids and secrets is validated', () => {
   expect(['test', 'AKIAIOSFODNN7EXAMPLE', 'a_b'].every(isAccessKeyId)).toBe(true);
   expect(['', 'ab', 'a b c', 'a/bc', 'x'.repeat(129)].some(isAccessKeyId)).toBe(false);
   expect(['test', 'wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY'].every(isSecretAccessKey)).toBe(true);

@@ -3,13 +3,13 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { HmacSha256 } from '../../../src/iam/callers/hmac-sha256.js';
 
-test('is the HMAC of RFC 4231, test case 2', () => {
+test('matches RFC 4231, test case 2', () => {
   expect(new HmacSha256(Buffer.from('Jefe')).hex('what do ya want for nothing?')).toBe(
     '5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843',
   );
 });
 
-test('is what OpenSSL makes, of texts of any length, one after the other', () => {
+test('matches OpenSSL for consecutive strings of any length', () => {
   const text = fc
     .uint8Array({ maxLength: 3_000, size: 'max' })
     .map((bytes) => Buffer.from(bytes).toString('latin1'));

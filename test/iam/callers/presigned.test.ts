@@ -42,7 +42,7 @@ const edited = (request: SentRequest, from: RegExp | string, to: string): SentRe
 };
 
 describe('a signature in the query', () => {
-  test('is taken, of a GET and of a POST with its body', async () => {
+  test('is accepted for a GET, and for a POST with its body', async () => {
     expect(outcome(await presigned(GET, options))).toBe('accepted');
     const post = await presigned({ ...GET, method: 'POST', body: '{}' }, options);
     expect(outcome(post)).toBe('accepted');
@@ -60,7 +60,7 @@ describe('a signature in the query', () => {
     expect(outcome({ ...request, target: `${path}?${turned}` })).toBe('accepted');
   });
 
-  test('brings the session token along, under the signature', async () => {
+  test('carries the session token and covers it', async () => {
     const request = await presigned(GET, { ...options, sessionToken: 'to/ken+' });
     const find = (_id: string, token?: string) => (token === 'to/ken+' ? KEY : undefined);
     expect(outcome(request, { keys: { find } })).toBe('accepted');
@@ -68,7 +68,7 @@ describe('a signature in the query', () => {
     expect(outcome(other, { keys: { find: () => KEY } })).toMatch(/^InvalidSignature/);
   });
 
-  test('is good for as long as it says', async () => {
+  test('is valid until its stated expiry', async () => {
     const request = await presigned(GET, { ...options, expiresIn: 3_600 });
     expect(outcome(request, { nowMs: NOW + 3_600_000 })).toBe('accepted');
     expect(outcome(request, { nowMs: NOW + 3_601_000 })).toBe(
@@ -87,13 +87,13 @@ describe('a signature in the query', () => {
     [/X-Amz-Date=[^&]+/, 'X-Amz-Date=now', /ISO-8601 'basic format'/],
     [/X-Amz-Credential=[^&]+/, 'X-Amz-Credential=x', /exactly 5 slash-delimited elements/],
     [/$/, '&X-Amz-Date=20260102T030405Z', /X-Amz-Date must be there once/],
-  ])('with %s as %s is incomplete', async (from, to, why) => {
+  ])('is incomplete when %s is replaced with %s', async (from, to, why) => {
     const refused = outcome(edited(await presigned(GET, options), from, to));
     expect(refused).toMatch(/^IncompleteSignatureException/);
     expect(refused).toMatch(why);
   });
 
-  test('leaves no body unsigned that has anything in it', async () => {
+  test('allows an unsigned payload only if the body is empty', async () => {
     const headers = { host: 'h', 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
     const request = await presigned({ ...GET, method: 'POST', headers }, options);
     expect(outcome(request)).toBe('accepted');
@@ -101,10 +101,10 @@ describe('a signature in the query', () => {
   });
 });
 
-describe('where any access key is taken', () => {
+describe('when any access key is accepted', () => {
   const unknownKey = (id: string): AccessKey => ({ ...KEY, id });
 
-  test('one that is not known speaks for somebody, whatever its signature', async () => {
+  test('an unknown key authenticates a caller, whatever its signature', async () => {
     const request = await presigned(GET, { ...options, accessKeyId: 'unknown' });
     const keys = { find: () => undefined, unknownKey };
     const far = NOW + 1e9;
@@ -112,7 +112,7 @@ describe('where any access key is taken', () => {
     expect(key.id).toBe('unknown');
   });
 
-  test('one that is known is checked', async () => {
+  test('the signature of a known key is still verified', async () => {
     const request = await presigned(GET, { ...options, secretAccessKey: 'wrong' });
     expect(outcome(request, { keys: { find: () => KEY, unknownKey } })).toMatch(
       /^InvalidSignature/,

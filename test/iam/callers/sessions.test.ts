@@ -49,12 +49,12 @@ describe('temporary credentials', () => {
         arn: SESSION.arn,
         session: { of: 'AROA1', policies: [NARROW], tags: new Map([['team', 'blue']]) },
       });
-      // what is remembered of a principal is remembered by the object
+      // the principal must be the same object, because caches are keyed by its identity
       expect(one.find(given.accessKeyId, given.sessionToken)?.principal).toBe(key?.principal);
     }
   });
 
-  test('of an earlier release are found as well', () => {
+  test('issued by an earlier release are still found', () => {
     const path = new URL('../../vectors/session-token.json', import.meta.url);
     const given = JSON.parse(readFileSync(path, 'utf8')) as Record<string, string>;
     const sealing = Buffer.from(given['installationKey'] ?? '', 'hex');
@@ -70,7 +70,7 @@ describe('temporary credentials', () => {
     });
   });
 
-  test('say nothing in their token', () => {
+  test('reveal nothing in their token', () => {
     const { sessionToken, secretAccessKey } = begin(scene().sessions);
     const bytes = Buffer.from(sessionToken, 'base64');
     for (const secret of [secretAccessKey, 'reader', 'blue']) {
@@ -78,7 +78,7 @@ describe('temporary credentials', () => {
     }
   });
 
-  test('end at their time, to the millisecond', () => {
+  test('expire on time, to the millisecond', () => {
     const { sessions, state } = scene();
     const { accessKeyId, sessionToken, expiresAtMs } = begin(sessions);
     state.nowMs = expiresAtMs - 1;
@@ -95,7 +95,7 @@ describe('temporary credentials', () => {
     }
   });
 
-  test('are not found by what is not their token', () => {
+  test('are not found with a wrong token', () => {
     const { sessions } = scene();
     const { accessKeyId, sessionToken } = begin(sessions);
     const other = begin(sessions);
@@ -113,12 +113,12 @@ describe('temporary credentials', () => {
     for (const token of wrong) expect(sessions.find(accessKeyId, token), token).toBeUndefined();
     expect(sessions.find(other.accessKeyId, sessionToken)).toBeUndefined();
     expect(scene().sessions.find(accessKeyId, sessionToken)).toBeUndefined();
-    // also while the right one is remembered
+    // even while the correct token is cached
     expect(sessions.find(accessKeyId, sessionToken)).toBeDefined();
     expect(sessions.find(accessKeyId, `${sessionToken}x`)).toBeUndefined();
   });
 
-  test('end with whose session they are, and are not those of another of the name', () => {
+  test('become invalid when their principal is deleted, even if its name is reused', () => {
     const { sessions, state } = scene();
     const { accessKeyId, sessionToken } = begin(sessions);
     for (const [id, found] of [
@@ -131,7 +131,7 @@ describe('temporary credentials', () => {
     }
   });
 
-  test('travel in a header: what is too long is refused', () => {
+  test('are refused if their token would be too long for a header', () => {
     const { sessions } = scene();
     const long = refusal(() => begin(sessions, ['x'.repeat(4_096)]));
     expect(long).toMatchObject({ code: 'PackedPolicyTooLarge' });

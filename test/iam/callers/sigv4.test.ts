@@ -31,7 +31,7 @@ const verification = (changes: Partial<Verification> = {}): Verification => ({
   ...changes,
 });
 
-/** What a request is refused with, or `accepted`. */
+/** Returns the error with which a request is refused, or `accepted`. */
 function outcome(request: SentRequest, changes: Partial<Verification> = {}): string {
   try {
     const { key } = verifySignature(received(request), verification(changes));
@@ -50,7 +50,7 @@ const MISMATCH =
 
 interface Example {
   readonly name: string;
-  /** method and target; beyond ASCII in UTF-8 */
+  /** method and target; non-ASCII characters are sent as UTF-8 */
   readonly request: string;
   readonly headers?: readonly string[];
   readonly body?: string;
@@ -75,7 +75,7 @@ const VANILLA = '5fa00fa31553b73ebf1942676e86291e8372ff2a2260956d9b8aae1d763fbf3
 const CREDENTIAL = 'AKIDEXAMPLE/20150830/us-east-1/service/aws4_request';
 const AUTHORIZATION = `AWS4-HMAC-SHA256 Credential=${CREDENTIAL}, SignedHeaders=host;x-amz-date`;
 
-/** `GET /` of the suite, with the parts that are given in place of its own. */
+/** Builds the suite's `GET /` request, with the given parts replaced. */
 function vanilla(parts: Parts = {}): SentRequest {
   const { signature = VANILLA, signed = 'host;x-amz-date', credential = CREDENTIAL } = parts;
   const authorization =
@@ -90,7 +90,7 @@ function vanilla(parts: Parts = {}): SentRequest {
 
 const withHeaders = (...headers: string[]): SentRequest => ({ ...vanilla(), headers });
 
-describe("the examples of AWS's suite", () => {
+describe("the examples from AWS's test suite", () => {
   test.each(SUITE)('$name', ({ request: text, headers, body = '', signed, signature }) => {
     const request = Buffer.from(text, 'utf8').toString('latin1');
     const at = request.indexOf(' ');
@@ -105,10 +105,10 @@ describe("the examples of AWS's suite", () => {
   });
 });
 
-describe('what lacks a part', () => {
+describe('an incomplete request', () => {
   const date = ['X-Amz-Date', '20150830T123600Z'];
 
-  test('is not signed at all', () => {
+  test('without a signature is refused', () => {
     expect(outcome(withHeaders('Host', 'h', ...date))).toBe(
       'MissingAuthenticationTokenException: Missing Authentication Token',
     );
@@ -179,7 +179,7 @@ describe('what lacks a part', () => {
     else expect(said.slice(name.length)).toMatch(sentence);
   });
 
-  test('two Authorization headers are none', () => {
+  test('with two Authorization headers is refused', () => {
     const { headers } = vanilla();
     const twice = withHeaders(...headers, ...headers.slice(-2));
     expect(outcome(twice)).toMatch(/^IncompleteSignatureException: 'AWS4-HMAC-SHA256' not a valid/);
@@ -214,7 +214,7 @@ describe('a scope', () => {
     expect(outcome(vanilla({ credential }))).toBe(`InvalidSignatureException: ${sentence}`);
   });
 
-  test('may name any region, and where the door asks for none, any service', async () => {
+  test('may name any region, and any service if the endpoint does not require one', async () => {
     const request: ToSign = { method: 'POST', path: '/', headers: { host: 'h' }, body: '{}' };
     for (const region of ['eu-central-1', 'us-gov-west-1', 'ap-southeast-2']) {
       const options = { ...credentials, region, service: 'other', date: new Date(NOW) };
@@ -227,14 +227,14 @@ describe('a scope', () => {
 });
 
 describe('signed headers', () => {
-  test('must hold the host', () => {
+  test('must include the host', () => {
     expect(outcome(vanilla({ signed: 'x-amz-date' }))).toBe(
       "InvalidSignatureException: 'Host' or ':authority' must be a 'SignedHeader' in the AWS " +
         'Authorization.',
     );
   });
 
-  test('must hold whatever AWS gives a meaning to', () => {
+  test('must include every header that AWS interprets', () => {
     expect(outcome(vanilla({ headers: ['X-Amz-Target', 'T.A'] }))).toBe(
       "InvalidSignatureException: 'x-amz-target' must be a 'SignedHeader' in the AWS " +
         'Authorization.',
@@ -242,13 +242,13 @@ describe('signed headers', () => {
     expect(outcome(vanilla({ headers: ['User-Agent', 'curl'] }))).toBe('accepted');
   });
 
-  test('that are not there, or in another order, do not fit', () => {
+  test('cause a mismatch if they are missing or out of order', () => {
     expect(outcome(vanilla({ signed: 'host;x-amz-date;x-gone' }))).toBe(MISMATCH);
     expect(outcome(vanilla({ signed: 'x-amz-date;host' }))).toBe(MISMATCH);
   });
 });
 
-describe('the time', () => {
+describe('the request time', () => {
   const at = (time: string): string => outcome(vanilla(), { nowMs: Date.parse(time) });
 
   test('may differ by five minutes', () => {
@@ -256,21 +256,21 @@ describe('the time', () => {
     expect(at('2015-08-30T12:31:00Z')).toBe('accepted');
   });
 
-  test('is over', () => {
+  test('is refused when it is too old', () => {
     expect(at('2015-08-30T12:41:01Z')).toBe(
       'InvalidSignatureException: Signature expired: 20150830T123600Z is now earlier than ' +
         '20150830T123601Z (20150830T124101Z - 5 min.)',
     );
   });
 
-  test('has not come', () => {
+  test('is refused when it is too far in the future', () => {
     expect(at('2015-08-30T12:30:59Z')).toBe(
       'InvalidSignatureException: Signature not yet current: 20150830T123600Z is still later ' +
         'than 20150830T123559Z (20150830T123059Z + 5 min.)',
     );
   });
 
-  test('may stand in a Date header', () => {
+  test('may be given in a Date header', () => {
     const date = 'Sun, 30 Aug 2015 12:36:00 GMT';
     const headers = ['Host', 'example.amazonaws.com', 'Date', date];
     const bare: SentRequest = { method: 'GET', target: '/', headers, body: Buffer.alloc(0) };
@@ -294,12 +294,12 @@ describe('a key', () => {
   const UNKNOWN =
     'UnrecognizedClientException: The security token included in the request is invalid.';
 
-  test('that is not known', () => {
+  test('that is unknown is refused', () => {
     const credential = CREDENTIAL.replace('AKIDEXAMPLE', 'AKIDOTHER');
     expect(outcome(vanilla({ credential }))).toBe(UNKNOWN);
   });
 
-  test('with another secret', () => {
+  test('with a different secret causes a mismatch', () => {
     const other = { ...KEY, secret: Buffer.from('other') };
     expect(outcome(vanilla(), { keys: { find: () => other } })).toBe(MISMATCH);
   });
@@ -316,12 +316,12 @@ describe('a key', () => {
   });
 
   test.each(['', 'x', VANILLA.toUpperCase(), `${VANILLA}0`, VANILLA.slice(1), '\u00ff'.repeat(64)])(
-    'does not give the signature %j',
+    'does not verify the signature %j',
     (signature) => expect(outcome(vanilla({ signature }))).toMatch(/Signature/),
   );
 });
 
-test('a payload that the client calls unsigned is still hashed', async () => {
+test('a payload that the client declares unsigned is still hashed', async () => {
   const headers = { host: 'h', 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
   const request: ToSign = { method: 'POST', path: '/', headers, body: '{}' };
   const options = { ...credentials, service: 'service', date: new Date(NOW) };
@@ -330,7 +330,7 @@ test('a payload that the client calls unsigned is still hashed', async () => {
   expect(outcome(onTheWire(request, signed))).toBe(MISMATCH);
 });
 
-/** Requests as clients may send them. */
+/** Generators for requests that clients may send. */
 const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/);
 const visible = fc.stringMatching(/^[ -~\t]{0,30}$/);
 const requests = fc.record({
@@ -364,7 +364,7 @@ const replaced = (request: SentRequest, name: string, change: (value: string) =>
   ),
 });
 
-/** Every change of what is under the signature; each gives another request. */
+/** Returns one modified request for each part that the signature covers. */
 function tampered(request: SentRequest): SentRequest[] {
   const { method, target, body, headers } = request;
   const at = target.indexOf('?');
@@ -396,7 +396,7 @@ function tampered(request: SentRequest): SentRequest[] {
 const flip = (end: string): string => `${end.startsWith('1') ? '2' : '1'}${end.slice(1)}`;
 
 describe("AWS's own signer", () => {
-  test('signs what is accepted, and whatever is changed then is refused', async () => {
+  test('produces requests that are accepted, and refused after any change', async () => {
     await fc.assert(
       fc.asyncProperty(requests, scopes, async ({ own, ...parts }, scope) => {
         const request: ToSign = { ...parts, headers: { host: '127.0.0.1:4599', ...own } };
@@ -419,7 +419,7 @@ describe("AWS's own signer", () => {
   });
 });
 
-describe('whatever comes', () => {
+describe('for arbitrary input', () => {
   const REFUSALS = [
     'MissingAuthenticationTokenException',
     'IncompleteSignatureException',
@@ -440,7 +440,7 @@ describe('whatever comes', () => {
     fc.tuple(anything, anything),
   );
 
-  test('a refusal has a name', () => {
+  test('a refusal is one of the known errors', () => {
     fc.assert(
       fc.property(
         fc.record({

@@ -34,15 +34,15 @@ async function managed(name: string, text: string): Promise<string> {
 const putAlicesPolicy = (text: string): Promise<unknown> =>
   fixture.call('PutUserPolicy', { UserName: 'alice', PolicyName: 'p', PolicyDocument: text });
 
-describe('what an account says of a principal', () => {
-  test('nothing, of who is not known, and nothing limits its root', () => {
+describe('the permissions of a principal', () => {
+  test('are empty for an unknown principal, and unlimited for the account root', () => {
     expect(fixture.directory.of(ALICE)).toMatchObject({ policies: [], tags: new Map() });
     expect(fixture.directory.idOf(ALICE)).toBeUndefined();
     expect(fixture.directory.idOf(ROOT)).toBe(ACCOUNT);
     expect([may(ROOT, 'kms:Encrypt'), may(ALICE, 'kms:Encrypt')]).toEqual([true, false]);
   });
 
-  test('inline and managed policies allow, from the next request on', async () => {
+  test('come from inline and managed policies, starting with the next request', async () => {
     await fixture.call('CreateUser', { UserName: 'alice', Tags: [{ Key: 'a', Value: '1' }] });
     await putAlicesPolicy(policy('kms:Encrypt'));
     const arn = await managed('decrypting', policy('kms:Decrypt'));
@@ -56,7 +56,7 @@ describe('what an account says of a principal', () => {
     expect(actions.map((one) => may(ALICE, one))).toEqual([false, false, true]);
   });
 
-  test('is worked out once for each change', async () => {
+  test('are computed once per change', async () => {
     await fixture.call('CreateUser', { UserName: 'alice' });
     await putAlicesPolicy(policy('kms:Encrypt'));
     const { directory } = fixture;
@@ -65,11 +65,11 @@ describe('what an account says of a principal', () => {
     await fixture.call('CreateUser', { UserName: 'bob' });
     const second = directory.of(ALICE);
     expect(second).not.toBe(first);
-    // what did not change is not compiled again
+    // unchanged policies are not recompiled
     expect(second.policies[0]).toBe(first.policies[0]);
   });
 
-  test('a new default version counts at once', async () => {
+  test('follow a new default policy version immediately', async () => {
     await fixture.call('CreateUser', { UserName: 'alice' });
     const PolicyArn = await managed('one', policy('kms:Encrypt'));
     await fixture.call('AttachUserPolicy', { UserName: 'alice', PolicyArn });
@@ -81,7 +81,7 @@ describe('what an account says of a principal', () => {
     expect([may(ALICE, 'kms:Encrypt'), may(ALICE, 'kms:Decrypt')]).toEqual([false, true]);
   });
 
-  test('a boundary allows nothing by itself and bounds all else', async () => {
+  test('are limited by a permissions boundary, which grants nothing itself', async () => {
     const PermissionsBoundary = await managed('bound', policy(['kms:Encrypt', 'kms:Decrypt']));
     await fixture.call('CreateUser', { UserName: 'alice', PermissionsBoundary });
     expect(may(ALICE, 'kms:Encrypt')).toBe(false);
@@ -92,7 +92,7 @@ describe('what an account says of a principal', () => {
     expect(actions.map((one) => may(ALICE, one))).toEqual([true, false, true]);
   });
 
-  test('a name with another path is another principal', async () => {
+  test('do not apply to the same name under another path', async () => {
     await fixture.call('CreateUser', { UserName: 'alice', Path: '/team/' });
     await putAlicesPolicy(policy('*'));
     expect(may(ALICE, 'kms:Encrypt')).toBe(false);
@@ -101,45 +101,48 @@ describe('what an account says of a principal', () => {
     expect(may(iamPrincipal('user/team/alice', '444455556666'), 'kms:Encrypt')).toBe(false);
   });
 
-  test('a session has its role’s policies, whatever the path, within its own', async () => {
-    await fixture.call('CreateRole', {
-      RoleName: 'reader',
-      Path: '/deep/down/',
-      AssumeRolePolicyDocument: trusting(ACCOUNT),
-      Tags: [
-        { Key: 'a', Value: 'role' },
-        { Key: 'b', Value: 'role' },
-      ],
-    });
-    await fixture.call('PutRolePolicy', {
-      RoleName: 'reader',
-      PolicyName: 'p',
-      PolicyDocument: policy(['kms:Encrypt', 'kms:Decrypt']),
-    });
-    const { directory } = fixture;
-    const of = directory.role(ACCOUNT, 'reader')?.id ?? '';
-    expect(directory.of(SESSION)).toMatchObject({
-      userId: `${of}:one`,
-      arn: `arn:aws:iam::${ACCOUNT}:role/deep/down/reader`,
-    });
-    const policyArns = [await managed('narrow', policy('kms:Decrypt'))];
-    const tags = new Map([['A', 'session']]);
-    const session = { of, policies: [], policyArns, tags, issuedAtMs: 0 };
-    const narrowed: Principal = { ...SESSION, session };
-    const actions = ['kms:Encrypt', 'kms:Decrypt', 'kms:Sign'];
-    expect(actions.map((one) => may(SESSION, one))).toEqual([true, true, false]);
-    expect(actions.map((one) => may(narrowed, one))).toEqual([false, true, false]);
-    expect(directory.of(narrowed).tags).toEqual(
-      new Map([
-        ['b', 'role'],
-        ['A', 'session'],
-      ]),
-    );
-    const gone: Principal = { ...SESSION, session: { ...session, policyArns: [`${of}x`] } };
-    expect(actions.map((one) => may(gone, one))).toEqual([false, false, false]);
-  });
+  test(
+    'of a session are those of its role, ' + 'whatever the path, limited by its session policies',
+    async () => {
+      await fixture.call('CreateRole', {
+        RoleName: 'reader',
+        Path: '/deep/down/',
+        AssumeRolePolicyDocument: trusting(ACCOUNT),
+        Tags: [
+          { Key: 'a', Value: 'role' },
+          { Key: 'b', Value: 'role' },
+        ],
+      });
+      await fixture.call('PutRolePolicy', {
+        RoleName: 'reader',
+        PolicyName: 'p',
+        PolicyDocument: policy(['kms:Encrypt', 'kms:Decrypt']),
+      });
+      const { directory } = fixture;
+      const of = directory.role(ACCOUNT, 'reader')?.id ?? '';
+      expect(directory.of(SESSION)).toMatchObject({
+        userId: `${of}:one`,
+        arn: `arn:aws:iam::${ACCOUNT}:role/deep/down/reader`,
+      });
+      const policyArns = [await managed('narrow', policy('kms:Decrypt'))];
+      const tags = new Map([['A', 'session']]);
+      const session = { of, policies: [], policyArns, tags, issuedAtMs: 0 };
+      const narrowed: Principal = { ...SESSION, session };
+      const actions = ['kms:Encrypt', 'kms:Decrypt', 'kms:Sign'];
+      expect(actions.map((one) => may(SESSION, one))).toEqual([true, true, false]);
+      expect(actions.map((one) => may(narrowed, one))).toEqual([false, true, false]);
+      expect(directory.of(narrowed).tags).toEqual(
+        new Map([
+          ['b', 'role'],
+          ['A', 'session'],
+        ]),
+      );
+      const gone: Principal = { ...SESSION, session: { ...session, policyArns: [`${of}x`] } };
+      expect(actions.map((one) => may(gone, one))).toEqual([false, false, false]);
+    },
+  );
 
-  test('nothing at all once the copy cannot be trusted', async () => {
+  test('cannot be read once the cache can no longer be trusted', async () => {
     await fixture.call('CreateUser', { UserName: 'alice' });
     fixture.directory.of(ALICE);
     await fixture.store[Symbol.asyncDispose]();
@@ -157,7 +160,7 @@ describe('what an account says of a principal', () => {
 });
 
 describe('two daemons on one store', () => {
-  test('never both win, and each sees what the other did', async () => {
+  test("do not overwrite each other's changes, and each sees those of the other", async () => {
     const { directory, store, keys } = fixture;
     await using other = await Directory.open(store, keys);
     await fixture.call('CreateUser', { UserName: 'alice' });

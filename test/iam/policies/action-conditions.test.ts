@@ -8,7 +8,7 @@ const resourceTags = [
   { key: 'env', value: 'test' },
 ];
 
-test('an action has its own keys, as far as the request has values', () => {
+test('an action gets its own condition keys, where the request has values for them', () => {
   const facts = { resourceTags, boundary: 'arn:a', requestTags: [] };
   expect(conditionsOf(IAM_ACCESS.GetPolicy, { ...facts, policyArn: 'arn:b' })).toEqual([
     ['aws:resourcetag/env', ['prod']],
@@ -18,7 +18,7 @@ test('an action has its own keys, as far as the request has values', () => {
   expect(conditionsOf(IAM_ACCESS.UntagUser, { untagged: ['A'] })).toEqual([['aws:tagkeys', ['A']]]);
 });
 
-test('of tags whose keys differ in case alone, none hides the other', () => {
+test('tags whose keys differ only in case do not hide each other', () => {
   const conditions = conditionsOf(IAM_ACCESS.GetPolicy, { resourceTags });
   const context = withConditions(new Map(), conditions);
   expect(context.get('aws:resourcetag/env')).toEqual(['prod', 'test']);

@@ -84,7 +84,7 @@ const TYPES: Readonly<Record<string, Row[]>> = {
     ['Bool', ['true'], ['yes'], false],
     ['Bool', ['${aws:SecureTransport}'], ['true'], true],
     ['Bool', ['${aws:SecureTransport}'], ['false'], false],
-    // what it stands for is no Boolean, as little as what the request has
+    // neither the variable's value nor the request's value is a Boolean
     ['Bool', ['${aws:username}'], ['alice'], false],
   ],
   Binary: [
@@ -116,7 +116,7 @@ const TYPES: Readonly<Record<string, Row[]>> = {
     ['Null', ['true'], ['a'], false],
     ['Null', ['false'], ['a'], true],
     ['Null', ['false'], undefined, false],
-    // a key without values is not there
+    // a key without values counts as absent
     ['Null', ['false'], [], false],
     ['Null', ['true', 'false'], undefined, true],
     ['Null', ['true', 'false'], ['a'], true],
@@ -142,19 +142,20 @@ const SETS: Row[] = [
   ['ForAllValues:StringLikeIfExists', ['a*'], ['ab', 'ac'], true],
   ['ForAllValues:NumericLessThan', ['10'], ['1', '10'], false],
   ['ForAnyValue:IpAddress', ['10.0.0.0/8'], ['192.0.2.1', '10.1.2.3'], true],
-  // an empty text alone is no set
+  // a single empty string counts as an empty set
   ['ForAllValues:StringEquals', ['a'], [''], true],
   ['ForAnyValue:StringNotEquals', ['a'], [''], false],
   ['ForAllValues:StringEquals', ['a'], ['', ''], false],
   ['StringNotEquals', ['a'], [''], true],
-  // without a set operator one of several values is enough, or none must be there
+  // without a set operator, one matching value is enough; a negated operator requires that none
+  // match
   ['StringEquals', ['a'], ['x', 'a'], true],
   ['StringNotEquals', ['a'], ['x', 'a'], false],
 ];
 
 /**
- * IAM user guide, "Policy variables with no value": nothing equals or is like them. `aws:userid`
- * has no value here, and `aws:TagKeys` is none that a variable could have.
+ * IAM user guide, "Policy variables with no value": such a variable matches nothing. `aws:userid`
+ * has no value here, and `aws:TagKeys` cannot be used as a variable.
  */
 describe.each(['${aws:userid}', '${aws:TagKeys}'])('%s as a value', (none) => {
   test.each<[string, string[], boolean]>([
@@ -178,7 +179,7 @@ describe.each(['${aws:userid}', '${aws:TagKeys}'])('%s as a value', (none) => {
     ['StringEquals', ['a', none], true],
     ['StringEquals', ["${aws:userid, 'a'}"], true],
     ['StringNotEquals', ["${aws:TagKeys, 'a'}"], false],
-  ])('%s %j with a: %s', (operator, values, expected) => {
+  ])('%s %j with the value a: %s', (operator, values, expected) => {
     expect(evaluated(operator, values, ['a'])).toBe(expected);
   });
 });
@@ -224,15 +225,15 @@ test.each(SETS)('%s %j with %j: %s', (operator, values, given, expected) => {
   expect(evaluated(operator, values, given)).toBe(expected);
 });
 
-describe('a key that the request does not have', () => {
-  test.each(Object.entries(POSITIVE))('fails %s, unless IfExists is said', (operator, value) => {
+describe('a key that is missing from the request', () => {
+  test.each(Object.entries(POSITIVE))('fails %s, unless IfExists is used', (operator, value) => {
     expect(evaluated(operator, [value], undefined)).toBe(false);
     expect(evaluated(`${operator}IfExists`, [value], undefined)).toBe(true);
     expect(evaluated(`ForAllValues:${operator}`, [value], undefined)).toBe(true);
     expect(evaluated(`ForAnyValue:${operator}`, [value], undefined)).toBe(false);
   });
 
-  test.each(Object.entries(NEGATED))('meets %s', (operator, value) => {
+  test.each(Object.entries(NEGATED))('satisfies %s', (operator, value) => {
     expect(evaluated(operator, [value], undefined)).toBe(true);
     expect(evaluated(`${operator}IfExists`, [value], undefined)).toBe(true);
     expect(evaluated(`ForAllValues:${operator}`, [value], undefined)).toBe(true);
@@ -248,7 +249,7 @@ test.each([
   'NullIfExists',
   'ForAllValues:Null',
   'ForAll:StringEquals',
-])('the operator %j is not known', (operator) => {
+])('the operator %j is unknown', (operator) => {
   expect(readCondition(operator, KEY, ['a'], { variables: true })).toBeUndefined();
 });
 
@@ -268,7 +269,7 @@ test.each([
   ['IpAddress', '10.0.0.0/33'],
   ['Null', 'maybe'],
   ['StringEquals', '${aws:username'],
-])('%s of %j cannot be read, and is never met', (operator, value) => {
+])('%s with %j cannot be parsed, and is never satisfied', (operator, value) => {
   const condition = readCondition(operator, KEY, [value], { variables: true });
   expect(condition?.isReadable).toBe(false);
   if (operator !== 'Null') expect(evaluated(operator, [value], [value])).toBe(false);

@@ -280,7 +280,7 @@ describe('evaluate', () => {
     expect(decide(row)).toBe(row.expected);
   });
 
-  test('several documents of one kind allow together', () => {
+  test('combines the permissions of several documents of one kind', () => {
     const read = (statement: object): PolicyDocument =>
       parsePolicy(JSON.stringify({ Statement: [statement] }), 'identity');
     const documents = [read(decrypt), read(identityAllow)];
@@ -291,39 +291,47 @@ describe('evaluate', () => {
       context: () => new Map(),
     };
     expect(evaluate(request, { identity: documents, session: documents }).allowed).toBe(true);
-    // no session policies at all narrow nothing
+    // an empty list of session policies restricts nothing
     expect(evaluate(request, { identity: documents, session: [] }).allowed).toBe(true);
   });
 
-  test('decides a trust policy: the account of the role, and both sides from another', () => {
-    const trust = JSON.stringify({
-      Statement: [
-        { Effect: 'Allow', Principal: { AWS: [root(OWN), user(OTHER)] }, Action: 'sts:AssumeRole' },
-      ],
-    });
-    const resource = { document: parsePolicy(trust, 'trust'), account: OWN };
-    const may = parsePolicy(
-      JSON.stringify({ Statement: [{ ...identityAllow, Action: 'sts:*', Resource: role }] }),
-      'identity',
-    );
-    const asked = (arn: string, identity: PolicyDocument[]): boolean => {
-      const principal = parsePrincipal(arn);
-      const request = {
-        principal,
-        action: 'sts:AssumeRole',
-        resource: role,
-        context: () => new Map(),
+  test(
+    "evaluates a trust policy within the role's account, and requires both sides across " +
+      'accounts',
+    () => {
+      const trust = JSON.stringify({
+        Statement: [
+          {
+            Effect: 'Allow',
+            Principal: { AWS: [root(OWN), user(OTHER)] },
+            Action: 'sts:AssumeRole',
+          },
+        ],
+      });
+      const resource = { document: parsePolicy(trust, 'trust'), account: OWN };
+      const may = parsePolicy(
+        JSON.stringify({ Statement: [{ ...identityAllow, Action: 'sts:*', Resource: role }] }),
+        'identity',
+      );
+      const asked = (arn: string, identity: PolicyDocument[]): boolean => {
+        const principal = parsePrincipal(arn);
+        const request = {
+          principal,
+          action: 'sts:AssumeRole',
+          resource: role,
+          context: () => new Map(),
+        };
+        return evaluate(request, { resource, identity }).allowed;
       };
-      return evaluate(request, { resource, identity }).allowed;
-    };
-    expect(asked(user(OWN), [])).toBe(false);
-    expect(asked(user(OWN), [may])).toBe(true);
-    expect(asked(user(OTHER), [])).toBe(false);
-    expect(asked(user(OTHER), [may])).toBe(true);
-    expect(asked(user(OTHER, 'bob'), [may])).toBe(false);
-  });
+      expect(asked(user(OWN), [])).toBe(false);
+      expect(asked(user(OWN), [may])).toBe(true);
+      expect(asked(user(OTHER), [])).toBe(false);
+      expect(asked(user(OTHER), [may])).toBe(true);
+      expect(asked(user(OTHER, 'bob'), [may])).toBe(false);
+    },
+  );
 
-  test('asks for no context where there are no conditions', () => {
+  test('does not request the context when there are no conditions', () => {
     const statements = JSON.stringify({ Statement: DELEGATING });
     const decision = evaluate(
       {

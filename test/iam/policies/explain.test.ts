@@ -51,7 +51,7 @@ describe('explain', () => {
   );
   const policies = { resource: { document: key, account: OWN }, identity: [] };
 
-  test('says of each statement which of its parts matched', () => {
+  test('reports which parts of each statement matched', () => {
     const told = explain(request(alice, { 'kms:encryptioncontext:team': ['sales'] }), policies);
     expect(told.decision).toEqual({ allowed: false, reason: 'no identity-based policy' });
     const [policy] = told.policies;
@@ -101,7 +101,7 @@ describe('explain', () => {
     ]);
   });
 
-  test('walks through all kinds of policies', () => {
+  test('covers all kinds of policies', () => {
     const allow = [{ Effect: 'Allow', Action: 'kms:Decrypt', Resource: '*' }];
     const own = document(allow, 'identity');
     const told = explain(request(alice), {
@@ -214,7 +214,7 @@ describe('every decision', () => {
         const decision = evaluate(asked, given);
         allowed += decision.allowed ? 1 : 0;
         expect(explain(asked, given).decision).toEqual(decision);
-        // what was asked once is remembered by action
+        // the second evaluation uses the per-action cache
         expect(evaluate(asked, given)).toEqual(decision);
       }),
       { numRuns: 400 },
@@ -222,7 +222,7 @@ describe('every decision', () => {
     expect(allowed).toBeGreaterThan(0);
   });
 
-  test('that is a deny stays one when a Deny is added anywhere', () => {
+  test('to deny is unchanged when a Deny statement is added anywhere', () => {
     const added = fc.record({
       key: keyStatement.map((one) => document([{ ...one, Effect: 'Deny' }], 'key')),
       own: identityStatement.map((one) => document([{ ...one, Effect: 'Deny' }], 'identity')),

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { isInRange, readIpRange } from '../../../src/iam/policies/ip-range.js';
 
-describe('a range of addresses', () => {
+describe('an IP address range', () => {
   test.each<[string, string, boolean]>([
     ['203.0.113.0/24', '203.0.113.255', true],
     ['203.0.113.0/24', '203.0.114.0', false],
@@ -9,7 +9,7 @@ describe('a range of addresses', () => {
     ['203.0.113.7', '203.0.113.8', false],
     ['203.0.113.128/25', '203.0.113.127', false],
     ['203.0.113.128/25', '203.0.113.200', true],
-    // what stands behind the bits that count does not count
+    // bits beyond the prefix length are ignored
     ['203.0.113.9/24', '203.0.113.1', true],
     ['0.0.0.0/0', '8.8.8.8', true],
     ['0.0.0.0/0', '::1', false],
@@ -24,13 +24,13 @@ describe('a range of addresses', () => {
     ['fe80::/10', 'fe80::1%eth0', true],
     ['203.0.113.0/24', 'not an address', false],
     ['203.0.113.0/24', '', false],
-  ])('%s has %s: %s', (range, address, expected) => {
+  ])('%s contains %s: %s', (range, address, expected) => {
     const read = readIpRange(range);
     expect(read && isInRange(read, address)).toBe(expected);
   });
 
   test.each(['', 'x', '203.0.113.0/33', '203.0.113/24', '::/129', '203.0.113.0/', '/24', 'a/b/c'])(
-    '%j is none',
+    '%j is not a valid range',
     (text) => expect(readIpRange(text)).toBeUndefined(),
   );
 });

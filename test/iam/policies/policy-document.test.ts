@@ -15,7 +15,7 @@ const policy = (statement: object, rest: object = {}): string =>
   JSON.stringify({ Version: '2012-10-17', Statement: [{ ...base, ...statement }], ...rest });
 
 describe('parsePolicy', () => {
-  test('reads the forms that AWS allows', () => {
+  test('parses the variants that AWS allows', () => {
     const document = parsePolicy(
       JSON.stringify({
         Version: '2012-10-17',
@@ -47,7 +47,7 @@ describe('parsePolicy', () => {
     ]);
   });
 
-  test('everyone may be written in three ways', () => {
+  test('accepts three ways to write the wildcard principal', () => {
     for (const Principal of ['*', { AWS: '*' }, { AWS: ['*'] }]) {
       const [statement] = parsePolicy(policy({ Principal }), 'key').statements;
       expect(statement?.principals?.everyone).toBe(true);
@@ -61,7 +61,7 @@ describe('parsePolicy', () => {
     { Resource: ['*', KEY] },
     { Resource: undefined, NotResource: KEY },
     { Resource: undefined, NotResource: '*' },
-  ])('a key policy is about its key: %j is refused, and decides where it is', (statement) => {
+  ])('refuses %j in a new key policy, but still evaluates it in a stored one', (statement) => {
     const message = 'The only valid value of the Resource element in a key policy is "*".';
     const refusal: unknown = expect.objectContaining({
       code: 'MalformedPolicyDocumentException',
@@ -75,7 +75,7 @@ describe('parsePolicy', () => {
   });
 
   test.each(['arn:aws:k*:*:*:*', 'arn:aws:km?', 'arn:aws:*', 'arn:*', 'arn:aws', 'arn:aws::a:b:c'])(
-    'an ARN says of which service it is: %s is refused',
+    'refuses the ARN %s, which does not name its service',
     (Resource) => {
       const text = policy({ Principal: undefined, Resource: ['*', Resource] });
       expect(() => parsePolicy(text, 'identity')).toThrow(
@@ -177,14 +177,14 @@ describe('parsePolicy', () => {
     );
   });
 
-  test('what may stand in several objects, and in texts, is not there twice', () => {
+  test('does not treat a name in several objects, or inside a string, as a duplicate', () => {
     const Condition = { Bool: { a: true }, StringEquals: { a: '{"Bool": 1, "Bool": 2}' } };
     const text = JSON.stringify({ Statement: [base, { ...base, Condition }] });
     expect(parsePolicy(text, 'key').statements).toHaveLength(2);
   });
 
   const nobody = { Principal: undefined };
-  /** IAM's own sentences */
+  /** IAM's own messages */
   test.each<[string, object, string]>([
     ['a principal', {}, 'Policy document should not specify a principal.'],
     ['no action', { ...nobody, Action: undefined }, 'Policy statement must contain actions.'],
@@ -201,7 +201,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  test('an identity policy names no principal, and no two statements alike', () => {
+  test('an identity policy has no principals and no duplicate Sids', () => {
     const { Principal: _, ...may } = base;
     const [first] = parsePolicy(JSON.stringify({ Statement: may }), 'identity').statements;
     expect(first?.principals).toBeUndefined();
@@ -213,7 +213,7 @@ describe('parsePolicy', () => {
     expect(parsePolicy(both(''), 'identity').statements).toHaveLength(2);
   });
 
-  test('sessions of federated users may be named, and are nobody', () => {
+  test('federated user sessions may be named, but match nobody', () => {
     const AWS = 'arn:aws:sts::111122223333:federated-user/alice';
     const [statement] = parsePolicy(policy({ Principal: { AWS } }), 'key').statements;
     expect(statement?.principals).toMatchObject({ everyone: false, texts: [AWS] });
@@ -241,7 +241,7 @@ describe('parsePolicy', () => {
   });
 
   test.each(['kms:EncryptionContext:team', 'aws:RequestTag/team'])(
-    'ForAllValues on %s would let pass what has none',
+    'refuses ForAllValues on %s, which would match requests without that key',
     (key) => {
       const Condition = { 'ForAllValues:StringEquals': { [key]: 'post' } };
       const sentence =
@@ -256,20 +256,20 @@ describe('parsePolicy', () => {
     },
   );
 
-  test('ForAllValues on keys with several values is what it is for', () => {
+  test('accepts ForAllValues on multivalued keys', () => {
     const Condition = { 'ForAllValues:StringEquals': { 'kms:EncryptionContextKeys': ['team'] } };
     expect(parsePolicy(policy({ Condition }), 'key').statements).toHaveLength(1);
   });
 });
 
-test('cachedPolicy gives one document for one text, and forgets the oldest', () => {
+test('cachedPolicy returns the same document for the same text, and evicts the oldest', () => {
   const first = cachedPolicy(policy({ Sid: 'first' }), 'key');
   expect(cachedPolicy(policy({ Sid: 'first' }), 'key')).toBe(first);
   for (let n = 0; n < 600; n += 1) cachedPolicy(policy({ Sid: `n${n}` }), 'key');
   expect(cachedPolicy(policy({ Sid: 'first' }), 'key')).not.toBe(first);
 });
 
-test('what was taken before is read, whatever is asked of new policies', () => {
+test('policies that were accepted earlier still parse, despite stricter rules for new ones', () => {
   const old = [
     policy({ Principal: { CanonicalUser: '79a59d' } }),
     policy({ Condition: { NumericLessThan: { 'kms:RotationPeriodInDays': 'ten' } } }),

@@ -43,7 +43,7 @@ test('finds statements by action, by the names of principals, and by resource', 
   expect(found(key, { action: 'kms:sign', names })).toEqual([]);
 });
 
-test('forgets what it found for the oldest questions, and finds it again', () => {
+test('evicts the results of the oldest lookups, and recomputes them when needed', () => {
   const allow = (Sid: string, Resource: string): object => ({
     Sid,
     Effect: 'Allow',

@@ -28,7 +28,7 @@ describe('a policy variable', () => {
     ["${aws:PrincipalTag/none,''}!", '!'],
     ['${aws:PrincipalTag/none}', undefined],
     ['before ${aws:PrincipalTag/none} behind', undefined],
-    // a key that may have several values is no variable, also where it has one
+    // a multivalued key cannot be a variable, even when it has only one value
     ['${aws:TagKeys}', undefined],
     ["${aws:TagKeys, 'x'}", 'x'],
     ['${aws:PrincipalTag/twice}', undefined],
@@ -37,7 +37,7 @@ describe('a policy variable', () => {
     ['no variable', 'no variable'],
   ])('%s: %j', (text, expected) => expect(resolved(text)).toBe(expected));
 
-  test('stands for itself in a policy of 2008', () => {
+  test('is treated as literal text in a version 2008-10-17 policy', () => {
     expect(resolved('${aws:username}', { ...plain, variables: false })).toBe('${aws:username}');
     const pattern = readTemplate('${*}', { wildcards: true, variables: false });
     expect(pattern?.fixed && matchesPattern(pattern.fixed, '${anything}')).toBe(true);
@@ -48,7 +48,7 @@ describe('a policy variable', () => {
     (text) => expect(readTemplate(text, plain)).toBeUndefined(),
   );
 
-  test('brings no wildcard of its own into a pattern', () => {
+  test('does not introduce wildcards into a pattern through its value', () => {
     const template = readTemplate('${kms:EncryptionContext:file}/*', {
       wildcards: true,
       variables: true,

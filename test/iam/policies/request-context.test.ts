@@ -17,7 +17,7 @@ const contextOf = (arn: string, origin?: RequestOrigin, userId?: string): Reques
   });
 
 /** IAM user guide, "AWS global condition context keys". */
-describe('a request says', () => {
+describe('the request context', () => {
   test.each<[string, string, string[] | undefined]>([
     [USER, 'aws:principalarn', [USER]],
     [SESSION, 'aws:principalarn', ['arn:aws:iam::111122223333:role/Deploy']],
@@ -47,12 +47,12 @@ describe('a request says', () => {
     expect(contextOf(arn).get(key)).toEqual(expected);
   });
 
-  test("a session's id, where its account knows it", () => {
+  test("has a session's id if its account knows it", () => {
     const id = 'AROAEXAMPLE:one';
     expect(contextOf(SESSION, undefined, id).get('aws:userid')).toEqual([id]);
   });
 
-  test('that temporary credentials of a user were given out without a second factor', () => {
+  test("reports that a user's temporary credentials were issued without MFA", () => {
     const session = { of: 'AIDA', policies: [], policyArns: [], tags: new Map(), issuedAtMs: 0 };
     const principal = { ...parsePrincipal(USER), session };
     const facts = { principal, identity: { policies: [], tags: new Map() }, nowMs: 0 };
@@ -69,17 +69,17 @@ describe('a request says', () => {
     ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:sourcevpc', ['vpc-1']],
     ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:sourceip', undefined],
     ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:vpcsourceip', ['203.0.113.7']],
-  ])('how it came, %s: %j has %s %j', (_, origin, key, expected) => {
+  ])('describes the origin, %s: %j has %s %j', (_, origin, key, expected) => {
     expect(contextOf(USER, origin).get(key)).toEqual(expected);
   });
 
-  test('by which service it came', () => {
+  test('names the service through which the request came', () => {
     const context = contextOf(USER, { ...direct, viaService: 's3.eu-central-1.amazonaws.com' });
     expect(context.get('aws:calledvia')).toEqual(['s3.amazonaws.com']);
     expect(context.get('aws:calledviafirst')).toEqual(['s3.amazonaws.com']);
     expect(context.get('aws:viaawsservice')).toEqual(['true']);
     expect(context.get('aws:multifactorauthpresent')).toEqual(['false']);
-    // the address is the service's own
+    // the source address would be the service's, so it is omitted
     expect(context.get('aws:sourceip')).toBeUndefined();
   });
 });

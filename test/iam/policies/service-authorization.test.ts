@@ -24,7 +24,7 @@ const REFERENCE = JSON.parse(
   readFileSync(new URL('../../vectors/service-authorization.json', import.meta.url), 'utf8'),
 ) as Record<Service, Row[]>;
 
-/** Each action with what AWS says of it. */
+/** Returns each action with its row in AWS's reference. */
 const rowsOf = (service: Service): [string, Row][] =>
   REFERENCE[service].flatMap((row) =>
     row.actions.split(' ').map((action): [string, Row] => [action, row]),
@@ -33,7 +33,7 @@ const rowsOf = (service: Service): [string, Row][] =>
 describe.each([
   ['iam' as const, IAM_ACCESS],
   ['cloudhsm' as const, CLOUDHSM_ACCESS],
-])("the table of %s is AWS's", (service, table) => {
+])("the %s table matches AWS's reference", (service, table) => {
   const ours = new Map<string, ActionAccess>(Object.entries(table));
   test('has the same actions', () => {
     expect([...ours.keys()].toSorted()).toEqual(
@@ -45,7 +45,8 @@ describe.each([
   test.each(rowsOf(service))('%s', (action, { resource, keys }) => {
     const { resource: type = '', keys: known = [], isList } = ours.get(action) ?? {};
     expect(known.toSorted()).toEqual(keys);
-    // what lists a path is about `*` in the reference, and names the path when it is refused
+    // actions that list a path have the resource `*` in the reference, but name the path when they
+    // are refused
     if (!isList) expect(type.split(' or ').toSorted().join(' or ')).toBe(resource);
   });
 });
@@ -53,7 +54,7 @@ describe.each([
 const POLICY = `arn:aws:iam::${ACCOUNT}:policy/p`;
 const BOUNDARY = `arn:aws:iam::${ACCOUNT}:policy/bound`;
 const Tags = [{ Key: 'team', Value: 'blue' }];
-/** Every member that a request to IAM may have. */
+/** A value for every field that an IAM request may have. */
 const MEMBERS: Readonly<Record<string, unknown>> = {
   UserName: 'bob',
   RoleName: 'reader',
@@ -70,10 +71,10 @@ const MEMBERS: Readonly<Record<string, unknown>> = {
   TagKeys: ['team'],
   Description: 'reads',
 };
-/** Keys of tags end with the tag. */
+/** Appends the tag's name to condition keys that refer to tags. */
 const whole = (key: string): string => (key.endsWith('Tag') ? `${key}/Team` : key);
 
-describe('what policies are asked', () => {
+describe('what policies are evaluated against', () => {
   let fixture: PrincipalsFixture;
   beforeEach(async () => {
     fixture = await PrincipalsFixture.open();
@@ -88,7 +89,7 @@ describe('what policies are asked', () => {
   });
   afterEach(() => fixture[Symbol.asyncDispose]());
 
-  /** Lets Alice do nothing, and denies it where a request has the key. */
+  /** Gives Alice a policy that allows nothing and explicitly denies requests that have the key. */
   const denyWith = (key: string): Promise<unknown> =>
     fixture.call('PutUserPolicy', {
       UserName: 'alice',
@@ -100,7 +101,7 @@ describe('what policies are asked', () => {
     });
 
   const keys = [...new Set(REFERENCE.iam.flatMap((row) => row.keys))];
-  test.each(keys)('%s is there where AWS has it, and nowhere else', async (key) => {
+  test.each(keys)('%s is present for exactly the actions that AWS lists', async (key) => {
     await denyWith(key);
     const wrong: string[] = [];
     for (const [action, row] of rowsOf('iam')) {
@@ -109,7 +110,7 @@ describe('what policies are asked', () => {
       const params = members.flatMap((name) => (name in MEMBERS ? [[name, MEMBERS[name]]] : []));
       const refusal = await fixture.refused(action, Object.fromEntries(params), ALICE);
       const isNew = /^Create(User|Role|Policy|InstanceProfile)$/.test(action);
-      // what is made has no tags yet
+      // a resource that is being created has no tags yet
       const isWanted = row.keys.includes(key) && !(isNew && key.endsWith(':ResourceTag'));
       if (refusal.includes('explicit deny') !== isWanted) wrong.push(`${action}: ${refusal}`);
     }
@@ -128,25 +129,29 @@ describe('what policies are asked', () => {
     return await fixture.refused(action, params, ALICE);
   };
 
-  test('who makes something with tags may tag it, who gives a role away may pass it', async () => {
-    const denied = (action: string, resource: string): string =>
-      `AccessDeniedException: User: ${ALICE.arn} is not authorized to perform: ${action} on ` +
-      `resource: arn:aws:iam::${ACCOUNT}:${resource} because no identity-based policy allows ` +
-      `the ${action} action`;
-    expect(await refusals('CreateRole', { ...create, Tags }, 'iam:CreateRole')).toBe(
-      denied('iam:TagRole', 'role/new'),
-    );
-    await fixture.call('CreateRole', create, ALICE);
-    const adding = 'iam:AddRoleToInstanceProfile';
-    expect(await refusals('AddRoleToInstanceProfile', add, adding)).toBe(
-      denied('iam:PassRole', 'role/reader'),
-    );
-  });
+  test(
+    'creating a resource with tags needs permission to tag it, and passing a role needs ' +
+      'iam:PassRole',
+    async () => {
+      const denied = (action: string, resource: string): string =>
+        `AccessDeniedException: User: ${ALICE.arn} is not authorized to perform: ${action} on ` +
+        `resource: arn:aws:iam::${ACCOUNT}:${resource} because no identity-based policy allows ` +
+        `the ${action} action`;
+      expect(await refusals('CreateRole', { ...create, Tags }, 'iam:CreateRole')).toBe(
+        denied('iam:TagRole', 'role/new'),
+      );
+      await fixture.call('CreateRole', create, ALICE);
+      const adding = 'iam:AddRoleToInstanceProfile';
+      expect(await refusals('AddRoleToInstanceProfile', add, adding)).toBe(
+        denied('iam:PassRole', 'role/reader'),
+      );
+    },
+  );
 
   test.each([
     ['iam:PassedToService', 'ec2.amazonaws.com'],
     ['iam:AssociatedResourceArn', `arn:aws:ec2:*:${ACCOUNT}:instance/*`],
-  ])('a role is passed to machines of EC2: %s', async (key, value) => {
+  ])('a role is passed to EC2 instances: %s', async (key, value) => {
     const allowFor = async (wanted: string): Promise<void> => {
       const Condition = { StringEquals: { [key]: wanted } };
       const PolicyDocument = JSON.stringify({
@@ -165,12 +170,19 @@ describe('what policies are asked', () => {
     await fixture.call('AddRoleToInstanceProfile', add, ALICE);
   });
 
-  test('a new user is where the request says, whoever has the name', async () => {
-    const PolicyDocument = policy('iam:CreateUser', {
-      Resource: `arn:aws:iam::${ACCOUNT}:user/team/*`,
-    });
-    await fixture.call('PutUserPolicy', { UserName: 'alice', PolicyName: 'deny', PolicyDocument });
-    const bob = { UserName: 'bob', Path: '/team/' };
-    expect(await fixture.refused('CreateUser', bob, ALICE)).toMatch(/^EntityAlreadyExists/);
-  });
+  test(
+    "a new user's ARN uses the path in " + 'the request, even if the name is already taken',
+    async () => {
+      const PolicyDocument = policy('iam:CreateUser', {
+        Resource: `arn:aws:iam::${ACCOUNT}:user/team/*`,
+      });
+      await fixture.call('PutUserPolicy', {
+        UserName: 'alice',
+        PolicyName: 'deny',
+        PolicyDocument,
+      });
+      const bob = { UserName: 'bob', Path: '/team/' };
+      expect(await fixture.refused('CreateUser', bob, ALICE)).toMatch(/^EntityAlreadyExists/);
+    },
+  );
 });

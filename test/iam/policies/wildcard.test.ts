@@ -8,7 +8,7 @@ import {
   readPattern,
 } from '../../../src/iam/policies/wildcard.js';
 
-describe('fits', () => {
+describe('matchesPattern', () => {
   test.each([
     ['*', '', true],
     ['', '', true],
@@ -38,22 +38,22 @@ describe('fits', () => {
     );
   });
 
-  test('a pattern full of stars is no work', () => {
+  test('a pattern with many stars is matched quickly', () => {
     const pattern = readPattern(`${'*a'.repeat(2_000)}*b`);
     expect(matchesPattern(pattern, 'a'.repeat(4_000))).toBe(false);
   });
 
-  test('code units stand for themselves', () => {
+  test('literal code units are not treated as wildcards', () => {
     expect(matchesPattern(codeUnits('a*?'), 'a*?')).toBe(true);
     expect(matchesPattern(codeUnits('a*?'), 'abc')).toBe(false);
     expect([hasWildcard('a?'), hasWildcard('a*'), hasWildcard('a.')]).toEqual([true, true, false]);
   });
 });
 
-describe('fitsArn', () => {
+describe('matchesArn', () => {
   test.each([
     ['arn:aws:kms:*:111122223333:key/*', 'arn:aws:kms:eu-west-1:111122223333:key/x', true],
-    // a star does not reach into the next part
+    // a star does not extend into the next part of the ARN
     ['arn:aws:kms:*:key/*', 'arn:aws:kms:eu-west-1:111122223333:key/x', false],
     ['arn:aws:iam::*:role/a:*', 'arn:aws:iam::111122223333:role/a:b:c', true],
     ['*', 'arn:aws:iam::111122223333:role/a', false],

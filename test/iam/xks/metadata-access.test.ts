@@ -13,7 +13,7 @@ const may = (
 ): boolean =>
   isAllowedBy(policy, { operation, keyId: 'orders', metadata: { ...METADATA, ...change } });
 
-test('a policy decides by the caller and the operation that KMS names', () => {
+test('a policy is evaluated against the caller and the operation that KMS reports', () => {
   const policy = policyOf({
     Effect: 'Allow',
     Action: 'xks:Encrypt',
@@ -30,14 +30,14 @@ test('a policy decides by the caller and the operation that KMS names', () => {
   expect(may(policy, {}, 'GetKeyMetadata')).toBe(false);
 });
 
-test('a root of the account has no more rights than others', () => {
+test('the account root has no more rights than other callers', () => {
   const nothing = policyOf({ Effect: 'Allow', Action: 'xks:Decrypt', Resource: '*' });
   for (const awsPrincipalArn of ['arn:aws:iam::123456789012:root', 'ec2.amazonaws.com', '']) {
     expect(may(nothing, { awsPrincipalArn })).toBe(false);
   }
 });
 
-test('a denial wins, also by the key or the way of the request', () => {
+test("a deny wins, including one based on the key or the request's origin", () => {
   const all = { Effect: 'Allow', Action: 'xks:*', Resource: '*' };
   const denied = (Condition: object): boolean =>
     !may(policyOf(all, { ...all, Effect: 'Deny', Condition }), {
@@ -53,7 +53,7 @@ test('a denial wins, also by the key or the way of the request', () => {
   expect(denied({ Null: { 'aws:SourceVpc': 'true' } })).toBe(false);
 });
 
-test('the resource is the KMS key, and everything before there is one', () => {
+test('the resource is the KMS key, or `*` before the key exists', () => {
   const one = policyOf({ Effect: 'Allow', Action: 'xks:*', Resource: METADATA.kmsKeyArn });
   expect(may(one)).toBe(true);
   expect(may(one, { kmsKeyArn: `${METADATA.kmsKeyArn}0` })).toBe(false);

@@ -22,7 +22,7 @@ afterEach(async () => {
 const create = (more: object = {}): ReturnType<XksTenants['create']> =>
   tenants.create({ uriPath: PATH, user: 'alice', ...more }, 1_000);
 
-test('a credential has the form that KMS asks for, and is found at once', async () => {
+test('a credential has the format that KMS requires, and is found immediately', async () => {
   const { id, secret } = await create({ password: Buffer.from('pass-word') });
   expect(id).toMatch(/^[A-Z2-7]{20,30}$/);
   expect(Buffer.from(secret).toString()).toMatch(/^[A-Za-z0-9/+=]{43,64}$/);
@@ -33,7 +33,7 @@ test('a credential has the form that KMS asks for, and is found at once', async 
   expect(tenants.find('UNKNOWN')).toBeUndefined();
 });
 
-test('two credentials are valid at a time, so that a store can change', async () => {
+test('two credentials are valid at a time, so that a key store can rotate them', async () => {
   const first = await create();
   const second = await create();
   await expect(create()).rejects.toMatchObject({ code: 'KeyspanRefused' });
@@ -48,7 +48,7 @@ test('two credentials are valid at a time, so that a store can change', async ()
   expect(tenants.all()).toEqual([]);
 });
 
-test('requests at the same time get no more credentials', async () => {
+test('concurrent requests cannot exceed the limit of credentials', async () => {
   const made = await Promise.allSettled([create(), create(), create()]);
   expect(made.map(({ status }) => status).sort()).toEqual(['fulfilled', 'fulfilled', 'rejected']);
   expect(tenants.all()[0]?.credentials).toHaveLength(2);
@@ -67,7 +67,7 @@ test('a path belongs to one user', async () => {
   ]);
 });
 
-test('a policy stays with new credentials, and can be replaced and removed', async () => {
+test('a policy is kept when credentials are added, and can be replaced and removed', async () => {
   const policy = '{"Statement": {"Effect": "Allow", "Action": "xks:Encrypt", "Resource": "*"}}';
   await create({ policy });
   await create();
@@ -84,7 +84,7 @@ test('a policy stays with new credentials, and can be replaced and removed', asy
   });
 });
 
-test('secrets are only encrypted in the store, and survive a restart', async () => {
+test('secrets are stored only in encrypted form, and survive a restart', async () => {
   const { id, secret } = await create({ password: Buffer.from('a-very-long-password') });
   const stored = await store.get(KEYSPACE.xksTenant(PATH));
   const text = Buffer.from(stored?.value ?? []).toString('latin1');

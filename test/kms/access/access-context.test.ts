@@ -15,7 +15,7 @@ const contextOf = (
 ): AccessContext => new AccessContext({ kms, caller, action, key: undefined, details });
 
 describe('the condition values of a request', () => {
-  test('action-specific keys take precedence, in any case', () => {
+  test('action-specific keys take precedence, regardless of case', () => {
     let asked = 0;
     const context = contextOf({
       keys: () => {

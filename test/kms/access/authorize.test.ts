@@ -35,7 +35,7 @@ describe('a key policy', () => {
     );
   });
 
-  test('without the account allows nobody else', async () => {
+  test('that does not name the account allows only the principals that it names', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey({
       Policy: policyOf(allow(alice)),
@@ -68,7 +68,7 @@ describe('a key policy', () => {
   });
 });
 
-/** What Alice may do, by conditions; the request either meets them or not. */
+/** Conditions on Alice's access, each with a request that meets it and one that does not. */
 const CONDITIONS: [string, object, object, object][] = [
   [
     'the encryption context',

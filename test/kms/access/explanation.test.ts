@@ -184,7 +184,7 @@ describe('an explanation', () => {
     for (const action of actions) {
       if (EXAMPLES[action]?.on !== 'key' || action === 'RetireGrant') continue;
       const params = exampleOf(action, scene, { who: other, Policy });
-      // others are allowed, but not with this kind of key
+      // other errors mean that the request is allowed but does not suit this kind of key
       const isAllowed = await at.call(action, params, OTHER_ROOT).then(
         () => true,
         (error: { code?: string }) => error.code !== 'AccessDeniedException',

@@ -22,7 +22,7 @@ const BOB = callerOf(iam('user/bob'));
 const CAROL = callerOf(iam('user/carol'));
 const MALLORY = callerOf(iam('user/mallory', OTHER_ACCOUNT));
 
-/** Each of these has one identity policy. */
+/** Gives each of these principals one identity policy. */
 const identities = (statements: Record<string, object>): Identities => ({
   of: ({ arn }) => {
     const statement = statements[arn];
@@ -32,7 +32,7 @@ const identities = (statements: Record<string, object>): Identities => ({
 });
 const may = (Action: string, Effect = 'Allow'): object => ({ Effect, Action, Resource: '*' });
 
-/** Whom a grant names, and who then is or is not its grantee. */
+/** The grantee principal of a grant, a caller, and whether that caller counts as the grantee. */
 const GRANTEES: [string, string, KmsCaller, boolean][] = [
   ['a user: that user', iam('user/alice'), ALICE, true],
   ['a user: another', iam('user/alice'), BOB, false],
@@ -58,7 +58,8 @@ describe('a grant to', () => {
   test.each(GRANTEES)('%s', async (_, GranteePrincipal, caller, expected) => {
     const options = { identities: identities({ [BOB.principal.arn]: may('kms:DescribeKey') }) };
     await using at = await KmsFixture.open(undefined, undefined, options);
-    // the key's policy leaves nothing to the account: bob's own policy alone does not let him
+    // the key policy does not delegate to the account, so bob's identity policy alone gives him no
+    // access
     const Policy = policyOf(allow(iam('user/admin')));
     const { Arn } = await at.createKey({ Policy, BypassPolicyLockoutSafetyCheck: true });
     const admin = callerOf(iam('user/admin'));
@@ -129,7 +130,7 @@ describe('a grant and policies', () => {
   });
 });
 
-/** A session whose boundary, or whose own policy, lets DescribeKey through alone. */
+/** A session whose permissions boundary or session policy allows only DescribeKey. */
 const LIMITS: [string, string, object, boolean][] = [
   ['a role: its boundary', iam('role/Deploy'), { boundary: may('kms:DescribeKey') }, false],
   ['a role: its session policy', iam('role/Deploy'), { session: may('kms:DescribeKey') }, false],
@@ -143,7 +144,10 @@ const LIMITS: [string, string, object, boolean][] = [
   ],
 ];
 
-/** IAM user guide, boundaries and session policies: as they limit resource-based policies. */
+/**
+ * IAM user guide: boundaries and session policies limit grants as they limit resource-based
+ * policies.
+ */
 describe('session limits restrict a grant to', () => {
   test.each(LIMITS)('%s', async (_, GranteePrincipal, limits, expected) => {
     const read = (statement?: object) => statement && parsePolicy(policyOf(statement), 'identity');
@@ -246,7 +250,10 @@ describe('a grant created through a grant', () => {
 const deny = { Effect: 'Deny' };
 const other = OTHER_ROOT.principal.arn;
 
-/** Who may retire a grant: what it says, the caller, its identity policy, and the answer. */
+/**
+ * Who may retire a grant: the grant's terms, the caller, its identity policy, and the expected
+ * result.
+ */
 const RETIRING: [string, object, KmsCaller, object | undefined, boolean][] = [
   ['the retiring principal', { RetiringPrincipal: iam('user/carol') }, CAROL, undefined, true],
   [
@@ -294,7 +301,7 @@ describe('a grant can be retired by', () => {
     const statements = statement ? { [caller.principal.arn]: statement } : {};
     const options = { identities: identities(statements) };
     await using at = await KmsFixture.open(undefined, undefined, options);
-    // the key's policy has no say in it: it allows all of this account's users, and denies root
+    // the key policy is irrelevant here: it allows this account's users and denies the root
     const Policy = policyOf(allow(ROOT.principal.arn), allow(iam('user/bob')), {
       ...allow(ROOT.principal.arn, 'kms:RetireGrant'),
       ...deny,

@@ -126,7 +126,10 @@ const cases = oneOf(...ACTIONS).chain((action) =>
   }),
 );
 
-/** What the operator says of a request: what the request itself brings along. */
+/**
+ * Builds the operator's question about a request, with the same values that the request itself
+ * carries.
+ */
 function questionOf(action: KmsAction, scene: KeyScene, who: string, permission: string) {
   const on = EXAMPLES[action]?.on;
   const key = on === 'account' ? {} : { key: on === 'alias' ? scene.alias : scene.Arn };
@@ -142,7 +145,7 @@ function questionOf(action: KmsAction, scene: KeyScene, who: string, permission:
   return { principal: who, action: `kms:${permission}`, ...key, encryptionContext: {}, conditions };
 }
 
-/** A policy that lets through what has these values, and no others of the keys. */
+/** Builds a policy that allows only requests that have exactly these values for the given keys. */
 const wanting = (given: ReadonlyMap<string, readonly string[] | null>): PolicyDocument => {
   const Null = Object.fromEntries([...given].map(([key, has]) => [key, String(has === null)]));
   const has = [...given].filter(([, values]) => values !== null);
@@ -191,7 +194,7 @@ test('an explanation and the request have the same decision for any condition', 
   const outcomes = { allowed: 0, denied: 0 };
   await fc.assert(
     fc.asyncProperty(cases, async ({ action, caller, key, isGrantee, ...own }) => {
-      // an alias is looked for in the caller's account
+      // an alias is looked up in the caller's account
       fc.pre(EXAMPLES[action]?.on !== 'alias' || caller.principal.account === ACCOUNT);
       known = { policies: [], tags: new Map() };
       const { arn, type, names } = caller.principal;

@@ -15,7 +15,7 @@ import {
 
 const arn = (name: string): string => `arn:aws:kms:${REGION}:${ACCOUNT}:${name}`;
 
-/** Those of services are listed too: their keys are not made yet. */
+/** Filters out the aliases of AWS services, which are listed even before their keys are created. */
 const own = <A extends { AliasName: string }>(aliases: readonly A[]): A[] =>
   aliases.filter(({ AliasName }) => !AliasName.startsWith('alias/aws/'));
 
@@ -138,7 +138,7 @@ describe('UpdateAlias and DeleteAlias', () => {
     expect([isSameType(from, to), isSameType(to, from)]).toEqual([may, may]);
   });
 
-  test('move and delete an alias, visible to the next request', async () => {
+  test('move and delete an alias, and the next request sees the change', async () => {
     await using at = await KmsFixture.open();
     const first = await at.createKey();
     const second = await at.createKey();

@@ -7,7 +7,7 @@ describe('GenerateDataKey', () => {
     [{ KeySpec: 'AES_128' }, 16],
     [{ NumberOfBytes: 1024 }, 1024],
     [{ NumberOfBytes: 1 }, 1],
-  ])('%j: %i bytes, which the ciphertext decrypts to', async (size, length) => {
+  ])('%j returns %i bytes, and a ciphertext that decrypts to them', async (size, length) => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn, CurrentKeyMaterialId } = await at.createKey();
     const EncryptionContext = { file: 'a' };

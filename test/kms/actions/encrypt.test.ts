@@ -15,15 +15,15 @@ import { SoftwareVault, SoftwareVaults } from '../../support/software-vault.js';
 const DRY_RUN =
   'DryRunOperationException: The request would have succeeded, but the DryRun option is set.';
 const INVALID = 'InvalidCiphertextException: ';
-/** what the API says of a blob that names no key of the region */
+/** the API's wording for a blob that names no key in the region */
 const OF_CIPHERTEXT = 'on the resource associated with this ciphertext';
 const UNKNOWN = undisclosed(ROOT, 'kms:Decrypt', OF_CIPHERTEXT);
-/** where a blob says which key made it (docs/formats.md) */
+/** the offsets of the key id in a blob (docs/formats.md) */
 const [KEY_ID_FROM, KEY_ID_TO] = [4, 21];
 const plaintext = (): Uint8Array => new Uint8Array(Buffer.from('attack at dawn'));
 
 describe('Encrypt and Decrypt', () => {
-  test('are inverse, for every form of key id', async () => {
+  test('round-trip with every form of key id', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn, CurrentKeyMaterialId } = await at.createKey();
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
@@ -114,7 +114,7 @@ describe('Encrypt and Decrypt', () => {
     expect(await at.refused('Decrypt', { CiphertextBlob: longer })).toBe(INVALID);
   });
 
-  test('foreign blobs are refused, even if the request names the key', async () => {
+  test('blobs not created by Keyspan are refused, even if the request names the key', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const foreign = Buffer.from('AQICAHh', 'base64');
@@ -159,7 +159,7 @@ describe('Encrypt and Decrypt', () => {
     const disabled = `DisabledException: ${Arn} is disabled.`;
     expect(await at.refused('Encrypt', { KeyId, Plaintext: plaintext() })).toBe(disabled);
     expect(await at.refused('Decrypt', { CiphertextBlob })).toBe(disabled);
-    // authorisation comes before the state
+    // authorization is checked before the key state
     expect(await at.refused('Decrypt', { CiphertextBlob }, ALICE)).toMatch(/^AccessDenied/);
   });
 

@@ -58,7 +58,7 @@ describe('ListGrants', () => {
     });
   });
 
-  test('omits absent members, and shows services as principals', async () => {
+  test('omits absent fields, and shows services as principals', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
     const { GrantId } = await at.call('CreateGrant', { KeyId, ...decrypt });
@@ -108,7 +108,7 @@ describe('ListGrants', () => {
         expect(page.Truncated).toBe(page.NextMarker !== undefined);
         found.push(...page.Grants.map(({ GrantId }) => GrantId));
         Marker = page.NextMarker;
-        // the one that the page ended with goes before the next is read
+        // revoke the last grant of the page before reading the next page
         const last = page.Grants.at(-1)?.GrantId;
         if (Marker !== undefined) await at.call('RevokeGrant', { KeyId, GrantId: last });
       } while (Marker !== undefined);

@@ -210,7 +210,7 @@ const CONDITIONS: [string, object, object, object][] = [
     {
       StringEquals: { 'kms:RetiringServicePrincipal': 's3.amazonaws.com' },
       ArnLike: { 'kms:GrantConstraintSourceArn': 'arn:aws:dynamodb:*:*:table/*' },
-      // it is of the encryption context alone
+      // this key describes only encryption context constraints
       Null: { 'kms:GrantConstraintType': 'true' },
     },
     ofService('s3.amazonaws.com'),
@@ -366,7 +366,7 @@ describe('RetireGrant', () => {
 describe('with eventual consistency', () => {
   const grantDelayMs = 60_000;
 
-  test('a token works at once; the grant and its end take effect later', async () => {
+  test('a token works immediately; creating and revoking the grant take effect later', async () => {
     await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs });
     const { KeyId } = await at.createKey();
     const { GrantId, GrantToken } = await at.call('CreateGrant', { KeyId, ...base });
@@ -393,21 +393,25 @@ describe('with eventual consistency', () => {
     expect(await at.refused('Encrypt', use([GrantToken]), ALICE)).toMatch(/^AccessDenied/);
   });
 
-  test('a name is free at once, and ended grants are deleted with the next change', async () => {
-    await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs });
-    const { KeyId } = await at.createKey();
-    const named = { KeyId, ...base, Name: 'a' };
-    const first = await at.call('CreateGrant', named);
-    await at.call('RevokeGrant', { KeyId, GrantId: first.GrantId });
-    const second = await at.call('CreateGrant', named);
-    expect(second.GrantId).not.toBe(first.GrantId);
-    const stored = async (): Promise<number> => (await at.store.range('kms/grant/')).entries.length;
-    expect(await stored()).toBe(2);
-    at.time.civil += grantDelayMs;
-    await at.call('CreateGrant', { KeyId, ...base });
-    expect(await stored()).toBe(2);
-    expect((await at.call('CreateGrant', named)).GrantId).toBe(second.GrantId);
-  });
+  test(
+    'a name can be reused immediately, and ' + 'revoked grants are deleted with the next change',
+    async () => {
+      await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs });
+      const { KeyId } = await at.createKey();
+      const named = { KeyId, ...base, Name: 'a' };
+      const first = await at.call('CreateGrant', named);
+      await at.call('RevokeGrant', { KeyId, GrantId: first.GrantId });
+      const second = await at.call('CreateGrant', named);
+      expect(second.GrantId).not.toBe(first.GrantId);
+      const stored = async (): Promise<number> =>
+        (await at.store.range('kms/grant/')).entries.length;
+      expect(await stored()).toBe(2);
+      at.time.civil += grantDelayMs;
+      await at.call('CreateGrant', { KeyId, ...base });
+      expect(await stored()).toBe(2);
+      expect((await at.call('CreateGrant', named)).GrantId).toBe(second.GrantId);
+    },
+  );
 });
 
 test('the grants of a deleted key are deleted in batches, with their names', async () => {

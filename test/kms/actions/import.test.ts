@@ -54,7 +54,7 @@ describe('a key for imported material', () => {
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
   });
 
-  test('is the same for a request that is repeated', async () => {
+  test('is created only once when the request is repeated', async () => {
     await using at = await KmsFixture.open();
     let result: CompletionResult | undefined;
     const completion = {
@@ -75,28 +75,31 @@ describe('a key for imported material', () => {
     expect((await at.call('ListKeys')).Keys).toHaveLength(1);
   });
 
-  test('opens what a seeded key of its id and material has encrypted', async () => {
-    await using one = await KmsFixture.open();
-    await using other = await KmsFixture.open();
-    const { KeyId } = await emptyKey(one);
-    const material = randomBytes(32);
-    await importInto(one, KeyId, material);
-    const { CiphertextBlob } = await one.call('Encrypt', { KeyId, Plaintext: Plaintext() });
-    const seed = {
-      id: KeyId as KmsKeyId,
-      account: ACCOUNT,
-      region: REGION,
-      isEnabled: true,
-      materials: [material],
-      aliases: [],
-      grants: [],
-      params: {},
-    };
-    await other.kms.seedKey(seed, newCall());
-    expect(text((await other.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
-  });
+  test(
+    'is compatible with the ciphertexts of a seeded ' + 'key that has the same id and material',
+    async () => {
+      await using one = await KmsFixture.open();
+      await using other = await KmsFixture.open();
+      const { KeyId } = await emptyKey(one);
+      const material = randomBytes(32);
+      await importInto(one, KeyId, material);
+      const { CiphertextBlob } = await one.call('Encrypt', { KeyId, Plaintext: Plaintext() });
+      const seed = {
+        id: KeyId as KmsKeyId,
+        account: ACCOUNT,
+        region: REGION,
+        isEnabled: true,
+        materials: [material],
+        aliases: [],
+        grants: [],
+        params: {},
+      };
+      await other.kms.seedKey(seed, newCall());
+      expect(text((await other.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
+    },
+  );
 
-  test('keeps material of its own out', async () => {
+  test('is the only kind of key that accepts imported material', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
     const refusal =
@@ -112,49 +115,57 @@ describe('a key for imported material', () => {
 });
 
 describe('GetParametersForImport', () => {
-  test('gives a token for a day, under a key that serves all requests of a day', async () => {
-    await using at = await KmsFixture.open();
-    const [one, two] = [await emptyKey(at), await emptyKey(at)];
-    const all = await Promise.all(
-      [one, two, one].map(({ KeyId }) => at.call('GetParametersForImport', { KeyId, ...WRAPPING })),
-    );
-    expect(all.map(({ KeyId }) => KeyId)).toEqual([one.Arn, two.Arn, one.Arn]);
-    expect(all[0]?.ParametersValidTo).toBe((at.time.civil + DAY_MS) / 1_000);
-    expect(new Set(all.map(({ PublicKey }) => Buffer.from(PublicKey).toString('hex'))).size).toBe(
-      1,
-    );
-    expect(at.vault.asked).toEqual(['createKey']);
-    at.time.civil += DAY_MS + 1;
-    await at.call('GetParametersForImport', { KeyId: one.KeyId, ...WRAPPING });
-    expect(at.vault.asked).toEqual(['createKey', 'createKey']);
-    expect(await ledgerSize(at)).toBe(2);
-    // the last token of the first key ends
-    at.time.civil += DAY_MS;
-    await at.kms.jobs.run();
-    expect(await ledgerSize(at)).toBe(1);
-    at.time.civil += DAY_MS;
-    await at.kms.jobs.run();
-    expect(await ledgerSize(at)).toBe(0);
-    expect((await at.store.range(KEYSPACE.kmsDue)).entries).toEqual([]);
-    await importInto(at, one.KeyId, randomBytes(32));
-  });
+  test(
+    'returns a token valid for a day, and uses ' + 'one wrapping key for all requests of a day',
+    async () => {
+      await using at = await KmsFixture.open();
+      const [one, two] = [await emptyKey(at), await emptyKey(at)];
+      const all = await Promise.all(
+        [one, two, one].map(({ KeyId }) =>
+          at.call('GetParametersForImport', { KeyId, ...WRAPPING }),
+        ),
+      );
+      expect(all.map(({ KeyId }) => KeyId)).toEqual([one.Arn, two.Arn, one.Arn]);
+      expect(all[0]?.ParametersValidTo).toBe((at.time.civil + DAY_MS) / 1_000);
+      expect(new Set(all.map(({ PublicKey }) => Buffer.from(PublicKey).toString('hex'))).size).toBe(
+        1,
+      );
+      expect(at.vault.asked).toEqual(['createKey']);
+      at.time.civil += DAY_MS + 1;
+      await at.call('GetParametersForImport', { KeyId: one.KeyId, ...WRAPPING });
+      expect(at.vault.asked).toEqual(['createKey', 'createKey']);
+      expect(await ledgerSize(at)).toBe(2);
+      // the last token for the first wrapping key expires
+      at.time.civil += DAY_MS;
+      await at.kms.jobs.run();
+      expect(await ledgerSize(at)).toBe(1);
+      at.time.civil += DAY_MS;
+      await at.kms.jobs.run();
+      expect(await ledgerSize(at)).toBe(0);
+      expect((await at.store.range(KEYSPACE.kmsDue)).entries).toEqual([]);
+      await importInto(at, one.KeyId, randomBytes(32));
+    },
+  );
 
-  test('finds the wrapping key that its first attempt did not wait for', async () => {
-    await using at = await KmsFixture.open();
-    const { KeyId } = await emptyKey(at);
-    let release = (): void => undefined;
-    const gate = new Promise<void>((resolve) => (release = resolve));
-    at.vault.whileCreating = () => gate;
-    const params = { KeyId, ...WRAPPING };
-    const hasty = { ...newCall(), deadline: deadlineIn(50) };
-    await expect(
-      at.kms.perform('GetParametersForImport', params, 'cbor', ROOT, hasty, 'test'),
-    ).rejects.toMatchObject({ code: 'DependencyTimeoutException' });
-    const second = at.call('GetParametersForImport', params);
-    release();
-    expect((await second).PublicKey).toHaveLength(294);
-    expect(at.vault.asked).toEqual(['createKey']);
-  });
+  test(
+    'finds the wrapping key on a retry ' + 'after the first attempt stopped waiting for it',
+    async () => {
+      await using at = await KmsFixture.open();
+      const { KeyId } = await emptyKey(at);
+      let release = (): void => undefined;
+      const gate = new Promise<void>((resolve) => (release = resolve));
+      at.vault.whileCreating = () => gate;
+      const params = { KeyId, ...WRAPPING };
+      const hasty = { ...newCall(), deadline: deadlineIn(50) };
+      await expect(
+        at.kms.perform('GetParametersForImport', params, 'cbor', ROOT, hasty, 'test'),
+      ).rejects.toMatchObject({ code: 'DependencyTimeoutException' });
+      const second = at.call('GetParametersForImport', params);
+      release();
+      expect((await second).PublicKey).toHaveLength(294);
+      expect(at.vault.asked).toEqual(['createKey']);
+    },
+  );
 
   test.each([
     [{ WrappingAlgorithm: 'RSAES_PKCS1_V1_5' }, 'WrappingAlgorithm RSAES_PKCS1_V1_5'],
@@ -171,7 +182,7 @@ describe('GetParametersForImport', () => {
 });
 
 describe('an import token', () => {
-  test('is good for its key and its day only', async () => {
+  test('is valid only for its key, and only for a day', async () => {
     await using at = await KmsFixture.open();
     const [{ KeyId }, other] = [await emptyKey(at), await emptyKey(at)];
     const request = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
@@ -197,7 +208,7 @@ describe('an import token', () => {
     await at.call('ImportKeyMaterial', request);
   });
 
-  test('has ended with its wrapping key, although the clock was moved back', async () => {
+  test('stays expired once its wrapping key is gone, even if the clock is moved back', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const request = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
@@ -211,7 +222,7 @@ describe('an import token', () => {
 });
 
 describe('ImportKeyMaterial', () => {
-  test('refuses what does not open, without a reason', async () => {
+  test('refuses material that cannot be decrypted, without giving a reason', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const request = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
@@ -232,7 +243,7 @@ describe('ImportKeyMaterial', () => {
     expect(await ledgerSize(at)).toBe(1);
   });
 
-  test('wants a date within a year, unless the material never expires', async () => {
+  test('requires an expiry date within a year, unless the material never expires', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const request = await wrapped(at, KeyId, randomBytes(32));
@@ -257,7 +268,7 @@ describe('ImportKeyMaterial', () => {
     });
   });
 
-  test('takes the same material again, with another date, and no other', async () => {
+  test('accepts only the same material on a reimport, and can change its expiry date', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const material = randomBytes(32);
@@ -294,7 +305,7 @@ describe('ImportKeyMaterial', () => {
     expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'Disabled' });
   });
 
-  test('has conditions in policies, which are absent with their parameters', async () => {
+  test('provides policy condition keys, which are absent when their parameters are', async () => {
     await using at = await KmsFixture.open();
     const root = allow(`arn:aws:iam::${ACCOUNT}:root`);
     const conditional = (Action: string, Condition: object): object => ({
@@ -329,7 +340,7 @@ describe('ImportKeyMaterial', () => {
     await at.call('ImportKeyMaterial', { ...request, ...expiresIn(at, 30) }, ALICE);
   });
 
-  test('has no types and descriptions for other keys than symmetric ones', async () => {
+  test('supports import types and descriptions only for symmetric keys', async () => {
     await using at = await KmsFixture.open();
     const hmac = { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' };
     const { KeyId, Arn } = await emptyKey(at, hmac);
@@ -351,7 +362,7 @@ describe('ImportKeyMaterial', () => {
 });
 
 describe('DeleteImportedKeyMaterial', () => {
-  test('makes the key pending import until the same material returns', async () => {
+  test('leaves the key pending import until the same material is reimported', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await emptyKey(at);
     expect(await at.call('DeleteImportedKeyMaterial', { KeyId })).toEqual({ KeyId: Arn });
@@ -423,7 +434,7 @@ describe('several materials', () => {
     const made = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
     const opened = await at.call('Decrypt', { CiphertextBlob: made.CiphertextBlob });
     expect(opened.KeyMaterialId).toBe(second);
-    // any that is missing makes the key unusable
+    // any missing material makes the key unusable
     await at.call('DeleteImportedKeyMaterial', { KeyId, KeyMaterialId: first });
     expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
     await importInto(at, KeyId, old, { ...FOREVER, KeyMaterialId: first });
@@ -439,7 +450,7 @@ describe('several materials', () => {
     ]);
   });
 
-  test('one that awaits its rotation can go without harm to the key', async () => {
+  test('one that is pending rotation can be removed without affecting the key', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const first = await importInto(at, KeyId, randomBytes(32));
@@ -458,7 +469,7 @@ describe('several materials', () => {
     expect(await at.refused('DeleteImportedKeyMaterial', unknown)).toMatch(/^NotFoundException/);
   });
 
-  test('the first that expires gives the key its date', async () => {
+  test("the earliest expiry date becomes the key's expiry date", async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const soon = expiresIn(at, 2);

@@ -45,7 +45,7 @@ class Scene implements AsyncDisposable {
     return CustomKeyStoreId;
   }
 
-  /** The state and the error code, once the state is not CONNECTING any more. */
+  /** Returns the state and the error code once the state is no longer CONNECTING. */
   async settled(id: string): Promise<string> {
     return await connectionEnd(() => this.state(id));
   }
@@ -106,7 +106,7 @@ describe('a custom key store', () => {
     expect(named.CustomKeyStores?.map((store) => store.CustomKeyStoreId)).toEqual([theirs]);
   });
 
-  test('is seen by its account in its region only', async () => {
+  test('is visible only to its account and in its region', async () => {
     await using scene = await Scene.open();
     const CustomKeyStoreId = await scene.create();
     const missing = `There is no custom key store ${CustomKeyStoreId}.`;
@@ -125,12 +125,12 @@ describe('a custom key store', () => {
     );
   });
 
-  test('is found again by the same request, also for a proxy', async () => {
+  test('is returned again for a repeated request, also for an external key store', async () => {
     await using scene = await Scene.open();
     expect(await scene.create(PROXY)).toBe(await scene.create(PROXY));
   });
 
-  test('is found again by the same request while it is disconnected', async () => {
+  test('is returned again for a repeated request while it is disconnected', async () => {
     await using scene = await Scene.open();
     const id = await scene.create();
     expect(await scene.create()).toBe(id);
@@ -163,7 +163,7 @@ describe('a custom key store', () => {
     );
   });
 
-  test('is refused by name without a connector', async () => {
+  test('is refused, naming its type, when that type has no connector', async () => {
     await using at = await KmsFixture.open();
     expect(await at.refused('CreateCustomKeyStore', PROXY)).toBe(
       'UnsupportedOperationException: CustomKeyStoreType EXTERNAL_KEY_STORE is not supported by ' +
@@ -171,7 +171,7 @@ describe('a custom key store', () => {
     );
   });
 
-  test('is one of at most ten', async () => {
+  test('counts towards a limit of ten', async () => {
     await using scene = await Scene.open();
     const names = Array.from({ length: 12 }, (_, at) => ({
       ...CLUSTER,
@@ -187,7 +187,7 @@ describe('a custom key store', () => {
 });
 
 describe('connecting', () => {
-  test('answers at once and takes its time, by the clock of the operator', async () => {
+  test('responds immediately and completes after a delay on the simulated clock', async () => {
     await using scene = await Scene.open(1);
     const { at } = scene;
     const id = await scene.create();
@@ -205,27 +205,30 @@ describe('connecting', () => {
     expect(await scene.state(id)).toBe('DISCONNECTED');
   });
 
-  test('keeps the newest secret and gives the former one after an interruption', async () => {
-    await using scene = await Scene.open();
-    const { at, peers } = scene;
-    const id = await scene.create();
-    peers.failure = 'USER_LOGGED_IN';
-    await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-    expect(await scene.settled(id)).toBe('FAILED USER_LOGGED_IN');
-    const failed = await at.refused('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-    expect(failed).toMatch(/^CustomKeyStoreInvalidStateException: .* is FAILED/);
-    await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
-    expect(await scene.state(id)).toBe('DISCONNECTED');
-    peers.failure = undefined;
-    for (let round = 0; round < 2; round += 1) {
+  test(
+    'keeps the newest secret, and also ' + 'passes the previous one after an interruption',
+    async () => {
+      await using scene = await Scene.open();
+      const { at, peers } = scene;
+      const id = await scene.create();
+      peers.failure = 'USER_LOGGED_IN';
       await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-      expect(await scene.settled(id)).toBe('CONNECTED');
+      expect(await scene.settled(id)).toBe('FAILED USER_LOGGED_IN');
+      const failed = await at.refused('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+      expect(failed).toMatch(/^CustomKeyStoreInvalidStateException: .* is FAILED/);
       await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
-    }
-    expect(peers.secrets).toEqual(['kmsPswd1', 'kmsPswd1+,kmsPswd1', 'kmsPswd1++']);
-  });
+      expect(await scene.state(id)).toBe('DISCONNECTED');
+      peers.failure = undefined;
+      for (let round = 0; round < 2; round += 1) {
+        await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+        expect(await scene.settled(id)).toBe('CONNECTED');
+        await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
+      }
+      expect(peers.secrets).toEqual(['kmsPswd1', 'kmsPswd1+,kmsPswd1', 'kmsPswd1++']);
+    },
+  );
 
-  test('stays disconnected when the fault is easily found', async () => {
+  test('leaves the store disconnected when the initial check finds a problem', async () => {
     await using scene = await Scene.open();
     const id = await scene.create();
     scene.peers.fault = new KeyspanError('CloudHsmClusterNotActiveException', 'It sleeps.');
@@ -236,7 +239,7 @@ describe('connecting', () => {
     expect(scene.peers.checks.map(({ step }) => step)).toEqual(['create', 'connect']);
   });
 
-  test('ends when the store is disconnected meanwhile', async () => {
+  test('is cancelled when the store is disconnected in the meantime', async () => {
     await using scene = await Scene.open();
     const { at, peers } = scene;
     const id = await scene.create();
@@ -249,7 +252,7 @@ describe('connecting', () => {
     expect(await scene.state(id)).toBe('DISCONNECTED');
   });
 
-  test('goes on in a daemon that starts again', async () => {
+  test('resumes after a daemon restart', async () => {
     await using scene = await Scene.open();
     const { at, peers } = scene;
     const id = await scene.connected();
@@ -264,30 +267,37 @@ describe('connecting', () => {
 });
 
 describe('a change', () => {
-  test('of the name is possible while the store is connected, others are not', async () => {
-    await using scene = await Scene.open();
-    const { at } = scene;
-    const id = await scene.connected();
-    await scene.create(PROXY);
-    const change = (params: object): Promise<object> =>
-      at.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, ...params });
-    await change({ NewCustomKeyStoreName: 'renamed' });
-    await expect(change({ KeyStorePassword: 'another1' })).rejects.toThrow(/must be DISCONNECTED/);
-    await expect(change({ NewCustomKeyStoreName: 'theirs' })).rejects.toThrow(/is named theirs/);
-    await expect(change({ XksProxyUriPath: '/kms/xks/v1' })).rejects.toThrow(/not valid/);
-    await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
-    await change({ KeyStorePassword: 'another1', CloudHsmClusterId: 'cluster-hijklmn2345' });
-    await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-    expect(await scene.settled(id)).toBe('CONNECTED');
-    expect(scene.peers.secrets).toEqual(['kmsPswd1', 'another1']);
-    const { CustomKeyStores } = await at.call('DescribeCustomKeyStores', { CustomKeyStoreId: id });
-    expect(CustomKeyStores?.[0]).toMatchObject({
-      CustomKeyStoreName: 'renamed',
-      CloudHsmClusterId: 'cluster-hijklmn2345',
-    });
-  });
+  test(
+    'of the name is allowed while the ' + 'store is connected, but other changes are not',
+    async () => {
+      await using scene = await Scene.open();
+      const { at } = scene;
+      const id = await scene.connected();
+      await scene.create(PROXY);
+      const change = (params: object): Promise<object> =>
+        at.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, ...params });
+      await change({ NewCustomKeyStoreName: 'renamed' });
+      await expect(change({ KeyStorePassword: 'another1' })).rejects.toThrow(
+        /must be DISCONNECTED/,
+      );
+      await expect(change({ NewCustomKeyStoreName: 'theirs' })).rejects.toThrow(/is named theirs/);
+      await expect(change({ XksProxyUriPath: '/kms/xks/v1' })).rejects.toThrow(/not valid/);
+      await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
+      await change({ KeyStorePassword: 'another1', CloudHsmClusterId: 'cluster-hijklmn2345' });
+      await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+      expect(await scene.settled(id)).toBe('CONNECTED');
+      expect(scene.peers.secrets).toEqual(['kmsPswd1', 'another1']);
+      const { CustomKeyStores } = await at.call('DescribeCustomKeyStores', {
+        CustomKeyStoreId: id,
+      });
+      expect(CustomKeyStores?.[0]).toMatchObject({
+        CustomKeyStoreName: 'renamed',
+        CloudHsmClusterId: 'cluster-hijklmn2345',
+      });
+    },
+  );
 
-  test('of the name does not ask the proxy', async () => {
+  test('of the name does not contact the proxy', async () => {
     await using scene = await Scene.open();
     const id = await scene.connected(PROXY);
     scene.peers.fault = new KeyspanError('XksProxyUriUnreachableException');
@@ -296,7 +306,7 @@ describe('a change', () => {
     expect(scene.peers.secrets).toEqual(['a'.repeat(43)]);
   });
 
-  test('of the path and the credential of a proxy counts at once', async () => {
+  test("of a proxy's path and credential takes effect immediately", async () => {
     await using scene = await Scene.open();
     const id = await scene.connected(PROXY);
     const changes = {
@@ -314,7 +324,7 @@ describe('a change', () => {
   });
 });
 
-test('a store is deleted when it is disconnected and has no keys', async () => {
+test('a key store can be deleted when it is disconnected and has no keys', async () => {
   await using scene = await Scene.open();
   const { at } = scene;
   const CustomKeyStoreId = await scene.connected();

@@ -174,7 +174,7 @@ describe('CreateKey', () => {
 
   test('abandons the HSM key when the commit fails', async () => {
     await using at = await KmsFixture.open();
-    // a fact that is never there
+    // the commit requires a record that never exists
     at.vault.extraPart = { compares: [{ key: 'ledger/x', modRevision: 7 }], writes: [] };
     expect(await at.refused('CreateKey')).toMatch(/^KMSInternalException/);
     const attempts = LIMITS.kms_change_attempts_max;
@@ -228,7 +228,7 @@ describe('a key id', () => {
     expect(await at.refused('DescribeKey', { KeyId }, elsewhere)).toMatch(/does not exist$/);
     expect(await at.refused('DescribeKey', { KeyId: Arn }, elsewhere)).toMatch(/Invalid arn/);
     expect(await at.refused('DescribeKey', { KeyId }, OTHER_ROOT)).toMatch(/does not exist$/);
-    // by its ARN it is as if it were not there
+    // with its ARN, the key is indistinguishable from one that does not exist
     for (const one of [Arn, ABSENT_ARN]) {
       const refusal = await at.refused('DescribeKey', { KeyId: one }, OTHER_ROOT);
       expect(refusal).toBe(undisclosed(OTHER_ROOT, 'kms:DescribeKey'));
@@ -238,7 +238,7 @@ describe('a key id', () => {
 });
 
 describe('EnableKey and DisableKey', () => {
-  test('change the state, visible to the next request', async () => {
+  test('change the state, and the next request sees the change', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
     await at.call('DisableKey', { KeyId });
@@ -266,7 +266,7 @@ describe('EnableKey and DisableKey', () => {
     await using another = await at.another();
     const { KeyId, CurrentKeyMaterialId } = await at.createKey();
     await at.call('DescribeKey', { KeyId }, ROOT, another);
-    // both read the same revision: one of the commits meets a conflict and decides anew
+    // both read the same revision, so one commit conflicts and its request is evaluated again
     await Promise.all([
       at.call('DisableKey', { KeyId }),
       at.call('RotateKeyOnDemand', { KeyId }, ROOT, another).catch((error: Error) => {
@@ -295,7 +295,7 @@ test('UpdateKeyDescription works on a disabled key, and only within the account'
 });
 
 describe('ListKeys', () => {
-  test('goes through all keys in pages', async () => {
+  test('returns all keys in pages', async () => {
     await using at = await KmsFixture.open();
     const made = new Set<string>();
     for (let n = 0; n < 7; n += 1) made.add((await at.createKey()).KeyId);
@@ -314,7 +314,7 @@ describe('ListKeys', () => {
     expect(seen).toHaveLength(7);
   });
 
-  test('shows the caller’s own keys: nobody shares any with it', async () => {
+  test("lists only the caller's own keys, because no keys are shared with it", async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const listed = async (...ResourceOwners: string[]): Promise<unknown> =>
@@ -325,7 +325,7 @@ describe('ListKeys', () => {
     }
   });
 
-  test('refuses a marker that it did not give', async () => {
+  test('refuses a marker that it did not issue', async () => {
     await using at = await KmsFixture.open();
     for (const Marker of ['x', '????', Buffer.from('2:x').toString('base64url')]) {
       expect(await at.refused('ListKeys', { Marker })).toMatch(/^InvalidMarkerException/);
@@ -333,12 +333,12 @@ describe('ListKeys', () => {
   });
 });
 
-test('GetKeyPolicy answers with the default policy, or the one that was given', async () => {
+test('GetKeyPolicy returns the default policy, or the one that was given', async () => {
   await using at = await KmsFixture.open();
   const { KeyId } = await at.createKey();
   const first = await at.call('GetKeyPolicy', { KeyId });
   expect(first.PolicyName).toBe('default');
-  // to the letter, as AWS answers it
+  // exactly as AWS formats it
   expect(first.Policy).toBe(`{
   "Version" : "2012-10-17",
   "Id" : "key-default-1",

@@ -93,7 +93,7 @@ describe('an alias of an AWS managed key', () => {
       expect(await at.refused('Encrypt', request, other)).toBe(notFound);
     }
     expect((await at.call('ListKeys')).Keys).toEqual([]);
-    // any principal of the account, without an identity policy: the service let it in
+    // any principal of the account may use the key through the service, without an identity policy
     const made = await at.call('Encrypt', { KeyId: s3Arn, Plaintext }, via(ALICE, 's3'));
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId: S3 });
     expect(KeyMetadata).toMatchObject({
@@ -108,7 +108,7 @@ describe('an alias of an AWS managed key', () => {
     await at.call('Decrypt', { CiphertextBlob }, via(ROOT, 's3'));
   });
 
-  test('gets its key also when it is described', async () => {
+  test('also gets its key when it is described', async () => {
     await using at = await KmsFixture.open();
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId: 'alias/aws/ebs' });
     expect(KeyMetadata.KeyManager).toBe('AWS');

@@ -84,23 +84,29 @@ describe('PutKeyPolicy', () => {
     expect(await at.call('GetKeyPolicy', { KeyId })).toEqual(before);
   });
 
-  test('accepts one name, works on a disabled key, and only within the account', async () => {
-    await using at = await KmsFixture.open();
-    const { KeyId, Arn } = await at.createKey();
-    const named = { KeyId, PolicyName: 'other', Policy: OWN };
-    expect(await at.refused('PutKeyPolicy', named)).toBe(
-      'NotFoundException: No such policy exists',
-    );
-    await at.call('DisableKey', { KeyId });
-    const Everyone = policyOf(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
-    await at.call('PutKeyPolicy', { KeyId, Policy: Everyone });
-    for (const action of ['PutKeyPolicy', 'GetKeyPolicy', 'ListKeyPolicies'] as const) {
-      const params = { KeyId: Arn, ...(action === 'PutKeyPolicy' && { Policy: OWN }) };
-      expect(await at.refused(action, params, OTHER_ROOT)).toMatch(
-        new RegExp(`^AccessDeniedException: .*kms:${action} on this resource because the resource`),
+  test(
+    'accepts only the default policy name, works on ' +
+      'a disabled key, and only within the account',
+    async () => {
+      await using at = await KmsFixture.open();
+      const { KeyId, Arn } = await at.createKey();
+      const named = { KeyId, PolicyName: 'other', Policy: OWN };
+      expect(await at.refused('PutKeyPolicy', named)).toBe(
+        'NotFoundException: No such policy exists',
       );
-    }
-  });
+      await at.call('DisableKey', { KeyId });
+      const Everyone = policyOf(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
+      await at.call('PutKeyPolicy', { KeyId, Policy: Everyone });
+      for (const action of ['PutKeyPolicy', 'GetKeyPolicy', 'ListKeyPolicies'] as const) {
+        const params = { KeyId: Arn, ...(action === 'PutKeyPolicy' && { Policy: OWN }) };
+        expect(await at.refused(action, params, OTHER_ROOT)).toMatch(
+          new RegExp(
+            `^AccessDeniedException: .*kms:${action} on this resource because the resource`,
+          ),
+        );
+      }
+    },
+  );
 
   test('succeeds for both of two concurrent requests on two daemons', async () => {
     await using at = await KmsFixture.open();
@@ -179,7 +185,7 @@ test('the AWS_RAM policy is distinguished from the key policy', async () => {
     'ValidationException: The AWS_RAM policy can only be managed by the RAM service.',
   );
   await at.call('GetKeyPolicy', { KeyId }, ALICE);
-  // whoever may change the policy under that condition is not locked out by it
+  // a caller who may change the policy under that condition is not locked out by it
   await at.call('PutKeyPolicy', { KeyId, Policy }, ALICE);
   for (const action of ['GetKeyPolicy', 'PutKeyPolicy'] as const) {
     const params = { KeyId, PolicyName, ...(action === 'PutKeyPolicy' && { Policy }) };
@@ -187,7 +193,7 @@ test('the AWS_RAM policy is distinguished from the key policy', async () => {
   }
 });
 
-test('ListKeyPolicies returns the only name', async () => {
+test('ListKeyPolicies returns only the default policy name', async () => {
   await using at = await KmsFixture.open();
   const { KeyId } = await at.createKey();
   const all = { PolicyNames: ['default'], Truncated: false };

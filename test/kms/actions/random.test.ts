@@ -9,7 +9,7 @@ test('GenerateRandom returns the requested number of bytes', async () => {
   }
 });
 
-test('GenerateRandom refuses what it cannot do', async () => {
+test('GenerateRandom refuses invalid and unauthorized requests', async () => {
   await using at = await KmsFixture.open();
   expect(await at.refused('GenerateRandom')).toBe(
     'ValidationException: NumberOfBytes is required.',

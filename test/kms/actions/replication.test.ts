@@ -20,7 +20,10 @@ const arnIn = (region: string, id: string): string => `arn:aws:kms:${region}:${A
 const named = (region: string, id: string): object => ({ Arn: arnIn(region, id), Region: region });
 const Plaintext = (): Buffer => Buffer.from('secret');
 
-/** A multi-Region key with replicas. @returns its id */
+/**
+ * Creates a multi-Region key with replicas.
+ * @returns its id
+ */
 async function replicated(at: KmsFixture, ...regions: string[]): Promise<string> {
   const { KeyId } = await at.createKey({ MultiRegion: true });
   for (const ReplicaRegion of regions) await at.call('ReplicateKey', { KeyId, ReplicaRegion });
@@ -28,84 +31,91 @@ async function replicated(at: KmsFixture, ...regions: string[]): Promise<string>
 }
 
 describe('ReplicateKey', () => {
-  test("answers a key that is being created, without what is the other region's own", async () => {
-    await using at = await KmsFixture.open();
-    const primary = await at.createKey({
-      MultiRegion: true,
-      Description: 'mine',
-      Tags: [{ TagKey: 'a', TagValue: 'b' }],
-      Policy: policyOf(allow(ROOT.principal.arn)),
-    });
-    const { KeyId } = primary;
-    expect(KeyId).toMatch(/^mrk-[0-9a-f]{32}$/);
-    expect(primary).toMatchObject({
-      MultiRegion: true,
-      MultiRegionConfiguration: {
-        MultiRegionKeyType: 'PRIMARY',
+  test(
+    "returns a replica that is being created, without the primary key's region-specific " +
+      'properties',
+    async () => {
+      await using at = await KmsFixture.open();
+      const primary = await at.createKey({
+        MultiRegion: true,
+        Description: 'mine',
+        Tags: [{ TagKey: 'a', TagValue: 'b' }],
+        Policy: policyOf(allow(ROOT.principal.arn)),
+      });
+      const { KeyId } = primary;
+      expect(KeyId).toMatch(/^mrk-[0-9a-f]{32}$/);
+      expect(primary).toMatchObject({
+        MultiRegion: true,
+        MultiRegionConfiguration: {
+          MultiRegionKeyType: 'PRIMARY',
+          PrimaryKey: named(REGION, KeyId),
+          ReplicaKeys: [],
+        },
+      });
+      const untagged = await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
+      expect(untagged).not.toHaveProperty('ReplicaTags');
+      at.time.civil += 5_000;
+      const Tags = [{ TagKey: 'c', TagValue: 'd' }];
+      const made = await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO, Tags });
+      const { ReplicaKeyMetadata: replica, ...own } = made;
+      const MultiRegionConfiguration = {
+        MultiRegionKeyType: 'REPLICA',
         PrimaryKey: named(REGION, KeyId),
-        ReplicaKeys: [],
-      },
-    });
-    const untagged = await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
-    expect(untagged).not.toHaveProperty('ReplicaTags');
-    at.time.civil += 5_000;
-    const Tags = [{ TagKey: 'c', TagValue: 'd' }];
-    const made = await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO, Tags });
-    const { ReplicaKeyMetadata: replica, ...own } = made;
-    const MultiRegionConfiguration = {
-      MultiRegionKeyType: 'REPLICA',
-      PrimaryKey: named(REGION, KeyId),
-      ReplicaKeys: [named(TOKYO, KeyId), named(OHIO, KeyId)],
-    };
-    const { CurrentKeyMaterialId, ...shared } = primary;
-    expect(replica).toEqual({
-      ...shared,
-      Arn: arnIn(TOKYO, KeyId),
-      CreationDate: 1_800_000_005.123,
-      Description: '',
-      Enabled: false,
-      KeyState: 'Creating',
-      MultiRegionConfiguration,
-    });
-    expect(own.ReplicaTags).toEqual(Tags);
-    const { Policy } = await at.call('GetKeyPolicy', { KeyId }, IN_TOKYO);
-    expect(own.ReplicaPolicy).toBe(Policy);
-    expect(JSON.parse(Policy)).toMatchObject({ Id: 'key-default-1' });
-    expect((await at.call('DescribeKey', { KeyId }, IN_TOKYO)).KeyMetadata).toEqual({
-      ...replica,
-      Enabled: true,
-      KeyState: 'Enabled',
-      CurrentKeyMaterialId,
-    });
-    const { KeyMetadata } = await at.call('DescribeKey', { KeyId }, IN_OHIO);
-    expect(KeyMetadata.MultiRegionConfiguration).toEqual(MultiRegionConfiguration);
-  });
+        ReplicaKeys: [named(TOKYO, KeyId), named(OHIO, KeyId)],
+      };
+      const { CurrentKeyMaterialId, ...shared } = primary;
+      expect(replica).toEqual({
+        ...shared,
+        Arn: arnIn(TOKYO, KeyId),
+        CreationDate: 1_800_000_005.123,
+        Description: '',
+        Enabled: false,
+        KeyState: 'Creating',
+        MultiRegionConfiguration,
+      });
+      expect(own.ReplicaTags).toEqual(Tags);
+      const { Policy } = await at.call('GetKeyPolicy', { KeyId }, IN_TOKYO);
+      expect(own.ReplicaPolicy).toBe(Policy);
+      expect(JSON.parse(Policy)).toMatchObject({ Id: 'key-default-1' });
+      expect((await at.call('DescribeKey', { KeyId }, IN_TOKYO)).KeyMetadata).toEqual({
+        ...replica,
+        Enabled: true,
+        KeyState: 'Enabled',
+        CurrentKeyMaterialId,
+      });
+      const { KeyMetadata } = await at.call('DescribeKey', { KeyId }, IN_OHIO);
+      expect(KeyMetadata.MultiRegionConfiguration).toEqual(MultiRegionConfiguration);
+    },
+  );
 
-  test('makes a key that opens what other regions sealed, with one HSM key for all', async () => {
-    await using at = await KmsFixture.open();
-    const { KeyId } = await at.createKey({ MultiRegion: true });
-    const EncryptionContext = new Map([['to', 'bob']]);
-    const seal = async (caller = ROOT): Promise<Uint8Array> =>
-      (await at.call('Encrypt', { KeyId, Plaintext: Plaintext(), EncryptionContext }, caller))
-        .CiphertextBlob;
-    const early = await seal();
-    await at.call('RotateKeyOnDemand', { KeyId });
-    for (const ReplicaRegion of [OHIO, TOKYO]) {
-      await at.call('ReplicateKey', { KeyId, ReplicaRegion });
-    }
-    const blobs = [early, await seal(), await seal(IN_OHIO), await seal(IN_TOKYO)];
-    for (const caller of [ROOT, IN_OHIO, IN_TOKYO]) {
-      for (const CiphertextBlob of blobs) {
-        const opened = await at.call('Decrypt', { CiphertextBlob, EncryptionContext }, caller);
-        expect(text(opened.Plaintext)).toBe('secret');
-        expect(opened.KeyId).toBe(arnIn(caller.region, KeyId));
+  test(
+    'creates a key that decrypts ciphertexts from ' + 'other regions, with one HSM key for all',
+    async () => {
+      await using at = await KmsFixture.open();
+      const { KeyId } = await at.createKey({ MultiRegion: true });
+      const EncryptionContext = new Map([['to', 'bob']]);
+      const seal = async (caller = ROOT): Promise<Uint8Array> =>
+        (await at.call('Encrypt', { KeyId, Plaintext: Plaintext(), EncryptionContext }, caller))
+          .CiphertextBlob;
+      const early = await seal();
+      await at.call('RotateKeyOnDemand', { KeyId });
+      for (const ReplicaRegion of [OHIO, TOKYO]) {
+        await at.call('ReplicateKey', { KeyId, ReplicaRegion });
       }
-    }
-    const elsewhere = inRegion(ROOT, 'us-west-2');
-    const foreign = { CiphertextBlob: early, EncryptionContext };
-    expect(await at.refused('Decrypt', foreign, elsewhere)).toMatch(/^AccessDeniedException: /);
-    expect(at.vault.states()).toEqual(['live', 'live']);
-  });
+      const blobs = [early, await seal(), await seal(IN_OHIO), await seal(IN_TOKYO)];
+      for (const caller of [ROOT, IN_OHIO, IN_TOKYO]) {
+        for (const CiphertextBlob of blobs) {
+          const opened = await at.call('Decrypt', { CiphertextBlob, EncryptionContext }, caller);
+          expect(text(opened.Plaintext)).toBe('secret');
+          expect(opened.KeyId).toBe(arnIn(caller.region, KeyId));
+        }
+      }
+      const elsewhere = inRegion(ROOT, 'us-west-2');
+      const foreign = { CiphertextBlob: early, EncryptionContext };
+      expect(await at.refused('Decrypt', foreign, elsewhere)).toMatch(/^AccessDeniedException: /);
+      expect(at.vault.states()).toEqual(['live', 'live']);
+    },
+  );
 
   test('leaves each region its own state, aliases, tags, grants and description', async () => {
     await using at = await KmsFixture.open();
@@ -129,7 +139,7 @@ describe('ReplicateKey', () => {
     );
   });
 
-  test("refuses in AWS's words", async () => {
+  test("refuses invalid requests with AWS's messages", async () => {
     await using at = await KmsFixture.open();
     const KeyId = await replicated(at, OHIO);
     const single = await at.createKey();
@@ -155,7 +165,7 @@ describe('ReplicateKey', () => {
     );
   });
 
-  test('replicates concurrently, and each region once', async () => {
+  test('handles concurrent requests, and creates one replica per region', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey({ MultiRegion: true });
     const regions = [OHIO, TOKYO, OHIO, 'us-west-2', TOKYO];
@@ -203,7 +213,7 @@ describe('permissions', () => {
     expect(await at.refused('ReplicateKey', { ...tagged, KeyId: other.KeyId }, ALICE)).toMatch(
       /^AccessDeniedException: .* not authorized to perform: kms:TagResource/,
     );
-    // a primary key is no replica
+    // the permission to create replicas does not cover a primary key
     const inOhio = inRegion(ALICE, OHIO);
     expect(await at.refused('CreateKey', { MultiRegion: true }, inOhio)).toMatch(/^AccessDenied/);
   });
@@ -229,7 +239,7 @@ describe('permissions', () => {
 });
 
 describe('UpdatePrimaryRegion', () => {
-  test('makes a replica the primary key for all', async () => {
+  test('makes a replica the primary key, as seen from every region', async () => {
     await using at = await KmsFixture.open();
     const KeyId = await replicated(at, OHIO, TOKYO);
     expect(await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: TOKYO })).toEqual({});
@@ -250,7 +260,7 @@ describe('UpdatePrimaryRegion', () => {
     );
   });
 
-  test("refuses in AWS's words", async () => {
+  test("refuses invalid requests with AWS's messages", async () => {
     await using at = await KmsFixture.open();
     const KeyId = await replicated(at, OHIO);
     for (const PrimaryRegion of [REGION, TOKYO]) {
@@ -276,7 +286,7 @@ describe('rotation', () => {
     return (await Promise.all(found)).map(({ KeyMetadata }) => KeyMetadata.CurrentKeyMaterialId);
   };
 
-  test('on demand is of the primary key, and reaches its replicas', async () => {
+  test('on demand is requested on the primary key, and applies to its replicas', async () => {
     await using at = await KmsFixture.open();
     const KeyId = await replicated(at, OHIO, TOKYO);
     const [before] = await materials(at, KeyId);
@@ -296,36 +306,39 @@ describe('rotation', () => {
     }
   });
 
-  test('that is automatic happens once for all, by the schedule of the primary key', async () => {
-    await using at = await KmsFixture.open();
-    const KeyId = await replicated(at, OHIO);
-    await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-    await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO });
-    const status = { KeyRotationEnabled: true, RotationPeriodInDays: 90 };
-    expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_OHIO)).toMatchObject(status);
-    expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_TOKYO)).toMatchObject(status);
-    await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
-    const [before] = await materials(at, KeyId);
-    at.time.civil += 90 * DAY_MS;
-    await at.kms.jobs.run();
-    const after = await materials(at, KeyId);
-    expect(new Set(after).size).toBe(1);
-    expect(after).not.toContain(before);
-    expect(at.vault.states()).toEqual(['live', 'live']);
-    const events = await at.serviceEvents('RotateKey');
-    expect(events).toMatchObject([{ awsRegion: OHIO }]);
-  });
+  test(
+    'that is automatic happens once for ' + "all regions, on the primary key's schedule",
+    async () => {
+      await using at = await KmsFixture.open();
+      const KeyId = await replicated(at, OHIO);
+      await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
+      await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO });
+      const status = { KeyRotationEnabled: true, RotationPeriodInDays: 90 };
+      expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_OHIO)).toMatchObject(status);
+      expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_TOKYO)).toMatchObject(status);
+      await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
+      const [before] = await materials(at, KeyId);
+      at.time.civil += 90 * DAY_MS;
+      await at.kms.jobs.run();
+      const after = await materials(at, KeyId);
+      expect(new Set(after).size).toBe(1);
+      expect(after).not.toContain(before);
+      expect(at.vault.states()).toEqual(['live', 'live']);
+      const events = await at.serviceEvents('RotateKey');
+      expect(events).toMatchObject([{ awsRegion: OHIO }]);
+    },
+  );
 });
 
 describe('deletion', () => {
   const pending = (at: KmsFixture, KeyId: string, caller = ROOT): Promise<object> =>
     at.call('DescribeKey', { KeyId }, caller).then(({ KeyMetadata }) => KeyMetadata);
 
-  test('a replica goes alone, and what the others share stays', async () => {
+  test('deleting a replica keeps the material that the other keys share', async () => {
     await using at = await KmsFixture.open();
     const KeyId = await replicated(at, OHIO, TOKYO);
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
-    // the material was made in the region that leaves
+    // the material was created in the region whose key is deleted
     await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: TOKYO });
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
     at.time.civil += 7 * DAY_MS;
@@ -340,47 +353,50 @@ describe('deletion', () => {
     expect(text((await at.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
   });
 
-  test('a primary key waits for its replicas, and then as long as was asked', async () => {
-    await using at = await KmsFixture.open();
-    const KeyId = await replicated(at, OHIO, TOKYO);
-    const Arn = arnIn(REGION, KeyId);
-    const start = at.time.civil / 1_000;
-    expect(await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 10 })).toEqual({
-      KeyId: Arn,
-      KeyState: 'PendingReplicaDeletion',
-      PendingWindowInDays: 10,
-    });
-    const waits = await pending(at, KeyId);
-    expect(waits).toMatchObject({
-      KeyState: 'PendingReplicaDeletion',
-      PendingDeletionWindowInDays: 10,
-    });
-    expect(waits).not.toHaveProperty('DeletionDate');
-    for (const action of ['EnableKey', 'ScheduleKeyDeletion', 'RotateKeyOnDemand']) {
-      expect(await at.refused(action, { KeyId })).toBe(
-        `KMSInvalidStateException: ${Arn} is pending replica deletion.`,
-      );
-    }
-    await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, IN_OHIO);
-    await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 20 }, IN_OHIO);
-    await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, IN_TOKYO);
-    // both days came while nothing ran
-    at.time.civil += 25 * DAY_MS;
-    await at.kms.jobs.run();
-    const goes = await pending(at, KeyId);
-    expect(goes).toMatchObject({ KeyState: 'PendingDeletion' });
-    expect(goes).not.toHaveProperty('PendingDeletionWindowInDays');
-    const { DeletionDate } = goes as { DeletionDate: number };
-    expect(DeletionDate).toBeCloseTo(start + 30 * 86_400, 2);
-    expect(at.vault.states()).toEqual(['live']);
-    const { entries } = await at.store.range('kms/material/');
-    expect(entries).toHaveLength(1);
-    at.time.civil += 5 * DAY_MS;
-    await at.kms.jobs.run();
-    for (const prefix of ['kms/', 'kms-due/', 'ledger/']) {
-      expect((await at.store.range(prefix)).entries).toEqual([]);
-    }
-  });
+  test(
+    'a primary key waits until its replicas ' + 'are deleted, and then for the requested period',
+    async () => {
+      await using at = await KmsFixture.open();
+      const KeyId = await replicated(at, OHIO, TOKYO);
+      const Arn = arnIn(REGION, KeyId);
+      const start = at.time.civil / 1_000;
+      expect(await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 10 })).toEqual({
+        KeyId: Arn,
+        KeyState: 'PendingReplicaDeletion',
+        PendingWindowInDays: 10,
+      });
+      const waits = await pending(at, KeyId);
+      expect(waits).toMatchObject({
+        KeyState: 'PendingReplicaDeletion',
+        PendingDeletionWindowInDays: 10,
+      });
+      expect(waits).not.toHaveProperty('DeletionDate');
+      for (const action of ['EnableKey', 'ScheduleKeyDeletion', 'RotateKeyOnDemand']) {
+        expect(await at.refused(action, { KeyId })).toBe(
+          `KMSInvalidStateException: ${Arn} is pending replica deletion.`,
+        );
+      }
+      await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, IN_OHIO);
+      await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 20 }, IN_OHIO);
+      await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, IN_TOKYO);
+      // both deletion dates pass while no job runs
+      at.time.civil += 25 * DAY_MS;
+      await at.kms.jobs.run();
+      const goes = await pending(at, KeyId);
+      expect(goes).toMatchObject({ KeyState: 'PendingDeletion' });
+      expect(goes).not.toHaveProperty('PendingDeletionWindowInDays');
+      const { DeletionDate } = goes as { DeletionDate: number };
+      expect(DeletionDate).toBeCloseTo(start + 30 * 86_400, 2);
+      expect(at.vault.states()).toEqual(['live']);
+      const { entries } = await at.store.range('kms/material/');
+      expect(entries).toHaveLength(1);
+      at.time.civil += 5 * DAY_MS;
+      await at.kms.jobs.run();
+      for (const prefix of ['kms/', 'kms-due/', 'ledger/']) {
+        expect((await at.store.range(prefix)).entries).toEqual([]);
+      }
+    },
+  );
 
   test('a primary key whose deletion is cancelled is disabled', async () => {
     await using at = await KmsFixture.open();
@@ -394,7 +410,7 @@ describe('deletion', () => {
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
   });
 
-  test('a primary key that became a replica can go before the others', async () => {
+  test('a former primary key that became a replica can be deleted before the others', async () => {
     await using at = await KmsFixture.open();
     const KeyId = await replicated(at, OHIO);
     await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
@@ -404,7 +420,7 @@ describe('deletion', () => {
   });
 });
 
-test('with a delay, keys are being created and updated for so long', async () => {
+test('with a consistency delay, keys stay in Creating and Updating for that long', async () => {
   await using at = await KmsFixture.open(undefined, undefined, { consistencyDelayMs: 60_000 });
   const stateOf = async (KeyId: string, caller = ROOT): Promise<string> =>
     (await at.call('DescribeKey', { KeyId }, caller)).KeyMetadata.KeyState;
@@ -423,7 +439,7 @@ test('with a delay, keys are being created and updated for so long', async () =>
   expect(await at.refused('DisableKey', { KeyId })).toBe(
     `KMSInvalidStateException: ${arnIn(REGION, KeyId)} is updating.`,
   );
-  // what is changed meanwhile keeps the stored state
+  // a change in the meantime keeps the stored state
   await at.call('UpdateKeyDescription', { KeyId, Description: 'x' });
   at.time.ahead += 60_001;
   expect(await stateOf(KeyId)).toBe('Enabled');

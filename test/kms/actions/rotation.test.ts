@@ -109,7 +109,7 @@ describe('RotateKeyOnDemand', () => {
 const DAY_MS = 86_400_000;
 
 describe('automatic rotation', () => {
-  /** How many rotations there were, and the next one's distance in days. */
+  /** Returns the number of rotations so far, and the days until the next one. */
   async function seen(at: KmsFixture, KeyId: string): Promise<[number, number]> {
     const { Rotations } = await at.call('ListKeyRotations', { KeyId });
     const { NextRotationDate } = await at.call('GetKeyRotationStatus', { KeyId });
@@ -194,7 +194,7 @@ describe('automatic rotation', () => {
     at.time.civil += 4 * DAY_MS;
     await at.kms.jobs.run();
     expect(await seen(at, KeyId)).toEqual([2, 90]);
-    // 25 on demand are allowed, whatever came by itself
+    // 25 on-demand rotations are allowed, regardless of automatic ones
     for (let n = 1; n < LIMITS.kms_on_demand_rotations_max; n += 1) {
       await at.call('RotateKeyOnDemand', { KeyId });
     }
@@ -289,7 +289,8 @@ describe('automatic rotation', () => {
     at.vault.failWith('VaultUnavailable');
     const asked = at.vault.asked.length;
     await at.kms.jobs.run();
-    // the first alone asked: others would have kept deletions waiting
+    // only the first rotation tried the vault, because further attempts would have delayed
+    // deletions
     expect(at.vault.asked.slice(asked)).toEqual(['createKey']);
     expect(await at.store.get(`kms/key/111122223333/eu-central-1/${going.KeyId}`)).toBe(undefined);
     at.vault.failWith(undefined);
@@ -302,7 +303,7 @@ describe('automatic rotation', () => {
     const keys = await Promise.all(Array.from({ length: 4 }, () => at.createKey()));
     for (const { KeyId } of keys) await at.call('EnableKeyRotation', { KeyId });
     at.time.civil += 365 * DAY_MS;
-    // the first shows whether a vault answers; of the others each waits here for all of them
+    // the first rotation tests whether the vault responds; the others wait here for each other
     let made = 0;
     let meet = (): void => undefined;
     const together = new Promise<void>((resolve) => (meet = resolve));
@@ -339,7 +340,7 @@ describe('automatic rotation', () => {
   });
 });
 
-test('ListKeyRotations includes the first material if requested, and has pages', async () => {
+test('ListKeyRotations includes the first material if requested, and is paginated', async () => {
   await using at = await KmsFixture.open();
   const { KeyId, CurrentKeyMaterialId } = await at.createKey();
   for (let n = 0; n < 4; n += 1) {

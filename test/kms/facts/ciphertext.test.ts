@@ -16,7 +16,7 @@ import {
   parseCiphertext,
 } from '../../../src/kms/facts/ciphertext.js';
 
-/** reserved: a blob whose inner part an external key store made */
+/** reserved for a blob whose inner part was created by an external key store */
 const VERSION_EXTERNAL = 0x02;
 
 interface Vector {
@@ -38,7 +38,7 @@ const { key, vectors } = JSON.parse(readFileSync(file, 'utf8')) as {
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Buffer => Buffer.from(text, 'hex');
 
-/** Written out by hand from docs/formats.md, apart from the code under test. */
+/** Decrypts a vector by following docs/formats.md, independently of the code under test. */
 function openByHand(vector: Vector): string {
   const blob = bytes(vector.blob);
   const isMultiRegion = vector.keyId.startsWith('mrk-');
@@ -57,7 +57,7 @@ function openByHand(vector: Vector): string {
 }
 
 describe('published vectors', () => {
-  test.each(vectors)('$name opens as docs/formats.md says', (vector) => {
+  test.each(vectors)('$name decrypts as docs/formats.md describes', (vector) => {
     expect(openByHand(vector)).toBe(vector.plaintext);
   });
 
@@ -84,7 +84,7 @@ const sealed = (length: number): { iv: Buffer; ciphertext: Buffer; tag: Buffer }
 describe('parseCiphertext', () => {
   const good = formatCiphertext(encodeHeader(newKmsKeyId(), newMaterialId()), sealed(32));
 
-  test('gives back what was put together, for both kinds of key id', () => {
+  test('returns the parts that were encoded, for both kinds of key id', () => {
     for (const id of [newKmsKeyId(), 'mrk-0123456789abcdef0123456789abcdef' as KmsKeyId]) {
       const material = newMaterialId();
       const blob = formatCiphertext(encodeHeader(id, material), sealed(5));
@@ -95,7 +95,7 @@ describe('parseCiphertext', () => {
     }
   });
 
-  test('refuses every shorter blob and none of the right size', () => {
+  test('refuses every blob below the minimum size, and accepts one of that size', () => {
     for (let length = 0; length <= 81; length += 1) {
       expect(parseCiphertext(good.subarray(0, length))).toBeUndefined();
     }
@@ -116,13 +116,13 @@ describe('parseCiphertext', () => {
     expect(parseCiphertext(kind)).toBeUndefined();
   });
 
-  test('refuses what is over the bound of a blob', () => {
+  test('refuses a blob over the size limit', () => {
     const header = encodeHeader(newKmsKeyId(), newMaterialId());
     expect(parseCiphertext(formatCiphertext(header, sealed(6144 - 81)))).toBeDefined();
     expect(parseCiphertext(formatCiphertext(header, sealed(6144 - 80)))).toBeUndefined();
   });
 
-  test('never throws on foreign bytes', () => {
+  test('never throws on arbitrary bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (blob) => {
         expect(parseCiphertext(blob)).toBeUndefined();
@@ -167,8 +167,8 @@ describe('encodeContext', () => {
     );
   });
 
-  test('tells apart contexts with the same characters', () => {
-    // all ways to cut one text into names and values
+  test('distinguishes contexts that consist of the same characters', () => {
+    // different ways to split one string into names and values
     const texts = [
       [['a', 'bc']],
       [['ab', 'c']],
@@ -186,7 +186,7 @@ describe('encodeContext', () => {
     expect(new Set(texts).size).toBe(texts.length);
   });
 
-  test('is bounded', () => {
+  test('has a size limit', () => {
     const fits = new Map([['n', 'x'.repeat(8192 - 4 - 8 - 1)]]);
     expect(encodeContext(fits)).toHaveLength(8192);
     const over = new Map([['n', 'x'.repeat(8192 - 4 - 8)]]);

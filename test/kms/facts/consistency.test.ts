@@ -31,7 +31,7 @@ test('a change takes effect after the delay, not earlier', () => {
   expect(delay.isPending('a')).toBe(false);
 });
 
-test('pending changes can be settled at once', () => {
+test('pending changes can be applied immediately', () => {
   const { delay, at } = scene();
   delay.setInitial('a', 'one');
   delay.change('a', 'two');

@@ -96,7 +96,7 @@ describe('the index', () => {
     await expect.poll(listed).toEqual(keys);
   };
 
-  test('has keys in the order of time, whatever the order of their making', async () => {
+  test('lists keys by due time, regardless of the order of their creation', async () => {
     await store.commit(
       createKeyPart(plain(1, { rotation: { periodDays: 90, next: 2_000_000_000 } })),
     );
@@ -111,7 +111,7 @@ describe('the index', () => {
     expect(changes).toBe(3);
   });
 
-  test('has wrapping keys, until they are removed', async () => {
+  test('lists wrapping keys until they are removed', async () => {
     const place = { vault: 'cluster-software234', spec: 'RSA_2048' } as const;
     const key = { hsmKey: newHsmKeyId(), publicKey: Buffer.alloc(64), endsAt: 400 };
     await store.commit(putWrappingKeyPart(place, key));
@@ -124,26 +124,29 @@ describe('the index', () => {
     await shows([[idOf(1), 500_500]]);
   });
 
-  test('follows a key in one commit with each change of it, to its end', async () => {
-    await store.commit(createKeyPart(plain(1)));
-    await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
-    await shows([[idOf(1), 500_500]]);
-    const pending = { rotation, state: 'PendingDeletion', deletionDate: 700 } as const;
-    await store.commit(changeKeyPart(await read(1), plain(1, pending)));
-    await shows([[idOf(1), 700_000]]);
-    await store.commit(changeKeyPart(await read(1), plain(1, { rotation, state: 'Disabled' })));
-    await shows([]);
-    await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
-    await shows([[idOf(1), 500_500]]);
-    const stale = await read(1);
-    await store.commit(changeKeyPart(stale, plain(1, { rotation, description: 'new' })));
-    await expect(store.commit(deleteKeyPart(stale))).rejects.toMatchObject({
-      code: 'StoreConflict',
-    });
-    const last = await read(1);
-    expect(duePath(last)).toBe(KEYSPACE.kmsDueKey(500_500, ACCOUNT, REGION, idOf(1)));
-    await store.commit(deleteKeyPart(last));
-    await shows([]);
-    expect((await store.range('')).entries).toEqual([]);
-  });
+  test(
+    'is updated in the same commit as ' + 'each change to a key, including its deletion',
+    async () => {
+      await store.commit(createKeyPart(plain(1)));
+      await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
+      await shows([[idOf(1), 500_500]]);
+      const pending = { rotation, state: 'PendingDeletion', deletionDate: 700 } as const;
+      await store.commit(changeKeyPart(await read(1), plain(1, pending)));
+      await shows([[idOf(1), 700_000]]);
+      await store.commit(changeKeyPart(await read(1), plain(1, { rotation, state: 'Disabled' })));
+      await shows([]);
+      await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
+      await shows([[idOf(1), 500_500]]);
+      const stale = await read(1);
+      await store.commit(changeKeyPart(stale, plain(1, { rotation, description: 'new' })));
+      await expect(store.commit(deleteKeyPart(stale))).rejects.toMatchObject({
+        code: 'StoreConflict',
+      });
+      const last = await read(1);
+      expect(duePath(last)).toBe(KEYSPACE.kmsDueKey(500_500, ACCOUNT, REGION, idOf(1)));
+      await store.commit(deleteKeyPart(last));
+      await shows([]);
+      expect((await store.range('')).entries).toEqual([]);
+    },
+  );
 });

@@ -8,13 +8,13 @@ const Plaintext = Buffer.from('x');
 test('with a delay, the previous policy stays in effect', async () => {
   await using at = await KmsFixture.open(undefined, undefined, { consistencyDelayMs: 60_000 });
   const { KeyId } = await at.createKey({ Policy: policyOf(OWN, ALICES) });
-  // a new key's own policy decides at once
+  // a new key's policy takes effect immediately
   await at.call('DescribeKey', { KeyId }, ALICE);
   at.time.ahead += 60_000;
   await at.call('PutKeyPolicy', { KeyId, Policy: policyOf(OWN) });
   await at.call('DescribeKey', { KeyId }, ALICE);
   expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(policyOf(OWN));
-  // what else changes of the key is bound at once, and takes nothing of the new policy away
+  // other changes to the key take effect immediately, and do not undo the pending policy
   await at.call('UpdateKeyDescription', { KeyId, Description: 'new' });
   const { KeyMetadata } = await at.call('DescribeKey', { KeyId }, ALICE);
   expect(KeyMetadata.Description).toBe('new');
@@ -55,7 +55,7 @@ test('initial values are in effect', async () => {
   await at.call('DescribeKey', { KeyId: 'alias/a' }, ALICE, another);
 });
 
-test('an alias of an AWS managed key takes effect at once', async () => {
+test('an alias of an AWS managed key takes effect immediately', async () => {
   await using at = await KmsFixture.open(undefined, undefined, { consistencyDelayMs: 60_000 });
   const viaService = `s3.${ROOT.region}.amazonaws.com`;
   const viaS3 = { ...ROOT, origin: { viaService } };

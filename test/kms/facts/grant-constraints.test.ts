@@ -16,7 +16,10 @@ const department: [string, string] = ['Department', 'IT'];
 const team: [string, string] = ['team', 'post'];
 const two = [department, team];
 
-/** Constraints, an operation, its context and what it is done for: and whether it may be done. */
+/**
+ * The constraints, an operation, its encryption context, whether it is allowed, and optionally its
+ * source ARN.
+ */
 const CASES: [string, Constraints, string, Record<string, string>, boolean, string?][] = [
   ['no constraint', {}, 'Decrypt', { a: 'b' }, true],
   ['equals: the same', { equals: two }, 'Decrypt', { team: 'post', Department: 'IT' }, true],
@@ -58,7 +61,7 @@ describe('constraints of a grant', () => {
 
   // RetireGrant finds its grant by id
   test.each(CASES.filter(([, , operation, , isMet]) => isMet && operation !== 'RetireGrant'))(
-    'a request that meets them finds the grant, whatever it is filed under: %s',
+    'a request that meets them finds the grant under any of its index keys: %s',
     (_, constraints, operation, context, __, sourceArn) => {
       const encryptionContext = new Map(Object.entries(context));
       const looked = requestIndexKeys(
@@ -75,7 +78,7 @@ const terms = (operations: GrantTerms['operations'], constraints: Constraints): 
   constraints,
 });
 
-/** The parent's constraints, the child's, and whether the child is as narrow. */
+/** The parent's constraints, the child's, and whether the child is at least as restrictive. */
 const CHILDREN: [string, Constraints, Constraints, boolean][] = [
   ['none, none', {}, {}, true],
   ['none, some', {}, { subset: two }, true],
@@ -94,13 +97,13 @@ const CHILDREN: [string, Constraints, Constraints, boolean][] = [
   ['none, resource', {}, { sourceArn: SOURCE }, true],
 ];
 
-describe('a grant that is made through another', () => {
+describe('a grant created through another grant', () => {
   test.each(CHILDREN)('constraints: %s', (_, parent, child, expected) => {
     const operations = ['Decrypt', 'CreateGrant'] as const;
     expect(isWithin(terms(['Decrypt'], child), terms(operations, parent))).toBe(expected);
   });
 
-  test('has no operation that the other has not', () => {
+  test('cannot have an operation that its parent lacks', () => {
     const parent = terms(['Decrypt', 'CreateGrant'], {});
     expect(isWithin(terms(['Decrypt', 'CreateGrant'], {}), parent)).toBe(true);
     expect(isWithin(terms(['Decrypt', 'Encrypt'], {}), parent)).toBe(false);

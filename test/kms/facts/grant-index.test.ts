@@ -14,7 +14,7 @@ import type { Entry } from '../../../src/store/store.js';
 const place = { account: '111122223333', region: 'eu-central-1', id: newKmsKeyId() };
 const alice = 'arn:aws:iam::111122223333:user/alice';
 
-/** Grants as a snapshot holds them, with how often one was read. */
+/** Holds grants as the watch cache does, and counts the reads. */
 class Shelf {
   readonly index = new GrantIndex();
   readonly entries = new Map<string, Entry>();
@@ -123,7 +123,7 @@ test('later additions, changes and deletions are indexed like initial grants', (
   expect(shelf.facts.pathsOfRetiring(admin)).toEqual([]);
 });
 
-test('the start reads no grants, and unreadable ones allow nothing', () => {
+test('startup reads no grants, and unreadable grants allow nothing', () => {
   const shelf = new Shelf();
   shelf.put({});
   const damaged = shelf.put({});

@@ -40,7 +40,7 @@ const entry = (value: Uint8Array, key = path): Entry => ({
 });
 
 describe('a grant', () => {
-  test('is decoded as encoded, and derived members are not stored', () => {
+  test('round-trips through encoding, and derived fields are not stored', () => {
     const fact = decodeGrant(entry(encodeGrant(grant)));
     expect(fact).toEqual({
       ...grant,
@@ -68,7 +68,7 @@ describe('a grant', () => {
   });
 });
 
-describe('parts of commits', () => {
+describe('commit parts', () => {
   const { name: _, ...unnamed } = grant;
   const value = encodeGrant(grant);
   const fact = decodeGrant(entry(value));
@@ -102,7 +102,7 @@ describe('parts of commits', () => {
     });
   });
 
-  test('an ended grant keeps the name of its successor', () => {
+  test('removing a revoked grant leaves the name to its successor', () => {
     const ended = decodeGrant(entry(encodeGrant({ ...grant, endedAt: 5 })));
     expect(removeGrant(ended).writes).toEqual([{ op: 'delete', key: path }]);
   });

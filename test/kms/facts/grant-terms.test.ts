@@ -31,8 +31,8 @@ const pair: [string, string] = ['a', 'b'];
 const pairs = (count: number, value = 'v'): Map<string, string> =>
   new Map(Array.from({ length: count }, (__, n) => [`k${n}`, value]));
 
-describe('what a request wants a grant to say', () => {
-  test('is read with operations once each, in one order', () => {
+describe('the grant terms in a request', () => {
+  test('are parsed with the operations deduplicated and in a fixed order', () => {
     expect(
       readTerms({
         ...base,
@@ -56,12 +56,12 @@ describe('what a request wants a grant to say', () => {
     });
   });
 
-  test('may be as long as its bounds', () => {
+  test('may reach their size limits', () => {
     const EncryptionContextSubset = pairs(8, 'v'.repeat(384));
     expect(readTerms({ ...base, Constraints: { EncryptionContextSubset } })).toBeDefined();
   });
 
-  test('has a constraint without pairs for none, as Terraform sends it', () => {
+  test('treat a constraint without pairs, as Terraform sends it, as no constraint', () => {
     const empty = new Map<string, string>();
     const read = (equals: Map<string, string>, subset: Map<string, string>): unknown =>
       readTerms({
@@ -113,7 +113,7 @@ describe('what a request wants a grant to say', () => {
       { ...base, Constraints: { EncryptionContextSubset: pairs(1, 'v'.repeat(385)) } },
       'An encryption context value in a grant constraint can have at most 384 characters.',
     ],
-  ])('refuses %s', (__, given, sentence) => {
+  ])('are refused for %s', (__, given, sentence) => {
     expect(() => readTerms(given)).toThrow(
       expect.objectContaining({
         code: 'ValidationException',
@@ -130,7 +130,7 @@ describe('what a request wants a grant to say', () => {
     'arn:aws:iam::111122223333:user/',
     'arn:aws:s3:::bucket',
     'AROAEXAMPLEEXAMPLE',
-  ])('refuses %s as a principal', (arn) => {
+  ])('cannot have %s as a principal', (arn) => {
     const refusal = expect.objectContaining({
       code: 'InvalidArnException',
       message: `ARN does not refer to a valid principal: ${arn}`,
@@ -146,10 +146,13 @@ describe('what a request wants a grant to say', () => {
     'arn:aws:sts::111122223333:assumed-role/Deploy/session',
     'arn:aws:sts::111122223333:federated-user/Bob',
     'rds.us-east-1.amazonaws.com',
-  ])('takes %s as a principal', (arn) => expect(readGrantPrincipal(arn)).toBe(arn));
+  ])('can have %s as a principal', (arn) => expect(readGrantPrincipal(arn)).toBe(arn));
 });
 
-/** AWS's table of grant operations (developer guide): beside these, every key has three more. */
+/**
+ * AWS's table of grant operations (developer guide). Every key also supports CreateGrant,
+ * DescribeKey and RetireGrant.
+ */
 const POSSIBLE: [KeySpec, KeyUsage, string][] = [
   [
     'SYMMETRIC_DEFAULT',
@@ -192,23 +195,26 @@ describe('a key can have grants', () => {
     );
   });
 
-  test('with a context only where there is one', () => {
-    const terms = { grantee: ALICE, operations: ['DescribeKey'] as const };
-    const [hmac, symmetric] = [
-      keyOf('HMAC_256', 'GENERATE_VERIFY_MAC'),
-      keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
-    ];
-    for (const constraints of [{ equals: [pair] }, { subset: [pair] }]) {
-      expect(() => requireGrantable(hmac, { ...terms, constraints })).toThrow(
-        expect.objectContaining({ code: 'ValidationException' }),
-      );
-      requireGrantable(symmetric, { ...terms, constraints });
-    }
-    requireGrantable(hmac, { ...terms, constraints: { sourceArn: TABLE } });
-  });
+  test(
+    'with an encryption context constraint only ' + 'if the key supports an encryption context',
+    () => {
+      const terms = { grantee: ALICE, operations: ['DescribeKey'] as const };
+      const [hmac, symmetric] = [
+        keyOf('HMAC_256', 'GENERATE_VERIFY_MAC'),
+        keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
+      ];
+      for (const constraints of [{ equals: [pair] }, { subset: [pair] }]) {
+        expect(() => requireGrantable(hmac, { ...terms, constraints })).toThrow(
+          expect.objectContaining({ code: 'ValidationException' }),
+        );
+        requireGrantable(symmetric, { ...terms, constraints });
+      }
+      requireGrantable(hmac, { ...terms, constraints: { sourceArn: TABLE } });
+    },
+  );
 });
 
-test('the context of a grant is that of its constraint', () => {
+test('the encryption context of a grant is that of its constraint', () => {
   const terms = { grantee: ALICE, operations: ['Decrypt'] as const };
   const equals = [pair];
   expect(contextOfTerms({ ...terms, constraints: { equals } })).toEqual(new Map(equals));

@@ -8,7 +8,7 @@ const sealer = (fill: number): Sealer => new Sealer(new InstallationKey(Buffer.a
 const path = KEYSPACE.kmsGrant('111122223333', 'us-east-1', newKmsKeyId(), newGrantId());
 const tokens = new GrantTokens(sealer(1));
 
-test('a token names its grant, and is another each time', () => {
+test('a token identifies its grant, and is different each time', () => {
   const token = tokens.issue(path);
   expect(token).toMatch(/^[A-Za-z0-9+/]+=*$/);
   expect(tokens.issue(path)).not.toBe(token);
@@ -18,7 +18,7 @@ test('a token names its grant, and is another each time', () => {
   expect(Buffer.from(token, 'base64').toString('latin1')).not.toContain('grant');
 });
 
-describe('is refused', () => {
+describe('an invalid token is refused', () => {
   const token = tokens.issue(path);
   const bytes = Buffer.from(token, 'base64');
   const damaged = bytes.map((byte, index) => (index === 40 ? byte ^ 1 : byte));

@@ -17,7 +17,7 @@ const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');
 const CREATED = 1_800_000_000.123;
 
-/** What is in the store of keys' uses. */
+/** Returns the ids of the keys whose usage is stored. */
 async function written(at: KmsFixture): Promise<string[]> {
   const { entries } = await at.store.range('kms-usage/');
   return entries.map(({ key }) => key.slice(key.lastIndexOf('/') + 1));
@@ -60,7 +60,7 @@ describe('GetKeyLastUsage', () => {
     expect(uses.length).toBe(5);
   });
 
-  test('says nothing of what did no cryptography, or failed', async () => {
+  test('ignores requests that failed or performed no cryptography', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
@@ -88,7 +88,7 @@ describe('GetKeyLastUsage', () => {
       ...unused,
       TrackingStartDate: CREATED,
     });
-    // a store in which uses were not noted from the beginning
+    // simulate a store in which usage was not tracked from the beginning
     const write = { op: 'delete', key: KEYSPACE.kmsUsageSince } as const;
     await at.store.commit({ compares: [], writes: [write] });
     at.time.civil += 5_000;
@@ -127,7 +127,7 @@ describe('GetKeyLastUsage', () => {
 });
 
 describe('the last uses of keys', () => {
-  test('are stored at an orderly end, for the next daemon', async () => {
+  test('are stored at a clean shutdown, for the next daemon', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
@@ -139,7 +139,7 @@ describe('the last uses of keys', () => {
     expect(await at.call('GetKeyLastUsage', { KeyId }, ROOT, another)).toEqual(before);
   });
 
-  test('are stored periodically, only for keys used since', async () => {
+  test('are stored periodically, only for keys used since the last write', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     await using at = await KmsFixture.open();
     const [first, second] = [await at.createKey(), await at.createKey()];
@@ -158,7 +158,7 @@ describe('the last uses of keys', () => {
     vi.advanceTimersByTime(1);
     await vi.waitFor(async () => expect(await revisions()).not.toContain(0), patiently);
     const [before, unused] = await revisions();
-    // also where the key was changed meanwhile
+    // even if the key was changed in the meantime
     await at.call('UpdateKeyDescription', { KeyId: first.KeyId, Description: 'changed' });
     await use(first);
     vi.advanceTimersByTime(LIMITS.kms_usage_write_ms);
@@ -236,7 +236,7 @@ test('a policy prevents recently used keys from being disabled and deleted', asy
   await at.call('Encrypt', { KeyId: used.KeyId, Plaintext: Plaintext() });
   expect(await refusals()).toBe(4);
   at.time.civil += 11 * DAY_MS;
-  // thirty-one days without a use of the one, eleven of the other
+  // one key has been unused for thirty-one days, the other for eleven
   expect(await refusals()).toBe(2);
   const { KeyMetadata } = await at.call('DescribeKey', { KeyId: used.KeyId });
   expect(KeyMetadata.KeyState).toBe('Enabled');

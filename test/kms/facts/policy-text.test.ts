@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatPolicy } from '../../../src/kms/facts/policy-text.js';
 
-test('a policy is laid out as AWS lays out its own', () => {
+test('a policy is formatted as AWS formats its own', () => {
   const document = {
     Id: 'quo"ted',
     Statement: [{ Action: ['kms:Get*', 'kms:List*'], Principal: { AWS: '*' } }, [{ Sid: 'b' }]],

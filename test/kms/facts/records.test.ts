@@ -39,8 +39,8 @@ const entry = (key: string, value: Uint8Array): Entry => ({
   modRevision: 7,
 });
 
-describe('a record is decoded as encoded', () => {
-  test('a key, and derived members are not stored', () => {
+describe('a record round-trips through encoding', () => {
+  test('a key, whose derived fields are not stored', () => {
     const fact = decodeFact(entry(path, encodeKey(key)));
     expect(fact).toMatchObject({ ...key, kind: 'key', path, modRevision: 7 });
     if (fact.kind !== 'key') return;

@@ -11,7 +11,7 @@ const SENTENCE =
   'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.';
 
 interface Scene {
-  /** how many requests of `count` are let through at a time */
+  /** sends `count` requests at time `now`, and returns how many are admitted */
   readonly let: (now: number, action: string, count: number, place?: typeof PLACE) => number;
 }
 
@@ -43,13 +43,13 @@ describe('a quota', () => {
     ['Encrypt', { EncryptionAlgorithm: 'SYMMETRIC_DEFAULT' }, 10_000],
     ['GenerateDataKeyPair', { KeyPairSpec: 'RSA_2048' }, 1],
     ['GenerateDataKeyPair', { KeyPairSpec: 'ECC_NIST_P256' }, 25],
-  ])('of %s with %o is %d requests', (action, params, count) => {
+  ])('for %s with %o is %d requests', (action, params, count) => {
     const quotas = new RequestQuotas(true, () => 0);
     for (let n = 0; n < count; n += 1) quotas.take(PLACE, action, params);
     expect(() => quotas.take(PLACE, action, params)).toThrow(SENTENCE);
   });
 
-  test('of keys of one family is shared by their actions', () => {
+  test('for one family of keys is shared by their actions', () => {
     const quotas = new RequestQuotas(true, () => 0);
     for (let n = 0; n < 1_000; n += 1) {
       quotas.take(PLACE, 'Verify', { SigningAlgorithm: 'RSASSA_PSS_SHA_512' });
@@ -72,11 +72,11 @@ describe('a quota', () => {
     ['RevokeGrant', 30],
     ['GetParametersForImport', 1],
     ['Encrypt', 10_000],
-  ])('of %s lets %d requests through at once', (action, count) => {
+  ])('for %s admits a burst of %d requests', (action, count) => {
     expect(scene().let(0, action, count + 7)).toBe(count);
   });
 
-  test('fills again as time goes', () => {
+  test('refills over time', () => {
     const at = scene();
     expect(at.let(0, 'CreateKey', 9)).toBe(5);
     expect(at.let(199, 'CreateKey', 9)).toBe(0);
@@ -87,7 +87,7 @@ describe('a quota', () => {
     expect(at.let(14_000, 'GetParametersForImport', 9)).toBe(1);
   });
 
-  test('is of one account, region and action, but cryptographic operations share one', () => {
+  test('applies per account, region and action, but cryptographic operations share one', () => {
     const at = scene();
     expect(at.let(0, 'CreateKey', 9)).toBe(5);
     expect(at.let(0, 'CreateAlias', 9)).toBe(5);
@@ -97,7 +97,7 @@ describe('a quota', () => {
     expect(at.let(0, 'Decrypt', 9_000)).toBe(1_000);
   });
 
-  test("may be one's own", () => {
+  test('can be customized', () => {
     const at = scene({ Decrypt: 2, CreateKey: 0.5 });
     expect(at.let(0, 'Decrypt', 9)).toBe(2);
     expect(at.let(0, 'Encrypt', 9)).toBe(9);
@@ -109,7 +109,7 @@ describe('a quota', () => {
   });
 });
 
-test('KMS has quotas where they are asked for, and counts what it refuses', async () => {
+test('KMS enforces quotas only when configured, and counts refused requests', async () => {
   await using free = await KmsFixture.open();
   for (let n = 0; n < 20; n += 1) await free.call('ListKeys');
   const settings = { requestQuotas: { ListKeys: 2 } };

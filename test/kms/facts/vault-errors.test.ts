@@ -27,16 +27,19 @@ describe('toKmsError', () => {
     expect(error.cause).toMatchObject({ code });
   });
 
-  test('data that does not open is a bad ciphertext where something is opened', () => {
-    const cause = new KeyspanError('VaultDataInvalid');
-    for (const action of ['Decrypt', 'ReEncrypt']) {
-      const error = toKmsError(cause, { ...place, action });
-      expect(error).toMatchObject({ code: 'InvalidCiphertextException', message: '' });
-    }
-    expect(toKmsError(cause, place)).toMatchObject({ code: 'KMSInternalException' });
-  });
+  test(
+    'data that cannot be decrypted is an ' + 'invalid ciphertext only for actions that decrypt',
+    () => {
+      const cause = new KeyspanError('VaultDataInvalid');
+      for (const action of ['Decrypt', 'ReEncrypt']) {
+        const error = toKmsError(cause, { ...place, action });
+        expect(error).toMatchObject({ code: 'InvalidCiphertextException', message: '' });
+      }
+      expect(toKmsError(cause, place)).toMatchObject({ code: 'KMSInternalException' });
+    },
+  );
 
-  test('no code of ours that is not AWS’s own gets out, nor any cause', () => {
+  test('no internal error code or cause is exposed', () => {
     for (const code of Object.keys(ERRORS) as ErrorCode[]) {
       const error = toKmsError(new KeyspanError(code, 'private'), place);
       expect(error).toHaveProperty('code');
@@ -50,7 +53,7 @@ describe('toKmsError', () => {
     });
   });
 
-  test('a broken invariant stays one', () => {
+  test('an assertion error is passed through unchanged', () => {
     const error = new AssertionError('x');
     expect(toKmsError(error, place)).toBe(error);
   });

@@ -9,14 +9,17 @@ import { ACCOUNT, ALICE, KmsFixture, REGION } from '../../support/kms-fixture.js
 const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');
 
-/** Everything of KMS and its vaults that is in the store, by the paths. */
+/** Lists the store paths of all records of KMS and its vaults. */
 async function standing(at: KmsFixture): Promise<string[]> {
   const prefixes = [KEYSPACE.kms, KEYSPACE.kmsDue, 'ledger/'];
   const ranges = await Promise.all(prefixes.map((prefix) => at.store.range(prefix)));
   return ranges.flatMap(({ entries }) => entries.map(({ key }) => key));
 }
 
-/** A key with that many materials, aliases and grants, whose day has come. */
+/**
+ * Creates a key with the given numbers of materials, aliases and grants, and makes it due for
+ * deletion.
+ */
 async function doomed(
   at: KmsFixture,
   count: { materials: number; aliases: number; grants?: number },
@@ -35,7 +38,7 @@ async function doomed(
   return { KeyId, Arn };
 }
 
-/** Lets a test look at each commit before it is made, and refuse it. */
+/** Lets a test inspect each commit before it is applied, and reject it. */
 class Between {
   before: (part: CommitPart) => Promise<void> | void = () => undefined;
   commits = 0;
@@ -136,7 +139,7 @@ describe('the deletion of a key', () => {
     expect(await at.refused('DescribeKey', { KeyId })).toBe(gone);
     at.time.civil += 3 * DAY_MS;
     between.before = () => undefined;
-    // another daemon takes it up
+    // another daemon resumes the deletion
     await using another = await at.another();
     await another.jobs.run();
     expect(await standing(at)).toEqual([]);
@@ -208,19 +211,20 @@ describe('the deletion of a key', () => {
 });
 
 describe('the jobs', () => {
-  /** Runs them until everything of the keys is gone. */
+  /** Waits until the jobs have removed all records of the keys. */
   const emptied = async (at: KmsFixture): Promise<void> => {
     await expect.poll(() => standing(at), { timeout: 10_000 }).toEqual([]);
   };
 
-  test('delete due keys, also those that become due while they sleep', async () => {
+  test('delete due keys, including those that become due while the jobs sleep', async () => {
     await using at = await KmsFixture.open();
     await doomed(at, { materials: 1, aliases: 1 });
     at.kms.jobs.start();
     await emptied(at);
     const { KeyId } = await at.createKey();
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    // they sleep until its day; the operator moves civil time, and they are told
+    // the jobs sleep until the deletion date; the operator advances the simulated clock, which
+    // wakes them
     at.time.civil += 7 * DAY_MS;
     at.kms.jobs.wake();
     await emptied(at);

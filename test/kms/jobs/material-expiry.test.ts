@@ -14,7 +14,7 @@ const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');
 
 describe('imported material expires', () => {
-  test('at its time for requests, and a job destroys it', async () => {
+  test('on time for requests, and a job then destroys it', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await emptyKey(at);
     const material = randomBytes(32);
@@ -47,7 +47,7 @@ describe('imported material expires', () => {
     await isExpired();
     await at.kms.jobs.run();
     await isExpired();
-    // the wrapping key had its end as well
+    // the wrapping key has expired as well
     expect(await ledgerSize(at)).toBe(0);
     expect((await at.store.range(KEYSPACE.kmsDue)).entries).toEqual([]);
     await importInto(at, KeyId, material);
@@ -57,7 +57,7 @@ describe('imported material expires', () => {
     ]);
   });
 
-  test('also if the key changes between its time and the job', async () => {
+  test('even if the key changes between the expiry and the job', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const material = randomBytes(32);
@@ -69,7 +69,7 @@ describe('imported material expires', () => {
     expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
   });
 
-  test('and not if it was imported again before the job', async () => {
+  test('unless it is reimported before the job runs', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const material = randomBytes(32);

@@ -21,7 +21,7 @@ const ARN = `arn:aws:kms:${REGION}:${ACCOUNT}:key/${ID}`;
 const BOB = callerOf(`arn:aws:iam::${ACCOUNT}:user/bob`);
 const OLD = Buffer.alloc(32, 'old');
 const NEW = Buffer.alloc(32, 'new');
-/** a new one each time: Encrypt wipes what it is given */
+/** returns a new buffer each time, because Encrypt wipes its input */
 const plaintext = (): Buffer => Buffer.from('a letter');
 
 const seedOf = (changes: Partial<KeySeed> = {}): KeySeed => ({
@@ -36,7 +36,7 @@ const seedOf = (changes: Partial<KeySeed> = {}): KeySeed => ({
   ...changes,
 });
 
-/** @returns `code: sentence` of the refusal */
+/** @returns the error as `code: message` */
 async function refusal(at: KmsFixture, seed: KeySeed): Promise<string> {
   const outcome = await at.kms.seedKey(seed, newCall()).catch((error: unknown) => error);
   const { code, message } = outcome as { code?: string; message: string };
@@ -68,7 +68,7 @@ describe('a seeded key', () => {
     expect(at.vault.states()).toEqual(['live']);
   });
 
-  test('without material gets one from the vault', async () => {
+  test('gets material from the vault if the seed has none', async () => {
     await using at = await KmsFixture.open();
     await at.kms.seedKey(seedOf({ materials: [] }), newCall());
     expect(at.vault.asked).toEqual(['createKey']);
@@ -192,7 +192,7 @@ describe('a seeded multi-Region key', () => {
   const replica = { ...primary, region: 'eu-west-1', primaryRegion: REGION };
   const alice = { ...ALICE, region: 'eu-west-1' };
 
-  test('has its replicas, which open its ciphertexts', async () => {
+  test('has replicas that decrypt its ciphertexts', async () => {
     await using at = await KmsFixture.open();
     expect(await at.kms.seedKey(primary, newCall())).toBe('made');
     expect(await at.kms.seedKey(replica, newCall())).toBe('made');
@@ -246,7 +246,7 @@ describe('an existing key', () => {
     expect(at.vault.keys.size).toBe(1);
   });
 
-  test('is refused with other material', async () => {
+  test('is refused if the seed has different material', async () => {
     await using at = await KmsFixture.open();
     await at.kms.seedKey(seedOf(), newCall());
     const sentence = `KeyspanConfig: The key ${ID} exists with other key material (${ARN}).`;
@@ -256,7 +256,7 @@ describe('an existing key', () => {
   });
 
   test.each([{ account: OTHER_ACCOUNT }, { region: 'us-east-1' }])(
-    'is refused elsewhere: ids are one installation’s (%o)',
+    'is refused in another account or region, because ids are unique per installation (%o)',
     async (place) => {
       await using at = await KmsFixture.open();
       await at.kms.seedKey(seedOf(), newCall());
@@ -311,16 +311,19 @@ test('two daemons that seed one store concurrently create one key', async () => 
   expect([...at.vault.states()].sort()).toEqual(['abandoned', 'live']);
 });
 
-test('the id of a pair follows from its public key, and differs between keys', () => {
-  const { publicKey } = generateKeyPairSync('ed25519');
-  const spki = publicKey.export({ format: 'der', type: 'spki' });
-  const hash = createHash('sha256').update(`keyspan material v1\0${ID}`).update(spki);
-  expect(importedPairId(ID, spki)).toBe(hash.digest('hex'));
-  const other = '00000000-0000-4000-8000-000000000000' as KmsKeyId;
-  expect(importedPairId(other, spki)).not.toBe(importedPairId(ID, spki));
-});
+test(
+  'the material id of a key pair is ' + 'derived from its public key, and differs between keys',
+  () => {
+    const { publicKey } = generateKeyPairSync('ed25519');
+    const spki = publicKey.export({ format: 'der', type: 'spki' });
+    const hash = createHash('sha256').update(`keyspan material v1\0${ID}`).update(spki);
+    expect(importedPairId(ID, spki)).toBe(hash.digest('hex'));
+    const other = '00000000-0000-4000-8000-000000000000' as KmsKeyId;
+    expect(importedPairId(other, spki)).not.toBe(importedPairId(ID, spki));
+  },
+);
 
-test('the id of a material is an HMAC under it, and differs between keys', () => {
+test('the id of a material is an HMAC keyed with it, and differs between keys', () => {
   const expected = createHmac('sha256', NEW).update(`keyspan material v1\0${ID}`).digest('hex');
   expect(importedMaterialId(ID, NEW)).toBe(expected);
   const other = '00000000-0000-4000-8000-000000000000' as KmsKeyId;

@@ -49,7 +49,7 @@ describe('a region with a vault of its own', () => {
     expect((await at.call('ListKeyRotations', { KeyId }, IN_OHIO)).Rotations).toHaveLength(2);
   });
 
-  test('loses them with its last key, and no other', async () => {
+  test('loses its copies when its last key is deleted, and other regions keep theirs', async () => {
     const { at, home, away } = await apart();
     await using _ = at;
     const { KeyId } = await at.createKey({ MultiRegion: true });
@@ -68,7 +68,7 @@ describe('a region with a vault of its own', () => {
     expect([await stored(at, home), await stored(at, away)]).toEqual([1, 0]);
     await at.call('Decrypt', { CiphertextBlob });
     await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
-    // the primary key moves with its material, and what it leaves goes
+    // the primary key moves with its material, and the copy in the old region is deleted
     await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
     await end(ROOT);
     expect([await stored(at, home), await stored(at, away)]).toEqual([0, 1]);
@@ -97,7 +97,7 @@ describe('a region with a vault of its own', () => {
     expect((await at.call('ListKeyRotations', { KeyId }, IN_OHIO)).Rotations).toHaveLength(1);
   });
 
-  test('that fails delays no rotation in others', async () => {
+  test('does not delay rotations in other regions when it fails', async () => {
     const { at, home, away } = await apart();
     await using _ = at;
     const there = await at.createKey({}, IN_OHIO);
@@ -115,7 +115,7 @@ describe('a region with a vault of its own', () => {
     expect([live(home), live(away)]).toEqual([2, 2]);
   });
 
-  test('misses no rotation that happens meanwhile', async () => {
+  test('does not miss a rotation that happens during replication', async () => {
     const { at, home, away } = await apart();
     await using _ = at;
     const { KeyId } = await at.createKey({ MultiRegion: true });
@@ -131,7 +131,7 @@ describe('a region with a vault of its own', () => {
     const { CiphertextBlob } = await at.call('Encrypt', request, IN_OHIO);
     expect(text((await at.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
 
-    // and no replica that is made during a rotation
+    // a replica that is created during a rotation is not missed either
     const other = await at.createKey({ MultiRegion: true });
     home.whileCreating = async () => {
       home.whileCreating = async () => undefined;

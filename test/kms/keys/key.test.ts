@@ -9,7 +9,7 @@ import { KEY_STATES, type KeyState } from '../../../src/protocol/aws/kms-members
 
 const arn = 'arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab';
 
-/** What a state answers to an action: the exception and its sentence, or `ok`. */
+/** The outcome of an action in a key state: the exception and its message, or `ok`. */
 function answer(state: KeyState, action: StatefulAction): string {
   try {
     requireState({ arn, state }, action);
@@ -32,14 +32,17 @@ const UPDATING = `${INVALID} is updating.`;
 const NOT_DELETION = `${INVALID} is not pending deletion.`;
 
 /**
- * Cell by cell, in the order of the states: Creating, Enabled, Disabled, PendingDeletion,
+ * One cell for each state, in this order: Creating, Enabled, Disabled, PendingDeletion,
  * PendingImport, PendingReplicaDeletion, Unavailable, Updating.
  */
 const USE = [CREATING, 'ok', DISABLED, DELETION, IMPORT, REPLICAS, UNAVAILABLE, 'ok'];
 const SWITCH = [CREATING, 'ok', 'ok', DELETION, IMPORT, REPLICAS, 'ok', UPDATING];
 const ATTACH = ['ok', 'ok', 'ok', DELETION, 'ok', REPLICAS, 'ok', 'ok'];
 const DELETE = ['ok', 'ok', 'ok', DELETION, 'ok', REPLICAS, 'ok', UPDATING];
-/** a key that waits for its material or its key store was refused for its origin before */
+/**
+ * a key that is waiting for its material or its key store has already been refused because of its
+ * origin
+ */
 const ROTATION = [CREATING, 'ok', DISABLED, DELETION, 'ok', REPLICAS, 'ok', 'ok'];
 const BRING_IN = [CREATING, 'ok', 'ok', DELETION, 'ok', REPLICAS, 'ok', 'ok'];
 const REPLICATE = [CREATING, 'ok', DISABLED, DELETION, IMPORT, REPLICAS, 'ok', UPDATING];
@@ -92,7 +95,7 @@ const TABLE: readonly (readonly [StatefulAction, readonly string[]])[] = [
   ['VerifyMac', USE],
 ];
 
-describe("the states refuse what AWS's table says", () => {
+describe("key states refuse actions as in AWS's table", () => {
   test.each(TABLE)('%s', (action, cells) => {
     const order = [
       'Creating',
@@ -114,11 +117,11 @@ describe("the states refuse what AWS's table says", () => {
 });
 
 describe('requireUsage', () => {
-  test('lets the right one pass', () => {
+  test('accepts the matching usage', () => {
     requireUsage({ arn, usage: 'ENCRYPT_DECRYPT' }, 'ENCRYPT_DECRYPT', 'Encrypt');
   });
 
-  test("refuses another in AWS's words", () => {
+  test("refuses another usage with AWS's message", () => {
     expect(() => requireUsage({ arn, usage: 'SIGN_VERIFY' }, 'ENCRYPT_DECRYPT', 'Encrypt')).toThrow(
       expect.objectContaining({
         code: 'InvalidKeyUsageException',

@@ -17,7 +17,7 @@ afterAll(() => enclave[Symbol.dispose]());
 const verified = (data: Uint8Array, roots = [enclave.root], nowMs = Date.now()) =>
   verifyAttestation(data, roots, nowMs);
 
-/** The document with another payload, whose signature is so wrong. */
+/** The document with a modified payload, which invalidates its signature. */
 function changed(members: object): Buffer {
   const [header, unprotected, payload, signature] = decodeCborItem(document) as Uint8Array[];
   const given = decodeCborItem(payload ?? Buffer.alloc(0)) as object;
@@ -39,7 +39,7 @@ test('it must be signed under a trusted root', async () => {
   expect(() => verified(document, [other.root])).toThrow('its root is not trusted');
   expect(() => verified(document, [])).toThrow('its root is not trusted');
   expect(verified(document, [other.root, enclave.root]).document.digest).toBe('SHA384');
-  // a root of the same name that signed nothing
+  // a root that has the same name but signed nothing
   const cabundle = [other.root.raw];
   expect(() => verified(changed({ cabundle }), [other.root])).toThrow('are not a chain');
 });
@@ -76,7 +76,7 @@ test.each([
   ['text', encodeCborItem('document'), 'is not a list of 4 items'],
   ['a shorter list', encodeCborItem([1, 2]), 'is not a list of 4 items'],
   ['16,385 bytes', Buffer.alloc(16_385), 'it has more than 16384 bytes'],
-])('%s is no document', (_, data, why) => expect(() => verified(data)).toThrow(why));
+])('%s is refused as a document', (_, data, why) => expect(() => verified(data)).toThrow(why));
 
 test.each([
   ['a short register', { pcrs: { 0: Buffer.alloc(20) } }, 'pcrs.0 must be 32 to 64 bytes'],

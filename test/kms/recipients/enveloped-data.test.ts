@@ -11,7 +11,7 @@ afterAll(() => enclave[Symbol.dispose]());
 
 const key = () => createPublicKey({ key: enclave.publicKey, format: 'der', type: 'spki' });
 
-test.each([1, 15, 16, 32, 4_096])('OpenSSL opens %i bytes', (length) => {
+test.each([1, 15, 16, 32, 4_096])('OpenSSL decrypts %i bytes', (length) => {
   const plaintext = randomBytes(length);
   expect(enclave.open(envelop(key(), plaintext))).toEqual(plaintext);
 });

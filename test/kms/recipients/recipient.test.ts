@@ -5,7 +5,7 @@ import { Enclave } from '../../support/enclave.js';
 import { ALICE, allow, KmsFixture, policyOf, ROOT } from '../../support/kms-fixture.js';
 import { useKmsOnHsm } from '../../support/kms-on-hsm.js';
 
-/** Answers that only an enclave can read. OpenSSL opens them. */
+/** Tests responses that only an enclave can read. OpenSSL decrypts them. */
 
 let at: KmsFixture<VaultDirectory>;
 let enclave: Enclave;
@@ -99,7 +99,7 @@ test("a policy can require the enclave's image and registers", async () => {
   read(await at.call('Decrypt', { CiphertextBlob, Recipient: right }, ALICE));
 });
 
-test('a document that is not valid is refused, after an unknown key', async () => {
+test('an invalid document is refused, but an unknown key is reported first', async () => {
   const { KeyId } = await at.createKey();
   const request = { KeyId, KeySpec: 'AES_128' };
   using other = await Enclave.start();

@@ -14,7 +14,7 @@ const document = {
   cabundle: [Buffer.of(2)],
 } as const;
 
-test('a document is a COSE_Sign1 structure that is read as it was written', () => {
+test('a document is a COSE_Sign1 structure that survives a round trip', () => {
   let signed: Uint8Array | undefined;
   const signature = Buffer.alloc(96, 3);
   const encoded = encodeAttestation(document, (given) => {

@@ -7,7 +7,7 @@ import {
 } from '../../../src/protocol/aws/canonical-request.js';
 
 const EMPTY_HASH = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
-/** text as the bytes of its UTF-8, as it comes over the wire */
+/** Converts a string to its UTF-8 bytes, one per character, as it arrives over the wire. */
 const wire = (text: string): string => Buffer.from(text, 'utf8').toString('latin1');
 
 describe('the path', () => {
@@ -44,7 +44,7 @@ describe('the query', () => {
   ])('%j', (query, canonical) => expect(canonicalQuery(query)).toBe(canonical));
 });
 
-test('headers are found in any case, in their order', () => {
+test('header names are case-insensitive, and values keep their order', () => {
   const headers = ['X-A', '1', 'Host', 'h', 'x-a', '2'];
   expect([...readHeaders(headers)]).toEqual([
     ['x-a', ['1', '2']],

@@ -19,10 +19,10 @@ import { serviceModel, type ModelShape } from '../../support/botocore-model.js';
 const ACTIONS = Object.keys(CLOUDHSM_REQUESTS) as CloudHsmAction[];
 const model = serviceModel('cloudhsmv2', '2017-04-28');
 
-/** Actions that came after the models that can be installed. */
+/** Actions that are newer than the installable AWS models. */
 const NEWER_ACTIONS = ['DeleteResourcePolicy', 'GetResourcePolicy', 'PutResourcePolicy'];
 
-/** Members that came after them, by the structure that has them. */
+/** Fields that are newer than those models, grouped by structure. */
 const NEWER_MEMBERS: Readonly<Record<string, readonly string[]>> = {
   CreateClusterRequest: ['Mode', 'NetworkType'],
   DescribeBackupsRequest: ['Shared'],
@@ -32,7 +32,7 @@ const NEWER_MEMBERS: Readonly<Record<string, readonly string[]>> = {
   Backup: ['BackupArn', 'HsmType', 'Mode'],
 };
 
-/** What else changed since: the path of a shape, with what the old models say of it. */
+/** Other changes since those models: the path of a shape, and how the old models describe it. */
 const CHANGED: Readonly<Record<string, string>> = {
   'Cluster.HsmType': 'string (hsm1\\.medium)',
   'CreateClusterRequest.HsmType': 'string (hsm1\\.medium) required',
@@ -56,7 +56,7 @@ const CHANGED: Readonly<Record<string, string>> = {
   ),
   'Cluster.State': `string enum ${oldClusterStates()}`,
   'InitializeClusterResponse.State': `string enum ${oldClusterStates()}`,
-  // an answer's list of tags is empty where there are none, whatever the model says
+  // a response has an empty tag list if there are no tags, although the model requires at least one
   'ListTagsResponse.TagList': 'list 1..50 required',
   'Cluster.TagList': 'list 1..50',
   'Backup.TagList': 'list 1..50',
@@ -97,7 +97,10 @@ function describeTheirs(shape: ModelShape, required: boolean): string {
   ]);
 }
 
-/** Every difference between our shape and the model's, by its path; structures by their name. */
+/**
+ * Lists every difference between our shape and the model's, by path. Structures are identified by
+ * name.
+ */
 function differences(members: Members, name: string): [string, string][] {
   const theirs = model.shapes[name];
   if (!theirs?.members) throw new Error(`the model has no structure ${name}`);
@@ -130,7 +133,7 @@ function compare(
 }
 
 describe("the tables agree with AWS's model, except for newer parts", () => {
-  test('has every action', () => {
+  test('for every action', () => {
     const known = Object.keys(model.operations);
     expect(ACTIONS.toSorted()).toEqual([...known, ...NEWER_ACTIONS].toSorted());
     expect(ACTIONS).toHaveLength(18);
@@ -139,7 +142,7 @@ describe("the tables agree with AWS's model, except for newer parts", () => {
     expect([...names, ...NEWER_ACTIONS].toSorted()).toEqual(ACTIONS.toSorted());
   });
 
-  test('has every member, with its bounds and its pattern', () => {
+  test('for every field, with its bounds and its pattern', () => {
     const found = new Map<string, string>();
     for (const [action, { input, output }] of Object.entries(model.operations)) {
       if (!isCloudHsmAction(action)) throw new Error(action);
@@ -154,7 +157,10 @@ describe("the tables agree with AWS's model, except for newer parts", () => {
   });
 });
 
-/** The members of the SDK's interfaces, from its declarations: it has no model at run time. */
+/**
+ * Reads the fields of an SDK interface from its type declarations, because the SDK has no model at
+ * run time.
+ */
 function sdkMembers(name: string): string[] {
   const main = createRequire(import.meta.url).resolve('@aws-sdk/client-cloudhsm-v2');
   const path = join(dirname(main), '../dist-types/models/models_0.d.ts');
@@ -183,7 +189,7 @@ describe('the tables agree with the SDK, except for newer parts', () => {
   });
 });
 
-/** The code and the sentence that a request is refused with. */
+/** The code and message of the error that a request is refused with. */
 function refusal(action: string, params: unknown): string {
   try {
     parseCloudHsmRequest(action, params);

@@ -12,8 +12,8 @@ type SdkAnswer<A extends KmsAction> = (typeof sdk)[`${A}Command`] extends new (
   : never;
 
 /**
- * A type with all members there, and timestamps as on the wire. The older name of KeySpec has its
- * newer values too, although the SDK's type lacks them.
+ * A type with all fields required, and with timestamps as on the wire. CustomerMasterKeySpec, the
+ * older name of KeySpec, also gets the newer values, although the SDK's type lacks them.
  */
 type Full<T> = T extends Date
   ? number
@@ -31,23 +31,26 @@ type Full<T> = T extends Date
 
 type IsSame<A, B> = [A, B] extends [B, A] ? true : false;
 
-/** The actions whose answers differ: the type checker refuses the constant if there is one. */
+/**
+ * The actions whose response types differ from the SDK's. If there are any, the constant below
+ * fails to type-check.
+ */
 type Different = {
   [A in KmsAction as IsSame<Full<KmsAnswer<A>>, Full<SdkAnswer<A>>> extends true ? never : A]: A;
 };
 const different: Different = {};
 
-test("answers have the members and types of AWS's SDK", () => {
+test("responses have the same fields and types as in AWS's SDK", () => {
   expect(different).toEqual({});
   expect(Object.keys(KMS_ANSWERS)).toEqual(Object.keys(KMS_ACTIONS));
 });
 
-test('actions without a result have no members', () => {
+test('actions without a result have no response fields', () => {
   const silent = Object.keys(KMS_ACTIONS).filter(isSilent) as KmsAction[];
   expect(silent.flatMap((action) => Object.keys(KMS_ANSWERS[action]))).toEqual([]);
 });
 
-test('blobs are members of the answer itself, where the client converts them', () => {
+test('blobs occur only at the top level of a response, where the client converts them', () => {
   const hasBlob = (shape: Shape): boolean =>
     shape.kind === 'blob' ||
     (shape.kind === 'list' && hasBlob(shape.of)) ||

@@ -10,7 +10,7 @@ import type { Member, Members, Shape } from '../../../src/protocol/aws/shapes.js
 
 const KEY_ID = '1234abcd-12ab-34cd-56ef-1234567890ab';
 
-/** The sentence and code that a request is refused with. */
+/** The code and message of the error that a request is refused with. */
 function refusal(action: string, params: unknown, encoding: 'json' | 'cbor' = 'json'): string {
   try {
     parseKmsRequest(action, params, encoding);
@@ -21,7 +21,10 @@ function refusal(action: string, params: unknown, encoding: 'json' | 'cbor' = 'j
   return 'none';
 }
 
-/** The SDK's model of a request: names, types, and how many of the first are required. */
+/**
+ * The SDK's model of a request: field names, field types, and the number of leading fields that are
+ * required.
+ */
 type SdkSchema = readonly [number, string, string, unknown, string[], unknown[], number?];
 
 function sdkSchema(name: string): SdkSchema {
@@ -30,7 +33,7 @@ function sdkSchema(name: string): SdkSchema {
   return schema as SdkSchema;
 }
 
-/** The SDK's number for a type, as far as it is not behind a name of its own. */
+/** The SDK's numeric code for each type that is not a named type. */
 const SDK_TYPES: Readonly<Record<Shape['kind'], readonly unknown[]>> = {
   string: [0],
   integer: [1],
@@ -41,10 +44,13 @@ const SDK_TYPES: Readonly<Record<Shape['kind'], readonly unknown[]>> = {
   list: [64],
   structure: [],
 };
-/** What stands first in the description of a type that has a name. */
+/** What the first element of a named type's description means. */
 const SDK_KINDS: Readonly<Record<number, string>> = { 1: 'list', 2: 'map', 3: 'structure' };
 
-/** A member is a type, or a name for one, with or without traits of its own. */
+/**
+ * Resolves a field to its type. A field is either a type or a reference to one, with or without
+ * traits.
+ */
 function resolved(type: unknown): unknown {
   if (typeof type === 'function') return (type as () => unknown)();
   if (Array.isArray(type) && typeof type[0] === 'function') return resolved(type[0]);
@@ -154,11 +160,11 @@ describe('a valid request', () => {
     }
   });
 
-  test('may have no members', () => {
+  test('may have no fields', () => {
     expect(parseKmsRequest('ListKeys', undefined, 'json').params).toEqual({});
   });
 
-  test('has truncated numbers, and accepts big integers of CBOR', () => {
+  test('has its numbers truncated, and may use CBOR big integers', () => {
     const random = (NumberOfBytes: unknown): unknown =>
       parseKmsRequest('GenerateRandom', { NumberOfBytes }, 'cbor').params;
     expect(random(7.9)).toEqual({ NumberOfBytes: 7 });

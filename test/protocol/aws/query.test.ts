@@ -8,7 +8,7 @@ import { serviceModel } from '../../support/botocore-model.js';
 
 const body = (text: string): Uint8Array => Buffer.from(text);
 
-test('parameters are read from query and body, without those of a signature', () => {
+test('parameters are read from the query and the body, except for signature parameters', () => {
   const query = 'Action=A&X-Amz-Signature=x';
   expect([...readQuery(query, body('Name=a%20b%2B+c&%C3%A4=%C3%B6'))]).toEqual([
     ['Action', 'A'],
@@ -22,7 +22,7 @@ test('parameters are read from query and body, without those of a signature', ()
   expect(() => readQuery('', body(many.join('&')))).toThrow(expect.objectContaining(refused));
 });
 
-describe('members', () => {
+describe('fields', () => {
   const members = {
     Name: string(),
     Count: integer(),
@@ -69,23 +69,29 @@ interface Bounds {
   readonly pattern?: { readonly text: string };
 }
 
-/** What changed since the model that Debian ships (botocore 1.43 has it so). */
+/**
+ * Patterns that have changed since the model that Debian ships. The new ones are as in botocore
+ * 1.43.
+ */
 const NEWER: Readonly<Record<string, string>> = {
   '(\\u002F)|(\\u002F[\\u0021-\\u007F]+\\u002F)': '(\\u002F)|(\\u002F[\\u0021-\\u007E]+\\u002F)',
   '[\\p{L}\\p{M}\\p{Z}\\p{S}\\p{N}\\p{P}]*':
     '[\\u0009\\u000A\\u000D\\u0020-\\u007E\\u00A1-\\u00FF]*',
 };
-/** These need no user's name any more. */
+/** These actions no longer require a user name. */
 const OWN_LOGIN = /^(Delete|Get)LoginProfile$/;
 
-/** JavaScript has no four-digit escapes beyond the first plane, which AWS's pattern writes. */
+/**
+ * AWS's pattern uses \u escapes beyond the Basic Multilingual Plane, which JavaScript does not
+ * support.
+ */
 const comparable = (pattern: string | undefined): string | undefined =>
   pattern && (NEWER[pattern] ?? pattern.replace('\\u10000-\\u10FFFF', ''));
 
 describe.each([
   ['iam', '2010-05-08', IAM_REQUESTS],
   ['sts', '2011-06-15', STS_REQUESTS],
-])("the members of %s are those of AWS's model", (service, version, table) => {
+])("the fields of %s match AWS's model", (service, version, table) => {
   const { operations, shapes } = serviceModel(service, version);
   test.each(Object.entries(table))('%s', (action, members) => {
     const input = shapes[operations[action]?.input.shape ?? ''];

@@ -35,7 +35,7 @@ User Name : bob
 User Type : CN_CRYPTO_USER (1)`);
 });
 
-test('an entry about a key, and one without an opcode number, too', () => {
+test('an entry about a key, and one without an opcode number, are formatted likewise', () => {
   const { userName: _, userType: __, ...rest } = login;
   const key = '00112233445566778899aabbccddeeff';
   const entry = {

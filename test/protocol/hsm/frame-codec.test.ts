@@ -19,7 +19,7 @@ function prefix(length: number): Buffer {
   return bytes;
 }
 
-/** What is read from the stream when it comes in these pieces. */
+/** The items that are read when the stream arrives in these chunks. */
 const readAll = (...chunks: Buffer[]): unknown[] => {
   const reader = new FrameReader();
   return chunks.flatMap((chunk) => reader.push(chunk));
@@ -52,7 +52,7 @@ describe('a frame', () => {
     expect(readAll(encodeFrame(item))).toEqual([item]);
   });
 
-  test('handles a member called __proto__ safely', () => {
+  test('handles a property called __proto__ safely', () => {
     const frame = encodeCbor({ a: 1 }).toString('hex').replace('6161', '695f5f70726f746f5f5f');
     const body = Buffer.from(frame, 'hex');
     const read = decodeCbor(body, 'HsmBadFrame');
@@ -120,13 +120,13 @@ describe('a stream of frames', () => {
 
   test('is refused if a frame is not one CBOR item', () => {
     const bodies = [
-      'ff', // a break without a beginning
+      'ff', // a break code outside an indefinite-length item
       '1c', // a reserved length
-      '6261', // a text that is cut short
+      '6261', // a truncated string
       '0101', // two items
       '9affffffff', // a list longer than all memory
       'bb001fffffffffffff', // a map longer than all memory
-      '81'.repeat(100_000), // a list within a list within …
+      '81'.repeat(100_000), // very deeply nested lists
     ];
     for (const hex of bodies) {
       const body = Buffer.from(hex, 'hex');
@@ -134,7 +134,7 @@ describe('a stream of frames', () => {
     }
   });
 
-  test('of random bytes causes no other error than HsmBadFrame', () => {
+  test('of random bytes causes no error other than HsmBadFrame', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         try {
@@ -167,7 +167,7 @@ describe('stored CBOR', () => {
 describe('a writer', () => {
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-  test('writes all frames of a turn at once, in order', async () => {
+  test('writes all frames of one event loop turn together, in order', async () => {
     const writes: Buffer[] = [];
     const writer = new FrameWriter((bytes) => writes.push(bytes));
     for (const item of ITEMS) writer.push(item);

@@ -20,7 +20,7 @@ const key = { keyId, reference: '0x0000000000000001', label: 'a key', given: { s
 
 const fault = { operation: '*', when: 'before', nth: 1, times: 1, action: { do: 'crash' } };
 
-/** Fields of each operation that are right. */
+/** Valid fields for each operation. */
 const RIGHT: Record<HsmOperation, Record<string, unknown>> = {
   info: {},
   'fault-add': { rule: fault },
@@ -143,7 +143,7 @@ const RIGHT: Record<HsmOperation, Record<string, unknown>> = {
 const fieldsOf = (operation: HsmOperation, fields: unknown): unknown =>
   HSM_OPERATIONS[operation].fields(fields);
 
-/** members of RIGHT that may be absent */
+/** the fields of VALID_FIELDS that are optional */
 const OPTIONAL: ReadonlySet<string> = new Set([
   'key-renew stamp',
   'key-pair-generate publicKey',

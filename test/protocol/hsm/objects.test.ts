@@ -60,7 +60,7 @@ describe('the creator of a key', () => {
   });
 });
 
-describe("by PKCS #11's rules the creator of an object", () => {
+describe("under PKCS #11's rules, the creator of an object", () => {
   const namesOf = (...asked: Parameters<typeof newPkcs11Flags>): string[] => {
     const { flags, refused } = newPkcs11Flags(...asked);
     expect(refused).toBeUndefined();
@@ -121,7 +121,7 @@ describe('a flag may be changed', () => {
     expect(maySetFlag(key, name, value, by)).toBe(may);
   });
 
-  test('not if the key is not modifiable, except by an admin', () => {
+  test('but not on an unmodifiable key, except by an admin', () => {
     const fixed = { ...key, flags: withFlag(key.flags, 'modifiable', false) };
     expect(maySetFlag(fixed, 'wrap', true, 'owner')).toBe(false);
     expect(maySetFlag(fixed, 'trusted', true, 'admin')).toBe(true);

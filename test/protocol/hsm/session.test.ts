@@ -17,7 +17,7 @@ describe('a request of the data plane', () => {
     ['UserCreate', { session: 's', username: 'a-b', role: 'admin', password: 'long-enough' }],
     ['UserCreate', { session: 's', username: 'ab', role: 'admin', password: 'with:colon' }],
     ['QuorumGenerate', { session: 's', service: 'another' }],
-  ] as const)('%s of another form is refused', (action, params) => {
+  ] as const)('%s is refused if it violates its schema', (action, params) => {
     expect(() => HSM_SESSION_ACTIONS[action](params)).toThrow(FormError);
   });
 

@@ -23,7 +23,7 @@ describe('messages', () => {
   });
 
   test.each([Buffer.of(0, 255), new Uint8Array([0, 255])])(
-    'JSON makes them base64',
+    'JSON encodes bytes as base64',
     (Plaintext) => {
       const params = { ...message.params, Plaintext };
       const encoded = encodeMessage('keyspan.v1.json', { ...message, params });

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { MessageWriter } from '../../../src/protocol/keyspan/message-writer.js';
 
-/** the edges of the three forms of a length */
+/** sizes at the boundaries of the three length encodings */
 const SIZES = [0, 1, 125, 126, 127, 1_000, 65_535, 65_536, 200_000];
 const MESSAGES = SIZES.flatMap((size) => ['x'.repeat(size), Buffer.alloc(size, size)]);
 
@@ -40,7 +40,7 @@ async function connect(): Promise<Ends> {
 
 function push(writer: MessageWriter, message: string | Buffer): void {
   if (typeof message === 'string') return writer.push(message);
-  // what stands behind the message does not belong to it
+  // the bytes after `length` must not be sent
   const bytes = Buffer.concat([message, Buffer.from('rest')]);
   writer.push({ bytes, length: message.length });
 }
@@ -80,14 +80,14 @@ describe('another implementation can read the frames', () => {
     const messages = await read;
     expect(messages.slice(0, MESSAGES.length)).toEqual(MESSAGES);
     expect(messages.slice(MESSAGES.length).every((message) => message === 'same')).toBe(true);
-    // two bytes of head, four of mask, four of text
+    // each frame has two header bytes, four mask bytes and four payload bytes
     const last = Buffer.concat(seen).subarray(-10 * 2_000);
     const masks = new Set(Array.from({ length: 2_000 }, (_, i) => last.readUInt32BE(i * 10 + 2)));
     expect(masks.size).toBeGreaterThan(1_990);
     ends.client.terminate();
   });
 
-  test('messages of one turn are sent together, or at once on request', async () => {
+  test('messages of one event loop turn are sent together, or immediately on flush', async () => {
     const writes: Buffer[] = [];
     const writer = new MessageWriter('server', (bytes) => writes.push(bytes));
     writer.push('a');

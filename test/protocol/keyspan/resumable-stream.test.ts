@@ -6,7 +6,10 @@ import { ResumableStream, type Carrier } from '../../../src/protocol/keyspan/res
 
 const PIECE = 100_003;
 
-/** One end of a connection that delivers messages later, and loses those of a broken one. */
+/**
+ * One end of a fake connection. It delivers messages asynchronously, and drops them once the
+ * connection is cut.
+ */
 class Cable extends EventEmitter implements Carrier {
   peer!: Cable;
   isCut = false;
@@ -43,7 +46,7 @@ class Cable extends EventEmitter implements Carrier {
   }
 }
 
-/** Two streams, and a connection between them that is renewed whenever it breaks. */
+/** Two streams, and a connection between them that is re-established whenever it breaks. */
 class Scene {
   breaks = 0;
   cable!: Cable;
@@ -67,7 +70,7 @@ class Scene {
 
 const digestOf = async (stream: ResumableStream): Promise<string> => {
   const hash = createHash('sha256');
-  // the other direction goes on
+  // keep the stream open for the other direction
   const chunks = stream.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   for await (const chunk of chunks) hash.update(chunk);
   return hash.digest('hex');
@@ -106,7 +109,7 @@ describe('a resumable stream', () => {
     await expect.poll(() => written).toBe(100 * piece.length);
   });
 
-  test('is over on both sides when one is destroyed', async () => {
+  test('ends on both sides when one side is destroyed', async () => {
     const scene = new Scene();
     const ended = digestOf(scene.near);
     scene.far.destroy();

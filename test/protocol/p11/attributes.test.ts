@@ -108,7 +108,7 @@ describe('attributes with values', () => {
   });
 });
 
-/** A template in a template, this deep, with one attribute of no value innermost. */
+/** Templates nested to the given depth. The innermost has one attribute without a value. */
 const nestedHex = (depth: number): string =>
   depth === 1 ? '00000001 00000003 00' : `00000001 40000211 01 00000018 ${nestedHex(depth - 1)}`;
 

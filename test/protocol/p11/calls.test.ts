@@ -10,7 +10,7 @@ import {
 const names = Object.keys(P11_CALLS) as P11CallName[];
 
 describe('the calls of the protocol', () => {
-  test("have the numbers 1 to 89 in order, and our module's own another", () => {
+  test("are numbered 1 to 89 in order, and our module's extra call is 128", () => {
     const numbers = Array.from({ length: 89 }, (_, i) => i + 1);
     expect(names.map((name) => P11_CALLS[name].id)).toEqual([...numbers, 128]);
   });
@@ -23,7 +23,7 @@ describe('the calls of the protocol', () => {
     for (const id of [0, 90, 0xffff_ffff]) expect(callOfId(id)).toBeUndefined();
   });
 
-  test('have signatures of known tokens, with a size for each text of fixed length', () => {
+  test('have signatures of known tokens, with a size for each fixed-length string', () => {
     for (const name of names) {
       const { request, requestFields, reply, ownReply } = callNamed(name);
       const { response, added } = P11_CALLS[name];

@@ -22,7 +22,7 @@ import { readReply, writeRequest } from '../../support/p11-client-codec.js';
 
 const CODE = 0x10;
 
-/** The body of the one frame. */
+/** Returns the body of the only frame in the buffer. */
 function bodyOf(frame: Buffer): Buffer {
   const [only, ...others] = new P11FrameReader().push(frame);
   expect(others).toEqual([]);
@@ -38,7 +38,10 @@ function replyBody(call: P11CallName, values: readonly unknown[]): Buffer {
   return bodyOf(writeReply(CODE, call, values as P11Values<P11CallName>));
 }
 
-/** Whether each beginning of them is refused. One `expect` takes longer than many readings. */
+/**
+ * Whether every truncation of the body is refused. Returns a boolean, because one `expect` takes
+ * longer than many reads.
+ */
 function refusesBeginnings(body: Buffer, read: (body: Buffer) => unknown): boolean {
   for (let length = 0; length < body.length; length += 1) {
     try {
@@ -58,7 +61,7 @@ interface Vector {
   readonly values: readonly unknown[];
 }
 
-/** Vectors say bytes as `{"hex": "…"}`. */
+/** Loads test vectors, which write bytes as `{"hex": "…"}`. */
 function vectors(name: string): unknown {
   const text = readFileSync(packageFile(`test/vectors/p11-rpc/${name}.json`), 'utf8');
   return JSON.parse(text, (_, value: unknown) => {
@@ -122,7 +125,7 @@ describe.each(P11_VERSIONS)('in version %d', (version) => {
 
   test('truncated requests are refused', () => {
     for (const call of P11_NAMES) {
-      // its lists can be read in several ways, of which some are shorter
+      // this call's lists can be parsed in several ways, and some of those need fewer bytes
       if (call === 'C_GetAttributeValue' && version === 1) continue;
       fc.assert(
         fc.property(requestArgs(call, version), (args) => {
@@ -155,7 +158,7 @@ describe('replies', () => {
 
   test('are refused when truncated', () => {
     for (const call of P11_NAMES) {
-      // whether its second value is there is told by the length alone
+      // only the reply's length shows whether its second value is present
       if (call === 'C_DeriveKey2') continue;
       fc.assert(
         fc.property(replyValues(call), (values) => {
@@ -203,7 +206,7 @@ describe('a request', () => {
     expectRefused('00000018 00000004 75756641 0000000000000011 0000000000000011 ffffffff');
   });
 
-  test('has an invalid handle in place of one that a number cannot hold', () => {
+  test('gets an invalid handle in place of one that is too large for a number', () => {
     const close = (handle: string): unknown =>
       readRequest(body(`0000000b 00000001 75 ${handle}`), 2).args[0];
     expect(close('8000000000000001')).toBe(-2);
@@ -226,7 +229,7 @@ describe('a request', () => {
   });
 });
 
-test('a reply has the changed parameter only in the dialect', () => {
+test("a reply carries the updated parameter only in Keyspan's dialect", () => {
   const wrapped = Buffer.from('ab');
   const iv = Buffer.alloc(12, 7);
   const read = (values: P11Values<'C_WrapKey'>, version: P11Version): unknown =>
@@ -236,7 +239,7 @@ test('a reply has the changed parameter only in the dialect', () => {
   expect(read([wrapped, iv], 2)).toEqual([wrapped]);
 });
 
-describe('texts', () => {
+describe('strings', () => {
   test('of a fixed length are padded or truncated', () => {
     const info = (description: string): string => {
       const version = { major: 2, minor: 40 };
@@ -245,7 +248,7 @@ describe('texts', () => {
     };
     expect(info('a token')).toBe('a token');
     expect(info('x'.repeat(40))).toBe('x'.repeat(32));
-    // 31 bytes and a letter of two: it is left out, not halved
+    // 31 bytes plus a two-byte character: the character is dropped, not split
     expect(info(`${'x'.repeat(31)}é`)).toBe('x'.repeat(31));
   });
 

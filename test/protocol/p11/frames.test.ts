@@ -12,7 +12,7 @@ function frame(code: number, options: Uint8Array, body: Uint8Array): Buffer {
   return Buffer.concat([head, options, body]);
 }
 
-/** The head alone of a frame that claims these lengths. */
+/** Only the header of a frame that announces these lengths. */
 function head(code: number, options: number, body: number): Buffer {
   const bytes = Buffer.alloc(12);
   bytes.writeUInt32BE(code, 0);
@@ -40,7 +40,7 @@ describe('a stream', () => {
           const got: P11Frame[] = [];
           for (let at = 0, i = 0; at < stream.length; i += 1) {
             const length = lengths[i % lengths.length] ?? 1;
-            // each chunk has memory of its own, which is overwritten once it was read
+            // each chunk gets its own memory, which is overwritten after it has been read
             const chunk = Buffer.from(stream.subarray(at, at + length));
             got.push(...reader.push(chunk).map(copied));
             chunk.fill(0xff);
@@ -77,7 +77,7 @@ describe('a stream', () => {
     for (let at = 0; at < stream.length; at += 1_000) {
       got.push(...reader.push(stream.subarray(at, at + 1_000)));
     }
-    // copied anew for each piece it would be 140 GB
+    // copying the buffered bytes again for each chunk would move 140 GB
     expect(performance.now() - begun).toBeLessThan(5_000);
     expect(got).toHaveLength(1);
     expect(got[0]?.body.equals(body)).toBe(true);

@@ -16,7 +16,7 @@ const convert = (mechanism: P11Mechanism) => {
 const iv = Buffer.alloc(16, 7);
 
 describe('a mechanism for an HSM', () => {
-  test('has the parameter in the words of HSMs', () => {
+  test('has its parameter in the format that HSMs expect', () => {
     const gcm = { kind: 'gcm', iv, ivBits: 0, aad: null, tagBits: 128 } as const;
     expect(convert({ type: CKM.AES_GCM, parameter: gcm })).toEqual({
       type: CKM.AES_GCM,
@@ -45,7 +45,7 @@ describe('a mechanism for an HSM', () => {
   });
 });
 
-test('Ed25519 of a hash takes data in pieces', () => {
+test('prehashed Ed25519 accepts multi-part data', () => {
   const parameter = { kind: 'eddsa', isPrehashed: true, context: null } as const;
   expect(knownFacts({ type: CKM.EDDSA, parameter })).toMatchObject({ hash: 'sha512' });
   expect(knownFacts({ type: CKM.EDDSA, parameter: undefined })?.hash).toBeUndefined();
@@ -61,7 +61,7 @@ test('a MAC has the length of its hash or block', () => {
   expect(lengthOf(CKM.DES3_CMAC)).toBe(8);
 });
 
-test('only an IV of zeros is made by an HSM', () => {
+test('an HSM generates the IV only if the given one is all zeros', () => {
   expect(isBlank(Buffer.alloc(12))).toBe(true);
   expect(isBlank(Buffer.of(0, 0, 1))).toBe(false);
 });

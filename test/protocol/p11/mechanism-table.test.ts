@@ -11,13 +11,13 @@ import {
 
 const factsOf = (type: number): MechanismFacts => MECHANISMS.get(type) as MechanismFacts;
 
-test('a mechanism stands once, with its number', () => {
+test('each mechanism is listed once, under its number', () => {
   const all = mechanismsFor('pkcs11', new Set(MECHANISMS.keys()));
   expect(all.length).toBe(MECHANISMS.size);
   for (const [type, facts] of MECHANISMS) expect(facts.type).toBe(type);
 });
 
-test('the profile of CloudHSM has fewer mechanisms, and limits for their data', () => {
+test('the CloudHSM profile has fewer mechanisms, and limits their data size', () => {
   const types = mechanismsFor('cloudhsm', new Set([CKM.EDDSA, CKM.AES_GCM])).map(
     ({ type }) => type,
   );

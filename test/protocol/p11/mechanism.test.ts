@@ -68,14 +68,14 @@ describe('a mechanism', () => {
     expect(reader.u8()).toBe(7);
   });
 
-  test('may lack its parameter from version 2', () => {
+  test('may omit its parameter from version 2 on', () => {
     const mechanism = { type: CKM.AES_GCM };
     expect(written(mechanism, 2).toString('hex')).toBe('0000108700');
     expect(readMechanism(readerOf('0000108700'), 2)).toEqual(mechanism);
     expect(() => written(mechanism, 1)).toThrow(TypeError);
   });
 
-  test('with the parameter of another is an internal error', () => {
+  test("with another mechanism's parameter is an internal error", () => {
     const parameter = { kind: 'length', length: 4 } as const;
     for (const version of STOCK_VERSIONS) {
       expect(() => written({ type: CKM.AES_CBC, parameter }, version)).toThrow(TypeError);
@@ -132,12 +132,12 @@ describe('the mechanisms of clients', () => {
   const first = mechanismsOf(0);
   const later = mechanismsOf(1);
 
-  test('grew with 0.25 and did not change since', () => {
+  test('grew with p11-kit 0.25 and have not changed since', () => {
     expect([...first].filter((type) => !later.has(type))).toEqual([]);
     expect(mechanismsOf(2)).toBe(later);
   });
 
-  test('are in the first version RSA, ECDSA without a digest, AES in ECB and HMAC', () => {
+  test('in the first version are RSA, ECDSA without a digest, AES-ECB and HMAC', () => {
     const { RSA_PKCS_PSS, RSA_PKCS_OAEP, ECDSA, ECDSA_SHA1, AES_ECB, SHA256_HMAC } = CKM;
     for (const type of [RSA_PKCS_PSS, RSA_PKCS_OAEP, ECDSA, ECDSA_SHA1, AES_ECB, SHA256_HMAC]) {
       expect(first.has(type)).toBe(true);

@@ -61,7 +61,7 @@ describe('a parameter', () => {
     expect(read('kdf', hex)).toEqual(parameter);
   });
 
-  test('with a part of no known form is refused', () => {
+  test('with a part in an unknown format is refused', () => {
     const refused = (hex: string): void =>
       expect(() => read('kdf', `0000000000000251 ${hex}`)).toThrow(P11WireError);
     refused('00000001 09 00');

@@ -10,7 +10,7 @@ import {
 
 const HEAD_BYTES = 12;
 
-/** What a writer writes, without the frame's head. */
+/** The bytes that a writer produces, without the frame header. */
 function written(write: (writer: P11Writer) => void): Buffer {
   const writer = new P11Writer(1);
   write(writer);
@@ -46,7 +46,7 @@ describe('byte arrays', () => {
   });
 
   test.each(['7fffffff', 'fffffffe', '80000000', '00000001', '0000', ''])(
-    'of length %s with nothing behind it are refused',
+    'of length %s with no data following are refused',
     (hex) => expect(() => readerOf(hex).array()).toThrow(P11WireError),
   );
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { readXksError } from '../../../src/protocol/xks/errors.js';
 
-test('an error has its name and perhaps a message', () => {
+test('an error has a name and an optional message', () => {
   const errorName = 'KeyNotFoundException';
   expect(readXksError({ errorName })).toEqual({ errorName });
   expect(readXksError({ errorName, errorMessage: 'x', more: 1 })).toEqual({
@@ -18,6 +18,6 @@ test.each([
   { errorName: 'NoSuchException' },
   { errorName: 'ThrottlingException', errorMessage: 'a\nb' },
   { errorName: 'ThrottlingException', errorMessage: 'a'.repeat(512) },
-])('%j is no error of the API', (value) => {
+])('%j is not an error of the API', (value) => {
   expect(readXksError(value)).toBeUndefined();
 });

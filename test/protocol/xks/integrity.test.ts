@@ -5,7 +5,7 @@ const hex = (text: string): Uint8Array => Buffer.from(text, 'hex');
 const additionalAuthenticatedData = Buffer.from('project=nile,department=marketing');
 const ciphertextMetadata = Buffer.from('key_version=1');
 
-test('the integrity value is that of the specification', () => {
+test("the integrity value matches the specification's example", () => {
   const value = integrityValue({
     additionalAuthenticatedData,
     ciphertextMetadata,
@@ -18,7 +18,7 @@ test('the integrity value is that of the specification', () => {
   );
 });
 
-test('metadata is bound with the additional data, each after its length', () => {
+test('metadata is bound together with the additional data, each prefixed with its length', () => {
   const bound = (parts: Parameters<typeof boundData>[0]): string =>
     Buffer.from(boundData(parts)).toString('latin1');
   expect(bound({ additionalAuthenticatedData, ciphertextMetadata })).toBe(

@@ -3,7 +3,7 @@ import { XKS_ANSWERS } from '../../../src/protocol/xks/answers.js';
 import { writeXksBody } from '../../../src/protocol/xks/body.js';
 import { XKS_REQUESTS } from '../../../src/protocol/xks/requests.js';
 
-/** The specification's own examples of messages. */
+/** The example messages from the specification. */
 const requestMetadata = {
   awsPrincipalArn: 'arn:aws:iam::123456789012:user/Alice',
   kmsKeyArn: 'arn:aws:kms:us-east-2:123456789012:/key/1234abcd-12ab-34cd-56ef-1234567890ab',
@@ -40,7 +40,7 @@ const health = {
 const metadata = { keySpec: 'AES_256', keyUsage: ['ENCRYPT', 'DECRYPT'], keyStatus: 'ENABLED' };
 
 describe('requests', () => {
-  test('of the specification are read, and written as they were', () => {
+  test('from the specification survive a round trip', () => {
     const read = XKS_REQUESTS.Encrypt(encrypt);
     expect(Buffer.from(read.plaintext).toString()).toBe('Hello World!');
     expect(read.requestMetadata.awsPrincipalArn).toBe('arn:aws:iam::123456789012:user/Alice');
@@ -48,12 +48,12 @@ describe('requests', () => {
     expect(JSON.parse(writeXksBody(XKS_REQUESTS.Decrypt(decrypt)))).toEqual(decrypt);
   });
 
-  test('may have members that came later', () => {
+  test('may have unknown fields', () => {
     const later = { ...encrypt, color: 1, requestMetadata: { ...requestMetadata, tags: [] } };
     expect(XKS_REQUESTS.Encrypt(later)).toEqual(XKS_REQUESTS.Encrypt(encrypt));
   });
 
-  test('need what the operation needs of their origin', () => {
+  test('must have the request metadata that their operation requires', () => {
     const { kmsRequestId, kmsOperation, awsPrincipalArn } = requestMetadata;
     const short = { kmsRequestId, kmsOperation };
     expect(XKS_REQUESTS.GetHealthStatus({ requestMetadata: short })).toBeDefined();
@@ -76,7 +76,7 @@ describe('requests', () => {
     expect(() => XKS_REQUESTS.Encrypt({ ...encrypt, ...change })).toThrow(message);
   });
 
-  test.each([12, 16])('take an initialization vector of %d bytes', (length) => {
+  test.each([12, 16])('accept an initialization vector of %d bytes', (length) => {
     const initializationVector = Buffer.alloc(length).toString('base64');
     const read = XKS_REQUESTS.Decrypt({ ...decrypt, initializationVector });
     expect(read.initializationVector).toHaveLength(length);
@@ -88,8 +88,8 @@ describe('requests', () => {
   });
 });
 
-describe('answers', () => {
-  test('of the specification are read, and written as they were', () => {
+describe('responses', () => {
+  test('from the specification survive a round trip', () => {
     expect(JSON.parse(writeXksBody(XKS_ANSWERS.Encrypt(encrypted)))).toEqual(encrypted);
     expect(XKS_ANSWERS.GetHealthStatus({ ...health, later: 1 })).toEqual(health);
     expect(XKS_ANSWERS.GetKeyMetadata(metadata)).toEqual(metadata);
@@ -97,7 +97,7 @@ describe('answers', () => {
     expect(Buffer.from(plaintext).toString()).toBe('Hello World!');
   });
 
-  test('outside the specification are refused', () => {
+  test('that violate the specification are refused', () => {
     const long = Buffer.alloc(21).toString('base64');
     expect(() => XKS_ANSWERS.Encrypt({ ...encrypted, ciphertextMetadata: long })).toThrow(
       '0 to 20',

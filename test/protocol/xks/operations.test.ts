@@ -34,6 +34,6 @@ test.each([
   '/kms/xks/v1/keys/a/sign',
   '/kms/xks/v1/keys/a/constructor',
   `/kms/xks/v1/keys/${'a'.repeat(129)}/encrypt`,
-])('%s is no path of the API', (path) => {
+])('%s is not a path of the API', (path) => {
   expect(readXksPath(path)).toBeUndefined();
 });

@@ -18,7 +18,7 @@ afterAll(() => fixture[Symbol.dispose]());
 
 const NO_AAD = Buffer.alloc(0);
 
-/** A key whose bytes the test knows: imported as a session object. */
+/** Imports a key with a known value as a session object. */
 const importKey = (value: Buffer): Handle =>
   fixture.token.cryptoki.C_CreateObject(fixture.token.anchor, [
     { type: CKA.CLASS, value: CKO.SECRET_KEY },

@@ -122,7 +122,7 @@ describe('the published vectors', () => {
   test.each([
     ['1', 128, '00'.repeat(16), '00'.repeat(11) + '01', ''],
     ['13', 256, '00'.repeat(32), '00'.repeat(11) + '01', ''],
-  ])('AES-GCM of nothing, as node:crypto has it: %s', (_, __, key, iv, aad) => {
+  ])('AES-GCM of empty data matches node:crypto: %s', (_, __, key, iv, aad) => {
     const cipher = { type: CKM.AES_GCM, iv: hex(iv), aad: hex(aad) };
     const name = key.length === 32 ? 'aes-128-gcm' : 'aes-256-gcm';
     const peer = createCipheriv(name, hex(key), hex(iv));
@@ -131,7 +131,7 @@ describe('the published vectors', () => {
   });
 });
 
-/** Never of zeros alone. */
+/** A random IV that is never all zeros. */
 const ivOf = (length: number): Buffer => Buffer.concat([Buffer.of(1), randomBytes(length - 1)]);
 
 const SIZES = [0, 1, 15, 16, 17, 31, 32, 1_000, 4_096];
@@ -206,7 +206,7 @@ describe('AES', () => {
     const cipher = { type: CKM.AES_CTR, counterBits: 128 };
     const short = { ...cipher, iv: Buffer.alloc(16, 0), counterBits: 2 };
     expect(seal(key, short, PLAIN)).toHaveLength(64);
-    // a fifth block would be encrypted as the first
+    // a fifth block would reuse the first block's counter
     const tooLong = Buffer.concat([PLAIN, Buffer.alloc(1)]);
     for (const work of [seal, open]) {
       expect(() => work(key, short, tooLong)).toThrow(refused('HsmDataInvalid'));
@@ -346,14 +346,14 @@ describe('RSA', () => {
     { name: 'none' },
     { name: 'pkcs1' },
     { name: 'oaep', hash: 'sha256', mgf: 'sha256' },
-  ])('does not decrypt what no encryption made: $name', (padding) => {
+  ])('does not decrypt an invalid ciphertext: $name', (padding) => {
     const { retired } = fixture.token.sessions;
     for (const wrong of [modulus, Buffer.alloc(256, 0xff), randomBytes(255), Buffer.alloc(0)]) {
       expect(() => decrypt(padding, wrong)).toThrow(refused('HsmDataInvalid'));
     }
     expect(fixture.token.sessions.retired).toBe(retired);
     if (padding.name === 'none') return;
-    // padded otherwise, and nought
+    // a block with different padding, and a block of zeros
     const other = rsaEncryptData(spki, { name: 'none' }, Buffer.alloc(200, 7));
     for (const wrong of [other, Buffer.alloc(256)]) {
       expect(() => decrypt(padding, wrong)).toThrow(refused('HsmDataInvalid'));

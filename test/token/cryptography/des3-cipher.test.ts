@@ -32,7 +32,7 @@ test.each<[string, Des3Cipher, string, boolean]>([
   ['ECB', { type: CKM.DES3_ECB }, 'des-ede3', false],
   ['CBC', { type: CKM.DES3_CBC, iv }, 'des-ede3-cbc', false],
   ['CBC-PAD', { type: CKM.DES3_CBC_PAD, iv }, 'des-ede3-cbc', true],
-])('%s is that of OpenSSL', (_, cipher, name, isPadded) => {
+])('%s matches OpenSSL', (_, cipher, name, isPadded) => {
   for (const length of [0, 8, 800]) {
     const data = randomBytes(length);
     const peer = createCipheriv(name, KEY, cipher.iv ?? null).setAutoPadding(isPadded);
@@ -43,7 +43,7 @@ test.each<[string, Des3Cipher, string, boolean]>([
   expect(() => open(cipher, randomBytes(9))).toThrow(refused('HsmDataInvalid'));
 });
 
-test('wrong padding, vectors and mechanisms are refused, and the token keeps working', () => {
+test('wrong padding, IVs and mechanisms are refused, and the token keeps working', () => {
   const cipher = { type: CKM.DES3_CBC_PAD, iv };
   const whole = seal({ type: CKM.DES3_CBC, iv }, Buffer.alloc(16));
   for (const wrong of [whole, Buffer.alloc(0)]) {

@@ -42,7 +42,7 @@ describe('the KDF in counter mode', () => {
     expect(counterKdf(prf, input, made.length / 2).toString('hex')).toBe(made);
   });
 
-  test('has its counter anywhere, in either byte order', () => {
+  test('supports a counter at any position, in either byte order', () => {
     const seen: string[] = [];
     const prf: Prf = (data) => {
       seen.push(Buffer.from(data).toString('hex'));

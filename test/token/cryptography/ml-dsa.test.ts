@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import type { MlDsaSet } from '../../../src/core/post-quantum.js';
 import { mlDsaPublicKey, signMlDsa, verifyMlDsa } from '../../../src/token/cryptography/ml-dsa.js';
 
-/** Deterministic signatures of OpenSSL 4. */
+/** Deterministic signatures created by OpenSSL 4. */
 const { message, mlDsa } = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
   message: string;
   mlDsa: Record<string, { signature: string }>;
@@ -17,17 +17,20 @@ const ZEROS = Buffer.alloc(32);
 const shake256 = (data: Uint8Array): Buffer =>
   createHash('shake256', { outputLength: 64 }).update(data).digest();
 
-test.each(known)("%s signs as OpenSSL does, also the message's μ", (set, { signature }) => {
-  const publicKey = mlDsaPublicKey(set, seed);
-  const made = signMlDsa({ set, seed }, raw, ZEROS);
-  expect(createHash('sha256').update(made).digest('hex')).toBe(signature);
-  // FIPS 204, algorithms 2 and 7: μ = H(H(pk) || 0 || 0 || M)
-  const mu = shake256(Buffer.concat([shake256(publicKey), Buffer.of(0, 0), raw.data]));
-  const digest = { data: mu, digested: true };
-  expect(signMlDsa({ set, seed }, digest, ZEROS)).toEqual(made);
-  expect(verifyMlDsa({ set, publicKey }, { ...digest, signature: made })).toBe(true);
-  expect(verifyMlDsa({ set, publicKey }, { ...raw, signature: made })).toBe(true);
-});
+test.each(known)(
+  "%s matches OpenSSL's signature, given the message or its μ",
+  (set, { signature }) => {
+    const publicKey = mlDsaPublicKey(set, seed);
+    const made = signMlDsa({ set, seed }, raw, ZEROS);
+    expect(createHash('sha256').update(made).digest('hex')).toBe(signature);
+    // FIPS 204, algorithms 2 and 7: μ = H(H(pk) || 0 || 0 || M)
+    const mu = shake256(Buffer.concat([shake256(publicKey), Buffer.of(0, 0), raw.data]));
+    const digest = { data: mu, digested: true };
+    expect(signMlDsa({ set, seed }, digest, ZEROS)).toEqual(made);
+    expect(verifyMlDsa({ set, publicKey }, { ...digest, signature: made })).toBe(true);
+    expect(verifyMlDsa({ set, publicKey }, { ...raw, signature: made })).toBe(true);
+  },
+);
 
 test('random bytes change the signature, not its validity', () => {
   const set = 'ML_DSA_44';
@@ -38,7 +41,7 @@ test('random bytes change the signature, not its validity', () => {
   );
 });
 
-test('a changed signature, message or key is wrong, and no error', () => {
+test('a changed signature, message or key fails verification without throwing', () => {
   const set = 'ML_DSA_65';
   const publicKey = mlDsaPublicKey(set, seed);
   const good = signMlDsa({ set, seed }, raw, ZEROS);
@@ -58,7 +61,7 @@ test('a changed signature, message or key is wrong, and no error', () => {
   expect(verifyMlDsa({ set, publicKey: foreign }, { ...raw, signature })).toBe(false);
 });
 
-test('a μ has 64 bytes', () => {
+test('a μ must have 64 bytes', () => {
   const digest = { data: Buffer.alloc(63), digested: true };
   expect(() => signMlDsa({ set: 'ML_DSA_44', seed }, digest, ZEROS)).toThrow(/not a μ of 64 bytes/);
 });

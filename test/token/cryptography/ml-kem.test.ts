@@ -12,7 +12,7 @@ interface Vector {
   readonly ciphertext: string;
   readonly secret: string;
 }
-/** Encapsulations of OpenSSL 4 with known random bytes. */
+/** Encapsulations created by OpenSSL 4 with known random bytes. */
 const { mlKem } = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
   mlKem: Record<string, Vector>;
 };
@@ -28,7 +28,7 @@ test.each(known)('%s encapsulates as OpenSSL does', (set, vector) => {
   expect(Buffer.from(opened).toString('hex')).toBe(vector.secret);
 });
 
-test('a changed ciphertext has another secret, always the same', () => {
+test('a changed ciphertext yields a different but deterministic secret', () => {
   const set = 'ML_KEM_512';
   const { ciphertext, secret } = encapsulate(set, mlKemPublicKey(set, seed), random);
   const changed = Buffer.from(ciphertext);

@@ -47,14 +47,14 @@ const aesKey = (bytes: Uint8Array): Handle => {
 };
 const mac = (handle: Handle, mechanism: SignatureMechanism, data: Uint8Array): string =>
   signAs(fixture.token, { handle }, mechanism, data).toString('hex');
-/** A MAC of the data in these pieces. */
+/** Computes a multi-part MAC over the given pieces. */
 function macOf(handle: Handle, mechanism: SignatureMechanism, pieces: Uint8Array[]): string {
   const work = beginMac(fixture.token, handle, mechanism);
   for (const piece of pieces) work.update(piece);
   return work.final().toString('hex');
 }
 
-/** The data as a whole, and cut up. */
+/** The piece sizes into which the data is split. */
 const CUTS = [1, 7, 16, 64];
 const inPieces = (data: Buffer, size: number): Buffer[] =>
   Array.from({ length: Math.ceil(data.length / size) }, (_, at) =>
@@ -212,7 +212,7 @@ describe('RSA', () => {
     ['sha256', CKM.SHA256_RSA_PKCS],
     ['sha384', CKM.SHA384_RSA_PKCS],
     ['sha512', CKM.SHA512_RSA_PKCS],
-  ])('PKCS #1 v1.5 with %s, of anything and of nothing', (name, type) => {
+  ])('PKCS #1 v1.5 with %s signs data of any length, including empty data', (name, type) => {
     for (const data of [DATA, NOTHING, randomBytes(5_000)]) {
       const signature = sign({ type }, data);
       expect(verify(name, data, rsa.publicKey, signature)).toBe(true);
@@ -345,7 +345,7 @@ test.each(CURVES)(
         }
       }
     }
-    // no hash is so long: what is left over does not count
+    // longer than any hash: the excess bytes are ignored
     const long = randomBytes(200);
     const signature = sign({ type: CKM.ECDSA }, long);
     expect(holds({ type: CKM.ECDSA }, long.subarray(0, n), signature)).toBe(true);
@@ -393,7 +393,7 @@ describe('a multi-part MAC', () => {
   });
 
   test.each(['C_SignInit', 'C_SignUpdate', 'C_SignFinal'] as const)(
-    'is over, without its session, when %s fails',
+    'ends and gives up its session when %s fails',
     (call) => {
       const { sessions, cryptoki } = fixture.token;
       const { retired } = sessions;

@@ -24,7 +24,7 @@ const edwards = generateKeyPairSync('ed25519');
 const PSS = { type: CKM.SHA384_RSA_PKCS_PSS, hash: CKM.SHA384, mgf: 3, saltLength: 48 };
 const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 48 };
 
-/** What outsiders sign. */
+/** Signatures created outside the token. */
 const SIGNED: readonly [string, KeyObject, SignatureMechanism, (data: Buffer) => Buffer][] = [
   [
     'PKCS #1 v1.5',
@@ -52,14 +52,14 @@ const holds = (
   return verifyAs(fixture.token, { spki, curveBytes }, mechanism, { data, signature });
 };
 
-describe.each(SIGNED)('a signature of OpenSSL: %s', (_, key, mechanism, signed) => {
+describe.each(SIGNED)('a signature created by OpenSSL: %s', (_, key, mechanism, signed) => {
   test('is verified, also for empty data', () => {
     for (const data of [DATA, Buffer.alloc(0), randomBytes(4_000)]) {
       expect(holds(key, mechanism, data, signed(data))).toBe(true);
     }
   });
 
-  test('is refused after any change of it, its length or the data', () => {
+  test('is refused after any change to its bytes, its length or the data', () => {
     const signature = signed(DATA);
     const { retired } = fixture.token.sessions;
     for (let at = 0; at < signature.length; at += 13) {
@@ -73,7 +73,7 @@ describe.each(SIGNED)('a signature of OpenSSL: %s', (_, key, mechanism, signed) 
       expect(holds(key, mechanism, DATA, wrong)).toBe(false);
     }
     expect(holds(key, mechanism, Buffer.from('other'), signature)).toBe(false);
-    // nothing is left at work, or of the key
+    // no operation is left active, and no key object is left behind
     expect(fixture.token.sessions.retired).toBe(retired);
     expect(holds(key, mechanism, DATA, signature)).toBe(true);
   });

@@ -24,7 +24,7 @@ const KDFS = [
   [8, 'sha512'],
 ] as const;
 
-/** ANSI X9.63 as SEC 1, 3.6.1 writes it down. */
+/** The ANSI X9.63 KDF, as specified in SEC 1, 3.6.1. */
 function kdf(by: string, secret: Buffer, bytes: number, info = Buffer.alloc(0)): Buffer {
   let made = Buffer.alloc(0);
   for (let counter = 1; made.length < bytes; counter += 1) {
@@ -40,7 +40,7 @@ function kdf(by: string, secret: Buffer, bytes: number, info = Buffer.alloc(0)):
 interface Base {
   readonly handle: Handle;
   readonly curve: EcCurve;
-  /** what node:crypto agrees upon */
+  /** the shared secret that node:crypto computes */
   secret(point: Buffer): Buffer;
 }
 function newBase(curve: EcCurve, name: string): Base {
@@ -51,7 +51,9 @@ function newBase(curve: EcCurve, name: string): Base {
   const handle = importKey(fixture.token, { class: 'private-key', type: 'ec', curve }, pkcs8);
   return { handle, curve, secret: (point) => peer.computeSecret(point) };
 }
-/** Of ECPrivateKey (RFC 5915): behind its header and its version. */
+/**
+ * Extracts the scalar from an ECPrivateKey (RFC 5915), where it follows the header and the version.
+ */
 function scalarOf(key: KeyObject): Buffer {
   const der = key.export({ format: 'der', type: 'sec1' });
   const at = (der[1] ?? 0) < 0x80 ? 5 : 6;
@@ -152,7 +154,7 @@ describe.each<[EcCurve, string, number]>([
         refused('HsmMechanismParamInvalid'),
       );
     }
-    // and leaves nothing behind that Node would take for an error of its own
+    // the failure leaves no pending error that Node would mistake for its own
     expect(generateKeyPairSync('ec', { namedCurve: name }).publicKey.type).toBe('public');
     expect(agreed(base, point)).toEqual(base.secret(point));
   });

@@ -36,13 +36,13 @@ test.each<[string, () => void]>([
     },
   ],
   ['renamed', () => renameSync(file('a.object'), file('d.object'))],
-])('another one when a file is %s', (_, touch) => {
+])('the fingerprint changes when a file is %s', (_, touch) => {
   const fingerprint = fingerprintOf(directory);
   touch();
   expect(fingerprintOf(directory)).not.toBe(fingerprint);
 });
 
-test('only files that changed since are checked for damage', () => {
+test('only files that changed after the given time are checked for damage', () => {
   expect(hasTornFiles(directory, Date.now() - 60_000)).toBe(true);
   expect(hasTornFiles(directory, Date.now() + 60_000)).toBe(false);
 });

@@ -33,7 +33,7 @@ afterAll(() => fixture[Symbol.dispose]());
 const RSA: KeyKind = { class: 'private-key', type: 'rsa' };
 const invalid = expect.objectContaining({ code: 'HsmDataInvalid' });
 
-/** Onto the token and back: the same key, proved by its public half. */
+/** Moves a key onto the token and back, and checks by its proof that it is still the same key. */
 function travels(handle: Handle, kind: KeyKind, spki?: Buffer): void {
   const { token } = fixture;
   const of = { keyId: 'id', spki };
@@ -59,10 +59,10 @@ test.each([16, 24, 32] as const)('an AES key of %i bytes can be transferred and 
   expect(checkValue(fixture.token, again).equals(checkValue(fixture.token, handle))).toBe(true);
 });
 
-test("an AES key's check value is the beginning of a block of zeros under it", () => {
+test("an AES key's check value is the start of an encrypted block of zeros", () => {
   const kind: KeyKind = { class: 'secret-key', type: 'aes', lengthBytes: 16 };
   const handle = importKey(fixture.token, kind, Buffer.alloc(16));
-  // FIPS 197's cipher of zeros under zeros
+  // the FIPS 197 encryption of a zero block under a zero key
   expect(checkValue(fixture.token, handle).toString('hex')).toBe('66e94b');
 });
 
@@ -82,18 +82,21 @@ describe('an RSA key', () => {
   test.each([
     [2048, 65_537],
     [2304, 65_539],
-  ])('of %i bits with the exponent %i travels, and leaves as PKCS #8', (bits, exponent) => {
-    const { handle, spki } = generateRsa(fixture.token, { bits, exponent });
-    const details = createPublicKey({ key: spki, format: 'der', type: 'spki' });
-    expect(details.asymmetricKeyDetails).toMatchObject({
-      modulusLength: bits,
-      publicExponent: BigInt(exponent),
-    });
-    travels(handle, RSA, spki);
-    const pkcs8 = exportKeyBytes(fixture.token, masking, handle, RSA);
-    const key = createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' });
-    expect(key.asymmetricKeyDetails?.modulusLength).toBe(bits);
-  });
+  ])(
+    'of %i bits with the exponent %i can be transferred, and exported as PKCS #8',
+    (bits, exponent) => {
+      const { handle, spki } = generateRsa(fixture.token, { bits, exponent });
+      const details = createPublicKey({ key: spki, format: 'der', type: 'spki' });
+      expect(details.asymmetricKeyDetails).toMatchObject({
+        modulusLength: bits,
+        publicExponent: BigInt(exponent),
+      });
+      travels(handle, RSA, spki);
+      const pkcs8 = exportKeyBytes(fixture.token, masking, handle, RSA);
+      const key = createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' });
+      expect(key.asymmetricKeyDetails?.modulusLength).toBe(bits);
+    },
+  );
 
   test('is generated, proved and wrapped, and leaves no object', () => {
     const of = { bits: 2048, exponent: 65_537, keyId: 'id' };
@@ -102,7 +105,7 @@ describe('an RSA key', () => {
     expect(proveHandle(fixture.token, handle, RSA, { keyId: 'id', spki }).equals(proof)).toBe(true);
   });
 
-  test('is not proved with another public key', () => {
+  test('fails its proof with another public key', () => {
     const make = (): KeyPair => generateRsa(fixture.token, { bits: 2048, exponent: 65_537 });
     const [{ handle }, { spki }] = [make(), make()];
     const prove = (): Buffer => proveHandle(fixture.token, handle, RSA, { keyId: 'id', spki });

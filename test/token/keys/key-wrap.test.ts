@@ -50,7 +50,7 @@ const PKCS8 = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.expo
   type: 'pkcs8',
 });
 
-/** Decrypts what was wrapped with an AES mode of OpenSSL. */
+/** Decrypts wrapped data with OpenSSL in the given AES mode. */
 function opensslOpens(mode: string, key: Buffer, data: Buffer, iv: string): Buffer {
   const args = ['enc', '-d', `-${mode}`, '-K', key.toString('hex'), '-iv', iv, '-nopad'];
   return openssl.run(...args, '-in', openssl.file(data));
@@ -155,7 +155,7 @@ describe('an RSA key', () => {
     ['sha256', 'sha1'],
     ['sha384', 'sha512'],
     ['sha512', 'sha224'],
-  ] as const)('wraps by OAEP with %s and MGF1 of %s, as OpenSSL does', (hash, mgf) => {
+  ] as const)('wraps with OAEP using %s and MGF1 with %s, like OpenSSL', (hash, mgf) => {
     const payload = randomBytes(32);
     const mechanism = { name: 'rsa-oaep', hash, mgf } as const;
     const oaep = ['rsa_padding_mode:oaep', `rsa_oaep_md:${hash}`, `rsa_mgf1_md:${mgf}`];
@@ -184,13 +184,13 @@ describe('an RSA key', () => {
     );
   });
 
-  test('returns the same error for all reasons', () => {
+  test('returns the same error whatever the cause', () => {
     const wrong = { code: 'HsmDataInvalid', message: expect.stringMatching(/^the data or its/) };
     const oaep = { name: 'rsa-oaep', hash: 'sha256', mgf: 'sha256' } as const;
     const good = wrap(oaep, randomBytes(32));
     const raw = { key: pair.privateKey, padding: constants.RSA_NO_PADDING };
     let other: Buffer;
-    // one OAEP block in 256 begins with 00 02, and most of those are right for PKCS #1 v1.5
+    // one OAEP block in 256 begins with 00 02, and most of those are valid PKCS #1 v1.5 padding
     do other = wrap({ ...oaep, hash: 'sha1' }, randomBytes(32));
     while (privateDecrypt(raw, other)[1] === 2);
     for (const data of [Buffer.alloc(256), Buffer.alloc(256, 0xff), good.subarray(1), other]) {

@@ -36,7 +36,7 @@ import { listKeys, isLoggedIn } from '../../support/token-state.js';
 
 const NO_AAD = Buffer.alloc(0);
 
-/** A key of the user that may wrap, but that no officer trusts. */
+/** A user's key that may wrap, but that the security officer has not marked as trusted. */
 const untrustedWrappingKey = (fixture: TokenFixture): Handle =>
   fixture.token.cryptoki.C_GenerateKey(fixture.token.anchor, AES_KEY_GEN, [
     ...withAes256Length(storedAesKey({ place: 'session' })).filter(({ type }) => type !== CKA.WRAP),
@@ -163,7 +163,7 @@ describe('new masking keys', () => {
   });
 });
 
-/** Both sides of a join against node:crypto, since one process has one token. */
+/** Tests each side of a join against node:crypto, because a process can open only one token. */
 describe('joining', () => {
   const id = newMaskingKeyId();
   let fixture: TokenFixture;
@@ -173,7 +173,7 @@ describe('joining', () => {
   });
   afterEach(() => fixture[Symbol.dispose]());
 
-  /** What a member sends, by OpenSSL: ECDH of P-256, then AES key wrap with padding. */
+  /** Builds what a member sends, using OpenSSL: ECDH on P-256, then AES key wrap with padding. */
   const wrapAll = (publicKey: Uint8Array, secrets: Record<keyof WrappedMaskingKeys, Buffer>) => {
     const key = createPublicKey({ key: Buffer.from(publicKey), format: 'der', type: 'spki' });
     const own = generateKeyPairSync('ec', { namedCurve: 'P-256' });
@@ -277,7 +277,7 @@ describe('joining', () => {
   });
 });
 
-/** The token's three keys do what AES with these secrets does. */
+/** Checks that the token's three keys give the same results as AES with these secrets. */
 function checkKeys(
   token: Token,
   keys: MaskingKeys,

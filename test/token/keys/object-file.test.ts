@@ -57,8 +57,9 @@ test('a complete file of each object class is valid', () => {
 
 test('a file truncated at any offset is torn', () => {
   for (const file of files) {
-    // what follows the generation and begins with CKA_CLASS: {0, number, class}
-    if (file.readUInt32BE(8 + 16 + 4) === 2) continue; // public keys may end anywhere
+    // read the class: the generation is followed by CKA_CLASS as {0, number, class}
+    // public keys were skipped above, because their files may end anywhere
+    if (file.readUInt32BE(8 + 16 + 4) === 2) continue;
     for (let length = 0; length < file.length; length += 1) {
       expect(tornReason(file.subarray(0, length)), `${length} of ${file.length}`).toBeDefined();
     }

@@ -76,7 +76,7 @@ describe('an examination', () => {
     expect(await broken()).toEqual(rules);
   });
 
-  test('says why a clause failed, and goes on when there is no answer', async () => {
+  test('reports why a rule failed, and continues when there is no response', async () => {
     proxy.fault = (response) => response.destroy();
     const all = await findings();
     expect(all.every(({ passed }) => !passed)).toBe(true);
@@ -85,10 +85,10 @@ describe('an examination', () => {
   });
 });
 
-describe('a latency', () => {
+describe('a latency measurement', () => {
   const load = { rate: 50, seconds: 0.4 };
 
-  test('is that of each request at a steady rate', async () => {
+  test('times each request at a steady rate', async () => {
     using client = new ProxyClient(proxy.access, { ...settings(), answerMs: 10_000 });
     const report = await measureLatency(client, 'external-1', load);
     expect(report).toMatchObject({ requests: 20, failed: 0 });
@@ -97,7 +97,7 @@ describe('a latency', () => {
     expect(report.p99).toBeGreaterThanOrEqual(report.median);
   });
 
-  test('fails a proxy that needs longer than KMS waits', async () => {
+  test('fails a proxy that takes longer than KMS waits', async () => {
     using client = new ProxyClient(proxy.access, { ...settings(), answerMs: 10_000 });
     proxy.fault = (response, { status, body }) => {
       setTimeout(() => sendJson(response, status, body), 300);
