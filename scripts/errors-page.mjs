@@ -16,7 +16,7 @@ const isOfAws = (code) =>
 
 const FAMILIES = [
   {
-    title: 'Answered by the service',
+    title: 'Returned by the service',
     text: `The names are those of the API references of AWS KMS and AWS CloudHSM. IAM and STS
 shorten some (AccessDenied, ValidationError). Clients get them as
 \`{"id", "error": {"code", "message"}}\`, as the client library's \`ServiceError\`, or on the
@@ -27,7 +27,7 @@ The client library repeats \`ThrottlingException\`, \`KeyUnavailableException\`,
     owns: isOfAws,
   },
   {
-    title: 'Of this installation',
+    title: 'Installation errors',
     text: `These come from the daemon's tools, the client library and the command line. The
 command line exits with 255 for \`KeyspanConnection\`, \`KeyspanNotRunning\` and
 \`KeyspanDeadlineExceeded\`, with 252 for \`KeyspanUsage\`, else with 1 (254 if the daemon
@@ -35,12 +35,12 @@ refused).`,
     owns: (code) => code.startsWith('Keyspan'),
   },
   {
-    title: 'Of the store',
+    title: 'Store errors',
     text: 'These appear in logs, and when `keyspan up` cannot use a home.',
     owns: (code) => code.startsWith('Store'),
   },
   {
-    title: 'Of a vault',
+    title: 'Vault errors',
     text: `A vault is the cluster that holds the keys of KMS. Users of KMS get an error of AWS
 instead. HSM users (\`client.session\`, \`cloudhsm-cli\`) get \`VaultBusy\`,
 \`VaultNotDurable\`, \`VaultTimeout\` and \`VaultUnavailable\` unchanged; the client library
@@ -48,7 +48,7 @@ repeats all but \`VaultNotDurable\`.`,
     owns: (code) => code.startsWith('Vault'),
   },
   {
-    title: 'Of an HSM',
+    title: 'HSM errors',
     text: `HSM users get these codes, or \`KeyspanRefused\` if the HSMs answered differently.
 Users of KMS get an error of AWS instead.`,
     owns: (code) => code.startsWith('Hsm'),
@@ -62,7 +62,7 @@ const families = FAMILIES.map(({ title, text, owns }) => {
 });
 
 const orphans = Object.keys(ERRORS).filter((code) => !FAMILIES.some(({ owns }) => owns(code)));
-if (orphans.length > 0) throw new Error(`no family has ${orphans.join(', ')}`);
+if (orphans.length > 0) throw new Error(`no error family covers ${orphans.join(', ')}`);
 
 const head = `# Errors
 

@@ -52,7 +52,7 @@ export async function clusters({ root, cli, bareLogins }) {
       const value = performance.now() - begin;
       const { clusters: shown } = JSON.parse(cli(home, 'status', '--json'));
       const active = shown.filter(({ hsms }) => hsms[0]?.state === 'ACTIVE').length;
-      if (active < CLUSTERS) throw new Error(`${active} of ${CLUSTERS} clusters serve`);
+      if (active < CLUSTERS) throw new Error(`only ${active} of ${CLUSTERS} clusters are active`);
       rounds.push({ value, reference, ratio: value / reference });
     }
     return middle(`${CLUSTERS} clusters`, 'ms', rounds);

@@ -103,7 +103,7 @@ export async function load(port, requests, settings) {
     text += chunk;
   });
   const [code] = await once(child, 'close');
-  if (code !== 0) throw new Error('the load failed');
+  if (code !== 0) throw new Error('the load generator failed');
   return JSON.parse(text);
 }
 

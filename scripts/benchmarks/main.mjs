@@ -206,7 +206,7 @@ const names = words.filter((word) => !word.startsWith('--'));
 const unknown = names.filter((name) => !(name in ALL));
 if (unknown.length > 0) {
   process.stderr.write(
-    `There is no benchmark ${unknown.join(', ')}: ${Object.keys(ALL).join(', ')}.\n`,
+    `Unknown benchmark ${unknown.join(', ')}. Choose from: ${Object.keys(ALL).join(', ')}.\n`,
   );
   process.exit(252);
 }

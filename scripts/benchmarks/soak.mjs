@@ -132,14 +132,14 @@ function complaints(before, after) {
     const then = before[at];
     const growth = now.mib / then.mib;
     const found = [];
-    if (now.pid !== then.pid) found.push(`${now.name} is another process`);
+    if (now.pid !== then.pid) found.push(`${now.name} was restarted`);
     if (growth > GROWTH_MAX) found.push(`${now.name} grew by ${((growth - 1) * 100).toFixed(0)} %`);
     if (now.sessions !== then.sessions) {
-      found.push(`${now.name} holds ${now.sessions} sessions, before ${then.sessions}`);
+      found.push(`${now.name} has ${now.sessions} sessions but started with ${then.sessions}`);
     }
     // a new key is only verified, never used, so it must not displace a hot key
     if (now.hotKeys > then.hotKeys + (now.keys - then.keys)) {
-      found.push(`${now.name} keeps ${now.hotKeys} hot keys, before ${then.hotKeys}`);
+      found.push(`${now.name} has ${now.hotKeys} hot keys but started with ${then.hotKeys}`);
     }
     return found;
   });

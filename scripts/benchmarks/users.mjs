@@ -103,7 +103,7 @@ const findOf = async (session, keys, sample, verbose) => {
   const label = labelOf(Math.floor((sample * keys) / SAMPLES));
   return await timed(async () => {
     const found = await session.find({ filter: { attributes: { label } }, verbose });
-    if (found.total !== 1) throw new Error(`${found.total} keys are called ${label}`);
+    if (found.total !== 1) throw new Error(`${found.total} keys have the label ${label}`);
   });
 };
 

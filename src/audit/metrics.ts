@@ -25,10 +25,13 @@ const METRICS = {
   keyspan_inflight_requests: { type: 'gauge', help: 'Requests in flight.' },
   keyspan_queue_depth: {
     type: 'gauge',
-    help: 'Waiting and running tasks: queue create, and queue channel for each HSM.',
+    help: 'Waiting and running tasks, by queue: create, and channel (one per HSM).',
   },
   keyspan_hsm_state: { type: 'gauge', help: '1 for the current state of the HSM, else 0.' },
-  keyspan_hsm_keys: { type: 'gauge', help: 'HSM keys on the token, while the HSM answers.' },
+  keyspan_hsm_keys: {
+    type: 'gauge',
+    help: "Keys on the HSM's token. Reported only while the HSM is responding.",
+  },
   keyspan_hsm_operations_total: { type: 'counter', help: 'Operations sent to the HSM.' },
   keyspan_hsm_restarts_total: {
     type: 'counter',
@@ -37,8 +40,9 @@ const METRICS = {
   keyspan_repairs_total: {
     type: 'counter',
     help:
-      'Keys that differed when an HSM was compared with the ledger, by kind: copied, updated and ' +
-      'discarded were repaired; unknown and conflicting are counted at each comparison.',
+      'Keys that differed between an HSM and the ledger, by kind. The kinds copied, updated ' +
+      'and discarded are repairs; unknown and conflicting are counted again at every ' +
+      'comparison.',
   },
   keyspan_hsm_state_changes_total: {
     type: 'counter',
@@ -54,7 +58,7 @@ const METRICS = {
     type: 'counter',
     help: 'Automatic rotations and deletions of KMS keys.',
   },
-  keyspan_operator_actions_total: { type: 'counter', help: 'Actions of the operator, by result.' },
+  keyspan_operator_actions_total: { type: 'counter', help: 'Operator actions by result.' },
   keyspan_daemon_steps_total: { type: 'counter', help: 'Starts and stops of the daemon.' },
   keyspan_audit_lines_dropped_total: {
     type: 'counter',

@@ -143,7 +143,7 @@ function explain(
 ): unknown {
   const { home, action, late } = context;
   if (late) {
-    const message = `the daemon did not answer ${action} in time`;
+    const message = `the daemon did not respond to ${action} in time`;
     return new KeyspanError('KeyspanDeadlineExceeded', message, { cause });
   }
   const code = (cause as { code?: unknown }).code;
@@ -151,7 +151,9 @@ function explain(
   const isCut = code === 'ECONNRESET';
   if (typeof code !== 'string' || !(isCut || 'syscall' in (cause as object))) {
     if (!(cause instanceof SyntaxError)) return cause;
-    return new KeyspanError('KeyspanConnection', 'the daemon did not answer in JSON', { cause });
+    return new KeyspanError('KeyspanConnection', "the daemon's response is not valid JSON", {
+      cause,
+    });
   }
   if (NOBODY.has(code)) {
     const obstacle = whyUnreachable(home);
@@ -159,5 +161,9 @@ function explain(
     const message = `no daemon is running for ${home.root}; start it with: keyspan up --detach`;
     return new KeyspanError('KeyspanNotRunning', message, { cause });
   }
-  return new KeyspanError('KeyspanConnection', `the daemon's socket: ${code}`, { cause });
+  return new KeyspanError(
+    'KeyspanConnection',
+    `could not communicate over the daemon's socket: ${code}`,
+    { cause },
+  );
 }

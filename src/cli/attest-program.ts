@@ -6,10 +6,10 @@ import type { Act, WithShared } from './global-options.js';
 /** `keyspan attest` */
 export function addAttest(program: Command, act: Act, withShared: WithShared): void {
   withShared(program.command('attest'))
-    .description("make an attestation document like a Nitro enclave's, for tests")
+    .description('create a Nitro enclave attestation document for tests')
     .requiredOption('--public-key <file>', "the enclave's RSA public key, for which KMS encrypts")
     .option('--pcr <n=hex>', 'a platform configuration register; repeatable', onePair, {})
-    .option('--root <file>', 'the root that signs it, made if absent; by default in the home')
+    .option('--root <file>', 'the signing root, created if missing; stored in the home by default')
     .option('-o, --output <file>', 'output file; by default standard output')
     .action(async (_: unknown, command: Command) => {
       const { makeAttestation } = await import('./commands/attest.js');

@@ -120,7 +120,7 @@ class ChainCheck {
       const message = `the daemon wrote ${anchor.sequence} lines, but only ${this.last} are left`;
       return this.#break('cut off', Math.max(this.#line, 1), message);
     }
-    const message = `the seal in line ${anchor.sequence} is not the daemon's`;
+    const message = `the seal in line ${anchor.sequence} does not match the one the daemon wrote`;
     this.#break('made anew', this.#line, message);
   }
 
@@ -170,7 +170,7 @@ class ChainCheck {
     const isWhole = seal !== undefined && seal.hash === sha256(hashed);
     if (!isWhole || this.#portion.odd) return this.#explain(isWhole);
     if (seal.previous !== this.#head?.hash) {
-      const message = 'these lines do not follow the seal that theirs refers to';
+      const message = 'the seal of these lines does not refer to the preceding seal';
       return this.#break('removed', this.#portion.firstLine, message);
     }
     this.#accept(seal, end);

@@ -28,6 +28,6 @@ function environmentCredentials(env: NodeJS.ProcessEnv): Credentials {
   if (accessKeyId && secretAccessKey) {
     return { accessKeyId, secretAccessKey, sessionToken: env['AWS_SESSION_TOKEN'] || undefined };
   }
-  const sentence = '--as env: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set';
+  const sentence = '--as env requires both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
   throw new KeyspanError('KeyspanUsage', sentence);
 }

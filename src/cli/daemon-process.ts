@@ -141,7 +141,8 @@ export async function checkEphemeral(home: Home): Promise<void> {
  * all.
  */
 export async function startWithin<T>(ready: Promise<T>, timeoutMs: number): Promise<T> {
-  const what = `the start of the cluster within ${timeoutMs / 1_000} s (--timeout gives it more)`;
+  const what =
+    'the start of the cluster within ' + `${timeoutMs / 1_000} s (use --timeout to wait longer)`;
   return await within(checkWhenSlow(ready), deadlineIn(timeoutMs), what);
 }
 
@@ -185,7 +186,7 @@ async function readReady(child: ChildProcess): Promise<StatusDocument> {
       child.once('error', reject);
       child.once('exit', (code, signal) => {
         const how = signal ?? `exit code ${code}`;
-        const message = `the daemon ended before it was ready (${how})`;
+        const message = `the daemon exited before it was ready (${how})`;
         // a line written before the exit may still be unread
         setImmediate(() => setImmediate(() => reject(new KeyspanError('KeyspanConfig', message))));
       });
@@ -219,7 +220,7 @@ export async function stopDaemon(
   const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   child.kill('SIGTERM');
   try {
-    await within(ended, deadlineIn(timeoutMs), 'the end of the daemon');
+    await within(ended, deadlineIn(timeoutMs), "the daemon's exit");
   } catch {
     child.kill('SIGKILL');
     await ended;

@@ -4,18 +4,18 @@ import type { Act, WithShared } from './global-options.js';
 
 const HSM_VERBS: Readonly<Record<HsmVerb, string>> = {
   start: 'start an HSM that was stopped or killed',
-  stop: 'stop an HSM gracefully until start',
-  kill: 'kill -9 an HSM; it stays down until start',
+  stop: 'stop an HSM gracefully; it stays down until started',
+  kill: 'kill -9 an HSM; it stays down until started',
   crash: 'kill -9 an HSM; the supervisor restarts it',
-  pause: 'suspend an HSM, like a hung machine, until resume',
-  resume: 'continue a paused HSM',
+  pause: 'suspend an HSM, like a hung machine, until resumed',
+  resume: 'resume a paused HSM',
   replace: 'replace an HSM gracefully; the new one gets its ENI',
-  wipe: 'destroy an HSM with its token; a new one replaces it',
+  wipe: 'destroy an HSM and its token; a new HSM replaces it',
 };
 
 /** `keyspan hsm …` */
 export function addHsm(program: Command, act: Act, withShared: WithShared): void {
-  const hsm = withShared(program.command('hsm')).description("the cluster's HSMs");
+  const hsm = withShared(program.command('hsm')).description("manage the cluster's HSMs");
   withShared(hsm.command('list'))
     .description('list the HSMs and their states')
     .action(async (_: unknown, command: Command) => {
@@ -38,7 +38,7 @@ export function addHsm(program: Command, act: Act, withShared: WithShared): void
     });
   withShared(hsm.command('audit'))
     .description("print an HSM's log of management commands")
-    .argument('<id>', 'hsm-…, also a removed one')
+    .argument('<id>', 'hsm-…; removed HSMs work too')
     .action(async (id: string, _: unknown, command: Command) => {
       const { printHsmAudit } = await import('./commands/hsm-audit.js');
       await act(async () => printHsmAudit({ ...command.optsWithGlobals(), id }));

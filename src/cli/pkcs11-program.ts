@@ -21,10 +21,13 @@ const loadModules = (): Promise<typeof import('./pkcs11/module-commands.js')> =>
 export function addPkcs11(program: Command, act: Act, withShared: WithShared): void {
   const group = program.command('pkcs11').description('connect PKCS #11 applications');
   withShared(group.command('env'))
-    .description('print their environment variables: eval "$(keyspan pkcs11 env)"')
+    .description('print the environment variables for applications: eval "$(keyspan pkcs11 env)"')
     .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
     .option('--github', 'lines for "$GITHUB_ENV"')
-    .option('--socket <path>', 'of `pkcs11 forward`, for a machine without an installation')
+    .option(
+      '--socket <path>',
+      'the socket of `pkcs11 forward`, on a machine without an installation',
+    )
     .addOption(stock())
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await load()).pkcs11Env(command.optsWithGlobals()));
@@ -55,18 +58,20 @@ export function addPkcs11(program: Command, act: Act, withShared: WithShared): v
       await act(async () => (await loadModules()).pkcs11Show(command.optsWithGlobals()));
     });
   withShared(group.command('probe'))
-    .description('try whether HSMs can stand on another PKCS #11 module, and write its profile')
+    .description(
+      'check whether a PKCS #11 module can be used as an HSM backend, and write its profile',
+    )
     .argument('<path>', 'the module')
-    .option('--directory <path>', 'make the token in this empty directory, and keep it')
-    .option('--slot <id>', 'make the token in this slot, which must be empty', Number)
+    .option('--directory <path>', 'create the token in this empty directory, and keep it')
+    .option('--slot <id>', 'create the token in this slot, which must be empty', Number)
     .option('--name <name>', 'the name of the profile')
     .option('--out <file>', 'write the profile to a file')
     .action(async (path: string, _: unknown, command: Command) => {
       await act(async () => (await loadModules()).pkcs11Probe(path, command.optsWithGlobals()));
     });
   withRemote(withShared(group.command('forward')))
-    .description('connect the applications of this machine to a cluster on another one')
-    .requiredOption('--listen <socket>', 'the unix socket for applications, which it makes')
+    .description('connect applications on this machine to a remote cluster')
+    .requiredOption('--listen <socket>', 'the unix socket to create for applications')
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await load()).pkcs11Forward(command.optsWithGlobals()));
     });

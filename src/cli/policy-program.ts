@@ -8,7 +8,7 @@ interface Asked {
 
 /** `keyspan policy …` */
 export function addPolicy(program: Command, act: Act, withShared: WithShared): void {
-  const group = withShared(program.command('policy')).description('permissions for KMS');
+  const group = withShared(program.command('policy')).description('inspect KMS permissions');
   withShared(group.command('explain'))
     .description('explain a decision, statement by statement; exit code 1 if it is denied')
     .requiredOption('--principal <arn>', 'the caller: an account root, a user, a role or a session')
@@ -19,7 +19,7 @@ export function addPolicy(program: Command, act: Act, withShared: WithShared): v
     )
     .option(
       '--context <name=value>',
-      "a pair of the request's encryption context; repeatable",
+      "a name-value pair in the request's encryption context; repeatable",
       onePair,
       {},
     )

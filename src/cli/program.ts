@@ -127,7 +127,7 @@ function addLifecycle(program: Command, act: Act): void {
       await act(async () => (await import('./commands/down.js')).down(command.optsWithGlobals()));
     });
   withShared(program.command('status'))
-    .description('show what runs; exit code 3 if nothing does')
+    .description('show what is running; exit code 3 if nothing is')
     .action(async (_: unknown, command: Command) => {
       await act(async () =>
         (await import('./commands/status.js')).status(command.optsWithGlobals()),
@@ -137,7 +137,7 @@ function addLifecycle(program: Command, act: Act): void {
 
 function addInformation(program: Command, act: Act): void {
   withShared(program.command('credentials'))
-    .description("show the passwords of the cluster's users and the root's access key")
+    .description("show the HSM users' passwords and the root access key")
     .action(async (_: unknown, command: Command) => {
       await act(async () =>
         (await import('./commands/credentials.js')).credentials(command.optsWithGlobals()),
@@ -149,14 +149,16 @@ function addInformation(program: Command, act: Act): void {
     .option('--github', 'lines for "$GITHUB_ENV"')
     .option('--tls', 'HTTPS for the AWS endpoint')
     .addOption(
-      new Option('--unset', 'remove them: eval "$(keyspan env --unset)"').conflicts('github'),
+      new Option('--unset', 'unset the variables: eval "$(keyspan env --unset)"').conflicts(
+        'github',
+      ),
     )
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await import('./commands/env.js')).env(command.optsWithGlobals()));
     });
   withShared(program.command('top'))
     .description('show HSMs, rates and latencies live; q quits')
-    .option('--once', 'print one frame, as without a terminal')
+    .option('--once', 'print a single frame (the default without a terminal)')
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await import('./commands/top.js')).top(command.optsWithGlobals()));
     });
@@ -174,7 +176,9 @@ function addInformation(program: Command, act: Act): void {
 function addAws(program: Command, act: Act): void {
   program
     .command('aws')
-    .description('run the AWS CLI on this installation: keyspan aws cloudhsmv2 describe-clusters')
+    .description(
+      'run the AWS CLI against this installation: keyspan aws cloudhsmv2 describe-clusters',
+    )
     .argument('[args...]', 'arguments of the AWS CLI')
     .option('--home <path>', 'the installation; must come before the arguments of the AWS CLI')
     .addOption(caller())
@@ -189,11 +193,12 @@ function addAws(program: Command, act: Act): void {
 
 function addCeremony(program: Command, act: Act): void {
   const ceremony = withShared(program.command('ceremony')).description(
-    "AWS's initialization of a cluster",
+    "AWS's cluster initialization ceremony",
   );
   withShared(ceremony.command('rehearse'))
     .description(
-      'run it on a new cluster, showing each command (needs the AWS CLI, openssl and curl)',
+      'run the ceremony on a new cluster, showing each command (needs the AWS CLI, openssl ' +
+        'and curl)',
     )
     .option('--folder <path>', 'directory for keys and certificates; by default the current one')
     .action(async (_: unknown, command: Command) => {
@@ -227,7 +232,7 @@ function addCryptography(program: Command, act: Act): void {
       'parameters in JSON, or file://PATH; a field can be fileb://PATH for a blob',
       '{}',
     )
-    .option('--debug', 'print which HSM answered')
+    .option('--debug', 'print which HSM served the request')
     .addOption(caller())
     .action(async (action: string, params: string, _: unknown, command: Command) => {
       const { call } = await import('./commands/call.js');
@@ -248,7 +253,7 @@ function addCryptography(program: Command, act: Act): void {
     .description('decrypt the output of encrypt')
     .argument('<file>', 'file to decrypt; - is standard input')
     .option('-o, --output <file>', 'output file; written only if the whole input is authentic')
-    .option('--key <id>', 'refuse files of other keys')
+    .option('--key <id>', 'reject files encrypted under any other key')
     .option(
       '--context <name=value>',
       'require this pair in the encryption context; repeatable',
@@ -296,7 +301,7 @@ function addStore(program: Command, act: Act): void {
 function addBackups(program: Command, act: Act): void {
   const backup = withShared(program.command('backup')).description('backups of clusters');
   const file = '--passphrase-file <file>';
-  const fromFile = 'file whose first line is the passphrase; by default it asks';
+  const fromFile = 'file whose first line is the passphrase; prompted for by default';
   withShared(backup.command('list'))
     .description('list the backups of all clusters')
     .action((options) =>
@@ -315,7 +320,7 @@ function addBackups(program: Command, act: Act): void {
   withShared(backup.command('import'))
     .description('add an exported backup to this installation')
     .argument('<file>', 'file written by `backup export`')
-    .option('--region <region>', 'its region', checked(isRegion, 'a region'))
+    .option('--region <region>', 'the region to import it into', checked(isRegion, 'a region'))
     .option(file, fromFile)
     .action((path: string, options) =>
       act(
@@ -327,21 +332,21 @@ function addBackups(program: Command, act: Act): void {
 
 function addClock(program: Command, act: Act): void {
   const clock = withShared(program.command('clock')).description(
-    'civil time, which decides on deletions, rotations, backups and dates in policies',
+    'the simulated clock, which drives deletions, rotations, backups and dates in policies',
   );
   const force = '--force';
   withShared(clock.command('show'))
-    .description("show civil time and its offset from the machine's clock")
+    .description("show the simulated time and its offset from the machine's clock")
     .action((options) => act(async () => (await import('./commands/clock.js')).showClock(options)));
   withShared(clock.command('advance'))
-    .description('move civil time on, and wait for due rotations and deletions')
-    .argument('<duration>', '30d, 12h, 2w, or several of w, d, h, m and s')
+    .description('advance the simulated clock and wait for rotations and deletions that become due')
+    .argument('<duration>', '30d, 12h, 2w, or a combination of w, d, h, m and s')
     .option(force, 'allow moving back: keyspan clock advance --force -- -1d')
     .action((by: string, options) =>
       act(async () => (await import('./commands/clock.js')).advanceClock({ ...options, by })),
     );
   withShared(clock.command('reset'))
-    .description("set civil time to the machine's clock")
+    .description("reset the simulated clock to the machine's clock")
     .option(force, 'allow moving back')
     .action((options) =>
       act(async () => (await import('./commands/clock.js')).resetClock(options)),
@@ -361,7 +366,7 @@ function addFaults(program: Command, act: Act): void {
         .choices(['before', 'after'])
         .default('before'),
     )
-    .option('--nth <n>', 'trigger from the n-th match on', integer(1, 999_999_999), 1)
+    .option('--nth <n>', 'start triggering at the n-th match', integer(1, 999_999_999), 1)
     .option('--times <n>', 'trigger this many times', integer(1, 999_999_999), 1)
     .option('--delay <ms>', 'delay the operation', integer(1, LIMITS.fault_delay_max_ms))
     .option('--error <ckr>', 'fail with a PKCS #11 error, for example CKR_DEVICE_ERROR')
@@ -389,7 +394,7 @@ function addCertificates(program: Command, act: Act): void {
   const cert = withShared(program.command('cert')).description('client certificates');
   withShared(cert.command('issue'))
     .description('issue a client certificate')
-    .requiredOption('--principal <arn>', 'ARN of its owner')
+    .requiredOption('--principal <arn>', "ARN of the certificate's owner")
     .option(
       '--out <dir>',
       'directory for client.crt, client.key and customerCA.crt; by default it prints them',
@@ -404,7 +409,7 @@ function addCertificates(program: Command, act: Act): void {
 function addAudit(program: Command, act: Act): void {
   const audit = withShared(program.command('audit')).description("the daemon's audit log");
   withShared(audit.command('tail'))
-    .description('print its last lines: time, caller, action, resource, result, HSM')
+    .description('print the last lines: time, caller, action, resource, result, HSM')
     .option('-f, --follow', 'wait for new lines')
     .option('-n, --lines <n>', 'number of lines', integer(1, LIMITS.audit_tail_max_lines), 20)
     .option('--event <name>', 'only this event: Encrypt, hsm.state, …')
@@ -415,7 +420,7 @@ function addAudit(program: Command, act: Act): void {
     });
   withShared(audit.command('verify'))
     .description(
-      'check its integrity; exit code 1 if a line was altered, removed, moved or cut off',
+      "check the log's integrity; exit code 1 if a line was altered, removed, moved or cut off",
     )
     .action(async (_: unknown, command: Command) => {
       const { verifyAudit } = await import('./commands/audit.js');
@@ -427,7 +432,8 @@ function addAudit(program: Command, act: Act): void {
 const caller = (): Option =>
   new Option(
     '--as <who>',
-    'caller: a user, role/NAME or ARN instead of the root; env: the access key in the environment',
+    'call as a user, role/NAME or ARN instead of the root; env uses the access key in the ' +
+      'environment',
   );
 
 /** `--home` and `--json` are accepted before or after the verb. */

@@ -39,13 +39,14 @@ export function checkRequirements(home: Home): void {
 function checkPath({ root }: Home): void {
   const bytes = Buffer.byteLength(root);
   if (bytes > HOME_PATH_MAX_BYTES) {
-    const sentence = `The path of the home has ${bytes} bytes; ${HOME_PATH_MAX_BYTES} are allowed`;
+    const sentence =
+      `The home's path is ${bytes} bytes ` + `long, but the limit is ${HOME_PATH_MAX_BYTES}`;
     throw new KeyspanError('KeyspanConfig', `${sentence}: ${root}`);
   }
   const [wrong] = UNREADABLE.exec(root) ?? [];
   if (wrong === undefined) return;
   const what = /[=#]/.test(wrong) ? `the character ${wrong}` : 'a control character';
-  const sentence = `The path of the home has ${what}, which SoftHSM2 does not support`;
+  const sentence = `The home's path contains ${what}, which SoftHSM2 does not support`;
   throw new KeyspanError('KeyspanConfig', `${sentence}: ${JSON.stringify(root)}`);
 }
 
@@ -59,7 +60,7 @@ function checkRights(home: Home): void {
     accessSync(place, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (cause) {
     const who = `This user (${ownUserId()}) cannot write to ${place}`;
-    const sentence = `${who}: name another home with KEYSPAN_HOME or --home.`;
+    const sentence = `${who}: choose another home with KEYSPAN_HOME or --home.`;
     throw new KeyspanError('KeyspanUsage', sentence, { cause });
   }
 }
@@ -72,8 +73,8 @@ function checkFolder(home: Home): void {
   const names = foreign.slice(0, NAMES_MAX).join(', ') + more;
   throw new KeyspanError(
     'KeyspanRefused',
-    `${home.root} is not a home of Keyspan and contains other files (${names}). ` +
-      'Choose a new or empty folder with --home.',
+    `${home.root} is not a Keyspan home and contains other files (${names}). Choose a new or ` +
+      'empty folder with --home.',
   );
 }
 
@@ -94,7 +95,7 @@ function folderOf(name: string): string {
     return dirname(locate.resolve(`${name}/package.json`));
   } catch (cause) {
     const sentence =
-      `The package ${name} is missing, which Node.js ${process.version} needs. ` +
+      `The package ${name} is missing, and Keyspan needs it on Node.js ${process.version}. ` +
       `Run: npm install ${name}@12, or use Node.js 22.13 or newer.`;
     throw new KeyspanError('KeyspanConfig', sentence, { cause });
   }
@@ -120,7 +121,7 @@ export function loadModules(): void {
     try {
       locate(file);
     } catch (cause) {
-      const sentence = `${name} is built for another version of Node.js than ${process.version}.`;
+      const sentence = `${name} was built for a Node.js version other than ${process.version}.`;
       const command = buildCommand(Object.keys(NATIVE));
       throw new KeyspanError('KeyspanConfig', `${sentence} Run: ${command}`, { cause });
     }
@@ -146,8 +147,8 @@ function checkRoom(home: Home): void {
     ? ['a start', LIMITS.start_disk_reserve_bytes]
     : ['a new home', LIMITS.home_disk_reserve_bytes];
   if (room >= needed) return;
-  const sentence = `The disk of ${place} is full: ${room >> 10} KiB are free`;
-  throw new KeyspanError('KeyspanConfig', `${sentence}, and ${what} needs ${needed >> 10}.`);
+  const sentence = `The disk that holds ${place} is full: ${room >> 10} KiB are free`;
+  throw new KeyspanError('KeyspanConfig', `${sentence}, and ${what} needs ${needed >> 10} KiB.`);
 }
 
 const nearestFolder = (path: string): string =>

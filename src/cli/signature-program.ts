@@ -26,7 +26,7 @@ export function addSignatures(
       await act(() => sign({ ...command.optsWithGlobals<SignOptions>(), file }));
     });
   withCaller(program.command('verify'))
-    .description('verify the signature of a file; exit code 254 if it is wrong')
+    .description('verify the signature of a file; exit code 254 if it is invalid')
     .argument('<file>', 'signed file; - is standard input')
     .requiredOption('--signature <file>', 'file with the signature')
     .requiredOption('--key <id>', 'key id, ARN or alias')

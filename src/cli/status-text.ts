@@ -39,7 +39,11 @@ export function statusText(status: InstallationStatus): string {
     ...clusters.flatMap((one) => ['', headOf(one), hsmTable(one.hsms)]),
   ];
   if (cluster && !cluster.keyAvailabilityCheck) {
-    lines.push('', 'The key-availability rule is off: a new key is on one HSM, and lost with it.');
+    lines.push(
+      '',
+      'The key-availability rule is off: a new key is stored on only one HSM, and is lost if ' +
+        'that HSM is lost.',
+    );
   }
   if (status.endpoints.awsNotice) lines.push('', status.endpoints.awsNotice);
   return lines.join('\n');

@@ -236,7 +236,7 @@ async function opened(
 /** Converts a rejected upgrade to an error. */
 function refusal(endpoint: string, status: number, body: Buffer): Error {
   if (status !== 401 && status !== 403) {
-    return connectionLost(endpoint, undefined, `answered ${status}`);
+    return connectionLost(endpoint, undefined, `responded with status ${status}`);
   }
   try {
     const { error } = JSON.parse(body.toString('utf8')) as { error?: unknown };

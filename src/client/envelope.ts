@@ -134,7 +134,7 @@ export async function* openEnvelope(
 
 function deriveDataKey(dataKey: Uint8Array, head: Uint8Array): ReturnType<typeof deriveKeys> {
   if (dataKey.length !== DATA_KEY_BYTES) {
-    throw new KeyspanError('KeyspanFileFormat', 'the data key does not have 256 bits');
+    throw new KeyspanError('KeyspanFileFormat', 'the data key is not 256 bits long');
   }
   return deriveKeys(dataKey, head);
 }
@@ -198,7 +198,7 @@ async function readSized(reader: ByteReader): Promise<{ length: Buffer; bytes: B
 async function readExactly(reader: ByteReader, length: number): Promise<Buffer> {
   const bytes = await reader.read(length);
   if (bytes.length < length) {
-    throw new KeyspanError('KeyspanFileFormat', 'the file ends within its header');
+    throw new KeyspanError('KeyspanFileFormat', "the file's header is truncated");
   }
   return asBuffer(bytes);
 }

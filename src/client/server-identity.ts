@@ -17,7 +17,10 @@ export function checkHsmIdentity(
 ): KeyspanError | undefined {
   const name: unknown = certificate.subject?.CN;
   if (typeof name !== 'string' || !name.startsWith(HSM_NAME_PREFIX)) {
-    return new KeyspanError('KeyspanConnection', "the server's certificate is not a cluster's");
+    return new KeyspanError(
+      'KeyspanConnection',
+      "the server's certificate is not a cluster certificate",
+    );
   }
   if (hsmName !== undefined && name !== hsmName) {
     return new KeyspanError('KeyspanConnection', "the server's certificate names another cluster");

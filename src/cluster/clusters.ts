@@ -112,7 +112,9 @@ export class Clusters implements AsyncDisposable {
     const running = this.all.reduce((sum, { members }) => sum + members.length, 0);
     if (running + more <= max) return;
     const bound = `hsms_per_installation_max, ${max}`;
-    const sentence = `Each HSM is a process of this machine, and the limit is reached (${bound}).`;
+    const sentence =
+      'Each HSM runs as a process on this ' +
+      `machine, and their limit has been reached (${bound}).`;
     throw new KeyspanError('KeyspanRefused', sentence);
   }
 

@@ -266,7 +266,7 @@ export class RunningCluster implements AsyncDisposable {
       if (wanted.every(isHopeless)) {
         throw new KeyspanError(
           'KeyspanRefused',
-          `No HSM can serve. ${reasonsOf(wanted)} ${NO_NEW_KEYS}`,
+          `No HSM could be brought into service. ${reasonsOf(wanted)} ${NO_NEW_KEYS}`,
         );
       }
       if (hasPassed(deadline)) {
@@ -460,7 +460,7 @@ export class RunningCluster implements AsyncDisposable {
     const reachable = this.#members.filter((member) => member.isReachable);
     const notes = Promise.allSettled(reachable.map((member) => this.#age.note(member)));
     const deadline = deadlineIn(LIMITS.status_timeout_ms);
-    await within(notes, deadline, 'writing the stamp').catch(() => undefined);
+    await within(notes, deadline, 'writing the watermark').catch(() => undefined);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -476,4 +476,4 @@ export class RunningCluster implements AsyncDisposable {
 /** After this many consecutive failures, startup no longer waits for an HSM. */
 const HOPELESS_FAILURES = 3;
 
-const NO_NEW_KEYS = 'Masking keys are never made anew over a cluster that exists.';
+const NO_NEW_KEYS = 'Keyspan will not regenerate the masking keys of an existing cluster.';

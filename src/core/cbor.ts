@@ -109,7 +109,7 @@ class Reader {
     if (info === 24) return this.#byte();
     if (info === 25) return this.#bytes.readUInt16BE(this.#skip(2));
     if (info === 26) return this.#bytes.readUInt32BE(this.#skip(4));
-    if (info !== 27) throw new Error('a head of an unknown form');
+    if (info !== 27) throw new Error("an item's head has an unknown format");
     const start = this.#skip(8);
     const high = this.#bytes.readUInt32BE(start);
     const value = high * UINT32 + this.#bytes.readUInt32BE(start + 4);
@@ -225,7 +225,7 @@ class Reader {
   }
 }
 
-const endsEarly = (): Error => new Error('the item ends early');
+const endsEarly = (): Error => new Error('the item is truncated');
 
 function negative(value: number | bigint): number | bigint {
   if (typeof value === 'bigint') return -1n - value;

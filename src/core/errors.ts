@@ -8,13 +8,13 @@ export const ERRORS = {
   // AWS: common to all services
   AccessDeniedException: 'the caller is not allowed to do this',
   ExpiredTokenException: 'the session of these credentials has expired',
-  IncompleteSignatureException: "the request's signature lacks a part, or a part is malformed",
+  IncompleteSignatureException: "part of the request's signature is missing or malformed",
   InternalFailure: 'an internal error',
   InvalidSignatureException: 'the signature does not match the request, its scope or the time',
   MissingAuthenticationTokenException: 'the request is not signed',
   RequestEntityTooLargeException: 'the request is larger than the endpoint accepts',
   SerializationException: 'the request is malformed',
-  ThrottlingException: 'a limit of the endpoint or the HSMs is reached; try again later',
+  ThrottlingException: 'the endpoint or the HSMs have reached a limit; try again later',
   UnknownOperationException: 'unknown action',
   UnrecognizedClientException: 'unknown caller',
   ValidationException: 'a parameter of the request is invalid',
@@ -22,12 +22,12 @@ export const ERRORS = {
   CloudHsmAccessDeniedException: 'the caller is not allowed to do this',
   CloudHsmInternalFailureException: 'an internal error; the request can be retried',
   CloudHsmInvalidRequestException: 'the request is invalid, not possible now, or not supported',
-  CloudHsmResourceLimitExceededException: 'a quota is reached',
+  CloudHsmResourceLimitExceededException: 'a quota has been reached',
   CloudHsmResourceNotFoundException: 'unknown cluster, HSM or backup',
   CloudHsmServiceException: 'the service failed',
   CloudHsmTagException: 'a tag is invalid',
   // AWS: IAM and STS
-  DeleteConflict: 'the resource still has others attached, which must be removed first',
+  DeleteConflict: 'other resources are still attached to this one and must be removed first',
   EntityAlreadyExists: 'a user, role or policy with this name exists',
   InvalidInput: 'a parameter conflicts with the others',
   InvalidParameterValue: 'the session tags conflict with each other or with inherited ones',
@@ -52,14 +52,14 @@ export const ERRORS = {
   DryRunOperationException: 'the request would have succeeded, but the DryRun option is set',
   ExpiredImportTokenException: 'the import token has expired; get a new one',
   IncorrectKeyException: 'the ciphertext was encrypted under another KMS key',
-  IncorrectKeyMaterialException:
-    'the key material is not the one that belongs to the KMS key, or not a new one',
+  IncorrectKeyMaterialException: 'the key material does not match the KMS key, or is not new',
   IncorrectTrustAnchorException:
     'the certificate is not the one with which the CloudHSM cluster was initialized',
   InvalidAliasNameException: 'the alias name is invalid',
   InvalidArnException: 'an ARN is invalid',
   InvalidCiphertextException:
-    'the ciphertext is foreign, damaged, or bound to another encryption context',
+    'the ciphertext is not from this service, is damaged, or is bound to another encryption ' +
+    'context',
   InvalidGrantIdException: 'the key has no grant with this id',
   InvalidGrantTokenException: 'the grant token did not come from CreateGrant',
   InvalidImportTokenException: 'the import token is invalid, or for another KMS key',
@@ -70,7 +70,7 @@ export const ERRORS = {
   KMSInvalidSignatureException: 'the signature is wrong',
   KMSInternalException: 'an internal error; the request can be retried',
   KMSInvalidStateException: 'the state of the KMS key does not allow this',
-  LimitExceededException: 'a quota is reached',
+  LimitExceededException: 'a quota has been reached',
   MalformedPolicyDocumentException: 'the policy is malformed',
   NotAuthorizedException: 'the name is reserved',
   NotFoundException: 'unknown key or alias',
@@ -78,12 +78,12 @@ export const ERRORS = {
   UnsupportedOperationException: 'the operation is not supported, or not for this key',
   XksKeyAlreadyInUseException: 'another KMS key of the key store uses the external key',
   XksKeyInvalidConfigurationException:
-    'the external key is disabled, or is no AES key that encrypts and decrypts',
-  XksKeyNotFoundException: 'the external key store proxy knows no such key',
+    'the external key is disabled, or is not an AES key that can encrypt and decrypt',
+  XksKeyNotFoundException: 'the external key store proxy does not know this key',
   XksProxyIncorrectAuthenticationCredentialException:
     'the external key store proxy refused the credential',
   XksProxyInvalidConfigurationException: 'the external key store proxy is not configured correctly',
-  XksProxyInvalidResponseException: 'the answer of the external key store proxy is not valid',
+  XksProxyInvalidResponseException: 'the external key store proxy returned an invalid response',
   XksProxyUriInUseException: 'another key store has the same proxy and path',
   XksProxyUriUnreachableException:
     'the external key store proxy cannot be reached, or all its key managers are unavailable',

@@ -65,7 +65,9 @@ export class AwsEndpoint implements AsyncDisposable {
   static async open(options: AwsOptions): Promise<AwsEndpoint> {
     const { store, callers, home, clock, events, log, port, trustServiceHeader } = options;
     if (callers.acceptsAny) {
-      log.warn('auth is any: everyone who can reach the AWS door is root of any account');
+      log.warn(
+        'auth is any: anyone who can reach the AWS endpoint can act as the root of any account',
+      );
     }
     const door = new AwsDoor({
       services: [kmsOf(options.kms), cloudHsmOf(options)],
@@ -126,8 +128,8 @@ async function reachOf({ bind, callers, log }: AwsOptions): Promise<Reach> {
 }
 
 const NOTICE =
-  'Other machines cannot reach the AWS endpoint, because everybody knows its access key: ' +
-  'set accessKeyId and secretAccessKey, or start with --auth any.';
+  'Other machines cannot reach the AWS endpoint, because it uses the well-known default ' +
+  'access key: set accessKeyId and secretAccessKey, or start with --auth any.';
 
 /**
  * Resolves a host name. An unknown name is returned as it is, so that listening on it fails with a
@@ -163,7 +165,7 @@ async function listenOnAnyPort(
     return await listenOn(port);
   } catch (error) {
     if (!isKeyspanError(error, 'KeyspanConfig')) throw error;
-    log.warn({ port }, 'the port is taken; the AWS door uses another one');
+    log.warn({ port }, 'the port is in use; the AWS endpoint listens on another one instead');
   }
   const url = await listenOn(0);
   const value = encodeValue(1, { port: Number(new URL(url).port) });

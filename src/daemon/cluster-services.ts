@@ -116,7 +116,10 @@ async function ensureOwn(
   const { account, region, hsms, hsmsGiven, ownCluster } = config;
   const { own } = clusters;
   if (own && hsmsGiven && hsms !== own.members.length) {
-    log.warn({ hsms: own.members.length }, 'the cluster exists and keeps its HSMs');
+    log.warn(
+      { hsms: own.members.length },
+      'the cluster already exists, so its number of HSMs is left unchanged',
+    );
   }
   if (own || !ownCluster) return;
   clusters.checkRoom(hsms);

@@ -18,7 +18,7 @@ const DIGEST_BYTES = 16;
 
 const keptValue = (value: unknown): string | number => {
   if (typeof value === 'string' || typeof value === 'number') return value;
-  throw new FormError('is neither a text nor a number');
+  throw new FormError('must be a string or a number');
 };
 const schema = object({
   v: oneOf(VERSION),

@@ -147,7 +147,7 @@ function count(range: { min: number; max: number }): Form<number> {
 function factor(value: unknown): number {
   const number = typeof value === 'string' && value !== '' ? Number(value) : value;
   if (typeof number === 'number' && number >= 0 && number <= 1) return number;
-  throw new FormError('is not a number from 0 to 1');
+  throw new FormError('must be a number from 0 to 1');
 }
 
 /** @param what the error message if the check fails */
@@ -162,7 +162,7 @@ const checked =
 function group(value: unknown): string {
   const name = typeof value === 'number' ? String(value) : value;
   if (typeof name === 'string' && /^[\w][^\s:/]{0,255}$/.test(name)) return name;
-  throw new FormError('is not the name or number of a group');
+  throw new FormError('must be the name or number of a group');
 }
 
 function isHostname(name: string): boolean {
@@ -171,7 +171,7 @@ function isHostname(name: string): boolean {
 
 const isServerName = (name: string): boolean => isIP(name) !== 0 || isHostname(name);
 
-const clusterIds = mapOf(checked(isClusterId, 'is not the id of a cluster'));
+const clusterIds = mapOf(checked(isClusterId, 'must be a cluster id'));
 
 function clustersByRegion(value: unknown): Record<string, string> {
   const read = clusterIds(value);
@@ -196,9 +196,9 @@ export const KMS_SETTINGS = {
 
 export const SETTINGS = {
   hsms: optional(count({ min: 1, max: LIMITS.hsms_per_cluster_max })),
-  region: orElse(checked(isRegion, 'is not a region'), 'us-east-1'),
+  region: orElse(checked(isRegion, 'must be a region'), 'us-east-1'),
   regions: orElse(clustersByRegion, {}),
-  account: orElse(checked(isAccount, 'is not twelve digits, in quotes'), '123456789012'),
+  account: orElse(checked(isAccount, 'must be twelve digits, in quotes'), '123456789012'),
   timeScale: orElse(factor, 0),
   keySyncSeconds: orElse(count({ min: 1, max: 86_400 }), LIMITS.repair_interval_ms / 1_000),
   clustersPerRegion: orElse(count({ min: 0, max: 1_000 }), 4),
@@ -208,20 +208,20 @@ export const SETTINGS = {
   checkPrincipals: orElse(flag, false),
   eniMode: orElse(oneOf('addresses', 'ports'), defaultEniMode()),
   bind: orElse(text({ max: 256 }), '127.0.0.1'),
-  names: orElse(list(checked(isServerName, 'is not a DNS name or an address'), { max: 64 }), []),
+  names: orElse(list(checked(isServerName, 'must be a DNS name or an address'), { max: 64 }), []),
   port: optional(count({ min: 0, max: 65_535 })),
-  accessKeyId: optional(checked(isAccessKeyId, 'is not 3 to 128 letters and digits')),
-  secretAccessKey: optional(checked(isSecretAccessKey, 'is not 1 to 128 visible characters')),
+  accessKeyId: optional(checked(isAccessKeyId, 'must be 3 to 128 letters and digits')),
+  secretAccessKey: optional(checked(isSecretAccessKey, 'must be 1 to 128 visible characters')),
   auth: orElse(oneOf('verify', 'any'), 'verify'),
   metricsPort: optional(count({ min: 0, max: 65_535 })),
   xksPort: optional(count({ min: 0, max: 65_535 })),
-  xksHostname: optional(checked(isHostname, 'is not a DNS name')),
+  xksHostname: optional(checked(isHostname, 'must be a DNS name')),
   xksCertificate: optional(text({ max: 4_096 })),
   xksPrivateKey: optional(text({ max: 4_096 })),
   xksClientCa: optional(text({ max: 4_096 })),
   xksClientName: optional(text({ max: 256 })),
   keyStoreAddresses: orElse(
-    list(checked(isAddressRange, 'is not an address or a block such as 10.0.0.0/8'), { max: 256 }),
+    list(checked(isAddressRange, 'must be an address or a block such as 10.0.0.0/8'), { max: 256 }),
     LOOPBACK,
   ),
   keyStoreCa: optional(text({ max: 4_096 })),

@@ -84,7 +84,7 @@ export class InstallationEnis implements AsyncDisposable {
     if (!cluster || this.#doors || this.#opening || cluster.record.clusterKey === null) return;
     const { log } = this.#options;
     this.#tls ??= this.#tlsOf(cluster).catch((error: unknown) => {
-      log.warn({ err: error }, 'could not get the key of the ENIs; will retry');
+      log.warn({ err: error }, 'could not get the TLS key for the ENIs; will retry');
       return undefined;
     });
     if (!this.#requiredServices) return;

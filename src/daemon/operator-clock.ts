@@ -66,9 +66,10 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
     const revision = await changeValue(this.#store, KEYSPACE.clock, (entry) => {
       const before = entry ? decode(entry) : 0;
       const offsetMs = to(before);
-      if (offsetMs < before && !force) throw refused('Moving civil time back needs --force.');
+      if (offsetMs < before && !force)
+        throw refused('Moving the simulated clock back needs --force.');
       if (Math.abs(offsetMs) > max)
-        throw refused('Civil time can differ from real time by at most 50 years.');
+        throw refused('Simulated time can differ from real time by at most 50 years.');
       return encodeValue(VERSION, { offsetMs });
     });
     await this.#entry.waitFor(revision);

@@ -34,5 +34,5 @@ function faultOf(
   if (!cluster) return 'does not exist';
   if (own && familyOf(cluster) === familyOf(own)) return undefined;
   const whose = own ? `cluster ${own.id}` : 'own cluster, which does not exist';
-  return `was not made from a backup of the installation's ${whose}`;
+  return `was not created from a backup of the installation's ${whose}`;
 }

@@ -125,7 +125,7 @@ class Connection {
         written = monotonic();
       }
     } catch (error) {
-      this.#log.warn({ err: error }, 'connection ended: frames cannot be read');
+      this.#log.warn({ err: error }, 'closing the connection because its frames cannot be parsed');
       this.#socket.destroy();
     }
     this.#writer.flush();
@@ -217,7 +217,7 @@ class Connection {
   #trace({ requestId, operation, begin }: PendingRequest, code?: ErrorCode): void {
     const ms = Math.round((monotonic() - begin) * 1_000) / 1_000;
     const named = operation.slice(0, LIMITS.request_id_max_chars);
-    this.#log.debug({ requestId, operation: named, code, ms }, 'an operation');
+    this.#log.debug({ requestId, operation: named, code, ms }, 'handled an operation');
   }
 }
 

@@ -78,7 +78,8 @@ export function readPrincipal(text: string): Principal | undefined {
 export function parsePrincipal(arn: string): Principal {
   const principal = readPrincipal(arn);
   if (principal) return principal;
-  const sentence = 'A principal is the ARN of an account root, a user, a role or a role session.';
+  const sentence =
+    'A principal must be the ARN of an account root, a user, a role or a role session.';
   throw new KeyspanError('ValidationException', sentence);
 }
 

@@ -137,7 +137,8 @@ function layoutRow({ layout, members, code, name }: Row, declared: string[]): st
   const places = layout.members.split(' ');
   const zeros = places.filter((place) => place.startsWith('!'));
   const own = places.filter((place) => !place.startsWith('!'));
-  if (own.length !== members.length) throw new Error(`${name} has not the members of its form`);
+  if (own.length !== members.length)
+    throw new Error(`the layout ${name} does not have the fields of its parameter`);
   const rows = own.map((place, i) => memberRow(layout, members[i] as P11Member, place, declared));
   rows.push(...zeros.map((place) => `{MEMBER_ZERO, ${offset(layout, place.slice(1))}, 0, NULL}`));
   const text = `static const struct member ${name}[] = {\n  ${rows.join(',\n  ')}};\n`;
@@ -197,7 +198,7 @@ function memberRow(
 }
 
 function innerTable({ inner }: Layout, members: readonly P11Member[], declared: string[]): string {
-  if (!inner) throw new Error('a member points to a struct without layout');
+  if (!inner) throw new Error('a member points to a struct that has no layout');
   const row = layoutRow(
     { layout: inner, members, code: 0, name: `${inner.struct}_MEMBERS` },
     declared,

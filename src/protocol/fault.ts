@@ -13,7 +13,7 @@ const name = text({ max: 64 });
 const ckr: Form<string> = (value) => {
   const known = name(value);
   if (known.startsWith('CKR_') && Object.hasOwn(CKR, known.slice(4))) return known;
-  throw new FormError('is no return value of PKCS#11');
+  throw new FormError('must be a PKCS #11 return value');
 };
 const error = object({ do: oneOf('error'), ckr });
 const drop = object({ do: oneOf('drop') });
@@ -24,7 +24,7 @@ const ACTIONS: Readonly<Record<string, Form<FaultRule['action']>>> = { delay, er
 const action: Form<FaultRule['action']> = (value) => {
   const name = (value as { do?: unknown } | null)?.do;
   const form = typeof name === 'string' && Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
-  if (!form) throw new FormError(`is none of ${Object.keys(ACTIONS).join(', ')}`);
+  if (!form) throw new FormError(`must be one of ${Object.keys(ACTIONS).join(', ')}`);
   return form(value);
 };
 
@@ -43,6 +43,6 @@ export function readFaultRule(rule: unknown): FaultRule {
     return faultRule(rule);
   } catch (error) {
     if (!(error instanceof FormError)) throw error;
-    throw new KeyspanError('ValidationException', `The fault's rule: ${error.message}.`);
+    throw new KeyspanError('ValidationException', `Invalid fault rule: ${error.message}.`);
   }
 }

@@ -64,7 +64,7 @@ export function object<M extends Record<string, Form<unknown>>>(members: M): For
   const forms = Object.entries(members).map(([name, form]) => memberForm(name, form));
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw new FormError('is not an object');
+      throw new FormError('must be an object');
     }
     const given = value as Record<string, unknown>;
     let read = given;
@@ -79,7 +79,7 @@ export function object<M extends Record<string, Form<unknown>>>(members: M): For
       if (read === given) read = { ...given };
       read[name] = known;
     }
-    if (count !== countMembers(given)) throw new FormError('has a member of unknown name');
+    if (count !== countMembers(given)) throw new FormError('has an unknown field');
     return read as ObjectOf<M>;
   };
 }
@@ -134,7 +134,7 @@ export function list<T>(form: Form<T>, range: { min?: number; max: number }): Fo
   return (value) => {
     const { min = 0, max } = range;
     if (!Array.isArray(value) || value.length < min || value.length > max) {
-      throw new FormError(`is not a list of ${min} to ${max} items`);
+      throw new FormError(`must be a list of ${min} to ${max} items`);
     }
     return value.map((item, at) => inside(String(at), form as Form<unknown>, item) as T);
   };
@@ -146,7 +146,7 @@ type TupleOf<F> = { -readonly [K in keyof F]: F[K] extends Form<infer T> ? T : n
 export function tuple<F extends readonly Form<unknown>[]>(...forms: F): Form<TupleOf<F>> {
   return (value) => {
     if (!Array.isArray(value) || value.length !== forms.length) {
-      throw new FormError(`is not a list of ${forms.length} items`);
+      throw new FormError(`must be a list of ${forms.length} items`);
     }
     return forms.map((form, at) => inside(String(at), form, value[at])) as TupleOf<F>;
   };
@@ -156,7 +156,7 @@ export function tuple<F extends readonly Form<unknown>[]>(...forms: F): Form<Tup
 export function text(range: { min?: number; max: number; pattern?: RegExp }): Form<string> {
   const { min = 1, max, pattern } = range;
   return (value) => {
-    if (typeof value !== 'string') throw new FormError('is not a text');
+    if (typeof value !== 'string') throw new FormError('must be a string');
     if (value.length < min || value.length > max) {
       throw new FormError(`must have ${min} to ${max} characters`);
     }
@@ -179,7 +179,7 @@ export function base64(range: { min?: number; max: number }): Form<Uint8Array> {
   const decoded = bytes(range);
   return (value) => {
     const read = typeof value === 'string' ? parseBase64(value) : undefined;
-    if (!read) throw new FormError('is not Base64');
+    if (!read) throw new FormError('must be Base64');
     return decoded(read);
   };
 }
@@ -197,7 +197,7 @@ export function int(range: { min: number; max?: number }): Form<number> {
 
 /** A finite number. */
 export const number: Form<number> = (value) => {
-  if (!Number.isFinite(value)) throw new FormError('is not a number');
+  if (!Number.isFinite(value)) throw new FormError('must be a number');
   return value as number;
 };
 
@@ -206,7 +206,7 @@ export const named =
   <T extends string>(max = 1_024): Form<T> =>
   (value) => {
     const fits = typeof value === 'string' && value.length > 0 && value.length <= max;
-    if (!fits) throw new FormError(`must be a text of 1 to ${max} characters`);
+    if (!fits) throw new FormError(`must be a string of 1 to ${max} characters`);
     return value as T;
   };
 
@@ -214,7 +214,7 @@ export const named =
 export function mapOf<T>(form: Form<T>): Form<Record<string, T>> {
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw new FormError('is not an object');
+      throw new FormError('must be an object');
     }
     for (const [name, member] of Object.entries(value)) inside(name, form, member);
     return value as Record<string, T>;
@@ -225,7 +225,7 @@ export function mapOf<T>(form: Form<T>): Form<Record<string, T>> {
 export const anything: Form<unknown> = (value) => value;
 
 export const flag: Form<boolean> = (value) => {
-  if (typeof value !== 'boolean') throw new FormError('is neither true nor false');
+  if (typeof value !== 'boolean') throw new FormError('must be true or false');
   return value;
 };
 
@@ -234,7 +234,7 @@ export function oneOf<const T extends string | number | boolean | null>(
   ...choices: readonly T[]
 ): Form<T> {
   return (value) => {
-    if (!choices.includes(value as T)) throw new FormError(`is none of ${choices.join(', ')}`);
+    if (!choices.includes(value as T)) throw new FormError(`must be one of ${choices.join(', ')}`);
     return value as T;
   };
 }
@@ -242,7 +242,7 @@ export function oneOf<const T extends string | number | boolean | null>(
 /** A string that one of the checks in core/ids accepts. */
 export function id<T extends string>(check: (value: string) => value is T): Form<T> {
   return (value) => {
-    if (typeof value !== 'string' || !check(value)) throw new FormError('is not an id of its kind');
+    if (typeof value !== 'string' || !check(value)) throw new FormError('is not a valid id');
     return value;
   };
 }

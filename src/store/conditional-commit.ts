@@ -24,7 +24,10 @@ export function checkKey(key: string): void {
 
 function checkCount(count: number, what: string, max: number): void {
   if (count <= max) return;
-  throw new KeyspanError('StoreTooLarge', `A commit has ${count} ${what}; ${max} are allowed.`);
+  throw new KeyspanError(
+    'StoreTooLarge',
+    `A commit has ${count} ${what}; at most ${max} are allowed.`,
+  );
 }
 
 /**
@@ -44,7 +47,7 @@ export function checkPart(part: CommitPart): void {
     if (write.op === 'put' && write.value.length > LIMITS.store_value_max_bytes) {
       throw new KeyspanError(
         'StoreTooLarge',
-        `A value has ${write.value.length} B; ${LIMITS.store_value_max_bytes} are allowed.`,
+        `A value has ${write.value.length} B; at most ${LIMITS.store_value_max_bytes} are allowed.`,
       );
     }
   }

@@ -36,7 +36,7 @@ export class LeaseTable {
 
   /** Opens a session and keeps it alive. */
   open(ttlMs: number): StoreSession {
-    assert(ttlMs > 0, 'a lease lives for some time');
+    assert(ttlMs > 0, 'a lease has a positive TTL');
     const lease: Lease = {
       id: randomBytes(16).toString('hex'),
       ttlMs,

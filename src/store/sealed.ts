@@ -140,7 +140,7 @@ async function openFile(file: Uint8Array, path: string, passphrase: string): Pro
   try {
     return decrypt(wrapping, file.subarray(head.length), head);
   } catch (cause) {
-    const message = `KEYSPAN_PASSPHRASE does not open the installation key in ${path}.`;
+    const message = `KEYSPAN_PASSPHRASE does not decrypt the installation key in ${path}.`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   } finally {
     wipe(wrapping);
@@ -218,7 +218,7 @@ export async function loadInstallationKey(options: {
   const given = passphrase === '' ? undefined : passphrase;
   const file = await readOrCreate(path, given).catch((cause: unknown) => {
     if (isKeyspanError(cause)) throw cause;
-    const message = `The installation key in ${path} can be neither read nor created.`;
+    const message = `The installation key in ${path} cannot be read or created.`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   });
   try {

@@ -90,7 +90,7 @@ interface Waiter {
 
 function toError(error: unknown): KeyspanError {
   if (isKeyspanError(error)) return error;
-  return new KeyspanError('StoreFailed', 'The watch of a snapshot broke.', { cause: error });
+  return new KeyspanError('StoreFailed', 'The watch on the store failed.', { cause: error });
 }
 
 /** The result of reading a prefix. Its pages may come from different revisions. */
@@ -119,7 +119,10 @@ export class Snapshot<T> implements AsyncDisposable {
   #image = new Image<T>();
   #waiters: Waiter[] = [];
   /** why the cache cannot be read at the moment */
-  #failure: KeyspanError | undefined = new KeyspanError('StoreCompacted', 'Not read yet.');
+  #failure: KeyspanError | undefined = new KeyspanError(
+    'StoreCompacted',
+    'The cache has not been loaded yet.',
+  );
   #following: Promise<void> = Promise.resolve();
 
   private constructor(
@@ -218,7 +221,7 @@ export class Snapshot<T> implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#disposed.abort();
     opened.get(this.#store)?.delete(this);
-    this.#lose(new KeyspanError('StoreClosed', 'The snapshot is closed.'));
+    this.#lose(new KeyspanError('StoreClosed', 'The cache is closed.'));
     await this.#following;
   }
 

@@ -27,7 +27,7 @@ export class TestHsm {
       hsms.find(({ az }) => az === name || az === `${cluster?.region}${name}`);
     if (found) return found;
     const known = hsms.map(({ id, az }) => `${az.slice(-1)} (${id})`).join(', ');
-    throw new KeyspanError('KeyspanUsage', `There is no HSM ${name}. There are ${known}.`);
+    throw new KeyspanError('KeyspanUsage', `There is no HSM ${name}. The HSMs are ${known}.`);
   }
 
   /** Kills its process. It stays down until `start`. */

@@ -48,7 +48,10 @@ const addressOf = ({ address }: LookupAddress): string => address;
 const familyOf = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
 
 const refused = (host: string, addresses: readonly string[]): XksFailure =>
-  new XksFailure('AddressRefused', `${host} is ${addresses.join(', ')}, which is not allowed`);
+  new XksFailure(
+    'AddressRefused',
+    `${host} resolves to ${addresses.join(', ')}, which is not allowed`,
+  );
 
 /** Whether a string is an IP address, or a CIDR block such as 10.0.0.0/8. */
 export function isAddressRange(text: string): boolean {

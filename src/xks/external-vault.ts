@@ -124,12 +124,12 @@ export class ExternalVault implements Vault {
     const { client } = this.#parts;
     const outer = await client.ask('Encrypt', externalKey, content, call.deadline);
     if (outer.ciphertext.length !== plaintext.length) {
-      throw new XksFailure('Malformed', 'a ciphertext of another length than the plaintext');
+      throw new XksFailure('Malformed', 'the ciphertext and the plaintext differ in length');
     }
     const expected = integrityValue({ additionalAuthenticatedData, ...outer });
     const { ciphertextDataIntegrityValue: value } = outer;
     if (!value || !equalConstantTime(value, expected)) {
-      throw new XksFailure('Malformed', 'a wrong ciphertext data integrity value');
+      throw new XksFailure('Malformed', 'the ciphertext data integrity value is wrong');
     }
     return encodeOuter(outer);
   }

@@ -42,4 +42,4 @@ function summaryOf({ ekmFleetDetails }: XksAnswers['GetHealthStatus']): string {
 }
 
 const faultOf = (error: unknown): string =>
-  error instanceof XksFailure ? error.fault : 'no answer';
+  error instanceof XksFailure ? error.fault : 'no response';

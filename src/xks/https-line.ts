@@ -78,7 +78,8 @@ export class HttpsLine implements Disposable {
    */
   constructor(endpoint: string, settings: LineSettings) {
     const { addresses } = settings;
-    if (!URL.canParse(endpoint)) throw new XksFailure('Unreachable', `${endpoint} cannot exist`);
+    if (!URL.canParse(endpoint))
+      throw new XksFailure('Unreachable', `${endpoint} is not a valid URL`);
     this.#url = new URL(endpoint);
     this.host = this.#url.host;
     this.#addresses = addresses;
@@ -98,7 +99,7 @@ export class HttpsLine implements Disposable {
     if (first !== 'stale') return first;
     const second = await this.#attempt(request, deadline);
     if (second !== 'stale') return second;
-    throw new XksFailure('Unreachable', `${this.host} closed two connections without an answer`);
+    throw new XksFailure('Unreachable', `${this.host} closed two connections without responding`);
   }
 
   get #hostname(): string {
@@ -223,7 +224,7 @@ async function readAnswer(response: IncomingMessage): Promise<HttpAnswer> {
       response.destroy();
       throw new XksFailure(
         'Malformed',
-        `an answer of more than ${LIMITS.key_store_answer_max_bytes} bytes`,
+        `the response is longer than ${LIMITS.key_store_answer_max_bytes} bytes`,
       );
     }
     chunks.push(chunk);

@@ -78,12 +78,12 @@ function readAnswer<T>({ status, body }: HttpAnswer, form: Form<T>): T {
       return form(value);
     } catch (error) {
       if (!(error instanceof FormError)) throw error;
-      throw new XksFailure('Malformed', `the answer ${error.message}`);
+      throw new XksFailure('Malformed', `the response ${error.message}`);
     }
   }
   const named = status >= 400 ? readXksError(value) : undefined;
   if (!named)
-    throw new XksFailure('Malformed', `an answer of status ${status} without an error name`);
+    throw new XksFailure('Malformed', `a response with status ${status} has no error name`);
   throw new XksFailure(named.errorName, named.errorMessage ?? '');
 }
 

@@ -39,7 +39,7 @@ function hashOf(name: string, text: string): HashName {
 /** Parses `mgf1-sha256` and the like. */
 function mgfOf(text: string): HashName {
   if (!text.startsWith('mgf1-'))
-    throw usageError(`--mgf must be mgf1- and one of: ${HASH_NAMES.join(', ')}`);
+    throw usageError(`--mgf must be mgf1- followed by one of: ${HASH_NAMES.join(', ')}`);
   return hashOf('--mgf', text.slice('mgf1-'.length));
 }
 

@@ -59,7 +59,7 @@ const mlDsaSigning = (command: Command): Command =>
     .addOption(
       choiceOption(
         '--data-type <type>',
-        "whether the data is raw or the message's representative μ (64 bytes)",
+        'whether the data is raw or the message representative μ (64 bytes)',
         ['raw', 'external-mu'],
       ),
     );

@@ -101,7 +101,7 @@ export async function listKeys(
 
 function readCount(name: string, text: string, least: number): number {
   const count = /^\d{1,9}$/.test(text) ? Number(text) : -1;
-  if (count < least) throw usageError(`${name} must be a whole number from ${least}`);
+  if (count < least) throw usageError(`${name} must be a whole number of at least ${least}`);
   return count;
 }
 
@@ -125,7 +125,7 @@ export function commonParams(options: KeyCreationOptions, quorum: Quorum = {}): 
 function quorumOf({ manage, use }: Quorum): object {
   if (manage === undefined && use === undefined) return {};
   if (manage === undefined || use === undefined) {
-    throw usageError('The manage key and use key quorum values are needed together');
+    throw usageError('The manage key and use key quorum values must be given together');
   }
   const [first, second] = [manage, use].map((text) => readCount('A quorum value', text, 0));
   return { quorum: { manage: first, use: second } };
@@ -261,13 +261,14 @@ export async function generateFile(
   const { class: keyClass, 'key-type': type, curve } = attributes;
   const reference = key['key-reference'];
   if (keyClass !== (encoding === 'pem' ? 'public-key' : 'private-key')) {
-    throw usageError(`The encoding ${encoding} is not for a ${String(keyClass)}`);
+    throw usageError(`The encoding ${encoding} cannot be used for a ${String(keyClass)}`);
   }
   const { pem } = await context.session.act('KeyPublic', { key: reference }, clusterId);
   const kind = String(type === 'ec' ? curve : type);
   const content =
     encoding === 'pem' ? pem : referencePem({ reference, kind, publicPem: pem }, encoding);
-  if (content === undefined) throw usageError(`The encoding ${encoding} is not for ${kind} keys`);
+  if (content === undefined)
+    throw usageError(`The encoding ${encoding} cannot be used for ${kind} keys`);
   writePrivateFile(path, content);
   return { message: 'Successfully generated key file' };
 }
@@ -324,6 +325,7 @@ export async function replicateKey(
 
 /** Converts a 0x-prefixed hex string to base64. */
 export function hexBlob(name: string, text: string): string {
-  if (!/^0x(?:[0-9a-fA-F]{2})*$/.test(text)) throw usageError(`${name} must be 0x and hex digits`);
+  if (!/^0x(?:[0-9a-fA-F]{2})*$/.test(text))
+    throw usageError(`${name} must be 0x followed by hex digits`);
   return Buffer.from(text.slice(2), 'hex').toString('base64');
 }

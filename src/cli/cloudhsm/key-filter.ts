@@ -11,7 +11,7 @@ export type KeyFilter = NonNullable<HsmSessionParams<'KeyFind'>['filter']>;
  */
 function readPair(word: string): [string, string] {
   const at = word.indexOf('=');
-  if (at < 1) throw usageError(`'${word}' is not name=value`);
+  if (at < 1) throw usageError(`'${word}' must have the format name=value`);
   return [word.slice(0, at), word.slice(at + 1)];
 }
 
@@ -38,7 +38,7 @@ export function readFilter(words: readonly string[]): KeyFilter {
       continue;
     }
     const attribute = name.startsWith('attr.') ? name.slice('attr.'.length) : '';
-    if (!isAttributeName(attribute)) throw usageError(`'${name}' is not a filter for keys`);
+    if (!isAttributeName(attribute)) throw usageError(`'${name}' is not a valid key filter`);
     attributes[attribute] = value;
   }
   return { attributes, ...(reference !== undefined && { reference }) };

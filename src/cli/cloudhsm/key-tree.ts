@@ -36,7 +36,7 @@ export function addKeys(program: Command, tree: Tree): void {
     clusterCommand(key, 'list', 'list your keys, keys shared with you, and all public keys'),
   )
     .option('--filter <filter...>', 'key-reference=0x..., attr.NAME=VALUE; keys must match all')
-    .option('--max-items <number>', 'maximum number; 10 by default')
+    .option('--max-items <number>', 'maximum number of keys; 10 by default')
     .option('--starting-token <token>', 'the next_token of the previous page')
     .option('-v, --verbose', 'include all attributes')
     .action((options: Parameters<typeof listKeys>[1]) =>
@@ -59,7 +59,7 @@ export function addKeys(program: Command, tree: Tree): void {
 /** Options of all commands that create keys. */
 const withKeyCreation = (command: Command): Command =>
   withAvailabilityCheck(command)
-    .option('--session', 'create a session key: on one HSM, until the login ends')
+    .option('--session', 'create a session key, which exists on one HSM until logout')
     .option('--share-crypto-users <names...>', 'crypto-users to share it with');
 
 const attributes = ['--attributes <attributes...>', 'NAME=VALUE'] as const;
@@ -89,7 +89,7 @@ function addGeneration(key: Command, { context, run }: Tree): void {
       .option('--private-attributes <attributes...>', 'NAME=VALUE');
   pair('rsa', 'generate an RSA key pair')
     .requiredOption('--modulus-size-bits <number>', '2,048 to 4,096, a multiple of 256')
-    .requiredOption('--public-exponent <number>', 'odd, from 65,537')
+    .requiredOption('--public-exponent <number>', 'an odd number, at least 65,537')
     .action((options: Parameters<typeof generateRsa>[1]) =>
       run(options, () => generateRsa(context, options)),
     );
@@ -100,7 +100,9 @@ function addGeneration(key: Command, { context, run }: Tree): void {
     );
   const algorithms = ML_DSA_SETS.map(mlDsaName);
   pair('ml-dsa', 'generate an ML-DSA key pair')
-    .addOption(choiceOption('--mldsa-algorithm <algorithm>', 'its parameter set', algorithms))
+    .addOption(
+      choiceOption('--mldsa-algorithm <algorithm>', 'the ML-DSA parameter set', algorithms),
+    )
     .action((options: Parameters<typeof generateMlDsa>[1]) =>
       run(options, () => generateMlDsa(context, options)),
     );
@@ -155,7 +157,7 @@ function addChanges(key: Command, { context, run }: Tree): void {
           name,
           name === 'share'
             ? 'let another crypto-user use a key (owner only)'
-            : 'end sharing (owner only)',
+            : 'stop sharing a key (owner only)',
         ),
       ),
     )
@@ -172,9 +174,12 @@ function mechanism(command: Command, name: string, unwraps: boolean): Command {
   if (name.endsWith('aes-gcm')) {
     command
       .requiredOption('--tag-length-bits <number>', 'length of the tag')
-      .option('--aad <hex>', 'additional authenticated data: 0x and hex digits');
+      .option('--aad <hex>', 'additional authenticated data in hex, prefixed with 0x');
     if (unwraps && name === 'aes-gcm') {
-      command.requiredOption('--iv <hex>', 'the iv in the answer of key wrap: 0x and hex digits');
+      command.requiredOption(
+        '--iv <hex>',
+        'the IV returned by key wrap, in hex and prefixed with 0x',
+      );
     }
   }
   if (name === 'rsa-aes' || name === 'rsa-oaep') {
@@ -192,7 +197,7 @@ function addWrap(key: Command, { context, run }: Tree): void {
     mechanism(withAvailabilityCheck(clusterCommand(wraps, name, `with ${name}`)), name, false)
       .requiredOption('--payload-filter <filter...>', 'the key to export')
       .requiredOption('--wrapping-filter <filter...>', 'the wrapping key')
-      .option('--path <file>', 'output file; by default the wrapped key is in the answer')
+      .option('--path <file>', 'output file; by default the wrapped key is printed')
       .option('--payload-approval <file>', 'token file with the approvals for the exported key')
       .option('--wrapping-approval <file>', 'token file with the approvals for the wrapping key')
       .action((options: Parameters<typeof wrap>[2]) =>

@@ -86,7 +86,7 @@ export function credentialsIn(
 }
 
 const neededTogether = (prefix: string): KeyspanError =>
-  usageError(`${prefix}_ROLE and ${prefix}_PIN are needed together`);
+  usageError(`${prefix}_ROLE and ${prefix}_PIN must be set together`);
 
 const isRole = (role: string): role is CliRole => (CLI_ROLES as readonly string[]).includes(role);
 

@@ -53,7 +53,7 @@ function helpOf(program: Command, words: readonly string[]): string {
 }
 
 function complaint({ code, message }: CommanderError): string {
-  if (code === 'commander.help') return 'A command is missing; help lists all';
+  if (code === 'commander.help') return 'No command was given; run help to list the commands';
   return message.replace(/^error: /, '').replaceAll('\n', ' ');
 }
 
@@ -67,9 +67,7 @@ type Found = (outcome: Outcome) => void;
 /** Builds the tree of commands. */
 export function buildProgram({ context, single }: ProgramOptions, found: Found): Command {
   const program = new Command('cloudhsm-cli')
-    .description(
-      "Manage users, keys and approvals of a cluster, as with CloudHSM's own command line",
-    )
+    .description("Manage a cluster's users, keys and approvals, like the CloudHSM CLI")
     .helpCommand(false)
     .configureHelp({ showGlobalOptions: true });
   if (single) {
@@ -106,7 +104,7 @@ export function buildProgram({ context, single }: ProgramOptions, found: Found):
     .action((words: string[]) => found({ help: helpOf(program, words) }));
   program
     .command('quit')
-    .description('end the interactive mode')
+    .description('leave interactive mode')
     .action(() => found({ quit: true }));
   return program;
 }

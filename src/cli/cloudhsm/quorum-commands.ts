@@ -18,8 +18,8 @@ export async function generateToken(
   if (isOfKeys !== (filter !== undefined)) {
     throw usageError(
       isOfKeys
-        ? '--filter is needed for this service'
-        : '--filter is only for the services of keys',
+        ? '--filter is required for this service'
+        : '--filter applies only to the key-usage and key-management services',
     );
   }
   const key = filter && (await findReference(context, options, filter));

@@ -46,12 +46,12 @@ export function addQuorum(program: Command, { context, run }: Tree): void {
     ),
   )
     .addOption(choiceOption('--service <service>', 'the service', ADMIN_SERVICES))
-    .requiredOption('--value <number>', '1, which means none, to 8')
+    .requiredOption('--value <number>', 'from 1 (no quorum) to 8')
     .action((options: Parameters<typeof setValue>[1]) =>
       run(options, () => setValue(context, options)),
     );
   clusterCommand(sign, 'delete', 'delete your tokens, or those of all users')
-    .addOption(choiceOption('--scope <scope>', 'whose tokens', ['user', 'all']))
+    .addOption(choiceOption('--scope <scope>', 'whose tokens to delete', ['user', 'all']))
     .action((options: Parameters<typeof deleteTokens>[1]) =>
       run(options, () => deleteTokens(context, options)),
     );

@@ -117,7 +117,7 @@ export class Session {
     const login = await this.loginOn(cluster);
     if (login) return login;
     if (!this.login) throw new KeyspanError('HsmNotLoggedIn');
-    throw new KeyspanError('KeyspanUsage', `The login is not on the cluster ${cluster}`);
+    throw new KeyspanError('KeyspanUsage', `You are not logged in to the cluster ${cluster}`);
   }
 
   /**

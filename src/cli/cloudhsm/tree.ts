@@ -30,7 +30,7 @@ export const clusterCommand = (parent: Command, name: string, description: strin
   parent
     .command(name)
     .description(description)
-    .option('--cluster-id <id>', "the cluster; by default the installation's own");
+    .option('--cluster-id <id>', "the cluster; by default the installation's own cluster");
 
 export const roleOption = (): Option =>
   new Option('--role <role>', 'role of the user').choices(CLI_ROLES).makeOptionMandatory();
@@ -50,7 +50,7 @@ export const withUser = (command: Command): Command =>
 export const withAvailabilityCheck = (command: Command): Command =>
   command.option(
     '--disable-key-availability-check',
-    'allow this with fewer HSMs than new keys need',
+    'allow this even if fewer HSMs are available than a new key requires',
   );
 
 /** Adds the filter for a single key. */

@@ -105,8 +105,7 @@ export async function changeMfa(
   const { session, terminal } = context;
   const { clusterId, token, changePassword: password, changeQuorum } = options;
   const isOver = options.deregister === true || options.disable === true;
-  if (isOver === (token !== undefined))
-    throw usageError('Either --token or --deregister is needed');
+  if (isOver === (token !== undefined)) throw usageError('Give either --token or --deregister');
   const user = await withNewPassword(context, { ...options, password });
   const common = { ...user, changeQuorum, ...approvalOf(options) };
   if (token === undefined) return await session.act('UserChangeMfa', common, clusterId);
@@ -161,7 +160,7 @@ export async function withDestination<T>(
   const there = await session.loginOn(destinationClusterId);
   if (there) return await work(there.token);
   const user = credentialsIn(env, 'DESTINATION_CLOUDHSM') ?? credentialsIn(env, 'CLOUDHSM');
-  if (!user) throw usageError(`You are not logged in on the cluster ${destinationClusterId}`);
+  if (!user) throw usageError(`You are not logged in to the cluster ${destinationClusterId}`);
   const login = await session.open(user, destinationClusterId);
   try {
     return await work(login.token);
@@ -175,12 +174,12 @@ function checkName(username: string): void {
   const wrong = /[^A-Za-z0-9_]/u.exec(username)?.[0];
   if (wrong !== undefined) {
     throw usageError(
-      `The character '${wrong}' is not allowed: letters, digits and underscores are`,
+      `The character '${wrong}' is not allowed: use only letters, digits and underscores`,
     );
   }
   const max = LIMITS.hsm_user_name_max_chars;
   if (username.length === 0 || username.length > max) {
-    throw usageError(`A username has 1 to ${max} characters`);
+    throw usageError(`A username must have 1 to ${max} characters`);
   }
 }
 
@@ -192,5 +191,7 @@ function checkNewPassword(password: string): void {
   const { cli_password_min_chars: min, cli_password_max_chars: max } = LIMITS;
   const fits = password.length >= min && password.length <= max && !password.includes(':');
   if (!fits)
-    throw usageError(`A password has ${min} to ${max} characters, and no colon among them`);
+    throw usageError(
+      `A password must have ${min} to ${max} characters and must not contain a colon`,
+    );
 }

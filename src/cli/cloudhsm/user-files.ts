@@ -26,7 +26,7 @@ export function readDataChunks(
   name: string,
 ): Iterable<Uint8Array> {
   if ((data === undefined) === (dataPath === undefined)) {
-    throw usageError(`Either ${name} or ${name}-path is needed`);
+    throw usageError(`Give either ${name} or ${name}-path`);
   }
   if (dataPath !== undefined) return readChunks(dataPath);
   const bytes = parseBase64((data ?? '').replaceAll(/\s/g, ''));

@@ -22,15 +22,15 @@ export function addLogin(program: Command, { context, run, runOpen }: Tree): voi
   const enter = clusterCommand(program, 'login', 'log in to every HSM of the cluster')
     .requiredOption('--username <name>', 'name of the user')
     .addOption(roleOption())
-    .option('--password <password>', 'password; by default it asks')
+    .option('--password <password>', 'password; prompted for by default')
     .action((options: LoginOptions) => runOpen(() => login(context, options)));
-  const factor = "log in with a second factor: the user's key signs a token of each HSM";
+  const factor = 'log in with a second factor by signing a token from each HSM';
   clusterCommand(enter, 'mfa-token-sign', factor)
     .requiredOption('--token <file>', 'output file for the tokens to sign')
     .action((_options: object, command: Command) =>
       runOpen(() => loginByToken(context, command.optsWithGlobals())),
     );
-  clusterCommand(program, 'logout', 'end the login').action((options: ClusterOptions) =>
+  clusterCommand(program, 'logout', 'log out').action((options: ClusterOptions) =>
     run(options, () => logout(context, options)),
   );
 }
@@ -39,7 +39,7 @@ export function addLogin(program: Command, { context, run, runOpen }: Tree): voi
 export function addCluster(program: Command, { context, run, runOpen }: Tree): void {
   const cluster = group(program, 'cluster', 'manage the cluster');
   clusterCommand(cluster, 'activate', "set the admin's first password (once, without login)")
-    .option('--password <password>', 'new password; by default it asks')
+    .option('--password <password>', 'new password; prompted for by default')
     .action((options: ClusterOptions & { password?: string }) =>
       runOpen(() => activate(context, options)),
     );
@@ -49,7 +49,7 @@ export function addCluster(program: Command, { context, run, runOpen }: Tree): v
   addUnsupported(cluster, 'mtls', 'Mutual TLS between clients and HSMs is not supported');
 }
 
-const password = ['--password <password>', 'new password; by default it asks'] as const;
+const password = ['--password <password>', 'new password; prompted for by default'] as const;
 
 /** `user ...` */
 export function addUsers(program: Command, tree: Tree): void {
@@ -89,19 +89,19 @@ export function addUsers(program: Command, tree: Tree): void {
 function addFactors(user: Command, { context, run }: Tree): void {
   const mfa = group(user, 'change-mfa', "change a user's second factor");
   withApproval(
-    withUser(clusterCommand(mfa, 'token-sign', 'use a key that signs tokens of the HSMs')),
+    withUser(clusterCommand(mfa, 'token-sign', 'use a key that signs tokens from the HSMs')),
   )
     .option('--token <file>', 'output file for the tokens to sign')
-    .option('--change-password <password>', 'new password; by default it asks')
+    .option('--change-password <password>', 'new password; prompted for by default')
     .option('--deregister', 'remove the second factor')
     .addOption(new Option('--disable', 'same as --deregister'))
     .option('--change-quorum', 'use the key for approvals, too')
     .action((options: UserOptions) => run(options, () => changeMfa(context, options)));
   const quorum = group(user, 'change-quorum', 'change the key for approvals');
-  const sign = group(quorum, 'token-sign', 'use a key that signs tokens of the HSMs');
-  clusterCommand(sign, 'register', 'register a key; a signed token proves its possession')
+  const sign = group(quorum, 'token-sign', 'use a key that signs tokens from the HSMs');
+  clusterCommand(sign, 'register', 'register a key, with a signed token as proof of possession')
     .requiredOption('--public-key <file>', 'public key in PEM: RSA with 2,048 bits')
-    .requiredOption('--signed-token <file>', 'signed token of the service registration')
+    .requiredOption('--signed-token <file>', 'signed token file for the registration service')
     .action((options: Parameters<typeof changeQuorum>[1]) =>
       run(options, () => changeQuorum(context, options)),
     );

@@ -53,7 +53,7 @@ function readRegisters(given: Readonly<Record<string, string>> = {}): Record<str
     const digits = value.replace(/^0x/, '');
     const isIndex = /^\d{1,2}$/.test(index) && Number(index) < REGISTERS;
     if (isIndex && REGISTER.test(digits)) return [Number(index), Buffer.from(digits, 'hex')];
-    const sentence = '--pcr is a number from 0 to 31, = and 32 to 64 bytes in hexadecimal';
+    const sentence = '--pcr must be N=HEX, with N from 0 to 31 and 32 to 64 bytes in hexadecimal';
     throw new KeyspanError('KeyspanUsage', sentence);
   });
   return Object.fromEntries(read) as Record<string, Uint8Array>;
@@ -74,7 +74,7 @@ async function rootOf(path: string): Promise<Buffer> {
       mkdirSync(dirname(path), { recursive: true });
       return createExclusively(path, root);
     });
-    if (isCreated) note(`made the root ${path}`);
+    if (isCreated) note(`created the root ${path}`);
   }
   return readInputFile(path, LIMITS.certificate_file_max_bytes, (bytes) => bytes);
 }

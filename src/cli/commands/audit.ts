@@ -101,8 +101,7 @@ function describe(report: ChainReport, anchor: ChainHead | undefined): string {
     output.push(anchor ? anchored(report) : 'No daemon is running: only the files were checked.');
   }
   if (dropped > 0) output.push(`${lines(dropped)} could not be written, according to the log.`);
-  if (resumed > 0)
-    output.push(`${lines(resumed)} had no seal at a start of the daemon, and were sealed then.`);
+  if (resumed > 0) output.push(`${lines(resumed)} had no seal until the daemon restarted.`);
   return output.join('\n');
 }
 

@@ -16,7 +16,7 @@ export async function call(
   try {
     const { result, hsm } = await client.call(options.action, params);
     printJson(result);
-    if (options.debug) note(`answered by ${hsm ?? 'no HSM'} through ${client.endpoint ?? '-'}`);
+    if (options.debug) note(`served by ${hsm ?? 'no HSM'} through ${client.endpoint ?? '-'}`);
     return EXIT.ok;
   } finally {
     await client.close();

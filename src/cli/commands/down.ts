@@ -46,7 +46,7 @@ async function stop(home: Home, options: DownOptions): Promise<boolean> {
   const pid = await requestShutdown(home, timeoutMs);
   if (pid === undefined) return false;
   if (await waitForExit(pid, timeoutMs)) return true;
-  throw new KeyspanError('KeyspanDeadlineExceeded', `process ${pid} did not end in time`);
+  throw new KeyspanError('KeyspanDeadlineExceeded', `process ${pid} did not exit in time`);
 }
 
 /** @returns the pid of the process that was told to stop */
@@ -76,5 +76,5 @@ export function checkDeletable(home: Home): void {
   const user = homeDirectory();
   const broad = root === parse(root).root || `${user ?? ''}/`.startsWith(`${root}/`);
   if (!broad && (isHome(home) || foreignEntries(home).length === 0)) return;
-  throw new KeyspanError('KeyspanRefused', `${root} does not look like a home of Keyspan`);
+  throw new KeyspanError('KeyspanRefused', `${root} does not look like a Keyspan home`);
 }

@@ -7,6 +7,6 @@ import type { SharedOptions } from '../global-options.js';
 export async function adoptStore(options: SharedOptions): Promise<number> {
   const status = await callAdmin(findHome(options.home), 'StoreAdopt', {}, LIMITS.join_timeout_ms);
   if (options.json) printJson(status);
-  else print('The store was accepted. HSMs are repaired to match it.');
+  else print('The store was accepted. The HSMs will be repaired to match it.');
   return EXIT.ok;
 }

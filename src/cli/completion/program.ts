@@ -19,7 +19,7 @@ export function addCompletion(program: Command, act: Act): void {
   program.addHelpText('beforeAll', ({ command }) => (command === program ? FIRST.slice(1) : ''));
   program
     .command('completion')
-    .description('print completion for a shell: eval "$(keyspan completion bash)"')
+    .description('print a shell completion script: eval "$(keyspan completion bash)"')
     .addArgument(new Argument('<shell>').choices(SHELLS))
     .action(async (shell: Shell) => {
       const { SCRIPTS } = await import('./scripts.js');

@@ -112,7 +112,8 @@ async function foreign(path: string): Promise<Finding> {
   const answer = await answerOf(path);
   if (answer === 'yes') return fine(`${path} responds`);
   if (answer !== 'EACCES') return wrong(`nothing responds on ${path}`, 'Is its daemon running?');
-  const advice = 'Only its user or a group has access: join the group, or see up --pkcs11-group.';
+  const advice =
+    "Only the socket's owner or group has access: join the group, or see up --pkcs11-group.";
   return wrong(`you have no access to ${path}`, advice);
 }
 
@@ -198,7 +199,8 @@ async function modules(): Promise<Finding[]> {
   const stock = stockModule();
   try {
     const { path, reason } = await applicationModule();
-    if (reason === undefined) return [fine(path, 'It has every mechanism of the HSMs.'), ...stock];
+    if (reason === undefined)
+      return [fine(path, 'It supports every mechanism of the HSMs.'), ...stock];
     return [fine("Keyspan's PKCS #11 module is not compiled (optional)", reason), ...stock];
   } catch (error) {
     if (!isKeyspanError(error)) throw error;
@@ -215,7 +217,7 @@ function stockModule(): Finding[] {
   }
   const found = clientVersion();
   if (!found)
-    return [fine(path, 'Its version is unknown, and so are the mechanisms that it supports.')];
+    return [fine(path, 'Its version is unknown, so its supported mechanisms are unknown too.')];
   return [fine(`${path}, version ${found.version}`, found.isWide ? WIDE : NARROW)];
 }
 

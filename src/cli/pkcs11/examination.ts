@@ -50,5 +50,5 @@ export async function examine(
   }
   const [code, signal] = await exited;
   if (signal === 'SIGKILL') return fail(`${call} did not return`);
-  return fail(`it ended its process in ${call} (${signal ?? `exit code ${code}`})`);
+  return fail(`the module terminated the process in ${call} (${signal ?? `exit code ${code}`})`);
 }

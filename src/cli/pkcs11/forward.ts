@@ -31,7 +31,7 @@ export async function forwardApplications(
 ): Promise<void> {
   const endpoint = options.endpoint ?? readVariable('KEYSPAN_ENDPOINTS');
   if (endpoint === undefined) {
-    const sentence = '--endpoint is needed, or KEYSPAN_ENDPOINTS from keyspan env.';
+    const sentence = 'Give --endpoint, or set KEYSPAN_ENDPOINTS with keyspan env.';
     throw new KeyspanError('KeyspanUsage', sentence);
   }
   const cluster = remoteCluster({ ...options, endpoint });
@@ -80,7 +80,7 @@ async function vacate(path: string): Promise<void> {
   } finally {
     probe.destroy();
   }
-  throw new KeyspanError('KeyspanRefused', `Another process serves ${path}.`);
+  throw new KeyspanError('KeyspanRefused', `Another process is listening on ${path}.`);
 }
 
 async function listen(server: Server, path: string): Promise<void> {
@@ -94,7 +94,7 @@ async function listen(server: Server, path: string): Promise<void> {
     await once(server, 'listening');
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code ?? 'unknown';
-    throw new KeyspanError('KeyspanConfig', `${path} cannot be served (${code}).`, { cause });
+    throw new KeyspanError('KeyspanConfig', `Cannot listen on ${path} (${code}).`, { cause });
   }
 }
 

@@ -45,14 +45,14 @@ export async function pkcs11Probe(
   const { profile, problems } = await probe(resolve(library), options);
   if (problems.length > 0) {
     for (const problem of problems) note(problem);
-    throw new KeyspanError('KeyspanRefused', `HSMs cannot stand on ${library}.`);
+    throw new KeyspanError('KeyspanRefused', `${library} cannot be used as an HSM backend.`);
   }
   const { out } = options;
   if (out === undefined || reachesStandardOutput(out)) printJson(profile);
   else {
     const text = `${JSON.stringify(profile, null, 2)}\n`;
     writeOutputFile(out, text);
-    print(`HSMs stand on it with KEYSPAN_HSM_MODULE=${resolve(out)}`);
+    print(`To use it as the HSM backend, set KEYSPAN_HSM_MODULE=${resolve(out)}`);
   }
   return EXIT.ok;
 }

@@ -23,8 +23,8 @@ export interface Probed {
 }
 
 const ONE_EACH =
-  'each HSM needs a directory of its own for its token, which SOFTHSM2_CONF names, ' +
-  "and repairs SoftHSM2's object files in it";
+  'the module must store its token in the directory named by SOFTHSM2_CONF, because each HSM ' +
+  "needs its own directory and repairs SoftHSM2's object files there";
 
 /**
  * Tests a PKCS #11 module on a new token and builds a profile for native-config/modules.

@@ -87,7 +87,7 @@ export const remoteCluster = (
 
 function pem(path: string | undefined, option: string, read = readCertificatesPem): string {
   if (path === undefined) {
-    const sentence = `${option} is needed, or the variables from keyspan env.`;
+    const sentence = `Give ${option}, or set the variables from keyspan env.`;
     throw new KeyspanError('KeyspanConfig', sentence);
   }
   try {

@@ -127,7 +127,7 @@ async function checkUnused(home: Home): Promise<void> {
   await checkEphemeral(home);
   const { daemonRecord, root } = findHome(home.root);
   if (!findRunning(daemonRecord)) return;
-  const sentence = `Another installation is running on ${root}. Choose another --home, or none.`;
+  const sentence = `Another installation is running on ${root}. Choose another --home, or omit it.`;
   throw new KeyspanError('KeyspanRefused', sentence);
 }
 

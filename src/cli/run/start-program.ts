@@ -8,7 +8,7 @@ import type { Act, WithShared } from '../global-options.js';
 /** `keyspan up` */
 export function addUp(program: Command, act: Act, withShared: WithShared): void {
   const up = withShared(program.command('up'))
-    .description('start the installation; print its status if it already runs')
+    .description('start the installation, or print its status if it is already running')
     .option('--detach', 'return when it is ready, and leave it running')
     .option('--ephemeral', 'delete the home when it stops');
   withStartOptions(up).action(async (_: unknown, command: Command) => {
@@ -20,7 +20,7 @@ export function addUp(program: Command, act: Act, withShared: WithShared): void 
 export function addRun(program: Command, act: Act): void {
   const run = program
     .command('run')
-    .description('run a command with a cluster of its own: keyspan run -- npm test')
+    .description('run a command with a temporary cluster: keyspan run -- npm test')
     .argument('<command...>', 'the command with its arguments, after --')
     .option('--home <path>', 'home of the cluster; by default a temporary folder')
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
@@ -39,10 +39,10 @@ function withStartOptions(command: Command): Command {
       'number of HSMs of a new cluster',
       integer(1, LIMITS.hsms_per_cluster_max),
     )
-    .option('--no-cluster', 'create no cluster; callers of the CloudHSM API make theirs')
+    .option('--no-cluster', 'start without a cluster; create one through the CloudHSM API')
     .option(
       '--time-scale <factor>',
-      'duration of CloudHSM operations: 0 is none (default), 1 is as long as at AWS',
+      'duration of CloudHSM operations: 0 is instant (default), 1 is as long as on AWS',
       fraction,
     )
     .option('--seed <file>', 'create accounts and keys from a JSON or YAML file (docs/ci.md)')
@@ -61,7 +61,7 @@ function withStartOptions(command: Command): Command {
       ]),
     )
     .option('--bind <address>', 'an address for other machines, or 0.0.0.0 for all')
-    .option('--name <name>', 'a further name in the certificate for HTTPS; repeatable', each, [])
+    .option('--name <name>', 'an additional name for the HTTPS certificate; repeatable', each, [])
     .option(
       '--port <port>',
       'port of the AWS endpoint; 0 is any free port (up: 4599 unless it is taken)',
@@ -70,7 +70,8 @@ function withStartOptions(command: Command): Command {
     .addOption(
       new Option(
         '--auth <mode>',
-        'verify: accept only known access keys; any: unknown ones are root, unchecked (for CI)',
+        'verify: accept only known access keys; any: treat unknown keys as root without ' +
+          'checking (for CI)',
       ).choices(['verify', 'any']),
     )
     .option('--check-principals', 'refuse key policies with unknown users or roles')

@@ -71,7 +71,8 @@ function accessOf({ url, credential, region = 'us-east-1' }: XksCheckOptions): P
   const content = readInputFile(credential, LIMITS.settings_file_max_bytes);
   const read = accept(credentialFile, parseInputJson(content));
   if (!read) {
-    const sentence = `${credential} is not a credential in the JSON that the AWS console takes`;
+    const sentence =
+      `${credential} is not a credential in the ` + 'JSON format that the AWS console accepts';
     throw new KeyspanError('KeyspanUsage', sentence);
   }
   const { AccessKeyId, RawSecretAccessKey } = read.XksProxyAuthenticationCredential;

@@ -196,7 +196,7 @@ export class Backups implements AsyncDisposable {
       name: EXPORTED,
     };
     if (!isSealedBy(file, sealing)) {
-      throw refused(`The file ${path} is damaged, or sealed by another passphrase`);
+      throw refused(`The file ${path} is damaged, or was encrypted with another passphrase`);
     }
     const { head, keys } = await openBackup(file, sealing).catch((error: unknown) => {
       throw refused(`The file ${path} is truncated or altered`, error);

@@ -129,7 +129,7 @@ export class BackupJobs implements AsyncDisposable {
       this.#retries.delete(id);
     } catch (error) {
       if (this.#closing.signal.aborted) return;
-      log.warn({ err: error, cluster: id }, 'a backup could not be taken, and is tried again');
+      log.warn({ err: error, cluster: id }, 'a backup failed and will be retried');
       this.#requested.add(id);
       const doubled = 2 * (this.#retries.get(id)?.ms ?? LIMITS.backup_retry_first_ms / 2);
       const ms = Math.min(doubled, LIMITS.backup_retry_max_ms);

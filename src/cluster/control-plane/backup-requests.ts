@@ -63,7 +63,7 @@ export class BackupRequests {
     this.#requireState(record, 'READY');
     const needing = this.#clusterNeeding(record);
     if (needing) {
-      const because = `cluster '${needing.id}', which has no HSM, is restored from it`;
+      const because = `cluster '${needing.id}' has no HSM and will be restored from it`;
       throw refused(`Backup '${record.id}' cannot be deleted: ${because}.`);
     }
     const deleteMs = Math.floor(civil() + DELETION_GRACE_MS);

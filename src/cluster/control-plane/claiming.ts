@@ -61,7 +61,7 @@ export async function claim(
 ): Promise<void> {
   const { ceremony, id } = cluster.record;
   if (!ceremony) {
-    const sentence = `Cluster '${id}' has no HSM yet whose certificate could be signed.`;
+    const sentence = `Cluster '${id}' has no HSM yet, so there is no certificate to sign.`;
     throw new KeyspanError('CloudHsmInvalidRequestException', sentence);
   }
   const { publicKey } = new X509Certificate(ceremony.hsmCertificate);
@@ -70,7 +70,7 @@ export async function claim(
   const checked = await checkClaim({ signedCert, trustAnchor, publicKey: spki, nowMs });
   await cluster.changeRecord((record) => {
     if (record.ceremony?.csr !== ceremony.csr) {
-      const sentence = `Cluster '${id}' is already initialized, or has another HSM now.`;
+      const sentence = `Cluster '${id}' is already initialized, or its HSM has been replaced.`;
       throw new KeyspanError('CloudHsmInvalidRequestException', sentence);
     }
     return initialized({ ...record, ...checked, ceremony: null });

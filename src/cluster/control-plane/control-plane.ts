@@ -138,7 +138,10 @@ export class ControlPlane implements AsyncDisposable {
     if (id !== undefined) throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
     const [only] = present;
     if (only && present.length === 1) return only;
-    const which = present.length === 0 ? 'there is no cluster' : 'name the cluster';
+    const which =
+      present.length === 0
+        ? 'there is no cluster'
+        : 'there are several clusters; name the cluster to use';
     throw new KeyspanError('KeyspanUsage', which);
   }
 
@@ -164,7 +167,9 @@ export class ControlPlane implements AsyncDisposable {
     const { source } = wanted;
     const opened = source && (await this.#sourceOf(wanted, source));
     if (this.#counted(wanted).length >= quotas.clusters) {
-      throw refused(`The account has ${quotas.clusters} clusters in ${wanted.region}: its quota.`);
+      throw refused(
+        `The account has reached its quota of ${quotas.clusters} clusters in ${wanted.region}.`,
+      );
     }
     const found = await subnets.of(wanted, wanted.subnetIds);
     const { civil, timeScale } = this.#options;
@@ -274,11 +279,13 @@ export class ControlPlane implements AsyncDisposable {
     }
     if (state !== 'ACTIVE' && state !== 'UNINITIALIZED') throw wrongState(record, state);
     if (members.length >= LIMITS.hsms_per_cluster_max) {
-      throw refused(`A cluster has at most ${LIMITS.hsms_per_cluster_max} HSMs.`);
+      throw refused(`A cluster can have at most ${LIMITS.hsms_per_cluster_max} HSMs.`);
     }
     const counted = this.#counted(record).reduce((sum, one) => sum + one.members.length, 0);
     if (record.origin === 'caller' && counted >= quotas.hsms) {
-      throw refused(`The account has ${quotas.hsms} HSMs in ${record.region}: its quota.`);
+      throw refused(
+        `The account has reached its quota of ${quotas.hsms} HSMs in ${record.region}.`,
+      );
     }
     clusters.checkRoom();
   }
@@ -341,7 +348,10 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #cancelRemoval(cluster: RunningCluster, id: HsmId, error: unknown): Promise<void> {
-    this.#options.log.warn({ err: error, hsm: id }, 'an HSM could not be deleted, and stays');
+    this.#options.log.warn(
+      { err: error, hsm: id },
+      'an HSM could not be deleted and remains in the cluster',
+    );
     const member = cluster.member(id);
     member.record = await cluster.facts.changeHsm(id, (hsm) => ({ ...hsm, leaveMs: null }));
   }
@@ -397,12 +407,13 @@ export class ControlPlane implements AsyncDisposable {
     const nowMs = civil();
     const state = shownState(record, nowMs);
     if (state !== 'ACTIVE') throw wrongState(record, state);
-    if (hsmType === record.hsmType) throw refused(`Cluster '${record.id}' is of that HsmType.`);
+    if (hsmType === record.hsmType)
+      throw refused(`Cluster '${record.id}' already has that HsmType.`);
     const isBack = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
     const isForth = record.hsmType === HSM1 && hsmType === HSM2;
     if (!isBack && !isForth) throw refused('Provided HsmType is not supported.');
     if (members.length >= LIMITS.hsms_per_cluster_max) {
-      throw refused(`The HsmType of ${members.length} HSMs cannot be changed.`);
+      throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
     }
     const dueMs = dueAt('modifyType', nowMs, timeScale, Math.max(1, members.length));
     await cluster.changeRecord((now) => ({

@@ -65,7 +65,7 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
   }
   await writer.finish();
   if (lost.length > 0) {
-    log.warn({ cluster: cluster.id, keys: lost.length }, 'a backup lacks some keys');
+    log.warn({ cluster: cluster.id, keys: lost.length }, 'a backup is missing some keys');
   }
   return lost;
 }
@@ -78,7 +78,7 @@ async function headOf(
   const { record } = cluster;
   const { clusterKey, certificate, trustAnchor, founder } = record;
   if (clusterKey === null || certificate === null || trustAnchor === null || founder === null) {
-    throw new KeyspanError('KeyspanRefused', 'The cluster was not claimed yet.');
+    throw new KeyspanError('KeyspanRefused', 'The cluster has not been claimed yet.');
   }
   const { hsmType, mode, networkType, retentionDays, epoch } = record;
   return {

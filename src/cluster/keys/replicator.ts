@@ -326,7 +326,7 @@ export class Replicator {
   }
 
   #tooFew(count: number, needed: number, cause?: unknown): KeyspanError {
-    const message = `the key must be on ${needed} HSMs, and ${count} are active`;
+    const message = `the key must be on ${needed} HSMs, but only ${count} are active`;
     const code = count === 0 ? 'VaultUnavailable' : 'VaultNotDurable';
     return new KeyspanError(code, message, { cause });
   }
@@ -426,7 +426,7 @@ export class Replicator {
     this.#end(create);
     this.#missing.delete(create.id);
     this.#discardAbandoned(create).catch((error: unknown) => {
-      this.#options.log.warn({ err: error, key: create.id }, 'abandoning failed');
+      this.#options.log.warn({ err: error, key: create.id }, 'a key could not be abandoned');
     });
   }
 

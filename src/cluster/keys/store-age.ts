@@ -78,7 +78,7 @@ export class StoreAge {
       const what = { hsm, ...seen };
       this.#log.error(
         what,
-        'the store is behind this token: nothing is repaired until it is adopted',
+        'the store is behind this token: nothing is repaired until the store is adopted',
       );
     }
     this.#awaited.delete(hsm);

@@ -81,7 +81,7 @@ export class FaultInjector {
   async add(place: FaultPlace, rule: FaultRule): Promise<number> {
     const known = place === 'daemon' ? STEPS : Object.keys(HSM_OPERATIONS);
     if (rule.operation !== '*' && !(known as readonly string[]).includes(rule.operation)) {
-      const sentence = `${rule.operation} is none of: *, ${known.join(', ')}`;
+      const sentence = `${rule.operation} must be one of: *, ${known.join(', ')}`;
       throw new KeyspanError('KeyspanUsage', sentence);
     }
     if (place !== 'next' && place !== 'daemon') return await this.#addTo(place, rule);
@@ -93,7 +93,7 @@ export class FaultInjector {
   async #addTo(id: string, rule: FaultRule): Promise<number> {
     const member = this.#members().find((one) => one.id === id);
     const channel = member?.channel;
-    if (!channel) throw new KeyspanError('KeyspanUsage', `there is no HSM ${id} that serves`);
+    if (!channel) throw new KeyspanError('KeyspanUsage', `there is no active HSM ${id}`);
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     return (await channel.request({ operation: 'fault-add', fields: { rule }, deadline })).id;
   }
@@ -128,7 +128,8 @@ export class FaultInjector {
   async step(name: StepName): Promise<void> {
     const action = this.#own.take(name, 'after') ?? this.#own.take(name, 'before');
     if (action?.do === 'delay') await pause(action.ms);
-    if (action?.do === 'error') throw new KeyspanError('KeyspanRefused', `a fault: ${action.ckr}`);
+    if (action?.do === 'error')
+      throw new KeyspanError('KeyspanRefused', `injected fault: ${action.ckr}`);
     if (action?.do === 'drop') await new Promise<never>(() => undefined);
     if (action?.do === 'crash') process.kill(process.pid, 'SIGKILL');
   }

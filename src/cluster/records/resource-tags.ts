@@ -37,7 +37,7 @@ export class ResourceTags {
     await this.#change(resource, (present) => {
       const result = [...present.filter(({ key }) => !added.has(key)), ...tags];
       if (result.length <= LIMITS.resource_tags_max) return result;
-      const sentence = `A resource has at most ${LIMITS.resource_tags_max} tags.`;
+      const sentence = `A resource can have at most ${LIMITS.resource_tags_max} tags.`;
       throw new KeyspanError('CloudHsmResourceLimitExceededException', sentence);
     });
   }

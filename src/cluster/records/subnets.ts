@@ -73,7 +73,8 @@ export class Subnets {
     if (vpcs.size > 1) throw refused('The subnets belong to different VPCs.');
     const zones = new Set<string>();
     for (const { az, id } of named) {
-      if (zones.has(az)) throw refused(`${id} is the second subnet in ${az}: one in each zone.`);
+      if (zones.has(az))
+        throw refused(`${id} is the second subnet in ${az}, but only one per zone is allowed.`);
       zones.add(az);
     }
     const vpcId = [...vpcs][0] ?? newVpcId();
@@ -120,7 +121,9 @@ export class Subnets {
     if (ip === undefined) return await freeEni(block, taken);
     const wanted = await wantedEni(block, taken, ip);
     if (wanted) return wanted;
-    throw refused(`This machine cannot listen on the IpAddress ${ip}, or an HSM has it.`);
+    throw refused(
+      `This machine cannot listen on the IpAddress ${ip}, or an HSM is already using it.`,
+    );
   }
 }
 
@@ -138,7 +141,7 @@ function freeZone(region: string, taken: ReadonlySet<string>): string {
   const zones = ZONES.map((letter) => `${region}${letter}`);
   const zone = zones.find((one) => !taken.has(one));
   if (zone) return zone;
-  throw refused(`A cluster has at most ${LIMITS.subnets_per_cluster_max} subnets.`);
+  throw refused(`A cluster can have at most ${LIMITS.subnets_per_cluster_max} subnets.`);
 }
 
 const decode = (value: Uint8Array): Subnet => decodeValue(value, schema);

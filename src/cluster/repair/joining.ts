@@ -63,7 +63,7 @@ export class Joining {
     member.isNew = true;
     if (member.id !== record().founder) await this.#join(member, channel);
     else if (!record().founded) await this.#found(member, channel);
-    else throw new KeyspanError('KeyspanRefused', 'the cluster has its masking keys already');
+    else throw new KeyspanError('KeyspanRefused', 'the cluster already has its masking keys');
   }
 
   /** Has the first HSM create the masking keys and the initial users. */

@@ -227,7 +227,7 @@ export class MemberStartup {
   #reportUnexpected(member: Member, { unknown, conflicting, damaged }: Differences): void {
     const { log } = this.#options;
     if (damaged.length > 0) {
-      log.warn({ hsm: member.id, keys: damaged }, 'copies that fail their proof are replaced');
+      log.warn({ hsm: member.id, keys: damaged }, 'copies that fail their proof will be replaced');
     }
     if (unknown.length > 0) {
       log.warn({ hsm: member.id, keys: unknown }, 'unknown copies are kept');
@@ -235,7 +235,7 @@ export class MemberStartup {
     if (conflicting.length > 0) {
       log.error(
         { hsm: member.id, keys: conflicting },
-        'copies with another proof or record are not used',
+        'copies with a different proof or record are not used',
       );
     }
   }

@@ -91,7 +91,7 @@ export class Membership {
   async #newHsmIn(az: string | undefined): Promise<HsmRecord> {
     const { members, freeEni, record } = this.#options;
     if (members().length >= LIMITS.hsms_per_cluster_max) {
-      const sentence = `A cluster has at most ${LIMITS.hsms_per_cluster_max} HSMs.`;
+      const sentence = `A cluster can have at most ${LIMITS.hsms_per_cluster_max} HSMs.`;
       throw new KeyspanError('KeyspanRefused', sentence);
     }
     const zone = az ?? emptiestAz(record(), members());
@@ -128,7 +128,7 @@ export class Membership {
         return newHsmRecord;
       });
       this.#waitUntilActive(id).catch((error: unknown) => {
-        this.#options.log.warn({ err: error, hsm: id }, 'a new HSM does not serve yet');
+        this.#options.log.warn({ err: error, hsm: id }, 'a new HSM is not active yet');
       });
       return id;
     });
@@ -209,7 +209,7 @@ export class Membership {
   #requireSource(except?: Member): Member {
     const source = this.#options.members().find((one) => one !== except && one.isReachable);
     if (source) return source;
-    throw new KeyspanError('KeyspanRefused', 'No other HSM serves and can hand over the keys.');
+    throw new KeyspanError('KeyspanRefused', 'No other HSM is available to hand over the keys.');
   }
 
   /**
@@ -280,7 +280,10 @@ export class Membership {
     const { facts, secrets, id, applyChange: adopt, age, members } = this.#options;
     const { join: newHsmRecord, leave, also } = change;
     if (age.isBehind) {
-      throw new KeyspanError('KeyspanRefused', 'The store is an old copy: keyspan store adopt');
+      throw new KeyspanError(
+        'KeyspanRefused',
+        'The store is an old copy. Run: keyspan store adopt',
+      );
     }
     const record = await facts.changeMembership({
       alone: members().length === 2 && newHsmRecord === undefined,
@@ -329,10 +332,10 @@ export class Membership {
       if (member.copied > copied) deadline = deadlineIn(LIMITS.join_timeout_ms);
       copied = member.copied;
       if (hasPassed(deadline)) {
-        const reason = member.supervisor.reason ?? 'it does not serve yet';
+        const reason = member.supervisor.reason ?? 'it is not active yet';
         throw new KeyspanError(
           'KeyspanDeadlineExceeded',
-          `${id} joins in the background: ${reason}`,
+          `${id} is still joining in the background: ${reason}`,
         );
       }
       await this.#options.progress.wait(LIMITS.hsm_recheck_ms);

@@ -134,7 +134,10 @@ export class RecordChanges {
     for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
       if (hasPassed(call.deadline)) throw new KeyspanError('VaultTimeout');
       if (age.isBehind) {
-        throw new KeyspanError('KeyspanRefused', 'The store is an old copy: keyspan store adopt');
+        throw new KeyspanError(
+          'KeyspanRefused',
+          'The store is an old copy. Run: keyspan store adopt',
+        );
       }
       await replicator.waitForEnough(call);
       const from = await ledger.liveEntry(id);
@@ -176,7 +179,7 @@ export class RecordChanges {
       if (active.length >= needed()) enough();
     });
     const settled = Promise.race([reached, Promise.all(all)]);
-    await within(settled, call.deadline, 'a change of a record').catch(() => undefined);
+    await within(settled, call.deadline, 'a record change').catch(() => undefined);
     // a restore has deleted the key since the commit, so no HSM needs the record
     if (ledger.get(id)?.state !== 'live') return;
     // mark them before responding, so that no HSM uses the old record
@@ -184,7 +187,8 @@ export class RecordChanges {
     for (const member of behind) replicator.markMissing(member.id, [id]);
     const active = members().filter((member) => member.channel && having.has(member.id)).length;
     if (active >= needed()) return;
-    const sentence = `the change is committed, and ${active} of ${needed()} HSMs have it so far`;
+    const sentence =
+      `the change is committed, but only ${active} ` + `of ${needed()} HSMs have it so far`;
     throw new KeyspanError('VaultNotDurable', sentence);
   }
 

@@ -43,7 +43,7 @@ export class UnknownCopies {
     const copies = found.flat();
     const missed = keys?.find((key) => !copies.some((copy) => copy.key === key));
     if (missed !== undefined) {
-      throw new KeyspanError('KeyspanUsage', `no HSM that serves has an unknown copy of ${missed}`);
+      throw new KeyspanError('KeyspanUsage', `no active HSM has an unknown copy of ${missed}`);
     }
     for (const { member, key } of copies) await this.#discardOne(member, key);
     return {
@@ -65,7 +65,10 @@ export class UnknownCopies {
     await ledger.refresh();
     const known = keys.find((key) => ledger.get(key) !== undefined);
     if (known === undefined) return;
-    throw new KeyspanError('KeyspanRefused', `The ledger knows ${known}.`);
+    throw new KeyspanError(
+      'KeyspanRefused',
+      `${known} is in the ledger, so it is not an unknown copy.`,
+    );
   }
 
   async #unknownOn(

@@ -491,7 +491,7 @@ export class ClusterSession {
 }
 
 const sessionKeysLost = (id: HsmId): KeyspanError =>
-  new KeyspanError('VaultKeyMissing', `the session keys went with ${id}`);
+  new KeyspanError('VaultKeyMissing', `the session keys were lost with ${id}`);
 
 /**
  * Returns the ids of the failed HSMs that are still active. One that has gone down since may

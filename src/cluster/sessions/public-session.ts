@@ -69,7 +69,7 @@ export class PublicSession implements OperationRunner {
     call: Call,
   ): Promise<HsmResults[Op]> {
     const member = this.#members().find(({ id }) => id === hsm);
-    if (!member?.channel) throw new KeyspanError('VaultKeyMissing', `${hsm} does not serve`);
+    if (!member?.channel) throw new KeyspanError('VaultKeyMissing', `${hsm} is not active`);
     return await member.ask(operation, fields, call.deadline, call.requestId);
   }
 }

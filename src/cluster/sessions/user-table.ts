@@ -272,7 +272,7 @@ export class UserTable {
       if (without.length === 0) return;
       const names = without.map(({ id }) => id).join(', ');
       const why = error instanceof KeyspanError ? error.message : 'the store failed';
-      const message = `The change is made, but ${names} may return without it: ${why}`;
+      const message = `The change was made, but ${names} may come back without it: ${why}`;
       throw new KeyspanError('KeyspanRefused', message, { cause: error });
     }
   }
@@ -281,7 +281,10 @@ export class UserTable {
     const { age, members } = this.#options;
     for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
       if (age.isBehind) {
-        throw new KeyspanError('KeyspanRefused', 'the store is an old copy: keyspan store adopt');
+        throw new KeyspanError(
+          'KeyspanRefused',
+          'the store is an old copy; run keyspan store adopt',
+        );
       }
       const { table: before, modRevision } = await this.#read();
       // the commit will have a higher revision than the current one
@@ -364,7 +367,7 @@ export class UserTable {
     const fields = { stamp, below, ...(sealed && { sealed }) };
     const { isTaken, changes } = await member.ask('users-apply', fields, deadline);
     const { log } = this.#options;
-    if (isTaken) log.info({ hsm: member.id, changes }, 'an HSM got the users of the others');
+    if (isTaken) log.info({ hsm: member.id, changes }, 'an HSM received the current users');
     return isTaken;
   }
 }

@@ -71,7 +71,10 @@ export async function checkClaim(options: {
     refuse(`TrustAnchor has ${anchorBlocks.length} certificates. It may have at most ${max}.`);
   }
   if (signedBlocks.length > 1) {
-    refuse(`SignedCert has ${signedBlocks.length} certificates. It must be the cluster's alone.`);
+    refuse(
+      `SignedCert has ${signedBlocks.length} certificates. It must contain only the ` +
+        "cluster's certificate.",
+    );
   }
   const parse = await loadParser();
   const chain = anchorBlocks.map((der, index) => {
@@ -81,7 +84,7 @@ export async function checkClaim(options: {
   });
   const [signed] = signedBlocks.map((der) => readCertificate('SignedCert', der, parse));
   const [issuer] = chain;
-  assert(signed && issuer, 'a text without certificates was refused before');
+  assert(signed && issuer, 'input without certificates was rejected earlier');
   for (const certificate of [...chain, signed]) checkForm(certificate, nowMs);
   for (const certificate of chain) checkAuthority(certificate);
   checkOrder(chain);
@@ -124,7 +127,7 @@ function readCertificate(name: string, der: Buffer, parse: Parse): Certificate {
     try {
       return part();
     } catch (error) {
-      return refuse(`${name} is not an X.509 certificate that can be read.`, error);
+      return refuse(`${name} is not a valid X.509 certificate.`, error);
     }
   };
   const x509 = read(() => new X509Certificate(der));
@@ -181,7 +184,7 @@ function checkForm(certificate: Certificate, nowMs: number): void {
     refuse(`${name} is signed with ${digest}. It must be signed with ${allowed}.`);
   }
   if (new Set(extensions).size < extensions.length) {
-    refuse(`${name} has an extension twice.`);
+    refuse(`${name} has a duplicate extension.`);
   }
   // negated so that invalid dates are rejected too
   if (!(notAfterMs >= nowMs)) refuse(`${name} has expired.`);
@@ -197,11 +200,13 @@ function checkOrder(chain: readonly Certificate[]): void {
     if (!next) {
       if (isSelfSigned) return;
       const sentence = chain.length === 1 ? name : `${name}, the last,`;
-      refuse(`${sentence} is not self-signed. The root must stand last.`);
+      refuse(`${sentence} is not self-signed. The root must come last.`);
     }
-    if (isSelfSigned) refuse(`${name} is self-signed. Only the root may be, and it stands last.`);
+    if (isSelfSigned)
+      refuse(`${name} is self-signed. Only the root may be, and it must come last.`);
     if (!isIssuedBy(certificate, next)) {
-      const order = 'The order is from the CA that signed SignedCert to the root';
+      const order =
+        'The certificates must be ordered from the CA that signed SignedCert to the root';
       refuse(`${name} was not issued by the next one. ${order}.`);
     }
   }
@@ -251,7 +256,7 @@ function checkSigned(
   const { issuer } = expected;
   const key = Buffer.from(expected.publicKey);
   if (!signed.key.equals(createPublicKey({ key, format: 'der', type: 'spki' }))) {
-    refuse("SignedCert has another public key than the cluster's CSR.");
+    refuse("The public key of SignedCert does not match the cluster's CSR.");
   }
   const by = inSentence(issuer.name);
   if (!namesIssuer(signed, issuer)) {

@@ -33,7 +33,7 @@ export async function mfaTokens(
 function ownOf(tokens: readonly SignedToken[], hsm: HsmId): SignedToken {
   const own = tokens.find(({ token }) => hsmIdOfToken(token) === hsm);
   if (own) return own;
-  throw new KeyspanError('HsmFactorRefused', `No token of ${hsm} was signed`);
+  throw new KeyspanError('HsmFactorRefused', `No token from ${hsm} was signed`);
 }
 
 type MfaChange = Omit<HsmFields<'user-change-mfa'>, 'proof'>;

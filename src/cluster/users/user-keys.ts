@@ -222,7 +222,7 @@ export class UserKeys {
       const privateKey = { ...halves.privateKey, ...(b as ObjectIds) };
       const fields = { ...rest, publicKey, privateKey, stamp };
       const made = await session.run('key-pair-generate', fields, own);
-      assert(made.publicKey, 'both halves were asked for');
+      assert(made.publicKey, 'both halves of the pair were requested');
       return [made.publicKey, made.privateKey];
     };
     const options = { isSession: fields.isSession === true, count: 2, oneCopyIsEnough };

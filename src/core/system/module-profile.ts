@@ -45,7 +45,8 @@ function readOwnProfile(path: string): ModuleProfileFile {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as ModuleProfileFile;
   } catch (cause) {
-    const sentence = `${LIBRARY_VARIABLE} names no profile from keyspan pkcs11 probe: ${path}`;
+    const sentence =
+      `${LIBRARY_VARIABLE} does not point to a ` + `profile from keyspan pkcs11 probe: ${path}`;
     throw new KeyspanError('KeyspanConfig', sentence, { cause });
   }
 }
@@ -71,7 +72,10 @@ export function findModuleLibrary(file: ModuleProfileFile = readModuleProfile())
   const override = ownProfile() === undefined ? readVariable(LIBRARY_VARIABLE) : undefined;
   if (override !== undefined) {
     if (existsSync(override)) return override;
-    throw new KeyspanError('KeyspanConfig', `${LIBRARY_VARIABLE} names no file: ${override}`);
+    throw new KeyspanError(
+      'KeyspanConfig',
+      `${LIBRARY_VARIABLE} points to a file that does not exist: ${override}`,
+    );
   }
   const found = (file.libraries[process.platform] ?? []).find((path) => existsSync(path));
   if (found !== undefined) return found;

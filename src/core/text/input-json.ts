@@ -113,7 +113,8 @@ class Walk {
     this.#at += 1;
     for (;;) {
       const code = this.#text.charCodeAt(this.#at);
-      if (Number.isNaN(code)) throw this.#fault('the string that begins here has no end', from);
+      if (Number.isNaN(code))
+        throw this.#fault('the string that begins here is never closed', from);
       if (code < 0x20) throw this.#fault('a line break or control character within a string');
       if (code === 0x5c) {
         if (!this.#match(ESCAPE)) throw this.#fault('unknown escape: write \\\\ for a backslash');

@@ -47,7 +47,7 @@ export async function parseSeed(content: string): Promise<Seed> {
     if (error instanceof InputError) throw refused(error.message);
     if (!(error instanceof FormError)) throw error;
     const { path, what } = error;
-    const hint = what === 'is not a text' ? ': numbers, true and false need quotes' : '';
+    const hint = what === 'must be a string' ? ': numbers, true and false need quotes' : '';
     throw refused(path.length === 0 ? `it ${what}` : `${pathOf(path)}: ${what}${hint}`);
   }
 }

@@ -26,7 +26,7 @@ export function members<M extends Record<string, Form<unknown>>>(
       const foreign = Object.keys(value).find((name) => !Object.hasOwn(forms, name));
       const known = Object.keys(forms).join(', ');
       if (foreign !== undefined)
-        throw new FormError(`is unknown; valid members are ${known}`, [foreign]);
+        throw new FormError(`is unknown; valid fields are ${known}`, [foreign]);
     }
     return form(value);
   };

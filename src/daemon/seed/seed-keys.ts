@@ -87,7 +87,7 @@ const keyForm = members({
     list(
       checked<string>(
         isFreeAlias,
-        'alias/ and letters, digits, /, _, - or :, and not of alias/aws/',
+        'alias/ followed by letters, digits, /, _, - or :, and must not start with alias/aws/',
       ),
       {
         max: LIMITS.kms_aliases_per_key_max,
@@ -114,7 +114,7 @@ function readMaterials(
     materials: orElse(list(form, { max: LIMITS.kms_on_demand_rotations_max }), []),
   })({ material, materials });
   if (!read.material && read.materials.length > 0) {
-    throw new FormError('is missing: `materials` has only previous ones', ['material']);
+    throw new FormError('is missing: `materials` lists only the previous materials', ['material']);
   }
   const all = read.material ? [...read.materials, read.material] : [];
   refuseDuplicates(

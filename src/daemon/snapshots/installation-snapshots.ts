@@ -63,7 +63,7 @@ export class InstallationSnapshots implements AsyncDisposable {
   #find(id: string): TakenSnapshot {
     const found = this.#taken.get(id);
     if (found) return found;
-    const sentence = `There is no snapshot ${id}. Snapshots end with the daemon that took them.`;
+    const sentence = `There is no snapshot ${id}. Snapshots are lost when the daemon stops.`;
     throw new KeyspanError('KeyspanUsage', sentence);
   }
 
@@ -74,7 +74,7 @@ export class InstallationSnapshots implements AsyncDisposable {
   take(): Promise<SnapshotStatus> {
     return this.#turns.run(async () => {
       if (this.#taken.size >= LIMITS.snapshots_max) {
-        const sentence = `There are ${LIMITS.snapshots_max} snapshots, the most that are possible.`;
+        const sentence = `The limit of ${LIMITS.snapshots_max} snapshots has been reached.`;
         throw new KeyspanError('KeyspanRefused', `${sentence} Delete one: keyspan snapshot delete`);
       }
       const clusters = await this.#servingClusters();
@@ -110,11 +110,15 @@ export class InstallationSnapshots implements AsyncDisposable {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     for (const cluster of active) {
       if (!(await waitForAnyHsm(() => cluster.members, deadline))) {
-        const sentence = `No HSM of ${cluster.id} serves, and a snapshot has its users and keys.`;
+        const sentence =
+          `No HSM of ${cluster.id} is active, ` + 'but snapshots include its users and keys.';
         throw new KeyspanError('KeyspanRefused', sentence);
       }
       if (!cluster.isStoreBehind) continue;
-      throw new KeyspanError('KeyspanRefused', 'The store is an old copy: keyspan store adopt');
+      throw new KeyspanError(
+        'KeyspanRefused',
+        'The store is an old copy. Run: keyspan store adopt',
+      );
     }
     return active;
   }
@@ -137,7 +141,8 @@ export class InstallationSnapshots implements AsyncDisposable {
       keys = copies.map((copy) => copy.keys);
       if (!copies.some(({ isNew }) => isNew)) return { image, keys };
     }
-    const sentence = 'Requests keep making keys. Take the snapshot again after them.';
+    const sentence =
+      'Requests keep creating keys. Take the snapshot again once they have finished.';
     throw new KeyspanError('KeyspanRefused', sentence);
   }
 

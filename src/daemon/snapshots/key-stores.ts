@@ -31,7 +31,8 @@ export function requireKeyStores(earlier: StateImage, present: StateImage): void
   for (const key of earlier.keys()) {
     const [prefix, store = ''] = key.split('/');
     if (prefix !== 'kms-key-store-key' || known.has(store)) continue;
-    const sentence = `The custom key store ${store}, which has keys of the snapshot, was deleted.`;
+    const sentence =
+      `The custom key store ${store}, which ` + 'holds keys in the snapshot, was deleted.';
     throw new KeyspanError('KeyspanRefused', sentence);
   }
 }

@@ -44,7 +44,9 @@ export async function restoreRecords(
     if (await commit(what.store, await findChanges(what), others)) return;
     await pause(Math.random() * LIMITS.kms_conflict_pause_ms);
   }
-  const sentence = 'Requests keep changing what the snapshot has. Restore it again after them.';
+  const sentence =
+    'Requests keep changing records that the snapshot restores. Restore it again once they ' +
+    'have finished.';
   throw new KeyspanError('KeyspanRefused', sentence);
 }
 

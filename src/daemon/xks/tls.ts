@@ -50,7 +50,7 @@ export function readIdentity(
     readSetting(`${owner}PrivateKey`, privateKey, readPrivateKey),
   );
   if (identity) return identity;
-  const message = `The private key of ${owner}PrivateKey does not belong to ${owner}Certificate.`;
+  const message = `The private key in ${owner}PrivateKey does not match ${owner}Certificate.`;
   throw new KeyspanError('KeyspanConfig', message);
 }
 

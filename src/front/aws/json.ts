@@ -64,7 +64,7 @@ const TARGET = /^(\w+)\.(\w+)$/;
 const TARGET_PREFIX = /^[\w.]{1,128}$/;
 /** matches the access key and the region in an `Authorization` header */
 const CREDENTIAL = /Credential=(\w{1,128})\/\d{8}\/([a-z0-9-]{1,64})\//;
-const TOO_LARGE = `A request has at most ${LIMITS.request_size_max_bytes} bytes.`;
+const TOO_LARGE = `A request must not be larger than ${LIMITS.request_size_max_bytes} bytes.`;
 
 /** The HTTP server for the AWS APIs. All services share one URL, and requests must be signed. */
 export class AwsDoor implements AsyncDisposable {

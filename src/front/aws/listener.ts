@@ -110,7 +110,7 @@ export class Listener implements AsyncDisposable {
       (await this.#tls).emit('connection', socket);
     } catch (error) {
       this.#tls = undefined;
-      this.#options.log.error({ err: error }, 'HTTPS has no certificate');
+      this.#options.log.error({ err: error }, 'could not set up the certificate for HTTPS');
       socket.destroy();
     }
   }

@@ -232,7 +232,7 @@ function sessionPolicies(parts: StsParts, params: Params, role: RoleFact): strin
   const arns = (params.PolicyArns ?? []).flatMap(({ arn }) => (arn === undefined ? [] : [arn]));
   const max = LIMITS.iam_attached_policies_max;
   if (arns.length > max) {
-    throw new KeyspanError('ValidationException', `A session has at most ${max} PolicyArns.`);
+    throw new KeyspanError('ValidationException', `A session can have at most ${max} PolicyArns.`);
   }
   for (const arn of arns) {
     if (!isPolicyArn(arn))

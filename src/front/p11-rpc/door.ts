@@ -61,7 +61,7 @@ export class P11Door implements AsyncDisposable {
 
   async #load(): Promise<P11Server> {
     const { P11Server: Loaded } = await import('./server.js');
-    if (this.#isOver) throw new Error('the PKCS #11 door is closed');
+    if (this.#isOver) throw new Error('the PKCS #11 endpoint is closed');
     return (this.#served = new Loaded(this.#options));
   }
 

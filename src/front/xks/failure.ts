@@ -34,7 +34,7 @@ const MEANINGS: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, strin
   HsmUserLocked: ['InvalidStateException', BLOCKED],
   HsmDataInvalid: [
     'InvalidCiphertextException',
-    'The ciphertext, its additional data or its tag is wrong, or of another key.',
+    'The ciphertext, its additional data or its tag is invalid or belongs to another key.',
   ],
   HsmDeadlineExceeded: ['DependencyTimeoutException', SLOW],
   KeyspanDeadlineExceeded: ['DependencyTimeoutException', SLOW],
@@ -47,7 +47,7 @@ const MEANINGS: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, strin
   ],
   HsmUsageRefused: [
     'InvalidKeyUsageException',
-    "The key's attributes encrypt and decrypt do not allow this.",
+    "The key's encrypt and decrypt attributes do not allow this operation.",
   ],
   ThrottlingException: ['ThrottlingException', BUSY],
   VaultUnavailable: ['InternalException', 'No HSM is active.'],

@@ -128,7 +128,8 @@ async function testKey(session: ClusterSession, { id: hsm }: Member, call: Call)
       { ...work, direction: 'decrypt', data: sealed.data },
       call,
     );
-    if (!equalConstantTime(opened.data, data)) throw new Error('the HSM decrypts wrongly');
+    if (!equalConstantTime(opened.data, data))
+      throw new Error('the HSM returned the wrong plaintext');
   } finally {
     session.runOn(hsm, 'key-drop', { keyId }, call).catch(() => undefined);
   }

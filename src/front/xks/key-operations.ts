@@ -60,7 +60,7 @@ function requireSize(what: string, data: Uint8Array | undefined): void {
   // leave space for the metadata, which is also part of the additional data sent to the HSM
   const max = LIMITS.hsm_data_max_bytes - 64;
   if ((data?.length ?? 0) <= max) return;
-  const sentence = `${what} has more than ${max} bytes.`;
+  const sentence = `${what} is longer than ${max} bytes.`;
   throw new XksRefusal('UnsupportedOperationException', sentence);
 }
 
@@ -99,7 +99,7 @@ export async function encrypt(asked: KeyRequest<'Encrypt'>): Promise<XksAnswers[
     const opened = await user.run('decrypt', { keyId: key.id, iv, aad, data }, call, key.id);
     const isSame = equalConstantTime(opened.data, plaintext);
     wipe(opened.data);
-    if (!isSame) throw new Error('an HSM decrypted a new ciphertext to something else');
+    if (!isSame) throw new Error('a new ciphertext did not decrypt to its plaintext');
     return { ...made, ciphertextDataIntegrityValue: value };
   } finally {
     wipe(plaintext);
@@ -114,7 +114,7 @@ export async function decrypt(asked: KeyRequest<'Decrypt'>): Promise<XksAnswers[
   requireSize('The additional data', additionalAuthenticatedData);
   const key = madeBy(await keysNamed(asked), ciphertextMetadata);
   if (!key || iv.length !== VECTOR_BYTES) {
-    const sentence = 'The ciphertext is not one that this proxy made with a key of this id.';
+    const sentence = 'This proxy did not create the ciphertext with a key of this id.';
     throw new XksRefusal('InvalidCiphertextException', sentence);
   }
   requireAes256(key);

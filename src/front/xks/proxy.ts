@@ -127,7 +127,7 @@ export class XksProxy implements Disposable {
     const target = readXksPath(url);
     if (!target) throw invalidPath();
     if (!body) throw new XksRefusal('UnsupportedOperationException', TOO_LARGE);
-    if (isFull) throw new XksRefusal('ThrottlingException', 'There are too many requests at once.');
+    if (isFull) throw new XksRefusal('ThrottlingException', 'Too many concurrent requests.');
     const wire = { method, target: url, headers: readHeaders(rawHeaders), body };
     const { tenants: keys, clock } = this.#options;
     const { tenant } = authenticated(() =>
@@ -216,10 +216,10 @@ export class XksProxy implements Disposable {
   }
 }
 
-const TOO_LARGE = `A request has at most ${LIMITS.xks_body_max_bytes} bytes.`;
+const TOO_LARGE = `A request must not exceed ${LIMITS.xks_body_max_bytes} bytes.`;
 
 const invalidPath = (): XksRefusal =>
-  new XksRefusal('InvalidUriPathException', 'These credentials have no such path.');
+  new XksRefusal('InvalidUriPathException', 'These credentials are not valid for this path.');
 
 /** @throws XksRefusal AuthenticationFailedException */
 function authenticated<T>(verify: () => T): T {
@@ -238,7 +238,7 @@ function parseJson(body: Uint8Array): unknown {
   } catch {
     // the parser's message could quote the plaintext
   }
-  throw new XksRefusal('ValidationException', 'The body is not JSON in UTF-8.');
+  throw new XksRefusal('ValidationException', 'The body is not valid UTF-8 JSON.');
 }
 
 function readParams({ operation }: XksTarget, value: unknown): VerifiedRequest['params'] {

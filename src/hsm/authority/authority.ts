@@ -48,7 +48,10 @@ export function admit(
     if (!now.session) return { refuse: 'HsmNotLoggedIn' };
     const roles: readonly HsmRole[] = rule.roles;
     if (!roles.includes(now.session.role)) {
-      return { refuse: 'HsmRoleRefused', message: `a user of role ${now.session.role} may not` };
+      return {
+        refuse: 'HsmRoleRefused',
+        message: `the role ${now.session.role} is not allowed to do this`,
+      };
     }
   }
   if (rule.mutating && frameEpoch < now.epoch) return { refuse: 'HsmEpochStale' };

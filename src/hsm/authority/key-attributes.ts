@@ -129,7 +129,7 @@ export function checkExtraAttributes(extra: Extra): Refusal | undefined {
     size += value.length;
   }
   if (size <= LIMITS.p11_extra_max_bytes) return undefined;
-  const message = `The attributes of an object have at most ${LIMITS.p11_extra_max_bytes} bytes`;
+  const message = `The attributes of an object must not exceed ${LIMITS.p11_extra_max_bytes} bytes`;
   return { refuse: 'HsmAttributeRefused', message };
 }
 
@@ -230,7 +230,7 @@ export function changedRecord(
     ...(after.object && { object: after.object, version: versionOf(after.object) }),
   };
   if (encodeKeyRecord(changed).length <= LIMITS.hsm_record_max_bytes) return { record: changed };
-  return { refuse: 'HsmBusy', message: 'the key is shared with as many users as it can be' };
+  return { refuse: 'HsmBusy', message: 'the key cannot be shared with any more users' };
 }
 
 function checkShareWith(record: KeyRecord, user: UserRecord | undefined): Refusal | undefined {
@@ -238,7 +238,7 @@ function checkShareWith(record: KeyRecord, user: UserRecord | undefined): Refusa
     return { refuse: 'HsmUserNotFound', message: 'Specified user does not exist' };
   }
   if (user.username !== record.owner) return undefined;
-  return { refuse: 'HsmAlreadyExists', message: 'the owner has the key already' };
+  return { refuse: 'HsmAlreadyExists', message: 'the key cannot be shared with its owner' };
 }
 
 /**
@@ -251,7 +251,7 @@ export function checkReplacement(known: KeyRecord, record: KeyRecord): Refusal |
     known.kind === record.kind &&
     known.owner === record.owner &&
     equalConstantTime(known.proof, record.proof);
-  if (!same) return { refuse: 'HsmBadRecord', message: 'the record is of another key' };
+  if (!same) return { refuse: 'HsmBadRecord', message: 'the record belongs to a different key' };
   if (record.revision > known.revision) return undefined;
   const again = equalConstantTime(digestOfRecord(known), digestOfRecord(record));
   return again ? undefined : { refuse: 'HsmRecordStale' };

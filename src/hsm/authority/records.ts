@@ -130,7 +130,7 @@ const userRecord: Form<UserRecord> = (value) => {
   const { version: form, publicKey, mfa = false, quorum = false } = user;
   const isWhole = (publicKey !== undefined) === (mfa || quorum);
   if (isWhole && form === withVersion(user).version) return user;
-  throw new FormError('has members of another version');
+  throw new FormError('has fields that do not match its version');
 };
 
 /** Returns the user with this public key registered for the given purposes, or with no key. */

@@ -11,7 +11,7 @@ import type { SignedToken } from '../../protocol/hsm/user-forms.js';
 const MODULUS_BITS = 2_048;
 /** signatures of keys with small exponents can be forged */
 const EXPONENT_MIN = 65_537n;
-const REQUIREMENT = 'The public key is not an RSA key of 2048 bits';
+const REQUIREMENT = 'The public key must be a 2048-bit RSA key';
 
 /**
  * Parses a public key and returns its canonical encoding.
@@ -64,7 +64,7 @@ export function verifyPossession(
 ): IssuedToken {
   const issued = proof && tokens.find(session, proof.token);
   if (!proof || issued?.service !== 'registration') {
-    const message = 'The token is not a valid registration token of this login';
+    const message = 'The token is not a valid registration token for this login';
     throw new KeyspanError('HsmFactorRefused', message);
   }
   if (isSignatureValid(publicKey, issued.token, proof.signature)) return issued;

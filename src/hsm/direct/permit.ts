@@ -22,7 +22,11 @@ export async function permitDirectUse(
     DirectService.listen(machine, socket),
   );
   await machine.directService.catch((cause: unknown) => {
-    throw new KeyspanError('HsmUsageRefused', 'applications cannot connect', { cause });
+    throw new KeyspanError(
+      'HsmUsageRefused',
+      'the HSM cannot accept direct connections from applications',
+      { cause },
+    );
   });
   if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
   return { socket, ticket: machine.directUses.permit(session.id, fields) };

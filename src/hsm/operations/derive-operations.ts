@@ -107,7 +107,8 @@ function byCounterKdf(
   { counterKdf: input, length }: Fields,
 ): Buffer {
   const { prf: type, ...data } = input as NonNullable<Fields['counterKdf']>;
-  if (!length) throw new KeyspanError('HsmMechanismParamInvalid', 'the new key has no length');
+  if (!length)
+    throw new KeyspanError('HsmMechanismParamInvalid', 'the length of the derived key is required');
   const isAes = base.object.type === 'aes';
   if (signatureKind(type) !== 'mac' || (isCmac(type) && !isAes)) throw mechanismInvalid();
   const { token } = machine;

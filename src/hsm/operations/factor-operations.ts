@@ -58,7 +58,9 @@ function requireSameKey(
 ): void {
   if (!user.quorum || !user.publicKey || !publicKey || changeQuorum) return;
   if (equalConstantTime(user.publicKey, publicKey)) return;
-  const message = 'The user approves with another key. Change the quorum too, or use that key';
+  const message =
+    'The user has a different key registered for quorum approvals. Change the quorum key ' +
+    'too, or use that key';
   throw new KeyspanError('HsmFactorRefused', message);
 }
 
@@ -76,7 +78,8 @@ export function changeQuorum(
   const publicKey = readUserKey(fields.publicKey);
   // this operation needs no approvals, so it must not change the second factor
   if (user.mfa && user.publicKey && !equalConstantTime(user.publicKey, publicKey)) {
-    const message = 'The user logs in with another key. Use that key, or change the second factor';
+    const message =
+      'The user has a different key registered for MFA. Use that key, or change the second factor';
     throw new KeyspanError('HsmFactorRefused', message);
   }
   machine.tokens.consume(verifyPossession(machine.tokens, session, publicKey, fields.proof));

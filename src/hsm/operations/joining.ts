@@ -178,7 +178,7 @@ export function handover(
   const joiner = checkChain(fields.certificates, Buffer.from(root).toString('utf8'));
   const { cluster } = machine.identity;
   if (!joiner.subject.split('\n').includes(`CN=${fields.hsm}`)) {
-    throw new KeyspanError('HsmBadRecord', 'the certificate names another HSM');
+    throw new KeyspanError('HsmBadRecord', 'the certificate belongs to a different HSM');
   }
   const transcript = joinTranscript(cluster, fields.hsm, fields.publicKey);
   if (!isSignatureValid(joiner, transcript, fields.signature)) {

@@ -129,7 +129,7 @@ export function objectOfContent(
     return publicKey(read.spki, { ...read, keyId });
   }
   if (kind === 'private-key') return privateKeyOfBytes(machine, value, keyId);
-  if (!type) throw new KeyspanError('HsmAttributeRefused', 'A secret key has a type');
+  if (!type) throw new KeyspanError('HsmAttributeRefused', 'A secret key must have a key type');
   return keyOfBytes(machine, type, value, keyId);
 }
 
@@ -163,7 +163,7 @@ export function keyOfBytes(
   if (kind === 'ml-dsa-private') {
     const seeded = seedOf(bytes);
     if (isMlDsa(seeded?.set)) return seedKey(machine, seeded, keyId);
-    throw new KeyspanError('HsmDataInvalid', 'the data is not a seed of ML-DSA');
+    throw new KeyspanError('HsmDataInvalid', 'the data is not an ML-DSA seed');
   }
   if (kind === 'aes') {
     const lengthBytes = AES_LENGTHS.find((length) => length === bytes.length);
@@ -176,7 +176,10 @@ export function keyOfBytes(
     throw new KeyspanError('HsmDataInvalid', 'the data is not a triple DES key');
   }
   if (bytes.length === 0 || bytes.length > SECRET_LENGTH_MAX) {
-    throw new KeyspanError('HsmDataInvalid', `a secret has 1 to ${SECRET_LENGTH_MAX} bytes`);
+    throw new KeyspanError(
+      'HsmDataInvalid',
+      `a secret must be 1 to ${SECRET_LENGTH_MAX} bytes long`,
+    );
   }
   return sealedKey(machine, bytes, { keyId, seed: false });
 }

@@ -288,12 +288,12 @@ export function generateSecret(
   const { keyId } = key;
   if (type === 'aes') {
     const lengthBytes = AES_LENGTHS.find((one) => one === length);
-    if (!lengthBytes) throw invalidSpec('An AES key has 16, 24 or 32 bytes');
+    if (!lengthBytes) throw invalidSpec('An AES key must be 16, 24 or 32 bytes long');
     const kind = { class: 'secret-key', type, lengthBytes } as const;
     return wrapNewKey(machine, generateAes(machine.token, lengthBytes), { kind, keyId });
   }
   if (type === 'des3') {
-    if (length !== DES3_BYTES) throw invalidSpec('A triple DES key has 24 bytes');
+    if (length !== DES3_BYTES) throw invalidSpec('A triple DES key must be 24 bytes long');
     return fromRandom(machine, length, (secret) => {
       setParity(secret);
       return des3Key(machine, secret, keyId);
@@ -329,8 +329,9 @@ export async function generatePrivate(
   const { keyId } = privateKey;
   if (spec.type === 'rsa') {
     const { bits = RSA_BITS.min, exponent = PUBLIC_EXPONENT } = spec;
-    if (bits % RSA_BITS.step !== 0) throw invalidSpec('An RSA modulus is a multiple of 256 bits');
-    if (exponent % 2 === 0) throw invalidSpec('An RSA public exponent is odd');
+    if (bits % RSA_BITS.step !== 0)
+      throw invalidSpec('An RSA modulus must be a multiple of 256 bits');
+    if (exponent % 2 === 0) throw invalidSpec('An RSA public exponent must be odd');
     const { blob, spki, proof } = await machine.generateRsa({ bits, exponent, keyId }, deadline);
     const kind = { class: 'private-key', type: 'rsa' } as const;
     const length = lengthOf(kind, blob);
@@ -338,10 +339,11 @@ export async function generatePrivate(
   }
   const { type, curve, parameterSet: set } = spec;
   if (type !== 'ec') {
-    if (!set || typeOfSet(set) !== type) throw invalidSpec(`A key of ${type} has a parameter set`);
+    if (!set || typeOfSet(set) !== type)
+      throw invalidSpec(`A key of type ${type} requires a matching parameter set`);
     return fromRandom(machine, seedBytes(set), (seed) => seedKey(machine, { set, seed }, keyId));
   }
-  if (!curve) throw invalidSpec('An EC key has a curve');
+  if (!curve) throw invalidSpec('An EC key requires a curve');
   if (curve !== 'ed25519') {
     const { handle, spki } = generateEc(machine.token, curve);
     const kind = { class: 'private-key', type: 'ec', curve } as const;

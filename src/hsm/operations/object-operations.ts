@@ -135,7 +135,7 @@ export function copyObject(
   const { record } = held;
   enforce(checkOwner(session, record, 'copy'));
   const { object } = record;
-  if (!object) throw new KeyspanError('HsmUsageRefused', 'keys of KMS cannot be copied');
+  if (!object) throw new KeyspanError('HsmUsageRefused', 'KMS keys cannot be copied');
   const copied = granted(flagsOfCopy(object, key, !isSession));
   // given attributes replace all stored ones
   const extra = mergeExtra(undefined, key.extra ?? object.extra);

@@ -38,14 +38,15 @@ export function createToken(
   { service, key }: HsmFields<'token-create'>,
 ): HsmResults['token-create'] {
   if (!SERVICES_OF[session.role]?.has(service)) {
-    const message = `a user of role ${session.role} gets no token of the service ${service}`;
+    const message =
+      `a user with the role ${session.role} cannot ` + `get a token for the service ${service}`;
     throw new KeyspanError('HsmRoleRefused', message);
   }
   const isOfKeys = service === 'key-usage' || service === 'key-management';
   if (isOfKeys !== (key !== undefined)) {
     throw new KeyspanError(
       'HsmBadFrame',
-      'only tokens for key-usage and key-management have a key, and they need one',
+      'key-usage and key-management tokens require a key, and other tokens must not have one',
     );
   }
   if (key !== undefined && !canSeeKey(machine, session, key)) {

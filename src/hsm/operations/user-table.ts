@@ -182,6 +182,6 @@ export function applyUsers(
   }
   const table = openUsers(machine, sealed);
   if (table.stamp !== stamp)
-    throw new KeyspanError('HsmBadRecord', 'the stamp does not match the sealed users');
+    throw new KeyspanError('HsmBadRecord', 'the watermark does not match the encrypted user table');
   return { isTaken: true, changes: replaceUsers(machine, table, session) };
 }

@@ -132,7 +132,7 @@ async function newPair(
       wipe(seed);
     }
   }
-  if (!curve) throw new KeyspanError('HsmAttributeRefused', 'An EC key has a curve');
+  if (!curve) throw new KeyspanError('HsmAttributeRefused', 'An EC key requires a curve');
   const { handle, spki } = generateEc(token, curve);
   try {
     const kind = { class: 'private-key', type: 'ec', curve } as const;

@@ -119,7 +119,10 @@ export async function unwrap(
   try {
     const { length, lengthMax = length } = fields;
     if (bytes.length < (length ?? 0) || bytes.length > (lengthMax ?? Infinity)) {
-      throw new KeyspanError('HsmAttributeRefused', 'the key has another length');
+      throw new KeyspanError(
+        'HsmAttributeRefused',
+        'the unwrapped key does not have the requested length',
+      );
     }
     const made = keyOfBytes(machine, kind, bytes, key.keyId);
     const created = finishObject(machine, session, key, made, { plan, common });

@@ -113,7 +113,7 @@ export function readManifest(
 }
 
 function open(location: ManifestLocation, file: Buffer): Buffer {
-  if (file[0] !== VERSION) throw new Error('a manifest of another version');
+  if (file[0] !== VERSION) throw new Error('unsupported manifest version');
   const iv = file.subarray(1, 1 + IV_BYTES);
   const tag = file.subarray(1 + IV_BYTES, 1 + IV_BYTES + TAG_BYTES);
   const options = { authTagLength: TAG_BYTES };

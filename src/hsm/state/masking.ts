@@ -54,7 +54,10 @@ export function unmask(
   const record = decodeKeyRecord(object.record);
   const agrees = record.id === object.keyId && record.revision === object.revision;
   if (!agrees || !isFromFamily(context, object)) {
-    throw new KeyspanError('HsmBadRecord', 'the masked object belongs elsewhere');
+    throw new KeyspanError(
+      'HsmBadRecord',
+      'the masked object belongs to a different cluster or key',
+    );
   }
   return { object, record };
 }
@@ -87,7 +90,7 @@ export function maskRecord(context: MaskingContext, record: KeyRecord): Buffer {
 export function unmaskRecord(context: MaskingContext, masked: Uint8Array): KeyRecord {
   const carried = decodeMaskedRecordBody(authenticBody(context, masked));
   if (isFromFamily(context, carried)) return decodeKeyRecord(carried.record);
-  throw new KeyspanError('HsmBadRecord', 'the masked record belongs elsewhere');
+  throw new KeyspanError('HsmBadRecord', 'the masked record belongs to a different cluster');
 }
 
 /**

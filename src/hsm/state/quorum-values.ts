@@ -72,8 +72,10 @@ export function quorumValueError(
   }
   if (service !== 'quorum') {
     if (wanted <= values.quorum) return undefined;
-    return 'The quorum value of the service quorum must be at least as great. Set it first';
+    return 'The value must not be greater than that of the quorum service. Raise that one first';
   }
   if (wanted >= Math.max(values.user, values.cluster)) return undefined;
-  return 'The quorum values of the services user and cluster must not be greater. Set them first';
+  return (
+    'The value must not be less than those ' + 'of the user and cluster services. Lower those first'
+  );
 }

@@ -48,7 +48,7 @@ export function selfTest(token: Token): void {
   check('AES-CMAC', cmac(token, macKey, parseHex(CMAC.message)), CMAC.mac);
   destroyObject(token, macKey);
   if (equalConstantTime(token.random(32), token.random(32))) {
-    throw new KeyspanError('HsmDeviceError', 'the self-test of the random numbers failed');
+    throw new KeyspanError('HsmDeviceError', 'the self-test of the random number generator failed');
   }
 }
 

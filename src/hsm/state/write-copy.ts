@@ -16,7 +16,11 @@ export function writeCopy(context: MaskingContext, masked: Uint8Array): Installe
   const { token } = context;
   const { object, record } = unmask(context, masked);
   const kind = kindOf(record);
-  if (!kind) throw new KeyspanError('HsmBadRecord', 'the key is not a key object of a token');
+  if (!kind)
+    throw new KeyspanError(
+      'HsmBadRecord',
+      'this kind of key cannot be stored as a key object on the token',
+    );
   const named = { recordBytes: object.record, label: record.label };
   const handle = unwrapToToken(token, context.masking.wrap, object.blob, named, kind);
   const proof = proveOrDestroy(token, handle, record);

@@ -175,8 +175,8 @@ export class HsmProcess {
 
 /** Describes an unexpected exit. */
 function endOf(code: number | null, signal: string | null): string | undefined {
-  if (signal !== null) return `its process was ended by ${signal}`;
-  return code === 0 ? undefined : `its process ended with ${code}`;
+  if (signal !== null) return `its process was killed by ${signal}`;
+  return code === 0 ? undefined : `its process exited with code ${code}`;
 }
 
 function parseLine(text: string): Launched | undefined {

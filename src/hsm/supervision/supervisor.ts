@@ -174,7 +174,7 @@ export class Supervisor {
     for (const effect of effects) this.#execute(effect);
     const { state } = this;
     if (state === this.#shown) return;
-    this.#log.info({ event: event.type, from: this.#shown, to: state }, 'the HSM changed');
+    this.#log.info({ event: event.type, from: this.#shown, to: state }, 'the HSM changed state');
     this.#shown = state;
     this.#options.changed(state);
   }
@@ -273,7 +273,7 @@ export class Supervisor {
       child.watchHeartbeat();
       this.#dispatch({ type: 'listening' });
     } catch (error) {
-      this.#log.error({ err: error }, 'the token of the HSM could not be stored');
+      this.#log.error({ err: error }, "the serial number of the HSM's token could not be stored");
       child.signal('SIGKILL');
     }
   }

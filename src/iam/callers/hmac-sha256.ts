@@ -19,7 +19,7 @@ export class HmacSha256 {
 
   /** @param key at most 64 bytes */
   constructor(key: Uint8Array) {
-    assert(key.length <= BLOCK_BYTES, 'a longer key would be hashed first');
+    assert(key.length <= BLOCK_BYTES, 'the key must fit into one block');
     for (const [at, byte] of key.entries()) {
       this.#inner[at] = byte ^ INNER;
       this.#outer[at] = byte ^ OUTER;

@@ -30,7 +30,7 @@ export function readPresigned(query: string): Presigned | undefined {
   for (const piece of pieces) {
     const { name, value } = pairOf(piece);
     const isTwice = name.startsWith('X-Amz-') && parameters.has(name);
-    if (isTwice) throw incomplete(`The parameter ${name} must be there once.`);
+    if (isTwice) throw incomplete(`The parameter ${name} must appear only once.`);
     parameters.set(name, value);
   }
   const algorithm = parameters.get('X-Amz-Algorithm');

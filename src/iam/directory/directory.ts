@@ -164,14 +164,14 @@ export class Directory implements Identities, AsyncDisposable {
       try {
         const turn = await this.#quotas.guard();
         const revision = await this.#store.commit(joinParts(decide(), turn));
-        await within(this.#reached(revision), deadline, 'waiting until the change shows');
+        await within(this.#reached(revision), deadline, 'waiting for the change to become visible');
         return;
       } catch (error) {
         const isConflict = isKeyspanError(error, 'StoreConflict');
         if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
         await this.#quotas.refresh();
         const { revision } = await this.#store.range(KEYSPACE.iam, { limit: 1 });
-        await within(this.#reached(revision), deadline, 'waiting until the change shows');
+        await within(this.#reached(revision), deadline, 'waiting for the change to become visible');
       }
     }
   }

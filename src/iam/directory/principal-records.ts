@@ -140,7 +140,7 @@ const inlineTexts = ({ policies }: UserRecord | RoleRecord): string[] =>
 
 export function defaultVersion({ versions }: ManagedRecord): ManagedRecord['versions'][number] {
   const found = versions.find(({ isDefault }) => isDefault) ?? versions[0];
-  if (!found) throw new Error('a managed policy has a version');
+  if (!found) throw new Error('a managed policy must have a version');
   return found;
 }
 

@@ -359,7 +359,7 @@ function object(given: unknown, what: string): Json {
 
 function onlyMembers(given: Json, known: ReadonlySet<string>): void {
   for (const name of Object.keys(given)) {
-    if (!known.has(name)) throw malformed(`The policy has an unknown member: ${name}.`);
+    if (!known.has(name)) throw malformed(`The policy has an unknown field: ${name}.`);
   }
 }
 

@@ -154,7 +154,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   async setPolicy(uriPath: string, policy: string | undefined): Promise<void> {
     if (policy !== undefined) parsePolicy(policy, 'identity');
     await this.#change(uriPath, (present) => {
-      if (!present) throw new KeyspanError('KeyspanUsage', `Nobody has the path ${uriPath}.`);
+      if (!present) throw new KeyspanError('KeyspanUsage', `No tenant has the path ${uriPath}.`);
       const { policy: _, ...others } = present;
       return { ...others, ...(policy !== undefined && { policy }) };
     });
@@ -195,8 +195,8 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
 }
 
 const FULL =
-  `A path has at most ${LIMITS.xks_credentials_max} credentials. ` +
-  'Delete the one that AWS KMS no longer uses.';
+  `A path can have at most ${LIMITS.xks_credentials_max} credentials. Delete the one that AWS ` +
+  'KMS no longer uses.';
 
 function tenantOf(key: string, { policy: policyText, ...others }: TenantRecord): XksTenant {
   const uriPath = key.slice(KEYSPACE.xksTenants.length - 1);

@@ -44,11 +44,11 @@ function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
   const { decision, policies } = explanation;
   const result = { principal: principal.arn, action, resource, policies };
   if (key && key.account !== principal.account && !worksAcrossAccounts(nameOf(action))) {
-    const reason = `${action} is only allowed within the key's account, whatever policies say`;
+    const reason = `${action} is only allowed within the key's account, regardless of policies`;
     return { ...result, allowed: false, reason };
   }
   if (key && isGranted({ ...access, key }, decision)) {
-    return { ...result, allowed: true, reason: `a grant of ${resource} allows ${action}` };
+    return { ...result, allowed: true, reason: `a grant on ${resource} allows ${action}` };
   }
   const reason = decision.allowed
     ? permissionSentence(access, resource, explanation)

@@ -103,7 +103,7 @@ function aliasQuota({ facts }: KmsContext, key: KeyFact, path: string): QuotaIte
     count: () => facts.aliasesOf(key).length,
     isCounted: (one) => facts.aliasesOf(key).some((alias) => alias.path === one),
     exceeded: () => {
-      const sentence = `A KMS key has at most ${max} aliases: ${key.arn}`;
+      const sentence = `A KMS key can have at most ${max} aliases: ${key.arn}`;
       return new KeyspanError('LimitExceededException', sentence);
     },
   };

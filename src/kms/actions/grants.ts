@@ -84,7 +84,7 @@ function grantQuota({ facts }: KmsContext, key: KeyFact, path: string): QuotaIte
     count: () => facts.grants.count(key),
     isCounted: (one) => facts.grants.at(one) !== undefined,
     exceeded: () => {
-      const sentence = `A KMS key has at most ${max} grants: ${key.arn}`;
+      const sentence = `A KMS key can have at most ${max} grants: ${key.arn}`;
       return new KeyspanError('LimitExceededException', sentence);
     },
   };

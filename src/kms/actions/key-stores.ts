@@ -82,7 +82,10 @@ function isRepeated(kms: KmsContext, store: KeyStoreFact, { place, secret }: Giv
 }
 
 const nameInUse = (name: string): KeyspanError =>
-  new KeyspanError('CustomKeyStoreNameInUseException', `A custom key store is named ${name}.`);
+  new KeyspanError(
+    'CustomKeyStoreNameInUseException',
+    `A custom key store named ${name} already exists.`,
+  );
 
 /** @throws what the connector throws, UnsupportedOperationException */
 async function check(kms: KmsContext, store: Omit<KeyStoreCheck, 'others'>): Promise<void> {
@@ -103,7 +106,7 @@ function storeQuota(kms: KmsContext, caller: KmsCaller, path: string): QuotaItem
     count: () => storesOf(kms, caller).length,
     isCounted: (one) => storesOf(kms, caller).some((store) => store.path === one),
     exceeded: () => {
-      const sentence = `An account has at most ${max} custom key stores in a region.`;
+      const sentence = `An account can have at most ${max} custom key stores in a region.`;
       return new KeyspanError('LimitExceededException', sentence);
     },
   };

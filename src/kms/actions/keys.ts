@@ -210,7 +210,7 @@ export function keyQuota(
     count: () => facts.keyCount(account, region),
     isCounted: (path) => facts.hasKey(path),
     exceeded: () => {
-      const sentence = `An account has at most ${max} KMS keys in a region.`;
+      const sentence = `An account can have at most ${max} KMS keys in a region.`;
       return new KeyspanError('LimitExceededException', sentence);
     },
   };

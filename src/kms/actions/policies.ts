@@ -60,7 +60,7 @@ export function checkPolicy(
   },
 ): void {
   if (Buffer.byteLength(text) > LIMITS.kms_policy_max_bytes) {
-    const sentence = `A key policy has at most ${LIMITS.kms_policy_max_bytes} bytes.`;
+    const sentence = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
     throw new KeyspanError('LimitExceededException', sentence);
   }
   const document = (options.isSeeded ? parseSeededPolicy : parsePolicy)(text, 'key');

@@ -49,7 +49,7 @@ function createdKey(
   { id, material, createdAt }: CompletionResult,
 ): Answer {
   const [key, currentMaterial] = [String(id), String(material)];
-  assert(isKmsKeyId(key), 'a key was made');
+  assert(isKmsKeyId(key), 'the stored result has a key id');
   const made = requestedKey(request, { id: key, createdAt: Number(createdAt) });
   request.resource = keyArn(made.region, made.account, key);
   // a key that is pending import has no material

@@ -136,7 +136,7 @@ function requireRoom({ facts }: KmsContext, primary: KeyFact, region: string): v
   }
   const { kms_replicas_max: max } = LIMITS;
   if ((primary.replicaRegions ?? []).length < max) return;
-  const sentence = `A multi-Region key has at most ${max} replicas: ${primary.arn}`;
+  const sentence = `A multi-Region key can have at most ${max} replicas: ${primary.arn}`;
   throw new KeyspanError('LimitExceededException', sentence);
 }
 

@@ -71,7 +71,7 @@ async function rotateToImported(
   const changes = { currentMaterial: next.id, onDemandRotations: key.onDemandRotations + 1 };
   const parts = [key, ...relatedKeys(kms.facts, key)].map((one) => {
     const material = kms.facts.material(one, next.id);
-    assert(material, 'related keys know the same materials');
+    assert(material, 'related keys have the same materials');
     const { isPending: _, ...imported } = material.imported ?? {};
     const to = { ...material, imported, rotation: { date: now, type: 'ON_DEMAND' } } as const;
     return changeMaterialPart(kms, one, { id: next.id, to }, changes);

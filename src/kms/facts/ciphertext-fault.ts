@@ -44,7 +44,7 @@ export function ciphertextFault(
   const { keyId } = ciphertext;
   const account = facts.accountOfKey(keyId);
   const isHere = account !== undefined && facts.key(account, request.caller.region, keyId);
-  return isHere ? undefined : `unknown key of the ciphertext: ${keyId}`;
+  return isHere ? undefined : `the ciphertext refers to an unknown key: ${keyId}`;
 }
 
 interface DecryptionInput {
@@ -70,5 +70,8 @@ function foreignFault(blob: Buffer): string {
   }
   if (HEX.test(text)) return 'this is hexadecimal text: decode it first';
   if (BASE64.test(text)) return 'this is base64 text: decode it first';
-  return 'this is not a complete ciphertext of Keyspan: it is foreign, truncated or damaged';
+  return (
+    'this is not a complete Keyspan ciphertext: ' +
+    'it is from another system, truncated or damaged'
+  );
 }

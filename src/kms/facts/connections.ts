@@ -125,7 +125,10 @@ export class Connections implements AsyncDisposable {
     const work = this.#turns
       .run(id, () => this.#connect(id, place))
       .catch((error: unknown) => {
-        this.#options.log.error({ err: error, store: id }, 'a key store stays as it is');
+        this.#options.log.error(
+          { err: error, store: id },
+          'could not update the connection state of a key store',
+        );
       })
       .finally(() => this.#work.delete(work));
     this.#work.add(work);
@@ -175,7 +178,7 @@ export class Connections implements AsyncDisposable {
     } catch (error) {
       this.end(store);
       const failure = error instanceof ConnectionFailure ? error.code : 'INTERNAL_ERROR';
-      this.#options.log.warn({ err: error, store: id, failure }, 'a key store was not connected');
+      this.#options.log.warn({ err: error, store: id, failure }, 'could not connect a key store');
       await this.#change(current, () => ({ connection: 'FAILED', dueMs: undefined, failure }));
     }
   }
@@ -241,7 +244,7 @@ export class Connections implements AsyncDisposable {
 }
 
 const disconnected = (): ConnectionFailure =>
-  new ConnectionFailure('INTERNAL_ERROR', 'the key store was disconnected meanwhile');
+  new ConnectionFailure('INTERNAL_ERROR', 'the key store was disconnected in the meantime');
 
 /**
  * The changes after a successful connection. The new secret is now set, so the previous one is

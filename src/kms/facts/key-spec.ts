@@ -91,7 +91,7 @@ const PURPOSES = {
  */
 export function vaultKindOf({ spec, usage }: KeyKind): VaultKeyKind {
   if (spec === 'SYMMETRIC_DEFAULT') return SYMMETRIC;
-  if (spec === 'SM2') throw unsupported('KeySpec SM2', 'SoftHSM does not have it');
+  if (spec === 'SM2') throw unsupported('KeySpec SM2', 'SoftHSM does not implement it');
   return { spec, purpose: PURPOSES[usage] };
 }
 

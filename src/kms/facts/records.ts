@@ -289,7 +289,7 @@ export function decodeFact(entry: Entry): Fact {
   if (kind === 'material') return decodeMaterial(entry);
   if (kind === 'grant') return decodeGrant(entry);
   if (kind === 'key-store') return decodeKeyStore(entry);
-  assert(kind === 'alias', 'a kind of fact');
+  assert(kind === 'alias', 'a known kind of record');
   const { v: _, ...alias } = decodeValue(entry.value, aliasRecord);
   return {
     ...alias,

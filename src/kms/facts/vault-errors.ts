@@ -61,7 +61,7 @@ function translate(
     case 'VaultUnsupported':
       return {
         code: 'UnsupportedOperationException',
-        sentence: 'The HSMs of the key do not support this.',
+        sentence: 'The HSMs that hold the key do not support this operation.',
       };
     case 'VaultNotDurable':
       return {

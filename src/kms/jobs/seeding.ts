@@ -191,7 +191,7 @@ function checkAliases({ facts }: KmsContext, { account, region, aliases }: KeySe
   for (const name of aliases) {
     checkAliasName(name);
     if (!facts.alias(account, region, name)) continue;
-    const sentence = `The alias ${aliasArn(region, account, name)} names another key.`;
+    const sentence = `The alias ${aliasArn(region, account, name)} already refers to another key.`;
     throw seedConflict(sentence);
   }
 }

@@ -38,6 +38,6 @@ async function copyKey(
 ): Promise<PreparedKey> {
   const vault = vaults.byId(to);
   if (!canCopy(vault)) throw new KeyspanError('VaultUnsupported');
-  assert(from.hsmKey, 'shared materials are never without their HSM key');
+  assert(from.hsmKey, 'a shared material always has an HSM key');
   return await vault.copyKey(vaults.byId(from.vault), from.hsmKey, call);
 }

@@ -234,6 +234,6 @@ export function unwrappedMaterialId(
   { mac, publicKey }: Pick<UnwrappedKey, 'mac' | 'publicKey'>,
 ): MaterialId {
   if (publicKey) return importedPairId(key, publicKey);
-  assert(mac, 'an HSM names secret material');
+  assert(mac, 'the HSM returns a MAC for secret material');
   return Buffer.from(mac).toString('hex') as MaterialId;
 }

@@ -29,7 +29,8 @@ export function verifyAttestation(
   requireChain(chain, roots, nowMs);
   const [signer] = chain;
   const key = signer && { key: signer.publicKey, dsaEncoding: 'ieee-p1363' as const };
-  if (!key || !verify('sha384', signed, key, signature)) throw new Error('its signature is wrong');
+  if (!key || !verify('sha384', signed, key, signature))
+    throw new Error('its signature is invalid');
   if (!spki) throw new Error('it has no public key');
   return { document, publicKey: readPublicKey(spki) };
 }
@@ -59,7 +60,7 @@ function requireChain(
     const issuer = chain[at + 1];
     if (!issuer) throw new Error('its root is not trusted');
     if (!issuer.ca || !one.checkIssued(issuer) || !one.verify(issuer.publicKey)) {
-      throw new Error('its certificates are not a chain');
+      throw new Error('its certificates do not form a chain');
     }
   }
 }

@@ -39,7 +39,9 @@ export function recipientOf(
   }
   const roots = kms.attestationRoots();
   if (roots.length === 0) {
-    throw invalid('Keyspan trusts no root of attestation documents: see kms.md, "Nitro enclaves".');
+    throw invalid(
+      'No root certificate for attestation documents is configured: see kms.md, "Nitro enclaves".',
+    );
   }
   try {
     const enclave = verifyAttestation(data, roots, kms.clock.wire());

@@ -68,7 +68,7 @@ const toBeSigned = (payload: Uint8Array): Buffer =>
 /** @throws SchemaError, or an Error for data that is not CBOR */
 export function decodeAttestation(data: Uint8Array): SignedDocument {
   const { attestation_document_max_bytes: max } = LIMITS;
-  if (data.length > max) throw new Error(`it has more than ${max} bytes`);
+  if (data.length > max) throw new Error(`it is longer than ${max} bytes`);
   const untagged = data[0] === TAG ? data.subarray(1) : data;
   const [header, , payload, signature] = envelope(decodeCborItem(untagged));
   if (!PROTECTED.equals(header)) throw new Error('its signature is not ES384');

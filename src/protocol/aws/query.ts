@@ -15,10 +15,10 @@ export function readQuery(query: string, body: Uint8Array): QueryParameters {
   for (const text of [query, utf8(body)]) {
     for (const [name, value] of new URLSearchParams(text)) {
       if (/^x-amz-/i.test(name)) continue;
-      if (parameters.has(name)) throw unreadable(`The parameter ${name} is there twice.`);
+      if (parameters.has(name)) throw unreadable(`The parameter ${name} must appear only once.`);
       parameters.set(name, value);
       if (parameters.size > LIMITS.query_parameters_max) {
-        throw unreadable(`A request has at most ${LIMITS.query_parameters_max} parameters.`);
+        throw unreadable(`A request can have at most ${LIMITS.query_parameters_max} parameters.`);
       }
     }
   }
@@ -65,7 +65,7 @@ function valueOf(shape: Shape, parameters: QueryParameters, name: string): unkno
   }
   if (shape.kind === 'boolean') {
     if (text === 'true' || text === 'false') return text === 'true';
-    throw malformed(`${name} is neither true nor false.`);
+    throw malformed(`${name} must be true or false.`);
   }
   return text;
 }

@@ -11,7 +11,7 @@ const PREFIX_BYTES = 4;
 function writeBody(item: unknown): number {
   const length = writer.write(item);
   if (length > LIMITS.frame_size_max_bytes) {
-    throw new KeyspanError('HsmBadFrame', `a frame of ${length} bytes is over the bound`);
+    throw new KeyspanError('HsmBadFrame', `a frame of ${length} bytes exceeds the size limit`);
   }
   return length;
 }
@@ -49,7 +49,7 @@ export class FrameReader {
     while (bytes.length - at >= PREFIX_BYTES) {
       const length = bytes.readUInt32BE(at);
       if (length === 0 || length > LIMITS.frame_size_max_bytes) {
-        throw new KeyspanError('HsmBadFrame', `a frame of ${length} bytes is out of bounds`);
+        throw new KeyspanError('HsmBadFrame', `a frame has an invalid length of ${length} bytes`);
       }
       const end = at + PREFIX_BYTES + length;
       if (end > bytes.length) break;

@@ -8,7 +8,7 @@ export const keyId = id(isHsmKeyId);
 export const maskingKeyId = id(isMaskingKeyId);
 export const keyReference: Form<KeyReference> = (value) => {
   if (typeof value === 'string' && isKeyReference(value)) return value;
-  throw new FormError('is not 0x and 16 hex digits');
+  throw new FormError('must be 0x followed by 16 hex digits');
 };
 export const label = text({ min: 0, max: LABEL_MAX_CHARS });
 /** a watermark: a store revision that stays comparable after `keyspan store adopt` */

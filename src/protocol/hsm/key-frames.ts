@@ -83,7 +83,7 @@ export type RecordChange = FormOf<typeof changeMembers>;
 /** A change to a key's record, with at least one field. */
 export const recordChange: Form<RecordChange> = (value) => {
   const change = changeMembers(value);
-  if (Object.keys(change).length === 0) throw new FormError('names nothing');
+  if (Object.keys(change).length === 0) throw new FormError('must have at least one field');
   return change;
 };
 /** The attributes of a new object. CloudHSM's defaults apply to the others. */

@@ -78,7 +78,7 @@ const approved = optional(approvalForm(blob));
 const attributeValue: Form<boolean | string> = (value) => {
   if (typeof value === 'boolean') return value;
   if (typeof value === 'string' && value.length <= LIMITS.attribute_value_max_chars) return value;
-  throw new FormError('is neither true, false nor a text');
+  throw new FormError('must be true, false or a string');
 };
 const attributes = optional(mapOf(attributeValue));
 export type GivenAttributes = Readonly<Record<string, boolean | string>>;

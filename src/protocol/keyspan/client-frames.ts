@@ -51,7 +51,7 @@ function members(value: unknown): Readonly<Record<string, unknown>> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Readonly<Record<string, unknown>>;
   }
-  throw new FormError('is not an object');
+  throw new FormError('must be an object');
 }
 
 export interface ClientResult {

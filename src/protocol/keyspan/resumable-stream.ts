@@ -210,6 +210,6 @@ export class ResumableStream extends Duplex {
   }
 
   #refuse(): void {
-    this.destroy(new Error('the peer broke the protocol of resumable streams'));
+    this.destroy(new Error('the peer violated the resumable stream protocol'));
   }
 }

@@ -229,7 +229,7 @@ function writeValue(writer: P11Writer, type: number, value: Exclude<P11Value, un
     case 'date':
       if (value instanceof Uint8Array || value === null) return writer.array(value);
   }
-  throw new TypeError(`attribute 0x${type.toString(16)} has a value of another kind`);
+  throw new TypeError(`attribute 0x${type.toString(16)} has a value of the wrong kind`);
 }
 
 function writeMechanisms(writer: P11Writer, types: readonly number[]): void {

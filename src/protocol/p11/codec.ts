@@ -104,7 +104,7 @@ function roomOf(given: number): P11Room {
 export function readText(reader: P11Reader, size?: number): string {
   const bytes = reader.array();
   if (size !== undefined && bytes?.length !== size) {
-    throw new P11WireError(`a text has not its ${size} bytes`);
+    throw new P11WireError(`a string is not ${size} bytes long`);
   }
   if (bytes === null) return '';
   const nul = bytes.indexOf(0);

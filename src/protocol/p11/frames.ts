@@ -90,10 +90,10 @@ function frameLength(bytes: Buffer, at: number): number {
   const body = bytes.readUInt32BE(at + 8);
   if (bytes.readUInt32BE(at) === 0) throw new P11WireError('a call has the code 0');
   if (options > LIMITS.p11_options_max_bytes) {
-    throw new P11WireError(`options of ${options} bytes are over the bound`);
+    throw new P11WireError(`options of ${options} bytes exceed the size limit`);
   }
   if (body > LIMITS.p11_body_max_bytes) {
-    throw new P11WireError(`a body of ${body} bytes is over the bound`);
+    throw new P11WireError(`a body of ${body} bytes exceeds the size limit`);
   }
   return HEAD_BYTES + options + body;
 }

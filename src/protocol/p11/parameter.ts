@@ -228,6 +228,6 @@ function readList(reader: P11Reader, variants: readonly P11Variant[]): Members[]
 
 function oneOf<T>(all: readonly T[], index: number): T {
   const one = all[index];
-  if (one === undefined) throw new P11WireError('a parameter has an unknown form');
+  if (one === undefined) throw new P11WireError('a parameter has an unknown variant');
   return one;
 }

@@ -90,7 +90,7 @@ export class P11Reader {
     const length = this.u32();
     if (length === NULL_LENGTH) return null;
     if (length >= ARRAY_MAX_BYTES) {
-      throw new P11WireError(`no byte array has the length ${length}`);
+      throw new P11WireError(`invalid byte array length ${length}`);
     }
     const at = this.#skip(length);
     return this.#bytes.subarray(at, at + length);
@@ -115,7 +115,7 @@ export class P11Reader {
   #skip(count: number): number {
     const at = this.#at;
     if (count > this.#bytes.length - at) {
-      throw new P11WireError(`${count} bytes are wanted where ${this.left} are left`);
+      throw new P11WireError(`${count} bytes are needed, but only ${this.left} are left`);
     }
     this.#at = at + count;
     return at;

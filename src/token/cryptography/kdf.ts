@@ -91,7 +91,7 @@ export function hkdf(
   const { bytes } = HASHES[hash];
   const most = steps === 'extract' ? bytes : HKDF_BLOCKS_MAX * bytes;
   if (length > most || (steps === 'extract' && length < bytes)) {
-    throw new KeyspanError('HsmMechanismParamInvalid', 'HKDF does not make this length');
+    throw new KeyspanError('HsmMechanismParamInvalid', 'HKDF cannot produce this length');
   }
   if (steps === 'expand') return expand(key, hash, info, length);
   const extracted = createHmac(hash, salt).update(key).digest();

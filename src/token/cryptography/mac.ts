@@ -46,7 +46,7 @@ export function beginMac(
   let session: Handle | undefined = sessions.acquire();
   const run = <T>(call: string, work: (current: Handle) => T): T => {
     const current = session;
-    if (!current) throw new KeyspanError('HsmDeviceError', 'the MAC has ended');
+    if (!current) throw new KeyspanError('HsmDeviceError', 'the MAC operation is no longer active');
     try {
       return attempt(call, () => work(current));
     } catch (error) {

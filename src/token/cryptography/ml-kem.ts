@@ -44,7 +44,7 @@ export function decapsulate(
 ): Uint8Array {
   const { name, ciphertextBytes } = KEMS[set];
   if (ciphertext.length !== ciphertextBytes) {
-    throw new KeyspanError('HsmDataInvalid', `the ciphertext has not ${ciphertextBytes} bytes`);
+    throw new KeyspanError('HsmDataInvalid', `the ciphertext is not ${ciphertextBytes} bytes long`);
   }
   const kem = mlKemModule()[name];
   const { secretKey } = kem.keygen(seed);

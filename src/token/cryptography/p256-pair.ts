@@ -58,6 +58,6 @@ function readPublicKey(token: Token, handle: Handle): Buffer {
   const [point] = readAttributes(token, handle, [CKA.EC_POINT]);
   // CKA_EC_POINT is a DER OCTET STRING
   const isPoint = point?.length === POINT_BYTES + 2 && point[0] === 0x04 && point[2] === 0x04;
-  assert(point && isPoint, 'the token made an uncompressed P-256 point');
+  assert(point && isPoint, 'the token returned an uncompressed P-256 point');
   return Buffer.concat([SPKI_PREFIX, point.subarray(2)]);
 }

@@ -118,7 +118,7 @@ function prepareData(mechanism: SignatureMechanism, data: Uint8Array, key: Signi
   const prepared = info.hash ? hash(info.hash, data, 'buffer') : asBuffer(data);
   switch (info.kind) {
     case 'ecdsa':
-      if (prepared.length === 0) throw new KeyspanError('HsmDataInvalid', 'there is no digest');
+      if (prepared.length === 0) throw new KeyspanError('HsmDataInvalid', 'the digest is empty');
       // ECDSA uses the leftmost bits (FIPS 186-4, 6.4)
       return prepared.subarray(0, key.curveBytes);
     case 'pss':

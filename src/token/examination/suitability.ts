@@ -53,7 +53,8 @@ function makeToken(cryptoki: Cryptoki, wanted: number | undefined): Handle {
   );
   if (!chosen || !isEmpty(chosen)) {
     const which = wanted === undefined ? 'No slot' : `Slot ${wanted}`;
-    const sentence = `${which} has an empty token. A token with keys is never initialized anew.`;
+    const sentence =
+      `${which} has an empty token. Keyspan will ` + 'not reinitialize a token that has keys.';
     throw new KeyspanError('KeyspanRefused', sentence);
   }
   cryptoki.C_InitToken(chosen, SO_PIN, 'keyspan-probe'.padEnd(LABEL_BYTES));
@@ -141,7 +142,7 @@ class Trial {
 
 const CHECKS: readonly (readonly [need: string, check: (trial: Trial) => void])[] = [
   [
-    'keys made in memory must be copied to the token (C_CopyObject)',
+    'it must be possible to copy session keys to the token (C_CopyObject)',
     (trial) => {
       const key = trial.aes();
       const copy = trial.cryptoki.C_CopyObject(trial.session, key, [
@@ -152,7 +153,7 @@ const CHECKS: readonly (readonly [need: string, check: (trial: Trial) => void])[
     },
   ],
   [
-    'keys must travel under AES key wrap',
+    'it must be possible to wrap and unwrap keys with AES key wrap',
     (trial) => {
       const [wrapping, key] = [trial.aes(), trial.aes()];
       const mechanism = { mechanism: CKM.AES_KEY_WRAP_PAD };
@@ -170,7 +171,7 @@ const CHECKS: readonly (readonly [need: string, check: (trial: Trial) => void])[
     },
   ],
   [
-    'keys must be able to demand a trusted wrapping key (CKA_WRAP_WITH_TRUSTED)',
+    'keys must be able to require a trusted wrapping key (CKA_WRAP_WITH_TRUSTED)',
     (trial) => {
       const key = trial.aes([{ type: CKA.WRAP_WITH_TRUSTED, value: true }]);
       const [refusal] = trial.run('', () =>
@@ -186,7 +187,7 @@ const CHECKS: readonly (readonly [need: string, check: (trial: Trial) => void])[
     },
   ],
   [
-    'records beside keys must be data objects of 4 KiB',
+    'it must be possible to store 4 KiB data objects, for key records',
     (trial) => {
       const value = asBuffer(randomBytes(4_096));
       trial.cryptoki.C_CreateObject(trial.session, [

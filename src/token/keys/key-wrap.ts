@@ -155,7 +155,7 @@ function tagBytes({ tagLengthBits }: Gcm): number {
   if (tagLengthBits >= 32 && tagLengthBits <= 128 && tagLengthBits % 8 === 0) {
     return tagLengthBits / 8;
   }
-  throw new KeyspanError('HsmDataInvalid', 'a tag has 32 to 128 bits, a multiple of 8');
+  throw new KeyspanError('HsmDataInvalid', 'a tag must be 32 to 128 bits long, in multiples of 8');
 }
 
 function unwrapGcm(
@@ -200,7 +200,8 @@ const KW_IV = Buffer.alloc(SEMIBLOCK, 0xa6);
 
 function requireAligned(payload: Uint8Array): Uint8Array {
   if (payload.length % SEMIBLOCK === 0 && payload.length >= 2 * SEMIBLOCK) return payload;
-  const sentence = 'without padding a key is wrapped only if its length is a multiple of 8 bytes';
+  const sentence =
+    'without padding, a key can be wrapped only if its length is a multiple of 8 bytes';
   throw new KeyspanError('HsmDataInvalid', sentence);
 }
 

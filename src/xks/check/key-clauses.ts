@@ -25,10 +25,10 @@ async function roundTrip(proxy: Probe, data: Data, requestMetadata = REQUEST): P
   const content = { ...common, requestMetadata, ...data };
   const encrypted = await proxy.succeed('Encrypt', content);
   const isAsLong = encrypted.ciphertext.length === data.plaintext.length;
-  requireThat(isAsLong, 'the ciphertext is not as long as the plaintext');
+  requireThat(isAsLong, 'the ciphertext and the plaintext differ in length');
   const decrypted = await proxy.succeed('Decrypt', decryption(encrypted, data, requestMetadata));
   const isSame = equalConstantTime(decrypted.plaintext, data.plaintext);
-  requireThat(isSame, 'Decrypt answers another plaintext');
+  requireThat(isSame, 'Decrypt returns a different plaintext');
   return encrypted;
 }
 
@@ -96,14 +96,14 @@ export const KEY_CLAUSES: readonly Clause[] = [
     },
   },
   {
-    rule: 'Decrypt opens what Encrypt made, with and without additional data',
+    rule: 'Decrypt reverses Encrypt, with and without additional data',
     check: async (proxy) => {
       await roundTrip(proxy, DATA);
       await roundTrip(proxy, { plaintext });
     },
   },
   {
-    rule: 'Encrypt answers the right integrity value when asked for it',
+    rule: 'Encrypt returns the correct integrity value when requested',
     check: async (proxy) => {
       const encrypted = await proxy.succeed('Encrypt', { ...common, ...DATA, ...INTEGRITY });
       const { ciphertextDataIntegrityValue: value } = encrypted;
@@ -120,24 +120,24 @@ export const KEY_CLAUSES: readonly Clause[] = [
         const encrypted = await proxy.succeed('Encrypt', { ...common, ...DATA });
         seen.add(Buffer.from(encrypted.initializationVector).toString('hex'));
       }
-      requireThat(seen.size === 8, 'one of eight repeats');
+      requireThat(seen.size === 8, 'an initialization vector was repeated within eight requests');
     },
   },
   {
-    rule: 'data of 4,300 bytes is taken',
+    rule: 'data of 4,300 bytes is accepted',
     check: async (proxy) => {
       await roundTrip(proxy, { plaintext: Buffer.alloc(XKS_BOUNDS.data_bytes, 'a') });
     },
   },
   {
-    rule: 'additional data of 8,192 bytes is taken',
+    rule: 'additional data of 8,192 bytes is accepted',
     check: async (proxy) => {
       const aad = Buffer.alloc(XKS_BOUNDS.aad_bytes, 'a');
       await roundTrip(proxy, { plaintext, additionalAuthenticatedData: aad });
     },
   },
   {
-    rule: 'ARNs of 2,048 characters and unknown operations are taken',
+    rule: 'ARNs of 2,048 characters and unknown operations are accepted',
     check: async (proxy) => {
       const odd = { ...REQUEST, awsPrincipalArn: longArn, kmsOperation: 'BulkEncrypt' };
       await roundTrip(proxy, DATA, odd as unknown as typeof REQUEST);
@@ -148,7 +148,7 @@ export const KEY_CLAUSES: readonly Clause[] = [
   altered('authenticationTag'),
   altered('ciphertextMetadata'),
   {
-    rule: 'other additional data is InvalidCiphertextException',
+    rule: 'different additional data is InvalidCiphertextException',
     check: async (proxy) => {
       const encrypted = await proxy.succeed('Encrypt', { ...common, ...DATA });
       const other = { additionalAuthenticatedData: flipped(additionalAuthenticatedData) };
@@ -157,7 +157,7 @@ export const KEY_CLAUSES: readonly Clause[] = [
     },
   },
   {
-    rule: 'metadata of a ciphertext does not pass for additional data',
+    rule: 'ciphertext metadata is not accepted as additional data',
     check: async (proxy) => {
       const encrypted = await proxy.succeed('Encrypt', { ...common, plaintext });
       const { ciphertextMetadata, ...parts } = encrypted;
@@ -169,7 +169,7 @@ export const KEY_CLAUSES: readonly Clause[] = [
   invalid('no plaintext', { plaintext: undefined }),
   invalid('a plaintext that is not Base64', { plaintext: '!' }),
   {
-    rule: 'another algorithm than AES_GCM is refused',
+    rule: 'an algorithm other than AES_GCM is refused',
     check: (proxy) => {
       const names = ['ValidationException', 'UnsupportedOperationException'] as const;
       const other = { ...common, ...DATA, encryptionAlgorithm: 'AES_CBC' };

@@ -76,7 +76,7 @@ export class Probe implements Disposable {
     try {
       return (XKS_ANSWERS[operation] as Form<XksAnswers[O]>)(parseJson(body));
     } catch (error) {
-      if (error instanceof FormError) throw new Violation(`the answer ${error.message}`);
+      if (error instanceof FormError) throw new Violation(`the response ${error.message}`);
       throw error;
     }
   }
@@ -93,7 +93,7 @@ export class Probe implements Disposable {
     const error = readXksError(parseJson(body));
     const isExpected = error !== undefined && names.includes(error.errorName);
     const isRight = isExpected && status === XKS_ERRORS[error.errorName];
-    requireThat(isRight, `the answer is not ${expected}`);
+    requireThat(isRight, `the response is not ${expected}`);
   }
 
   /** @throws XksFailure if there is no response */

@@ -27,7 +27,7 @@ export const SERVICE_CLAUSES: readonly Clause[] = [
     check: async (proxy) => void (await proxy.succeed('GetHealthStatus', health)),
   },
   {
-    rule: 'GetHealthStatus takes operations, request ids and members that it does not know',
+    rule: 'GetHealthStatus accepts unknown operations, request ids and fields',
     check: async (proxy) => {
       const odd = { kmsRequestId: 'no UUID', kmsOperation: 'BulkEncrypt', addedLater: [1] };
       await proxy.succeed('GetHealthStatus', { requestMetadata: odd, addedLater: {} });
@@ -43,20 +43,24 @@ export const SERVICE_CLAUSES: readonly Clause[] = [
     },
   },
   {
-    rule: 'another path is InvalidUriPathException',
+    rule: 'an unknown path is InvalidUriPathException',
     check: (proxy) => {
       const target = '/keyspan-xks-check/kms/xks/v1/health';
       return proxy.refuse(['InvalidUriPathException'], 'GetHealthStatus', health, { target });
     },
   },
   unauthenticated('a request without a signature is refused', () => ({ unsigned: true })),
-  unauthenticated('a signature with another secret is refused', () => ({
+  unauthenticated('a signature made with the wrong secret is refused', () => ({
     secretAccessKey: Buffer.alloc(43, 'A'),
   })),
-  unauthenticated('a signature of another body is refused', () => ({
+  unauthenticated('a signature over a different body is refused', () => ({
     body: JSON.stringify({ requestMetadata: { kmsRequestId, kmsOperation } }),
   })),
   unauthenticated('a signature for another service is refused', () => ({ service: 'kms' })),
-  unauthenticated('a signature of six minutes ago is refused', () => ({ skewMs: -beyondSkewMs })),
-  unauthenticated('a signature of six minutes ahead is refused', () => ({ skewMs: beyondSkewMs })),
+  unauthenticated('a signature dated six minutes in the past is refused', () => ({
+    skewMs: -beyondSkewMs,
+  })),
+  unauthenticated('a signature dated six minutes in the future is refused', () => ({
+    skewMs: beyondSkewMs,
+  })),
 ];
