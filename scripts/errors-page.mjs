@@ -11,7 +11,7 @@ const QUERY = [
   'NoSuchEntity',
   'PackedPolicyTooLarge',
 ];
-const isOfAws = (code) =>
+const isAwsError = (code) =>
   code.endsWith('Exception') || code === 'InternalFailure' || QUERY.includes(code);
 
 const FAMILIES = [
@@ -24,7 +24,7 @@ command line's standard error with exit code 254.
 
 The client library repeats \`ThrottlingException\`, \`KeyUnavailableException\`,
 \`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
-    owns: isOfAws,
+    owns: isAwsError,
   },
   {
     title: 'Installation errors',
@@ -57,7 +57,7 @@ Users of KMS get an error of AWS instead.`,
 
 const families = FAMILIES.map(({ title, text, owns }) => {
   const rows = Object.entries(ERRORS).filter(([code]) => owns(code));
-  const lines = rows.map(([code, sentence]) => `| \`${code}\` | ${sentence} |`);
+  const lines = rows.map(([code, message]) => `| \`${code}\` | ${message} |`);
   return `## ${title}\n\n${text}\n\n| code | means |\n|---|---|\n${lines.join('\n')}\n`;
 });
 

@@ -63,7 +63,7 @@ async function pack({ dir, input, chunks, prologue }, external) {
 }
 
 /** Collects the licences of the bundled packages. */
-function licencesOf(modules) {
+function collectLicences(modules) {
   const found = modules.map((path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0]);
   const folders = new Set(found.filter(Boolean));
   return [...folders].map((folder) => {
@@ -81,7 +81,7 @@ const programs = await Promise.all(
 );
 const library = await pack(LIBRARY, PACKAGES);
 writeLibraryEntries();
-const licences = licencesOf(programs.flatMap(({ read }) => read));
+const licences = collectLicences(programs.flatMap(({ read }) => read));
 writeFileSync('dist/LICENSES.txt', licences.join(`\n${'-'.repeat(72)}\n\n`));
 
 const written = [...programs, library].flatMap((bundle) => bundle.written);

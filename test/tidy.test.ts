@@ -7,21 +7,21 @@ import {
   barrels,
   crowded,
   cycles,
-  importsOf,
-  lostReferences,
+  listImports,
+  brokenReferences,
   nameViolations,
   readFiles,
-  roomCircles,
+  subfolderCycles,
   sizeViolations,
   undocumented,
   untested,
   unusedExports,
-  wallViolations,
+  importRuleViolations,
   wideLines,
   withoutComments,
   wordViolations,
   type SourceFile,
-  type Wall,
+  type ImportRule,
 } from './support/tidy.js';
 
 const root = packageFile('.').replace(/\/$/, '');
@@ -37,32 +37,32 @@ const pages = ['README.md', 'CHANGELOG.md', 'package.json'].map((path) => ({
 
 const markdown = [...everything, ...pages].filter(({ path }) => path.endsWith('.md'));
 
-const wall = (ours: string, packages = ''): Wall => ({
+const rule = (ours: string, packages = ''): ImportRule => ({
   ours: ours.split(' ').filter((word) => word !== ''),
   packages: packages.split(' ').filter((word) => word !== ''),
 });
 
 /** Which folder may know which (src/ARCHITECTURE.md, "Folders and walls"). */
-const WALLS: Readonly<Record<string, Wall>> = {
-  core: wall('', 'pino'),
-  protocol: wall('core'),
-  store: wall('core', 'better-sqlite3'),
-  iam: wall('core protocol store'),
-  audit: wall('core', 'prom-client'),
-  token: wall('core', 'graphene-pk11 pkcs11js @noble/curves @noble/post-quantum'),
+const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
+  core: rule('', 'pino'),
+  protocol: rule('core'),
+  store: rule('core', 'better-sqlite3'),
+  iam: rule('core protocol store'),
+  audit: rule('core', 'prom-client'),
+  token: rule('core', 'graphene-pk11 pkcs11js @noble/curves @noble/post-quantum'),
   // the daemon's side of an HSM imports neither the HSM process's code nor the token
-  'hsm/supervision': wall('core protocol'),
-  hsm: wall('core protocol audit token'),
-  cluster: wall('core protocol store hsm/supervision audit', '@peculiar/x509 reflect-metadata'),
-  xks: wall('core protocol store'),
-  kms: wall('core protocol store iam audit'),
-  front: wall('core protocol iam kms cluster audit', 'ws'),
-  daemon: wall('core protocol store iam audit hsm/supervision cluster xks kms front', 'yaml'),
-  client: wall('core protocol', 'ws'),
-  'pkcs11-module': wall('core protocol'),
-  cli: wall('core protocol xks client pkcs11-module', 'commander @peculiar/x509 reflect-metadata'),
-  testing: wall('core protocol client cli'),
-  console: wall('protocol', 'preact uplot'),
+  'hsm/supervision': rule('core protocol'),
+  hsm: rule('core protocol audit token'),
+  cluster: rule('core protocol store hsm/supervision audit', '@peculiar/x509 reflect-metadata'),
+  xks: rule('core protocol store'),
+  kms: rule('core protocol store iam audit'),
+  front: rule('core protocol iam kms cluster audit', 'ws'),
+  daemon: rule('core protocol store iam audit hsm/supervision cluster xks kms front', 'yaml'),
+  client: rule('core protocol', 'ws'),
+  'pkcs11-module': rule('core protocol'),
+  cli: rule('core protocol xks client pkcs11-module', 'commander @peculiar/x509 reflect-metadata'),
+  testing: rule('core protocol client cli'),
+  console: rule('protocol', 'preact uplot'),
 };
 
 /**
@@ -92,11 +92,12 @@ const REMINDERS = /\b(?:FIXME|XXX|TODO)\b/;
 const PLACES = /\.\.\/shared(?![\w-])|(?<![\w.])\/(?:work|root|Users|home\/(?!runner))\b\/?/;
 
 describe('the project', () => {
-  test('follows its import rules', () => expect(wallViolations(source, WALLS)).toEqual([]));
+  test('follows its import rules', () =>
+    expect(importRuleViolations(source, IMPORT_RULES)).toEqual([]));
 
   test('has no import cycles', () => {
     expect(cycles(source)).toEqual([]);
-    expect(roomCircles(source)).toEqual([]);
+    expect(subfolderCycles(source)).toEqual([]);
   });
 
   test('has no folder with too many files', () => {
@@ -128,7 +129,7 @@ describe('the project', () => {
     const all = [...everything, ...pages];
     const design = markdown.filter(({ path }) => path.startsWith('src/'));
     expect(design.length).toBeGreaterThan(5);
-    expect(lostReferences([...design, ...source, ...scripts], all)).toEqual([]);
+    expect(brokenReferences([...design, ...source, ...scripts], all)).toEqual([]);
   });
 
   test('has meaningful file names and no barrel files', () => {
@@ -152,8 +153,8 @@ describe('the project', () => {
   });
 
   test('has nothing in its source that only tests use', () => {
-    const faces = ['src/client/kms-actions.ts', 'src/testing/testing.ts'];
-    expect(unusedExports([...source, ...scripts], faces)).toEqual([]);
+    const entryPoints = ['src/client/kms-actions.ts', 'src/testing/testing.ts'];
+    expect(unusedExports([...source, ...scripts], entryPoints)).toEqual([]);
   });
 
   test('has a test for each source file', () => {
@@ -183,12 +184,12 @@ describe('the checks', () => {
       /* import 'nor'; */
       const f = 'import x';
     `;
-    expect(importsOf(text).sort()).toEqual(['./c.js', './d.js', './e.js', 'a', 'b']);
+    expect(listImports(text).sort()).toEqual(['./c.js', './d.js', './e.js', 'a', 'b']);
     expect(withoutComments('a // b\n/* c */ "x://y"')).toBe('a \n "x://y"');
   });
 
   test('find an import that breaks a rule', () => {
-    const walls = { a: wall('b', 'ws @x/y'), b: wall('') };
+    const rules = { a: rule('b', 'ws @x/y'), b: rule('') };
     const files = [
       file(
         'src/a/one.ts',
@@ -198,7 +199,7 @@ describe('the checks', () => {
       file('src/b/three.ts', "await import('yaml');"),
       file('src/c/four.ts', ''),
     ];
-    expect(wallViolations(files, walls)).toEqual([
+    expect(importRuleViolations(files, rules)).toEqual([
       'src/b/two.ts: ../a/one.js',
       'src/b/three.ts: yaml',
       'src/c/four.ts: the folder stands in no wall',
@@ -224,18 +225,18 @@ describe('the checks', () => {
       file('src/a/top.ts', "import './y/two.js';"),
     ];
     expect(cycles(files)).toEqual([]);
-    expect(roomCircles(files)).toEqual(['a/x > a/y > a/x']);
+    expect(subfolderCycles(files)).toEqual(['a/x > a/y > a/x']);
     expect(crowded(files, 1)).toEqual(['a/x: 2 files', 'a/y: 2 files']);
   });
 
   test('find a subfolder that breaks its own import rule', () => {
-    const walls = { a: wall('b'), 'a/x': wall(''), b: wall(''), c: wall('a/x') };
+    const rules = { a: rule('b'), 'a/x': rule(''), b: rule(''), c: rule('a/x') };
     const files = [
       file('src/a/x/one.ts', "import './two.js';\nimport '../y/three.js';\nimport '../../b/f.js';"),
       file('src/a/y/three.ts', "import '../x/one.js';\nimport '../../b/f.js';"),
       file('src/c/four.ts', "import '../a/x/one.js';\nimport '../a/y/three.js';"),
     ];
-    expect(wallViolations(files, walls)).toEqual([
+    expect(importRuleViolations(files, rules)).toEqual([
       'src/a/x/one.ts: ../y/three.js',
       'src/a/x/one.ts: ../../b/f.js',
       'src/c/four.ts: ../a/y/three.js',
@@ -271,7 +272,7 @@ describe('the checks', () => {
       'src/a/two.ts',
       '/**\n * Good (src/a/DESIGN.md,\n * "A key, and more").\n */\n// src/a/DESIGN.md, "Lost"',
     );
-    expect(lostReferences([page, code], [...all, page])).toEqual([
+    expect(brokenReferences([page, code], [...all, page])).toEqual([
       'src/MAP.md: src/a/DESIGN.md#lost',
       'src/MAP.md: src/MAP.md#c',
       'src/MAP.md: src/b',

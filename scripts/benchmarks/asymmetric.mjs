@@ -4,7 +4,7 @@
 import { join } from 'node:path';
 import { run } from './deadlines.mjs';
 import { middle } from './figures.mjs';
-import { doorOf, load, newKmsKey } from './kms.mjs';
+import { createSigningClient, load, newKmsKey } from './kms.mjs';
 
 const BARE = new URL('./bare.mjs', import.meta.url).pathname;
 const BARE_PROCESSES = 2;
@@ -50,19 +50,21 @@ async function socketRate(client, params, milliseconds) {
 
 /** @param context `{root, connect(), env()}` */
 export async function kmsSignatures({ root, connect, env }) {
-  const door = doorOf(env());
+  const signingClient = createSigningClient(env());
   const client = await connect();
   const figures = [];
   for (const [kind, { KeySpec, SigningAlgorithm }] of Object.entries(KINDS)) {
-    const KeyId = await newKmsKey(door, { KeySpec, KeyUsage: 'SIGN_VERIFY' });
+    const KeyId = await newKmsKey(signingClient, { KeySpec, KeyUsage: 'SIGN_VERIFY' });
     const Message = Buffer.alloc(32, 7);
     const params = { KeyId, SigningAlgorithm, Message };
-    const request = () => door.request('Sign', { ...params, Message: Message.toString('base64') });
-    const doors = {
-      http: async (milliseconds) => (await load(door.port, request(), { milliseconds })).perSecond,
+    const request = () =>
+      signingClient.request('Sign', { ...params, Message: Message.toString('base64') });
+    const transports = {
+      http: async (milliseconds) =>
+        (await load(signingClient.port, request(), { milliseconds })).perSecond,
       websocket: (milliseconds) => socketRate(client, params, milliseconds),
     };
-    for (const [name, rate] of Object.entries(doors)) {
+    for (const [name, rate] of Object.entries(transports)) {
       await rate(WARM_UP_MS);
       const rounds = [];
       for (let round = 0; round < ROUNDS; round += 1) {

@@ -51,10 +51,10 @@ export async function keyStores({ root, cli, connect, rate }) {
     const endpoint = JSON.parse(cli(at, 'status', '--json')).endpoints.aws;
     const client = await connect(at);
     const store = await keyStore({ home: findHome(at), folder: root, endpoint, client });
-    const keyOf = async (params) =>
+    const createKey = async (params) =>
       (await client.call('CreateKey', params)).result.KeyMetadata.KeyId;
-    const ours = await keyOf({});
-    const theirs = await keyOf({ Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store });
+    const ours = await createKey({});
+    const theirs = await createKey({ Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store });
     for (const key of [ours, theirs]) await rate(client, key, LOAD);
     const rounds = [];
     for (let round = 0; round < ROUNDS; round += 1) {

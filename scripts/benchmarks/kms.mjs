@@ -48,7 +48,7 @@ export function requestBytes(path, signed, body) {
 }
 
 /** A client for an installation's AWS endpoint that signs its requests without an SDK. */
-export class SignedDoor {
+export class SigningClient {
   constructor({ url, accessKeyId, secretAccessKey, region }) {
     Object.assign(this, { url: new URL(url), accessKeyId, secretAccessKey, region });
   }
@@ -116,35 +116,37 @@ export async function bareServer(body, files = []) {
 }
 
 /** Creates a client from an installation's environment variables. */
-export const doorOf = (env) =>
-  new SignedDoor({
+export const createSigningClient = (env) =>
+  new SigningClient({
     url: env.AWS_ENDPOINT_URL,
     accessKeyId: env.AWS_ACCESS_KEY_ID,
     secretAccessKey: env.AWS_SECRET_ACCESS_KEY,
     region: env.AWS_REGION,
   });
 
-export const newKmsKey = async (door, params = {}) =>
-  JSON.parse(await door.call('CreateKey', params)).KeyMetadata.KeyId;
+export const newKmsKey = async (signingClient, params = {}) =>
+  JSON.parse(await signingClient.call('CreateKey', params)).KeyMetadata.KeyId;
 
 /** @param context `env()`: the output of `keyspan env --json` */
 export async function http({ env }) {
-  const door = doorOf(env());
-  const KeyId = await newKmsKey(door);
+  const signingClient = createSigningClient(env());
+  const KeyId = await newKmsKey(signingClient);
   const params = { KeyId, Plaintext: Buffer.alloc(32, 7).toString('base64') };
-  const bare = await bareServer(await door.call('Encrypt', params));
+  const bare = await bareServer(await signingClient.call('Encrypt', params));
   try {
-    await load(door.port, door.request('Encrypt', params), { milliseconds: WARM_MS });
+    await load(signingClient.port, signingClient.request('Encrypt', params), {
+      milliseconds: WARM_MS,
+    });
     const rounds = [];
     const single = [];
     for (let round = 0; round < ROUNDS; round += 1) {
-      const request = door.request('Encrypt', params);
+      const request = signingClient.request('Encrypt', params);
       const reference = (await load(bare.port, request, {})).perSecond;
-      const value = (await load(door.port, request, {})).perSecond;
+      const value = (await load(signingClient.port, request, {})).perSecond;
       rounds.push({ value, reference, ratio: value / reference });
       const alone = { connections: 1, milliseconds: ROUND_MS / 2 };
       const under = (await load(bare.port, request, alone)).medianMs;
-      const ours = (await load(door.port, request, alone)).medianMs;
+      const ours = (await load(signingClient.port, request, alone)).medianMs;
       const above = ours - under;
       single.push({ value: ours, reference: under, ratio: ours / under, above });
     }
@@ -160,17 +162,20 @@ export async function http({ env }) {
 
 /** Measures Encrypt over HTTPS against HTTP, on keep-alive connections. */
 export async function https({ env, ca }) {
-  const door = doorOf(env());
+  const signingClient = createSigningClient(env());
   const params = {
-    KeyId: await newKmsKey(door),
+    KeyId: await newKmsKey(signingClient),
     Plaintext: Buffer.alloc(32, 7).toString('base64'),
   };
-  await load(door.port, door.request('Encrypt', params), { milliseconds: WARM_MS, ca });
+  await load(signingClient.port, signingClient.request('Encrypt', params), {
+    milliseconds: WARM_MS,
+    ca,
+  });
   const rounds = [];
   for (let round = 0; round < ROUNDS; round += 1) {
-    const request = door.request('Encrypt', params);
-    const reference = (await load(door.port, request, {})).perSecond;
-    const value = (await load(door.port, request, { ca })).perSecond;
+    const request = signingClient.request('Encrypt', params);
+    const reference = (await load(signingClient.port, request, {})).perSecond;
+    const value = (await load(signingClient.port, request, { ca })).perSecond;
     rounds.push({ value, reference, ratio: value / reference });
   }
   return middle('https', 'requests/s', rounds);
@@ -178,7 +183,7 @@ export async function https({ env, ca }) {
 
 const ACCOUNT = '123456789012';
 const statement = (Action, more = {}) => ({ Effect: 'Allow', Action, Resource: '*', ...more });
-const documentOf = (...Statement) => ({ Version: '2012-10-17', Statement });
+const buildPolicy = (...Statement) => ({ Version: '2012-10-17', Statement });
 const user = (name) => `arn:aws:iam::${ACCOUNT}:user/${name}`;
 
 const STATEMENTS = 100;
@@ -212,7 +217,7 @@ function largePolicy() {
     Sid: 'Root',
     Principal: { AWS: `arn:aws:iam::${ACCOUNT}:root` },
   });
-  const whole = (count) => JSON.stringify(documentOf(root, ...others(count)));
+  const whole = (count) => JSON.stringify(buildPolicy(root, ...others(count)));
   let count = 1;
   while (Buffer.byteLength(whole(count + 1)) <= POLICY_BYTES) count += 1;
   return whole(count);
@@ -223,9 +228,9 @@ function largePolicy() {
  * allowed only by the last.
  */
 function usersSeed() {
-  const may = documentOf(statement(['kms:Encrypt', 'kms:Decrypt', 'kms:DescribeKey']));
+  const may = buildPolicy(statement(['kms:Encrypt', 'kms:Decrypt', 'kms:DescribeKey']));
   const other = (at) =>
-    documentOf(
+    buildPolicy(
       statement(['s3:GetObject', 'sqs:*'], { Resource: `arn:aws:s3:::bucket-${at}/*` }),
       statement('kms:Decrypt', { Resource: `arn:aws:kms:*:${ACCOUNT}:key/${at}` }),
     );
@@ -233,7 +238,7 @@ function usersSeed() {
   const managed = count(MANAGED).map((at) => ({ name: `managed-${at}`, policy: other(at) }));
   const inline = count(INLINE).map((at) => [
     `inline-${at}`,
-    at === INLINE - 1 ? may : documentOf(statement(`sns:Publish${at}`)),
+    at === INLINE - 1 ? may : buildPolicy(statement(`sns:Publish${at}`)),
   ]);
   const accessKeys = (id) => [{ id, secret: `${id}-of-the-benchmark` }];
   const busy = {
@@ -264,17 +269,17 @@ export async function policies({ root, cli, env }) {
   const seed = join(root, 'policies.json');
   writeFileSync(seed, JSON.stringify(usersSeed()));
   cli('up', '--detach', '--seed', seed);
-  const door = doorOf(env());
+  const signingClient = createSigningClient(env());
   const as = (accessKeyId) =>
-    new SignedDoor({
-      url: door.url,
-      region: door.region,
+    new SigningClient({
+      url: signingClient.url,
+      region: signingClient.region,
       accessKeyId,
       secretAccessKey: `${accessKeyId}-of-the-benchmark`,
     });
-  const large = await newKmsKey(door, { Policy: largePolicy() });
+  const large = await newKmsKey(signingClient, { Policy: largePolicy() });
   await each(GRANTS, (at) =>
-    door.call('CreateGrant', {
+    signingClient.call('CreateGrant', {
       KeyId: large,
       GranteePrincipal: user(`grantee-${at}`),
       Operations: ['Encrypt', 'Decrypt'],
@@ -282,16 +287,16 @@ export async function policies({ root, cli, env }) {
     }),
   );
   const Plaintext = Buffer.alloc(32, 7).toString('base64');
-  const small = await newKmsKey(door);
+  const small = await newKmsKey(signingClient);
   const busy = () => as('AKIDBENCHBUSY').request('Encrypt', { KeyId: large, Plaintext });
   const plain = () => as('AKIDBENCHPLAIN').request('Encrypt', { KeyId: small, Plaintext });
   for (const request of [busy, plain]) {
-    await load(door.port, request(), { milliseconds: WARM_MS });
+    await load(signingClient.port, request(), { milliseconds: WARM_MS });
   }
   const rounds = [];
   for (let round = 0; round < ROUNDS; round += 1) {
-    const reference = (await load(door.port, plain(), {})).perSecond;
-    const value = (await load(door.port, busy(), {})).perSecond;
+    const reference = (await load(signingClient.port, plain(), {})).perSecond;
+    const value = (await load(signingClient.port, busy(), {})).perSecond;
     rounds.push({ value, reference, ratio: value / reference });
   }
   return middle('policies', 'requests/s', rounds);
@@ -308,7 +313,7 @@ const aliasName = (at) => `alias/key-${String(at).padStart(5, '0')}`;
  * Starts a home with `count` keys, each with an alias.
  * @returns the home and a client for it
  */
-function homeOf(count, { root, cli }) {
+function startHomeWithKeys(count, { root, cli }) {
   const home = join(root, `keys-${count}`);
   const seed = join(root, `keys-${count}.json`);
   const keys = Array.from({ length: count }, (_, at) => ({
@@ -318,19 +323,19 @@ function homeOf(count, { root, cli }) {
   writeFileSync(seed, JSON.stringify({ keys }));
   const timeout = ['--timeout', String(UP_SECONDS)];
   cli(home, 'up', '--detach', '--hsms', '1', '--port', '0', '--seed', seed, ...timeout);
-  return { home, door: doorOf(JSON.parse(cli(home, 'env', '--json'))) };
+  return { home, signingClient: createSigningClient(JSON.parse(cli(home, 'env', '--json'))) };
 }
 
 /** Builds requests for ten keys spread evenly across a home with `count` keys. */
-function requestsTo(door, count) {
+function requestsTo(signingClient, count) {
   const places = Array.from({ length: FEW }, (_, at) => Math.floor((at * count) / FEW));
   const Plaintext = Buffer.alloc(32, 7).toString('base64');
   return {
     // a page of ten, so that the response has the same size in both homes
-    'keys list': [door.request('ListKeys', { Limit: FEW })],
-    'keys describe': places.map((at) => door.request('DescribeKey', { KeyId: keyId(at) })),
+    'keys list': [signingClient.request('ListKeys', { Limit: FEW })],
+    'keys describe': places.map((at) => signingClient.request('DescribeKey', { KeyId: keyId(at) })),
     'keys by alias': places.map((at) =>
-      door.request('Encrypt', { KeyId: aliasName(at), Plaintext }),
+      signingClient.request('Encrypt', { KeyId: aliasName(at), Plaintext }),
     ),
   };
 }
@@ -341,16 +346,16 @@ function requestsTo(door, count) {
  * @param context `{root, cli(home, ...args)}`
  */
 export async function manyKeys({ root, cli }) {
-  const [few, many] = [FEW, MANY].map((count) => homeOf(count, { root, cli }));
+  const [few, many] = [FEW, MANY].map((count) => startHomeWithKeys(count, { root, cli }));
   const alone = { connections: 1, milliseconds: ROUND_MS / 2 };
   const rounds = new Map();
   // the first round warms up
   for (let round = 0; round <= ROUNDS; round += 1) {
-    const references = requestsTo(few.door, FEW);
-    const values = requestsTo(many.door, MANY);
+    const references = requestsTo(few.signingClient, FEW);
+    const values = requestsTo(many.signingClient, MANY);
     for (const name of Object.keys(values)) {
-      const reference = (await load(few.door.port, references[name], alone)).medianMs;
-      const value = (await load(many.door.port, values[name], alone)).medianMs;
+      const reference = (await load(few.signingClient.port, references[name], alone)).medianMs;
+      const value = (await load(many.signingClient.port, values[name], alone)).medianMs;
       const one = { value, reference, ratio: value / reference };
       if (round > 0) rounds.set(name, [...(rounds.get(name) ?? []), one]);
     }

@@ -9,11 +9,11 @@ module.load(path);
 
 const initialize = () => module.C_Initialize({ flags: pkcs11.CKF_OS_LOCKING_OK });
 const FLAGS = pkcs11.CKF_RW_SESSION | pkcs11.CKF_SERIAL_SESSION;
-const slotOf = () => module.C_GetSlotList(true)[0];
+const getSlot = () => module.C_GetSlotList(true)[0];
 
 function open() {
   initialize();
-  const session = module.C_OpenSession(slotOf(), FLAGS);
+  const session = module.C_OpenSession(getSlot(), FLAGS);
   module.C_Login(session, pkcs11.CKU_USER, pin);
   return session;
 }
@@ -152,7 +152,7 @@ const MODES = {
     const end = performance.now() + milliseconds;
     while (performance.now() < end) {
       initialize();
-      const session = module.C_OpenSession(slotOf(), FLAGS);
+      const session = module.C_OpenSession(getSlot(), FLAGS);
       const before = performance.now();
       module.C_Login(session, pkcs11.CKU_USER, pin);
       samples.push(performance.now() - before);

@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { execFileSync, run } from './deadlines.mjs';
 import { middle } from './figures.mjs';
-import { newKmsKey, SignedDoor } from './kms.mjs';
+import { newKmsKey, SigningClient } from './kms.mjs';
 
 const BARE = new URL('./bare.mjs', import.meta.url).pathname;
 const ROUNDS = 7;
@@ -65,9 +65,9 @@ export async function firstEncrypt({ root, program }) {
     execFileSync(process.execPath, [program, ...up]);
     const url = `http://127.0.0.1:${port}`;
     const keys = { accessKeyId: 'test', secretAccessKey: 'test' };
-    const door = new SignedDoor({ url, ...keys, region: 'us-east-1' });
-    const KeyId = await newKmsKey(door, {});
-    await door.call('Encrypt', { KeyId, Plaintext: 'aGVsbG8=' });
+    const signingClient = new SigningClient({ url, ...keys, region: 'us-east-1' });
+    const KeyId = await newKmsKey(signingClient, {});
+    await signingClient.call('Encrypt', { KeyId, Plaintext: 'aGVsbG8=' });
     const value = performance.now() - begin;
     execFileSync(process.execPath, [program, 'down', '--home', home]);
     rounds.push({ value, reference, ratio: value / reference });

@@ -65,7 +65,7 @@ async function throughput(client, keys) {
 
 /** Starts the two homes alternately, never both at the same time. */
 function starts(cli, { many, few }) {
-  const startOf = (home) => {
+  const timeStartup = (home) => {
     const begin = performance.now();
     cli(home, 'up', '--detach');
     const ms = performance.now() - begin;
@@ -73,8 +73,8 @@ function starts(cli, { many, few }) {
     return ms;
   };
   const rounds = Array.from({ length: STARTS }, () => {
-    const reference = startOf(few);
-    const value = startOf(many);
+    const reference = timeStartup(few);
+    const value = timeStartup(many);
     return { value, reference, ratio: value / reference, above: value - reference };
   });
   const above = median(rounds.map((round) => round.above));

@@ -21,7 +21,7 @@ const PATIENCE_MS = 10_000;
 const residentMiB = (pid) =>
   Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
 
-async function infoOf(home, cluster, { id }) {
+async function fetchHsmInfo(home, cluster, { id }) {
   const deadline = deadlineIn(PATIENCE_MS);
   const path = join(home.runtime, `${id}.sock`);
   const channel = await Channel.connect({ path, hsm: id, cluster, deadline });
@@ -36,7 +36,7 @@ async function measure(home, status) {
   const { pid, cluster } = status();
   const daemon = { name: 'daemon', pid, mib: residentMiB(pid) };
   const hsms = cluster.hsms.map(async (hsm) => {
-    const { sessions, hotKeys, keys } = await infoOf(home, cluster.id, hsm);
+    const { sessions, hotKeys, keys } = await fetchHsmInfo(home, cluster.id, hsm);
     return { name: hsm.id, pid: hsm.pid, mib: residentMiB(hsm.pid), sessions, hotKeys, keys };
   });
   return [daemon, ...(await Promise.all(hsms))];
@@ -127,7 +127,7 @@ async function prepare(client) {
 }
 
 /** Describes each problem found. The list is empty if nothing leaked or restarted. */
-function complaints(before, after) {
+function findProblems(before, after) {
   return after.flatMap((now, at) => {
     const then = before[at];
     const growth = now.mib / then.mib;
@@ -161,7 +161,7 @@ export async function soak({ root, connect, status }) {
   const value = (OPERATIONS * 1000) / (performance.now() - begin);
   const after = await measure(home, status);
   await Promise.all(clients.map((client) => client[Symbol.asyncDispose]()));
-  const problems = complaints(before, after);
+  const problems = findProblems(before, after);
   const line = (now, at) => {
     const { mib, sessions, hotKeys, keys: held } = before[at];
     const counts =

@@ -15,8 +15,8 @@ const PATIENCE_MS = 120_000;
 const SAMPLES = 61;
 const PASSWORD = 'password-of-all';
 
-const nameOf = (index) => `user_${index}`;
-const labelOf = (index) => `key-${index}`;
+const formatUsername = (index) => `user_${index}`;
+const formatLabel = (index) => `key-${index}`;
 
 /** Runs `step` concurrently for each number below `count`. */
 async function each(count, step) {
@@ -33,7 +33,7 @@ async function makeUsers(client, credentials, wanted) {
   const missing = wanted - (await admin.listUsers()).length;
   const options = { timeoutMs: PATIENCE_MS };
   await each(missing, async (index) => {
-    const user = { username: nameOf(index), role: 'crypto-user', password: PASSWORD };
+    const user = { username: formatUsername(index), role: 'crypto-user', password: PASSWORD };
     await admin.createUser(user, options);
   });
   await admin.logout();
@@ -41,9 +41,9 @@ async function makeUsers(client, credentials, wanted) {
 }
 
 async function makeKeys(client, count) {
-  const session = await client.session({ username: nameOf(0), password: PASSWORD });
+  const session = await client.session({ username: formatUsername(0), password: PASSWORD });
   const spec = { type: 'aes', length: 32 };
-  await each(count, (index) => session.generateKey({ spec, key: { label: labelOf(index) } }));
+  await each(count, (index) => session.generateKey({ spec, key: { label: formatLabel(index) } }));
   await session.logout();
 }
 
@@ -89,9 +89,9 @@ async function compare(name, { many, few }, measure) {
   return { name, unit: 'ms', value, reference, ratio: value / reference };
 }
 
-const loginOf = async ({ client, made }, sample) => {
+const timeLogin = async ({ client, made }, sample) => {
   let session;
-  const user = { username: nameOf(sample % made), password: PASSWORD };
+  const user = { username: formatUsername(sample % made), password: PASSWORD };
   const ms = await timed(async () => {
     session = await client.session(user);
   });
@@ -99,8 +99,8 @@ const loginOf = async ({ client, made }, sample) => {
   return ms;
 };
 
-const findOf = async (session, keys, sample, verbose) => {
-  const label = labelOf(Math.floor((sample * keys) / SAMPLES));
+const timeFind = async (session, keys, sample, verbose) => {
+  const label = formatLabel(Math.floor((sample * keys) / SAMPLES));
   return await timed(async () => {
     const found = await session.find({ filter: { attributes: { label } }, verbose });
     if (found.total !== 1) throw new Error(`${found.total} keys have the label ${label}`);
@@ -116,18 +116,18 @@ export async function users(context) {
     const both = { many, few };
     // the first login after an HSM starts runs the slow password hash; later logins are fast
     for (const one of [few, many]) {
-      await each(Math.min(SAMPLES, one.made), (index) => loginOf(one, index));
+      await each(Math.min(SAMPLES, one.made), (index) => timeLogin(one, index));
     }
-    const figures = [await compare('login', both, loginOf)];
+    const figures = [await compare('login', both, timeLogin)];
     for (const one of [few, many]) {
-      one.session = await one.client.session({ username: nameOf(0), password: PASSWORD });
+      one.session = await one.client.session({ username: formatUsername(0), password: PASSWORD });
     }
     for (const [name, verbose] of [
       ['find', false],
       ['find, verbose', true],
     ]) {
       figures.push(
-        await compare(name, both, ({ session, keys }, n) => findOf(session, keys, n, verbose)),
+        await compare(name, both, ({ session, keys }, n) => timeFind(session, keys, n, verbose)),
       );
     }
     for (const { client } of [few, many]) await client[Symbol.asyncDispose]();

@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { fitsLine } from './audit-log.js';
-import { quoteJson, loggedMembers } from './logged-members.js';
+import { quoteJson, formatLoggedFields } from './logged-members.js';
 
 /** What the endpoint knows about the caller's credentials. */
-export interface CredentialFacts {
+export interface CredentialAttributes {
   readonly accessKeyId?: string | undefined;
   /** issue time of session credentials, in milliseconds since 1970 */
   readonly issuedAtMs?: number | undefined;
@@ -30,10 +30,10 @@ export interface ApiCaller {
         readonly viaService?: string | undefined;
       }
     | undefined;
-  readonly credentials?: CredentialFacts | undefined;
+  readonly credentials?: CredentialAttributes | undefined;
 }
 
-type Members = Readonly<Record<string, unknown>>;
+type Fields = Readonly<Record<string, unknown>>;
 
 /** A completed AWS API call, from any endpoint. */
 export interface ApiCallEvent {
@@ -53,9 +53,9 @@ export interface ApiCallEvent {
   /** read-only calls are logged without their response */
   readonly isReadOnly: boolean;
   /** the parameters, if they were valid */
-  readonly params?: Members | undefined;
+  readonly params?: Fields | undefined;
   /** the response; absent after an error */
-  readonly answer?: Members | undefined;
+  readonly answer?: Fields | undefined;
   /** the ARN of the resource */
   readonly resource?: string | undefined;
   /** the ARN of the key, if the resource is an alias */
@@ -66,7 +66,7 @@ export interface ApiCallEvent {
   /** a reason that is withheld from the response, for example why a ciphertext was rejected */
   readonly reason?: string | undefined;
   /** the enclave for which the response is encrypted */
-  readonly recipient?: Members | undefined;
+  readonly recipient?: Fields | undefined;
   /** the HSM that served the request */
   readonly hsm?: string | undefined;
   /** the HSM whose ENI received the request */
@@ -105,11 +105,11 @@ export const formatSecond = (ms: number): string => `${new Date(ms).toISOString(
  * The service that made the request for the caller. CloudTrail shows it in place of the IP address
  * and the user agent.
  */
-const serviceOf = (origin: ApiCaller['origin']): string | undefined =>
+const getInvokingService = (origin: ApiCaller['origin']): string | undefined =>
   origin?.viaService && cut(`${origin.viaService.split('.')[0]}.amazonaws.com`);
 
 /** CloudTrail's userIdentity. */
-function identityOf({ caller, principalId }: ApiCallEvent): object {
+function buildUserIdentity({ caller, principalId }: ApiCallEvent): object {
   const { principal, origin, credentials = {} } = caller;
   const { arn, type, account } = principal;
   const isRoot = type === 'Account';
@@ -121,15 +121,15 @@ function identityOf({ caller, principalId }: ApiCallEvent): object {
     accountId: account,
     accessKeyId: credentials.accessKeyId,
     userName: isUser ? lastPart(arn) : undefined,
-    sessionContext: sessionOf(caller, principalId, credentials),
-    invokedBy: serviceOf(origin),
+    sessionContext: buildSessionContext(caller, principalId, credentials),
+    invokedBy: getInvokingService(origin),
   };
 }
 
-function sessionOf(
+function buildSessionContext(
   { principal }: ApiCaller,
   principalId: string | undefined,
-  { issuedAtMs, isMfaAuthenticated = false, sourceIdentity }: CredentialFacts,
+  { issuedAtMs, isMfaAuthenticated = false, sourceIdentity }: CredentialAttributes,
 ): object | undefined {
   const { type, account: accountId } = principal;
   const [, role] = principal.names;
@@ -155,13 +155,16 @@ function sessionOf(
 export function callTemplate(event: ApiCallEvent): CallTemplate {
   const { service, caller, action, door, hsm, entry, isReadOnly } = event;
   const { region, origin = {}, principal } = caller;
-  const identity = JSON.stringify({ eventVersion: VERSION, userIdentity: identityOf(event) });
+  const identity = JSON.stringify({
+    eventVersion: VERSION,
+    userIdentity: buildUserIdentity(event),
+  });
   const place = JSON.stringify({
     eventSource: `${service}.amazonaws.com`,
     eventName: action,
     awsRegion: region,
-    sourceIPAddress: serviceOf(origin) ?? cut(origin.sourceIp ?? 'unknown'),
-    userAgent: serviceOf(origin) ?? (origin.userAgent && cut(origin.userAgent)),
+    sourceIPAddress: getInvokingService(origin) ?? cut(origin.sourceIp ?? 'unknown'),
+    userAgent: getInvokingService(origin) ?? (origin.userAgent && cut(origin.userAgent)),
   });
   const means = JSON.stringify({ door, hsm, entry });
   const end = JSON.stringify({
@@ -202,7 +205,10 @@ function isAlike(one: ApiCaller, other: ApiCaller): boolean {
   );
 }
 
-const areAlike = (one: CredentialFacts | undefined, other: CredentialFacts | undefined): boolean =>
+const areAlike = (
+  one: CredentialAttributes | undefined,
+  other: CredentialAttributes | undefined,
+): boolean =>
   one === other ||
   (one?.accessKeyId === other?.accessKeyId &&
     one?.issuedAtMs === other?.issuedAtMs &&
@@ -219,23 +225,24 @@ export function formatMs(ms: number): string {
 }
 
 /** Formats the error fields of a call, leaving out data that must not be logged. */
-function refusalOf({ code, message }: ApiCallEvent): string {
+function formatError({ code, message }: ApiCallEvent): string {
   if (code === undefined) return '';
   const isPublic = message !== undefined && message !== '' && !/^(Hsm|Vault|Store)/.test(code);
-  const sentence = isPublic ? `,"errorMessage":${quoteJson(cut(withoutValues(message)))}` : '';
+  const errorMessage = isPublic ? `,"errorMessage":${quoteJson(cut(withoutValues(message)))}` : '';
   // CloudTrail's name for this error
   const shown = code === 'AccessDeniedException' ? 'AccessDenied' : code;
-  return `,"errorCode":${quoteJson(shown)}${sentence}`;
+  return `,"errorCode":${quoteJson(shown)}${errorMessage}`;
 }
 
 /** Matches error messages that quote a parameter which may be a grant token or a password. */
-const REPEATING = / at '(?:grantToken|keyStorePassword|xksProxyAuthenticationCredential|tokenCode)/;
+const QUOTES_SECRET =
+  / at '(?:grantToken|keyStorePassword|xksProxyAuthenticationCredential|tokenCode)/;
 
 const withoutValues = (message: string): string =>
-  REPEATING.test(message) ? message.slice(0, message.indexOf(':')) : message;
+  QUOTES_SECRET.test(message) ? message.slice(0, message.indexOf(':')) : message;
 
 /** Formats the ids of the key material that was used, as AWS logs them. */
-function materialOf(answer: Members | undefined): string {
+function formatKeyMaterial(answer: Fields | undefined): string {
   if (answer === undefined) return '';
   const { KeyMaterialId: id, SourceKeyMaterialId: from, DestinationKeyMaterialId: to } = answer;
   if (typeof id === 'string') return `"keyMaterialId":"${id}",`;
@@ -244,15 +251,15 @@ function materialOf(answer: Members | undefined): string {
 }
 
 /** Formats the response of a mutating call, including the affected key. */
-function elementsOf({ isReadOnly, answer, key }: ApiCallEvent): string {
+function formatResponseElements({ isReadOnly, answer, key }: ApiCallEvent): string {
   if (isReadOnly || answer === undefined) return 'null';
-  return loggedMembers(key === undefined ? answer : { KeyId: key, ...answer });
+  return formatLoggedFields(key === undefined ? answer : { KeyId: key, ...answer });
 }
 
 const KMS_ARN = /^arn:[^:]*:kms:/;
 
 /** Formats one entry of CloudTrail's `resources`. */
-function resourceIn(arn: string): string {
+function formatResource(arn: string): string {
   const accountId = arn.split(':')[4] ?? '';
   const service = KMS_ARN.test(arn) ? 'KMS::Key' : undefined;
   return JSON.stringify({ accountId, type: service && `AWS::${service}`, ARN: arn });
@@ -317,8 +324,9 @@ export class CallRecords {
    * @param time the event time, with one-second precision
    */
   record(event: ApiCallEvent, template: CallTemplate, time: string): string {
-    const params = event.params === undefined ? 'null' : loggedMembers(event.params, event.action);
-    const elements = elementsOf(event);
+    const params =
+      event.params === undefined ? 'null' : formatLoggedFields(event.params, event.action);
+    const elements = formatResponseElements(event);
     const line = this.#line(event, template, { time, params, elements });
     if (fitsLine(line)) return line;
     return this.#line(event, template, {
@@ -338,10 +346,13 @@ export class CallRecords {
     const why = event.reason === undefined ? '' : `"reason":${quoteJson(cut(event.reason))},`;
     const { recipient } = event;
     const to = recipient === undefined ? '' : `"recipient":${JSON.stringify(recipient)},`;
-    const extras = `,"additionalEventData":{${why}${to}${materialOf(event.answer)}${means}`;
-    const ids = `},"requestID":"${event.requestId}","eventID":"${this.idOf(++this.#events)}`;
-    const head = start + time + place + (event.code === undefined ? '' : refusalOf(event)) + given;
-    return head + extras + formatMs(event.latencyMs) + ids + reads + this.#resourcesOf(event) + end;
+    const extras = `,"additionalEventData":{${why}${to}${formatKeyMaterial(event.answer)}${means}`;
+    const ids = `},"requestID":"${event.requestId}","eventID":"${this.formatEventId(++this.#events)}`;
+    const head =
+      start + time + place + (event.code === undefined ? '' : formatError(event)) + given;
+    return (
+      head + extras + formatMs(event.latencyMs) + ids + reads + this.#formatResources(event) + end
+    );
   }
 
   /** the number of the last record */
@@ -352,11 +363,11 @@ export class CallRecords {
   /**
    * Returns the event id of a record. Within one daemon run, ids differ only in the record number.
    */
-  idOf(record: number): string {
+  formatEventId(record: number): string {
     return this.#ids + record.toString(16).padStart(12, '0');
   }
 
-  #resourcesOf({ resource, key, answer }: ApiCallEvent): string {
+  #formatResources({ resource, key, answer }: ApiCallEvent): string {
     if (resource === undefined) return '[]';
     const from = answer?.['SourceKeyId'];
     const to = answer?.['KeyId'];
@@ -376,7 +387,7 @@ export class CallRecords {
     const known = this.#resources.get(arn);
     if (known !== undefined) return known;
     if (this.#resources.size >= LIMITS.audit_templates_max) this.#resources.clear();
-    const entry = resourceIn(arn);
+    const entry = formatResource(arn);
     this.#resources.set(arn, entry);
     return entry;
   }

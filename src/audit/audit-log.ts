@@ -42,7 +42,7 @@ export interface AuditLogOptions {
   readonly anchor?: AuditAnchor | undefined;
 }
 
-const HASHED_HERE_BYTES = 16_384;
+const SYNC_HASH_MAX_BYTES = 16_384;
 
 /** The content of one write. */
 interface Sealed {
@@ -302,8 +302,8 @@ export class AuditLog implements AsyncDisposable {
     return lines;
   }
 
-  #logEvent(start: string, members: object): string {
-    const rest = JSON.stringify({ time: this.#lastTime, ...members });
+  #logEvent(start: string, fields: object): string {
+    const rest = JSON.stringify({ time: this.#lastTime, ...fields });
     return start + rest.slice(1, -1);
   }
 }
@@ -313,7 +313,7 @@ export class AuditLog implements AsyncDisposable {
  * write.
  */
 async function sha256(data: Uint8Array): Promise<string> {
-  if (data.length < HASHED_HERE_BYTES) return createHash('sha256').update(data).digest('hex');
+  if (data.length < SYNC_HASH_MAX_BYTES) return createHash('sha256').update(data).digest('hex');
   return Buffer.from(await webcrypto.subtle.digest('SHA-256', data)).toString('hex');
 }
 

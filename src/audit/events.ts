@@ -208,7 +208,7 @@ export class Events {
    * @returns the record number, for `getEventId`
    */
   apiCallEvent(event: ApiCallEvent): number {
-    const { series, template } = this.#callLike(event);
+    const { series, template } = this.#getCallTemplate(event);
     count(series, event);
     const time = this.#now();
     this.#log.writeLine(this.#records.record(event, template, this.#nowToTheSecond()), time);
@@ -216,8 +216,8 @@ export class Events {
   }
 
   /** Returns the eventID of a record from the current daemon run. */
-  eventIdOf(record: number): string {
-    return this.#records.idOf(record);
+  getEventId(record: number): string {
+    return this.#records.formatEventId(record);
   }
 
   /** the eventTime of the last record, in seconds since 1970 */
@@ -227,7 +227,7 @@ export class Events {
 
   /** Like `apiCallEvent`, but for requests from HSM users and PKCS #11 applications. */
   requestEvent(event: RequestEvent): void {
-    const template = this.#templateOf(event);
+    const template = this.#getRequestTemplate(event);
     count(template.series, event);
     const time = this.#now();
     const line = requestLine(event, template, time);
@@ -235,7 +235,7 @@ export class Events {
     else this.#log.write({ event: 'request', ...event, time });
   }
 
-  #callLike(event: ApiCallEvent): CachedCall {
+  #getCallTemplate(event: ApiCallEvent): CachedCall {
     const { action, caller, door, code } = event;
     const { arn } = caller.principal;
     for (const known of this.#calls.of(action, arn)) {
@@ -251,7 +251,7 @@ export class Events {
    * Returns the cached template for a request. There are tens of thousands of requests per second,
    * and most differ from an earlier one only in time, id and latency.
    */
-  #templateOf(event: RequestEvent): RequestTemplate {
+  #getRequestTemplate(event: RequestEvent): RequestTemplate {
     const { action, principal } = event;
     for (const known of this.#templates.of(action, principal)) {
       if (sharesTemplate(known.of, event)) return known;
@@ -319,8 +319,8 @@ export class Events {
     this.#write(name, event);
   }
 
-  #write(name: string, members: object): void {
-    const record: AuditRecord = { time: this.#now(), event: name, ...members };
+  #write(name: string, fields: object): void {
+    const record: AuditRecord = { time: this.#now(), event: name, ...fields };
     this.#log.write(record);
   }
 
@@ -329,7 +329,7 @@ export class Events {
    * costs more than the rest of an event.
    */
   #now(): string {
-    const ms = Math.floor(this.#clock.civil());
+    const ms = Math.floor(this.#clock.simulated());
     if (ms !== this.#timeMs) {
       this.#timeMs = ms;
       this.#time = new Date(ms).toISOString();

@@ -82,69 +82,70 @@ const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 /**
  * Formats a field name as CloudTrail does: KeyId becomes `keyId`, but AWSAccountId is unchanged.
  */
-const labelOf = (name: string): string =>
+const formatLabel = (name: string): string =>
   `${quoteJson(/^[A-Z]{2}/.test(name) ? name : name.charAt(0).toLowerCase() + name.slice(1))}:`;
 
 const LABELS: ReadonlyMap<string, string> = new Map(
   LOGGED.trim()
     .split(/\s+/)
-    .map((name) => [name, labelOf(name)]),
+    .map((name) => [name, formatLabel(name)]),
 );
 
-type Members = Readonly<Record<string, unknown>>;
+type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * Formats the logged fields of a request or response as JSON with CloudTrail's names, or `null` if
  * there are none.
  */
-export function loggedMembers(members: Members, action?: string): string {
+export function formatLoggedFields(fields: Fields, action?: string): string {
   let text = '';
   // eslint-disable-next-line guard-for-in -- as fast as can be: these are plain objects
-  for (const name in members) {
-    const value = members[name];
+  for (const name in fields) {
+    const value = fields[name];
     const label = value === undefined ? undefined : LABELS.get(name);
-    if (label !== undefined) text += `${text === '' ? '{' : ','}${label}${inJson(name, value)}`;
+    if (label !== undefined)
+      text += `${text === '' ? '{' : ','}${label}${formatValue(name, value)}`;
   }
   const defaults = action === undefined ? undefined : DEFAULTS[action];
-  if (defaults) text += defaultsBeside(members, defaults, text === '' ? '{' : ',');
+  if (defaults) text += formatMissingDefaults(fields, defaults, text === '' ? '{' : ',');
   return text === '' ? 'null' : `${text}}`;
 }
 
-function defaultsBeside(members: Members, defaults: Members, before: string): string {
+function formatMissingDefaults(fields: Fields, defaults: Fields, before: string): string {
   let text = '';
   for (const name of Object.keys(defaults)) {
-    if (members[name] !== undefined) continue;
-    text += (text === '' ? before : ',') + labelOf(name) + inJson(name, defaults[name]);
+    if (fields[name] !== undefined) continue;
+    text += (text === '' ? before : ',') + formatLabel(name) + formatValue(name, defaults[name]);
   }
   return text;
 }
 
-function inJson(name: string, value: unknown): string {
+function formatValue(name: string, value: unknown): string {
   if (typeof value === 'string') return quoteJson(value);
-  if (value instanceof Map) return pairsInJson(value as ReadonlyMap<string, unknown>);
-  if (typeof value === 'number') return DATES.has(name) ? `"${dateOf(value)}"` : String(value);
+  if (value instanceof Map) return formatPairs(value as ReadonlyMap<string, unknown>);
+  if (typeof value === 'number') return DATES.has(name) ? `"${formatDate(value)}"` : String(value);
   if (typeof value !== 'object' || value === null) return JSON.stringify(value ?? null);
-  if (Array.isArray(value)) return `[${value.map((one) => inJson('', one)).join(',')}]`;
-  if (value instanceof Date) return `"${dateOf(value.getTime() / 1_000)}"`;
+  if (Array.isArray(value)) return `[${value.map((one) => formatValue('', one)).join(',')}]`;
+  if (value instanceof Date) return `"${formatDate(value.getTime() / 1_000)}"`;
   // bytes are never logged
   if (ArrayBuffer.isView(value)) return 'null';
   return `{${Object.entries(value)
     .filter(([key, one]) => one !== undefined && !HIDDEN.has(key))
-    .map(([key, one]) => labelOf(key) + inJson(key, one))
+    .map(([key, one]) => formatLabel(key) + formatValue(key, one))
     .join(',')}}`;
 }
 
 /** Formats an encryption context. Its keys come from the caller and are left unchanged. */
-function pairsInJson(pairs: ReadonlyMap<string, unknown>): string {
+function formatPairs(pairs: ReadonlyMap<string, unknown>): string {
   let text = '';
   for (const [key, value] of pairs) {
-    text += `${text === '' ? '{' : ','}${quoteJson(key)}:${inJson('', value)}`;
+    text += `${text === '' ? '{' : ','}${quoteJson(key)}:${formatValue('', value)}`;
   }
   return text === '' ? '{}' : `${text}}`;
 }
 
 /** CloudTrail's date format: `Aug 10, 2022, 10:38:27 PM`. */
-function dateOf(seconds: number): string {
+function formatDate(seconds: number): string {
   const date = new Date(seconds * 1_000);
   if (Number.isNaN(date.getTime())) return String(seconds);
   const two = (value: number): string => String(value).padStart(2, '0');

@@ -14,7 +14,7 @@ export interface ServiceEvent {
   readonly additional?: Readonly<Record<string, string>> | undefined;
 }
 
-const ITSELF = 'AWS Internal';
+const AWS_INTERNAL = 'AWS Internal';
 
 /**
  * Builds a record in the format of CloudTrail's AWS service events ("Logging AWS KMS API calls with
@@ -28,13 +28,13 @@ export function serviceRecord(
   const { arn, account, region } = key;
   const record = {
     eventVersion: '1.11',
-    userIdentity: { accountId: account, invokedBy: ITSELF },
+    userIdentity: { accountId: account, invokedBy: AWS_INTERNAL },
     eventTime: time,
     eventSource: 'kms.amazonaws.com',
     eventName: action,
     awsRegion: region,
-    sourceIPAddress: ITSELF,
-    userAgent: ITSELF,
+    sourceIPAddress: AWS_INTERNAL,
+    userAgent: AWS_INTERNAL,
     requestParameters: null,
     responseElements: action === 'DeleteKey' ? { keyId: arn } : null,
     additionalEventData: additional,

@@ -9,7 +9,7 @@ import { findRunning } from '../core/system/process-identity.js';
 import type { AdminAction, AdminResults } from '../protocol/keyspan/admin.js';
 
 /** System error codes that mean no daemon is listening. */
-const NOBODY = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
+const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
 
 /**
  * Calls a home's daemon through its unix socket.
@@ -47,7 +47,7 @@ export async function callLongRunning<A extends AdminAction>(
   const ended = new AbortController();
   const work = callAdmin(home, action, params, LIMITS.admin_long_timeout_ms);
   try {
-    return await Promise.race([work, unanswered(home, probeMs, ended.signal)]);
+    return await Promise.race([work, rejectWhenUnresponsive(home, probeMs, ended.signal)]);
   } finally {
     ended.abort();
     // if the daemon is gone, the outcome no longer matters
@@ -56,7 +56,11 @@ export async function callLongRunning<A extends AdminAction>(
 }
 
 /** Rejects once the daemon stops responding. */
-async function unanswered(home: Home, probeMs: number, ended: AbortSignal): Promise<never> {
+async function rejectWhenUnresponsive(
+  home: Home,
+  probeMs: number,
+  ended: AbortSignal,
+): Promise<never> {
   for (;;) {
     await pause(probeMs, ended);
     // nobody sees this error, because the call has already finished
@@ -96,7 +100,7 @@ export async function fetchMetrics(home: Home): Promise<string> {
  * the sockets were deleted, for example when a logout removed XDG_RUNTIME_DIR.
  */
 export function whyUnreachable(home: Home): string | undefined {
-  if (isClosed(home.root)) return `This user has no access to ${home.root}.`;
+  if (isInaccessible(home.root)) return `This user has no access to ${home.root}.`;
   if (existsSync(home.runtime)) return undefined;
   const running = findRunning(home.daemonRecord);
   if (!running) return undefined;
@@ -104,7 +108,7 @@ export function whyUnreachable(home: Home): string | undefined {
   return `${what}: ${home.runtime} was removed. Stop it with keyspan down, and start it again.`;
 }
 
-function isClosed(path: string): boolean {
+function isInaccessible(path: string): boolean {
   try {
     accessSync(path, constants.X_OK);
     return false;
@@ -155,7 +159,7 @@ function explain(
       cause,
     });
   }
-  if (NOBODY.has(code)) {
+  if (NOT_LISTENING_CODES.has(code)) {
     const obstacle = whyUnreachable(home);
     if (obstacle) return new KeyspanError('KeyspanConnection', obstacle, { cause });
     const message = `no daemon is running for ${home.root}; start it with: keyspan up --detach`;

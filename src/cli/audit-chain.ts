@@ -130,10 +130,10 @@ class ChainCheck {
     if (this.broken) return;
     this.#number(line);
     if (line.startsWith(SEAL_START)) return this.#seal(line, bytes, from, end);
-    if (line.startsWith(DROPPED_START)) this.dropped += memberOf(line, 'lines');
-    if (line.startsWith(RESUMED_START)) this.resumed += memberOf(line, 'unsealed');
+    if (line.startsWith(DROPPED_START)) this.dropped += readNumberField(line, 'lines');
+    if (line.startsWith(RESUMED_START)) this.resumed += readNumberField(line, 'unsealed');
     if (!line.startsWith(BROKEN_START)) return;
-    const lost = memberOf(line, 'lost');
+    const lost = readNumberField(line, 'lost');
     const message = `the daemon found that line ${lost} was missing from the log`;
     // the daemon continued from what was left, so the chain is valid from here
     this.found = { kind: 'found broken', file: this.#file, line: this.#line, message };
@@ -205,7 +205,7 @@ class ChainCheck {
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-function memberOf(line: string, name: string): number {
+function readNumberField(line: string, name: string): number {
   try {
     const value = (JSON.parse(line) as Record<string, unknown>)[name];
     return typeof value === 'number' ? value : 0;

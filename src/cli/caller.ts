@@ -18,7 +18,7 @@ export const ENVIRONMENT = 'env';
  * to refresh them.
  * @throws KeyspanError KeyspanUsage if the environment has no credentials
  */
-export function credentialsOf(home: Home, as: string): CredentialSource {
+export function getCredentialSource(home: Home, as: string): CredentialSource {
   if (as === ENVIRONMENT) return environmentCredentials(process.env);
   return () => callAdmin(home, 'IssueCredentials', { principal: as });
 }
@@ -28,6 +28,6 @@ function environmentCredentials(env: NodeJS.ProcessEnv): Credentials {
   if (accessKeyId && secretAccessKey) {
     return { accessKeyId, secretAccessKey, sessionToken: env['AWS_SESSION_TOKEN'] || undefined };
   }
-  const sentence = '--as env requires both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
-  throw new KeyspanError('KeyspanUsage', sentence);
+  const message = '--as env requires both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+  throw new KeyspanError('KeyspanUsage', message);
 }

@@ -57,13 +57,13 @@ export interface ChildOptions {
 /**
  * How a program exited. If a signal killed it, `code` is the exit code that a shell would report.
  */
-export interface Ended {
+export interface ExitStatus {
   readonly code: number;
   readonly signal?: NodeJS.Signals;
 }
 
 /** Converts a signal to the exit status that a shell would report. */
-export const endedBy = (signal: NodeJS.Signals): Ended => ({
+export const exitStatusForSignal = (signal: NodeJS.Signals): ExitStatus => ({
   code: 128 + constants.signals[signal],
   signal,
 });
@@ -79,7 +79,8 @@ export async function runChild(
   { missing, ...options }: ChildOptions,
 ): Promise<number> {
   try {
-    return (await attend(() => spawn(command, args, { ...options, stdio: 'inherit' }))).code;
+    return (await superviseChild(() => spawn(command, args, { ...options, stdio: 'inherit' })))
+      .code;
   } catch (cause) {
     throw new KeyspanError('KeyspanConfig', missing, { cause });
   }
@@ -90,7 +91,9 @@ export async function runChild(
  * terminal already sends to both. The child determines the exit code.
  * @throws any error from `start`, or the system error if the program does not exist
  */
-export async function attend(start: () => ChildProcess | Promise<ChildProcess>): Promise<Ended> {
+export async function superviseChild(
+  start: () => ChildProcess | Promise<ChildProcess>,
+): Promise<ExitStatus> {
   let child: ChildProcess | undefined;
   const pass = (signal: NodeJS.Signals): void => {
     if (!(FROM_TERMINAL.has(signal) && isInForeground())) child?.kill(signal);
@@ -99,17 +102,17 @@ export async function attend(start: () => ChildProcess | Promise<ChildProcess>):
   for (const signal of PASSED) process.on(signal, pass);
   try {
     child = await start();
-    return await endOf(child);
+    return await waitForExit(child);
   } finally {
     for (const signal of PASSED) process.off(signal, pass);
   }
 }
 
-function endOf(child: ChildProcess): Promise<Ended> {
+function waitForExit(child: ChildProcess): Promise<ExitStatus> {
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('exit', (code, signal) =>
-      resolve(code === null ? endedBy(signal ?? 'SIGKILL') : { code }),
+      resolve(code === null ? exitStatusForSignal(signal ?? 'SIGKILL') : { code }),
     );
   });
 }

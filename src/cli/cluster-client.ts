@@ -5,7 +5,7 @@ import { findHome, type Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import { callAdmin } from './admin-client.js';
-import { credentialsOf, type CallerOptions } from './caller.js';
+import { getCredentialSource, type CallerOptions } from './caller.js';
 import { openInput } from './file-stream.js';
 import { withProgress } from './terminal/progress.js';
 
@@ -19,7 +19,7 @@ export async function connectToCluster(
   subprotocol: Subprotocol = 'keyspan.v1.cbor',
 ): Promise<KeyspanClient> {
   const home = findHome(options.home);
-  const credentials = options.as === undefined ? undefined : credentialsOf(home, options.as);
+  const credentials = options.as === undefined ? undefined : getCredentialSource(home, options.as);
   const [status, { ca, ...certificate }] = await Promise.all([
     callAdmin(home, 'Status'),
     readPems(home),

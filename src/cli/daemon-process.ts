@@ -63,7 +63,7 @@ export interface StartOptions extends DaemonOptions {
  * cannot set resource limits. Piped core handlers may ignore the limit, so on Linux the dump filter
  * also excludes all memory.
  */
-const WITHOUT_CORES =
+const EXEC_WITHOUT_CORE_DUMPS =
   'ulimit -c 0; { echo 0 > /proc/self/coredump_filter; } 2>/dev/null; exec "$0" "$@"';
 
 /** A daemon started by this process. */
@@ -94,7 +94,7 @@ export function startDaemon(
     const entry = packageFile('dist/daemon/program.cjs');
     const program = [process.execPath, ...DAEMON_FLAGS, entry, ...daemonArgs(home, options)];
     if (settings.lifeline) program.push('--lifeline-fd', String(LIFELINE_FD));
-    const child = spawn('/bin/sh', ['-c', WITHOUT_CORES, ...program], {
+    const child = spawn('/bin/sh', ['-c', EXEC_WITHOUT_CORE_DUMPS, ...program], {
       detached: settings.detached,
       // Node.js does not let other child processes inherit our end of a pipe
       stdio: ['ignore', log, log, 'pipe', ...(settings.lifeline ? ['pipe' as const] : [])],

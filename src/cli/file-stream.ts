@@ -60,7 +60,7 @@ export function refuseTerminal(output: string | undefined, what: string): void {
 export async function writeOutput(source: Chunks, output: string | undefined): Promise<number> {
   if (output === undefined || output === '-') return await writeStandard(source, process.stdout);
   const target = findOutput(output);
-  if (target.kind === 'file') return await writeBeside(source, { ...target, output });
+  if (target.kind === 'file') return await writeAtomically(source, { ...target, output });
   if (target.kind === 'descriptor') {
     const standard = standardStream(target.fd);
     return await (standard ? writeStandard(source, standard) : writeAll(source, target.fd, output));
@@ -81,7 +81,7 @@ export async function writeOutput(source: Chunks, output: string | undefined): P
 const written = <T>(output: string, work: () => Promise<T>): Promise<T> =>
   withFileAsync(output, 'written', work);
 
-async function writeBeside(
+async function writeAtomically(
   source: Chunks,
   target: { readonly path: string; readonly mode: number | undefined; readonly output: string },
 ): Promise<number> {

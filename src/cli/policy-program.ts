@@ -1,7 +1,7 @@
 import { InvalidArgumentError, type Command } from 'commander';
 import type { Act, WithShared } from './global-options.js';
 
-interface Asked {
+interface RequiredExplainOptions {
   readonly principal: string;
   readonly action: string;
 }
@@ -31,7 +31,7 @@ export function addPolicy(program: Command, act: Act, withShared: WithShared): v
     )
     .action(async (_: unknown, command: Command) => {
       const { explainPolicy } = await import('./commands/policy.js');
-      await act(() => explainPolicy(command.optsWithGlobals<Asked>()));
+      await act(() => explainPolicy(command.optsWithGlobals<RequiredExplainOptions>()));
     });
 }
 

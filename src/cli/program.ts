@@ -16,7 +16,7 @@ import { addSignatures } from './signature-program.js';
 import { addRun, addUp } from './run/start-program.js';
 import {
   EXIT,
-  exitCodeOf,
+  getExitCode,
   note,
   printError,
   handleUncaughtErrors,
@@ -46,7 +46,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
       return EXIT.usage;
     }
     printError(error);
-    return exitCodeOf(error);
+    return getExitCode(error);
   }
 }
 

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { packageFile } from '../core/package-file.js';
 import { KeyspanError } from '../core/errors.js';
 import { ownUserId, type Home } from '../core/system/home.js';
-import { foreignEntries, isHome } from '../core/system/home-contents.js';
+import { listUnrelatedEntries, isHome } from '../core/system/home-contents.js';
 import { hasBuiltInSqlite } from '../core/system/built-in-sqlite.js';
 import { LIMITS } from '../core/limits.js';
 import { findModuleLibrary } from '../core/system/module-profile.js';
@@ -29,48 +29,48 @@ const NATIVE = {
 /** @throws KeyspanError KeyspanConfig or KeyspanRefused, with advice */
 export function checkRequirements(home: Home): void {
   checkPath(home);
-  checkRights(home);
+  checkPermissions(home);
   checkFolder(home);
   checkModules();
   findModuleLibrary();
-  checkRoom(home);
+  checkDiskSpace(home);
 }
 
 function checkPath({ root }: Home): void {
   const bytes = Buffer.byteLength(root);
   if (bytes > HOME_PATH_MAX_BYTES) {
-    const sentence =
+    const message =
       `The home's path is ${bytes} bytes ` + `long, but the limit is ${HOME_PATH_MAX_BYTES}`;
-    throw new KeyspanError('KeyspanConfig', `${sentence}: ${root}`);
+    throw new KeyspanError('KeyspanConfig', `${message}: ${root}`);
   }
   const [wrong] = UNREADABLE.exec(root) ?? [];
   if (wrong === undefined) return;
   const what = /[=#]/.test(wrong) ? `the character ${wrong}` : 'a control character';
-  const sentence = `The home's path contains ${what}, which SoftHSM2 does not support`;
-  throw new KeyspanError('KeyspanConfig', `${sentence}: ${JSON.stringify(root)}`);
+  const message = `The home's path contains ${what}, which SoftHSM2 does not support`;
+  throw new KeyspanError('KeyspanConfig', `${message}: ${JSON.stringify(root)}`);
 }
 
 /**
  * Checks that the home is writable. In a container, a user without a passwd entry often has `/` as
  * the home directory.
  */
-function checkRights(home: Home): void {
-  const place = nearestFolder(home.root);
+function checkPermissions(home: Home): void {
+  const folder = nearestFolder(home.root);
   try {
-    accessSync(place, constants.R_OK | constants.W_OK | constants.X_OK);
+    accessSync(folder, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (cause) {
-    const who = `This user (${ownUserId()}) cannot write to ${place}`;
-    const sentence = `${who}: choose another home with KEYSPAN_HOME or --home.`;
-    throw new KeyspanError('KeyspanUsage', sentence, { cause });
+    const who = `This user (${ownUserId()}) cannot write to ${folder}`;
+    const message = `${who}: choose another home with KEYSPAN_HOME or --home.`;
+    throw new KeyspanError('KeyspanUsage', message, { cause });
   }
 }
 
 /** Refuses a folder that contains unrelated files, which would get mixed up with the home's. */
 function checkFolder(home: Home): void {
-  const foreign = foreignEntries(home);
-  if (foreign.length === 0) return;
-  const more = foreign.length > NAMES_MAX ? ', …' : '';
-  const names = foreign.slice(0, NAMES_MAX).join(', ') + more;
+  const unrelated = listUnrelatedEntries(home);
+  if (unrelated.length === 0) return;
+  const more = unrelated.length > NAMES_MAX ? ', …' : '';
+  const names = unrelated.slice(0, NAMES_MAX).join(', ') + more;
   throw new KeyspanError(
     'KeyspanRefused',
     `${home.root} is not a Keyspan home and contains other files (${names}). Choose a new or ` +
@@ -88,16 +88,16 @@ const locate = createRequire(import.meta.url);
 export const nativeParts = (
   modules: Readonly<Record<string, string>> = NATIVE,
 ): [string, string][] =>
-  Object.entries(modules).map(([name, file]) => [name, join(folderOf(name), file)]);
+  Object.entries(modules).map(([name, file]) => [name, join(findPackageFolder(name), file)]);
 
-function folderOf(name: string): string {
+function findPackageFolder(name: string): string {
   try {
     return dirname(locate.resolve(`${name}/package.json`));
   } catch (cause) {
-    const sentence =
+    const message =
       `The package ${name} is missing, and Keyspan needs it on Node.js ${process.version}. ` +
       `Run: npm install ${name}@12, or use Node.js 22.13 or newer.`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
+    throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }
 
@@ -106,8 +106,8 @@ export function checkModules(parts: readonly (readonly [string, string])[] = nat
   const missing = parts.filter(([, file]) => !existsSync(file));
   if (missing.length === 0) return;
   const names = missing.map(([name]) => name);
-  const sentence = `Native modules are not built: ${names.join(', ')}.`;
-  throw new KeyspanError('KeyspanConfig', `${sentence} Run: ${buildCommand(names)}`);
+  const message = `Native modules are not built: ${names.join(', ')}.`;
+  throw new KeyspanError('KeyspanConfig', `${message} Run: ${buildCommand(names)}`);
 }
 
 /**
@@ -121,9 +121,9 @@ export function loadModules(): void {
     try {
       locate(file);
     } catch (cause) {
-      const sentence = `${name} was built for a Node.js version other than ${process.version}.`;
+      const message = `${name} was built for a Node.js version other than ${process.version}.`;
       const command = buildCommand(Object.keys(NATIVE));
-      throw new KeyspanError('KeyspanConfig', `${sentence} Run: ${command}`, { cause });
+      throw new KeyspanError('KeyspanConfig', `${message} Run: ${command}`, { cause });
     }
   }
 }
@@ -137,18 +137,18 @@ function buildCommand(names: readonly string[]): string {
 }
 
 /** @throws KeyspanError KeyspanConfig when the disk has too little space */
-function checkRoom(home: Home): void {
-  const place = nearestFolder(home.root);
-  const { blocks, bavail, bfree, bsize } = statfsSync(place);
+function checkDiskSpace(home: Home): void {
+  const folder = nearestFolder(home.root);
+  const { blocks, bavail, bfree, bsize } = statfsSync(folder);
   // some file systems report no size
   if (blocks === 0) return;
-  const room = (process.getuid?.() === 0 ? bfree : bavail) * bsize;
+  const freeBytes = (process.getuid?.() === 0 ? bfree : bavail) * bsize;
   const [what, needed] = isHome(home)
     ? ['a start', LIMITS.start_disk_reserve_bytes]
     : ['a new home', LIMITS.home_disk_reserve_bytes];
-  if (room >= needed) return;
-  const sentence = `The disk that holds ${place} is full: ${room >> 10} KiB are free`;
-  throw new KeyspanError('KeyspanConfig', `${sentence}, and ${what} needs ${needed >> 10} KiB.`);
+  if (freeBytes >= needed) return;
+  const message = `The disk that holds ${folder} is full: ${freeBytes >> 10} KiB are free`;
+  throw new KeyspanError('KeyspanConfig', `${message}, and ${what} needs ${needed >> 10} KiB.`);
 }
 
 const nearestFolder = (path: string): string =>

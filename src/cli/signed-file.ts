@@ -3,7 +3,7 @@ import type { KmsActions, KmsRequest } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { muHash } from '../core/post-quantum.js';
-import { pointOf } from '../core/spki.js';
+import { extractPublicKeyBits } from '../core/spki.js';
 import type { CallerOptions } from './caller.js';
 
 type SignRequest = KmsRequest<'Sign'>;
@@ -35,9 +35,9 @@ export async function readSignedFile(
   source: AsyncIterable<Uint8Array>,
   { key, algorithm }: Pick<SignedFileOptions, 'key' | 'algorithm'>,
 ): Promise<SignRequest> {
-  const [first, ...others] = algorithm ? [algorithm] : await algorithmsOf(kms, key);
+  const [first, ...others] = algorithm ? [algorithm] : await fetchAlgorithms(kms, key);
   const isMlDsa = first === ML_DSA;
-  const hash = isMlDsa ? await muHashOf(kms, key) : createHash(`sha${/\d+$/.exec(first)?.[0]}`);
+  const hash = isMlDsa ? await createMuHash(kms, key) : createHash(`sha${/\d+$/.exec(first)?.[0]}`);
   const { digest, message } = await readMessage(source, hash);
   const type = isMlDsa ? 'EXTERNAL_MU' : 'DIGEST';
   const prehashed = { KeyId: key, Message: digest, MessageType: type } as const;
@@ -46,25 +46,28 @@ export async function readSignedFile(
   if (others.includes(PREHASHED_ED25519)) {
     return { ...prehashed, SigningAlgorithm: PREHASHED_ED25519 };
   }
-  const sentence = `${first} signs only files of 1 to ${MESSAGE_MAX_BYTES} bytes`;
-  throw new KeyspanError('KeyspanUsage', sentence);
+  const errorText = `${first} signs only files of 1 to ${MESSAGE_MAX_BYTES} bytes`;
+  throw new KeyspanError('KeyspanUsage', errorText);
 }
 
 /** Fetches the signing algorithms of a key, with the default first. */
-async function algorithmsOf(kms: Kms, key: string): Promise<readonly [Algorithm, ...Algorithm[]]> {
+async function fetchAlgorithms(
+  kms: Kms,
+  key: string,
+): Promise<readonly [Algorithm, ...Algorithm[]]> {
   const { Arn, KeyUsage, SigningAlgorithms = [] } = await kms.describeKey(key);
   const [first, ...others] = SigningAlgorithms;
   if (!first) {
-    const sentence = `${Arn} key usage is ${KeyUsage} which is not valid for Sign.`;
-    throw new KeyspanError('InvalidKeyUsageException', sentence);
+    const errorText = `${Arn} key usage is ${KeyUsage} which is not valid for Sign.`;
+    throw new KeyspanError('InvalidKeyUsageException', errorText);
   }
   return SigningAlgorithms.includes(DEFAULT_FOR_RSA) ? [DEFAULT_FOR_RSA] : [first, ...others];
 }
 
 /** Creates the hash that computes ML-DSA's message representative μ for this key. */
-async function muHashOf(kms: Kms, key: string): Promise<Hash> {
+async function createMuHash(kms: Kms, key: string): Promise<Hash> {
   const { PublicKey } = await kms.getPublicKey({ KeyId: key });
-  return muHash(pointOf(PublicKey));
+  return muHash(extractPublicKeyBits(PublicKey));
 }
 
 /**

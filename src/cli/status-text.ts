@@ -4,9 +4,9 @@ import { table } from './terminal/output.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */
 export function hsmTable(hsms: readonly HsmStatus[]): string {
-  const isTold = hsms.some(({ reason }) => reason !== undefined);
+  const hasReasons = hsms.some(({ reason }) => reason !== undefined);
   return table(
-    ['HSM', 'AZ', 'STATE', 'ENI', 'PID', 'KEYS', ...(isTold ? ['REASON'] : [])],
+    ['HSM', 'AZ', 'STATE', 'ENI', 'PID', 'KEYS', ...(hasReasons ? ['REASON'] : [])],
     hsms.map((hsm) => [
       hsm.id,
       hsm.az,
@@ -14,7 +14,7 @@ export function hsmTable(hsms: readonly HsmStatus[]): string {
       hsm.eniIp,
       String(hsm.pid ?? '-'),
       String(hsm.keys ?? '-'),
-      ...(isTold ? [inOneLine(hsm.reason ?? '')] : []),
+      ...(hasReasons ? [inOneLine(hsm.reason ?? '')] : []),
     ]),
   );
 }
@@ -29,14 +29,14 @@ export function statusText(status: InstallationStatus): string {
   const lines = [
     `Keyspan ${status.version} is ${status.state} (process ${status.pid}${kind})`,
     line`home      ${status.home}`,
-    ...(cluster ? [headOf(cluster)] : ['cluster   none']),
+    ...(cluster ? [formatClusterHeading(cluster)] : ['cluster   none']),
     ...status.endpoints.websocket.map((url) => line`endpoint  ${url}`),
     ...(status.endpoints.aws === '' ? [] : [line`aws       ${status.endpoints.aws}`]),
     ...(status.endpoints.awsRemote ? [line`          ${status.endpoints.awsRemote}`] : []),
     ...(status.endpoints.metrics ? [`metrics   ${status.endpoints.metrics}`] : []),
     ...(status.endpoints.xks ? [`xks       ${status.endpoints.xks}`] : []),
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
-    ...clusters.flatMap((one) => ['', headOf(one), hsmTable(one.hsms)]),
+    ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
   ];
   if (cluster && !cluster.keyAvailabilityCheck) {
     lines.push(
@@ -49,5 +49,5 @@ export function statusText(status: InstallationStatus): string {
   return lines.join('\n');
 }
 
-const headOf = ({ id, state, region, account }: ClusterStatus): string =>
+const formatClusterHeading = ({ id, state, region, account }: ClusterStatus): string =>
   line`cluster   ${id} is ${state}, ${region}, account ${account}`;

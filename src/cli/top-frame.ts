@@ -72,7 +72,7 @@ class Sums {
 /** The increase of a counter; a lower value means that it was reset. */
 const growth = (before: number, after: number): number => (after < before ? after : after - before);
 
-export function frameOf(before: Observation, after: Observation): Frame {
+export function computeFrame(before: Observation, after: Observation): Frame {
   const intervalMs = Math.max(after.at - before.at, 1);
   const [old, now] = [new Sums(before.samples), new Sums(after.samples)];
   const rate = (name: string, labels: Labels = {}): number =>

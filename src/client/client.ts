@@ -11,7 +11,7 @@ import {
 import type { HsmInfo, ListedUser } from '../protocol/hsm/session.js';
 import { Connection, isFatal, type ClientIdentity, type ConnectionOptions } from './connection.js';
 import { backoffMs, Failover } from './failover.js';
-import { askDataPlane, HsmSession, type SessionOptions } from './hsm-session.js';
+import { callDataPlane, HsmSession, type SessionOptions } from './hsm-session.js';
 import { kmsActions, type KmsActions } from './kms-actions.js';
 import { knownEndpoints } from './known-endpoints.js';
 import {
@@ -115,8 +115,8 @@ export class KeyspanClient {
       throw new KeyspanError('KeyspanConnection', 'there is no endpoint to connect to');
     }
     if ((options.certificate === undefined) === (options.credentials === undefined)) {
-      const sentence = 'give either a certificate with its privateKey, or credentials';
-      throw new KeyspanError('KeyspanUsage', sentence);
+      const message = 'give either a certificate with its privateKey, or credentials';
+      throw new KeyspanError('KeyspanUsage', message);
     }
     const client = new KeyspanClient(options);
     const timeoutMs = options.connectTimeoutMs ?? LIMITS.client_connect_timeout_ms;
@@ -161,7 +161,7 @@ export class KeyspanClient {
    * @param cluster by default the cluster that this client is connected to
    */
   async users(cluster?: string, options?: CallOptions): Promise<readonly ListedUser[]> {
-    return (await askDataPlane(this, 'UserList', { cluster }, options)).users;
+    return (await callDataPlane(this, 'UserList', { cluster }, options)).users;
   }
 
   /**
@@ -169,7 +169,7 @@ export class KeyspanClient {
    * @param cluster by default the cluster that this client is connected to
    */
   async hsmInfo(cluster?: string, options?: CallOptions): Promise<readonly HsmInfo[]> {
-    return (await askDataPlane(this, 'HsmInfo', { cluster }, options)).hsms;
+    return (await callDataPlane(this, 'HsmInfo', { cluster }, options)).hsms;
   }
 
   /**

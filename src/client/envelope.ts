@@ -38,7 +38,7 @@ export async function* encryptStream(
   const answer = await kms.generateDataKey({
     KeyId: options.keyId,
     KeySpec: 'AES_256',
-    ...contextMember(context),
+    ...contextField(context),
   });
   try {
     const header = { encryptedDataKey: answer.CiphertextBlob, context };
@@ -64,14 +64,14 @@ export async function* decryptStream(
   yield* openEnvelope(source, async (header) => {
     const answer = await kms.decrypt({
       CiphertextBlob: header.encryptedDataKey,
-      ...contextMember({ ...header.context, ...options.context }),
+      ...contextField({ ...header.context, ...options.context }),
       ...(options.keyId === undefined ? {} : { KeyId: options.keyId }),
     });
     return answer.Plaintext;
   });
 }
 
-const contextMember = (context: EncryptionContext): { EncryptionContext?: EncryptionContext } =>
+const contextField = (context: EncryptionContext): { EncryptionContext?: EncryptionContext } =>
   Object.keys(context).length === 0 ? {} : { EncryptionContext: context };
 
 /**
@@ -90,7 +90,7 @@ export async function* sealEnvelope(
     yield Buffer.concat([head, commitment]);
     let counter = 0;
     for await (const { bytes, last } of reader.blocks(CHUNK_BYTES)) {
-      yield sealChunk(chunkKey, nonceOf(counter, last), bytes);
+      yield sealChunk(chunkKey, buildNonce(counter, last), bytes);
       counter += 1;
     }
   } finally {
@@ -120,7 +120,7 @@ export async function* openEnvelope(
     if (!equalConstantTime(keys.commitment, stated)) throw damagedHeader();
     let counter = 0;
     for await (const { bytes, last } of reader.blocks(CHUNK_BYTES + TAG_BYTES)) {
-      const plaintext = openChunk(chunkKey, nonceOf(counter, last), bytes);
+      const plaintext = openChunk(chunkKey, buildNonce(counter, last), bytes);
       // the last chunk may be empty only in an empty file
       if (plaintext.length === 0 && counter > 0) throw damagedChunk();
       if (plaintext.length > 0) yield plaintext;
@@ -143,7 +143,7 @@ function deriveDataKey(dataKey: Uint8Array, head: Uint8Array): ReturnType<typeof
  * Builds the nonce of the STREAM construction: seven zero bytes, the chunk number, and a flag byte
  * that is 1 for the last chunk.
  */
-function nonceOf(counter: number, last: boolean): Buffer {
+function buildNonce(counter: number, last: boolean): Buffer {
   if (counter > COUNTER_MAX) throw new KeyspanError('KeyspanFileFormat', 'the file is too long');
   const nonce = Buffer.alloc(NONCE_BYTES);
   nonce.writeUInt32BE(counter, 7);

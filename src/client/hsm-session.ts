@@ -18,7 +18,7 @@ import {
   type SignedToken,
   type UnsignedToken,
 } from '../protocol/hsm/session.js';
-import { blobOf } from './kms-actions.js';
+import { decodeBlob } from './kms-actions.js';
 import type { Answer, CallOptions } from './requests.js';
 import { isTransient } from './retry.js';
 import { ServiceError } from './service-error.js';
@@ -77,13 +77,13 @@ export interface SessionCaller {
 }
 
 /** Sends a request to the data plane and types the result. */
-export function askDataPlane<A extends HsmSessionAction>(
+export function callDataPlane<A extends HsmSessionAction>(
   caller: SessionCaller,
   action: A,
   params: HsmSessionParams<A>,
   options: CallOptions = {},
 ): Promise<HsmSessionResults[A]> {
-  const answer = caller.call(action, params, onceOnly(action, params, options));
+  const answer = caller.call(action, params, withIdempotencyToken(action, params, options));
   return answer.then(({ result }) => result as unknown as HsmSessionResults[A]);
 }
 
@@ -91,7 +91,7 @@ export function askDataPlane<A extends HsmSessionAction>(
  * Adds an idempotency token to requests that must not run twice: mutating requests, and requests
  * with a single-use approval.
  */
-function onceOnly(
+function withIdempotencyToken(
   action: HsmSessionAction,
   params: object,
   options: CallOptions = {},
@@ -200,7 +200,7 @@ export class HsmSession implements AsyncDisposable {
     options?: CallOptions,
   ): Promise<{ readonly data: Uint8Array; readonly iv?: Uint8Array }> {
     const { data, iv } = await this.#call('KeyWrap', request, options);
-    return { data: blobOf(data), ...(iv === undefined ? {} : { iv: blobOf(iv) }) };
+    return { data: decodeBlob(data), ...(iv === undefined ? {} : { iv: decodeBlob(iv) }) };
   }
 
   async unwrapKey(request: UnwrapKeyRequest, options?: CallOptions): Promise<DescribedKey> {
@@ -210,7 +210,7 @@ export class HsmSession implements AsyncDisposable {
   sign(request: SignRequest, options?: CallOptions): Promise<Uint8Array> {
     // not async, for speed: applications sign thousands of times a second
     const answer = this.#call('KeySign', request, options);
-    return answer.then(({ signature }) => blobOf(signature));
+    return answer.then(({ signature }) => decodeBlob(signature));
   }
 
   /** @returns whether the signature is valid */
@@ -303,7 +303,7 @@ export class HsmSession implements AsyncDisposable {
     if (this.#isLoggedOut) return;
     this.#isLoggedOut = true;
     try {
-      await askDataPlane(this.#caller, 'UserLogout', { session: this.#loginId }, options);
+      await callDataPlane(this.#caller, 'UserLogout', { session: this.#loginId }, options);
     } catch (error) {
       if (!hasEnded(error)) throw error;
     }
@@ -323,7 +323,7 @@ export class HsmSession implements AsyncDisposable {
     const name = this.#loginId;
     // reuse the idempotency token, so that a request that ran before a restart is not repeated
     // after the new login
-    const once = onceOnly(action, request, options);
+    const once = withIdempotencyToken(action, request, options);
     return this.#ask(action, request, once).catch(async (error: unknown) => {
       if (!hasEnded(error)) throw error;
       await this.#renew(name, error);
@@ -338,7 +338,7 @@ export class HsmSession implements AsyncDisposable {
     request: object,
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
-    const once = onceOnly(action, request, options);
+    const once = withIdempotencyToken(action, request, options);
     const ask = (): Promise<HsmSessionResults[A]> =>
       this.#ask(action, { ...request, destination: to.#current() }, once);
     try {
@@ -359,7 +359,7 @@ export class HsmSession implements AsyncDisposable {
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
     const params = { ...request, session: this.#current() } as HsmSessionParams<A>;
-    return askDataPlane(this.#caller, action, params, options);
+    return callDataPlane(this.#caller, action, params, options);
   }
 
   #current(): string {
@@ -386,7 +386,7 @@ export class HsmSession implements AsyncDisposable {
     const mfa = await this.#signTokens();
     const user = { cluster, username, role, password: this.#password, mfa };
     try {
-      const { session } = await askDataPlane(this.#caller, 'UserLogin', user);
+      const { session } = await callDataPlane(this.#caller, 'UserLogin', user);
       this.#loginId = session;
     } catch (error) {
       if (isRefusal(error)) this.#refusal = error;
@@ -399,10 +399,10 @@ export class HsmSession implements AsyncDisposable {
     if (!secondFactor) return undefined;
     const { username, role } = this;
     const user = { cluster, username, role };
-    const { tokens } = await askDataPlane(this.#caller, 'UserMfaTokens', user);
+    const { tokens } = await callDataPlane(this.#caller, 'UserMfaTokens', user);
     const signed: SignedToken[] = [];
     for (const { token: blob } of tokens) {
-      const token = blobOf(blob);
+      const token = decodeBlob(blob);
       signed.push({ token, signature: await secondFactor(token) });
     }
     return signed;
@@ -433,7 +433,7 @@ export class HsmQuorum {
     options?: CallOptions,
   ): Promise<readonly UnsignedToken[]> {
     const { tokens } = await this.#call('QuorumGenerate', request, options);
-    return tokens.map(({ hsm, token }) => ({ hsm, token: blobOf(token) }));
+    return tokens.map(({ hsm, token }) => ({ hsm, token: decodeBlob(token) }));
   }
 
   async list(options?: CallOptions): Promise<readonly ListedToken[]> {

@@ -1,8 +1,8 @@
 import { parseBase64 } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import { KMS_ANSWERS, type KmsAnswer } from '../protocol/aws/kms-answers.js';
+import { KMS_RESPONSES, type KmsAnswer } from '../protocol/aws/kms-answers.js';
 import type { KMS_ACTIONS, KmsAction } from '../protocol/aws/kms.js';
-import type { Member, Members, ResultMembers } from '../protocol/aws/shapes.js';
+import type { Field, Fields, ResultFields } from '../protocol/aws/shapes.js';
 import type { Answer, CallOptions } from './requests.js';
 
 export type { KmsAction } from '../protocol/aws/kms.js';
@@ -20,7 +20,7 @@ type WithCiphertext<A> = A extends 'Decrypt' | 'ReEncrypt'
 
 /** The parameters of an action. Blobs are bytes, timestamps are seconds since 1970. */
 export type KmsRequest<A extends KmsAction> = Flat<
-  ResultMembers<(typeof KMS_ACTIONS)[A]> & WithCiphertext<A>
+  ResultFields<(typeof KMS_ACTIONS)[A]> & WithCiphertext<A>
 >;
 /** The result of an action. Blobs are bytes, timestamps are seconds since 1970. */
 export type KmsResponse<A extends KmsAction> = Flat<KmsAnswer<A>>;
@@ -109,7 +109,7 @@ interface ShortForm {
 }
 
 const keyId = (KeyId: string): object => ({ KeyId });
-const aliasOf = ({ name, targetKeyId }: AliasTarget): object => ({
+const toAliasParams = ({ name, targetKeyId }: AliasTarget): object => ({
   AliasName: name,
   TargetKeyId: targetKeyId,
 });
@@ -119,8 +119,8 @@ const SHORT_FORMS: { readonly [A in KmsAction]?: ShortForm } = {
   EnableKey: { params: keyId },
   DisableKey: { params: keyId },
   RotateKeyOnDemand: { params: keyId },
-  CreateAlias: { params: aliasOf },
-  UpdateAlias: { params: aliasOf },
+  CreateAlias: { params: toAliasParams },
+  UpdateAlias: { params: toAliasParams },
   DeleteAlias: { params: (AliasName: string) => ({ AliasName }) },
   GenerateRandom: {
     params: (NumberOfBytes: number) => ({ NumberOfBytes }),
@@ -133,19 +133,19 @@ const isShort = (request: unknown): boolean =>
 
 /** Builds the methods for all actions on one client. */
 export function kmsActions(caller: Caller): KmsActions {
-  const actions = Object.keys(KMS_ANSWERS) as KmsAction[];
+  const actions = Object.keys(KMS_RESPONSES) as KmsAction[];
   const methods = actions.map((action) => {
     const name = action.charAt(0).toLowerCase() + action.slice(1);
-    return [name, methodOf(caller, action)] as const;
+    return [name, createMethod(caller, action)] as const;
   });
   return Object.fromEntries(methods) as unknown as KmsActions;
 }
 
-function methodOf(
+function createMethod(
   caller: Caller,
   action: KmsAction,
 ): (request?: unknown, options?: CallOptions) => Promise<unknown> {
-  const blobs = blobMembers(KMS_ANSWERS[action]);
+  const blobs = listBlobFields(KMS_RESPONSES[action]);
   const short = SHORT_FORMS[action];
   const perform = async (params: object, options?: CallOptions): Promise<Result> =>
     readBlobs(blobs, (await caller.call(action, params, options)).result);
@@ -159,18 +159,18 @@ function methodOf(
   };
 }
 
-const blobMembers = (members: Members): [string, Member][] =>
-  Object.entries(members).filter(([, { kind }]) => kind === 'blob');
+const listBlobFields = (fields: Fields): [string, Field][] =>
+  Object.entries(fields).filter(([, { kind }]) => kind === 'blob');
 
 /**
  * Decodes the blobs of a result. With a `Recipient`, a plaintext that the service omits becomes
  * empty.
  */
-function readBlobs(blobs: readonly [string, Member][], result: Result): Result {
+function readBlobs(blobs: readonly [string, Field][], result: Result): Result {
   const read: Record<string, unknown> = { ...result };
   for (const [name, { required }] of blobs) {
     const value = result[name] ?? (result['CiphertextForRecipient'] ? EMPTY : undefined);
-    if (required || value !== undefined) read[name] = blobOf(value);
+    if (required || value !== undefined) read[name] = decodeBlob(value);
   }
   return read;
 }
@@ -178,7 +178,7 @@ function readBlobs(blobs: readonly [string, Member][], result: Result): Result {
 const EMPTY = new Uint8Array();
 
 /** Decodes a blob in a response, which is bytes with CBOR and base64 with JSON. */
-export function blobOf(value: unknown): Uint8Array {
+export function decodeBlob(value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value;
   const bytes = typeof value === 'string' ? parseBase64(value) : undefined;
   if (!bytes) throw new KeyspanError('SerializationException', 'the response contains no blob');

@@ -1,7 +1,7 @@
 import { LIMITS } from '../core/limits.js';
 
 /** Returns the address and port of a WebSocket URL, or undefined for any other value. */
-function hostOf(endpoint: unknown): string | undefined {
+function parseHost(endpoint: unknown): string | undefined {
   if (typeof endpoint !== 'string' || !URL.canParse(endpoint)) return undefined;
   const { protocol, host } = new URL(endpoint);
   return protocol === 'wss:' ? host : undefined;
@@ -18,15 +18,19 @@ function hostOf(endpoint: unknown): string | undefined {
  */
 export function knownEndpoints(
   given: readonly string[],
-  told: readonly unknown[],
+  reported: readonly unknown[],
   used: string,
 ): string[] {
-  const hosts = told.slice(0, LIMITS.client_endpoints_max).flatMap((one) => hostOf(one) ?? []);
-  const isGiven = new Set(given.map(hostOf));
-  const isTold = new Set(hosts);
-  const learned = [...isTold].filter((host) => !isGiven.has(host)).map((host) => at(host, used));
-  if (!isTold.has(hostOf(used) ?? '')) return [...given, ...learned];
-  const exists = (endpoint: string): boolean => isTold.has(hostOf(endpoint) ?? '');
+  const hosts = reported
+    .slice(0, LIMITS.client_endpoints_max)
+    .flatMap((one) => parseHost(one) ?? []);
+  const givenHosts = new Set(given.map(parseHost));
+  const reportedHosts = new Set(hosts);
+  const learned = [...reportedHosts]
+    .filter((host) => !givenHosts.has(host))
+    .map((host) => at(host, used));
+  if (!reportedHosts.has(parseHost(used) ?? '')) return [...given, ...learned];
+  const exists = (endpoint: string): boolean => reportedHosts.has(parseHost(endpoint) ?? '');
   const gone = given.filter((endpoint) => !exists(endpoint));
   return [...given.filter(exists), ...learned, ...gone];
 }

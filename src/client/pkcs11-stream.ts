@@ -13,7 +13,7 @@ import {
 import { ResumableStream } from '../protocol/keyspan/resumable-stream.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
-import { regionOf } from './signed-identity.js';
+import { parseRegion } from './signed-identity.js';
 
 /** The ENIs of a cluster, and the client's identity; certificates and keys are PEM. */
 export interface Pkcs11StreamOptions {
@@ -34,13 +34,13 @@ const REFUSAL = /response: 4\d\d$/;
  * responds
  */
 export async function openPkcs11Stream(options: Pkcs11StreamOptions): Promise<Duplex> {
-  const line = new Line(options);
-  await line.connect();
-  return line.stream;
+  const connection = new StreamConnection(options);
+  await connection.connect();
+  return connection.stream;
 }
 
 /** Keeps a stream connected, trying each ENI in turn. */
-class Line {
+class StreamConnection {
   readonly stream = new ResumableStream(() => void this.#resume());
   readonly #options: Pkcs11StreamOptions;
   /** ordered with the next one to try first */
@@ -62,10 +62,10 @@ class Line {
       try {
         return await this.#open(url);
       } catch (cause) {
-        const sentence = `${url.host} cannot be reached: ${(cause as Error).message}`;
-        failure = new KeyspanError('KeyspanConnection', sentence, { cause });
+        const message = `${url.host} cannot be reached: ${(cause as Error).message}`;
+        failure = new KeyspanError('KeyspanConnection', message, { cause });
         this.#urls.push(...this.#urls.splice(0, 1));
-        if (this.#state === 'known' && REFUSAL.test(sentence)) {
+        if (this.#state === 'known' && REFUSAL.test(message)) {
           this.#state = 'refused';
           break;
         }
@@ -111,7 +111,7 @@ class Line {
       socket.once('error', reject);
       socket.once('open', () => {
         this.#state = 'known';
-        endInSilence(socket);
+        terminateWhenSilent(socket);
         // attach synchronously, because the first message may have arrived with the handshake
         this.stream.attach(socket);
         resolve();
@@ -126,12 +126,12 @@ function applicationsUrl(endpoint: string): URL {
   if (url?.protocol !== 'wss:') {
     throw new KeyspanError('KeyspanUsage', `${endpoint} is not an endpoint (wss://…).`);
   }
-  url.pathname = `/p11/${regionOf(url)}`;
+  url.pathname = `/p11/${parseRegion(url)}`;
   return url;
 }
 
 /** Terminates the connection if the daemon stops pinging it. */
-function endInSilence(socket: WebSocket): void {
+function terminateWhenSilent(socket: WebSocket): void {
   const timer = setTimeout(() => socket.terminate(), LIMITS.client_p11_silence_ms).unref();
   socket.on('ping', () => timer.refresh());
   socket.once('close', () => clearTimeout(timer));

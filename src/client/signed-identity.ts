@@ -10,7 +10,7 @@ export type CredentialSource = Credentials | (() => Credentials | Promise<Creden
 const DEFAULT_REGION = 'us-east-1';
 
 /** Extracts the region from an endpoint, `wss://ADDRESS:PORT/v1/REGION`. */
-export const regionOf = ({ pathname }: URL): string =>
+export const parseRegion = ({ pathname }: URL): string =>
   /^\/v1\/([a-z0-9-]+)/.exec(pathname)?.[1] ?? DEFAULT_REGION;
 
 /**
@@ -24,6 +24,6 @@ export async function signUpgrade(
   const url = new URL(endpoint);
   const request = { method: 'GET', target: url.pathname + url.search, host: url.host };
   const credentials = typeof source === 'function' ? await source() : source;
-  const region = regionOf(url);
+  const region = parseRegion(url);
   return signingHeaders(request, { credentials, region, service: 'kms', nowMs: Date.now() });
 }

@@ -71,7 +71,7 @@ export class Clusters implements AsyncDisposable {
         membersChanged: () => membersChanged(id),
         joinQueue: this.#joinQueue,
         freeEni: () => {
-          this.checkRoom();
+          this.checkCapacity();
           return freeEni(block, this.takenEnis());
         },
       },
@@ -107,15 +107,15 @@ export class Clusters implements AsyncDisposable {
    * @throws KeyspanError KeyspanRefused if `more` additional HSMs would exceed the installation's
    * limit
    */
-  checkRoom(more = 1): void {
+  checkCapacity(more = 1): void {
     const max = LIMITS.hsms_per_installation_max;
     const running = this.all.reduce((sum, { members }) => sum + members.length, 0);
     if (running + more <= max) return;
     const bound = `hsms_per_installation_max, ${max}`;
-    const sentence =
+    const message =
       'Each HSM runs as a process on this ' +
       `machine, and their limit has been reached (${bound}).`;
-    throw new KeyspanError('KeyspanRefused', sentence);
+    throw new KeyspanError('KeyspanRefused', message);
   }
 
   /** Deletes a cluster, which must have no HSMs. */
@@ -127,7 +127,7 @@ export class Clusters implements AsyncDisposable {
     }
     this.#running.delete(id);
     await cluster[Symbol.asyncDispose]();
-    await eraseFacts(this.#options.store, id);
+    await eraseRecords(this.#options.store, id);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -141,7 +141,7 @@ const WRITES_PER_COMMIT = 100;
  * Deletes everything stored about a cluster. The cluster record goes last, so that the deletion is
  * retried after a crash.
  */
-async function eraseFacts(store: RunningClusterOptions['store'], id: ClusterId): Promise<void> {
+async function eraseRecords(store: RunningClusterOptions['store'], id: ClusterId): Promise<void> {
   const prefixes = [
     KEYSPACE.ledger(id),
     KEYSPACE.hsms(id),
@@ -159,7 +159,7 @@ async function eraseFacts(store: RunningClusterOptions['store'], id: ClusterId):
 }
 
 /** Builds the view of a cluster and its HSMs that descriptions are made from. */
-export const viewOf = ({ record, members }: RunningCluster): ClusterView => ({
+export const toClusterView = ({ record, members }: RunningCluster): ClusterView => ({
   record,
   members: members.map(({ record: hsm, supervisor, isLeaving, isNew }) => ({
     record: hsm,

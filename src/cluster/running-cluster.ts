@@ -16,12 +16,12 @@ import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
 import type { Channel } from '../hsm/supervision/channel.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
 import type { Launch } from '../hsm/supervision/launch.js';
-import { endLeftover } from '../hsm/supervision/process.js';
+import { killLeftover } from '../hsm/supervision/process.js';
 import { Supervisor } from '../hsm/supervision/supervisor.js';
 import type { ClusterCheck, HsmState, HsmStatus } from '../protocol/keyspan/admin.js';
 import type { Store } from '../store/store.js';
 import { FaultInjector, type StepName } from './records/fault-injector.js';
-import { familyOf, type ClusterRecord, type HsmRecord } from './records/cluster.js';
+import { getFamily, type ClusterRecord, type HsmRecord } from './records/cluster.js';
 import { makeClusterKey, readClusterKey, type ClusterKeyAlgorithm } from './keys/cluster-key.js';
 import { ClusterRecords } from './records/cluster-records.js';
 import type { ClusterSession, UserLogin } from './sessions/cluster-session.js';
@@ -31,7 +31,7 @@ import { KeyLedger } from './keys/key-ledger.js';
 import { KeyReferences } from './keys/key-references.js';
 import { Lease } from './repair/lease.js';
 import { USERS } from './records/new-cluster.js';
-import { Member, reasonsOf, statusOf } from './records/member.js';
+import { Member, formatReasons, fetchHsmStatus } from './records/member.js';
 import { Membership, type MembershipOptions } from './repair/membership.js';
 import type { Eni } from './records/network.js';
 import { RecordChanges } from './repair/record-changes.js';
@@ -48,7 +48,7 @@ import { UserTable } from './sessions/user-table.js';
 import { UserObjects } from './users/user-objects.js';
 
 /** How many times longer startup waits when too few HSMs are active to create keys. */
-const SCARCE_FACTOR = 3;
+const TOO_FEW_HSMS_WAIT_FACTOR = 3;
 
 export interface RunningClusterOptions {
   readonly home: Home;
@@ -84,7 +84,7 @@ export class RunningCluster implements AsyncDisposable {
   /** whether `vault` can be used */
   readonly holdsKmsKeys: boolean;
   readonly vault: ClusterVault;
-  readonly facts: ClusterRecords;
+  readonly clusterRecords: ClusterRecords;
   readonly #options: RunningClusterOptions;
   readonly #log: Logger;
   readonly ledger: KeyLedger;
@@ -104,7 +104,7 @@ export class RunningCluster implements AsyncDisposable {
   /** notified when an HSM changes state or becomes able to hand over the masking keys */
   readonly #progress = new Condition();
   /** converts a store revision to a watermark, for key records */
-  readonly stampAt: (revision: number) => number;
+  readonly watermarkAt: (revision: number) => number;
   #members: readonly Member[] = [];
   /** intents that an earlier daemon left in the store */
   #leftIntents: HsmKeyId[] = [];
@@ -112,13 +112,18 @@ export class RunningCluster implements AsyncDisposable {
 
   private constructor(
     options: RunningClusterOptions,
-    parts: { record: ClusterRecord; facts: ClusterRecords; ledger: KeyLedger; kms: string | null },
+    parts: {
+      record: ClusterRecord;
+      clusterRecords: ClusterRecords;
+      ledger: KeyLedger;
+      kms: string | null;
+    },
   ) {
     this.#options = options;
     this.#log = options.log;
     this.#record = parts.record;
     this.id = parts.record.id;
-    this.facts = parts.facts;
+    this.clusterRecords = parts.clusterRecords;
     this.ledger = parts.ledger;
     const members = (): readonly Member[] => this.#members;
     const report = (member: Member, reason: string): void => this.#upkeep.report(member, reason);
@@ -126,12 +131,22 @@ export class RunningCluster implements AsyncDisposable {
     this.faults = faults;
     const step = faults && ((name: StepName): Promise<void> => faults.step(name));
     const { id } = this;
-    const { facts: store, ledger } = parts;
+    const { clusterRecords: store, ledger } = parts;
     const { home, secrets, log, repaired, freeEni, syncMs } = options;
     const record = (): ClusterRecord => this.#record;
     const needed = (): number => this.#record.availability;
     const epoch = (): number => this.#record.epoch;
-    const common = { id, facts: store, secrets, ledger, members, record, log, step, syncMs };
+    const common = {
+      id,
+      clusterRecords: store,
+      secrets,
+      ledger,
+      members,
+      record,
+      log,
+      step,
+      syncMs,
+    };
     const replicator = new Replicator({ ...common, needed, epoch, repair: report });
     const changed = (now: ClusterRecord): void => void (this.#record = now);
     this.#age = new StoreAge({ store: options.store, record, log });
@@ -148,8 +163,8 @@ export class RunningCluster implements AsyncDisposable {
     const records = new RecordChanges({ ...shared, needed, repair: report });
     this.records = records;
     const references = new KeyReferences(options.store, id, record);
-    const stampAt = (revision: number): number => age.stampAt(revision);
-    this.keys = new UserKeys({ ...shared, references, records, store: options.store, stampAt });
+    const watermarkAt = (revision: number): number => age.watermarkAt(revision);
+    this.keys = new UserKeys({ ...shared, references, records, store: options.store, watermarkAt });
     this.objects = new UserObjects({ ...shared, records, keys: this.keys });
     this.unknown = new UnknownCopies(shared);
     const lease = new Lease(options.store, id);
@@ -173,22 +188,22 @@ export class RunningCluster implements AsyncDisposable {
     const session = this.logins.open(USERS.kms, parts.kms ?? '');
     this.holdsKmsKeys = parts.kms !== null;
     if (!this.holdsKmsKeys) this.logins.logout(session);
-    this.stampAt = stampAt;
-    this.vault = new ClusterVault({ id, session, replicator, ledger, stampAt });
+    this.watermarkAt = watermarkAt;
+    this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt });
   }
 
   static async open(options: RunningClusterOptions, id: ClusterId): Promise<RunningCluster> {
-    const facts = new ClusterRecords(options.store, id);
+    const clusterRecords = new ClusterRecords(options.store, id);
     let hear = (_ids: readonly HsmKeyId[]): void => undefined;
-    const record = await facts.cluster();
+    const record = await clusterRecords.cluster();
     const isForKms = record.origin === 'installation' || options.holdsKmsKeys === true;
     const [hsms, ledger, kms] = await Promise.all([
-      facts.hsms(),
+      clusterRecords.hsms(),
       KeyLedger.open(options.store, id, (ids) => hear(ids)),
       // a cluster restored from a backup has the same KMS user and password as the original
-      isForKms ? options.secrets.passwordOf(familyOf(record), USERS.kms) : null,
+      isForKms ? options.secrets.getPassword(getFamily(record), USERS.kms) : null,
     ]);
-    const cluster = new RunningCluster(options, { record, facts, ledger, kms });
+    const cluster = new RunningCluster(options, { record, clusterRecords, ledger, kms });
     hear = (ids) => cluster.#upkeep.changed(ids);
     cluster.#members = hsms.map((hsm) => cluster.#supervise(new Member(hsm, record.epoch)));
     await cluster.membership.finishRemovals();
@@ -231,7 +246,7 @@ export class RunningCluster implements AsyncDisposable {
     this.#age.expect(starting.map(({ id }) => id));
     for (const { supervisor } of this.#members) supervisor.start();
     this.#upkeep.start();
-    await Promise.all(resting.map(({ id }) => endLeftover(join(home.hsms, id))));
+    await Promise.all(resting.map(({ id }) => killLeftover(join(home.hsms, id))));
   }
 
   /**
@@ -253,20 +268,20 @@ export class RunningCluster implements AsyncDisposable {
       const wanted = this.#members.filter(({ supervisor }) => supervisor.intent === 'run');
       const active = wanted.filter((member) => member.channel).length;
       if (active === wanted.length) return;
-      const isScarce = active < this.#record.availability;
+      const hasTooFew = active < this.#record.availability;
       const isHopeless = ({ supervisor }: Member): boolean =>
         supervisor.failures >= HOPELESS_FAILURES;
       // a cluster that has no key yet must generate one, which requires enough HSMs
-      if (active > 0 && !(isScarce && this.#record.clusterKey === null)) {
+      if (active > 0 && !(hasTooFew && this.#record.clusterKey === null)) {
         if (wanted.every((member) => member.channel ?? isHopeless(member))) return;
-        const patienceMs = isScarce ? SCARCE_FACTOR * settleMs : settleMs;
-        settled = Math.min(settled, deadlineIn(patienceMs));
+        const waitMs = hasTooFew ? TOO_FEW_HSMS_WAIT_FACTOR * settleMs : settleMs;
+        settled = Math.min(settled, deadlineIn(waitMs));
         if (hasPassed(settled)) return;
       }
       if (wanted.every(isHopeless)) {
         throw new KeyspanError(
           'KeyspanRefused',
-          `No HSM could be brought into service. ${reasonsOf(wanted)} ${NO_NEW_KEYS}`,
+          `No HSM could be brought into service. ${formatReasons(wanted)} ${NO_NEW_KEYS}`,
         );
       }
       if (hasPassed(deadline)) {
@@ -323,7 +338,7 @@ export class RunningCluster implements AsyncDisposable {
     const makesCsr = member.id === founder && !founded && origin !== 'installation';
     return {
       hsm: member.id,
-      cluster: familyOf(this.#record),
+      cluster: getFamily(this.#record),
       boot: newBootId(),
       directory: join(home.hsms, member.id),
       socket: join(home.runtime, `${member.id}.sock`),
@@ -340,7 +355,7 @@ export class RunningCluster implements AsyncDisposable {
 
   async #storeSerial(member: Member, serial: string): Promise<void> {
     if (member.record.serial === serial) return;
-    member.record = await this.facts.changeHsm(member.id, (hsm) => ({ ...hsm, serial }));
+    member.record = await this.clusterRecords.changeHsm(member.id, (hsm) => ({ ...hsm, serial }));
   }
 
   #prepare(member: Member, channel: Channel): Promise<void> {
@@ -428,7 +443,7 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   async changeRecord(change: (record: ClusterRecord) => ClusterRecord): Promise<ClusterRecord> {
-    return (this.#record = await this.facts.changeCluster(change));
+    return (this.#record = await this.clusterRecords.changeCluster(change));
   }
 
   member(id: string): Member {
@@ -443,7 +458,7 @@ export class RunningCluster implements AsyncDisposable {
    */
   async setIntent(id: string, intent: Intent): Promise<void> {
     const member = this.member(id);
-    member.record = await this.facts.changeHsm(member.id, (hsm) => ({ ...hsm, intent }));
+    member.record = await this.clusterRecords.changeHsm(member.id, (hsm) => ({ ...hsm, intent }));
     member.supervisor.setIntent(intent);
   }
 
@@ -452,11 +467,11 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   async status(): Promise<HsmStatus[]> {
-    return await Promise.all(this.#members.map((member) => statusOf(member)));
+    return await Promise.all(this.#members.map((member) => fetchHsmStatus(member)));
   }
 
   /** Writes the current watermark to all reachable tokens. */
-  async #noteAge(): Promise<void> {
+  async #writeWatermarks(): Promise<void> {
     const reachable = this.#members.filter((member) => member.isReachable);
     const notes = Promise.allSettled(reachable.map((member) => this.#age.note(member)));
     const deadline = deadlineIn(LIMITS.status_timeout_ms);
@@ -464,7 +479,7 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#noteAge();
+    await this.#writeWatermarks();
     // running repairs stop when their channels close
     const upkeep = this.#upkeep[Symbol.asyncDispose]();
     await Promise.all(this.#members.map(({ supervisor }) => supervisor[Symbol.asyncDispose]()));

@@ -144,13 +144,13 @@ class Reader {
   }
 
   #map(info: number, depth: number): Record<string, unknown> {
-    const members: Record<string, unknown> = {};
+    const fields: Record<string, unknown> = {};
     if (info === INDEFINITE) {
-      while (!this.#isBreak()) this.#member(members, depth + 1);
+      while (!this.#isBreak()) this.#field(fields, depth + 1);
     } else {
-      for (let left = this.#length(info); left > 0; left -= 1) this.#member(members, depth + 1);
+      for (let left = this.#length(info); left > 0; left -= 1) this.#field(fields, depth + 1);
     }
-    return members;
+    return fields;
   }
 
   #isBreak(): boolean {
@@ -159,14 +159,14 @@ class Reader {
     return true;
   }
 
-  #member(members: Record<string, unknown>, depth: number): void {
+  #field(fields: Record<string, unknown>, depth: number): void {
     const name = this.#name(depth);
     const value = this.item(depth);
     if (name === '__proto__') {
       const settings = { enumerable: true, configurable: true, writable: true };
-      Object.defineProperty(members, name, { ...settings, value });
+      Object.defineProperty(fields, name, { ...settings, value });
     } else {
-      members[name] = value;
+      fields[name] = value;
     }
   }
 
@@ -414,10 +414,10 @@ export class CborWriter {
     }
     if (item instanceof Map) return this.#entries([...item], depth);
     if (!isRecord(item)) throw new TypeError('this kind of object cannot be encoded');
-    this.#members(item as Record<string, unknown>, depth);
+    this.#fields(item as Record<string, unknown>, depth);
   }
 
-  #members(item: Readonly<Record<string, unknown>>, depth: number): void {
+  #fields(item: Readonly<Record<string, unknown>>, depth: number): void {
     const own = Object.keys(item);
     this.#head(MAJOR.map, own.length);
     for (const name of own) {

@@ -7,9 +7,9 @@ export interface Clock {
    * Simulated time in milliseconds since 1970, used for deletion, expiry, rotation, backups and
    * dates in policies. The operator can move it.
    */
-  civil(): number;
+  simulated(): number;
   /** Real time in milliseconds since 1970, for signatures and certificates. */
-  wire(): number;
+  real(): number;
   /**
    * Monotonic time in milliseconds from an arbitrary origin, used for deadlines, lockouts and
    * sessions.
@@ -36,11 +36,11 @@ export class MovableClock implements Clock {
     this.#offsetMs = offsetMs;
   }
 
-  civil(): number {
+  simulated(): number {
     return Date.now() + this.#offsetMs;
   }
 
-  wire(): number {
+  real(): number {
     return Date.now();
   }
 

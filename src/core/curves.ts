@@ -4,7 +4,7 @@ export type EcCurve = 'secp224r1' | 'secp256r1' | 'secp384r1' | 'secp256k1' | 's
 /** Curves of EC keys, including Ed25519. */
 export type Curve = EcCurve | 'ed25519';
 
-interface CurveFacts {
+interface CurveInfo {
   /** its name in node:crypto */
   readonly openssl: string;
   /** CKA_EC_PARAMS: the object identifier in DER (RFC 5480, SEC 2) */
@@ -13,13 +13,13 @@ interface CurveFacts {
   readonly bytes: number;
 }
 
-const curve = (openssl: string, parameters: string, bytes: number): CurveFacts => ({
+const curve = (openssl: string, parameters: string, bytes: number): CurveInfo => ({
   openssl,
   parameters: Buffer.from(parameters, 'hex'),
   bytes,
 });
 
-export const CURVES: Readonly<Record<Curve, CurveFacts>> = {
+export const CURVES: Readonly<Record<Curve, CurveInfo>> = {
   secp224r1: curve('secp224r1', '06052b81040021', 28),
   secp256r1: curve('prime256v1', '06082a8648ce3d030107', 32),
   secp384r1: curve('secp384r1', '06052b81040022', 48),

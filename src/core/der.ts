@@ -16,7 +16,7 @@ export const bitString = (value: Uint8Array): Buffer => der(0x03, Buffer.of(0), 
 export const octetString = (value: Uint8Array): Buffer => der(0x04, value);
 
 /** Encodes DER as PEM (RFC 7468). */
-export function pemOf(label: string, content: Uint8Array): string {
+export function encodePem(label: string, content: Uint8Array): string {
   const lines = asBuffer(content)
     .toString('base64')
     .replaceAll(/.{64}(?=.)/g, '$&\n');
@@ -28,7 +28,7 @@ export const contentOfPem = (pem: string): Buffer =>
   Buffer.from(pem.replaceAll(/^-----.*-----$/gm, ''), 'base64');
 
 /** Splits a well-formed element into its child elements, each including its header. */
-export function elementsOf(element: Uint8Array): Buffer[] {
+export function splitElements(element: Uint8Array): Buffer[] {
   const bytes = asBuffer(element);
   const found: Buffer[] = [];
   for (let at = valueStart(bytes, 0); at < bytes.length;) {

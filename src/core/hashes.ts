@@ -4,7 +4,7 @@ import { CKM } from './pkcs11.js';
 export const HASH_NAMES = ['sha1', 'sha224', 'sha256', 'sha384', 'sha512'] as const;
 export type HashName = (typeof HASH_NAMES)[number];
 
-interface HashFacts {
+interface HashInfo {
   readonly bytes: number;
   /** the bytes before the digest in a DigestInfo (RFC 8017, 9.2) */
   readonly prefix: Buffer;
@@ -26,7 +26,7 @@ interface HashFacts {
 
 const prefix = (hex: string): Buffer => Buffer.from(hex, 'hex');
 
-export const HASHES: Readonly<Record<HashName, HashFacts>> = {
+export const HASHES: Readonly<Record<HashName, HashInfo>> = {
   sha1: {
     bytes: 20,
     prefix: prefix('3021300906052b0e03021a05000414'),
@@ -108,7 +108,7 @@ export const hashOfMgf = (mgf: number | undefined): HashName | undefined => BY_M
 export const hashOfKdf = (kdf: number): HashName | undefined => BY_KDF.get(kdf);
 
 /** The object identifier of a hash in DER. */
-export function oidOf(hash: HashName): Buffer {
+export function getHashOid(hash: HashName): Buffer {
   const { prefix: info } = HASHES[hash];
   // skip the tags and lengths of the DigestInfo and its AlgorithmIdentifier
   return info.subarray(4, 6 + (info[5] ?? 0));

@@ -424,7 +424,7 @@ export const LIMITS = {
   kms_usage_writes_max: 16,
   kms_usage_commits_max: 8,
   /** how far the operator can move the simulated clock in either direction: 50 years */
-  civil_offset_max_ms: 1_577_880_000_000,
+  simulated_offset_max_ms: 1_577_880_000_000,
   // snapshots of the installation, which are held in the daemon's memory
   snapshots_max: 100,
   /** attempts that a restore makes when concurrent requests change the same records */

@@ -1,6 +1,6 @@
 import { createHash, type Hash } from 'node:crypto';
 import { bitString, der, octetString, sequence } from './der.js';
-import { oidOf, type HashName } from './hashes.js';
+import { getHashOid, type HashName } from './hashes.js';
 
 /**
  * ML-DSA (FIPS 204) and ML-KEM (FIPS 203) keys, their encodings, and the message representative
@@ -12,7 +12,7 @@ export type MlKemSet = 'ML_KEM_512' | 'ML_KEM_768' | 'ML_KEM_1024';
 /** The parameter sets, named as in KMS. PKCS #11 uses the same names prefixed with `CKP_`. */
 export type ParameterSet = MlDsaSet | MlKemSet;
 
-interface SetFacts {
+interface ParameterSetInfo {
   readonly type: 'ml-dsa' | 'ml-kem';
   /** CKP_ number (PKCS #11 3.2) */
   readonly ckp: number;
@@ -36,11 +36,11 @@ const VERSION = Buffer.of(0x02, 0x01, 0x00);
 const SEED = 0x80;
 
 /** @param arcs the last two arcs of the object identifier */
-function facts(
-  type: SetFacts['type'],
+function buildSetInfo(
+  type: ParameterSetInfo['type'],
   arcs: string,
-  { ckp, seed, key }: Pick<SetFacts, 'ckp' | 'seed'> & { readonly key: number },
-): SetFacts {
+  { ckp, seed, key }: Pick<ParameterSetInfo, 'ckp' | 'seed'> & { readonly key: number },
+): ParameterSetInfo {
   const algorithm = sequence(der(0x06, Buffer.from(NIST + arcs, 'hex')));
   const spki = sequence(algorithm, bitString(Buffer.alloc(key)));
   const pkcs8 = sequence(VERSION, algorithm, octetString(der(SEED, Buffer.alloc(seed))));
@@ -48,18 +48,18 @@ function facts(
   return { type, ckp, seed, algorithm, spkiBytes: spki.length, ...beforeKey };
 }
 
-const SETS: Readonly<Record<ParameterSet, SetFacts>> = {
-  ML_DSA_44: facts('ml-dsa', '0311', { ckp: 1, seed: 32, key: 1_312 }),
-  ML_DSA_65: facts('ml-dsa', '0312', { ckp: 2, seed: 32, key: 1_952 }),
-  ML_DSA_87: facts('ml-dsa', '0313', { ckp: 3, seed: 32, key: 2_592 }),
-  ML_KEM_512: facts('ml-kem', '0401', { ckp: 1, seed: 64, key: 800 }),
-  ML_KEM_768: facts('ml-kem', '0402', { ckp: 2, seed: 64, key: 1_184 }),
-  ML_KEM_1024: facts('ml-kem', '0403', { ckp: 3, seed: 64, key: 1_568 }),
+const SETS: Readonly<Record<ParameterSet, ParameterSetInfo>> = {
+  ML_DSA_44: buildSetInfo('ml-dsa', '0311', { ckp: 1, seed: 32, key: 1_312 }),
+  ML_DSA_65: buildSetInfo('ml-dsa', '0312', { ckp: 2, seed: 32, key: 1_952 }),
+  ML_DSA_87: buildSetInfo('ml-dsa', '0313', { ckp: 3, seed: 32, key: 2_592 }),
+  ML_KEM_512: buildSetInfo('ml-kem', '0401', { ckp: 1, seed: 64, key: 800 }),
+  ML_KEM_768: buildSetInfo('ml-kem', '0402', { ckp: 2, seed: 64, key: 1_184 }),
+  ML_KEM_1024: buildSetInfo('ml-kem', '0403', { ckp: 3, seed: 64, key: 1_568 }),
 };
 export const PARAMETER_SETS = Object.keys(SETS) as readonly ParameterSet[];
 
-export const typeOfSet = (set: ParameterSet): SetFacts['type'] => SETS[set].type;
-export const ckpOf = (set: ParameterSet): number => SETS[set].ckp;
+export const typeOfSet = (set: ParameterSet): ParameterSetInfo['type'] => SETS[set].type;
+export const getCkp = (set: ParameterSet): number => SETS[set].ckp;
 export const seedBytes = (set: ParameterSet): number => SETS[set].seed;
 export const isMlDsa = (set: ParameterSet | undefined): set is MlDsaSet =>
   set !== undefined && SETS[set].type === 'ml-dsa';
@@ -98,7 +98,7 @@ export function seedOfPkcs8(
 }
 
 /** Properties specific to ML-DSA. */
-interface MlDsaFacts {
+interface MlDsaInfo {
   /** the signature length in bytes */
   readonly signature: number;
   /** the length of the expanded private key in bytes */
@@ -112,7 +112,7 @@ interface MlDsaFacts {
   readonly beforeExpanded: Buffer;
 }
 
-function mlDsaFacts(set: MlDsaSet, signature: number, expanded: number): MlDsaFacts {
+function buildMlDsaInfo(set: MlDsaSet, signature: number, expanded: number): MlDsaInfo {
   const last = octetString(Buffer.alloc(expanded));
   const keys = sequence(octetString(Buffer.alloc(seedBytes(set))), last);
   const whole = sequence(VERSION, SETS[set].algorithm, octetString(keys));
@@ -124,10 +124,10 @@ function mlDsaFacts(set: MlDsaSet, signature: number, expanded: number): MlDsaFa
   };
 }
 
-const ML_DSA: Readonly<Record<MlDsaSet, MlDsaFacts>> = {
-  ML_DSA_44: mlDsaFacts('ML_DSA_44', 2_420, 2_560),
-  ML_DSA_65: mlDsaFacts('ML_DSA_65', 3_309, 4_032),
-  ML_DSA_87: mlDsaFacts('ML_DSA_87', 4_627, 4_896),
+const ML_DSA: Readonly<Record<MlDsaSet, MlDsaInfo>> = {
+  ML_DSA_44: buildMlDsaInfo('ML_DSA_44', 2_420, 2_560),
+  ML_DSA_65: buildMlDsaInfo('ML_DSA_65', 3_309, 4_032),
+  ML_DSA_87: buildMlDsaInfo('ML_DSA_87', 4_627, 4_896),
 };
 export const ML_DSA_SETS = Object.keys(ML_DSA) as readonly MlDsaSet[];
 
@@ -137,7 +137,7 @@ export const expandedKeyBytes = (set: MlDsaSet): number => ML_DSA[set].expanded;
 export const mlDsaName = (set: MlDsaSet): string => set.replaceAll('_', '-');
 /** The parameter set with this CKP_ number. */
 export const mlDsaOfCkp = (ckp: number): MlDsaSet | undefined =>
-  ML_DSA_SETS.find((set) => ckpOf(set) === ckp);
+  ML_DSA_SETS.find((set) => getCkp(set) === ckp);
 
 const shake256 = (): Hash => createHash('shake256', { outputLength: 64 });
 
@@ -161,7 +161,7 @@ export function muHash(
     .update(shake256().update(publicKey).digest())
     .update(Buffer.of(hash ? 1 : 0, context.length))
     .update(context);
-  return hash ? mu.update(oidOf(hash)) : mu;
+  return hash ? mu.update(getHashOid(hash)) : mu;
 }
 
 /** A private key as both seed and expanded key. */

@@ -11,7 +11,7 @@ import type { EcSpec, PairSpec } from './vault.js';
  * Extracts the content of the BIT STRING: the point of an EC key, or the 32 bytes of an Ed25519
  * key. Exporting a JWK would not work, because JWK does not support P-224.
  */
-export function pointOf(spki: Uint8Array): Buffer {
+export function extractPublicKeyBits(spki: Uint8Array): Buffer {
   const outer = valueStart(spki, 0);
   const algorithm = valueStart(spki, outer);
   const bits = algorithm + (spki[algorithm - 1] ?? 0);
@@ -20,25 +20,25 @@ export function pointOf(spki: Uint8Array): Buffer {
 }
 
 /** The SHA-1 of the public key's bits (RFC 5280, 4.2.1.2). */
-export const keyIdentifierOf = (spki: Uint8Array): Buffer =>
-  createHash('sha1').update(pointOf(spki)).digest();
+export const computeKeyIdentifier = (spki: Uint8Array): Buffer =>
+  createHash('sha1').update(extractPublicKeyBits(spki)).digest();
 
 /** @throws OpenSSL's error if the key is invalid */
-export const publicKeyOf = (spki: Uint8Array): KeyObject =>
+export const importPublicKey = (spki: Uint8Array): KeyObject =>
   createPublicKey({ key: asBuffer(spki), format: 'der', type: 'spki' });
 
 /** Parses a public key. Returns undefined for anything else. */
 export function parsePublicKey(spki: Uint8Array): KeyObject | undefined {
   try {
-    return publicKeyOf(spki);
+    return importPublicKey(spki);
   } catch {
     return undefined;
   }
 }
 
 /** Modulus and public exponent of an RSA key, big-endian. */
-export function rsaPartsOf(spki: Uint8Array): { readonly n: Buffer; readonly e: Buffer } {
-  const key = publicKeyOf(spki);
+export function extractRsaParts(spki: Uint8Array): { readonly n: Buffer; readonly e: Buffer } {
+  const key = importPublicKey(spki);
   const { n = '', e = '' } = key.export({ format: 'jwk' });
   return { n: Buffer.from(n, 'base64url'), e: Buffer.from(e, 'base64url') };
 }
@@ -47,7 +47,7 @@ export function rsaPartsOf(spki: Uint8Array): { readonly n: Buffer; readonly e: 
  * Derives the SubjectPublicKeyInfo from a private key in DER PKCS #8.
  * @throws OpenSSL's error if the key is invalid
  */
-export function spkiOf(pkcs8: Uint8Array): Buffer {
+export function deriveSpki(pkcs8: Uint8Array): Buffer {
   const key = createPrivateKey({ key: asBuffer(pkcs8), format: 'der', type: 'pkcs8' });
   return createPublicKey(key).export({ format: 'der', type: 'spki' });
 }
@@ -70,7 +70,7 @@ const RSA_SPECS = new Map<number | undefined, PairSpec>([
  * Determines the key spec of a public key. Returns undefined if vaults do not support it or it is
  * not a key.
  */
-export function pairSpecOf(spki: Uint8Array): PairSpec | undefined {
+export function detectPairSpec(spki: Uint8Array): PairSpec | undefined {
   const set = setOfSpki(spki);
   if (set) return set;
   const key = parsePublicKey(spki);

@@ -10,7 +10,7 @@ import type { Store } from '../store/store.js';
 import { decodeValue, encodeValue } from '../store/value.js';
 
 const VERSION = 1;
-const form = object({ v: oneOf(VERSION), sequence: int({ min: 0 }), hash: text({ max: 64 }) });
+const schema = object({ v: oneOf(VERSION), sequence: int({ min: 0 }), hash: text({ max: 64 }) });
 
 /**
  * Keeps the latest seal of the audit log in the store, encrypted with the installation key. Write
@@ -30,7 +30,7 @@ class StoredAnchor implements AuditAnchor {
     const entry = await this.#store.get(KEYSPACE.auditSeal);
     if (!entry) return undefined;
     const value = this.#sealer.open(entry.value, KEYSPACE.auditSeal);
-    const { sequence, hash } = decodeValue(value, form);
+    const { sequence, hash } = decodeValue(value, schema);
     return { sequence, hash };
   }
 

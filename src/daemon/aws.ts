@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import type { Events } from '../audit/events.js';
 import type { ClusterView } from '../cluster/records/description.js';
-import { viewOf } from '../cluster/clusters.js';
+import { toClusterView } from '../cluster/clusters.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
@@ -11,10 +11,10 @@ import type { Clock } from '../core/clock.js';
 import { isKeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import type { Logger } from '../core/system/log.js';
-import { isEverywhere, isLoopback, originAt } from '../core/system/server.js';
+import { isWildcardAddress, isLoopback, originAt } from '../core/system/server.js';
 import type { Kms } from '../kms/kms.js';
 import { operationsAt } from '../front/aws/audited-operations.js';
-import { AwsDoor } from '../front/aws/json.js';
+import { AwsServer } from '../front/aws/json.js';
 import type { AwsOperations, AwsQueryService, AwsService } from '../front/aws/service.js';
 import { int, object, oneOf } from '../protocol/form.js';
 import { isSilent } from '../protocol/aws/kms.js';
@@ -53,12 +53,12 @@ export interface AwsOptions extends ServerNames {
 export class AwsEndpoint implements AsyncDisposable {
   readonly endpoints: AwsEndpoints;
   readonly #callers: Callers;
-  readonly #door: AwsDoor;
+  readonly #server: AwsServer;
 
-  private constructor(parts: { endpoints: AwsEndpoints; callers: Callers; door: AwsDoor }) {
+  private constructor(parts: { endpoints: AwsEndpoints; callers: Callers; server: AwsServer }) {
     this.endpoints = parts.endpoints;
     this.#callers = parts.callers;
-    this.#door = parts.door;
+    this.#server = parts.server;
   }
 
   /** @throws KeyspanError KeyspanConfig when the configured port is unavailable */
@@ -69,9 +69,9 @@ export class AwsEndpoint implements AsyncDisposable {
         'auth is any: anyone who can reach the AWS endpoint can act as the root of any account',
       );
     }
-    const door = new AwsDoor({
-      services: [kmsOf(options.kms), cloudHsmOf(options)],
-      queryServices: [stsOf(options), iamOf(options)],
+    const server = new AwsServer({
+      services: [createKmsService(options.kms), createCloudHsmService(options)],
+      queryServices: [createStsService(options), createIamService(options)],
       keys: callers.keys,
       trustServiceHeader,
       publicDirectory: home.public,
@@ -81,16 +81,20 @@ export class AwsEndpoint implements AsyncDisposable {
       events,
       log,
     });
-    const reach = await reachOf(options);
-    const listenOn = (wanted: number): Promise<string> => door.listen(wanted, reach.address);
+    const reach = await decideReach(options);
+    const listenOn = (wanted: number): Promise<string> => server.listen(wanted, reach.address);
     const listenAnywhere = (): Promise<string> => listenOnAnyPort(listenOn, store, log);
     const aws = port === undefined ? await listenAnywhere() : await listenOn(port);
-    return new AwsEndpoint({ endpoints: { aws, ...remoteOf(reach, aws) }, callers, door });
+    return new AwsEndpoint({
+      endpoints: { aws, ...describeRemoteAccess(reach, aws) },
+      callers,
+      server,
+    });
   }
 
   /** requests in progress */
   get inflight(): number {
-    return this.#door.inflight;
+    return this.#server.inflight;
   }
 
   rootAccessKey(): AccessKeyPair {
@@ -98,7 +102,7 @@ export class AwsEndpoint implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#door[Symbol.asyncDispose]();
+    await this.#server[Symbol.asyncDispose]();
   }
 }
 
@@ -115,8 +119,8 @@ interface Reach {
  * root has the well-known default access key. The HSMs and the XKS proxy have separate credentials
  * and listen on `bind` regardless.
  */
-async function reachOf({ bind, callers, log }: AwsOptions): Promise<Reach> {
-  const address = isIP(bind) === 0 ? await addressOf(bind) : bind;
+async function decideReach({ bind, callers, log }: AwsOptions): Promise<Reach> {
+  const address = isIP(bind) === 0 ? await resolveAddress(bind) : bind;
   if (isLoopback(address)) return { address };
   const { secretAccessKey } = callers.rootAccessKey();
   if (secretAccessKey === KNOWN_ACCESS_KEY.secretAccessKey && !callers.acceptsAny) {
@@ -135,20 +139,20 @@ const NOTICE =
  * Resolves a host name. An unknown name is returned as it is, so that listening on it fails with a
  * clear message.
  */
-const addressOf = async (name: string): Promise<string> =>
+const resolveAddress = async (name: string): Promise<string> =>
   await lookup(name).then(
     ({ address }) => address,
     () => name,
   );
 
-function remoteOf({ address, notice }: Reach, url: string): Partial<AwsEndpoints> {
+function describeRemoteAccess({ address, notice }: Reach, url: string): Partial<AwsEndpoints> {
   if (notice !== undefined) return { awsNotice: notice };
   if (address === undefined || isLoopback(address)) return {};
-  const host = isEverywhere(address) ? hostname() : address;
+  const host = isWildcardAddress(address) ? hostname() : address;
   return { awsRemote: originAt('http', host, Number(new URL(url).port)) };
 }
 
-const portForm = object({ v: oneOf(1), port: int({ min: 1, max: 65_535 }) });
+const portSchema = object({ v: oneOf(1), port: int({ min: 1, max: 65_535 }) });
 
 /**
  * Listens on the saved or default port, or on any free one if that is taken, so that several
@@ -160,7 +164,7 @@ async function listenOnAnyPort(
   log: Logger,
 ): Promise<string> {
   const kept = await store.get(KEYSPACE.awsPort);
-  const port = kept ? decodeValue(kept.value, portForm).port : DEFAULT_PORT;
+  const port = kept ? decodeValue(kept.value, portSchema).port : DEFAULT_PORT;
   try {
     return await listenOn(port);
   } catch (error) {
@@ -173,7 +177,7 @@ async function listenOnAnyPort(
   return url;
 }
 
-function kmsOf(kms: Kms): AwsService {
+function createKmsService(kms: Kms): AwsService {
   const operations = operationsAt('aws', kms);
   return {
     target: 'TrentService',
@@ -185,7 +189,7 @@ function kmsOf(kms: Kms): AwsService {
   };
 }
 
-function cloudHsmOf({
+function createCloudHsmService({
   store,
   callers,
   control,
@@ -199,22 +203,23 @@ function cloudHsmOf({
       import('../front/cloudhsm/cloudhsm.js'),
       import('../cluster/records/resource-tags.js'),
     ]);
-    const clusters = (): ClusterView[] => control.present().map((cluster) => viewOf(cluster));
-    const civil = (): number => clock.civil();
+    const clusters = (): ClusterView[] =>
+      control.present().map((cluster) => toClusterView(cluster));
+    const simulated = (): number => clock.simulated();
     const tags = new ResourceTags(store);
     const identities = callers.directory;
-    const parts = { clusters, control, backups, civil, tags, identities };
+    const parts = { clusters, control, backups, simulated, tags, identities };
     return cloudHsmService({ ...parts, events, log });
   };
   return { target: 'BaldrApiService', signingName: 'cloudhsm', load: once(open) };
 }
 
-function stsOf({ callers, clock, events, log }: AwsOptions): AwsQueryService {
+function createStsService({ callers, clock, events, log }: AwsOptions): AwsQueryService {
   const open = async (): Promise<AwsOperations> => {
     const { stsService } = await import('../front/iam/sts.js');
     const { directory, sessions, acceptsAny: rootMayAssume } = callers;
-    const civil = (): number => clock.civil();
-    return stsService({ directory, sessions, civil, rootMayAssume }, { events, log });
+    const simulated = (): number => clock.simulated();
+    return stsService({ directory, sessions, simulated, rootMayAssume }, { events, log });
   };
   return {
     version: '2011-06-15',
@@ -224,10 +229,15 @@ function stsOf({ callers, clock, events, log }: AwsOptions): AwsQueryService {
   };
 }
 
-function iamOf({ callers: { directory }, clock, events, log }: AwsOptions): AwsQueryService {
+function createIamService({
+  callers: { directory },
+  clock,
+  events,
+  log,
+}: AwsOptions): AwsQueryService {
   const open = async (): Promise<AwsOperations> => {
     const { iamService } = await import('../front/iam/iam.js');
-    return iamService({ directory, civil: () => clock.civil() }, { events, log });
+    return iamService({ directory, simulated: () => clock.simulated() }, { events, log });
   };
   return {
     version: '2010-05-08',

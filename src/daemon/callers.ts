@@ -19,7 +19,7 @@ export interface CallersOptions {
    */
   readonly auth: 'verify' | 'any';
   /** real time in milliseconds since 1970 */
-  readonly wire: () => number;
+  readonly real: () => number;
 }
 
 /** The credentials that callers can sign with, and the policies of their principals. */
@@ -28,14 +28,18 @@ export class Callers implements AsyncDisposable {
   readonly directory: Directory;
   readonly sessions: Sessions;
   readonly acceptsAny: boolean;
-  readonly wire: () => number;
+  readonly real: () => number;
 
   private constructor(directory: Directory, options: CallersOptions) {
-    const { sealer, account, region, auth, wire } = options;
+    const { sealer, account, region, auth, real } = options;
     this.directory = directory;
     this.acceptsAny = auth === 'any';
-    this.wire = wire;
-    this.sessions = new Sessions({ sealer, wire, idOf: (principal) => directory.idOf(principal) });
+    this.real = real;
+    this.sessions = new Sessions({
+      sealer,
+      real,
+      findId: (principal) => directory.findId(principal),
+    });
     const { keys } = directory;
     this.keys = this.acceptsAny
       ? new PermissiveKeys(keys, this.sessions, { account, region })

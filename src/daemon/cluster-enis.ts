@@ -6,23 +6,23 @@ import { monotonic } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
-import { isEverywhere } from '../core/system/server.js';
+import { isWildcardAddress } from '../core/system/server.js';
 import { Broadcast } from '../front/websocket/broadcast.js';
 import { EniListener, type TlsIdentity } from '../front/websocket/eni-listener.js';
 import type { DataPlane } from '../front/hsm-users/data-plane.js';
 import { Idempotency } from '../front/websocket/idempotency.js';
-import type { P11Door } from '../front/p11-rpc/door.js';
-import { WebSocketDoor } from '../front/websocket/websocket.js';
+import type { P11Endpoint } from '../front/p11-rpc/door.js';
+import { WebSocketEndpoint } from '../front/websocket/websocket.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
 import { ENDPOINTS_EVENT } from '../protocol/keyspan/client-frames.js';
 import type { ClientServices } from './kms-services.js';
-import { stateOf } from './status.js';
+import { computeState } from './status.js';
 
 export interface ClusterEnisOptions {
   readonly cluster: RunningCluster;
   readonly served: ClientServices;
   readonly dataPlane: DataPlane;
-  readonly pkcs11: P11Door;
+  readonly pkcs11: P11Endpoint;
   readonly events: Events;
   readonly tls: TlsIdentity;
   readonly log: Logger;
@@ -36,7 +36,7 @@ export interface ClusterEnisOptions {
 export class ClusterEnis implements AsyncDisposable {
   readonly #options: ClusterEnisOptions;
   readonly #broadcast = new Broadcast();
-  readonly #door: WebSocketDoor;
+  readonly #endpoint: WebSocketEndpoint;
   readonly #listeners = new Map<HsmId, EniListener>();
   readonly #connections = { count: 0 };
   /** serializes opening and closing per ENI */
@@ -52,7 +52,7 @@ export class ClusterEnis implements AsyncDisposable {
     this.#published = this.urls().join();
     this.#health = JSON.stringify(describeHealth(options.cluster));
     const { served, dataPlane, pkcs11, events, log, cluster } = options;
-    this.#door = new WebSocketDoor({
+    this.#endpoint = new WebSocketEndpoint({
       kms: served.kms,
       callers: served.callers,
       dataPlane,
@@ -70,7 +70,7 @@ export class ClusterEnis implements AsyncDisposable {
 
   /** requests in progress */
   get inflight(): number {
-    return this.#door.inflight;
+    return this.#endpoint.inflight;
   }
 
   async open(): Promise<void> {
@@ -135,7 +135,7 @@ export class ClusterEnis implements AsyncDisposable {
     if (isOpen || !listener) return;
     this.#listeners.delete(hsm);
     listener.close();
-    await this.#door.leave(hsm);
+    await this.#endpoint.leave(hsm);
     listener.destroy();
   }
 
@@ -155,14 +155,14 @@ export class ClusterEnis implements AsyncDisposable {
       tls,
       log,
       connections: this.#connections,
-      upgrade: (request, socket, head) => this.#door.upgrade(hsm, request, socket, head),
+      upgrade: (request, socket, head) => this.#endpoint.upgrade(hsm, request, socket, head),
     });
     try {
       await listener.listen();
     } catch (cause) {
       const reason = (cause as NodeJS.ErrnoException).code ?? 'unknown';
-      const sentence = `The ENI of ${hsm} cannot listen on ${ip}:${port} (${reason}).`;
-      throw new KeyspanError('KeyspanConfig', sentence, { cause });
+      const message = `The ENI of ${hsm} cannot listen on ${ip}:${port} (${reason}).`;
+      throw new KeyspanError('KeyspanConfig', message, { cause });
     }
     this.#listeners.set(hsm, listener);
   }
@@ -175,7 +175,7 @@ export class ClusterEnis implements AsyncDisposable {
   urls(host?: string): string[] {
     const { members, record } = this.#options.cluster;
     return members.map(({ record: { eniIp, eniPort } }) => {
-      const address = host !== undefined && isEverywhere(eniIp) ? host : eniIp;
+      const address = host !== undefined && isWildcardAddress(eniIp) ? host : eniIp;
       return `wss://${address}:${eniPort}/v1/${record.region}`;
     });
   }
@@ -184,7 +184,7 @@ export class ClusterEnis implements AsyncDisposable {
     this.#closing = true;
     await Promise.allSettled(this.#turns.values());
     for (const listener of this.#listeners.values()) listener.close();
-    await this.#door[Symbol.asyncDispose]();
+    await this.#endpoint[Symbol.asyncDispose]();
     for (const listener of this.#listeners.values()) listener.destroy();
   }
 }
@@ -193,5 +193,5 @@ export class ClusterEnis implements AsyncDisposable {
 function describeHealth({ id, members }: RunningCluster): Record<string, unknown> {
   const hsms = members.map(({ supervisor }) => ({ state: supervisor.state }));
   const activeHsms = hsms.filter(({ state }) => state === 'ACTIVE').length;
-  return { id, state: stateOf('READY', hsms), hsms: hsms.length, activeHsms };
+  return { id, state: computeState('READY', hsms), hsms: hsms.length, activeHsms };
 }

@@ -12,10 +12,10 @@ export async function clusterMetrics(
     labels: { queue: 'create' },
     value: creates,
   };
-  return [depth, ...(await Promise.all(clusters.map(readingsOf))).flat()];
+  return [depth, ...(await Promise.all(clusters.map(collectReadings))).flat()];
 }
 
-async function readingsOf(cluster: RunningCluster): Promise<MetricReading[]> {
+async function collectReadings(cluster: RunningCluster): Promise<MetricReading[]> {
   const shown = await cluster.status();
   const readings: MetricReading[] = [];
   for (const { id, state, keys } of shown) {

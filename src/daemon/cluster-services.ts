@@ -14,7 +14,7 @@ import type { Logger } from '../core/system/log.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import type { DaemonConfig } from './config.js';
-import { addressesOf, ensureAuthorities } from './installation.js';
+import { loadAddressBlock, ensureAuthorities } from './installation.js';
 import { requireRelated } from './region-clusters.js';
 
 export interface ClusterServicesOptions extends Pick<ClustersOptions, 'changed' | 'repaired'> {
@@ -23,7 +23,7 @@ export interface ClusterServicesOptions extends Pick<ClustersOptions, 'changed' 
   readonly secrets: Secrets;
   readonly sealer: Sealer;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
   /** called when a cluster receives its certificate */
   readonly claimed: (cluster: ClusterId) => void;
   readonly log: Logger;
@@ -47,7 +47,7 @@ export async function openClusterServices(
   options: ClusterServicesOptions,
   cleanup: (() => PromiseLike<void> | void)[],
 ): Promise<ClusterServices> {
-  const { config, store, secrets, sealer, civil, log } = options;
+  const { config, store, secrets, sealer, simulated, log } = options;
   const { home, faults, timeScale, syncMs } = config;
   const use = <T extends AsyncDisposable>(part: T): T => {
     cleanup.push(() => part[Symbol.asyncDispose]());
@@ -55,10 +55,10 @@ export async function openClusterServices(
   };
   await ensureAuthorities(store, secrets, config);
   const reservations = new Reservations(home.secrets);
-  const block = await addressesOf(store, config, reservations);
+  const block = await loadAddressBlock(store, config, reservations);
   const subnets = new Subnets(store, block, home.root, reservations);
   await subnets.renewReservations();
-  const backups = use(await Backups.open({ home, store, secrets, sealer, civil }));
+  const backups = use(await Backups.open({ home, store, secrets, sealer, simulated }));
   const wanted: { jobs?: BackupJobs } = {};
   await requireRelated(store, config.regions);
   const clusters = use(
@@ -80,7 +80,7 @@ export async function openClusterServices(
   await ensureOwn(clusters, block, options);
   const all = (): readonly RunningCluster[] => clusters.all;
   const jobs = use(
-    new BackupJobs({ backups, store, secrets, civil, timeScale, log, clusters: all }),
+    new BackupJobs({ backups, store, secrets, simulated, timeScale, log, clusters: all }),
   );
   wanted.jobs = jobs;
   const { clustersPerRegion, hsmsPerRegion, allowHsm1 } = config;
@@ -91,7 +91,7 @@ export async function openClusterServices(
       jobs,
       store,
       secrets,
-      civil,
+      simulated,
       timeScale,
       log,
       subnets,
@@ -104,14 +104,14 @@ export async function openClusterServices(
     }),
   );
   const present = (): readonly RunningCluster[] => control.present();
-  const requests = new BackupRequests({ backups, civil, timeScale, clusters: present });
+  const requests = new BackupRequests({ backups, simulated, timeScale, clusters: present });
   return { block, clusters, control, backups: requests, jobs };
 }
 
 async function ensureOwn(
   clusters: Clusters,
   block: Block,
-  { config, store, secrets, civil, log }: ClusterServicesOptions,
+  { config, store, secrets, simulated, log }: ClusterServicesOptions,
 ): Promise<void> {
   const { account, region, hsms, hsmsGiven, ownCluster } = config;
   const { own } = clusters;
@@ -122,7 +122,7 @@ async function ensureOwn(
     );
   }
   if (own || !ownCluster) return;
-  clusters.checkRoom(hsms);
-  const wanted = { account, region, hsms, block, nowMs: civil() };
+  clusters.checkCapacity(hsms);
+  const wanted = { account, region, hsms, block, nowMs: simulated() };
   await clusters.openCluster(await createCluster(store, secrets, wanted));
 }

@@ -7,9 +7,9 @@ import { KeyspanError, isKeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import type { RequestIdentity } from '../front/websocket/idempotency.js';
-import { bytes, FormError, int, mapOf, object, oneOf, type FormOf } from '../protocol/form.js';
+import { bytes, SchemaError, int, mapOf, object, oneOf, type Infer } from '../protocol/form.js';
 import { KEYSPACE } from '../store/keyspace.js';
-import { Snapshot } from '../store/snapshot.js';
+import { WatchCache } from '../store/snapshot.js';
 import type { Entry, Store } from '../store/store.js';
 import { decodeValue, encodeValue } from '../store/value.js';
 
@@ -18,7 +18,7 @@ const DIGEST_BYTES = 16;
 
 const keptValue = (value: unknown): string | number => {
   if (typeof value === 'string' || typeof value === 'number') return value;
-  throw new FormError('must be a string or a number');
+  throw new SchemaError('must be a string or a number');
 };
 const schema = object({
   v: oneOf(VERSION),
@@ -30,14 +30,14 @@ const schema = object({
   at: int({ min: 0 }),
   kept: mapOf(keptValue),
 });
-type CompletedRequest = FormOf<typeof schema>;
+type CompletedRequest = Infer<typeof schema>;
 
-const digestOf = (...parts: readonly string[]): Buffer =>
+const computeDigest = (...parts: readonly string[]): Buffer =>
   createHash('sha256').update(JSON.stringify(parts)).digest().subarray(0, DIGEST_BYTES);
 
 export interface CompletionsOptions {
   readonly store: Store;
-  readonly clock: Pick<Clock, 'wire'>;
+  readonly clock: Pick<Clock, 'real'>;
   readonly log: Logger;
 }
 
@@ -47,7 +47,7 @@ export interface CompletionsOptions {
  */
 export class Completions implements AsyncDisposable {
   readonly #options: CompletionsOptions;
-  readonly #records: Snapshot<CompletedRequest>;
+  readonly #records: WatchCache<CompletedRequest>;
   /** the revision of each record, oldest first */
   readonly #written: Map<string, number>;
   readonly #timer: NodeJS.Timeout;
@@ -56,7 +56,7 @@ export class Completions implements AsyncDisposable {
 
   private constructor(
     options: CompletionsOptions,
-    records: Snapshot<CompletedRequest>,
+    records: WatchCache<CompletedRequest>,
     written: Map<string, number>,
   ) {
     this.#options = options;
@@ -71,7 +71,7 @@ export class Completions implements AsyncDisposable {
     let note = (entry: Entry): void => add(found, entry);
     let removeDeleted: (paths: readonly string[]) => void = () => undefined;
     const decode = ({ value }: Entry): CompletedRequest => decodeValue(value, schema);
-    const records = await Snapshot.open(options.store, KEYSPACE.completions, decode, {
+    const records = await WatchCache.open(options.store, KEYSPACE.completions, decode, {
       onEntry: (entry) => note(entry),
       onChange: (paths) => removeDeleted(paths),
     });
@@ -86,12 +86,12 @@ export class Completions implements AsyncDisposable {
    * Looks up a request and returns its Completion, which supplies the part to add to its commit.
    */
   of({ principal, token, request }: RequestIdentity): Completion {
-    const path = KEYSPACE.completion(digestOf(principal, token).toString('base64url'));
-    const digest = digestOf(token, request);
+    const path = KEYSPACE.completion(computeDigest(principal, token).toString('base64url'));
+    const digest = computeDigest(token, request);
     const find = (): CompletedRequest | undefined => this.#find(path);
     const part = (kept: CompletionResult): ReturnType<Completion['part']> => {
       if (find()) throw new KeyspanError('VaultBusy', 'the request has just been completed');
-      const at = Math.floor(this.#options.clock.wire() / 1_000);
+      const at = Math.floor(this.#options.clock.real() / 1_000);
       const value = encodeValue(VERSION, { request: digest, at, kept });
       const modRevision = this.#records.get(path)?.modRevision ?? null;
       return {
@@ -132,7 +132,7 @@ export class Completions implements AsyncDisposable {
    * back.
    */
   #isExpired({ at }: CompletedRequest): boolean {
-    return Math.abs(this.#options.clock.wire() - at * 1_000) >= LIMITS.idempotency_ttl_ms;
+    return Math.abs(this.#options.clock.real() - at * 1_000) >= LIMITS.idempotency_ttl_ms;
   }
 
   #note(entry: Entry): void {

@@ -14,7 +14,7 @@ import { LIMITS } from '../core/limits.js';
 import type { KmsSettings } from '../kms/facts/request.js';
 import { areValidQuotas, type QuotaSettings } from '../kms/facts/request-quotas.js';
 import {
-  FormError,
+  SchemaError,
   flag,
   int,
   list,
@@ -25,8 +25,8 @@ import {
   optional,
   orElse,
   text,
-  type Form,
-  type FormOf,
+  type Schema,
+  type Infer,
 } from '../protocol/form.js';
 import { XKS_BOUNDS } from '../protocol/xks/bounds.js';
 import { isAddressRange, LOOPBACK } from '../xks/allowed-addresses.js';
@@ -139,30 +139,30 @@ export interface DaemonConfig {
 }
 
 /** An integer, which may be given as a string on the command line. */
-function count(range: { min: number; max: number }): Form<number> {
-  const form = int(range);
-  return (value) => form(typeof value === 'string' && value !== '' ? Number(value) : value);
+function count(range: { min: number; max: number }): Schema<number> {
+  const schema = int(range);
+  return (value) => schema(typeof value === 'string' && value !== '' ? Number(value) : value);
 }
 
 function factor(value: unknown): number {
   const number = typeof value === 'string' && value !== '' ? Number(value) : value;
   if (typeof number === 'number' && number >= 0 && number <= 1) return number;
-  throw new FormError('must be a number from 0 to 1');
+  throw new SchemaError('must be a number from 0 to 1');
 }
 
 /** @param what the error message if the check fails */
 const checked =
-  (check: (value: string) => boolean, what: string): Form<string> =>
+  (check: (value: string) => boolean, what: string): Schema<string> =>
   (value) => {
     if (typeof value === 'string' && check(value)) return value;
-    throw new FormError(what);
+    throw new SchemaError(what);
   };
 
 /** An operating system group. In YAML it may be a number. */
 function group(value: unknown): string {
   const name = typeof value === 'number' ? String(value) : value;
   if (typeof name === 'string' && /^[\w][^\s:/]{0,255}$/.test(name)) return name;
-  throw new FormError('must be the name or number of a group');
+  throw new SchemaError('must be the name or number of a group');
 }
 
 function isHostname(name: string): boolean {
@@ -175,9 +175,9 @@ const clusterIds = mapOf(checked(isClusterId, 'must be a cluster id'));
 
 function clustersByRegion(value: unknown): Record<string, string> {
   const read = clusterIds(value);
-  const foreign = Object.keys(read).find((name) => !isRegion(name));
-  if (foreign === undefined) return read;
-  throw new FormError(`names ${foreign}, which is not a region`);
+  const unexpected = Object.keys(read).find((name) => !isRegion(name));
+  if (unexpected === undefined) return read;
+  throw new SchemaError(`names ${unexpected}, which is not a region`);
 }
 
 const quotas = mapOf(number);
@@ -186,7 +186,7 @@ function requestQuotas(value: unknown): QuotaSettings {
   if (typeof value === 'boolean') return value;
   const read = quotas(value);
   if (areValidQuotas(read)) return read;
-  throw new FormError('must be true, or KMS actions with their requests per second');
+  throw new SchemaError('must be true, or KMS actions with their requests per second');
 }
 
 export const KMS_SETTINGS = {
@@ -237,7 +237,7 @@ export const SETTINGS = {
   grantDelayMs: orElse(count({ min: 0, max: LIMITS.kms_grant_delay_max_ms }), 0),
   attestationRoots: orElse(text({ max: 4_096 }), 'attestation-root.pem'),
 };
-const settingsForm = object(SETTINGS);
+const settingsSchema = object(SETTINGS);
 
 /** Only Linux can listen on every address in 127/8. */
 function defaultEniMode(): 'addresses' | 'ports' {
@@ -311,7 +311,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const read = readSettings({ ...(await readFile(home.config)), ...given });
   const { hsms, startTimeoutSeconds, keySyncSeconds, accessKeyId, ...others } = read;
   const { secretAccessKey, seed, kms, checkPrincipals, ...settings } = others;
-  const accessKey = accessKeyOf(accessKeyId, secretAccessKey);
+  const accessKey = toAccessKeyPair(accessKeyId, secretAccessKey);
   return {
     ...settings,
     home,
@@ -346,8 +346,8 @@ function pemFiles(home: Home, read: PemFiles): PemFiles {
   for (const owner of ['xks', 'keyStore'] as const) {
     const pair = [`${owner}Certificate`, `${owner}PrivateKey`] as const;
     if ((read[pair[0]] === undefined) === (read[pair[1]] === undefined)) continue;
-    const sentence = `The settings ${pair.join(' and ')} are only valid together.`;
-    throw new KeyspanError('KeyspanConfig', sentence);
+    const message = `The settings ${pair.join(' and ')} are only valid together.`;
+    throw new KeyspanError('KeyspanConfig', message);
   }
   const given = PEM_FILES.flatMap((name) => {
     const path = read[name];
@@ -356,24 +356,27 @@ function pemFiles(home: Home, read: PemFiles): PemFiles {
   return Object.fromEntries(given) as PemFiles;
 }
 
-function accessKeyOf(accessKeyId?: string, secretAccessKey?: string): AccessKeyPair | undefined {
+function toAccessKeyPair(
+  accessKeyId?: string,
+  secretAccessKey?: string,
+): AccessKeyPair | undefined {
   if (accessKeyId === undefined && secretAccessKey === undefined) return undefined;
   if (accessKeyId !== undefined && secretAccessKey !== undefined) {
     return { accessKeyId, secretAccessKey };
   }
-  const sentence = 'The settings accessKeyId and secretAccessKey are only valid together.';
-  throw new KeyspanError('KeyspanConfig', sentence);
+  const message = 'The settings accessKeyId and secretAccessKey are only valid together.';
+  throw new KeyspanError('KeyspanConfig', message);
 }
 
-function readSettings(given: object): FormOf<typeof settingsForm> {
-  const foreign = Object.keys(given).filter((name) => !Object.hasOwn(SETTINGS, name));
-  if (foreign.length > 0) {
-    throw new KeyspanError('KeyspanConfig', `Unknown setting ${foreign.join(', ')}.`);
+function readSettings(given: object): Infer<typeof settingsSchema> {
+  const unexpected = Object.keys(given).filter((name) => !Object.hasOwn(SETTINGS, name));
+  if (unexpected.length > 0) {
+    throw new KeyspanError('KeyspanConfig', `Unknown setting ${unexpected.join(', ')}.`);
   }
   try {
-    return settingsForm(given);
+    return settingsSchema(given);
   } catch (error) {
-    if (!(error instanceof FormError)) throw error;
+    if (!(error instanceof SchemaError)) throw error;
     throw new KeyspanError('KeyspanConfig', `The setting ${error.message}.`);
   }
 }

@@ -6,18 +6,18 @@ import type { ClusterId, HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import type { DataPlane } from '../front/hsm-users/data-plane.js';
-import type { P11Door } from '../front/p11-rpc/door.js';
+import type { P11Endpoint } from '../front/p11-rpc/door.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
 import { ClusterEnis } from './cluster-enis.js';
 import type { ClientServices } from './kms-services.js';
-import { tlsOf } from './tls.js';
+import { loadClusterTls } from './tls.js';
 
 export interface CustomerEnisOptions {
   readonly clusters: Clusters;
   readonly secrets: Secrets;
   readonly served: ClientServices;
   readonly dataPlane: DataPlane;
-  readonly pkcs11: P11Door;
+  readonly pkcs11: P11Endpoint;
   readonly events: Events;
   readonly log: Logger;
 }
@@ -28,7 +28,7 @@ export interface CustomerEnisOptions {
  */
 export class CustomerEnis implements AsyncDisposable {
   readonly #options: CustomerEnisOptions;
-  readonly #doors = new Map<ClusterId, Promise<ClusterEnis | undefined>>();
+  readonly #enis = new Map<ClusterId, Promise<ClusterEnis | undefined>>();
   readonly #opened = new Set<ClusterEnis>();
   #isClosing = false;
 
@@ -50,7 +50,7 @@ export class CustomerEnis implements AsyncDisposable {
   /** Opens or closes the ENI of an HSM whose state changed. */
   changed(id: ClusterId, hsm: HsmId, state: HsmState | undefined): void {
     this.#follow(id);
-    void this.#doors.get(id)?.then((doors) => doors?.changed(hsm, state));
+    void this.#enis.get(id)?.then((enis) => enis?.changed(hsm, state));
   }
 
   #follow(id: ClusterId): void {
@@ -60,8 +60,8 @@ export class CustomerEnis implements AsyncDisposable {
     const isClaimed = origin === 'caller' && certificate !== null;
     if (!isClaimed) return this.#forget(id);
     const serves = cluster.members.some(({ channel }) => channel);
-    if (!serves || this.#doors.has(id)) return;
-    this.#doors.set(id, this.#open(cluster));
+    if (!serves || this.#enis.has(id)) return;
+    this.#enis.set(id, this.#open(cluster));
   }
 
   /**
@@ -69,34 +69,34 @@ export class CustomerEnis implements AsyncDisposable {
    * removed.
    */
   #forget(id: ClusterId): void {
-    const doors = this.#doors.get(id);
-    this.#doors.delete(id);
-    void doors?.then((opened) => this.#close(opened));
+    const enis = this.#enis.get(id);
+    this.#enis.delete(id);
+    void enis?.then((opened) => this.#close(opened));
   }
 
   async #open(cluster: RunningCluster): Promise<ClusterEnis | undefined> {
     const { secrets, served, dataPlane, pkcs11, events, log } = this.#options;
-    let doors: ClusterEnis | undefined;
+    let enis: ClusterEnis | undefined;
     try {
-      const tls = await tlsOf(cluster, secrets, []);
-      doors = new ClusterEnis({ cluster, served, dataPlane, pkcs11, events, tls, log });
-      this.#opened.add(doors);
-      await doors.open();
-      return doors;
+      const tls = await loadClusterTls(cluster, secrets, []);
+      enis = new ClusterEnis({ cluster, served, dataPlane, pkcs11, events, tls, log });
+      this.#opened.add(enis);
+      await enis.open();
+      return enis;
     } catch (error) {
-      await this.#close(doors);
+      await this.#close(enis);
       log.error({ err: error, cluster: cluster.id }, 'could not open the ENIs of a cluster');
-      this.#doors.delete(cluster.id);
+      this.#enis.delete(cluster.id);
       // retry, because the address may become free or the HSM may come back
       setTimeout(() => this.#again(cluster.id), LIMITS.eni_retry_ms).unref();
       return undefined;
     }
   }
 
-  async #close(doors: ClusterEnis | undefined): Promise<void> {
-    if (!doors) return;
-    this.#opened.delete(doors);
-    await doors[Symbol.asyncDispose]();
+  async #close(enis: ClusterEnis | undefined): Promise<void> {
+    if (!enis) return;
+    this.#opened.delete(enis);
+    await enis[Symbol.asyncDispose]();
   }
 
   #again(id: ClusterId): void {
@@ -105,7 +105,7 @@ export class CustomerEnis implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosing = true;
-    const opened = await Promise.all(this.#doors.values());
-    await Promise.all(opened.map((doors) => this.#close(doors)));
+    const opened = await Promise.all(this.#enis.values());
+    await Promise.all(opened.map((enis) => this.#close(enis)));
   }
 }

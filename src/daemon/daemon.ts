@@ -11,14 +11,14 @@ import { isLoopback } from '../core/system/server.js';
 import type { ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
 import type { Logger } from '../core/system/log.js';
 import type { Vault, VaultDirectory } from '../core/vault.js';
-import { AdminDoor, type AdminHandlers } from '../front/operator/admin.js';
+import { AdminServer, type AdminHandlers } from '../front/operator/admin.js';
 import { policyHandlers } from '../front/operator/policy-actions.js';
 import { backupHandlers } from '../front/operator/backup-actions.js';
 import { clockHandlers } from '../front/operator/clock-actions.js';
 import { credentialHandlers } from '../front/operator/credential-actions.js';
 import { DataPlane } from '../front/hsm-users/data-plane.js';
-import { MetricsDoor } from '../front/operator/metrics.js';
-import type { P11Door } from '../front/p11-rpc/door.js';
+import { MetricsServer } from '../front/operator/metrics.js';
+import type { P11Endpoint } from '../front/p11-rpc/door.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
 import type {
   CredentialsDocument,
@@ -41,7 +41,7 @@ import { faultHandlers } from './fault-handlers.js';
 import { openExternalKeyStores } from './external-key-stores.js';
 import { openKmsServices, type ClientServices } from './kms-services.js';
 import { OperatorClock } from './operator-clock.js';
-import { pkcs11SocketOf } from './group-socket.js';
+import { getPkcs11SocketPath } from './group-socket.js';
 import { openHome, type OpenedHome } from './open-home.js';
 import { InstallationEnis } from './installation-enis.js';
 import { openPkcs11 } from './pkcs11.js';
@@ -49,7 +49,7 @@ import { XksEndpoint } from './xks/endpoint.js';
 import { clusterMetrics } from './cluster-metrics.js';
 import { seedHandlers, applySeed, type SeedTarget } from './seed/apply-seed.js';
 import { snapshotHandlers, type SnapshotHandlers } from './snapshots/snapshot-handlers.js';
-import { ownUsers, statusOf } from './status.js';
+import { ownUsers, collectStatus } from './status.js';
 
 /** How long `up` waits for the remaining HSMs once enough are active. */
 const SETTLE_MS = 5_000;
@@ -73,7 +73,7 @@ export class Daemon implements AsyncDisposable {
   #ownEnis!: InstallationEnis;
   #customerEnis: CustomerEnis | undefined;
   #aws: AwsEndpoint | undefined;
-  #pkcs11!: P11Door;
+  #pkcs11!: P11Endpoint;
   #xks!: XksEndpoint;
   #metricsUrl: string | undefined;
   #state: 'STARTING' | 'READY' | 'STOPPING' = 'STARTING';
@@ -160,7 +160,7 @@ export class Daemon implements AsyncDisposable {
         sealer,
         secrets: this.#secrets,
         log: this.#log,
-        civil: () => this.#clock.civil(),
+        simulated: () => this.#clock.simulated(),
         claimed: (cluster) => this.#customerEnis?.claimed(cluster),
         changed: (cluster, hsm, state) => this.#hsmChanged(cluster, hsm, state),
         repaired: (cluster, hsm, repair) => this.#events.repairEvent({ cluster, hsm, ...repair }),
@@ -171,7 +171,7 @@ export class Daemon implements AsyncDisposable {
     this.#clusters = parts.clusters;
     this.#control = parts.control;
     this.#dataPlane = new DataPlane({
-      clusterOf: (id) => this.#control.find(id),
+      findCluster: (id) => this.#control.find(id),
       activated: (id) => this.#control.activated(id),
       secrets: this.#secrets,
       events: this.#events,
@@ -192,9 +192,9 @@ export class Daemon implements AsyncDisposable {
    */
   #acceptClients(served: ClientServices): void {
     this.#services = served;
-    const doors = this.#ownEnis;
-    this.#cleanup.push(() => doors[Symbol.asyncDispose]());
-    doors.admit({ served, pkcs11: this.#pkcs11 });
+    const enis = this.#ownEnis;
+    this.#cleanup.push(() => enis[Symbol.asyncDispose]());
+    enis.admit({ served, pkcs11: this.#pkcs11 });
     const claimed = new CustomerEnis({
       clusters: this.#clusters,
       secrets: this.#secrets,
@@ -241,7 +241,7 @@ export class Daemon implements AsyncDisposable {
   }
 
   /** @throws KeyspanError KeyspanUsage for an unknown HSM */
-  #holding(hsm: string): RunningCluster {
+  #findClusterWithHsm(hsm: string): RunningCluster {
     const cluster = this.#clusters.withHsm(hsm);
     if (cluster) return cluster;
     throw new KeyspanError('KeyspanUsage', `unknown HSM ${hsm}`);
@@ -281,8 +281,8 @@ export class Daemon implements AsyncDisposable {
   /** Builds KMS's connectors for each type of custom key store. */
   #keyStores(external: ExternalKeyStores): NonNullable<KmsDependencies['keyStores']> {
     const clusters = (): readonly RunningCluster[] => this.#control.present();
-    const civil = (): number => this.#clock.civil();
-    const cloudHsm = new CloudHsmConnector({ clusters, civil });
+    const simulated = (): number => this.#clock.simulated();
+    const cloudHsm = new CloudHsmConnector({ clusters, simulated });
     const connectors = { AWS_CLOUDHSM: cloudHsm, EXTERNAL_KEY_STORE: external };
     const isStarted = (): boolean => this.#state === 'READY';
     return { connectors, timeScale: this.#config.timeScale, isStarted };
@@ -321,17 +321,17 @@ export class Daemon implements AsyncDisposable {
   }
 
   async #openPkcs11(): Promise<void> {
-    const door = await openPkcs11({
+    const endpoint = await openPkcs11({
       config: this.#config,
       clusters: () => this.#clusters.all,
       secrets: this.#secrets,
       events: this.#events,
       log: this.#log,
       version: this.#version,
-      civil: () => this.#clock.civil(),
+      simulated: () => this.#clock.simulated(),
     });
-    this.#cleanup.push(() => door[Symbol.asyncDispose]());
-    this.#pkcs11 = door;
+    this.#cleanup.push(() => endpoint[Symbol.asyncDispose]());
+    this.#pkcs11 = endpoint;
   }
 
   async #openXks(store: Store, sealer: Sealer): Promise<void> {
@@ -347,7 +347,7 @@ export class Daemon implements AsyncDisposable {
     metrics.addSource(() => clusterMetrics(this.#clusters.all));
     const inflight = (): number =>
       [this.#ownEnis, this.#customerEnis, this.#aws, this.#xks].reduce(
-        (sum, door) => sum + (door?.inflight ?? 0),
+        (sum, endpoint) => sum + (endpoint?.inflight ?? 0),
         0,
       );
     metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
@@ -359,14 +359,14 @@ export class Daemon implements AsyncDisposable {
       cleanup: this.#cleanup,
     });
     const handlers = { ...this.#handlers(), ...snapshots };
-    const door = new AdminDoor({ handlers, metrics, log: this.#log });
-    await door.listen(this.#config.home.adminSocket);
-    this.#cleanup.push(() => door[Symbol.asyncDispose]());
+    const endpoint = new AdminServer({ handlers, metrics, log: this.#log });
+    await endpoint.listen(this.#config.home.adminSocket);
+    this.#cleanup.push(() => endpoint[Symbol.asyncDispose]());
     const { metricsPort } = this.#config;
     if (metricsPort === undefined) return;
-    const metricsDoor = new MetricsDoor(metrics, this.#log);
-    this.#metricsUrl = await metricsDoor.listen(metricsPort);
-    this.#cleanup.push(() => metricsDoor[Symbol.asyncDispose]());
+    const metricsServer = new MetricsServer(metrics, this.#log);
+    this.#metricsUrl = await metricsServer.listen(metricsPort);
+    this.#cleanup.push(() => metricsServer[Symbol.asyncDispose]());
   }
 
   #handlers(): Omit<AdminHandlers, keyof SnapshotHandlers> {
@@ -377,7 +377,7 @@ export class Daemon implements AsyncDisposable {
       ...backupHandlers({
         backups: this.#parts.backups,
         events: this.#events,
-        civil: () => this.#clock.civil(),
+        simulated: () => this.#clock.simulated(),
         account: this.#clusters.own?.record.account ?? this.#config.account,
         region: this.#config.region,
       }),
@@ -407,7 +407,7 @@ export class Daemon implements AsyncDisposable {
       HsmKill: want('kill'),
       HsmPause: want('pause'),
       HsmCrash: async ({ id }) => {
-        this.#holding(id).crash(id);
+        this.#findClusterWithHsm(id).crash(id);
         return await this.#hsmStatus(id);
       },
       HsmAdd: async ({ az }) => {
@@ -415,16 +415,16 @@ export class Daemon implements AsyncDisposable {
         return await this.#changed('hsm add', member.id);
       },
       HsmRemove: async ({ id }) => {
-        await this.#holding(id).membership.remove(id as HsmId);
+        await this.#findClusterWithHsm(id).membership.remove(id as HsmId);
         this.#events.operatorEvent({ action: 'hsm remove', target: id });
         return { id };
       },
       HsmReplace: async ({ id }) => {
-        const member = await this.#holding(id).membership.replace(id as HsmId);
+        const member = await this.#findClusterWithHsm(id).membership.replace(id as HsmId);
         return await this.#changed('hsm replace', member.id);
       },
       HsmWipe: async ({ id }) => {
-        const member = await this.#holding(id).membership.wipe(id as HsmId);
+        const member = await this.#findClusterWithHsm(id).membership.wipe(id as HsmId);
         return await this.#changed('hsm wipe', member.id);
       },
       ...faultHandlers(() => this.#cluster, this.#clusters),
@@ -441,7 +441,7 @@ export class Daemon implements AsyncDisposable {
   }
 
   async #want(id: string, intent: Intent): Promise<HsmStatus> {
-    await this.#holding(id).setIntent(id, intent);
+    await this.#findClusterWithHsm(id).setIntent(id, intent);
     return await this.#changed(`hsm ${intent}`, id);
   }
 
@@ -462,24 +462,24 @@ export class Daemon implements AsyncDisposable {
   }
 
   async #hsmStatus(id: string): Promise<HsmStatus> {
-    const status = (await this.#holding(id).status()).find((hsm) => hsm.id === id);
+    const status = (await this.#findClusterWithHsm(id).status()).find((hsm) => hsm.id === id);
     if (!status) throw new KeyspanError('KeyspanUsage', `unknown HSM ${id}`);
     return status;
   }
 
   async status(): Promise<InstallationStatus> {
-    return await statusOf({
+    return await collectStatus({
       config: this.#config,
       version: this.#version,
       state: this.#state,
       own: this.#clusters.own,
       clusters: this.#control.present(),
-      nowMs: this.#clock.civil(),
+      nowMs: this.#clock.simulated(),
       eniMode: this.#ownEnis.mode,
       endpoints: {
         websocket: this.#ownEnis.urls(),
         ...(this.#aws?.endpoints ?? { aws: '' }),
-        pkcs11: pkcs11SocketOf(this.#config),
+        pkcs11: getPkcs11SocketPath(this.#config),
         ...(this.#metricsUrl !== undefined && { metrics: this.#metricsUrl }),
         ...(this.#xks.url !== undefined && { xks: this.#xks.url }),
       },

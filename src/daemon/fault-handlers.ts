@@ -18,14 +18,14 @@ export function faultHandlers(
     withHsm(hsm: string): FaultyCluster | undefined;
   },
 ): Pick<AdminHandlers, 'FaultAdd' | 'FaultList' | 'FaultClear'> {
-  const injectorOf = ({ faults }: FaultyCluster): FaultInjector => {
+  const requireInjector = ({ faults }: FaultyCluster): FaultInjector => {
     if (faults) return faults;
     throw new KeyspanError('KeyspanRefused', 'Fault injection needs `keyspan up --faults`.');
   };
-  const injectors = (): FaultInjector[] => clusters.all.map(injectorOf);
+  const injectors = (): FaultInjector[] => clusters.all.map(requireInjector);
   return {
     FaultAdd: async ({ hsm, rule }) => {
-      const injector = injectorOf(clusters.withHsm(hsm) ?? own());
+      const injector = requireInjector(clusters.withHsm(hsm) ?? own());
       return { id: await injector.add(hsm, readFaultRule(rule)) };
     },
     FaultList: async () => {

@@ -23,7 +23,7 @@ function groupFolder(home: Home): string {
 }
 
 /** The path of the PKCS #11 socket. */
-export const pkcs11SocketOf = ({ home, pkcs11Group }: DaemonConfig): string =>
+export const getPkcs11SocketPath = ({ home, pkcs11Group }: DaemonConfig): string =>
   pkcs11Group === undefined ? home.pkcs11Socket : join(groupFolder(home), 'pkcs11.sock');
 
 /**
@@ -39,8 +39,8 @@ export function openGroupFolder({ home, pkcs11Group: group }: DaemonConfig): voi
     // fails if the directory belongs to another user
     mkdirSync(folder, { mode: 0o700 });
   } catch (cause) {
-    const sentence = `Cannot create ${folder}: ${(cause as Error).message}`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
+    const errorText = `Cannot create ${folder}: ${(cause as Error).message}`;
+    throw new KeyspanError('KeyspanConfig', errorText, { cause });
   }
   try {
     // use chgrp, because it accepts numbers and resolves names through all of the system's name
@@ -50,8 +50,8 @@ export function openGroupFolder({ home, pkcs11Group: group }: DaemonConfig): voi
   } catch (cause) {
     const { stderr, message } = cause as Error & { stderr?: Buffer };
     const why = stderr?.toString().trim() ?? message;
-    const sentence = `Cannot give the PKCS #11 socket to the group ${group}: ${why}`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
+    const errorText = `Cannot give the PKCS #11 socket to the group ${group}: ${why}`;
+    throw new KeyspanError('KeyspanConfig', errorText, { cause });
   }
 }
 

@@ -5,7 +5,7 @@ import type { HsmId } from '../core/ids.js';
 import type { TlsIdentity } from '../front/websocket/eni-listener.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
 import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
-import { tlsOf } from './tls.js';
+import { loadClusterTls } from './tls.js';
 
 /** The services that ENIs need before they can open. */
 type RequiredServices = Pick<ClusterEnisOptions, 'served' | 'pkcs11'>;
@@ -27,7 +27,7 @@ export interface InstallationEnisOptions extends Omit<
 export class InstallationEnis implements AsyncDisposable {
   readonly #options: InstallationEnisOptions;
   #requiredServices: RequiredServices | undefined;
-  #doors: ClusterEnis | undefined;
+  #enis: ClusterEnis | undefined;
   #opening: Promise<void> | undefined;
   /** the key and certificate, if they were requested early */
   #tls: Promise<TlsIdentity | undefined> | undefined;
@@ -38,7 +38,7 @@ export class InstallationEnis implements AsyncDisposable {
 
   /** requests in progress */
   get inflight(): number {
-    return this.#doors?.inflight ?? 0;
+    return this.#enis?.inflight ?? 0;
   }
 
   get mode(): Block['mode'] {
@@ -46,7 +46,7 @@ export class InstallationEnis implements AsyncDisposable {
   }
 
   urls(): string[] {
-    return this.#doors?.urls() ?? [];
+    return this.#enis?.urls() ?? [];
   }
 
   /** Starts accepting clients. */
@@ -57,7 +57,7 @@ export class InstallationEnis implements AsyncDisposable {
 
   /** Opens or closes the ENI of an HSM whose state changed. */
   changed(hsm: HsmId, state: HsmState | undefined): void {
-    this.#doors?.changed(hsm, state);
+    this.#enis?.changed(hsm, state);
     if (state === 'ACTIVE') this.#openEarly();
   }
 
@@ -67,7 +67,7 @@ export class InstallationEnis implements AsyncDisposable {
    */
   async open(): Promise<void> {
     await this.#opening?.catch(() => undefined);
-    if (this.#serving && !this.#doors) await this.#open(this.#serving);
+    if (this.#serving && !this.#enis) await this.#open(this.#serving);
   }
 
   get #serving(): RunningCluster | undefined {
@@ -81,9 +81,9 @@ export class InstallationEnis implements AsyncDisposable {
    */
   #openEarly(): void {
     const cluster = this.#serving;
-    if (!cluster || this.#doors || this.#opening || cluster.record.clusterKey === null) return;
+    if (!cluster || this.#enis || this.#opening || cluster.record.clusterKey === null) return;
     const { log } = this.#options;
-    this.#tls ??= this.#tlsOf(cluster).catch((error: unknown) => {
+    this.#tls ??= this.#loadTls(cluster).catch((error: unknown) => {
       log.warn({ err: error }, 'could not get the TLS key for the ENIs; will retry');
       return undefined;
     });
@@ -93,9 +93,9 @@ export class InstallationEnis implements AsyncDisposable {
     });
   }
 
-  #tlsOf(cluster: RunningCluster): Promise<TlsIdentity> {
+  #loadTls(cluster: RunningCluster): Promise<TlsIdentity> {
     const { secrets, block } = this.#options;
-    return tlsOf(cluster, secrets, allEnis(block));
+    return loadClusterTls(cluster, secrets, allEnis(block));
   }
 
   #open(cluster: RunningCluster): Promise<void> {
@@ -106,25 +106,25 @@ export class InstallationEnis implements AsyncDisposable {
   }
 
   async #make(cluster: RunningCluster): Promise<void> {
-    const tls = (await this.#tls) ?? (await this.#tlsOf(cluster));
+    const tls = (await this.#tls) ?? (await this.#loadTls(cluster));
     this.#tls = undefined;
     const { dataPlane, events, log } = this.#options;
     const required = this.#requiredServices as RequiredServices;
-    const doors = new ClusterEnis({ cluster, dataPlane, events, log, tls, ...required });
+    const enis = new ClusterEnis({ cluster, dataPlane, events, log, tls, ...required });
     try {
-      await doors.open();
+      await enis.open();
     } catch (error) {
       // free the addresses for another attempt
-      await doors[Symbol.asyncDispose]();
+      await enis[Symbol.asyncDispose]();
       throw error;
     }
-    this.#doors = doors;
+    this.#enis = enis;
     // apply any state changes that happened in the meantime
-    await doors.open();
+    await enis.open();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#opening?.catch(() => undefined);
-    await this.#doors?.[Symbol.asyncDispose]();
+    await this.#enis?.[Symbol.asyncDispose]();
   }
 }

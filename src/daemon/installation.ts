@@ -11,7 +11,7 @@ import { blockName, claimBlock, type Block } from '../cluster/records/network.js
 import type { Reservations } from '../cluster/records/reservations.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyClient, makeAuthority, privateKeyPem } from '../cluster/trust/certificates.js';
-import { endLeftover } from '../hsm/supervision/process.js';
+import { killLeftover } from '../hsm/supervision/process.js';
 import { accept, int, object, oneOf, text } from '../protocol/form.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import type { Store } from '../store/store.js';
@@ -47,8 +47,8 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
   if (ephemeral && !marked && exists(home.store)) {
     // if it is not persistent after all, another daemon has just replaced the marker file
     if (!(await isPermanent(home))) throw inUse(home);
-    const sentence = `${home.root} contains a permanent installation. Choose another --home.`;
-    throw new KeyspanError('KeyspanConfig', sentence);
+    const message = `${home.root} contains a permanent installation. Choose another --home.`;
+    throw new KeyspanError('KeyspanConfig', message);
   }
   mkdirSync(home.root, { recursive: true, mode: 0o700 });
   if (marked) removeStaleMark(home);
@@ -95,7 +95,7 @@ function removeStaleMark(home: Home): void {
 /** Removes the files and HSM processes of a killed daemon, including stopped processes. */
 async function clearLeftovers(home: Home): Promise<void> {
   if (exists(home.hsms)) {
-    await Promise.all(readdirSync(home.hsms).map((hsm) => endLeftover(join(home.hsms, hsm))));
+    await Promise.all(readdirSync(home.hsms).map((hsm) => killLeftover(join(home.hsms, hsm))));
   }
   removeState(home);
 }
@@ -131,8 +131,8 @@ function prepareRuntime(home: Home): void {
   mkdirSync(home.runtime, { recursive: true, mode: 0o700 });
   const { uid, mode } = statSync(home.runtime);
   if (uid !== ownUserId() || (mode & 0o077) !== 0) {
-    const sentence = `${home.runtime} belongs to another user or is open to others. Remove it.`;
-    throw new KeyspanError('KeyspanConfig', sentence);
+    const message = `${home.runtime} belongs to another user or is open to others. Remove it.`;
+    throw new KeyspanError('KeyspanConfig', message);
   }
 }
 
@@ -146,7 +146,7 @@ export function exists(path: string): boolean {
 }
 
 /** Loads the installation's address block, choosing one on the first start. */
-export async function addressesOf(
+export async function loadAddressBlock(
   store: Store,
   config: DaemonConfig,
   reservations: Reservations,
@@ -181,7 +181,7 @@ export async function ensureAuthorities(
   );
   if (!clients) await makeAuthorities(store, secrets, config);
   else if (!aws) await makeAwsRoot(store, secrets);
-  await publishRoots(secrets, config.home, { anew: !clients || !aws });
+  await publishRoots(secrets, config.home, { overwrite: !clients || !aws });
 }
 
 async function makeAuthorities(
@@ -215,11 +215,11 @@ async function makeAwsRoot(store: Store, secrets: Secrets): Promise<void> {
 async function publishRoots(
   secrets: Secrets,
   home: Home,
-  options: { readonly anew: boolean },
+  options: { readonly overwrite: boolean },
 ): Promise<void> {
   const roots = { aws: home.awsRoot, manufacturer: home.manufacturerRoot };
   for (const [name, path] of Object.entries(roots)) {
-    if (!options.anew && exists(path)) continue;
+    if (!options.overwrite && exists(path)) continue;
     const { certificate } = await secrets.authority(name);
     // write atomically, because an existing file is never rewritten
     writeFileSync(`${path}.new`, certificate, { mode: 0o644 });

@@ -25,7 +25,7 @@ export interface KmsServices extends ClientServices {
  */
 export async function openKmsServices(
   options: Omit<AwsOptions, 'kms' | 'callers'> &
-    Omit<CallersOptions, 'wire'> &
+    Omit<CallersOptions, 'real'> &
     Pick<KmsDependencies, 'vaults' | 'keyStores' | 'jobs' | 'step' | 'grantDelayMs'> & {
       readonly kms: KmsSettings;
       readonly attestationRoots: string;
@@ -37,7 +37,7 @@ export async function openKmsServices(
   readAttestationRoots(path);
   const attestationRoots = (): ReturnType<typeof readAttestationRoots> =>
     readAttestationRoots(path);
-  const callers = await Callers.open({ ...options, wire: () => clock.wire() });
+  const callers = await Callers.open({ ...options, real: () => clock.real() });
   cleanup.push(() => callers[Symbol.asyncDispose]());
   const identities = callers.directory;
   const kms = await Kms.open({ ...others, clock, settings, identities, attestationRoots });

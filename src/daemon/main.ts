@@ -15,7 +15,7 @@ import type { OpenedHome } from './open-home.js';
  */
 const argv = process.argv.slice(2);
 
-const valueOf = (name: string): string | undefined => {
+const getOption = (name: string): string | undefined => {
   const at = argv.indexOf(name);
   return at < 0 ? undefined : argv[at + 1];
 };
@@ -26,23 +26,23 @@ const WARM_MAX = 16;
 /** Guesses the number of HSMs in this home. A wrong guess only costs time. */
 function guessHsms(): number {
   try {
-    return readdirSync(findHome(valueOf('--home')).hsms).length;
+    return readdirSync(findHome(getOption('--home')).hsms).length;
   } catch {
-    return argv.includes('--no-cluster') ? 0 : Number(valueOf('--hsms') ?? 3);
+    return argv.includes('--no-cluster') ? 0 : Number(getOption('--hsms') ?? 3);
   }
 }
 
 /** The path of the log, for a start that may have failed before its settings were read. */
 function findLog(): string | undefined {
   try {
-    return findHome(valueOf('--home')).daemonLog;
+    return findHome(getOption('--home')).daemonLog;
   } catch {
     return undefined;
   }
 }
 
 function report(message: object): void {
-  const fd = Number(valueOf('--ready-fd') ?? -1);
+  const fd = Number(getOption('--ready-fd') ?? -1);
   if (fd < 0) return;
   try {
     writeSync(fd, `${JSON.stringify(message)}\n`);
@@ -57,7 +57,7 @@ function report(message: object): void {
  * also closes it if that process is killed.
  */
 function watchLifeline(end: () => void): void {
-  const fd = Number(valueOf('--lifeline-fd') ?? -1);
+  const fd = Number(getOption('--lifeline-fd') ?? -1);
   if (fd < 0) return;
   const lifeline = new Socket({ fd, readable: true, writable: false });
   lifeline.on('error', () => undefined).once('close', end);

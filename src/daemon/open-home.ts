@@ -28,7 +28,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
     await prepareHome(config);
     if (config.ephemeral) cleanup.push(() => void removeHome(config.home));
     // read the seed first, so that an invalid one leaves nothing behind
-    const seed = config.seed === undefined ? undefined : await readSeedOf(config.seed);
+    const seed = config.seed === undefined ? undefined : await loadSeed(config.seed);
     const opened = await open(config, cleanup);
     cleanup.push(() => removeGroupFolder(config.home));
     openGroupFolder(config);
@@ -39,7 +39,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
 }
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
-const readSeedOf = async (path: string): Promise<Seed> =>
+const loadSeed = async (path: string): Promise<Seed> =>
   (await import('./seed/seed-file.js')).readSeed(path);
 
 /**

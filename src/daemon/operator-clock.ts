@@ -5,12 +5,12 @@ import type { ClockStatus } from '../protocol/keyspan/admin.js';
 import { int, object, oneOf } from '../protocol/form.js';
 import { changeValue } from '../store/change.js';
 import { KEYSPACE } from '../store/keyspace.js';
-import { Snapshot } from '../store/snapshot.js';
+import { WatchCache } from '../store/snapshot.js';
 import type { Entry, Store } from '../store/store.js';
 import { decodeValue, encodeValue } from '../store/value.js';
 
 const VERSION = 1;
-const max = LIMITS.civil_offset_max_ms;
+const max = LIMITS.simulated_offset_max_ms;
 const clockRecord = object({ v: oneOf(VERSION), offsetMs: int({ min: -max, max }) });
 const decode = ({ value }: Pick<Entry, 'value'>): number =>
   decodeValue(value, clockRecord).offsetMs;
@@ -18,7 +18,7 @@ const decode = ({ value }: Pick<Entry, 'value'>): number =>
 /** The daemon's clock. The offset of the simulated time is kept in the store. */
 export class OperatorClock extends MovableClock implements AsyncDisposable {
   readonly #store: Store;
-  #entry!: Snapshot<number>;
+  #entry!: WatchCache<number>;
 
   private constructor(store: Store) {
     super();
@@ -29,7 +29,7 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
   static async open(store: Store): Promise<OperatorClock> {
     const clock = new OperatorClock(store);
     const onChange = (): void => clock.#follow();
-    clock.#entry = await Snapshot.open(store, KEYSPACE.clock, decode, { onChange });
+    clock.#entry = await WatchCache.open(store, KEYSPACE.clock, decode, { onChange });
     clock.#follow();
     return clock;
   }
@@ -39,10 +39,10 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
   }
 
   status(): ClockStatus {
-    const wireMs = this.wire();
+    const realMs = this.real();
     const iso = (ms: number): string => new Date(ms).toISOString();
     const { offsetMs } = this;
-    return { civil: iso(wireMs + offsetMs), real: iso(wireMs), offsetMs };
+    return { civil: iso(realMs + offsetMs), real: iso(realMs), offsetMs };
   }
 
   /**
@@ -81,4 +81,4 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
   }
 }
 
-const refused = (sentence: string): KeyspanError => new KeyspanError('KeyspanRefused', sentence);
+const refused = (message: string): KeyspanError => new KeyspanError('KeyspanRefused', message);

@@ -4,10 +4,10 @@ import { USERS } from '../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { Logger } from '../core/system/log.js';
-import { P11Door } from '../front/p11-rpc/door.js';
+import { P11Endpoint } from '../front/p11-rpc/door.js';
 import { storeShownPassword } from '../front/hsm-users/user-change.js';
 import type { DaemonConfig } from './config.js';
-import { pkcs11SocketOf } from './group-socket.js';
+import { getPkcs11SocketPath } from './group-socket.js';
 
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
 export async function openPkcs11(parts: {
@@ -18,11 +18,11 @@ export async function openPkcs11(parts: {
   readonly log: Logger;
   readonly version: string;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
-}): Promise<P11Door> {
-  const { config, clusters, secrets, events, log, version, civil } = parts;
-  const door = new P11Door({
-    clusters: () => clusters().filter(({ record }) => shownState(record, civil()) === 'ACTIVE'),
+  readonly simulated: () => number;
+}): Promise<P11Endpoint> {
+  const { config, clusters, secrets, events, log, version, simulated } = parts;
+  const endpoint = new P11Endpoint({
+    clusters: () => clusters().filter(({ record }) => shownState(record, simulated()) === 'ACTIVE'),
     events,
     log,
     version,
@@ -34,6 +34,6 @@ export async function openPkcs11(parts: {
       storeShownPassword({ cluster, secrets }, username, password),
   });
   const { home, pkcs11Group } = config;
-  await door.listen(pkcs11SocketOf(config), pkcs11Group && home.pkcs11Socket);
-  return door;
+  await endpoint.listen(getPkcs11SocketPath(config), pkcs11Group && home.pkcs11Socket);
+  return endpoint;
 }

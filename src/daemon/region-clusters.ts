@@ -1,4 +1,4 @@
-import { familyOf, type ClusterRecord } from '../cluster/records/cluster.js';
+import { getFamily, type ClusterRecord } from '../cluster/records/cluster.js';
 import { listClusterRecords } from '../cluster/records/cluster-records.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Store } from '../store/store.js';
@@ -18,7 +18,7 @@ export async function requireRelated(
   const records = await listClusterRecords(store);
   const own = records.find(({ origin }) => origin === 'installation');
   for (const [region, id] of given) {
-    const fault = faultOf(
+    const fault = findProblem(
       records.find((record) => record.id === id),
       own,
     );
@@ -27,12 +27,12 @@ export async function requireRelated(
   }
 }
 
-function faultOf(
+function findProblem(
   cluster: ClusterRecord | undefined,
   own: ClusterRecord | undefined,
 ): string | undefined {
   if (!cluster) return 'does not exist';
-  if (own && familyOf(cluster) === familyOf(own)) return undefined;
+  if (own && getFamily(cluster) === getFamily(own)) return undefined;
   const whose = own ? `cluster ${own.id}` : 'own cluster, which does not exist';
   return `was not created from a backup of the installation's ${whose}`;
 }

@@ -27,7 +27,7 @@ export interface StatusSources {
 }
 
 /** Collects the data that `keyspan status` shows. */
-export async function statusOf(parts: StatusSources): Promise<InstallationStatus> {
+export async function collectStatus(parts: StatusSources): Promise<InstallationStatus> {
   const { config, version, own, nowMs, endpoints, eniMode } = parts;
   const others = parts.clusters.filter((one) => one !== own);
   const [cluster, clusters] = await Promise.all([
@@ -37,14 +37,14 @@ export async function statusOf(parts: StatusSources): Promise<InstallationStatus
   const { faults, timeScale, bind, names, auth, pkcs11Group } = config;
   const checkPrincipals = config.kms.checkPrincipals ?? false;
   return {
-    state: stateOf(parts.state, cluster?.hsms),
+    state: computeState(parts.state, cluster?.hsms),
     version,
     home: config.home.root,
     pid: process.pid,
     ephemeral: config.ephemeral,
     region: cluster?.region ?? config.region,
     account: cluster?.account ?? config.account,
-    ...(own && cluster && { cluster: { ...cluster, ...healthOf(own) } }),
+    ...(own && cluster && { cluster: { ...cluster, ...describeHealth(own) } }),
     clusters,
     settings: { faults, timeScale, eniMode, bind, names, auth, checkPrincipals, pkcs11Group },
     endpoints,
@@ -57,14 +57,14 @@ async function clusterStatus(cluster: RunningCluster, nowMs: number): Promise<Cl
   return { id, state: shownState(cluster.record, nowMs), region, account, hsms };
 }
 
-const healthOf = (
+const describeHealth = (
   own: RunningCluster,
 ): { keyAvailabilityCheck: boolean; storeBehind?: boolean } => ({
   keyAvailabilityCheck: own.record.availability > 1,
   ...(own.isStoreBehind && { storeBehind: true }),
 });
 
-export function stateOf(
+export function computeState(
   state: StatusSources['state'],
   hsms: readonly Pick<HsmStatus, 'state'>[] | undefined,
 ): InstallationStatus['state'] {
@@ -77,11 +77,11 @@ export function stateOf(
 /** The users that `up` created on the installation's own cluster. */
 export async function ownUsers(
   { id }: RunningCluster,
-  secrets: Pick<Secrets, 'passwordOf'>,
+  secrets: Pick<Secrets, 'getPassword'>,
 ): Promise<Pick<CredentialsDocument, 'admin' | 'cryptoUser'>> {
   const of = async (username: string): Promise<{ username: string; password: string }> => ({
     username,
-    password: await secrets.passwordOf(id, username),
+    password: await secrets.getPassword(id, username),
   });
   return { admin: await of(USERS.admin), cryptoUser: await of(USERS.cryptoUser) };
 }

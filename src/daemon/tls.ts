@@ -2,7 +2,7 @@ import { createPrivateKey } from 'node:crypto';
 import { hostname, networkInterfaces } from 'node:os';
 import { wipe } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import { isEverywhere } from '../core/system/server.js';
+import { isWildcardAddress } from '../core/system/server.js';
 import type { Eni } from '../cluster/records/network.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
@@ -16,7 +16,7 @@ import type { DaemonConfig } from './config.js';
  * key is stored in the HSMs and loaded into the daemon's memory. The operator's CA signs the
  * certificate.
  */
-export async function tlsOf(
+export async function loadClusterTls(
   cluster: RunningCluster,
   secrets: Secrets,
   enis: readonly Eni[],
@@ -76,7 +76,7 @@ export async function newServerIdentity(
   secrets: Pick<Secrets, 'authority'>,
 ): Promise<ServerIdentity> {
   const operator = await secrets.authority('operator');
-  const { certificate, privateKey } = certifyServer({ operator, names: namesOf(config) });
+  const { certificate, privateKey } = certifyServer({ operator, names: listServerNames(config) });
   try {
     return { cert: certificate, key: privateKeyPem(privateKey) };
   } finally {
@@ -85,12 +85,16 @@ export async function newServerIdentity(
 }
 
 /** Lists the names and addresses that clients may use to reach this machine. */
-function namesOf({ bind, names, xksHostname }: ServerNames): readonly [string, ...string[]] {
+function listServerNames({
+  bind,
+  names,
+  xksHostname,
+}: ServerNames): readonly [string, ...string[]] {
   const first = xksHostname ?? 'localhost';
   const addresses = Object.values(networkInterfaces()).flatMap((list = []) =>
     list.map(({ address }) => address),
   );
-  const others = isEverywhere(bind) ? [hostname(), ...addresses] : [bind];
+  const others = isWildcardAddress(bind) ? [hostname(), ...addresses] : [bind];
   return [first, ...new Set(['localhost', '127.0.0.1', '::1', ...names, ...others])].filter(
     (name, at, all) => all.indexOf(name) === at,
   ) as [string, ...string[]];

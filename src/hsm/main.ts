@@ -7,14 +7,14 @@ import { deadlineIn, hasPassed } from '../core/deadline.js';
 import { readPasswordCost } from '../core/system/password-cost.js';
 import { startThread } from '../core/system/thread.js';
 import { loadCryptoki } from '../token/cryptoki.js';
-import { fingerprintOf, hasTornFiles } from '../token/keys/files-fingerprint.js';
+import { computeFingerprint, hasTornFiles } from '../token/keys/files-fingerprint.js';
 import { loadModuleProfile, prepareTokenDirectory, quarantineTornFiles } from '../token/softhsm.js';
 import { HsmAuditLog } from './state/audit-log.js';
 import { newClusterKey } from './state/cluster-key.js';
 import { deferredLog, type HsmLog } from './state/deferred-log.js';
 import { Installer } from './state/installer.js';
 import {
-  applicationSocketOf,
+  getApplicationSocket,
   HEARTBEAT_FD,
   launch,
   type Launch,
@@ -24,13 +24,13 @@ import { Machine } from './state/machine.js';
 import { readManifest, writeManifest, type ManifestLocation } from './state/manifest.js';
 import { openToken } from './state/open-token.js';
 import { selfTest } from './state/self-test.js';
-import { TELLS_STATES, waitedMs } from './supervision/process-state.js';
+import { HAS_PROCESS_STATES, waitedMs } from './supervision/process-state.js';
 import { Service } from './service.js';
 
 /** The main module of an HSM process, loaded by `program.ts`. No other process uses its token. */
 
 /** Writes to a pipe that the daemon reads. */
-function tell(fd: number, text: string): void {
+function writeToDaemon(fd: number, text: string): void {
   try {
     writeSync(fd, text);
   } catch {
@@ -39,7 +39,7 @@ function tell(fd: number, text: string): void {
 }
 
 const STDOUT_FD = 1;
-const report = (line: Launched): void => tell(STDOUT_FD, `${JSON.stringify(line)}\n`);
+const report = (line: Launched): void => writeToDaemon(STDOUT_FD, `${JSON.stringify(line)}\n`);
 
 /**
  * Reads the launch line. Standard input stays open afterwards; when it closes, the daemon has
@@ -65,12 +65,12 @@ async function readLaunch(): Promise<Launch> {
  * over the heartbeats.
  */
 function startHeartbeat(): void {
-  const mark = TELLS_STATES ? 'a' : 'c';
-  const beat = (): void => tell(HEARTBEAT_FD, mark);
+  const mark = HAS_PROCESS_STATES ? 'a' : 'c';
+  const beat = (): void => writeToDaemon(HEARTBEAT_FD, mark);
   beat();
   const { heartbeat_interval_ms, heartbeat_slow_ms } = LIMITS;
-  const beats = setInterval(beat, TELLS_STATES ? heartbeat_slow_ms : heartbeat_interval_ms);
-  if (TELLS_STATES) return;
+  const beats = setInterval(beat, HAS_PROCESS_STATES ? heartbeat_slow_ms : heartbeat_interval_ms);
+  if (HAS_PROCESS_STATES) return;
   // delayed, because starting the thread takes a third of the startup CPU time, and other HSMs are
   // starting too
   setTimeout(() => beatInThread(() => clearInterval(beats)), LIMITS.heartbeat_begin_ms);
@@ -93,7 +93,7 @@ const IDLE_AFTER_MS = 3_000;
 /** file timestamps can lag behind the clock */
 const FILE_TIME_LAG_MS = 1_000;
 /** a batch of this size takes about 5 ms */
-const OBJECTS_AT_ONCE = 64;
+const OBJECTS_PER_BATCH = 64;
 /** shorter waits are ignored */
 const FRACTION_MS = 100;
 
@@ -125,7 +125,7 @@ function proveInBackground(machine: Machine): void {
   const step = (): void => {
     if (machine.phase !== 'member') return;
     const { keyring } = machine.member;
-    if (keyring.listSome(OBJECTS_AT_ONCE) || keyring.proveSome(20)) setTimeout(step, 5);
+    if (keyring.listSome(OBJECTS_PER_BATCH) || keyring.proveSome(20)) setTimeout(step, 5);
     else loadMasking(machine);
   };
   setTimeout(step, IDLE_AFTER_MS).unref();
@@ -145,12 +145,12 @@ function loadMasking(machine: Machine): void {
  * Writes a manifest of the token for the next start, unless it takes too long or the token has
  * errors.
  */
-function leaveManifest(machine: Machine, place: ManifestLocation, start: StartState): void {
+function saveManifest(machine: Machine, place: ManifestLocation, start: StartState): void {
   const { directory } = place;
-  const fingerprint = fingerprintOf(directory);
+  const fingerprint = computeFingerprint(directory);
   if (fingerprint === start.fingerprint || machine.phase !== 'member') return;
   const deadline = deadlineIn(LIMITS.hsm_stop_timeout_ms / 2);
-  while (machine.member.keyring.listSome(OBJECTS_AT_ONCE) && !hasPassed(deadline));
+  while (machine.member.keyring.listSome(OBJECTS_PER_BATCH) && !hasPassed(deadline));
   const notes = machine.notes();
   if (!notes || hasTornFiles(directory, start.sweptAt) || machine.findDamage().length > 0) return;
   writeManifest(place, { fingerprint, ...notes });
@@ -161,16 +161,16 @@ function leaveManifest(machine: Machine, place: ManifestLocation, start: StartSt
  * @param waited the thread's total CPU wait time so far, in milliseconds
  */
 function exitAfter(ms: number, waited: number, spentMs = 0): void {
-  const look = (): void => {
+  const check = (): void => {
     const now = waitedMs();
     const more = Math.min(now - waited, LIMITS.hsm_stop_busy_max_ms - spentMs - ms);
     if (more < FRACTION_MS) process.exit(1);
     exitAfter(more, now, spentMs + ms);
   };
-  setTimeout(look, ms).unref();
+  setTimeout(check, ms).unref();
 }
 
-function faultsOf(settings: Launch): FaultRules | undefined {
+function createFaultRules(settings: Launch): FaultRules | undefined {
   if (!settings.faults) return undefined;
   const faults = new FaultRules();
   for (const rule of settings.faults) faults.add(rule);
@@ -185,16 +185,16 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const place = { directory, hsm, userPin };
   const clusterKey = settings.makesCsr ? newClusterKey() : undefined;
   const clock = systemClock();
-  const sweptAt = clock.civil() - FILE_TIME_LAG_MS;
-  const manifest = readManifest(place, fingerprintOf(directory));
+  const sweptAt = clock.simulated() - FILE_TIME_LAG_MS;
+  const manifest = readManifest(place, computeFingerprint(directory));
   const start = { fingerprint: manifest?.fingerprint, sweptAt };
   if (!manifest) sweep(directory, log);
   const token = openToken(settings, { soPin, userPin }, log);
   selfTest(token);
   const installer = new Installer({ directory, cluster }, () => machine.masking);
   const identity = { hsm, cluster, boot, soPin, userPin };
-  const faults = faultsOf(settings);
-  const audit = new HsmAuditLog({ path: settings.audit, log, now: () => clock.wire() });
+  const faults = createFaultRules(settings);
+  const audit = new HsmAuditLog({ path: settings.audit, log, now: () => clock.real() });
   const { install, generateRsa } = installer;
   const machine: Machine = new Machine({
     identity,
@@ -205,7 +205,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
     passwordCost: readPasswordCost(),
     faults,
     audit,
-    directSocket: applicationSocketOf(settings.socket),
+    directSocket: getApplicationSocket(settings.socket),
   });
   machine.clusterKey = clusterKey;
   const lacking = machine.load(manifest);
@@ -218,7 +218,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const stop = (): void => {
     void service
       .drain()
-      .then(() => leaveManifest(machine, place, start))
+      .then(() => saveManifest(machine, place, start))
       .catch((error: unknown) => log.warn({ err: error }, 'the manifest could not be written'))
       .finally(() => {
         audit.close();

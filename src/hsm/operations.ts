@@ -1,7 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import type { FaultRules } from '../core/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
-import { FormError } from '../protocol/form.js';
+import { SchemaError } from '../protocol/form.js';
 import {
   HSM_OPERATIONS,
   type HsmFields,
@@ -67,23 +67,23 @@ function info(machine: Machine): HsmResults['info'] {
   };
 }
 
-function rulesOf(machine: Machine): FaultRules {
+function requireFaultRules(machine: Machine): FaultRules {
   if (machine.faults) return machine.faults;
   throw new KeyspanError('HsmPhase', 'this HSM was started without fault injection');
 }
 
 function addFault(machine: Machine, fields: HsmFields<'fault-add'>): HsmResults['fault-add'] {
-  const faults = rulesOf(machine);
+  const faults = requireFaultRules(machine);
   if (faults.list().length >= LIMITS.faults_max) throw new KeyspanError('HsmBusy');
   return { id: faults.add(fields.rule) };
 }
 
 const listFaults = (machine: Machine): HsmResults['fault-list'] => ({
-  faults: rulesOf(machine).list(),
+  faults: requireFaultRules(machine).list(),
 });
 
 function clearFaults(machine: Machine): HsmResults['fault-clear'] {
-  rulesOf(machine).clear();
+  requireFaultRules(machine).clear();
   return {};
 }
 
@@ -187,7 +187,7 @@ const OPERATIONS = Object.keys(HSM_OPERATIONS) as HsmOperation[];
 const isOperation = (name: string): name is HsmOperation => Object.hasOwn(HSM_OPERATIONS, name);
 
 /** Builds the handler of an operation. Only management commands are wrapped for audit logging. */
-function handlerOf(operation: HsmOperation): Handler {
+function createHandler(operation: HsmOperation): Handler {
   const open = ANONYMOUS[operation] as AnyAnonymousHandler | undefined;
   const work: Handler = open
     ? (machine, _session, fields, timeoutMs) => open(machine, fields, timeoutMs)
@@ -195,9 +195,9 @@ function handlerOf(operation: HsmOperation): Handler {
   return audited(operation, work);
 }
 
-const HANDLERS = Object.fromEntries(OPERATIONS.map((name) => [name, handlerOf(name)])) as Readonly<
-  Record<HsmOperation, Handler>
->;
+const HANDLERS = Object.fromEntries(
+  OPERATIONS.map((name) => [name, createHandler(name)]),
+) as Readonly<Record<HsmOperation, Handler>>;
 
 /**
  * Runs an operation: checks that it is allowed, validates its fields, then calls the handler.
@@ -224,7 +224,7 @@ function readFields(operation: HsmOperation, fields: unknown): unknown {
   try {
     return HSM_OPERATIONS[operation].fields(fields);
   } catch (error) {
-    if (!(error instanceof FormError)) throw error;
+    if (!(error instanceof SchemaError)) throw error;
     throw new KeyspanError('HsmBadFrame', `${operation}: ${error.message}`);
   }
 }

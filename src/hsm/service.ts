@@ -17,7 +17,7 @@ import {
 import { auditClosedSession } from './state/command-audit.js';
 import type { HsmLog } from './state/deferred-log.js';
 import type { Machine } from './state/machine.js';
-import { strike } from './state/faults.js';
+import { injectFault } from './state/faults.js';
 import { perform, type OperationRequest } from './operations.js';
 
 /**
@@ -113,13 +113,13 @@ class Connection {
 
   #receive(chunk: Buffer): void {
     this.#busyWait.arrived();
-    let isSoon = false;
+    let expectsMore = false;
     let written = monotonic();
     try {
       for (const frame of this.#reader.push(chunk)) {
         if (!this.#greeted) this.#greet(frame);
-        else if (isWakeUp(frame)) isSoon = true;
-        else this.#answer(frame);
+        else if (isWakeUp(frame)) expectsMore = true;
+        else this.#handleRequest(frame);
         if (monotonic() - written < LIMITS.answer_hold_ms) continue;
         this.#writer.flush();
         written = monotonic();
@@ -129,7 +129,7 @@ class Connection {
       this.#socket.destroy();
     }
     this.#writer.flush();
-    if (isSoon) this.#busyWait.expect();
+    if (expectsMore) this.#busyWait.expect();
   }
 
   #greet(frame: unknown): void {
@@ -143,7 +143,7 @@ class Connection {
     this.#socket.setTimeout(0);
   }
 
-  #answer(frame: unknown): void {
+  #handleRequest(frame: unknown): void {
     if (!isRequest(frame)) throw new KeyspanError('HsmBadFrame', 'the frame is not a request');
     const [id, timeoutMs, epoch, operation, session, fields, requestId] = frame;
     const pending: PendingRequest = {
@@ -163,7 +163,9 @@ class Connection {
       const own = session === 0 || this.#sessions.has(session) ? session : 0;
       const request = { operation, epoch, session: own, fields, timeoutMs };
       const { faults } = this.#machine;
-      const result = faults ? this.#faulty(faults, request) : perform(this.#machine, request);
+      const result = faults
+        ? this.#performWithFaults(faults, request)
+        : perform(this.#machine, request);
       if (result instanceof Promise) this.#wait(pending, result);
       else this.#succeed(pending, result);
       if (operation === 'logout') this.#sessions.delete(own);
@@ -173,19 +175,20 @@ class Connection {
   }
 
   /** Like `perform`, with injected faults. */
-  async #faulty(faults: FaultRules, request: OperationRequest): Promise<unknown> {
+  async #performWithFaults(faults: FaultRules, request: OperationRequest): Promise<unknown> {
     const { operation } = request;
     if (operation.startsWith('fault-')) return perform(this.#machine, request);
-    await strike(faults, operation, 'before');
+    await injectFault(faults, operation, 'before');
     const result = await perform(this.#machine, request);
-    await strike(faults, operation, 'after');
+    await injectFault(faults, operation, 'after');
     return result;
   }
 
   #wait(pending: PendingRequest, result: Promise<unknown>): void {
     const run = result
       .then((value) => {
-        if (pending.operation === 'login') this.#own((value as HsmResults['login']).session);
+        if (pending.operation === 'login')
+          this.#adoptSession((value as HsmResults['login']).session);
         this.#succeed(pending, value);
       })
       .catch((error: unknown) => this.#fail(pending, error))
@@ -193,7 +196,7 @@ class Connection {
     this.#running.add(run);
   }
 
-  #own(session: number): void {
+  #adoptSession(session: number): void {
     if (this.#socket.destroyed) this.#close(session);
     else this.#sessions.add(session);
   }

@@ -78,9 +78,9 @@ export function readPrincipal(text: string): Principal | undefined {
 export function parsePrincipal(arn: string): Principal {
   const principal = readPrincipal(arn);
   if (principal) return principal;
-  const sentence =
+  const message =
     'A principal must be the ARN of an account root, a user, a role or a role session.';
-  throw new KeyspanError('ValidationException', sentence);
+  throw new KeyspanError('ValidationException', message);
 }
 
 const FEDERATED_USER = /^arn:[a-z-]+:sts::\d{12}:federated-user\/[\w+=,.@-]{2,32}$/;

@@ -13,7 +13,7 @@ import { isKmsAction, isMutating, parseKmsRequest, type KmsAction } from '../pro
 import type { Encoding } from '../protocol/aws/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../protocol/aws/policy-explanation.js';
 import { parsePrincipal } from '../iam/principal.js';
-import { principalArn, userIdOf, type Identities } from '../iam/policies/identities.js';
+import { principalArn, findUserId, type Identities } from '../iam/policies/identities.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Entry, Store } from '../store/store.js';
 import { ConsistencyDelay } from './facts/consistency.js';
@@ -30,7 +30,7 @@ import { decapsulate, encapsulate } from './actions/encapsulation.js';
 import { decrypt, encrypt, reEncrypt } from './actions/encrypt.js';
 import { explainAccess } from './access/explanation.js';
 import { cancelKeyDeletion, scheduleKeyDeletion } from './actions/deletion.js';
-import { Facts } from './facts/facts.js';
+import { RecordCache } from './facts/facts.js';
 import { listGrants, listRetirableGrants } from './actions/grant-lists.js';
 import { GrantTokens } from './facts/grant-tokens.js';
 import { createGrant, retireGrant, revokeGrant } from './actions/grants.js';
@@ -65,7 +65,7 @@ import { getKeyPolicy, listKeyPolicies, putKeyPolicy } from './actions/policies.
 import { deriveSharedSecret, getPublicKey } from './actions/public-keys.js';
 import { generateRandom } from './actions/random.js';
 import type {
-  Answer,
+  KmsResponse,
   KmsCaller,
   KmsContext,
   KmsRequest,
@@ -183,7 +183,7 @@ const OPERATIONS: { readonly [A in KmsAction]?: Operation<A> } = {
 };
 
 /** The cast is safe, because a request's action and params are parsed together. */
-const operationOf = (action: KmsAction): Operation<KmsAction> | undefined =>
+const findOperation = (action: KmsAction): Operation<KmsAction> | undefined =>
   OPERATIONS[action] as unknown as Operation<KmsAction> | undefined;
 
 /** KMS's in-memory state that is not in the store yet, or not in effect yet. */
@@ -205,7 +205,7 @@ const SEED = 'seed';
  */
 export class Kms implements AsyncDisposable {
   readonly #parts: KmsContext;
-  readonly #service: AuditedService<KmsCaller, KmsRequest, Answer>;
+  readonly #service: AuditedService<KmsCaller, KmsRequest, KmsResponse>;
   readonly #quotas: RequestQuotas | undefined;
   readonly #conflicts = new KeyedMutex();
 
@@ -222,7 +222,7 @@ export class Kms implements AsyncDisposable {
       service: 'kms',
       isKnown: isKmsAction,
       isReadOnly: (action: string) => !isMutating(action),
-      principalId: ({ principal }: KmsCaller) => userIdOf(parts.identities, principal),
+      principalId: ({ principal }: KmsCaller) => findUserId(parts.identities, principal),
       parse: (arrival: KmsArrival, params: unknown, encoding: Encoding) =>
         this.#parse(arrival, params, encoding),
       // each operation does its own authorization, after finding the key and its policy
@@ -232,7 +232,7 @@ export class Kms implements AsyncDisposable {
       reason: (error: KeyspanError, request: KmsRequest) =>
         error instanceof ExplainedError
           ? error.reason
-          : ciphertextFault(error.code, request, parts.facts),
+          : ciphertextFault(error.code, request, parts.records),
       recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {
         this.#noteUse(request, record);
         if (request.related) this.#recordRelated(request.related, arrival);
@@ -251,18 +251,18 @@ export class Kms implements AsyncDisposable {
     const delayMs = settings?.consistencyDelayMs ?? 0;
     const monotonic = (): number => clock.monotonic();
     const delay = delayMs > 0 ? new ConsistencyDelay<Entry>({ delayMs, monotonic }) : undefined;
-    const [facts, since] = await Promise.all([
-      Facts.open(store, clock, delay),
+    const [records, since] = await Promise.all([
+      RecordCache.open(store, clock, delay),
       trackingStart(store, clock),
     ]);
     const { sealer, grantDelayMs = 0, attestationRoots = () => [] } = dependencies;
     const isHeld = dependencies.jobs?.isHeld;
-    const usage = new KeyUsage({ store, facts, events, clock, log, isHeld }, since);
+    const usage = new KeyUsage({ store, records, events, clock, log, isHeld }, since);
     const { keyStores = { connectors: {}, timeScale: 0 }, step } = dependencies;
-    const connections = new Connections({ ...keyStores, facts, clock, sealer, log, step });
+    const connections = new Connections({ ...keyStores, records, clock, sealer, log, step });
     const checksPrincipals = settings?.checkPrincipals ?? false;
     const parts = {
-      facts,
+      records,
       usage,
       vaults: connections.directory(vaults),
       connections,
@@ -296,7 +296,7 @@ export class Kms implements AsyncDisposable {
     caller: KmsCaller,
     call: Call,
     door: string,
-  ): Promise<Answer> {
+  ): Promise<KmsResponse> {
     return this.#service.perform(action, params, encoding, caller, call, door);
   }
 
@@ -305,7 +305,7 @@ export class Kms implements AsyncDisposable {
    * @throws the errors of `explainAccess`
    */
   explain(question: PolicyQuestion, caller: KmsCaller): Promise<PolicyExplanation> {
-    return explainAccess(this.#parts, operationOf, question, caller);
+    return explainAccess(this.#parts, findOperation, question, caller);
   }
 
   /**
@@ -323,11 +323,11 @@ export class Kms implements AsyncDisposable {
     const arrival = { action, caller, call, door: SEED, beganMs: monotonic(), request };
     try {
       // a concurrent request may have created the same key
-      const answer = await this.#change(request, async () =>
+      const response = await this.#change(request, async () =>
         isSeeded(parts, seed) ? undefined : await seedKey(parts, request, seed),
       );
-      if (!answer) return 'present';
-      this.#service.answered(arrival, answer);
+      if (!response) return 'present';
+      this.#service.answered(arrival, response);
       return 'made';
     } catch (error) {
       throw this.#service.refused(arrival, error);
@@ -336,11 +336,11 @@ export class Kms implements AsyncDisposable {
 
   /** The in-memory state that taking or restoring a snapshot has to handle. */
   get memory(): KmsMemory {
-    const { usage, facts } = this.#parts;
+    const { usage, records } = this.#parts;
     return {
       write: () => usage.write(),
       forget: () => usage.forgetAll(),
-      settle: () => facts.settle(),
+      settle: () => records.settle(),
     };
   }
 
@@ -348,7 +348,7 @@ export class Kms implements AsyncDisposable {
     await this.jobs[Symbol.asyncDispose]();
     await this.#parts.connections[Symbol.asyncDispose]();
     await this.#parts.usage[Symbol.asyncDispose]();
-    await this.#parts.facts[Symbol.asyncDispose]();
+    await this.#parts.records[Symbol.asyncDispose]();
   }
 
   #parse({ action, caller, call }: KmsArrival, params: unknown, encoding: Encoding): KmsRequest {
@@ -375,26 +375,26 @@ export class Kms implements AsyncDisposable {
   }
 
   /** Not async, because each promise costs time. */
-  #serve(request: KmsRequest): Promise<Answer> {
+  #serve(request: KmsRequest): Promise<KmsResponse> {
     if (mayNeedManagedKey(request)) return this.#serveManaged(request);
     return isMutating(request.action) ? this.#once(request) : this.#run(request);
   }
 
-  async #serveManaged(request: KmsRequest): Promise<Answer> {
+  async #serveManaged(request: KmsRequest): Promise<KmsResponse> {
     await createManagedKeys(this.#parts, request);
     return await (isMutating(request.action) ? this.#once(request) : this.#run(request));
   }
 
-  #run(request: KmsRequest): Promise<Answer> {
+  #run(request: KmsRequest): Promise<KmsResponse> {
     const { action } = request;
-    const operation = operationOf(action);
+    const operation = findOperation(action);
     if (operation) return operation(this.#parts, request);
-    const sentence = `Keyspan does not support the ${action} operation.`;
-    throw new KeyspanError('UnsupportedOperationException', sentence);
+    const message = `Keyspan does not support the ${action} operation.`;
+    throw new KeyspanError('UnsupportedOperationException', message);
   }
 
   /** Runs a mutating request, or replays its result if it has already completed. */
-  async #once(request: KmsRequest): Promise<Answer> {
+  async #once(request: KmsRequest): Promise<KmsResponse> {
     const { call } = request;
     const kept = call.completion?.result;
     if (kept) return await repeatResult(this.#parts, request, kept);
@@ -418,7 +418,7 @@ export class Kms implements AsyncDisposable {
 
   async #retryChange<T>({ call }: KmsRequest, run: () => Promise<T>): Promise<T> {
     for (let attempt = 2; ; attempt += 1) {
-      await this.#parts.facts.catchUp(call.deadline);
+      await this.#parts.records.catchUp(call.deadline);
       try {
         return await run();
       } catch (error) {
@@ -431,10 +431,10 @@ export class Kms implements AsyncDisposable {
   }
 
   /** Audits what a request did in another region, as a call that KMS made for the same caller. */
-  #recordRelated({ request, answer }: RelatedCall, arrival: KmsArrival): void {
-    const { action, caller: there } = request;
-    const caller = { ...there, origin: { ...there.origin, viaService: 'kms' } };
-    this.#service.answered({ ...arrival, action, caller, request }, answer);
+  #recordRelated({ request, answer: response }: RelatedCall, arrival: KmsArrival): void {
+    const { action, caller: relatedCaller } = request;
+    const caller = { ...relatedCaller, origin: { ...relatedCaller.origin, viaService: 'kms' } };
+    this.#service.answered({ ...arrival, action, caller, request }, response);
   }
 
   /** Records the use for GetKeyLastUsage, which returns the id of the audit record. */

@@ -46,8 +46,8 @@ function compiler(): string {
     isOnPath(name),
   );
   if (found !== undefined) return found;
-  const sentence = 'The PKCS #11 module needs a C compiler: install gcc (or clang), or set CC.';
-  throw new KeyspanError('KeyspanConfig', sentence);
+  const message = 'The PKCS #11 module needs a C compiler: install gcc (or clang), or set CC.';
+  throw new KeyspanError('KeyspanConfig', message);
 }
 
 /**
@@ -67,13 +67,17 @@ export async function compileModule(
   const sources = (await readdir(folder)).filter((name) => name.endsWith('.c')).sort();
   await mkdir(directory, { recursive: true });
   const path = join(directory, MODULE_NAME);
-  const made = `${path}.${randomBytes(4).toString('hex')}`;
+  const temporary = `${path}.${randomBytes(4).toString('hex')}`;
   const paths = sources.map((name) => join(folder, name));
   try {
-    await run(program, [...FLAGS.split(' '), ...flags, ...paths, ...LINKER_FLAGS, '-o', made], {
-      timeout: LIMITS.module_compile_timeout_ms,
-    });
-    await rename(made, path);
+    await run(
+      program,
+      [...FLAGS.split(' '), ...flags, ...paths, ...LINKER_FLAGS, '-o', temporary],
+      {
+        timeout: LIMITS.module_compile_timeout_ms,
+      },
+    );
+    await rename(temporary, path);
     return path;
   } catch (error) {
     const { stderr, killed } = error as { stderr?: string; killed?: boolean };
@@ -83,9 +87,9 @@ export async function compileModule(
       throw new KeyspanError('KeyspanConfig', message, { cause: error });
     }
     const [reason = ''] = /\berror: .*/.exec(stderr ?? '') ?? [];
-    const sentence = `${program} cannot compile the PKCS #11 module${reason && `: ${reason}`}`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause: error });
+    const message = `${program} cannot compile the PKCS #11 module${reason && `: ${reason}`}`;
+    throw new KeyspanError('KeyspanConfig', message, { cause: error });
   } finally {
-    await rm(made, { force: true });
+    await rm(temporary, { force: true });
   }
 }

@@ -9,8 +9,8 @@ import {
 } from '../protocol/p11/calls.js';
 import { MECHANISM_PARAMETERS } from '../protocol/p11/mechanism.js';
 import {
-  PARAMETER_FORMS,
-  type P11Member,
+  PARAMETER_FORMATS,
+  type P11Field,
   type ParameterKind,
   type P11Variant,
 } from '../protocol/p11/parameter.js';
@@ -73,14 +73,14 @@ export function tablesSource(): string {
     '#include <stddef.h>',
     '#include "tables.h"\n',
     'const struct call_form CALL_FORMS[] = {',
-    ...NAMES.map(callForm),
+    ...NAMES.map(formatCall),
     '};\n',
     ...attributeTable(),
     ...parameterTables(),
   ].join('\n');
 }
 
-function callForm(name: P11CallName): string {
+function formatCall(name: P11CallName): string {
   const { id, request, response, added, sizes } = P11_CALLS[name];
   const inSession = CALLS_WITHOUT_SESSION.has(name) ? 'false' : 'true';
   const reply: string = response + added;
@@ -104,9 +104,9 @@ function parameterTables(): string[] {
   const kinds = Object.keys(LAYOUTS) as ParameterKind[];
   const declared: string[] = [];
   const rows = kinds.flatMap((kind) => {
-    const { code, members } = PARAMETER_FORMS[kind];
+    const { code, members } = PARAMETER_FORMATS[kind];
     return LAYOUTS[kind].map((layout) => {
-      const name = `${nameOf(layout) || kind}_MEMBERS`;
+      const name = `${layoutName(layout) || kind}_MEMBERS`;
       return `  ${layoutRow({ layout, members, code, name }, declared)},`;
     });
   });
@@ -117,9 +117,9 @@ function parameterTables(): string[] {
     ...rows,
     '};',
     `const size_t PARAMETER_LAYOUTS_COUNT = ${rows.length};\n`,
-    `const unsigned char PARAMETER_BYTES = ${PARAMETER_FORMS.bytes.code};`,
+    `const unsigned char PARAMETER_BYTES = ${PARAMETER_FORMATS.bytes.code};`,
     'const struct mechanism_form MECHANISM_FORMS[] = {',
-    ...mechanisms.map(([type, kind]) => `  {${hex(type)}, ${PARAMETER_FORMS[kind].code}},`),
+    ...mechanisms.map(([type, kind]) => `  {${hex(type)}, ${PARAMETER_FORMATS[kind].code}},`),
     '};',
     `const size_t MECHANISM_FORMS_COUNT = ${mechanisms.length};\n`,
   ];
@@ -127,7 +127,7 @@ function parameterTables(): string[] {
 
 interface Row {
   readonly layout: Layout | ItemLayout;
-  readonly members: readonly P11Member[];
+  readonly members: readonly P11Field[];
   readonly code: number;
   readonly name: string;
 }
@@ -139,7 +139,7 @@ function layoutRow({ layout, members, code, name }: Row, declared: string[]): st
   const own = places.filter((place) => !place.startsWith('!'));
   if (own.length !== members.length)
     throw new Error(`the layout ${name} does not have the fields of its parameter`);
-  const rows = own.map((place, i) => memberRow(layout, members[i] as P11Member, place, declared));
+  const rows = own.map((place, i) => memberRow(layout, members[i] as P11Field, place, declared));
   rows.push(...zeros.map((place) => `{MEMBER_ZERO, ${offset(layout, place.slice(1))}, 0, NULL}`));
   const text = `static const struct member ${name}[] = {\n  ${rows.join(',\n  ')}};\n`;
   if (!declared.includes(text)) declared.push(text);
@@ -152,7 +152,7 @@ function layoutRow({ layout, members, code, name }: Row, declared: string[]): st
  * The name includes the item types, because one struct can have several layouts that differ only in
  * those.
  */
-const nameOf = ({ struct, items = [] }: Layout): string =>
+const layoutName = ({ struct, items = [] }: Layout): string =>
   [struct, ...items.map(({ number }) => number)].join('_');
 
 const offset = ({ struct }: Layout | ItemLayout, member: string): string =>
@@ -164,12 +164,12 @@ const offset = ({ struct }: Layout | ItemLayout, member: string): string =>
  */
 function memberRow(
   layout: Layout | ItemLayout,
-  member: P11Member,
+  member: P11Field,
   place: string,
   declared: string[],
 ): string {
-  const row = (form: string, ...rest: (string | number)[]): string =>
-    `{MEMBER_${form}, ${[...rest, 0, 0].slice(0, 2).join(', ')}, ${String(rest[2] ?? 'NULL')}}`;
+  const row = (format: string, ...rest: (string | number)[]): string =>
+    `{MEMBER_${format}, ${[...rest, 0, 0].slice(0, 2).join(', ')}, ${String(rest[2] ?? 'NULL')}}`;
   const [at = '', length = ''] = place.replace('~', '').split(':');
   if (place === '-') return row(member.as === 'flag' ? 'NO_FLAG' : 'NO_ULONG');
   if (place === '*') return row('WHOLE');
@@ -191,13 +191,13 @@ function memberRow(
     case 'struct':
       return row('STRUCT', ...places, innerTable(layout as Layout, member.of, declared));
     case 'list': {
-      const form = (layout as Layout).isLabelled ? 'LABELLED' : 'LIST';
-      return row(form, ...places, itemTable(layout as Layout, member.of, declared));
+      const format = (layout as Layout).isLabelled ? 'LABELLED' : 'LIST';
+      return row(format, ...places, itemTable(layout as Layout, member.of, declared));
     }
   }
 }
 
-function innerTable({ inner }: Layout, members: readonly P11Member[], declared: string[]): string {
+function innerTable({ inner }: Layout, members: readonly P11Field[], declared: string[]): string {
   if (!inner) throw new Error('a member points to a struct that has no layout');
   const row = layoutRow(
     { layout: inner, members, code: 0, name: `${inner.struct}_MEMBERS` },
@@ -215,7 +215,7 @@ function itemTable(layout: Layout, variants: readonly P11Variant[], declared: st
     const name = `${item.struct ?? 'ITEM_BYTES'}_MEMBERS`;
     return layoutRow({ layout: item, members, code, name }, declared);
   });
-  return declare(`${nameOf(layout)}_ITEMS`, [...rows, '{0, 0, 0, 0, NULL}'], declared);
+  return declare(`${layoutName(layout)}_ITEMS`, [...rows, '{0, 0, 0, 0, NULL}'], declared);
 }
 
 function declare(name: string, rows: readonly string[], declared: string[]): string {

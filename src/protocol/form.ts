@@ -11,14 +11,14 @@ import { parseBase64 } from '../core/bytes.js';
  * Validates a value and gives it a type.
  * @throws SchemaError that says where the value is invalid
  */
-export type Form<T> = (value: unknown) => T;
+export type Schema<T> = (value: unknown) => T;
 
 /** The type that a schema produces. */
-export type FormOf<F> = F extends Form<infer T> ? T : never;
+export type Infer<F> = F extends Schema<infer T> ? T : never;
 
 /** A value that failed validation. */
-export class FormError extends Error {
-  override readonly name = 'FormError';
+export class SchemaError extends Error {
+  override readonly name = 'SchemaError';
   /** the path to the invalid field, outermost first */
   readonly path: readonly string[];
 
@@ -30,234 +30,240 @@ export class FormError extends Error {
 
   readonly what: string;
 
-  within(member: string): FormError {
-    return new FormError(this.what, [member, ...this.path]);
+  within(field: string): SchemaError {
+    return new SchemaError(this.what, [field, ...this.path]);
   }
 }
 
 /** A schema for a value that may be absent. */
-export interface Optional<T> extends Form<T | undefined> {
+export interface Optional<T> extends Schema<T | undefined> {
   readonly optional: true;
 }
 
-export function optional<T>(form: Form<T>): Optional<T> {
-  const check = (value: unknown): T | undefined => (value === undefined ? undefined : form(value));
+export function optional<T>(schema: Schema<T>): Optional<T> {
+  const check = (value: unknown): T | undefined =>
+    value === undefined ? undefined : schema(value);
   return Object.assign(check, { optional: true as const });
 }
 
 /** A schema with a default for an absent value. */
-export interface Fallback<T> extends Form<T> {
+export interface Fallback<T> extends Schema<T> {
   readonly fallback: T;
 }
 
-export function orElse<T>(form: Form<T>, fallback: T): Fallback<T> {
-  return Object.assign((value: unknown): T => form(value), { fallback });
+export function orElse<T>(schema: Schema<T>, fallback: T): Fallback<T> {
+  return Object.assign((value: unknown): T => schema(value), { fallback });
 }
 
 type OptionalKeys<M> = { [K in keyof M]: M[K] extends Optional<unknown> ? K : never }[keyof M];
 type ObjectOf<M> = {
-  readonly [K in Exclude<keyof M, OptionalKeys<M>>]: M[K] extends Form<infer T> ? T : never;
-} & { readonly [K in OptionalKeys<M>]?: M[K] extends Form<infer T> ? T : never };
+  readonly [K in Exclude<keyof M, OptionalKeys<M>>]: M[K] extends Schema<infer T> ? T : never;
+} & { readonly [K in OptionalKeys<M>]?: M[K] extends Schema<infer T> ? T : never };
 
 /** An object with these fields and no others. */
-export function object<M extends Record<string, Form<unknown>>>(members: M): Form<ObjectOf<M>> {
-  const forms = Object.entries(members).map(([name, form]) => memberForm(name, form));
+export function object<M extends Record<string, Schema<unknown>>>(fields: M): Schema<ObjectOf<M>> {
+  const schemas = Object.entries(fields).map(([name, schema]) => fieldSchema(name, schema));
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw new FormError('must be an object');
+      throw new SchemaError('must be an object');
     }
     const given = value as Record<string, unknown>;
     let read = given;
     let count = 0;
-    for (const one of forms) {
+    for (const one of schemas) {
       const { name } = one;
-      const member = given[name];
-      if (member !== undefined || Object.hasOwn(given, name)) count += 1;
-      const known = member === undefined ? absent(one) : inside(name, one.form, member);
-      if (known === member) continue;
+      const field = given[name];
+      if (field !== undefined || Object.hasOwn(given, name)) count += 1;
+      const known = field === undefined ? absent(one) : inside(name, one.schema, field);
+      if (known === field) continue;
       // most fields are unchanged, so copy the object only when one changes
       if (read === given) read = { ...given };
       read[name] = known;
     }
-    if (count !== countMembers(given)) throw new FormError('has an unknown field');
+    if (count !== countFields(given)) throw new SchemaError('has an unknown field');
     return read as ObjectOf<M>;
   };
 }
 
 /** An object with at least these fields. Any others are dropped. */
-export function open<M extends Record<string, Form<unknown>>>(members: M): Form<ObjectOf<M>> {
-  const form = object(members);
-  const names = Object.keys(members);
+export function open<M extends Record<string, Schema<unknown>>>(fields: M): Schema<ObjectOf<M>> {
+  const schema = object(fields);
+  const names = Object.keys(fields);
   return (value) => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return form(value);
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return schema(value);
     const known = names.filter((name) => Object.hasOwn(value, name));
     const given = value as Record<string, unknown>;
-    return form(Object.fromEntries(known.map((name) => [name, given[name]])));
+    return schema(Object.fromEntries(known.map((name) => [name, given[name]])));
   };
 }
 
 /** A field's schema, with the handling of its absence precomputed. */
-interface MemberForm {
+interface FieldSchema {
   readonly name: string;
-  readonly form: Form<unknown>;
-  readonly mayLack: boolean;
+  readonly schema: Schema<unknown>;
+  readonly isOptional: boolean;
   readonly fallback: unknown;
 }
 
-function memberForm(name: string, form: Form<unknown>): MemberForm {
-  const fallback = 'fallback' in form ? form.fallback : undefined;
-  return { name, form, mayLack: 'optional' in form || 'fallback' in form, fallback };
+function fieldSchema(name: string, schema: Schema<unknown>): FieldSchema {
+  const fallback = 'fallback' in schema ? schema.fallback : undefined;
+  return { name, schema, isOptional: 'optional' in schema || 'fallback' in schema, fallback };
 }
 
 /** Counts an object's own properties. */
-export function countMembers(given: object): number {
+export function countFields(given: object): number {
   let count = 0;
   for (const name in given) if (Object.hasOwn(given, name)) count += 1;
   return count;
 }
 
-function absent({ name, mayLack, fallback }: MemberForm): unknown {
-  if (mayLack) return fallback;
-  throw new FormError('is missing', [name]);
+function absent({ name, isOptional, fallback }: FieldSchema): unknown {
+  if (isOptional) return fallback;
+  throw new SchemaError('is missing', [name]);
 }
 
-function inside(name: string, form: Form<unknown>, value: unknown): unknown {
+function inside(name: string, schema: Schema<unknown>, value: unknown): unknown {
   try {
-    return form(value);
+    return schema(value);
   } catch (error) {
-    throw error instanceof FormError ? error.within(name) : error;
+    throw error instanceof SchemaError ? error.within(name) : error;
   }
 }
 
 /** A list of at most `max` items that all match one schema. */
-export function list<T>(form: Form<T>, range: { min?: number; max: number }): Form<readonly T[]> {
+export function list<T>(
+  schema: Schema<T>,
+  range: { min?: number; max: number },
+): Schema<readonly T[]> {
   return (value) => {
     const { min = 0, max } = range;
     if (!Array.isArray(value) || value.length < min || value.length > max) {
-      throw new FormError(`must be a list of ${min} to ${max} items`);
+      throw new SchemaError(`must be a list of ${min} to ${max} items`);
     }
-    return value.map((item, at) => inside(String(at), form as Form<unknown>, item) as T);
+    return value.map((item, at) => inside(String(at), schema as Schema<unknown>, item) as T);
   };
 }
 
-type TupleOf<F> = { -readonly [K in keyof F]: F[K] extends Form<infer T> ? T : never };
+type TupleOf<F> = { -readonly [K in keyof F]: F[K] extends Schema<infer T> ? T : never };
 
 /** A list of exactly these items. */
-export function tuple<F extends readonly Form<unknown>[]>(...forms: F): Form<TupleOf<F>> {
+export function tuple<F extends readonly Schema<unknown>[]>(...schemas: F): Schema<TupleOf<F>> {
   return (value) => {
-    if (!Array.isArray(value) || value.length !== forms.length) {
-      throw new FormError(`must be a list of ${forms.length} items`);
+    if (!Array.isArray(value) || value.length !== schemas.length) {
+      throw new SchemaError(`must be a list of ${schemas.length} items`);
     }
-    return forms.map((form, at) => inside(String(at), form, value[at])) as TupleOf<F>;
+    return schemas.map((schema, at) => inside(String(at), schema, value[at])) as TupleOf<F>;
   };
 }
 
 /** A string. Its length is counted in UTF-16 code units. */
-export function text(range: { min?: number; max: number; pattern?: RegExp }): Form<string> {
+export function text(range: { min?: number; max: number; pattern?: RegExp }): Schema<string> {
   const { min = 1, max, pattern } = range;
   return (value) => {
-    if (typeof value !== 'string') throw new FormError('must be a string');
+    if (typeof value !== 'string') throw new SchemaError('must be a string');
     if (value.length < min || value.length > max) {
-      throw new FormError(`must have ${min} to ${max} characters`);
+      throw new SchemaError(`must have ${min} to ${max} characters`);
     }
-    if (pattern && !pattern.test(value)) throw new FormError('has a character that is not allowed');
+    if (pattern && !pattern.test(value))
+      throw new SchemaError('has a character that is not allowed');
     return value;
   };
 }
 
-export function bytes(range: { min?: number; max: number }): Form<Uint8Array> {
+export function bytes(range: { min?: number; max: number }): Schema<Uint8Array> {
   const { min = 0, max } = range;
   return (value) => {
     const fits = value instanceof Uint8Array && value.length >= min && value.length <= max;
-    if (!fits) throw new FormError(`must be ${min} to ${max} bytes`);
+    if (!fits) throw new SchemaError(`must be ${min} to ${max} bytes`);
     return value;
   };
 }
 
 /** Bytes encoded as a standard Base64 string. */
-export function base64(range: { min?: number; max: number }): Form<Uint8Array> {
+export function base64(range: { min?: number; max: number }): Schema<Uint8Array> {
   const decoded = bytes(range);
   return (value) => {
     const read = typeof value === 'string' ? parseBase64(value) : undefined;
-    if (!read) throw new FormError('must be Base64');
+    if (!read) throw new SchemaError('must be Base64');
     return decoded(read);
   };
 }
 
 /** An integer. */
-export function int(range: { min: number; max?: number }): Form<number> {
+export function int(range: { min: number; max?: number }): Schema<number> {
   const { min, max = Number.MAX_SAFE_INTEGER } = range;
   return (value) => {
     const fits =
       Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max;
-    if (!fits) throw new FormError(`must be a whole number from ${min} to ${max}`);
+    if (!fits) throw new SchemaError(`must be a whole number from ${min} to ${max}`);
     return value as number;
   };
 }
 
 /** A finite number. */
-export const number: Form<number> = (value) => {
-  if (!Number.isFinite(value)) throw new FormError('must be a number');
+export const number: Schema<number> = (value) => {
+  if (!Number.isFinite(value)) throw new SchemaError('must be a number');
   return value as number;
 };
 
 /** A string whose content is validated elsewhere, or whose valid values are not listed here. */
 export const named =
-  <T extends string>(max = 1_024): Form<T> =>
+  <T extends string>(max = 1_024): Schema<T> =>
   (value) => {
     const fits = typeof value === 'string' && value.length > 0 && value.length <= max;
-    if (!fits) throw new FormError(`must be a string of 1 to ${max} characters`);
+    if (!fits) throw new SchemaError(`must be a string of 1 to ${max} characters`);
     return value as T;
   };
 
 /** An object with arbitrary keys, whose values all match one schema. */
-export function mapOf<T>(form: Form<T>): Form<Record<string, T>> {
+export function mapOf<T>(schema: Schema<T>): Schema<Record<string, T>> {
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw new FormError('must be an object');
+      throw new SchemaError('must be an object');
     }
-    for (const [name, member] of Object.entries(value)) inside(name, form, member);
+    for (const [name, field] of Object.entries(value)) inside(name, schema, field);
     return value as Record<string, T>;
   };
 }
 
 /** Any value. It is validated where it is used. */
-export const anything: Form<unknown> = (value) => value;
+export const anything: Schema<unknown> = (value) => value;
 
-export const flag: Form<boolean> = (value) => {
-  if (typeof value !== 'boolean') throw new FormError('must be true or false');
+export const flag: Schema<boolean> = (value) => {
+  if (typeof value !== 'boolean') throw new SchemaError('must be true or false');
   return value;
 };
 
 /** One of these constants. */
 export function oneOf<const T extends string | number | boolean | null>(
   ...choices: readonly T[]
-): Form<T> {
+): Schema<T> {
   return (value) => {
-    if (!choices.includes(value as T)) throw new FormError(`must be one of ${choices.join(', ')}`);
+    if (!choices.includes(value as T))
+      throw new SchemaError(`must be one of ${choices.join(', ')}`);
     return value as T;
   };
 }
 
 /** A string that one of the checks in core/ids accepts. */
-export function id<T extends string>(check: (value: string) => value is T): Form<T> {
+export function id<T extends string>(check: (value: string) => value is T): Schema<T> {
   return (value) => {
-    if (typeof value !== 'string' || !check(value)) throw new FormError('is not a valid id');
+    if (typeof value !== 'string' || !check(value)) throw new SchemaError('is not a valid id');
     return value;
   };
 }
 
 /** `null`, or a value that matches the schema. */
-export function nullable<T>(form: Form<T>): Form<T | null> {
-  return (value) => (value === null ? null : form(value));
+export function nullable<T>(schema: Schema<T>): Schema<T | null> {
+  return (value) => (value === null ? null : schema(value));
 }
 
 /** Returns the validated value, or `undefined` if it does not match the schema. */
-export function accept<T>(form: Form<T>, value: unknown): T | undefined {
+export function accept<T>(schema: Schema<T>, value: unknown): T | undefined {
   try {
-    return form(value);
+    return schema(value);
   } catch (error) {
-    if (error instanceof FormError) return undefined;
+    if (error instanceof SchemaError) return undefined;
     throw error;
   }
 }

@@ -48,7 +48,7 @@ class MemoryTable {
 }
 
 /** Copies the value, because callers may reuse their buffers after a commit. */
-function ownValue(write: Write): Write {
+function copyValue(write: Write): Write {
   return write.op === 'put' ? { ...write, value: new Uint8Array(write.value) } : write;
 }
 
@@ -95,7 +95,7 @@ export class MemoryStore implements Store {
     this.#assertOpen();
     checkPart(part);
     this.#leases.check(part);
-    const owned = { compares: part.compares, writes: part.writes.map(ownValue) };
+    const owned = { compares: part.compares, writes: part.writes.map(copyValue) };
     this.#record(applyPart(this.#table, owned, this.#revision + 1));
     return this.#revision;
   }

@@ -178,7 +178,7 @@ async function readKeyFile(path: string): Promise<Buffer | undefined> {
   }
 }
 
-function assertForm(file: Uint8Array, path: string): void {
+function assertFormat(file: Uint8Array, path: string): void {
   const size = FILE_SIZE[file[0] as keyof typeof FILE_SIZE];
   if (size === undefined || size !== file.length) {
     const message = `The installation key in ${path} is damaged, or from a newer Keyspan.`;
@@ -187,7 +187,7 @@ function assertForm(file: Uint8Array, path: string): void {
 }
 
 async function unlock(file: Buffer, path: string, passphrase?: string): Promise<InstallationKey> {
-  assertForm(file, path);
+  assertFormat(file, path);
   if (file[0] === FILE_CLEAR) {
     if (passphrase !== undefined) {
       const message =
@@ -232,7 +232,7 @@ async function readOrCreate(path: string, passphrase: string | undefined): Promi
   const found = await readKeyFile(path);
   if (found) return found;
   await createFile(path, passphrase);
-  const made = await readKeyFile(path);
-  if (made) return made;
+  const createdFile = await readKeyFile(path);
+  if (createdFile) return createdFile;
   throw new KeyspanError('KeyspanConfig', `The installation key in ${path} disappeared.`);
 }

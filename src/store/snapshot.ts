@@ -5,13 +5,13 @@ import { SortedKeys } from './key-order.js';
 import type { Entry, Range, StoreReader, Watch, WatchBatch } from './store.js';
 
 /** A decoded entry. */
-export interface SnapshotEntry<T> {
+export interface WatchCacheEntry<T> {
   readonly key: string;
   readonly value: T;
   readonly modRevision: number;
 }
 
-export interface SnapshotOptions {
+export interface WatchCacheOptions {
   /**
    * Called with the keys that were put or deleted, once the cache shows the change. Not called for
    * the entries that `open` reads. It must not throw.
@@ -63,20 +63,20 @@ function parse<T>(entry: Entry, decode: (entry: Entry) => T): Parsed<T> {
 }
 
 /** All open caches of each store. */
-const opened = new WeakMap<StoreReader, Set<Snapshot<unknown>>>();
+const opened = new WeakMap<StoreReader, Set<WatchCache<unknown>>>();
 
 /**
  * Waits until every cache of a store has reached a revision.
  * @throws the errors of `WatchCache.waitFor`
  */
-export async function allSnapshotsShow(store: StoreReader, revision: number): Promise<void> {
+export async function waitForAllCaches(store: StoreReader, revision: number): Promise<void> {
   const all = opened.get(store) ?? new Set();
-  const wait = async (snapshot: Snapshot<unknown>): Promise<void> => {
+  const wait = async (cache: WatchCache<unknown>): Promise<void> => {
     try {
-      await snapshot.waitFor(revision);
+      await cache.waitFor(revision);
     } catch (error) {
       // ignore a cache that was disposed in the meantime, along with its owner
-      if (all.has(snapshot)) throw error;
+      if (all.has(cache)) throw error;
     }
   };
   await Promise.all([...all].map(wait));
@@ -108,7 +108,7 @@ class Image<T> {
  * When the watch fails, every read throws until the prefix has been read again, because a copy that
  * may be stale must not authorize anything.
  */
-export class Snapshot<T> implements AsyncDisposable {
+export class WatchCache<T> implements AsyncDisposable {
   readonly #store: StoreReader;
   readonly #prefix: string;
   readonly #decode: (entry: Entry) => T;
@@ -129,7 +129,7 @@ export class Snapshot<T> implements AsyncDisposable {
     store: StoreReader,
     prefix: string,
     decode: (entry: Entry) => T,
-    options: SnapshotOptions,
+    options: WatchCacheOptions,
   ) {
     this.#store = store;
     this.#prefix = prefix;
@@ -146,15 +146,15 @@ export class Snapshot<T> implements AsyncDisposable {
     store: StoreReader,
     prefix: string,
     decode: (entry: Entry) => T,
-    options: SnapshotOptions = {},
-  ): Promise<Snapshot<T>> {
-    const snapshot = new Snapshot(store, prefix, decode, options);
-    const watch = await snapshot.#loadFirst();
-    snapshot.#following = snapshot.#follow(watch);
-    await snapshot.waitFor(snapshot.#image.consistentFrom);
+    options: WatchCacheOptions = {},
+  ): Promise<WatchCache<T>> {
+    const cache = new WatchCache(store, prefix, decode, options);
+    const watch = await cache.#loadFirst();
+    cache.#following = cache.#follow(watch);
+    await cache.waitFor(cache.#image.consistentFrom);
     const all = opened.get(store) ?? new Set();
-    opened.set(store, all.add(snapshot));
-    return snapshot;
+    opened.set(store, all.add(cache));
+    return cache;
   }
 
   /**
@@ -180,7 +180,7 @@ export class Snapshot<T> implements AsyncDisposable {
   }
 
   /** @throws StoreCorrupt when the value cannot be decoded; the watch's error while it is broken */
-  get(key: string): Omit<SnapshotEntry<T>, 'key'> | undefined {
+  get(key: string): Omit<WatchCacheEntry<T>, 'key'> | undefined {
     if (this.#failure) throw this.#failure;
     const parsed = this.#image.entries.get(key)?.read(this.#decode);
     if (parsed?.error) throw parsed.error;
@@ -194,10 +194,10 @@ export class Snapshot<T> implements AsyncDisposable {
   entries(
     prefix: string = this.#prefix,
     options: { after?: string; limit?: number } = {},
-  ): SnapshotEntry<T>[] {
+  ): WatchCacheEntry<T>[] {
     if (this.#failure) throw this.#failure;
     const { after, limit = Infinity } = options;
-    const found: SnapshotEntry<T>[] = [];
+    const found: WatchCacheEntry<T>[] = [];
     for (const key of this.#image.keys.select(prefix, { after, limit })) {
       const parsed = this.get(key);
       if (parsed) found.push({ key, value: parsed.value, modRevision: parsed.modRevision });

@@ -6,7 +6,7 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { applyPart, type EntryTable } from './conditional-commit.js';
 import { pageSize } from './key-order.js';
-import { openDatabase, resultOf, type Database, type SqlValue } from './sqlite-driver.js';
+import { openDatabase, getResultCode, type Database, type SqlValue } from './sqlite-driver.js';
 import { migrate } from './sqlite-schema.js';
 import type { Entry, Range, RangeOptions, WatchBatch, WatchEvent } from './store.js';
 
@@ -98,7 +98,7 @@ function openFile(directory: string): Database {
 
 /** Maps SQLite's errors on opening a store to KeyspanErrors. */
 function openError(error: unknown, directory: string): unknown {
-  const code = resultOf(error);
+  const code = getResultCode(error);
   if (code === 'SQLITE_BUSY') {
     return new KeyspanError(
       'StoreInUse',

@@ -51,7 +51,7 @@ const RESULTS: Readonly<Record<number, string>> = {
 };
 
 /** The name of the result code in a driver's error. */
-export function resultOf(error: unknown): string | undefined {
+export function getResultCode(error: unknown): string | undefined {
   const { code, errcode } = error as { readonly code?: string; readonly errcode?: number };
   // the low byte is the primary code
   return errcode === undefined ? code : RESULTS[errcode & 0xff];

@@ -39,7 +39,7 @@ function createTables(db: Database): void {
 /** Migration n takes schema n to n + 1. Never change a released migration; only append new ones. */
 export const MIGRATIONS: readonly Migration[] = [createTables];
 
-const versionOf = (db: Database): number =>
+const readSchemaVersion = (db: Database): number =>
   db.prepare<[], { user_version: number }>('PRAGMA user_version').get()?.user_version ?? 0;
 
 /**
@@ -48,7 +48,7 @@ const versionOf = (db: Database): number =>
  * @throws StoreVersion when the schema is newer than this Keyspan supports
  */
 export function migrate(db: Database, migrations: readonly Migration[] = MIGRATIONS): void {
-  const version = versionOf(db);
+  const version = readSchemaVersion(db);
   if (version > migrations.length) {
     throw new KeyspanError(
       'StoreVersion',

@@ -4,7 +4,7 @@ import type { CommitPart } from '../core/commit.js';
 import { isKeyspanError, type ErrorCode } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { SqliteDatabase } from './sqlite-database.js';
-import { resultOf } from './sqlite-driver.js';
+import { getResultCode } from './sqlite-driver.js';
 import type { RangeOptions, WatchBatch } from './store.js';
 
 /** A request to the worker thread. */
@@ -26,7 +26,7 @@ export interface WorkerFailure {
   readonly message: string;
 }
 
-export type WorkerAnswer =
+export type WorkerResponse =
   | { readonly id: number; readonly result: unknown }
   | { readonly id: number; readonly failure: WorkerFailure };
 
@@ -38,7 +38,7 @@ export type WorkerMessage =
   | {
       readonly type: 'done';
       readonly batches: readonly WatchBatch[];
-      readonly answers: readonly WorkerAnswer[];
+      readonly answers: readonly WorkerResponse[];
     }
   | { readonly type: 'closed' };
 
@@ -49,7 +49,7 @@ function toFailure(error: unknown): WorkerFailure {
 }
 
 /** A full disk fails only one transaction; after any other error the file cannot be trusted. */
-const isRecoverable = (error: unknown): boolean => resultOf(error) === 'SQLITE_FULL';
+const isRecoverable = (error: unknown): boolean => getResultCode(error) === 'SQLITE_FULL';
 
 function perform(db: SqliteDatabase, operation: WorkerOperation, batches: WatchBatch[]): unknown {
   const published = (batch: WatchBatch | undefined): number => {
@@ -72,7 +72,7 @@ function perform(db: SqliteDatabase, operation: WorkerOperation, batches: WatchB
   }
 }
 
-function answer(db: SqliteDatabase, request: WorkerRequest, batches: WatchBatch[]): WorkerAnswer {
+function answer(db: SqliteDatabase, request: WorkerRequest, batches: WatchBatch[]): WorkerResponse {
   try {
     return { id: request.id, result: perform(db, request.operation, batches) };
   } catch (error) {

@@ -9,7 +9,7 @@ import { checkKey, checkPart, checkPrefix } from './conditional-commit.js';
 import { LeaseTable } from './lease-table.js';
 import type { Backlog } from './sqlite-database.js';
 import type {
-  WorkerAnswer,
+  WorkerResponse,
   WorkerFailure,
   WorkerMessage,
   WorkerOperation,
@@ -30,7 +30,7 @@ const toError = (failure: WorkerFailure): KeyspanError =>
  * Copies a value that is a view, because posting a view to the worker copies all the memory behind
  * it, possibly a whole pool.
  */
-function ownValue(write: Write): Write {
+function copyIfView(write: Write): Write {
   if (write.op === 'delete' || write.value.byteLength === write.value.buffer.byteLength) {
     return write;
   }
@@ -76,7 +76,7 @@ export class SqliteStore implements Store {
     this.#worker = worker;
     this.#leases = new LeaseTable({
       now,
-      deleteEntries: (lease) => this.#ask({ op: 'deleteLeased', lease }),
+      deleteEntries: (lease) => this.#request({ op: 'deleteLeased', lease }),
     });
     worker.on('message', (message: WorkerMessage) => this.#receive(message));
     worker.on('error', (cause) => {
@@ -101,20 +101,20 @@ export class SqliteStore implements Store {
 
   async get(key: string): Promise<Entry | undefined> {
     checkKey(key);
-    return (await this.#ask({ op: 'get', key })) as Entry | undefined;
+    return (await this.#request({ op: 'get', key })) as Entry | undefined;
   }
 
   async range(prefix: string, options: RangeOptions = {}): Promise<Range> {
     checkPrefix(prefix);
-    return (await this.#ask({ op: 'range', prefix, options })) as Range;
+    return (await this.#request({ op: 'range', prefix, options })) as Range;
   }
 
   async commit(part: CommitPart): Promise<number> {
     this.#assertOpen();
     checkPart(part);
     this.#leases.check(part);
-    const owned = { compares: part.compares, writes: part.writes.map(ownValue) };
-    return (await this.#ask({ op: 'commit', part: owned })) as number;
+    const owned = { compares: part.compares, writes: part.writes.map(copyIfView) };
+    return (await this.#request({ op: 'commit', part: owned })) as number;
   }
 
   async watch(prefix: string, afterRevision: number): Promise<Watch> {
@@ -123,7 +123,7 @@ export class SqliteStore implements Store {
     // opened first, so that it queues what is committed while the backlog is read
     const watch = this.#hub.open(prefix, afterRevision);
     try {
-      const backlog = await this.#ask({ op: 'backlog', prefix, afterRevision });
+      const backlog = await this.#request({ op: 'backlog', prefix, afterRevision });
       const { batches, revision } = backlog as Backlog;
       watch.begin(batches, revision);
       return watch;
@@ -139,7 +139,7 @@ export class SqliteStore implements Store {
   }
 
   async compact(revision: number): Promise<void> {
-    await this.#ask({ op: 'compact', revision });
+    await this.#request({ op: 'compact', revision });
   }
 
   /** Closes the store. Requests that were already made still complete. */
@@ -161,7 +161,7 @@ export class SqliteStore implements Store {
     if (this.#closed) throw new KeyspanError(this.#closed.code, this.#closed.message);
   }
 
-  async #ask(operation: WorkerOperation): Promise<unknown> {
+  async #request(operation: WorkerOperation): Promise<unknown> {
     this.#assertOpen();
     this.#requests += 1;
     const request: WorkerRequest = { id: this.#requests, operation };
@@ -181,7 +181,7 @@ export class SqliteStore implements Store {
     for (const answer of message.answers) this.#settle(answer);
   }
 
-  #settle(answer: WorkerAnswer): void {
+  #settle(answer: WorkerResponse): void {
     const waiter = this.#waiting.get(answer.id);
     this.#waiting.delete(answer.id);
     if ('failure' in answer) waiter?.reject(toError(answer.failure));

@@ -1,7 +1,7 @@
 import { asBuffer } from '../core/bytes.js';
 import type { CommitPart, Write } from '../core/commit.js';
 import { KEYSPACE } from './keyspace.js';
-import { allSnapshotsShow, Snapshot } from './snapshot.js';
+import { waitForAllCaches, WatchCache } from './snapshot.js';
 import type { Store } from './store.js';
 
 /**
@@ -10,7 +10,7 @@ import type { Store } from './store.js';
  * restored separately. The entries of clusters, HSMs and backups are left alone, and so are
  * Keyspan's own, whose counters, leases and seals must never go backwards.
  */
-export const RETURNING_PREFIXES = [
+export const RESTORED_PREFIXES = [
   KEYSPACE.clock,
   KEYSPACE.accessKeys,
   KEYSPACE.iam,
@@ -41,22 +41,22 @@ export type StateImage = ReadonlyMap<string, ImageEntry>;
 /** A copy of the whole store in memory, from which images are taken in one step. */
 export class StateMirror implements AsyncDisposable {
   readonly #store: Store;
-  readonly #entries: Snapshot<Uint8Array>;
+  readonly #entries: WatchCache<Uint8Array>;
 
-  private constructor(store: Store, entries: Snapshot<Uint8Array>) {
+  private constructor(store: Store, entries: WatchCache<Uint8Array>) {
     this.#store = store;
     this.#entries = entries;
   }
 
   /** @throws StoreClosed, StoreFailed */
   static async open(store: Store): Promise<StateMirror> {
-    return new StateMirror(store, await Snapshot.open(store, '', ({ value }) => value));
+    return new StateMirror(store, await WatchCache.open(store, '', ({ value }) => value));
   }
 
   /** Reads the current entries under these prefixes, once all caches have caught up with them. */
   async read(prefixes: readonly string[]): Promise<StateImage> {
     const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
-    await allSnapshotsShow(this.#store, revision);
+    await waitForAllCaches(this.#store, revision);
     // no await from here on, so that all entries come from one revision
     const found = prefixes.flatMap((prefix) => this.#entries.entries(prefix));
     return new Map(found.map((entry) => [entry.key, entry]));
@@ -90,15 +90,15 @@ const isSame = (one: ImageEntry, other: ImageEntry): boolean =>
   one.modRevision === other.modRevision || asBuffer(one.value).equals(other.value);
 
 /** Whether a restore reverts this entry. Other entries are only read during a restore. */
-export const isReturning = ({ earlier, present }: EntryChange): boolean => {
+export const isRestored = ({ earlier, present }: EntryChange): boolean => {
   const key = (earlier ?? present)?.key ?? '';
-  return RETURNING_PREFIXES.some((prefix) => key.startsWith(prefix));
+  return RESTORED_PREFIXES.some((prefix) => key.startsWith(prefix));
 };
 
 /**
  * The part of a commit that reverts an entry. It fails if the entry has changed in the meantime.
  */
-export function takeBackPart({ earlier, present }: EntryChange): CommitPart {
+export function revertPart({ earlier, present }: EntryChange): CommitPart {
   const key = (earlier ?? present)?.key ?? '';
   const write: Write = earlier ? { op: 'put', key, value: earlier.value } : { op: 'delete', key };
   return { compares: [{ key, modRevision: present?.modRevision ?? null }], writes: [write] };

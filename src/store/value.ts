@@ -5,14 +5,14 @@ import { KeyspanError } from '../core/errors.js';
 export type Schema<T> = (value: unknown) => T;
 
 /** Encodes a CBOR map (RFC 8949) whose first field, `v`, is the version of its format. */
-export function encodeValue(version: number, members: object): Uint8Array {
-  return encodeCborItem({ v: version, ...members });
+export function encodeValue(version: number, fields: object): Uint8Array {
+  return encodeCborItem({ v: version, ...fields });
 }
 
 /** Picks the fields with these names, omitting absent ones. */
-export function membersOf(record: object, names: readonly string[]): object {
-  const members = names.map((name) => [name, record[name as keyof typeof record]] as const);
-  return Object.fromEntries(members.filter(([, value]) => value !== undefined));
+export function pickFields(record: object, names: readonly string[]): object {
+  const fields = names.map((name) => [name, record[name as keyof typeof record]] as const);
+  return Object.fromEntries(fields.filter(([, value]) => value !== undefined));
 }
 
 /**

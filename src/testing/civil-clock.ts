@@ -34,13 +34,13 @@ export class CivilClock {
 
   /** Resets the clock to the machine's time. */
   async reset(): Promise<Date> {
-    return dateOf(await callLongRunning(this.#home, 'ClockReset', { force: true }));
+    return toDate(await callLongRunning(this.#home, 'ClockReset', { force: true }));
   }
 
   async #move(ms: number): Promise<Date> {
     const params = { byMs: Math.round(ms), force: ms < 0 };
-    return dateOf(await callLongRunning(this.#home, 'ClockAdvance', params));
+    return toDate(await callLongRunning(this.#home, 'ClockAdvance', params));
   }
 }
 
-const dateOf = ({ civil }: ClockStatus): Date => new Date(civil);
+const toDate = ({ civil }: ClockStatus): Date => new Date(civil);

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { callAdmin, callLongRunning } from '../cli/admin-client.js';
 import { orderEndpoints } from '../cli/cluster-client.js';
 import { credentialVariables, readVariables } from '../cli/commands/env.js';
-import { ruleOf, type FaultSettings } from '../cli/commands/fault.js';
+import { buildFaultRule, type FaultSettings } from '../cli/commands/fault.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/system/home.js';
@@ -93,7 +93,7 @@ export class Keyspan implements AsyncDisposable {
    * `fault({ hsm: 'a', operation: 'encrypt', crash: true })`.
    */
   async fault({ hsm, ...settings }: TestFault): Promise<void> {
-    const rule = ruleOf({ operation: '*', when: 'before', nth: 1, times: 1, ...settings });
+    const rule = buildFaultRule({ operation: '*', when: 'before', nth: 1, times: 1, ...settings });
     const place = hsm === 'next' || hsm === 'daemon' ? hsm : (await this.hsm(hsm).status()).id;
     await callAdmin(this.#home, 'FaultAdd', { hsm: place, rule });
   }

@@ -47,8 +47,8 @@ const ERROR_CODES: ReadonlyMap<number, ErrorCode> = new Map([
  * The PKCS#11 return value behind an error of the binding, a CkrFailure, or a KeyspanError from
  * `tokenError`. `undefined` when no PKCS#11 call failed.
  */
-export function ckrOf(error: unknown): number | undefined {
-  if (error instanceof KeyspanError) return ckrOf(error.cause);
+export function extractCkr(error: unknown): number | undefined {
+  if (error instanceof KeyspanError) return extractCkr(error.cause);
   if (error instanceof CkrFailure) return error.ckr;
   if (!(error instanceof Error)) return undefined;
   // the full binding gives most errors a `code`; the bare addon only has the message
@@ -65,7 +65,7 @@ export function ckrOf(error: unknown): number | undefined {
  */
 export function tokenError(error: unknown, call: string): unknown {
   if (error instanceof KeyspanError) return error;
-  const ckr = ckrOf(error);
+  const ckr = extractCkr(error);
   if (ckr === undefined) return error;
   clearOpensslErrors();
   return new KeyspanError(ERROR_CODES.get(ckr) ?? 'HsmDeviceError', undefined, {

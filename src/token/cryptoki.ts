@@ -11,7 +11,7 @@ const load = createRequire(import.meta.url);
 const addon = load('pkcs11js/build/Release/pkcs11.node') as typeof pkcs11js;
 
 /** A PKCS#11 module with the full pkcs11js API, as graphene-pk11 needs it. */
-export type WholeBinding = pkcs11js.PKCS11;
+export type FullBinding = pkcs11js.PKCS11;
 
 /** Functions that work only in the full binding. */
 type LeftOut =
@@ -23,7 +23,7 @@ type LeftOut =
  * A loaded PKCS#11 module: its C_ functions, all synchronous. Error messages have the format
  * CKR_NAME:number.
  */
-export type Cryptoki = Omit<WholeBinding, LeftOut>;
+export type Cryptoki = Omit<FullBinding, LeftOut>;
 /** An object, session or slot handle: 8 bytes in native byte order, valid in all threads. */
 export type Handle = Buffer;
 /** Attributes for creating or copying an object. */
@@ -70,12 +70,12 @@ class Module extends addon.PKCS11 {
 export const loadCryptoki = (library: string): Cryptoki => loadInto(new Module(), library);
 
 /** @throws the errors of `loadCryptoki` */
-export function loadWholeBinding(library: string): WholeBinding {
+export function loadFullBinding(library: string): FullBinding {
   const { PKCS11 } = load('pkcs11js') as typeof pkcs11js;
   return loadInto(new PKCS11(), library);
 }
 
-function loadInto(module: WholeBinding, library: string): WholeBinding {
+function loadInto(module: FullBinding, library: string): FullBinding {
   try {
     module.load(library);
     return module;

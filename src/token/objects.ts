@@ -118,10 +118,10 @@ export function createData(
   if (data.value.length === 0 || data.value.length > LIMITS.frame_size_max_bytes) {
     throw new KeyspanError('HsmBadFrame', 'the length of the data is out of range');
   }
-  const made = attempt('C_CreateObject', () =>
+  const created = attempt('C_CreateObject', () =>
     token.cryptoki.C_CreateObject(token.anchor, storedData(data)),
   );
-  return moveToToken(token, made);
+  return moveToToken(token, created);
 }
 
 /** Data objects by application. */

@@ -1,7 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { CKF, CKR } from '../core/pkcs11.js';
-import { attempt, ckrOf, tokenError } from './ckr.js';
+import { attempt, extractCkr, tokenError } from './ckr.js';
 import type { Cryptoki, Handle } from './cryptoki.js';
 
 /** After these errors an operation may still be active, so the session is not reused. */
@@ -69,7 +69,7 @@ export class SessionPool {
       this.#free.push(session);
       return result;
     } catch (error) {
-      const ckr = ckrOf(error);
+      const ckr = extractCkr(error);
       const isReusable =
         ckr !== undefined && (isStarted ? harmless.has(ckr) : !BLOCKING_ERRORS.has(ckr));
       if (isReusable) this.release(session);

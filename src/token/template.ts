@@ -6,7 +6,7 @@ import type { KeyKind } from './key-kind.js';
 /** On the token, or in memory until the session closes. */
 export type Place = 'token' | 'session';
 
-export interface StoredKey {
+export interface KeyPlacement {
   readonly place: Place;
   /** the key's first record, stored in CKA_ID because objects are written once */
   readonly recordBytes?: Uint8Array;
@@ -27,7 +27,7 @@ interface TokenKey {
  * is sensitive, extractable, and wrappable only by trusted keys, so that only `mask-wrap` can wrap
  * it. The HSM's authority decides what users may do with the key.
  */
-function storedTemplate({ class: of, type, uses }: TokenKey, key: StoredKey): Template {
+function storedTemplate({ class: of, type, uses }: TokenKey, key: KeyPlacement): Template {
   const template: Template = [
     { type: CKA.CLASS, value: of },
     { type: CKA.KEY_TYPE, value: type },
@@ -64,10 +64,10 @@ const PRIVATE_KEYS: Readonly<Record<'rsa' | 'ec', TokenKey>> = {
   ec: { class: CKO.PRIVATE_KEY, type: CKK.EC, uses: [CKA.SIGN, CKA.DERIVE].map(allowed) },
 };
 
-export const storedAesKey = (key: StoredKey): Template => storedTemplate(AES_KEY, key);
+export const storedAesKey = (key: KeyPlacement): Template => storedTemplate(AES_KEY, key);
 
 /** The template of a user's key on the token. */
-export const storedKey = (kind: KeyKind, key: StoredKey): Template =>
+export const storedKey = (kind: KeyKind, key: KeyPlacement): Template =>
   storedTemplate(kind.class === 'secret-key' ? AES_KEY : PRIVATE_KEYS[kind.type], key);
 
 /** Adds CKA_VALUE_LEN, which AES generation requires and unwrapping forbids. */

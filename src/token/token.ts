@@ -5,7 +5,7 @@ import { asBuffer } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { CKF, CKR, CKU } from '../core/pkcs11.js';
-import { attempt, ckrOf, tokenError } from './ckr.js';
+import { attempt, extractCkr, tokenError } from './ckr.js';
 import { loadCryptoki, type Cryptoki, type Handle } from './cryptoki.js';
 import { GCM_IV_BYTES } from './mechanism.js';
 import { SessionPool } from './session-pool.js';
@@ -91,7 +91,7 @@ export class Token implements Disposable {
     try {
       cryptoki.C_GetInfo();
     } catch (error) {
-      if (ckrOf(error) !== CKR.CRYPTOKI_NOT_INITIALIZED) throw tokenError(error, 'C_GetInfo');
+      if (extractCkr(error) !== CKR.CRYPTOKI_NOT_INITIALIZED) throw tokenError(error, 'C_GetInfo');
       throw new KeyspanError('HsmPhase', 'no thread of this process has opened the token');
     }
     return new Token(cryptoki, { ...options, owner: false });
@@ -176,7 +176,7 @@ export class Token implements Disposable {
     try {
       this.cryptoki.C_Logout(this.anchor);
     } catch (error) {
-      if (ckrOf(error) !== CKR.USER_NOT_LOGGED_IN) throw tokenError(error, 'C_Logout');
+      if (extractCkr(error) !== CKR.USER_NOT_LOGGED_IN) throw tokenError(error, 'C_Logout');
     }
   }
 
@@ -205,17 +205,17 @@ export class Token implements Disposable {
    * Writes an object to the token. Checks the disk's free space before and after.
    * @throws KeyspanError HsmDeviceError when the disk may be too full for the object
    */
-  write(make: () => Handle): Handle {
+  write(create: () => Handle): Handle {
     this.#requireSpace();
-    const made = make();
+    const created = create();
     try {
       this.#requireSpace();
     } catch (error) {
-      this.destroy(made);
+      this.destroy(created);
       throw error;
     }
     this.afterWrite?.();
-    return made;
+    return created;
   }
 
   #requireSpace(): void {
@@ -248,7 +248,7 @@ export class Token implements Disposable {
     try {
       login();
     } catch (error) {
-      const ckr = ckrOf(error);
+      const ckr = extractCkr(error);
       if (ckr === CKR.USER_ALREADY_LOGGED_IN) return;
       if (ckr !== CKR.USER_ANOTHER_ALREADY_LOGGED_IN) throw tokenError(error, 'C_Login');
       this.logout();
@@ -278,7 +278,7 @@ function initialize(cryptoki: Cryptoki): boolean {
     cryptoki.C_Initialize({ flags: CKF.OS_LOCKING_OK });
     return true;
   } catch (error) {
-    if (ckrOf(error) === CKR.CRYPTOKI_ALREADY_INITIALIZED) return false;
+    if (extractCkr(error) === CKR.CRYPTOKI_ALREADY_INITIALIZED) return false;
     throw tokenError(error, 'C_Initialize');
   }
 }

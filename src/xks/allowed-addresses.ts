@@ -11,13 +11,13 @@ export class AllowedAddresses {
   /** @param ranges addresses and CIDR blocks, as `isAddressRange` accepts them */
   constructor(ranges: readonly string[] = LOOPBACK) {
     for (const range of ranges) {
-      const [address = '', prefix = familyOf(address) === 'ipv6' ? 128 : 32] = range.split('/');
-      this.#list.addSubnet(address, Number(prefix), familyOf(address));
+      const [address = '', prefix = getFamily(address) === 'ipv6' ? 128 : 32] = range.split('/');
+      this.#list.addSubnet(address, Number(prefix), getFamily(address));
     }
   }
 
   has(address: string): boolean {
-    return isIP(address) !== 0 && this.#list.check(address, familyOf(address));
+    return isIP(address) !== 0 && this.#list.check(address, getFamily(address));
   }
 
   /**
@@ -37,15 +37,15 @@ export class AllowedAddresses {
       if (error) return callback(error, []);
       const allowed = found.filter(({ address }) => this.has(address));
       const [first] = allowed;
-      if (!first) return callback(refused(host, found.map(addressOf)), []);
+      if (!first) return callback(refused(host, found.map(getAddress)), []);
       if (options.all) return callback(null, allowed);
       return callback(null, first.address, first.family);
     });
   };
 }
 
-const addressOf = ({ address }: LookupAddress): string => address;
-const familyOf = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
+const getAddress = ({ address }: LookupAddress): string => address;
+const getFamily = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
 
 const refused = (host: string, addresses: readonly string[]): XksFailure =>
   new XksFailure(

@@ -7,11 +7,11 @@ import type {
   KeyStoreCheck,
   KeyStoreConnector,
   KeyStoreSecrets,
-  ProxyPlace,
+  ProxyLocation,
 } from '../core/key-stores/connector.js';
 import type { Logger } from '../core/system/log.js';
 import type { Vault, VaultDirectory } from '../core/vault.js';
-import type { XksAnswers } from '../protocol/xks/answers.js';
+import type { XksResponses } from '../protocol/xks/answers.js';
 import type { Store } from '../store/store.js';
 import { connectionError, toException } from './exceptions.js';
 import { DisconnectedVault } from './disconnected-vault.js';
@@ -29,10 +29,10 @@ export interface ExternalKeyStoresOptions {
   readonly settings: ProxySettings;
 }
 
-type ProxyStore = Pick<KeyStore<ProxyPlace>, 'id' | 'region' | 'place'>;
+type ProxyStore = Pick<KeyStore<ProxyLocation>, 'id' | 'region' | 'place'>;
 
 /** Connects KMS to external key stores through their proxies. */
-export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposable {
+export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disposable {
   readonly #options: ExternalKeyStoresOptions;
   /** what to dispose when each key store is disconnected */
   readonly #open = new Map<Vault, Disposable>();
@@ -45,21 +45,21 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposa
    * Checks the health of a new or changed proxy. When connecting, that check runs in the background
    * instead.
    */
-  async check(store: KeyStoreCheck<ProxyPlace>): Promise<void> {
+  async check(store: KeyStoreCheck<ProxyLocation>): Promise<void> {
     const { place, others, step, secret } = store;
     if (step === 'connect') return;
     if (place.connectivity === 'VPC_ENDPOINT_SERVICE') {
       const { serviceName = '' } = place;
-      const sentence = `No VPC endpoint service is named ${serviceName}. Use PUBLIC_ENDPOINT.`;
-      throw new KeyspanError('XksProxyVpcEndpointServiceNotFoundException', sentence);
+      const message = `No VPC endpoint service is named ${serviceName}. Use PUBLIC_ENDPOINT.`;
+      throw new KeyspanError('XksProxyVpcEndpointServiceNotFoundException', message);
     }
-    const isSame = (other: KeyStore<ProxyPlace>): boolean =>
+    const isSame = (other: KeyStore<ProxyLocation>): boolean =>
       other.account === store.account &&
       other.region === store.region &&
-      addressOf(other.place) === addressOf(place);
+      formatProxyUri(other.place) === formatProxyUri(place);
     if (others.some(isSame)) {
-      const sentence = `Another external key store uses ${addressOf(place)}.`;
-      throw new KeyspanError('XksProxyUriInUseException', sentence);
+      const message = `Another external key store uses ${formatProxyUri(place)}.`;
+      throw new KeyspanError('XksProxyUriInUseException', message);
     }
     const action = step === 'create' ? 'CreateCustomKeyStore' : 'UpdateCustomKeyStore';
     try {
@@ -71,7 +71,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposa
   }
 
   /** @throws ConnectionFailure */
-  async connect(store: KeyStore<ProxyPlace>, { known }: KeyStoreSecrets): Promise<Vault> {
+  async connect(store: KeyStore<ProxyLocation>, { known }: KeyStoreSecrets): Promise<Vault> {
     const client = this.#client(store, known[0] ?? new Uint8Array());
     try {
       await requireHealth(client, 'ConnectCustomKeyStore');
@@ -83,7 +83,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposa
     return this.#vault(store, client);
   }
 
-  resume(store: KeyStore<ProxyPlace>, secret: Uint8Array): Vault {
+  resume(store: KeyStore<ProxyLocation>, secret: Uint8Array): Vault {
     return this.#vault(store, this.#client(store, secret));
   }
 
@@ -120,7 +120,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposa
     const { store, vaults, log } = this.#options;
     const keys = new ExternalKeys(store, id);
     const vault = new ExternalVault({ id, region, client, keys, vaults });
-    const health = new HealthWatch(() => askHealth(client, 'KmsHealthCheck'), {
+    const health = new HealthWatch(() => requestHealth(client, 'KmsHealthCheck'), {
       keyStore: id,
       log,
     });
@@ -138,16 +138,17 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyPlace>, Disposa
   }
 }
 
-const addressOf = ({ endpoint, path }: ProxyPlace): string => `${endpoint.toLowerCase()}${path}`;
+const formatProxyUri = ({ endpoint, path }: ProxyLocation): string =>
+  `${endpoint.toLowerCase()}${path}`;
 
-type Health = XksAnswers['GetHealthStatus'];
+type Health = XksResponses['GetHealthStatus'];
 
-const askHealth = (client: ProxyClient, kmsOperation: string): Promise<Health> =>
+const requestHealth = (client: ProxyClient, kmsOperation: string): Promise<Health> =>
   client.health({ requestMetadata: { kmsRequestId: randomUUID(), kmsOperation } });
 
 /** @throws XksFailure if the request fails or all key managers are unavailable */
 async function requireHealth(client: ProxyClient, action: string): Promise<void> {
-  const { ekmFleetDetails } = await askHealth(client, action);
+  const { ekmFleetDetails } = await requestHealth(client, action);
   if (ekmFleetDetails.some(({ healthStatus }) => healthStatus !== 'UNAVAILABLE')) return;
   throw new XksFailure('Unreachable', 'the proxy reports that all key managers are unavailable');
 }

@@ -2,7 +2,7 @@ import { joinParts, type CommitPart } from '../core/commit.js';
 import { KeyspanError } from '../core/errors.js';
 import type { HsmKeyId } from '../core/ids.js';
 import type { VaultDirectory } from '../core/vault.js';
-import { object, oneOf, text, type FormOf } from '../protocol/form.js';
+import { object, oneOf, text, type Infer } from '../protocol/form.js';
 import { XKS_BOUNDS } from '../protocol/xks/bounds.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import type { Entry, Store } from '../store/store.js';
@@ -21,7 +21,7 @@ const record = object({
 });
 
 /** The external key that an HSM key of an external key store is paired with. */
-export type ExternalKey = Omit<FormOf<typeof record>, 'v'>;
+export type ExternalKey = Omit<Infer<typeof record>, 'v'>;
 
 /** The keys of one external key store. Their records never change. */
 export class ExternalKeys {

@@ -20,7 +20,7 @@ import {
 } from '../core/vault.js';
 import { integrityValue } from '../protocol/xks/integrity.js';
 import type { XksRequests } from '../protocol/xks/requests.js';
-import { foreignPlaintext, toException } from './exceptions.js';
+import { wrongPlaintext, toException } from './exceptions.js';
 import type { ExternalKey, ExternalKeys } from './external-keys.js';
 import { XksFailure } from './failure.js';
 import { decodeOuter, encodeOuter } from './outer-ciphertext.js';
@@ -79,7 +79,7 @@ export class ExternalVault implements Vault {
     const { client } = this.#parts;
     try {
       // the KMS key does not exist yet, so there is no ARN to send
-      const { kmsKeyArn: _, ...requestMetadata } = metadataOf(call, '');
+      const { kmsKeyArn: _, ...requestMetadata } = buildRequestMetadata(call, '');
       const content = { requestMetadata };
       const found = await client.ask('GetKeyMetadata', externalKey, content, call.deadline);
       const { keySpec, keyUsage, keyStatus } = found;
@@ -113,9 +113,9 @@ export class ExternalVault implements Vault {
     aad: Uint8Array,
     call: Call,
   ): Promise<Uint8Array> {
-    const additionalAuthenticatedData = digestOf(aad);
+    const additionalAuthenticatedData = digestAad(aad);
     const content: XksRequests['Encrypt'] = {
-      requestMetadata: metadataOf(call, kmsKey),
+      requestMetadata: buildRequestMetadata(call, kmsKey),
       ...AES_GCM,
       plaintext,
       additionalAuthenticatedData,
@@ -139,24 +139,24 @@ export class ExternalVault implements Vault {
     const external = await this.#parts.keys.get(key);
     const outer = decodeOuter(input.ciphertext);
     const content: XksRequests['Decrypt'] = {
-      requestMetadata: metadataOf(call, external.kmsKey),
+      requestMetadata: buildRequestMetadata(call, external.kmsKey),
       ...AES_GCM,
       ...outer,
-      additionalAuthenticatedData: digestOf(input.aad),
+      additionalAuthenticatedData: digestAad(input.aad),
     };
     const { client, vaults } = this.#parts;
     let ciphertext: Uint8Array;
     try {
       const { externalKey } = external;
-      const answer = await client.ask('Decrypt', externalKey, content, call.deadline);
-      ciphertext = answer.plaintext;
+      const response = await client.ask('Decrypt', externalKey, content, call.deadline);
+      ciphertext = response.plaintext;
     } catch (error) {
       throw toException(error, 'cryptography');
     }
     try {
       return await vaults.byId(external.vault).decrypt(key, { ...input, ciphertext }, call);
     } catch (error) {
-      throw isKeyspanError(error, 'VaultDataInvalid') ? foreignPlaintext(error) : error;
+      throw isKeyspanError(error, 'VaultDataInvalid') ? wrongPlaintext(error) : error;
     }
   }
 
@@ -193,12 +193,12 @@ export class ExternalVault implements Vault {
 }
 
 /** The proxy gets only a digest, because the encryption context may be confidential. */
-const digestOf = (aad: Uint8Array): Uint8Array => createHash('sha256').update(aad).digest();
+const digestAad = (aad: Uint8Array): Uint8Array => createHash('sha256').update(aad).digest();
 
 /** The value that AWS sends for its own calls. */
 const INTERNAL = 'AWS Internal';
 
-function metadataOf(
+function buildRequestMetadata(
   { requestId, purpose }: Call,
   kmsKeyArn: string,
 ): XksRequests['Encrypt']['requestMetadata'] {

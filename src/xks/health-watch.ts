@@ -1,29 +1,29 @@
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
-import type { XksAnswers } from '../protocol/xks/answers.js';
+import type { XksResponses } from '../protocol/xks/answers.js';
 import { XksFailure } from './failure.js';
 
 /** Periodically checks the health of a connected proxy, and logs each change. */
 export class HealthWatch implements Disposable {
-  readonly #ask: () => Promise<XksAnswers['GetHealthStatus']>;
+  readonly #requestHealth: () => Promise<XksResponses['GetHealthStatus']>;
   readonly #keyStore: string;
   readonly #log: Logger;
   readonly #timer: NodeJS.Timeout;
   #last = 'ACTIVE';
 
   constructor(
-    ask: () => Promise<XksAnswers['GetHealthStatus']>,
+    requestHealth: () => Promise<XksResponses['GetHealthStatus']>,
     options: { readonly keyStore: string; readonly log: Logger; readonly intervalMs?: number },
   ) {
-    this.#ask = ask;
+    this.#requestHealth = requestHealth;
     this.#keyStore = options.keyStore;
     this.#log = options.log;
     const { intervalMs = LIMITS.key_store_health_ms } = options;
-    this.#timer = setInterval(() => void this.#look(), intervalMs).unref();
+    this.#timer = setInterval(() => void this.#check(), intervalMs).unref();
   }
 
-  async #look(): Promise<void> {
-    const health = await this.#ask().then(summaryOf, faultOf);
+  async #check(): Promise<void> {
+    const health = await this.#requestHealth().then(summarizeHealth, describeFailure);
     if (health === this.#last) return;
     this.#last = health;
     const level = health === 'ACTIVE' ? 'info' : 'warn';
@@ -36,10 +36,10 @@ export class HealthWatch implements Disposable {
 }
 
 /** Returns ACTIVE, or lists the key managers that are not active. */
-function summaryOf({ ekmFleetDetails }: XksAnswers['GetHealthStatus']): string {
-  const ill = ekmFleetDetails.filter(({ healthStatus }) => healthStatus !== 'ACTIVE');
-  return ill.map(({ id, healthStatus }) => `${id} ${healthStatus}`).join(', ') || 'ACTIVE';
+function summarizeHealth({ ekmFleetDetails }: XksResponses['GetHealthStatus']): string {
+  const inactive = ekmFleetDetails.filter(({ healthStatus }) => healthStatus !== 'ACTIVE');
+  return inactive.map(({ id, healthStatus }) => `${id} ${healthStatus}`).join(', ') || 'ACTIVE';
 }
 
-const faultOf = (error: unknown): string =>
+const describeFailure = (error: unknown): string =>
   error instanceof XksFailure ? error.fault : 'no response';

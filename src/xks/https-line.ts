@@ -23,7 +23,7 @@ const CIPHERS = [
 ].join(':');
 
 /** How KMS connects to proxies. */
-export interface LineSettings {
+export interface ConnectionSettings {
   readonly addresses: AllowedAddresses;
   /** PEM: CAs to trust in addition to the public ones */
   readonly ca?: string | undefined;
@@ -39,16 +39,16 @@ export interface HttpRequest {
   readonly body: Uint8Array;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly type: string | undefined;
   readonly body: Buffer;
 }
 
-let last: (Omit<LineSettings, 'addresses'> & { readonly context: SecureContext }) | undefined;
+let last: (Omit<ConnectionSettings, 'addresses'> & { readonly context: SecureContext }) | undefined;
 
 /** A daemon's connections share one TLS context, because loading all CAs blocks it for 30 ms. */
-function contextOf({ ca, identity }: LineSettings): SecureContext {
+function getSecureContext({ ca, identity }: ConnectionSettings): SecureContext {
   if (last && last.ca === ca && last.identity === identity) return last.context;
   const context = createSecureContext({
     minVersion: 'TLSv1.2',
@@ -64,7 +64,7 @@ function contextOf({ ca, identity }: LineSettings): SecureContext {
  * Keep-alive HTTPS connections to one proxy. Each request finishes by its deadline, and responses
  * are limited in size. Redirects are not followed.
  */
-export class HttpsLine implements Disposable {
+export class HttpsConnection implements Disposable {
   /** the Host header */
   readonly host: string;
   readonly #url: URL;
@@ -76,7 +76,7 @@ export class HttpsLine implements Disposable {
    * @param endpoint for example `https://localhost:8443`
    * @throws XksFailure for an invalid host name or port
    */
-  constructor(endpoint: string, settings: LineSettings) {
+  constructor(endpoint: string, settings: ConnectionSettings) {
     const { addresses } = settings;
     if (!URL.canParse(endpoint))
       throw new XksFailure('Unreachable', `${endpoint} is not a valid URL`);
@@ -88,12 +88,12 @@ export class HttpsLine implements Disposable {
       maxSockets: LIMITS.key_store_connecting_max,
       timeout: LIMITS.key_store_idle_ms,
       lookup: addresses.lookup,
-      secureContext: contextOf(settings),
+      secureContext: getSecureContext(settings),
     });
   }
 
   /** @throws XksFailure */
-  async send(request: HttpRequest, deadline: Deadline): Promise<HttpAnswer> {
+  async send(request: HttpRequest, deadline: Deadline): Promise<HttpResponse> {
     this.#addresses.requireHost(this.#hostname);
     const first = await this.#attempt(request, deadline);
     if (first !== 'stale') return first;
@@ -110,7 +110,7 @@ export class HttpsLine implements Disposable {
   #attempt(
     { method, target, headers, body }: HttpRequest,
     deadline: Deadline,
-  ): Promise<HttpAnswer | 'stale'> {
+  ): Promise<HttpResponse | 'stale'> {
     return new Promise((resolve, reject) => {
       const progress = new Progress();
       const request = httpsRequest({
@@ -131,14 +131,15 @@ export class HttpsLine implements Disposable {
       let timer = setTimeout(expire, Math.max(0, remainingMs(deadline)));
       const fail = (error: Error): void => {
         clearTimeout(timer);
-        if (request.reusedSocket && isClosed(error) && !progress.answers) return resolve('stale');
+        if (request.reusedSocket && isClosed(error) && !progress.hasResponse)
+          return resolve('stale');
         return reject(progress.failure(this.host, error));
       };
       request.on('socket', (socket) => progress.follow(socket, () => this.#connected(socket)));
       request.on('error', fail);
       request.on('response', (response) => {
-        progress.answers = true;
-        readAnswer(response).then((answer) => {
+        progress.hasResponse = true;
+        readResponse(response).then((answer) => {
           clearTimeout(timer);
           resolve(answer);
         }, fail);
@@ -170,7 +171,7 @@ export class HttpsLine implements Disposable {
 /** How far a request got, which determines what an error on its socket means. */
 class Progress {
   #step: 'waiting' | 'connecting' | 'securing' | 'asking' = 'waiting';
-  answers = false;
+  hasResponse = false;
 
   /** @param connected called when a new socket has finished connecting */
   follow(socket: Socket, connected: () => void): void {
@@ -199,23 +200,25 @@ class Progress {
 
   failure(host: string, error: Error): XksFailure {
     if (error instanceof XksFailure) return error;
-    return new XksFailure(this.#faultOf(error), `${host}: ${error.message}`, { cause: error });
+    return new XksFailure(this.#classifyError(error), `${host}: ${error.message}`, {
+      cause: error,
+    });
   }
 
-  #faultOf(error: Error): ConnectionFault {
-    const code = codeOf(error);
+  #classifyError(error: Error): ConnectionFault {
+    const code = getErrorCode(error);
     // with TLS 1.3, a proxy rejects our certificate only after it has accepted the connection
     if (this.#step === 'securing' || code.startsWith('ERR_SSL_')) return 'TlsRefused';
-    if (code.startsWith('HPE_') || this.answers) return 'Malformed';
+    if (code.startsWith('HPE_') || this.hasResponse) return 'Malformed';
     return 'Unreachable';
   }
 }
 
-const codeOf = (error: Error): string => (error as NodeJS.ErrnoException).code ?? '';
-const isClosed = (error: Error): boolean => ['ECONNRESET', 'EPIPE'].includes(codeOf(error));
+const getErrorCode = (error: Error): string => (error as NodeJS.ErrnoException).code ?? '';
+const isClosed = (error: Error): boolean => ['ECONNRESET', 'EPIPE'].includes(getErrorCode(error));
 
 /** @throws XksFailure, or the error of a connection that broke */
-async function readAnswer(response: IncomingMessage): Promise<HttpAnswer> {
+async function readResponse(response: IncomingMessage): Promise<HttpResponse> {
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {

@@ -1,7 +1,7 @@
 import { wipe } from '../core/bytes.js';
 import { deadlineIn, type Deadline } from '../core/deadline.js';
-import { FormError, type Form } from '../protocol/form.js';
-import { XKS_ANSWERS, type XksAnswers } from '../protocol/xks/answers.js';
+import { SchemaError, type Schema } from '../protocol/form.js';
+import { XKS_RESPONSES, type XksResponses } from '../protocol/xks/answers.js';
 import { writeXksBody } from '../protocol/xks/body.js';
 import { readXksError } from '../protocol/xks/errors.js';
 import {
@@ -11,11 +11,11 @@ import {
 } from '../protocol/xks/operations.js';
 import type { XksRequests } from '../protocol/xks/requests.js';
 import { XksFailure } from './failure.js';
-import { HttpsLine, type HttpAnswer, type LineSettings } from './https-line.js';
+import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-line.js';
 import { signedRequest, type ProxyAccess } from './signed-request.js';
 
 /** How KMS calls proxies. */
-export interface ProxySettings extends LineSettings {
+export interface ProxySettings extends ConnectionSettings {
   /** how long a proxy has for each response, including the time to connect */
   readonly answerMs: number;
 }
@@ -23,17 +23,17 @@ export interface ProxySettings extends LineSettings {
 /** Calls a proxy of an external key store as KMS does. */
 export class ProxyClient implements Disposable {
   readonly #access: ProxyAccess;
-  readonly #line: HttpsLine;
+  readonly #connection: HttpsConnection;
   readonly #answerMs: number;
 
   constructor(access: ProxyAccess, settings: ProxySettings) {
     this.#access = { ...access, secretAccessKey: Buffer.from(access.secretAccessKey) };
-    this.#line = new HttpsLine(access.endpoint, settings);
+    this.#connection = new HttpsConnection(access.endpoint, settings);
     this.#answerMs = settings.answerMs;
   }
 
   /** @throws XksFailure */
-  async health(request: XksRequests['GetHealthStatus']): Promise<XksAnswers['GetHealthStatus']> {
+  async health(request: XksRequests['GetHealthStatus']): Promise<XksResponses['GetHealthStatus']> {
     const { uriPath } = this.#access;
     const target = writeXksPath({ uriPath, operation: 'GetHealthStatus' });
     return await this.#call('GetHealthStatus', target, request, Infinity);
@@ -45,7 +45,7 @@ export class ProxyClient implements Disposable {
     keyId: string,
     request: XksRequests[O],
     deadline: Deadline = Infinity,
-  ): Promise<XksAnswers[O]> {
+  ): Promise<XksResponses[O]> {
     const target = writeXksPath({ uriPath: this.#access.uriPath, operation, keyId });
     return await this.#call(operation, target, request, deadline);
   }
@@ -55,29 +55,29 @@ export class ProxyClient implements Disposable {
     target: string,
     content: XksRequests[O],
     deadline: Deadline,
-  ): Promise<XksAnswers[O]> {
+  ): Promise<XksResponses[O]> {
     const body = Buffer.from(writeXksBody(content));
-    const { host } = this.#line;
+    const { host } = this.#connection;
     const request = signedRequest(this.#access, { host, target, body });
     const until = Math.min(deadline, deadlineIn(this.#answerMs));
-    const answer = await this.#line.send(request, until);
-    return readAnswer(answer, XKS_ANSWERS[operation] as Form<XksAnswers[O]>);
+    const response = await this.#connection.send(request, until);
+    return parseResponse(response, XKS_RESPONSES[operation] as Schema<XksResponses[O]>);
   }
 
   /** Closes all connections and wipes the secret. Requests in progress fail. */
   [Symbol.dispose](): void {
-    this.#line[Symbol.dispose]();
+    this.#connection[Symbol.dispose]();
     wipe(this.#access.secretAccessKey);
   }
 }
 
-function readAnswer<T>({ status, body }: HttpAnswer, form: Form<T>): T {
+function parseResponse<T>({ status, body }: HttpResponse, schema: Schema<T>): T {
   const value = parseJson(body);
   if (status === 200) {
     try {
-      return form(value);
+      return schema(value);
     } catch (error) {
-      if (!(error instanceof FormError)) throw error;
+      if (!(error instanceof SchemaError)) throw error;
       throw new XksFailure('Malformed', `the response ${error.message}`);
     }
   }

@@ -46,7 +46,7 @@ const DECRYPT: ApiCallEvent = {
   latencyMs: 0.43217,
 };
 
-function recordOf(event: ApiCallEvent): Record<string, unknown> {
+function buildRecord(event: ApiCallEvent): Record<string, unknown> {
   const line = new CallRecords().record(event, callTemplate(event), '2020-07-27T22:58:24Z');
   return JSON.parse(`${line}}`) as Record<string, unknown>;
 }
@@ -54,7 +54,7 @@ function recordOf(event: ApiCallEvent): Record<string, unknown> {
 test('records match the example in the AWS documentation', () => {
   // The Decrypt example in "Logging AWS KMS API calls with AWS CloudTrail". Keyspan adds the other
   // fields of additionalEventData.
-  expect(recordOf(DECRYPT)).toEqual({
+  expect(buildRecord(DECRYPT)).toEqual({
     eventVersion: '1.11',
     userIdentity: {
       type: 'IAMUser',
@@ -96,17 +96,17 @@ test('records match the example in the AWS documentation', () => {
 test('an error has a code and a message, but no response', () => {
   const code = 'AccessDeniedException';
   const message = `User: ${ALICE.arn} is not authorized to perform: kms:Decrypt`;
-  const record = recordOf({ ...DECRYPT, code, message, answer: undefined, hsm: undefined });
+  const record = buildRecord({ ...DECRYPT, code, message, answer: undefined, hsm: undefined });
   const errorCode = 'AccessDenied';
   expect(record).toMatchObject({ errorCode, errorMessage: message, responseElements: null });
-  const silent = recordOf({ ...DECRYPT, code: 'InvalidCiphertextException', message: '' });
+  const silent = buildRecord({ ...DECRYPT, code: 'InvalidCiphertextException', message: '' });
   expect(silent).not.toHaveProperty('errorMessage');
 });
 
 test('an error message that quotes a secret is truncated before the secret', () => {
   const value = "Value '[marked]' at 'grantTokens' failed to satisfy constraint: Member must …";
   const message = `1 validation error detected: ${value}`;
-  const record = recordOf({ ...DECRYPT, code: 'ValidationException', message });
+  const record = buildRecord({ ...DECRYPT, code: 'ValidationException', message });
   expect(record['errorMessage']).toBe('1 validation error detected');
 });
 
@@ -121,7 +121,7 @@ test('the record of a mutating call includes its response and the key', () => {
     key: KEY,
   };
   // the CreateAlias example on the same page of the AWS documentation
-  expect(recordOf(alias)).toMatchObject({
+  expect(buildRecord(alias)).toMatchObject({
     requestParameters: { aliasName: 'alias/ExampleAlias', targetKeyId: KEY },
     responseElements: { keyId: KEY },
     readOnly: false,
@@ -131,7 +131,7 @@ test('the record of a mutating call includes its response and the key', () => {
     ],
   });
   const answer = { GrantId: 'f020', GrantToken: 'marked' };
-  const grant = recordOf({ ...alias, action: 'CreateGrant', answer, resource: KEY });
+  const grant = buildRecord({ ...alias, action: 'CreateGrant', answer, resource: KEY });
   expect(grant['responseElements']).toEqual({ keyId: KEY, grantId: 'f020' });
 });
 
@@ -142,7 +142,7 @@ test('ReEncrypt lists both keys, the source first', () => {
     SourceKeyMaterialId: '1'.repeat(64),
     DestinationKeyMaterialId: '2'.repeat(64),
   };
-  expect(recordOf({ ...DECRYPT, action: 'ReEncrypt', answer, key: OTHER })).toMatchObject({
+  expect(buildRecord({ ...DECRYPT, action: 'ReEncrypt', answer, key: OTHER })).toMatchObject({
     resources: [{ ARN: KEY }, { ARN: OTHER, accountId: '444455556666' }],
     additionalEventData: {
       sourceKeyMaterialId: '1'.repeat(64),
@@ -153,7 +153,7 @@ test('ReEncrypt lists both keys, the source first', () => {
 
 test('each kind of identity has its own format', () => {
   const identity = (caller: ApiCallEvent['caller'], principalId?: string): unknown =>
-    recordOf({ ...DECRYPT, caller, principalId })['userIdentity'];
+    buildRecord({ ...DECRYPT, caller, principalId })['userIdentity'];
   const root = `arn:aws:iam::${ACCOUNT}:root`;
   const region = 'us-west-2';
   const account = ACCOUNT;
@@ -184,7 +184,7 @@ test('each kind of identity has its own format', () => {
     invokedBy: 's3.amazonaws.com',
   });
   const via = { ...DECRYPT.caller, origin: { ...DECRYPT.caller.origin, ...origin } };
-  expect(recordOf({ ...DECRYPT, caller: via })).toMatchObject({
+  expect(buildRecord({ ...DECRYPT, caller: via })).toMatchObject({
     sourceIPAddress: 's3.amazonaws.com',
     userAgent: 's3.amazonaws.com',
   });
@@ -192,12 +192,12 @@ test('each kind of identity has its own format', () => {
 
 test('a record that would be too long omits the parameters', () => {
   const params = { KeyId: 'k', Policy: '"'.repeat(LIMITS.audit_line_max_bytes) };
-  const record = recordOf({ ...DECRYPT, action: 'PutKeyPolicy', params });
+  const record = buildRecord({ ...DECRYPT, action: 'PutKeyPolicy', params });
   expect(record['requestParameters']).toMatchObject({ omitted: true });
   expect(JSON.stringify(record).length).toBeLessThan(LIMITS.audit_line_max_bytes);
   const userAgent = 'x'.repeat(9_000);
   const caller = { ...DECRYPT.caller, origin: { userAgent } };
-  expect(recordOf({ ...DECRYPT, caller })['userAgent']).toHaveLength(1_024);
+  expect(buildRecord({ ...DECRYPT, caller })['userAgent']).toHaveLength(1_024);
 });
 
 test('calls share a template only if all its parts are equal', () => {

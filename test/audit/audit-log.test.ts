@@ -25,7 +25,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const TIME = '2030-01-02T03:04:05.006Z';
 const record = (n: number, text = ''): AuditRecord => ({ time: TIME, event: 'test', n, text });
-const modeOf = (path: string): number => statSync(path).mode & 0o777;
+const getMode = (path: string): number => statSync(path).mode & 0o777;
 
 async function open(directory: string, options?: AuditLogOptions): Promise<AuditLog> {
   const log = await AuditLog.open(directory, options);
@@ -33,10 +33,10 @@ async function open(directory: string, options?: AuditLogOptions): Promise<Audit
   return log;
 }
 
-const linesOf = (path: string): string[] => readFileSync(path, 'utf8').split('\n').slice(0, -1);
+const readLines = (path: string): string[] => readFileSync(path, 'utf8').split('\n').slice(0, -1);
 /** Reads the records in a file, without the fields of the hash chain. */
 const recordsIn = (path: string): Record<string, unknown>[] =>
-  linesOf(path)
+  readLines(path)
     .filter((line) => !line.startsWith(SEAL_START))
     .map((line) => {
       const { sequence: _, ...record } = JSON.parse(line) as Record<string, unknown>;
@@ -54,7 +54,7 @@ test('records are JSON lines in a file that only its owner can read', async () =
   log.write(record(1, 'line\nbreak "é"'));
   await log[Symbol.asyncDispose]();
   const path = join(directory, 'audit.jsonl');
-  expect([modeOf(directory), modeOf(path)]).toEqual([0o700, 0o600]);
+  expect([getMode(directory), getMode(path)]).toEqual([0o700, 0o600]);
   expect(recordsIn(path)).toEqual([record(1, 'line\nbreak "é"')]);
   expect(readFileSync(path, 'utf8').endsWith('}\n')).toBe(true);
 });
@@ -85,7 +85,7 @@ test('a reopened log appends, even after an incomplete line', async () => {
   const log = await open(directory);
   log.write(record(2));
   await log[Symbol.asyncDispose]();
-  const lines = linesOf(path);
+  const lines = readLines(path);
   expect(lines[4]).toBe('{"time":"20');
   const resumed = { event: 'audit.resumed', time: TIME, unsealed: 0, torn: true };
   expect(lines.slice(5, 7).map((line) => JSON.parse(line) as unknown)).toEqual([
@@ -115,7 +115,7 @@ test('files rotate within their limits, without splitting a line', async () => {
   ]);
   for (const file of readdirSync(directory)) {
     expect(statSync(join(directory, file)).size).toBeLessThanOrEqual(bounds.fileMaxBytes);
-    expect(modeOf(join(directory, file))).toBe(0o600);
+    expect(getMode(join(directory, file))).toBe(0o600);
   }
   const names = ['audit.2.jsonl', 'audit.1.jsonl', 'audit.jsonl'];
   const kept = names.flatMap((file) => numbersIn(join(directory, file)));
@@ -163,9 +163,9 @@ test('a record that is too long is reduced to its time and event', async () => {
   const long = record(1, 'é'.repeat(LIMITS.audit_line_max_bytes / 2));
   log.write(long);
   await log[Symbol.asyncDispose]();
-  const [told] = recordsIn(join(directory, 'audit.jsonl'));
+  const [logged] = recordsIn(join(directory, 'audit.jsonl'));
   const bytes = Buffer.byteLength(JSON.stringify(long));
-  expect(told).toEqual({ time: TIME, event: 'test', truncated: true, bytes });
+  expect(logged).toEqual({ time: TIME, event: 'test', truncated: true, bytes });
 });
 
 test('a closed log drops new records', async () => {
@@ -174,7 +174,7 @@ test('a closed log drops new records', async () => {
   await log[Symbol.asyncDispose]();
   log.write(record(1));
   expect(log.droppedTotal).toBe(1);
-  expect(linesOf(join(directory, 'audit.jsonl'))).toEqual([]);
+  expect(readLines(join(directory, 'audit.jsonl'))).toEqual([]);
 });
 
 test('an unusable directory is reported on opening', async () => {
@@ -184,7 +184,7 @@ test('an unusable directory is reported on opening', async () => {
 });
 
 /** An in-memory audit anchor. */
-class KeptSeal implements AuditAnchor {
+class MemoryAnchor implements AuditAnchor {
   kept: ChainHead | undefined;
   read = async (): Promise<ChainHead | undefined> => this.kept;
   keep = async (head: ChainHead): Promise<void> => {
@@ -206,7 +206,7 @@ const eventsIn = (directory: string): unknown[] =>
 
 test('the anchor reveals a truncated log, which is reported once', async () => {
   const directory = temporaryDirectory();
-  const anchor = new KeptSeal();
+  const anchor = new MemoryAnchor();
   await writeTo(directory, { anchor }, 1);
   const shorter = readFileSync(join(directory, 'audit.jsonl'));
   await writeTo(directory, { anchor }, 2);
@@ -221,7 +221,7 @@ test('the anchor reveals a truncated log, which is reported once', async () => {
 
 test('an outdated anchor after a crash is not an error', async () => {
   const directory = temporaryDirectory();
-  const anchor = new KeptSeal();
+  const anchor = new MemoryAnchor();
   await writeTo(directory, { anchor }, 1);
   const { kept } = anchor;
   await writeTo(directory, { anchor }, 2);
@@ -232,7 +232,7 @@ test('an outdated anchor after a crash is not an error', async () => {
 
 test('an anchor from an old copy of the store is not an error', async () => {
   const directory = temporaryDirectory();
-  const anchor = new KeptSeal();
+  const anchor = new MemoryAnchor();
   const options = { anchor, fileMaxBytes: 300 };
   await writeTo(directory, options, 1);
   const { kept } = anchor;
@@ -245,18 +245,18 @@ test('an anchor from an old copy of the store is not an error', async () => {
 
 test('deleted log files are reported', async () => {
   const directory = temporaryDirectory();
-  const anchor = new KeptSeal();
+  const anchor = new MemoryAnchor();
   await writeTo(directory, { anchor }, 1);
   unlinkSync(join(directory, 'audit.jsonl'));
   await writeTo(directory, { anchor }, 2);
   expect(eventsIn(directory)).toEqual(['audit.continued', 2, 2]);
-  const [first] = linesOf(join(directory, 'audit.jsonl'));
+  const [first] = readLines(join(directory, 'audit.jsonl'));
   expect(JSON.parse(first ?? '')).toMatchObject({ sequence: 3 });
 });
 
 test('after a crash during rotation the chain continues from the older file', async () => {
   const directory = temporaryDirectory();
-  const anchor = new KeptSeal();
+  const anchor = new MemoryAnchor();
   await writeTo(directory, { anchor }, 1);
   renameSync(join(directory, 'audit.jsonl'), join(directory, 'audit.1.jsonl'));
   await writeTo(directory, { anchor }, 2);

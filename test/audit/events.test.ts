@@ -13,8 +13,8 @@ const START = Date.UTC(2030, 0, 2, 3, 4, 5, 6);
 
 class TestClock implements Clock {
   time = START;
-  civil = (): number => this.time;
-  wire = (): number => 0;
+  simulated = (): number => this.time;
+  real = (): number => 0;
   monotonic = (): number => 0;
 }
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { quoteJson, loggedMembers } from '../../src/audit/logged-members.js';
+import { quoteJson, formatLoggedFields } from '../../src/audit/logged-members.js';
 import { CLOUDHSM_REQUESTS } from '../../src/protocol/aws/cloudhsm.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 
 const shown = (members: Record<string, unknown>, action?: string): unknown =>
-  JSON.parse(loggedMembers(members, action));
+  JSON.parse(formatLoggedFields(members, action));
 
 /** Fields that audit records must not contain: binary data and secrets. */
 const SECRET = new Set([
@@ -32,7 +32,7 @@ test('each field of each action is either logged or a known secret', () => {
   );
   const names = [...new Set(members)];
   expect(names.length).toBeGreaterThan(40);
-  const isLogged = (name: string): boolean => loggedMembers({ [name]: 'x' }) !== 'null';
+  const isLogged = (name: string): boolean => formatLoggedFields({ [name]: 'x' }) !== 'null';
   expect(names.filter((name) => isLogged(name) === SECRET.has(name))).toEqual([]);
 });
 

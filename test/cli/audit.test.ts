@@ -29,7 +29,7 @@ afterAll(() => daemon[Symbol.asyncDispose]());
 
 const tail = (...more: string[]): Promise<Outcome> =>
   quickKeyspan(['audit', 'tail', ...more], { home: daemon.home.root });
-const linesOf = ({ stdout }: Outcome): string[] => stdout.toString().trimEnd().split('\n');
+const splitLines = ({ stdout }: Outcome): string[] => stdout.toString().trimEnd().split('\n');
 const verify = (home: Home, ...more: string[]): Promise<Outcome> =>
   quickKeyspan(['audit', 'verify', ...more], { home: home.root });
 
@@ -52,13 +52,13 @@ describe('audit tail', () => {
   });
 
   test('filters by number of lines, event and key', async () => {
-    expect(linesOf(await tail('-n', '2'))).toHaveLength(2);
-    const about = linesOf(await tail('--key', KeyId, '--json'));
+    expect(splitLines(await tail('-n', '2'))).toHaveLength(2);
+    const about = splitLines(await tail('--key', KeyId, '--json'));
     const names = about.map((line) => (JSON.parse(line) as { eventName: string }).eventName);
     expect(names).toEqual(['CreateKey', 'Encrypt']);
-    const started = linesOf(await tail('--event', 'daemon.step'));
+    const started = splitLines(await tail('--event', 'daemon.step'));
     expect(started).toEqual([expect.stringContaining('daemon.step  step="started"')]);
-    expect(linesOf(await tail('-n', '1000')).join('\n')).not.toContain('audit.seal');
+    expect(splitLines(await tail('-n', '1000')).join('\n')).not.toContain('audit.seal');
     expect((await tail('-n', '0')).code).toBe(252);
   });
 });

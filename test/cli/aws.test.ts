@@ -2,11 +2,11 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { keyspan, type Outcome } from '../support/command.js';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const rootAccessKey = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'secret' };
-const place = useForeignInstallation(() => ({ rootAccessKey }));
+const installation = useFakeInstallation(() => ({ rootAccessKey }));
 
 /**
  * Runs `keyspan` with `script` standing in for the `aws` program, or with no `aws` on the PATH if
@@ -22,7 +22,7 @@ async function run(script: string | undefined, args: string[], input = ''): Prom
   const foreign = { AWS_PROFILE: 'work', AWS_SESSION_TOKEN: 'token', AWS_REGION: 'eu-west-1' };
   const env = { ...foreign, PATH: `${folder}:/bin` };
   return await keyspan(args, {
-    home: place.home.root,
+    home: installation.home.root,
     input: Buffer.from(input),
     env: script === undefined ? { ...foreign, PATH: folder } : env,
   });
@@ -30,7 +30,7 @@ async function run(script: string | undefined, args: string[], input = ''): Prom
 
 /** Prints each argument on its own line. */
 const ARGUMENTS = String.raw`for one in "$@"; do printf '%s\n' "$one"; done`;
-const linesOf = ({ stdout }: Outcome): string[] => stdout.toString().trimEnd().split('\n');
+const splitLines = ({ stdout }: Outcome): string[] => stdout.toString().trimEnd().split('\n');
 
 describe('keyspan aws', () => {
   test.each<[string[], string[]]>([
@@ -60,22 +60,22 @@ describe('keyspan aws', () => {
   });
 
   test('accepts --home before the arguments', async () => {
-    const outcome = await run(ARGUMENTS, ['aws', '--home', place.home.root, 'kms', 'x']);
-    expect(linesOf(outcome).slice(2)).toEqual(['kms', 'x']);
+    const outcome = await run(ARGUMENTS, ['aws', '--home', installation.home.root, 'kms', 'x']);
+    expect(splitLines(outcome).slice(2)).toEqual(['kms', 'x']);
   });
 
   test.each(['--endpoint-url=http://127.0.0.1:2', '--endpoint-url'])(
     'lets the user choose another endpoint with %s',
     async (option) => {
       const args = [option, 'http://127.0.0.1:3', 'kms'];
-      expect(linesOf(await run(ARGUMENTS, ['aws', ...args]))).toEqual(args);
+      expect(splitLines(await run(ARGUMENTS, ['aws', ...args]))).toEqual(args);
     },
   );
 
   test("signs as this installation's root, whatever the environment contains", async () => {
     const outcome = await run('/usr/bin/env | /usr/bin/grep ^AWS_ | /usr/bin/sort', ['aws']);
     // the machine's other AWS variables do not affect the caller's identity
-    expect(linesOf(outcome).filter((line) => !line.startsWith('AWS_CA_'))).toEqual([
+    expect(splitLines(outcome).filter((line) => !line.startsWith('AWS_CA_'))).toEqual([
       'AWS_ACCESS_KEY_ID=AKIDEXAMPLE',
       'AWS_DEFAULT_REGION=us-east-1',
       'AWS_ENDPOINT_URL=http://127.0.0.1:1',
@@ -88,20 +88,21 @@ describe('keyspan aws', () => {
     'signs as the caller given by --as, ' + "and with the environment's credentials for --as env",
     async () => {
       const issued = { accessKeyId: 'ASIAEXAMPLE', secretAccessKey: 'own', sessionToken: 'sealed' };
-      place.admin = (action, params) => (action === 'IssueCredentials' ? issued : { params });
+      installation.admin = (action, params) =>
+        action === 'IssueCredentials' ? issued : { params };
       const script = '/usr/bin/env | /usr/bin/grep -E "^AWS_(PROFILE|.*_(KEY|ID|TOKEN))="';
       const named = await run(`${script} | /usr/bin/sort`, ['aws', '--as', 'alice', 'kms', 'x']);
-      expect(linesOf(named)).toEqual([
+      expect(splitLines(named)).toEqual([
         'AWS_ACCESS_KEY_ID=ASIAEXAMPLE',
         'AWS_SECRET_ACCESS_KEY=own',
         'AWS_SESSION_TOKEN=sealed',
       ]);
-      expect(place.calls.at(-1)).toEqual({
+      expect(installation.calls.at(-1)).toEqual({
         action: 'IssueCredentials',
         params: { principal: 'alice' },
       });
       const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
-      expect(linesOf(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
+      expect(splitLines(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
     },
   );
 

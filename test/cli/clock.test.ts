@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { durationMs, durationText } from '../../src/cli/commands/clock.js';
 import type { Outcome } from '../support/command.js';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 import { quickKeyspan } from '../support/quick-command.js';
 
 const DAY_MS = 86_400_000;
@@ -29,12 +29,12 @@ test.each([
 ])('formats %i ms as %s', (ms, text) => expect(durationText(ms)).toBe(text));
 
 describe('the command', () => {
-  const place = useForeignInstallation(() => ahead);
+  const installation = useFakeInstallation(() => ahead);
 
   const real = '2030-01-01T00:00:00.000Z';
   const ahead = { civil: '2030-02-01T00:00:00.000Z', real, offsetMs: 31 * DAY_MS };
   const run = (...args: readonly string[]): Promise<Outcome> =>
-    quickKeyspan(['clock', ...args], { home: place.home.root });
+    quickKeyspan(['clock', ...args], { home: installation.home.root });
 
   test('shows the simulated time', async () => {
     const outcome = await run('show');
@@ -43,7 +43,7 @@ describe('the command', () => {
       `2030-02-01T00:00:00.000Z, 31d ahead of the machine's clock (${real})\n`,
     ]);
     expect(JSON.parse((await run('show', '--json')).stdout.toString())).toEqual(ahead);
-    place.admin = () => ({ civil: real, real, offsetMs: 0 });
+    installation.admin = () => ({ civil: real, real, offsetMs: 0 });
     expect((await run('show')).stdout.toString()).toBe(
       `${real}, the same as the machine's clock\n`,
     );
@@ -56,13 +56,13 @@ describe('the command', () => {
     [['reset', '--force'], 'ClockReset', { force: true }],
   ])('%j calls the daemon', async (args, action, params) => {
     expect((await run(...args)).code).toBe(0);
-    expect(place.calls).toEqual([{ action, params }]);
+    expect(installation.calls).toEqual([{ action, params }]);
   });
 
   test('refuses a missing or invalid duration', async () => {
     for (const args of [['advance'], ['advance', 'soon'], ['advance', '1d', '2d']]) {
       expect((await run(...args)).code).toBe(252);
     }
-    expect(place.calls).toEqual([]);
+    expect(installation.calls).toEqual([]);
   });
 });

@@ -21,7 +21,7 @@ afterAll(async () => {
 });
 
 /** Runs a cloudhsm-cli command as `user`, and returns its parsed output. */
-async function answerOf(
+async function runAs(
   line: string,
   user: { readonly role: string; readonly pin: string },
 ): Promise<unknown> {
@@ -42,13 +42,13 @@ test(
     const on = `--cluster-id ${id}`;
     const user = `user create --username alice --role crypto-user --password ${PASSWORD} ${on}`;
     const admin = { role: 'admin', pin: `admin:${PASSWORD}` };
-    expect(await answerOf(user, admin)).toMatchObject({ error_code: 0 });
+    expect(await runAs(user, admin)).toMatchObject({ error_code: 0 });
     const alice = { role: 'crypto-user', pin: `alice:${PASSWORD}` };
     const pair = 'key generate-asymmetric-pair ec --curve prime256v1 --public-label p';
     for (const line of [GENERATE, `${pair} --private-label q`]) {
-      expect(await answerOf(`${line} ${on}`, alice)).toEqual(REFUSED);
+      expect(await runAs(`${line} ${on}`, alice)).toEqual(REFUSED);
       for (const enough of ['--disable-key-availability-check', '--session']) {
-        expect(await answerOf(`${line} ${on} ${enough}`, alice)).toMatchObject({ error_code: 0 });
+        expect(await runAs(`${line} ${on} ${enough}`, alice)).toMatchObject({ error_code: 0 });
       }
     }
   },
@@ -57,5 +57,5 @@ test(
 test('the cluster of `up --hsms 1` accepts new keys', async () => {
   const { cryptoUser } = await callAdmin(account.daemon.home, 'Credentials');
   const pin = `${cryptoUser?.username}:${cryptoUser?.password}`;
-  expect(await answerOf(GENERATE, { role: 'crypto-user', pin })).toMatchObject({ error_code: 0 });
+  expect(await runAs(GENERATE, { role: 'crypto-user', pin })).toMatchObject({ error_code: 0 });
 });

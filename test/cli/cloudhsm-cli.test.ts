@@ -45,14 +45,14 @@ async function one(
 }
 
 /** Like `one`, but runs the command in this process. */
-async function quick(
+async function runInProcess(
   args: readonly string[],
   options: { env?: Record<string, string>; input?: readonly string[] } = {},
 ): Promise<Printed> {
   return (await cloudhsmCommand(args, { home: daemon.home.root, ...options })) as Printed;
 }
 
-const converse = (...lines: readonly string[]): Promise<Outcome> =>
+const runInteractive = (...lines: readonly string[]): Promise<Outcome> =>
   cloudhsmCli(['interactive'], {
     home: daemon.home.root,
     input: Buffer.from(lines.map((line) => `${line}\n`).join('')),
@@ -63,7 +63,7 @@ const asUser = (username: string, password: string, role = 'crypto-user') => ({
 });
 
 async function listed(name: string): Promise<ListedUser | undefined> {
-  const { users } = (await quick(['user', 'list'])).data as { users: ListedUser[] };
+  const { users } = (await runInProcess(['user', 'list'])).data as { users: ListedUser[] };
   return users.find(({ username }) => username === name);
 }
 
@@ -117,13 +117,13 @@ describe('a single command', () => {
   test('logs in as the user named in the environment', async () => {
     const { admin, cryptoUser } = credentials;
     for (const command of [['user', 'list'], ['cluster', 'hsm-info'], ['logout']]) {
-      const good = await quick(command, asUser('ADMIN', admin.password, 'admin'));
+      const good = await runInProcess(command, asUser('ADMIN', admin.password, 'admin'));
       expect(good).toMatchObject({ error_code: 0 });
-      expect(await quick(command, asUser('admin', 'wrong', 'admin'))).toEqual(REFUSED);
+      expect(await runInProcess(command, asUser('admin', 'wrong', 'admin'))).toEqual(REFUSED);
     }
     // a wrong role or unknown name looks like a wrong password
     expect(await one(['user', 'list'], asUser('admin', admin.password))).toEqual(REFUSED);
-    expect(await quick(['user', 'list'], asUser('nobody', admin.password))).toEqual(REFUSED);
+    expect(await runInProcess(['user', 'list'], asUser('nobody', admin.password))).toEqual(REFUSED);
     const good = asUser(cryptoUser.username, cryptoUser.password);
     expect(await one(['logout'], good)).toEqual({ error_code: 0, data: 'Logout successful' });
   });
@@ -142,14 +142,14 @@ describe('a single command', () => {
       'UserLogin: username has a character that is not allowed',
     ],
   ])('refuses the environment %j', async (env, data) => {
-    expect(await quick(['user', 'list'], { env })).toEqual({ error_code: 1, data });
+    expect(await runInProcess(['user', 'list'], { env })).toEqual({ error_code: 1, data });
   });
 
   test('does not log in when only the PIN is set, as keyspan env sets it', async () => {
     const env = { CLOUDHSM_PIN: 'admin:x' };
-    expect(await quick(['user', 'list'], { env })).toMatchObject({ error_code: 0 });
+    expect(await runInProcess(['user', 'list'], { env })).toMatchObject({ error_code: 0 });
     const data = 'CLOUDHSM_ROLE and CLOUDHSM_PIN are needed together';
-    expect(await quick(['key', 'list'], { env })).toEqual({ error_code: 1, data });
+    expect(await runInProcess(['key', 'list'], { env })).toEqual({ error_code: 1, data });
   });
 
   test('login prompts for the password, and lasts until the process exits', async () => {
@@ -175,14 +175,14 @@ describe('a single command', () => {
     [['login', '--username', 'a', '--role', 'co'], /^option '--role <role>' argument 'co'/],
     [['help', 'bogus'], /^Unknown command bogus$/],
   ])('%j prints an error as JSON', async (args, data) => {
-    expect(await quick(args)).toEqual({ error_code: 1, data: expect.stringMatching(data) });
+    expect(await runInProcess(args)).toEqual({ error_code: 1, data: expect.stringMatching(data) });
   });
 
   test.each([[['help']], [['--help']], [['help', 'cluster', 'activate']], [['login', '-h']]])(
     '%j returns the help text',
     async (args) => {
       const help = expect.stringMatching(/^Usage: cloudhsm-cli /);
-      expect(await quick(args)).toEqual({ help });
+      expect(await runInProcess(args)).toEqual({ help });
     },
   );
 
@@ -220,7 +220,7 @@ describe('cluster activate', () => {
   test.each(['1234567', 'x'.repeat(33), 'pass:word'])('refuses the password %j', async (bad) => {
     const data = 'A password has 8 to 32 characters, and no colon among them';
     const args = ['cluster', 'activate', '--password', bad];
-    expect(await quick(args)).toEqual({ error_code: 1, data });
+    expect(await runInProcess(args)).toEqual({ error_code: 1, data });
     const ask = callAdmin(daemon.home, 'ClusterActivate', { password: bad });
     await expect(ask).rejects.toMatchObject({ code: 'ValidationException' });
   });
@@ -235,7 +235,7 @@ describe('cluster activate', () => {
 describe('the interactive mode, from a pipe', () => {
   test('continues after errors, and exits at the end of its input', async () => {
     const { username, password } = credentials.admin;
-    const outcome = await converse(
+    const outcome = await runInteractive(
       '',
       'user list',
       'bogus',
@@ -263,7 +263,7 @@ describe('the interactive mode, from a pipe', () => {
   });
 
   test('exits on quit, even if more input follows', async () => {
-    const { code, stdout } = await converse('help login', 'quit', 'user list');
+    const { code, stdout } = await runInteractive('help login', 'quit', 'user list');
     expect(code).toBe(0);
     expect(stdout.toString()).toMatch(/^Usage: cloudhsm-cli login [^{]*$/);
   });
@@ -366,17 +366,22 @@ describe('when HSMs change state', () => {
     await callAdmin(daemon.home, 'HsmKill', { id });
     await daemon.hsm(id, 'KILLED');
     for (let time = 0; time < LIMITS.hsm_login_failures_max; time += 1) {
-      expect(await quick(['user', 'list'], asUser(name, 'not the password'))).toEqual(REFUSED);
+      expect(await runInProcess(['user', 'list'], asUser(name, 'not the password'))).toEqual(
+        REFUSED,
+      );
     }
     expect(await listed(name)).toMatchObject({ locked: 'true', 'cluster-coverage': 'full' });
-    const refusal = await quick(['user', 'list'], asUser(name, credentials.cryptoUser.password));
+    const refusal = await runInProcess(
+      ['user', 'list'],
+      asUser(name, credentials.cryptoUser.password),
+    );
     expect(refusal).toEqual({ error_code: 1, data: expect.stringMatching(/^User is locked out/) });
     await callAdmin(daemon.home, 'HsmStart', { id });
     await daemon.allActive();
     expect(await listed(name)).toMatchObject({ locked: 'inconsistent', role: 'crypto-user' });
     // the HSM that was down still accepts the user
     const late = asUser(name, credentials.cryptoUser.password);
-    expect(await quick(['user', 'list'], late)).toMatchObject({ error_code: 0 });
+    expect(await runInProcess(['user', 'list'], late)).toMatchObject({ error_code: 0 });
   });
 
   test('reports that no HSM is active', async () => {
@@ -385,9 +390,9 @@ describe('when HSMs change state', () => {
     for (const { id } of hsms) await daemon.hsm(id, 'KILLED');
     const none = { error_code: 1, data: 'No HSM of the cluster is active' };
     const { username, password } = credentials.admin;
-    expect(await quick(['user', 'list'])).toEqual(none);
-    expect(await quick(['cluster', 'activate', '--password', 'password-1'])).toEqual(none);
-    expect(await quick(['logout'], asUser(username, password, 'admin'))).toEqual(none);
+    expect(await runInProcess(['user', 'list'])).toEqual(none);
+    expect(await runInProcess(['cluster', 'activate', '--password', 'password-1'])).toEqual(none);
+    expect(await runInProcess(['logout'], asUser(username, password, 'admin'))).toEqual(none);
     for (const { id } of hsms) await callAdmin(daemon.home, 'HsmStart', { id });
     await daemon.allActive();
   });
@@ -404,16 +409,16 @@ describe('when HSMs change state', () => {
         const ask = callAdmin(daemon.home, action, { session });
         await expect(ask).rejects.toMatchObject({ code: 'HsmNotLoggedIn' });
       }
-      expect(await quick(['user', 'list'])).toMatchObject({ error_code: 0 });
+      expect(await runInProcess(['user', 'list'])).toMatchObject({ error_code: 0 });
     },
   );
 });
 
 test('the audit log contains the logins, and no file contains a password', async () => {
   const { admin } = credentials;
-  await quick(['user', 'list'], asUser('admin', 'not the password', 'admin'));
-  await quick(['user', 'list'], asUser('admin', admin.password, 'admin'));
-  await quick(['cluster', 'activate', '--password', 'password-1']);
+  await runInProcess(['user', 'list'], asUser('admin', 'not the password', 'admin'));
+  await runInProcess(['user', 'list'], asUser('admin', admin.password, 'admin'));
+  await runInProcess(['cluster', 'activate', '--password', 'password-1']);
   // stopping the daemon flushes the log to disk
   await daemon.down();
   const folders = [daemon.home.logs, daemon.home.audit];
@@ -427,8 +432,8 @@ test('the audit log contains the logins, and no file contains a password', async
   const refused = { user: 'admin', code: 'HsmCredentialsRefused' };
   expect(logins).toContainEqual(expect.objectContaining(refused));
   // successful logins have no error code
-  const letIn = logins.filter(({ code }) => code === undefined);
-  expect(letIn).toContainEqual(expect.objectContaining({ user: 'admin', role: 'admin' }));
+  const succeeded = logins.filter(({ code }) => code === undefined);
+  expect(succeeded).toContainEqual(expect.objectContaining({ user: 'admin', role: 'admin' }));
   const words = [admin.password, 'not the password', 'password-1'];
   for (const text of texts) for (const word of words) expect(text).not.toContain(word);
 });

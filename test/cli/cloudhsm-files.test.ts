@@ -86,8 +86,8 @@ describe('token files', () => {
     ['no tokens', {}, /it holds no tokens$/],
     ['a token without data', { tokens: [{ signed: 'c2ln' }] }, /a token has no approval_data$/],
     ['null', { tokens: [null] }, /a token has no approval_data$/],
-  ])('with %s are refused as token files', (_, content, sentence) => {
-    expect(() => readSigned(file('bad', content))).toThrow(sentence);
+  ])('with %s are refused as token files', (_, content, message) => {
+    expect(() => readSigned(file('bad', content))).toThrow(message);
   });
 
   test.each([
@@ -99,8 +99,8 @@ describe('token files', () => {
       { approval_data: 'c2ln', signatures: [{ username: 'a', signature: '!' }] },
       /the signature of a is not base64$/,
     ],
-  ])('with %s are refused as approvals', (_, content, sentence) => {
-    expect(() => readApproval(file('bad', content))).toThrow(sentence);
+  ])('with %s are refused as approvals', (_, content, message) => {
+    expect(() => readApproval(file('bad', content))).toThrow(message);
   });
 
   test('may have line breaks, any field order and additional fields', () => {
@@ -152,8 +152,8 @@ describe('input and output files', () => {
     [{ data: 'YWJj', dataPath: '/dev/null' }, 'Either --data or --data-path is needed'],
     [{ data: 'YWJ' }, '--data is not base64'],
     [{ data: 'YWJj' }, '--data is longer than 2 bytes'],
-  ])('refuses the data %j', (given, sentence) => {
-    expect(() => readData(given, '--data', 2)).toThrow(sentence);
+  ])('refuses the data %j', (given, message) => {
+    expect(() => readData(given, '--data', 2)).toThrow(message);
   });
 });
 
@@ -228,7 +228,7 @@ describe('filters and attributes', () => {
 describe('a reference file for a private key', () => {
   const reference = '0x000000000000abcd';
   const spki = { type: 'spki', format: 'pem' } as const;
-  const publicOf = (kind: string): string =>
+  const generatePublicPem = (kind: string): string =>
     kind === 'rsa'
       ? rsaPair().publicKey.export(spki).toString()
       : generateKeyPairSync('ec', { namedCurve: kind }).publicKey.export(spki).toString();
@@ -236,7 +236,7 @@ describe('a reference file for a private key', () => {
   test.each(['rsa', 'secp224r1', 'prime256v1', 'secp384r1', 'secp256k1', 'secp521r1'])(
     'parses as the %s key that it refers to, but cannot be used as that key',
     (name) => {
-      const publicPem = publicOf(name);
+      const publicPem = generatePublicPem(name);
       const kind = name === 'prime256v1' ? 'secp256r1' : name;
       const pem = referencePem({ reference, kind, publicPem }, 'reference-pem') ?? '';
       expect(referenceIn(pem)).toBe(reference);
@@ -265,7 +265,7 @@ describe('a reference file for a private key', () => {
 
   test('is not confused with other content', () => {
     expect(referenceIn('no PEM')).toBeUndefined();
-    expect(referenceIn(publicOf('rsa'))).toBeUndefined();
+    expect(referenceIn(generatePublicPem('rsa'))).toBeUndefined();
   });
 });
 

@@ -31,7 +31,7 @@ beforeAll(async () => {
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
 /** Runs the lines in one session, and returns the output of each. */
-async function converse(...lines: readonly string[]): Promise<Printed[]> {
+async function runSession(...lines: readonly string[]): Promise<Printed[]> {
   const { username, password } = user;
   const login = `login --username ${username} --role crypto-user --password ${password}`;
   const [, ...answers] = await cloudhsmLines([login, ...lines], { home: daemon.home.root });
@@ -51,7 +51,7 @@ const signatureIn = (answer: Printed | undefined): Buffer => {
 };
 
 /** Computes μ by following the steps in the CloudHSM guide. */
-function muOf(publicKey: Uint8Array, message: Uint8Array): Buffer {
+function computeMu(publicKey: Uint8Array, message: Uint8Array): Buffer {
   const shake = (...data: Uint8Array[]): Buffer =>
     createHash('shake256', { outputLength: 64 }).update(Buffer.concat(data)).digest();
   return shake(shake(publicKey), Buffer.of(0, 0), message);
@@ -66,7 +66,7 @@ test.each(ALGORITHMS)(
     const message = randomBytes(200_000);
     writeFileSync(long, message);
     const byAlgorithm = `attr.key-type=ml-dsa attr.mldsa-algorithm=${algorithm}`;
-    const [made, list, file, ...signed] = await converse(
+    const [made, list, file, ...signed] = await runSession(
       pairLine(algorithm, algorithm),
       `key list --filter ${byAlgorithm} --verbose`,
       `key generate-file --encoding pem --path ${pem} --filter attr.label=${algorithm}-public`,
@@ -102,9 +102,12 @@ test.each(ALGORITHMS)(
     const publicKey = Buffer.from(lines.join(''), 'base64').subarray(22);
     expect(publicKey).toHaveLength(publicBytes);
 
-    const [mu, longMu] = [muOf(publicKey, Buffer.from('abc123')), muOf(publicKey, message)];
+    const [mu, longMu] = [
+      computeMu(publicKey, Buffer.from('abc123')),
+      computeMu(publicKey, message),
+    ];
     const [short, ofFile] = signed.map(signatureIn);
-    const [external] = await converse(
+    const [external] = await runSession(
       `crypto sign ml-dsa --key-filter attr.label=${algorithm} ${EXTERNAL} --data ${base64(mu)}`,
     );
     for (const [represented, signature] of [
@@ -119,7 +122,7 @@ test.each(ALGORITHMS)(
     const path = join(folder, 'signature');
     writeFileSync(path, ofFile ?? '');
     const verify = `crypto verify ml-dsa --key-filter attr.label=${algorithm}-public`;
-    const answers = await converse(
+    const answers = await runSession(
       `${verify} ${RAW} --data-path ${long} --signature-path ${path}`,
       `${verify} ${EXTERNAL} --data ${base64(longMu)} --signature-path ${path}`,
       `${verify} ${EXTERNAL} --data ${base64(mu)} --signature-path ${path}`,
@@ -132,7 +135,7 @@ test.each(ALGORITHMS)(
 
 test('mismatched keys, mechanisms and options are refused', async () => {
   const sign = 'crypto sign ml-dsa --key-filter attr.label=refusing --data YWJj';
-  const [made, ...answers] = await converse(
+  const [made, ...answers] = await runSession(
     pairLine('ML-DSA-44', 'refusing'),
     'key generate-asymmetric-pair ec --curve prime256v1 --public-label p --private-label ec-key ' +
       '--private-attributes sign=true',
@@ -167,7 +170,7 @@ test('mismatched keys, mechanisms and options are refused', async () => {
 test('a private key can be exported as a reference file', async () => {
   const path = join(temporaryDirectory(), 'reference.pem');
   const line = `key generate-file --path ${path} --filter attr.label=referred`;
-  const [made, standard, own] = await converse(
+  const [made, standard, own] = await runSession(
     pairLine('ML-DSA-65', 'referred'),
     `${line} --encoding reference-pem`,
     `${line} --encoding cloudhsm-reference-pem`,
@@ -188,7 +191,7 @@ test('sessions of the client library support ML-DSA too', async () => {
   const pem = await session.publicKey(open);
   const encoded = Buffer.from(pem.replaceAll(/-----.*-----/g, ''), 'base64').subarray(22);
   const data = Buffer.from('orders');
-  const mu = muOf(encoded, data);
+  const mu = computeMu(encoded, data);
   const mechanism = { name: 'ml-dsa' } as const;
   const signature = await session.sign({ key: secret, mechanism, data });
   expect(isMlDsaSignature('ML-DSA-87', { publicKey: encoded, mu, signature })).toBe(true);

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { cloudhsmCli } from '../support/command.js';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 
 /** These tests check the requests that cloudhsm-cli sends to a fake daemon. */
-const place = useForeignInstallation();
+const installation = useFakeInstallation();
 
 /** Runs cloudhsm-cli, and returns its exit code followed by its output. */
 async function run(args: readonly string[], input = ''): Promise<unknown[]> {
-  const home = place.home.root;
+  const home = installation.home.root;
   const { code, stdout } = await cloudhsmCli(args, { home, input: Buffer.from(input) });
   const list = stdout.toString().replaceAll(/^\}\n\{/gm, '},{');
   return [code, ...(JSON.parse(`[${list}]`) as unknown[])];
@@ -22,12 +22,14 @@ test.each([
 ])('cluster activate %j', async (options, input, more) => {
   const outcome = await run(['cluster', 'activate', ...options], input);
   expect(outcome).toEqual([0, { error_code: 0, data: 'Cluster activation successful' }]);
-  expect(place.calls).toEqual([{ action: 'ClusterActivate', params: { password, ...more } }]);
+  expect(installation.calls).toEqual([
+    { action: 'ClusterActivate', params: { password, ...more } },
+  ]);
 });
 
 test('an expired login is reported once, and later commands run without it', async () => {
   const alice = { username: 'alice', role: 'crypto-user' };
-  place.admin = (action, params) => {
+  installation.admin = (action, params) => {
     if (action === 'UserLogin') return { ...alice, session: 'token' };
     if (action === 'UserLogout') return {};
     const ended = { error: { code: 'HsmNotLoggedIn', message: 'ended' } };
@@ -43,7 +45,7 @@ test('an expired login is reported once, and later commands run without it', asy
     { error_code: 0, data: alice },
   ]);
   // remaining logins are logged out on exit
-  expect(place.calls).toEqual([
+  expect(installation.calls).toEqual([
     { action: 'UserLogin', params: { ...alice, password } },
     { action: 'UserList', params: { session: 'token' } },
     { action: 'UserList', params: {} },
@@ -55,15 +57,15 @@ test('an expired login is reported once, and later commands run without it', asy
 test(
   'a login from the environment is logged ' + 'out after its command, even after an error',
   async () => {
-    place.admin = (action) => {
+    installation.admin = (action) => {
       if (action === 'UserLogin') return { username: 'alice', role: 'admin', session: 'token' };
       return action === 'UserLogout' ? {} : { error: { code: 'HsmBusy', message: 'busy' } };
     };
-    const home = place.home.root;
+    const home = installation.home.root;
     const env = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: `alice:${password}` };
     const { code, stdout } = await cloudhsmCli(['user', 'list'], { home, env });
     expect([code, JSON.parse(stdout.toString())]).toEqual([1, { error_code: 1, data: 'busy' }]);
-    expect(place.calls.map(({ action }) => action)).toEqual([
+    expect(installation.calls.map(({ action }) => action)).toEqual([
       'UserLogin',
       'UserList',
       'UserLogout',

@@ -1,11 +1,11 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 import { atTerminal } from '../support/terminal-dialogue.js';
 
 /** These tests simulate a user at a terminal, against a fake daemon. */
-const place = useForeignInstallation((action, params) => {
+const installation = useFakeInstallation((action, params) => {
   if (action === 'UserLogin') return { ...params, session: 'token' };
   return action === 'UserList' ? { users: [] } : {};
 });
@@ -16,8 +16,8 @@ const CTRL_C = '\u0003';
 const PROGRAM = 'dist/cli/cloudhsm-cli.cjs';
 type Steps = readonly (readonly [string, string])[];
 const talk = (...steps: Steps) =>
-  atTerminal(PROGRAM, ['interactive'], { home: place.home.root, steps });
-const history = (): string => join(place.home.root, 'cloudhsm-cli-history');
+  atTerminal(PROGRAM, ['interactive'], { home: installation.home.root, steps });
+const history = (): string => join(installation.home.root, 'cloudhsm-cli-history');
 
 test('the history survives a session, without passwords', async () => {
   const login = 'login --username cu1 --role crypto-user';
@@ -48,7 +48,7 @@ test('a single command with a prompt does not change the history', async () => {
   const before = readFileSync(history(), 'utf8');
   const args = ['login', '--username', 'cu1', '--role', 'crypto-user'];
   const steps: Steps = [['Enter password:', 'at-the-question\n']];
-  const { code } = await atTerminal(PROGRAM, args, { home: place.home.root, steps });
+  const { code } = await atTerminal(PROGRAM, args, { home: installation.home.root, steps });
   expect([code, readFileSync(history(), 'utf8')]).toEqual([0, before]);
 });
 

@@ -41,7 +41,7 @@ async function listed(name: string): Promise<ListedUser | undefined> {
 }
 
 /** Runs `work` while the given HSMs are stopped. */
-async function without(away: readonly string[], work: () => Promise<void>): Promise<void> {
+async function whileStopped(away: readonly string[], work: () => Promise<void>): Promise<void> {
   for (const id of away) await callAdmin(daemon.home, 'HsmStop', { id });
   for (const id of away) await daemon.hsm(id, 'STOPPED');
   await work();
@@ -90,10 +90,10 @@ describe('an admin', () => {
   });
 
   test('cannot delete kmsuser', async () => {
-    const sentence = failed('kmsuser is reserved for KMS in this cluster');
-    expect(await run(`user delete ${named('kmsuser')}`)).toEqual(sentence);
+    const message = failed('kmsuser is reserved for KMS in this cluster');
+    expect(await run(`user delete ${named('kmsuser')}`)).toEqual(message);
     const change = `user change-password ${named('kmsuser')} --password ${PASSWORD}`;
-    expect(await run(change)).toEqual(sentence);
+    expect(await run(change)).toEqual(message);
   });
 
   test('changes its own password, which `keyspan credentials` then shows', async () => {
@@ -136,8 +136,8 @@ describe('errors that are detected without contacting the HSMs', () => {
     ['a password with a colon', `user create ${named('carol')} --password with:colon`, 'no colon'],
     ['another role', `user create ${named('carol', 'root')} --password ${PASSWORD}`, 'root'],
     ['no name', 'user delete --role admin', '--username'],
-  ])('%s', async (_what, line, sentence) => {
-    expect(await run(line)).toEqual(failed(expect.stringContaining(sentence)));
+  ])('%s', async (_what, line, message) => {
+    expect(await run(line)).toEqual(failed(expect.stringContaining(message)));
   });
 
   test('the user is not logged in to the given cluster', async () => {
@@ -170,7 +170,7 @@ describe('errors that are detected without contacting the HSMs', () => {
 describe('a user that differs between HSMs', () => {
   test('is repaired by repeating the command if an HSM missed its creation', async () => {
     const create = `user create ${named('dave')} --password ${PASSWORD}`;
-    await without(ids.slice(0, 1), async () => {
+    await whileStopped(ids.slice(0, 1), async () => {
       expect(await run(create)).toMatchObject({ error_code: 0 });
     });
     expect(await listed('dave')).toMatchObject({ 'cluster-coverage': 'inconsistent' });
@@ -181,10 +181,10 @@ describe('a user that differs between HSMs', () => {
   test('is deleted under both roles and created again if its roles differ', async () => {
     const create = (role: string): Promise<Printed> =>
       run(`user create ${named('eve', role)} --password ${PASSWORD}`);
-    await without(ids.slice(0, 1), async () => {
+    await whileStopped(ids.slice(0, 1), async () => {
       expect(await create('crypto-user')).toMatchObject({ error_code: 0 });
     });
-    await without(ids.slice(1), async () => {
+    await whileStopped(ids.slice(1), async () => {
       expect(await create('admin')).toMatchObject({ error_code: 0 });
     });
     expect(await listed('eve')).toMatchObject({ role: 'inconsistent' });
@@ -198,7 +198,7 @@ describe('a user that differs between HSMs', () => {
 
   test('is unlocked by a new password if only some HSMs locked it', async () => {
     const wrong = pin('dave', 'wrong-password', 'crypto-user');
-    await without(ids.slice(0, 1), async () => {
+    await whileStopped(ids.slice(0, 1), async () => {
       for (let time = 0; time < 5; time += 1) await run('user list', wrong);
     });
     expect(await listed('dave')).toMatchObject({ locked: 'inconsistent' });
@@ -209,7 +209,7 @@ describe('a user that differs between HSMs', () => {
 
   test('is deleted again if an HSM missed its deletion', async () => {
     const remove = `user delete ${named('dave')}`;
-    await without(ids.slice(2), async () => {
+    await whileStopped(ids.slice(2), async () => {
       expect(await run(remove)).toMatchObject({ error_code: 0 });
     });
     expect(await listed('dave')).toMatchObject({ 'cluster-coverage': 'inconsistent' });

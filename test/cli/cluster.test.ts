@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterCheck } from '../../src/protocol/keyspan/admin.js';
 import type { Outcome } from '../support/command.js';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 import { quickKeyspan } from '../support/quick-command.js';
 
 const ID = 'hsm-aaaaaaaaaaa';
-const place = useForeignInstallation();
+const installation = useFakeInstallation();
 
 const run = (...args: readonly string[]): Promise<Outcome> =>
-  quickKeyspan(args, { home: place.home.root });
+  quickKeyspan(args, { home: installation.home.root });
 const json = ({ stdout }: Outcome): unknown => JSON.parse(stdout.toString());
 
 describe('membership', () => {
@@ -18,20 +18,20 @@ describe('membership', () => {
     [[], {}],
     [['--az', 'us-east-1b'], { az: 'us-east-1b' }],
   ])('hsm add %j', async (options, params) => {
-    place.admin = () => hsm;
+    installation.admin = () => hsm;
     const outcome = await run('hsm', 'add', ...options);
     expect(outcome.code).toBe(0);
     expect(outcome.stdout.toString()).toBe(`${ID} is ACTIVE at 127.0.0.9\n`);
-    expect(place.calls).toEqual([{ action: 'HsmAdd', params }]);
+    expect(installation.calls).toEqual([{ action: 'HsmAdd', params }]);
     expect(json(await run('hsm', 'add', '--json'))).toEqual(hsm);
   });
 
   test('hsm remove', async () => {
-    place.admin = () => ({ id: ID });
+    installation.admin = () => ({ id: ID });
     const outcome = await run('hsm', 'remove', ID);
     expect(outcome).toMatchObject({ code: 0, stderr: '' });
     expect(outcome.stdout.toString()).toBe(`${ID} has left the cluster\n`);
-    expect(place.calls).toEqual([{ action: 'HsmRemove', params: { id: ID } }]);
+    expect(installation.calls).toEqual([{ action: 'HsmRemove', params: { id: ID } }]);
     expect(json(await run('hsm', 'remove', ID, '--json'))).toEqual({ id: ID });
   });
 
@@ -39,14 +39,14 @@ describe('membership', () => {
     ['replace', 'HsmReplace'],
     ['wipe', 'HsmWipe'],
   ])('hsm %s prints the new HSM', async (verb, action) => {
-    place.admin = () => ({ ...hsm, id: 'hsm-bbbbbbbbbbb' });
+    installation.admin = () => ({ ...hsm, id: 'hsm-bbbbbbbbbbb' });
     const outcome = await run('hsm', verb, ID);
     expect(outcome.stdout.toString()).toBe('hsm-bbbbbbbbbbb is ACTIVE\n');
-    expect(place.calls).toEqual([{ action, params: { id: ID } }]);
+    expect(installation.calls).toEqual([{ action, params: { id: ID } }]);
   });
 
   test('a refusal by the daemon exits with 254', async () => {
-    place.admin = () => ({ error: { code: 'KeyspanRefused', message: 'keys' } });
+    installation.admin = () => ({ error: { code: 'KeyspanRefused', message: 'keys' } });
     expect(await run('hsm', 'remove', ID)).toMatchObject({ code: 254 });
   });
 });
@@ -73,7 +73,7 @@ describe('cluster check', () => {
   };
 
   test('finds no problem in a healthy cluster', async () => {
-    place.admin = () => check;
+    installation.admin = () => check;
     const outcome = await run('cluster', 'check');
     expect(outcome.code).toBe(0);
     const text = outcome.stdout.toString();
@@ -81,13 +81,13 @@ describe('cluster check', () => {
     expect(text).toMatch(new RegExp(`^${ID} +ACTIVE +7 +0 +0 +0 +0 +0 +0 +0$`, 'm'));
     expect(text).toContain('7 live keys, 0 on too few HSMs, 0 on no HSM that responded\n');
     expect(text).toMatch(/All HSMs match the ledger\.\n$/);
-    expect(place.calls).toEqual([{ action: 'ClusterCheck', params: { repair: false } }]);
+    expect(installation.calls).toEqual([{ action: 'ClusterCheck', params: { repair: false } }]);
     expect(json(await run('cluster', 'check', '--json'))).toEqual(check);
   });
 
   test('names the damage to a token', async () => {
     const damaged = { ...check.hsms[0], tokenDamage: ['user alice is missing'] };
-    place.admin = () => ({ ...check, clean: false, hsms: [damaged] });
+    installation.admin = () => ({ ...check, clean: false, hsms: [damaged] });
     const { stdout } = await run('cluster', 'check');
     expect(stdout.toString()).toContain(`damage on ${ID}: user alice is missing\n`);
   });
@@ -95,7 +95,13 @@ describe('cluster check', () => {
   test('exits with 1 and gives advice if repair is needed', async () => {
     const away = { id: 'hsm-b', state: 'KILLED', answered: false, held: 0, ...counts } as const;
     const torn = { ...check.hsms[0], missing: 2, unknownKeys: ['a'.repeat(32)] };
-    place.admin = () => ({ ...check, clean: false, buried: 1, scarce: 2, hsms: [torn, away] });
+    installation.admin = () => ({
+      ...check,
+      clean: false,
+      buried: 1,
+      scarce: 2,
+      hsms: [torn, away],
+    });
     const outcome = await run('cluster', 'check', '--repair');
     expect(outcome.code).toBe(1);
     const text = outcome.stdout.toString();
@@ -105,7 +111,7 @@ describe('cluster check', () => {
     expect(text).toContain('1 destroyed keys still in the ledger');
     expect(text).toContain(`unknown on ${ID}: ${'a'.repeat(32)}\n`);
     expect(text).toContain('keyspan cluster check --repair');
-    expect(place.calls).toEqual([{ action: 'ClusterCheck', params: { repair: true } }]);
+    expect(installation.calls).toEqual([{ action: 'ClusterCheck', params: { repair: true } }]);
     expect((await run('cluster', 'check', '--json')).code).toBe(1);
   });
 });
@@ -118,29 +124,29 @@ describe('cluster discard-unknown', () => {
     [['--all'], {}],
   ])('%j', async (options, params) => {
     const outcome = { discarded: [{ hsm: ID, key: KEY }], unasked: ['hsm-b'] };
-    place.admin = () => outcome;
+    installation.admin = () => outcome;
     const { code, stdout } = await run('cluster', 'discard-unknown', ...options);
     expect(code).toBe(0);
     expect(stdout.toString()).toBe(
       `destroyed ${KEY} on ${ID}\nskipped hsm-b, which is not active\n`,
     );
-    expect(place.calls).toEqual([{ action: 'ClusterDiscardUnknown', params }]);
+    expect(installation.calls).toEqual([{ action: 'ClusterDiscardUnknown', params }]);
     expect(json(await run('cluster', 'discard-unknown', ...options, '--json'))).toEqual(outcome);
   });
 
   test('reports when there are no unknown copies', async () => {
-    place.admin = () => ({ discarded: [], unasked: [] });
+    installation.admin = () => ({ discarded: [], unasked: [] });
     const { stdout } = await run('cluster', 'discard-unknown', '--all');
     expect(stdout.toString()).toBe('No active HSM has an unknown copy.\n');
   });
 
   test.each([[[]], [[KEY, '--all']]])('refuses the arguments %j', async (options) => {
     expect(await run('cluster', 'discard-unknown', ...options)).toMatchObject({ code: 252 });
-    expect(place.calls).toEqual([]);
+    expect(installation.calls).toEqual([]);
   });
 
   test('refuses a key that is in the ledger', async () => {
-    place.admin = () => ({ error: { code: 'KeyspanRefused', message: 'known' } });
+    installation.admin = () => ({ error: { code: 'KeyspanRefused', message: 'known' } });
     expect(await run('cluster', 'discard-unknown', KEY)).toMatchObject({ code: 254 });
   });
 });
@@ -152,20 +158,20 @@ describe('fault', () => {
     [['--delay', '250'], { do: 'delay', ms: 250 }],
     [['--error', 'CKR_DEVICE_ERROR'], { do: 'error', ckr: 'CKR_DEVICE_ERROR' }],
   ])('add %j', async (options, action) => {
-    place.admin = () => ({ id: 4 });
+    installation.admin = () => ({ id: 4 });
     const outcome = await run('fault', 'add', '--hsm', ID, ...options);
     expect(outcome.code).toBe(0);
     expect(outcome.stdout.toString()).toBe(`Added fault 4 to ${ID} for *.\n`);
     const rule = { operation: '*', when: 'before', nth: 1, times: 1, action };
-    expect(place.calls).toEqual([{ action: 'FaultAdd', params: { hsm: ID, rule } }]);
+    expect(installation.calls).toEqual([{ action: 'FaultAdd', params: { hsm: ID, rule } }]);
   });
 
   test('add with all options', async () => {
-    place.admin = () => ({ id: 1 });
+    installation.admin = () => ({ id: 1 });
     const options = '--hsm next --operation insert --when after --nth 3 --times 2 --drop --json';
     expect(json(await run('fault', 'add', ...options.split(' ')))).toEqual({ id: 1 });
     const rule = { operation: 'insert', when: 'after', nth: 3, times: 2, action: { do: 'drop' } };
-    expect(place.calls).toEqual([{ action: 'FaultAdd', params: { hsm: 'next', rule } }]);
+    expect(installation.calls).toEqual([{ action: 'FaultAdd', params: { hsm: 'next', rule } }]);
   });
 
   test('list and clear', async () => {
@@ -175,7 +181,7 @@ describe('fault', () => {
       { ...rule, hsm: 'next', action: { do: 'error', ckr: 'CKR_DEVICE_ERROR' } },
       { ...rule, hsm: 'daemon', action: { do: 'crash' } },
     ];
-    place.admin = () => ({ faults });
+    installation.admin = () => ({ faults });
     const text = (await run('fault', 'list')).stdout.toString();
     const rest = 'after insert number 3, 2 times, 0 seen';
     expect(text).toBe(
@@ -183,11 +189,11 @@ describe('fault', () => {
     );
     expect(json(await run('fault', 'list', '--json'))).toEqual(faults);
     expect((await run('fault', 'clear')).code).toBe(0);
-    expect(place.calls.at(-1)).toEqual({ action: 'FaultClear', params: {} });
+    expect(installation.calls.at(-1)).toEqual({ action: 'FaultClear', params: {} });
   });
 
   test('exits with 254 without `up --faults`', async () => {
-    place.admin = () => ({ error: { code: 'KeyspanRefused', message: 'no faults' } });
+    installation.admin = () => ({ error: { code: 'KeyspanRefused', message: 'no faults' } });
     expect(await run('fault', 'list')).toMatchObject({ code: 254 });
   });
 });

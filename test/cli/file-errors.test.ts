@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 import { quickKeyspan } from '../support/quick-command.js';
 
-const place = useForeignInstallation();
-beforeAll(() => writeFileSync(place.path('file'), 'long enough'));
+const installation = useFakeInstallation();
+beforeAll(() => writeFileSync(installation.path('file'), 'long enough'));
 
 /** FILE is an existing file, and NONE is a file in a folder that does not exist. */
 test.each([
@@ -23,21 +23,27 @@ test.each([
   ['backup import FILE --passphrase-file NONE', 'there is no such file'],
   ['backup export x -o x --passphrase-file FOLDER', 'it is a folder'],
 ])('%s names the file and the reason', async (command, why) => {
-  const places = { FILE: place.path('file'), FOLDER: place.path(''), NONE: place.path('none/x') };
+  const paths = {
+    FILE: installation.path('file'),
+    FOLDER: installation.path(''),
+    NONE: installation.path('none/x'),
+  };
   const words = command
     .split(' ')
-    .map((word) => word.replace(/FILE|FOLDER|NONE/, (name) => places[name as 'FILE']));
-  const { code, stderr } = await quickKeyspan(words, { home: place.home.root });
+    .map((word) => word.replace(/FILE|FOLDER|NONE/, (name) => paths[name as 'FILE']));
+  const { code, stderr } = await quickKeyspan(words, { home: installation.home.root });
   expect([1, 252]).toContain(code);
   const { error } = JSON.parse(stderr) as { error: { message: string } };
   expect(error.message).toContain(why);
-  const named = [...Object.values(places), '/dev/'].some((path) => error.message.includes(path));
+  const named = [...Object.values(paths), '/dev/'].some((path) => error.message.includes(path));
   expect(named, error.message).toBe(true);
 });
 
 test('deeply nested input is refused without a stack overflow', async () => {
   const deep = `{"a":${'['.repeat(5_000)}${']'.repeat(5_000)}}`;
-  const { code, stderr } = await quickKeyspan(['call', 'Echo', deep], { home: place.home.root });
+  const { code, stderr } = await quickKeyspan(['call', 'Echo', deep], {
+    home: installation.home.root,
+  });
   expect(code).toBe(252);
   expect(JSON.parse(stderr)).toMatchObject({
     error: { message: expect.stringContaining('nested more than 64 deep') as string },

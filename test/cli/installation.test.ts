@@ -5,15 +5,15 @@ import { describe, expect, test } from 'vitest';
 import { keyspan, type Outcome } from '../support/command.js';
 import { quickKeyspan } from '../support/quick-command.js';
 import { inShell } from '../support/shell.js';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 
-const place = useForeignInstallation();
+const installation = useFakeInstallation();
 
 const run = (args: readonly string[], input?: Uint8Array): Promise<Outcome> =>
-  quickKeyspan(args, { home: place.home.root, ...(input ? { input } : {}) });
+  quickKeyspan(args, { home: installation.home.root, ...(input ? { input } : {}) });
 /** Each command is run to completion at least once in a real process, as users run it. */
 const runProcess = (args: readonly string[], input: Uint8Array = Buffer.alloc(0)) =>
-  keyspan(args, { home: place.home.root, input });
+  keyspan(args, { home: installation.home.root, input });
 const json = ({ stdout }: Outcome): unknown => JSON.parse(stdout.toString());
 
 const CREDENTIALS = {
@@ -24,7 +24,7 @@ describe('a running installation', () => {
   test('status', async () => {
     const document = await run(['status', '--json']);
     expect(document.code).toBe(0);
-    expect(json(document)).toEqual(place.status());
+    expect(json(document)).toEqual(installation.status());
     const text = (await runProcess(['status'])).stdout.toString();
     expect(text).toMatch(/is READY/);
     expect(text).toMatch(/^hsm-aaaaaaaaaaa +us-east-1a +ACTIVE +127.0.0.1 +7 +3$/m);
@@ -33,15 +33,15 @@ describe('a running installation', () => {
   test('up prints the status', async () => {
     const outcome = await runProcess(['up', '--detach', '--json']);
     expect(outcome.code).toBe(0);
-    expect(json(outcome)).toEqual(place.status());
+    expect(json(outcome)).toEqual(installation.status());
   });
 
   test('env', async () => {
-    place.admin = () => CREDENTIALS;
+    installation.admin = () => CREDENTIALS;
     const variables = json(await run(['env', '--json'])) as Record<string, string>;
     expect(variables).toMatchObject({
-      KEYSPAN_HOME: place.home.root,
-      KEYSPAN_ENDPOINTS: place.eni.endpoint,
+      KEYSPAN_HOME: installation.home.root,
+      KEYSPAN_ENDPOINTS: installation.eni.endpoint,
       AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
       AWS_ACCESS_KEY_ID: 'AKIDEXAMPLE',
       AWS_SECRET_ACCESS_KEY: "it's",
@@ -49,16 +49,16 @@ describe('a running installation', () => {
       AWS_DEFAULT_REGION: 'us-east-1',
     });
     const shell = (await runProcess(['env'])).stdout.toString();
-    expect(shell).toContain(`export KEYSPAN_HOME='${place.home.root}'\n`);
+    expect(shell).toContain(`export KEYSPAN_HOME='${installation.home.root}'\n`);
     expect(shell).toContain(String.raw`export AWS_SECRET_ACCESS_KEY='it'\''s'` + '\n');
     const github = (await run(['env', '--github'])).stdout.toString();
-    expect(github).toContain(`\nKEYSPAN_ENDPOINTS=${place.eni.endpoint}\n`);
+    expect(github).toContain(`\nKEYSPAN_ENDPOINTS=${installation.eni.endpoint}\n`);
   });
 
   test('env clears what an earlier AWS login left, in every format', async () => {
-    place.admin = () => CREDENTIALS;
+    installation.admin = () => CREDENTIALS;
     const left = { AWS_SESSION_TOKEN: 'old', AWS_ENDPOINT_URL_KMS: 'old', AWS_PROFILE: 'old' };
-    const env = { ...left, KEYSPAN_HOME: place.home.root };
+    const env = { ...left, KEYSPAN_HOME: installation.home.root };
     const shell = await inShell('eval "$(keyspan env)"; env | grep ^AWS_', { env });
     expect(shell.stdout).toContain('AWS_ACCESS_KEY_ID=AKIDEXAMPLE');
     expect(shell.stdout).not.toMatch(/SESSION_TOKEN|URL_KMS|PROFILE/);
@@ -80,7 +80,7 @@ describe('a running installation', () => {
   });
 
   test('env --tls', async () => {
-    place.admin = () => CREDENTIALS;
+    installation.admin = () => CREDENTIALS;
     const variables = json(await run(['env', '--tls', '--json'])) as Record<string, string>;
     const ca = variables['KEYSPAN_CA'] ?? '';
     expect(variables).toMatchObject({
@@ -91,7 +91,7 @@ describe('a running installation', () => {
     // a value that Keyspan did not set is not unset
     const unset = async (bundle: string): Promise<string> => {
       const env = { KEYSPAN_CA: ca, AWS_CA_BUNDLE: bundle };
-      const { stdout } = await keyspan(['env', '--unset'], { home: place.home.root, env });
+      const { stdout } = await keyspan(['env', '--unset'], { home: installation.home.root, env });
       return stdout.toString();
     };
     expect(await unset(ca)).toMatch(/ AWS_CA_BUNDLE$/m);
@@ -100,7 +100,7 @@ describe('a running installation', () => {
 
   test('credentials', async () => {
     const document = { admin: { username: 'admin', password: 'secret' } };
-    place.admin = () => document;
+    installation.admin = () => document;
     expect(json(await run(['credentials', '--json']))).toEqual(document);
     expect((await runProcess(['credentials'])).stdout.toString()).toMatch(
       /^admin +password +secret$/m,
@@ -116,7 +116,7 @@ describe('a running installation', () => {
       msg: 'up',
       hsm: 'hsm-b',
     };
-    writeFileSync(place.home.daemonLog, `${JSON.stringify(line)}\nplain\n`);
+    writeFileSync(installation.home.daemonLog, `${JSON.stringify(line)}\nplain\n`);
     const text = (await runProcess(['logs'])).stdout.toString();
     expect(text).toBe('2030-01-01T00:00:00Z info  d up hsm="hsm-b"\nplain\n');
     const filtered = await run(['logs', '--hsm', 'hsm-b', '--json']);
@@ -126,21 +126,21 @@ describe('a running installation', () => {
 
 describe('hsm', () => {
   test('list', async () => {
-    expect(json(await run(['hsm', 'list', '--json']))).toEqual(place.status().cluster.hsms);
+    expect(json(await run(['hsm', 'list', '--json']))).toEqual(installation.status().cluster.hsms);
   });
 
   test.each(['start', 'stop', 'kill', 'crash', 'pause', 'resume'])('%s', async (verb) => {
     const id = 'hsm-aaaaaaaaaaa';
-    place.admin = () => ({ id, state: 'KILLED' });
+    installation.admin = () => ({ id, state: 'KILLED' });
     const outcome = await run(['hsm', verb, id]);
     expect(outcome.code).toBe(0);
     expect(outcome.stdout.toString()).toBe(`${id} is KILLED\n`);
     const action = `Hsm${verb[0]?.toUpperCase()}${verb.slice(1)}`;
-    expect(place.calls).toEqual([{ action, params: { id } }]);
+    expect(installation.calls).toEqual([{ action, params: { id } }]);
   });
 
   test('a refusal by the daemon exits with 254', async () => {
-    place.admin = () => ({ error: { code: 'KeyspanRefused', message: 'no such HSM' } });
+    installation.admin = () => ({ error: { code: 'KeyspanRefused', message: 'no such HSM' } });
     const outcome = await runProcess(['hsm', 'kill', 'hsm-x']);
     expect(outcome.code).toBe(254);
     expect(JSON.parse(outcome.stderr)).toEqual({
@@ -151,8 +151,8 @@ describe('hsm', () => {
 
 describe('call', () => {
   test('prints the result, and with --debug the HSM', async () => {
-    writeFileSync(place.path('blob'), Buffer.from([0, 255]));
-    const params = { A: [1], Blob: `fileb://${place.path('blob')}`, KeyId: 'alias/a' };
+    writeFileSync(installation.path('blob'), Buffer.from([0, 255]));
+    const params = { A: [1], Blob: `fileb://${installation.path('blob')}`, KeyId: 'alias/a' };
     const outcome = await run(['call', 'Echo', JSON.stringify(params), '--debug']);
     expect(outcome.code).toBe(0);
     expect(json(outcome)).toEqual({ A: [1], Blob: 'AP8=', KeyId: 'alias/a' });
@@ -160,10 +160,12 @@ describe('call', () => {
   });
 
   test('reads parameters from a file', async () => {
-    writeFileSync(place.path('params.json'), '{"N": 7}');
-    expect(json(await run(['call', 'Echo', `file://${place.path('params.json')}`]))).toEqual({
-      N: 7,
-    });
+    writeFileSync(installation.path('params.json'), '{"N": 7}');
+    expect(json(await run(['call', 'Echo', `file://${installation.path('params.json')}`]))).toEqual(
+      {
+        N: 7,
+      },
+    );
   });
 
   test('a refusal exits with 254 and is printed on standard error', async () => {
@@ -178,25 +180,31 @@ describe('call', () => {
 describe('encrypt and decrypt', () => {
   const key = ['--key', 'alias/a'];
   const leftovers = (): string[] =>
-    readdirSync(dirname(place.home.root)).filter((name) => name.endsWith('.partial'));
+    readdirSync(dirname(installation.home.root)).filter((name) => name.endsWith('.partial'));
 
   test.each([0, 1, 65_536, 1_000_000])('%i bytes from file to file', async (length) => {
-    const [plain, sealed, opened] = [place.path('p'), place.path('s'), place.path('o')];
+    const [plain, encrypted, decrypted] = [
+      installation.path('p'),
+      installation.path('s'),
+      installation.path('o'),
+    ];
     writeFileSync(plain, randomBytes(length));
-    expect((await run(['encrypt', plain, '-o', sealed, ...key])).code).toBe(0);
-    expect((await run(['decrypt', sealed, '-o', opened])).code).toBe(0);
-    expect(readFileSync(opened).equals(readFileSync(plain))).toBe(true);
+    expect((await run(['encrypt', plain, '-o', encrypted, ...key])).code).toBe(0);
+    expect((await run(['decrypt', encrypted, '-o', decrypted])).code).toBe(0);
+    expect(readFileSync(decrypted).equals(readFileSync(plain))).toBe(true);
     expect(leftovers()).toEqual([]);
   });
 
   test('through pipes, bound to a context', async () => {
     const plaintext = randomBytes(200_000);
-    const sealed = await runProcess(['encrypt', '-', ...key, '--context', 'a=b=c'], plaintext);
-    expect(sealed.code).toBe(0);
-    expect((await runProcess(['decrypt', '-'], sealed.stdout)).stdout.equals(plaintext)).toBe(true);
-    const insisting = await run(['decrypt', '-', '--context', 'a=b=c'], sealed.stdout);
+    const encrypted = await runProcess(['encrypt', '-', ...key, '--context', 'a=b=c'], plaintext);
+    expect(encrypted.code).toBe(0);
+    expect((await runProcess(['decrypt', '-'], encrypted.stdout)).stdout.equals(plaintext)).toBe(
+      true,
+    );
+    const insisting = await run(['decrypt', '-', '--context', 'a=b=c'], encrypted.stdout);
     expect(insisting.stdout.equals(plaintext)).toBe(true);
-    const other = await run(['decrypt', '-', '--context', 'a=x'], sealed.stdout);
+    const other = await run(['decrypt', '-', '--context', 'a=x'], encrypted.stdout);
     expect(other.code).toBe(254);
     expect(other.stdout.length).toBe(0);
     expect(other.stderr).toContain('InvalidCiphertextException');
@@ -204,18 +212,18 @@ describe('encrypt and decrypt', () => {
 
   test('a damaged file leaves the existing output unchanged', async () => {
     const plaintext = randomBytes(200_000);
-    const { stdout: sealed } = await run(['encrypt', '-', ...key], plaintext);
-    const flipped = Buffer.from(sealed);
+    const { stdout: encrypted } = await run(['encrypt', '-', ...key], plaintext);
+    const flipped = Buffer.from(encrypted);
     flipped[150_000] = (flipped[150_000] ?? 0) ^ 1;
     const damaged = [
-      sealed.subarray(0, -1),
-      sealed.subarray(0, 30),
-      Buffer.concat([sealed, Buffer.of(1)]),
+      encrypted.subarray(0, -1),
+      encrypted.subarray(0, 30),
+      Buffer.concat([encrypted, Buffer.of(1)]),
       flipped,
       Buffer.from('something else altogether'),
       Buffer.alloc(0),
     ];
-    const [output, kept] = [place.path('gone'), place.path('kept')];
+    const [output, kept] = [installation.path('gone'), installation.path('kept')];
     writeFileSync(kept, 'before');
     for (const bytes of damaged) {
       const outcome = await run(['decrypt', '-', '-o', output], bytes);
@@ -237,30 +245,32 @@ describe('encrypt and decrypt', () => {
 
 test('cert issue writes a key that only its owner can read', async () => {
   const issued = { certificate: 'CERT\n', privateKey: 'KEY\n', serverCa: 'CA\n' };
-  place.admin = () => issued;
+  installation.admin = () => issued;
   const principal = 'arn:aws:iam::000000000000:user/alice';
-  const out = place.path('alice');
+  const out = installation.path('alice');
   const args = ['cert', 'issue', '--principal', principal, '--days', '7'];
   expect(json(await run([...args, '--out', out, '--json']))).toEqual({
     certificate: `${out}/client.crt`,
     privateKey: `${out}/client.key`,
     serverCa: `${out}/customerCA.crt`,
   });
-  expect(place.calls).toEqual([{ action: 'IssueCertificate', params: { principal, days: 7 } }]);
+  expect(installation.calls).toEqual([
+    { action: 'IssueCertificate', params: { principal, days: 7 } },
+  ]);
   expect(readFileSync(`${out}/client.crt`, 'utf8')).toBe('CERT\n');
   expect(statSync(`${out}/client.key`).mode & 0o777).toBe(0o600);
   expect((await runProcess(args)).stdout.toString()).toBe('KEY\nCERT\n');
 });
 
 test('down --delete deletes only Keyspan homes', async () => {
-  const stranger = place.path('stranger');
-  mkdirSync(stranger);
-  writeFileSync(`${stranger}/precious`, '');
-  const refused = await runProcess(['down', '--delete', '--home', stranger]);
+  const unrelatedFolder = installation.path('stranger');
+  mkdirSync(unrelatedFolder);
+  writeFileSync(`${unrelatedFolder}/precious`, '');
+  const refused = await runProcess(['down', '--delete', '--home', unrelatedFolder]);
   expect(refused.code).toBe(1);
   expect(refused.stderr).toContain('KeyspanRefused');
-  expect(existsSync(`${stranger}/precious`)).toBe(true);
-  const home = place.path('other-home');
+  expect(existsSync(`${unrelatedFolder}/precious`)).toBe(true);
+  const home = installation.path('other-home');
   mkdirSync(`${home}/secrets`, { recursive: true });
   writeFileSync(`${home}/secrets/installation.key`, '');
   expect((await run(['down', '--delete', '--home', home])).code).toBe(0);
@@ -268,7 +278,7 @@ test('down --delete deletes only Keyspan homes', async () => {
 });
 
 test('up refuses to make a persistent installation ephemeral', async () => {
-  const home = place.path('kept-home');
+  const home = installation.path('kept-home');
   mkdirSync(`${home}/store`, { recursive: true });
   const refused = await run(['up', '--ephemeral', '--home', home]);
   expect(refused.code).toBe(1);

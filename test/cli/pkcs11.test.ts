@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TOOLS } from '../../src/cli/pkcs11/configuration.js';
 import { diagnose } from '../../src/cli/pkcs11/doctor.js';
 import {
-  addressOf,
+  formatSocketAddress,
   clientVersion,
   findClientModule,
   findModuleFile,
-  isAddressOf,
+  refersToSocket,
 } from '../../src/cli/pkcs11/module.js';
 import { pipeLocal } from '../../src/cli/pkcs11/stdio.js';
 import { findHome } from '../../src/core/system/home.js';
@@ -37,20 +37,20 @@ const run = (...words: string[]): Promise<Outcome> =>
 
 describe('keyspan pkcs11 env', () => {
   test('prints the environment variables for applications in three formats', async () => {
-    const told = JSON.parse((await run('env', '--json')).stdout.toString()) as object;
-    expect(told).toEqual({
+    const printed = JSON.parse((await run('env', '--json')).stdout.toString()) as object;
+    expect(printed).toEqual({
       P11_KIT_SERVER_ADDRESS: `unix:path=${fixture.socket}`,
       KEYSPAN_PKCS11_SOCKET: fixture.socket,
       KEYSPAN_PKCS11_MODULE: packageFile('dist/pkcs11-module/libkeyspan_pkcs11.so'),
       KEYSPAN_P11_PIN: fixture.pin,
     });
     const stock = JSON.parse((await run('env', '--json', '--stock')).stdout.toString()) as object;
-    expect(stock).toEqual({ ...told, KEYSPAN_PKCS11_MODULE: findClientModule() });
+    expect(stock).toEqual({ ...printed, KEYSPAN_PKCS11_MODULE: findClientModule() });
     const lines = (await run('env')).stdout.toString();
     expect(lines).toContain(`export KEYSPAN_P11_PIN='${fixture.pin}'`);
     expect((await run('env', '--github')).stdout.toString()).toMatch(/^KEYSPAN_P11_PIN=/m);
     const all = await quickKeyspan(['env', '--json'], { home: fixture.daemon.home.root });
-    expect(JSON.parse(all.stdout.toString())).toMatchObject(told);
+    expect(JSON.parse(all.stdout.toString())).toMatchObject(printed);
   });
 
   test('prints the variables for a forwarded socket without a daemon', async () => {
@@ -64,22 +64,22 @@ describe('keyspan pkcs11 env', () => {
   });
 
   test('encodes special characters in an address', () => {
-    expect(addressOf('/tmp/a b/é;x.sock')).toBe('unix:path=/tmp/a%20b/%C3%A9%3Bx.sock');
+    expect(formatSocketAddress('/tmp/a b/é;x.sock')).toBe('unix:path=/tmp/a%20b/%C3%A9%3Bx.sock');
     expect(findClientModule([folder])).toBeUndefined();
   });
 });
 
 describe('keyspan pkcs11 config', () => {
   test.each(Object.keys(TOOLS))('writes the configuration of %s for this machine', async (tool) => {
-    const told = (await run('config', tool)).stdout.toString();
-    expect(told).not.toMatch(/@\w+@/);
+    const printed = (await run('config', tool)).stdout.toString();
+    expect(printed).not.toMatch(/@\w+@/);
     const hasSocket = tool === 'p11-kit' || tool === 'module';
-    expect(told).toContain(hasSocket ? fixture.socket : 'libkeyspan_pkcs11.so');
+    expect(printed).toContain(hasSocket ? fixture.socket : 'libkeyspan_pkcs11.so');
     const stock = (await run('config', tool, '--stock')).stdout.toString();
     expect(stock).toContain(hasSocket ? fixture.socket : (findClientModule() ?? ''));
     const file = join(folder, tool);
     await run('config', tool, '--out', file);
-    expect(readFileSync(file, 'utf8').trimEnd()).toBe(told.trimEnd());
+    expect(readFileSync(file, 'utf8').trimEnd()).toBe(printed.trimEnd());
   });
 
   test(
@@ -107,12 +107,12 @@ describe('keyspan doctor', () => {
 
   test('finds no problem in a working installation', async () => {
     const env = {
-      P11_KIT_SERVER_ADDRESS: addressOf(fixture.socket),
+      P11_KIT_SERVER_ADDRESS: formatSocketAddress(fixture.socket),
       PATH: process.env['PATH'] ?? '',
     };
-    const told = await words(env);
-    expect(told.filter((one) => one.startsWith('wrong'))).toEqual([]);
-    expect(told[0]).toMatch(/^ok cluster-\w+ is a slot; 2 of 2 HSMs are active$/);
+    const printed = await words(env);
+    expect(printed.filter((one) => one.startsWith('wrong'))).toEqual([]);
+    expect(printed[0]).toMatch(/^ok cluster-\w+ is a slot; 2 of 2 HSMs are active$/);
     expect(clientVersion()?.version).toMatch(/^\d+\.\d+\.\d+$/);
     const { home } = fixture.daemon;
     expect((await keyspan(['doctor', '--json'], { home: home.root, env })).code).toBe(0);
@@ -129,9 +129,9 @@ describe('keyspan doctor', () => {
       'wrong P11_KIT_SERVER_ADDRESS is unix:path=/elsewhere',
     );
     const empty = findHome(join(folder, 'nobody'));
-    const told = await words({}, empty);
-    expect(told[0]).toBe('wrong no daemon is running');
-    expect(told[1]).toBe(`wrong ${empty.pkcs11Socket} does not exist`);
+    const printed = await words({}, empty);
+    expect(printed[0]).toBe('wrong no daemon is running');
+    expect(printed[1]).toBe(`wrong ${empty.pkcs11Socket} does not exist`);
     const long = { ...empty, pkcs11Socket: `/tmp/${'x'.repeat(120)}` };
     expect((await words({}, long))[1]).toMatch(/is too long for a socket$/);
     const open = { ...empty, pkcs11Socket: join(folder, 'open.sock') };
@@ -148,14 +148,14 @@ describe("the socket's address", () => {
   test('is recognized in any notation', () => {
     const socket = "/run/a b/p11's.sock";
     for (const [address, isThat] of [
-      [addressOf(socket), true],
+      [formatSocketAddress(socket), true],
       [`unix:path=${socket}`, true],
       ['unix:path=/run/a%20b/p11%27s.sock', true],
       ['unix:path=/run/a', false],
       ['unix:path=%zz', false],
       ['vsock:cid=2;port=1', false],
     ] as const) {
-      expect([address, isAddressOf(socket, address)]).toEqual([address, isThat]);
+      expect([address, refersToSocket(socket, address)]).toEqual([address, isThat]);
     }
   });
 
@@ -163,12 +163,12 @@ describe("the socket's address", () => {
     const modules = join(folder, 'modules');
     mkdirSync(modules);
     writeFileSync(join(modules, 'other.module'), 'remote: |keyspan pkcs11 stdio\n');
-    writeFileSync(join(modules, 'ours.txt'), `remote: ${addressOf(fixture.socket)}\n`);
+    writeFileSync(join(modules, 'ours.txt'), `remote: ${formatSocketAddress(fixture.socket)}\n`);
     const find = (): string | undefined =>
       findModuleFile(fixture.socket, [join(folder, 'nowhere'), modules]);
     expect(find()).toBeUndefined();
     const file = join(modules, 'ours.module');
-    writeFileSync(file, `# ours\nremote: ${addressOf(fixture.socket)}\n`);
+    writeFileSync(file, `# ours\nremote: ${formatSocketAddress(fixture.socket)}\n`);
     expect(find()).toBe(file);
   });
 });

@@ -21,11 +21,11 @@ const failing: ExplainedStatement = {
     { part: 'Bool aws:SecureTransport', matched: false, wanted: ['false'], given: null },
   ],
 };
-const told = { principal: 'p', action: 'a', resource: 'r', allowed: true, reason: 'why' };
+const explanation = { principal: 'p', action: 'a', resource: 'r', allowed: true, reason: 'why' };
 
 test('explains a decision statement by statement', () => {
   const policies = [{ type: 'identity-based policy', statements: [applying, failing] }];
-  expect(formatExplanation({ ...told, policies })).toBe(
+  expect(formatExplanation({ ...explanation, policies })).toBe(
     [
       'identity-based policy',
       '  1 Allow "All": applies',
@@ -41,7 +41,7 @@ test('explains a decision statement by statement', () => {
 test('reports that a principal has no identity-based policy', () => {
   const statements = [{ ...applying, delegates: true }];
   const policies = [{ type: 'resource-based policy', statements }];
-  expect(formatExplanation({ ...told, allowed: false, policies })).toBe(
+  expect(formatExplanation({ ...explanation, allowed: false, policies })).toBe(
     [
       'resource-based policy',
       '  1 Allow "All": applies, and delegates to the account\'s IAM policies',

@@ -23,8 +23,8 @@ test.each([
   ['a#b', 'the character #'],
   ['a\nb', 'a control character'],
   ['x'.repeat(200) + '/' + 'y'.repeat(200) + '/' + 'z'.repeat(200), '489 are allowed'],
-])('refuses a path that SoftHSM2 or SQLite does not support: %j', (name, sentence) => {
-  expect(check(join('/tmp', name))).toThrow(sentence);
+])('refuses a path that SoftHSM2 or SQLite does not support: %j', (name, message) => {
+  expect(check(join('/tmp', name))).toThrow(message);
 });
 
 test('refuses a folder with other files, and names them', () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { ecdsaFromDer } from '../../src/core/der.js';
-import { pointOf } from '../../src/core/spki.js';
+import { extractPublicKeyBits } from '../../src/core/spki.js';
 import { keyspan, type Outcome } from '../support/command.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { OpenSsl } from '../support/openssl.js';
@@ -46,7 +46,7 @@ const run = (args: readonly string[], input?: Uint8Array): Promise<Outcome> =>
 const runProcess = (args: readonly string[]): Promise<Outcome> =>
   keyspan(args, { home: daemon.home.root });
 const fresh = (name: string): string => join(openssl.folder, name);
-const errorOf = ({ stderr }: Outcome): { code: string; message: string } =>
+const parseError = ({ stderr }: Outcome): { code: string; message: string } =>
   (JSON.parse(stderr) as { error: { code: string; message: string } }).error;
 
 /** Returns the public key behind an alias as DER, and the path of a PEM file that contains it. */
@@ -83,8 +83,8 @@ describe('openssl dgst accepts the signature', () => {
     expect(await run(['sign', long, '-o', signature, ...by])).toMatchObject({ code: 0 });
     const { pem } = await publicKey(key);
     const args = ['dgst', ...digest, '-verify', pem, '-signature', signature];
-    expect(openssl.agrees(...args, long)).toBe(true);
-    expect(openssl.agrees(...args, short)).toBe(false);
+    expect(openssl.succeeds(...args, long)).toBe(true);
+    expect(openssl.succeeds(...args, short)).toBe(false);
     const verified = await run(['verify', long, '--signature', signature, ...by]);
     expect(verified).toMatchObject({ code: 0 });
     expect(verified.stdout.toString()).toMatch(/^valid: [A-Z0-9_]+ by arn:aws:kms:\S+\n$/);
@@ -98,7 +98,7 @@ describe('an Ed25519 key signs', () => {
     const { stdout: signature } = await runProcess(['sign', short, ...by]);
     const { pem } = await publicKey('ed25519');
     const args = ['pkeyutl', '-verify', '-pubin', '-inkey', pem, '-rawin', '-in', short];
-    expect(openssl.agrees(...args, '-sigfile', openssl.file(signature))).toBe(true);
+    expect(openssl.succeeds(...args, '-sigfile', openssl.file(signature))).toBe(true);
   });
 
   test.each([0, 4_096, 4_097, 100_000])('a file of %i bytes', async (length) => {
@@ -111,14 +111,14 @@ describe('an Ed25519 key signs', () => {
     const answer = JSON.parse(verified.stdout.toString()) as object;
     expect(answer).toMatchObject({ SignatureValid: true, SigningAlgorithm: algorithm });
     const digest = createHash('sha512').update(bytes).digest();
-    const point = pointOf((await publicKey('ed25519')).der);
+    const point = extractPublicKeyBits((await publicKey('ed25519')).der);
     expect(ed25519ph.verify(signature, digest, point)).toBe(!isMessage);
   });
 
   test('only short files if the algorithm is ED25519_SHA_512', async () => {
     const signed = await run(['sign', long, ...by, '--algorithm', 'ED25519_SHA_512']);
     expect(signed).toMatchObject({ code: 252, stdout: Buffer.alloc(0) });
-    expect(errorOf(signed).message).toBe('ED25519_SHA_512 signs only files of 1 to 4096 bytes');
+    expect(parseError(signed).message).toBe('ED25519_SHA_512 signs only files of 1 to 4096 bytes');
   });
 });
 
@@ -129,7 +129,7 @@ describe('verify refuses', () => {
     const by = ['--signature', signature, '--key', 'alias/p256'];
     const refused = await runProcess(['verify', long, ...by]);
     expect(refused).toMatchObject({ code: 254, stdout: Buffer.alloc(0) });
-    expect(errorOf(refused)).toEqual({
+    expect(parseError(refused)).toEqual({
       code: 'KMSInvalidSignatureException',
       message: `${signature} is not the ECDSA_SHA_256 signature of ${long}`,
     });
@@ -149,7 +149,7 @@ describe('sign', () => {
     const output = fresh('nothing.sig');
     const refused = await run(['sign', long, '-o', output, '--key', Arn]);
     expect(refused.code).toBe(254);
-    expect(errorOf(refused)).toEqual({
+    expect(parseError(refused)).toEqual({
       code: 'InvalidKeyUsageException',
       message: `${Arn} key usage is ENCRYPT_DECRYPT which is not valid for Sign.`,
     });
@@ -159,14 +159,14 @@ describe('sign', () => {
   test('refuses an algorithm that the key does not support, and an unknown one', async () => {
     const by = ['--key', 'alias/p256', '--algorithm'];
     const refused = await run(['sign', short, ...by, 'ECDSA_SHA_512']);
-    expect([refused.code, errorOf(refused).code]).toEqual([254, 'InvalidKeyUsageException']);
+    expect([refused.code, parseError(refused).code]).toEqual([254, 'InvalidKeyUsageException']);
     expect((await run(['sign', short, ...by, 'RSA'])).code).toBe(252);
   });
 
   test("reports the signature's path and its key as JSON", async () => {
     const output = fresh('told.sig');
-    const told = await run(['sign', short, '-o', output, '--key', 'alias/rsa', '--json']);
-    expect(JSON.parse(told.stdout.toString())).toEqual({
+    const outcome = await run(['sign', short, '-o', output, '--key', 'alias/rsa', '--json']);
+    expect(JSON.parse(outcome.stdout.toString())).toEqual({
       output,
       KeyId: (await kms.describeKey('alias/rsa')).Arn,
       SigningAlgorithm: 'RSASSA_PSS_SHA_256',

@@ -1,47 +1,55 @@
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { frameOf, frameText } from '../../src/cli/top-frame.js';
+import { computeFrame, frameText } from '../../src/cli/top-frame.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
-import { useForeignInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/foreign-installation.js';
 
 /**
  * Hostile text that a user could store. If printed unescaped, it clears the screen, reverses a line
  * and forges another.
  */
-const WRITTEN =
+const HOSTILE_TEXT =
   'x\u001b[2J\u009b31m\u0085\u202eabc\r\nALLOWED: forged\u2028ALLOWED: too\nALLOWED\u0007';
-const ACTING = /(?![\n\t])\p{Cc}|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/u;
+const CONTROL_CHARACTERS = /(?![\n\t])\p{Cc}|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/u;
 const HSM = 'hsm-aaaaaaaaaaa';
 
 const explanation = {
   allowed: false,
-  reason: WRITTEN,
+  reason: HOSTILE_TEXT,
   policies: [
     {
       type: 'resource-based policy',
       statements: [
         {
           number: 1,
-          sid: WRITTEN,
+          sid: HOSTILE_TEXT,
           effect: 'Allow',
           applies: false,
           delegates: false,
-          parts: [{ part: WRITTEN, matched: false, wanted: [WRITTEN], given: [WRITTEN] }],
+          parts: [
+            { part: HOSTILE_TEXT, matched: false, wanted: [HOSTILE_TEXT], given: [HOSTILE_TEXT] },
+          ],
         },
       ],
     },
   ],
 };
-const user = { username: WRITTEN, password: WRITTEN };
-const backup = { id: WRITTEN, cluster: WRITTEN, region: WRITTEN, state: 'READY', created: WRITTEN };
-const hsm = { id: HSM, az: WRITTEN, state: 'ACTIVE', eniIp: WRITTEN, pid: 7, keys: 1 };
+const user = { username: HOSTILE_TEXT, password: HOSTILE_TEXT };
+const backup = {
+  id: HOSTILE_TEXT,
+  cluster: HOSTILE_TEXT,
+  region: HOSTILE_TEXT,
+  state: 'READY',
+  created: HOSTILE_TEXT,
+};
+const hsm = { id: HSM, az: HOSTILE_TEXT, state: 'ACTIVE', eniIp: HOSTILE_TEXT, pid: 7, keys: 1 };
 const counts = { held: 1, missing: 0, damaged: 0, superseded: 0, ahead: 0, conflicting: 0 };
-const key = { 'key-reference': '0x01', attributes: { label: WRITTEN } };
-const clock = { civil: WRITTEN, real: WRITTEN, offsetMs: 1_000 };
-const credential = { accessKeyId: WRITTEN, created: WRITTEN };
-const tenant = { path: WRITTEN, user: WRITTEN, credentials: [credential] };
-const change = { ...hsm, id: WRITTEN };
+const key = { 'key-reference': '0x01', attributes: { label: HOSTILE_TEXT } };
+const clock = { civil: HOSTILE_TEXT, real: HOSTILE_TEXT, offsetMs: 1_000 };
+const credential = { accessKeyId: HOSTILE_TEXT, created: HOSTILE_TEXT };
+const tenant = { path: HOSTILE_TEXT, user: HOSTILE_TEXT, credentials: [credential] };
+const change = { ...hsm, id: HOSTILE_TEXT };
 
 /** The responses of the fake daemon. */
 const ANSWERS: Readonly<Record<string, object>> = {
@@ -54,59 +62,72 @@ const ANSWERS: Readonly<Record<string, object>> = {
   ClockShow: clock,
   ClusterCheck: {
     clean: false,
-    hsms: [{ ...hsm, ...counts, answered: true, unknown: 1, toDiscard: 0, unknownKeys: [WRITTEN] }],
+    hsms: [
+      { ...hsm, ...counts, answered: true, unknown: 1, toDiscard: 0, unknownKeys: [HOSTILE_TEXT] },
+    ],
   },
-  ClusterDiscardUnknown: { discarded: [{ hsm: HSM, key: WRITTEN }], unasked: [WRITTEN] },
-  Credentials: { admin: user, cryptoUser: user, rootAccessKey: { accessKeyId: WRITTEN } },
+  ClusterDiscardUnknown: { discarded: [{ hsm: HSM, key: HOSTILE_TEXT }], unasked: [HOSTILE_TEXT] },
+  Credentials: { admin: user, cryptoUser: user, rootAccessKey: { accessKeyId: HOSTILE_TEXT } },
   FaultAdd: { id: 1 },
   FaultClear: {},
   FaultList: {
-    faults: [{ id: 1, hsm: HSM, operation: WRITTEN, when: 'after', nth: 1, times: 1, seen: 0 }].map(
-      (one) => ({ ...one, action: { do: 'error', ckr: WRITTEN } }),
-    ),
+    faults: [
+      { id: 1, hsm: HSM, operation: HOSTILE_TEXT, when: 'after', nth: 1, times: 1, seen: 0 },
+    ].map((one) => ({ ...one, action: { do: 'error', ckr: HOSTILE_TEXT } })),
   },
   IssueCertificate: { certificate: 'PEM', privateKey: 'PEM', serverCa: 'PEM' },
   KeyFind: { keys: [key], total: 1, more: false },
   PolicyExplain: explanation,
   Seed: { made: 1, present: 0 },
-  SnapshotDelete: { id: WRITTEN },
-  SnapshotList: { snapshots: [{ id: WRITTEN, created: WRITTEN }] },
-  SnapshotRestore: { id: WRITTEN, created: WRITTEN },
-  SnapshotTake: { id: WRITTEN, created: WRITTEN },
+  SnapshotDelete: { id: HOSTILE_TEXT },
+  SnapshotList: { snapshots: [{ id: HOSTILE_TEXT, created: HOSTILE_TEXT }] },
+  SnapshotRestore: { id: HOSTILE_TEXT, created: HOSTILE_TEXT },
+  SnapshotTake: { id: HOSTILE_TEXT, created: HOSTILE_TEXT },
   StoreAdopt: {},
-  UserList: { users: [{ username: WRITTEN, role: 'admin' }] },
+  UserList: { users: [{ username: HOSTILE_TEXT, role: 'admin' }] },
   UserLogin: { session: 'token', username: 'cu1', role: 'crypto-user' },
-  XksCredentialDelete: { accessKeyId: WRITTEN },
+  XksCredentialDelete: { accessKeyId: HOSTILE_TEXT },
   XksCredentialList: { tenants: [tenant] },
-  XksPolicySet: { path: WRITTEN },
+  XksPolicySet: { path: HOSTILE_TEXT },
 };
 
 let refuses = false;
-const place = useForeignInstallation((action) => {
-  if (refuses) return { error: { code: 'KeyspanRefused', message: WRITTEN } };
+const installation = useFakeInstallation((action) => {
+  if (refuses) return { error: { code: 'KeyspanRefused', message: HOSTILE_TEXT } };
   return ANSWERS[action] ?? (action.startsWith('Hsm') ? change : {});
 });
 beforeAll(() => {
-  const status = place.status();
+  const status = installation.status();
   const cluster = {
     ...status.cluster,
-    hsms: status.cluster.hsms.map((one) => ({ ...one, az: WRITTEN })),
+    hsms: status.cluster.hsms.map((one) => ({ ...one, az: HOSTILE_TEXT })),
   };
-  place.status = () => ({ ...status, clusters: [cluster], cluster });
-  const { audit, daemonLog } = place.home;
+  installation.status = () => ({ ...status, clusters: [cluster], cluster });
+  const { audit, daemonLog } = installation.home;
   mkdirSync(audit);
-  writeFileSync(place.path('passphrase'), 'long enough');
+  writeFileSync(installation.path('passphrase'), 'long enough');
   const time = '2026-01-01T00:00:00.000Z';
-  const line = { time, level: 30, name: WRITTEN, msg: WRITTEN, [WRITTEN]: WRITTEN };
+  const line = {
+    time,
+    level: 30,
+    name: HOSTILE_TEXT,
+    msg: HOSTILE_TEXT,
+    [HOSTILE_TEXT]: HOSTILE_TEXT,
+  };
   appendFileSync(daemonLog, `${JSON.stringify(line)}\nno JSON \u009b31m \u001b[2J\n`);
-  const call = { eventVersion: '1.11', eventTime: time, eventName: WRITTEN, errorCode: WRITTEN };
+  const call = {
+    eventVersion: '1.11',
+    eventTime: time,
+    eventName: HOSTILE_TEXT,
+    errorCode: HOSTILE_TEXT,
+  };
   const of = {
-    userIdentity: { arn: `a:b:c:d:${WRITTEN}` },
-    resources: [{ ARN: `::::: ${WRITTEN}` }],
+    userIdentity: { arn: `a:b:c:d:${HOSTILE_TEXT}` },
+    resources: [{ ARN: `::::: ${HOSTILE_TEXT}` }],
   };
   const lines = [
     { ...call, ...of },
-    { time, event: WRITTEN, [WRITTEN]: WRITTEN },
+    { time, event: HOSTILE_TEXT, [HOSTILE_TEXT]: HOSTILE_TEXT },
   ];
   writeFileSync(
     join(audit, 'audit.jsonl'),
@@ -116,7 +137,7 @@ beforeAll(() => {
   const login = { opcode: 'CN_LOGIN', session: 0, response: '0:x', logType: 'MINIMAL_LOG_ENTRY' };
   writeFileSync(
     join(audit, `${HSM}.jsonl`),
-    `${JSON.stringify({ ...entry, ...login, userName: WRITTEN.slice(0, 30) })}\n`,
+    `${JSON.stringify({ ...entry, ...login, userName: HOSTILE_TEXT.slice(0, 30) })}\n`,
   );
 });
 
@@ -162,74 +183,74 @@ const OTHERS = [
   ...'call encrypt decrypt sign verify run completion man'.split(' '),
 ];
 
-const wordsOf = (command: string): string[] =>
-  command.split(' ').map((word) => word.replace('FOLDER', place.path('')));
+const toArguments = (command: string): string[] =>
+  command.split(' ').map((word) => word.replace('FOLDER', installation.path('')));
 /**
  * Runs the command in a child process, which also checks that it exits. Most other tests run
  * commands in the test process.
  */
 const run = (...words: readonly string[]): Promise<Outcome> =>
-  keyspan(words, { home: place.home.root });
+  keyspan(words, { home: installation.home.root });
 
-function expectText(shown: string): void {
-  expect(shown).not.toMatch(ACTING);
+function expectHarmless(shown: string): void {
+  expect(shown).not.toMatch(CONTROL_CHARACTERS);
   expect(shown).not.toMatch(/^ALLOWED/m);
 }
 
 /** Returns all strings in a JSON value, including field names. */
-function textsIn(value: unknown): string[] {
+function collectStrings(value: unknown): string[] {
   if (typeof value === 'string') return [value];
   if (typeof value !== 'object' || value === null) return [];
-  return Object.entries(value).flatMap(([name, member]) => [name, ...textsIn(member)]);
+  return Object.entries(value).flatMap(([name, member]) => [name, ...collectStrings(member)]);
 }
 
 describe('stored text cannot control the terminal', () => {
   test.each(COMMANDS)('%s', async (command) => {
-    const { stdout, stderr } = await run(...wordsOf(command));
+    const { stdout, stderr } = await run(...toArguments(command));
     expect(stdout.length).toBeGreaterThan(0);
-    expectText(stdout.toString() + stderr);
+    expectHarmless(stdout.toString() + stderr);
   });
 
   test.each(['status', 'backup list', 'policy explain --principal p --action kms:Decrypt'])(
     'and is unchanged in JSON: %s',
     async (command) => {
-      const { stdout } = await run(...wordsOf(command), '--json');
-      expectText(stdout.toString());
-      expect(textsIn(JSON.parse(stdout.toString()))).toContain(WRITTEN);
+      const { stdout } = await run(...toArguments(command), '--json');
+      expectHarmless(stdout.toString());
+      expect(collectStrings(JSON.parse(stdout.toString()))).toContain(HOSTILE_TEXT);
     },
   );
 
   test.each(['logs', 'audit tail'])('and is unchanged in JSON lines: %s', async (command) => {
-    const lines = (await run(...wordsOf(command), '--json')).stdout.toString().split('\n');
-    expectText(lines.join('\n'));
-    expect(textsIn(JSON.parse(lines[0] ?? ''))).toContain(WRITTEN);
+    const lines = (await run(...toArguments(command), '--json')).stdout.toString().split('\n');
+    expectHarmless(lines.join('\n'));
+    expect(collectStrings(JSON.parse(lines[0] ?? ''))).toContain(HOSTILE_TEXT);
   });
 
   test.each(['user list', 'key list --verbose'])('in cloudhsm-cli: %s', async (command) => {
     const env = { CLOUDHSM_ROLE: 'crypto-user', CLOUDHSM_PIN: 'cu1:password' };
-    const options = { home: place.home.root, env };
+    const options = { home: installation.home.root, env };
     const { stdout } = await cloudhsmCli(command.split(' '), options);
-    expectText(stdout.toString());
-    expect(textsIn(JSON.parse(stdout.toString()))).toContain(WRITTEN);
+    expectHarmless(stdout.toString());
+    expect(collectStrings(JSON.parse(stdout.toString()))).toContain(HOSTILE_TEXT);
   });
 
   test('in top', () => {
-    const status = { ...place.status(), region: WRITTEN };
-    const of = { door: 'aws', action: WRITTEN, code: 'ok' };
+    const status = { ...installation.status(), region: HOSTILE_TEXT };
+    const of = { door: 'aws', action: HOSTILE_TEXT, code: 'ok' };
     const samples = [{ name: 'keyspan_requests_total', labels: of, value: 1 }];
     const before = { at: 0, status, samples: [] };
-    expectText(frameText(frameOf(before, { at: 1, status, samples })));
+    expectHarmless(frameText(computeFrame(before, { at: 1, status, samples })));
   });
 
   test('in errors, including usage errors', async () => {
     refuses = true;
     const refused = await run('backup', 'list');
     refuses = false;
-    expectText(refused.stderr);
-    expect(textsIn(JSON.parse(refused.stderr))).toContain(WRITTEN);
-    const wrong = await run('status', `--${WRITTEN.replaceAll('\n', '')}`);
+    expectHarmless(refused.stderr);
+    expect(collectStrings(JSON.parse(refused.stderr))).toContain(HOSTILE_TEXT);
+    const wrong = await run('status', `--${HOSTILE_TEXT.replaceAll('\n', '')}`);
     expect(wrong.code).toBe(252);
-    expectText(wrong.stderr);
+    expectHarmless(wrong.stderr);
   });
 
   test('these tests cover every command', async () => {

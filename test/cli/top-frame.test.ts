@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { readMetrics } from '../../src/cli/metrics-text.js';
-import { frameOf, frameText, quantile, type Observation } from '../../src/cli/top-frame.js';
+import { computeFrame, frameText, quantile, type Observation } from '../../src/cli/top-frame.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 
 test('parses samples with their labels', () => {
@@ -64,7 +64,7 @@ describe('a frame', () => {
   const before = observation(1_000, { ok: 100, failed: 0, asked: 70 });
 
   test('contains rates over the interval', () => {
-    const frame = frameOf(before, observation(3_000, { ok: 500, failed: 2, asked: 470 }));
+    const frame = computeFrame(before, observation(3_000, { ok: 500, failed: 2, asked: 470 }));
     expect(frame).toMatchObject({ state: 'READY', intervalMs: 2_000, inFlight: 5 });
     expect(frame.perSecond).toBe(201);
     const shown = { id: ID, az: 'us-east-1a', state: 'ACTIVE', keys: 9 };
@@ -88,7 +88,7 @@ describe('a frame', () => {
   });
 
   test('counts from zero after a restart of the daemon', () => {
-    const frame = frameOf(before, observation(2_000, { ok: 10, failed: 0, asked: 20 }));
+    const frame = computeFrame(before, observation(2_000, { ok: 10, failed: 0, asked: 20 }));
     expect(frame.actions[0]).toMatchObject({ total: 10, perSecond: 10, failuresPerSecond: 0 });
     expect(frame.hsms[0]?.operationsPerSecond).toBe(20);
   });

@@ -1,11 +1,11 @@
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { KeyspanClient, type ConnectOptions } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { echo, ForeignEni, type Arrival, type Behaviour } from '../support/foreign-daemon.js';
+import { echo, FakeEni, type Arrival, type Behaviour } from '../support/foreign-daemon.js';
 import { makeTlsFiles, type TlsFiles } from '../support/tls-files.js';
 
 let files: TlsFiles;
-const enis: ForeignEni[] = [];
+const enis: FakeEni[] = [];
 const clients: KeyspanClient[] = [];
 
 beforeAll(() => {
@@ -17,14 +17,14 @@ afterEach(async () => {
   await Promise.all(enis.splice(0).map((eni) => eni.stop()));
 });
 
-async function eni(behaviour: Behaviour = echo, tls = files): Promise<ForeignEni> {
-  const one = await new ForeignEni(tls, behaviour).listen();
+async function eni(behaviour: Behaviour = echo, tls = files): Promise<FakeEni> {
+  const one = await new FakeEni(tls, behaviour).listen();
   enis.push(one);
   return one;
 }
 
 async function connect(
-  to: readonly ForeignEni[],
+  to: readonly FakeEni[],
   options: Partial<ConnectOptions> = {},
 ): Promise<KeyspanClient> {
   const client = await KeyspanClient.connect({

@@ -32,11 +32,13 @@ function errorsIn(programs: Readonly<Record<string, string>>): Record<string, st
   const args = [compiler, ...options, '--types', 'node', ...files];
   const { stdout } = spawnSync(process.execPath, args, { cwd: project, encoding: 'utf8' });
   const errors = stdout.split('\n').filter((line) => /^\S/.test(line));
-  const linesOf = (file: string): string[] =>
+  const findErrorLines = (file: string): string[] =>
     errors.flatMap((error) => (error.startsWith(`${file}(`) ? (/\d+/.exec(error) ?? []) : []));
   const elsewhere = errors.filter((error) => !files.some((file) => error.startsWith(`${file}(`)));
   return {
-    ...Object.fromEntries(Object.keys(programs).map((name) => [name, linesOf(`${name}.ts`)])),
+    ...Object.fromEntries(
+      Object.keys(programs).map((name) => [name, findErrorLines(`${name}.ts`)]),
+    ),
     elsewhere,
   };
 }

@@ -51,7 +51,7 @@ const open = (file: Uint8Array, size?: number): Promise<Buffer> =>
   collect(openEnvelope(pieces(file, size), () => Promise.resolve(dataKey())));
 
 /** Decrypts a file using only WebCrypto and the offsets given in docs/formats.md. */
-async function openIndependently(file: Buffer, key: Buffer): Promise<Buffer> {
+async function decryptIndependently(file: Buffer, key: Buffer): Promise<Buffer> {
   const { subtle } = webcrypto;
   expect(file.subarray(0, 11).toString('latin1')).toBe('KEYSPANENV\x01');
   const C = file.readUInt16BE(11);
@@ -104,7 +104,7 @@ describe.each(vectors)('vector $name', (vector) => {
   });
 
   test('can be decrypted following docs/formats.md', async () => {
-    expect((await openIndependently(await build(), key)).equals(plaintext)).toBe(true);
+    expect((await decryptIndependently(await build(), key)).equals(plaintext)).toBe(true);
   });
 });
 
@@ -186,8 +186,8 @@ describe('a changed file is refused', () => {
   test('a chunk of another file under the same data key', async () => {
     const other = { ...header, context: { a: 'bd' } };
     const file = await seal(pattern(10));
-    const foreign = await collect(sealEnvelope(pieces(pattern(10)), other, dataKey()));
-    await refused(Buffer.concat([file.subarray(0, first), foreign.subarray(first)]));
+    const otherFile = await collect(sealEnvelope(pieces(pattern(10)), other, dataKey()));
+    await refused(Buffer.concat([file.subarray(0, first), otherFile.subarray(first)]));
   });
 
   test('another data key', async () => {

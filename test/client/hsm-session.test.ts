@@ -7,20 +7,20 @@ import { KeyspanError } from '../../src/core/errors.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { refused } from '../support/refusal.js';
 
-interface Asked {
+interface RecordedCall {
   readonly action: string;
   readonly params: Record<string, unknown>;
   readonly options: CallOptions;
 }
 
 /** A fake daemon that handles logins, and numbers them to form their ids. */
-class Logins {
-  readonly asked: Asked[] = [];
+class FakeDaemon {
+  readonly asked: RecordedCall[] = [];
   readonly alive = new Set<string>();
   count = 0;
   password = 'password-1';
   /** the responses to other actions */
-  answer: (asked: Asked) => object = () => ({});
+  answer: (asked: RecordedCall) => object = () => ({});
 
   readonly call = async (
     action: string,
@@ -44,7 +44,7 @@ class Logins {
     return result(this.answer({ action, params, options }));
   };
 
-  of(action: string): Asked[] {
+  of(action: string): RecordedCall[] {
     return this.asked.filter((one) => one.action === action);
   }
 
@@ -65,7 +65,7 @@ const sign = {
 
 describe('an expired login', () => {
   test('is renewed once, for all waiting requests', async () => {
-    const logins = new Logins();
+    const logins = new FakeDaemon();
     logins.answer = () => ({ signature: Buffer.of(1) });
     const session = await logins.open();
     logins.alive.clear();
@@ -76,7 +76,7 @@ describe('an expired login', () => {
   });
 
   test('is not renewed after the password was refused', async () => {
-    const logins = new Logins();
+    const logins = new FakeDaemon();
     const session = await logins.open();
     logins.alive.clear();
     logins.password = 'another-1';
@@ -87,7 +87,7 @@ describe('an expired login', () => {
   });
 
   test('is renewed with the changed password', async () => {
-    const logins = new Logins();
+    const logins = new FakeDaemon();
     const session = await logins.open();
     logins.password = 'password-2';
     const own = { username: 'ALICE', role: 'crypto-user', password: 'password-2' } as const;
@@ -98,7 +98,7 @@ describe('an expired login', () => {
   });
 
   test('is not renewed when it is unknown which password is valid', async () => {
-    const logins = new Logins();
+    const logins = new FakeDaemon();
     const session = await logins.open();
     const own = { username: 'alice', role: 'crypto-user', password: 'password-2' } as const;
     for (const code of ['ValidationException', 'KeyspanRefused'] as const) {
@@ -116,7 +116,7 @@ describe('an expired login', () => {
   });
 
   test('is not renewed for a user with a second factor', async () => {
-    const logins = new Logins();
+    const logins = new FakeDaemon();
     const secondFactor = (token: Uint8Array): Uint8Array => Buffer.from(token).reverse();
     const session = await logins.open({ secondFactor });
     expect(logins.of('UserLogin')[0]?.params['mfa']).toEqual([
@@ -128,7 +128,7 @@ describe('an expired login', () => {
   });
 
   test('is renewed on its own when a request uses two logins', async () => {
-    const logins = new Logins();
+    const logins = new FakeDaemon();
     logins.answer = ({ action }) => (action === 'HsmInfo' ? { hsms: [] } : { key: {} });
     const [here, there] = [await logins.open(), await logins.open({ cluster: 'other' })];
     logins.alive.delete('login-2');
@@ -143,7 +143,7 @@ describe('an expired login', () => {
 });
 
 test('a session cannot be used after logout', async () => {
-  const logins = new Logins();
+  const logins = new FakeDaemon();
   const session = await logins.open();
   await session.logout();
   await session.logout();
@@ -161,7 +161,7 @@ test('a session cannot be used after logout', async () => {
 });
 
 test('an approved request carries an idempotency token, so it is performed only once', async () => {
-  const logins = new Logins();
+  const logins = new FakeDaemon();
   logins.answer = () => ({ signature: 'AQ==', data: 'Ag==', iv: 'Aw==' });
   const session = await logins.open();
   const approval = { data: Buffer.alloc(16), signatures: [] };
@@ -179,7 +179,7 @@ test('an approved request carries an idempotency token, so it is performed only 
 });
 
 test('each method sends its action', async () => {
-  const logins = new Logins();
+  const logins = new FakeDaemon();
   logins.answer = () => ({ tokens: [], key: 'made', pem: 'pem', valid: true, keys: [] });
   const session = await logins.open({ role: 'admin' });
   const { key } = sign;
@@ -241,8 +241,8 @@ describe('with a daemon', () => {
     expect(await admin.createUser(user)).toEqual({ username: 'dora', role: 'crypto-user' });
     expect((await admin.listUsers()).map((one) => one.username)).toContain('dora');
     await using dora = await client.session(user);
-    const mayNot = dora.createUser({ ...user, username: 'eva' });
-    await expect(mayNot).rejects.toEqual(refused('HsmRoleRefused'));
+    const forbidden = dora.createUser({ ...user, username: 'eva' });
+    await expect(forbidden).rejects.toEqual(refused('HsmRoleRefused'));
     await admin.deleteUser(user);
     await expect(client.session(user)).rejects.toEqual(refused('HsmCredentialsRefused'));
   });

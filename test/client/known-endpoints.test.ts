@@ -20,11 +20,11 @@ test.each<[string, string[], unknown[], string, string[]]>([
   ],
   ['ignores invalid ones', [a], [a, 7, null, 'b', 'https://10.0.0.2', b, b], a, [a, b]],
   ['keeps the configured ones if none are reported', [a, b], [], a, [a, b]],
-])('%s', (_what, given, told, used, known) => {
-  expect(knownEndpoints(given, told, used)).toEqual(known);
+])('%s', (_what, given, reported, used, known) => {
+  expect(knownEndpoints(given, reported, used)).toEqual(known);
 });
 
 test('limits the number of reported endpoints', () => {
-  const told = Array.from({ length: 1_000 }, (_, at) => url(`10.0.1.${at % 256}`));
-  expect(knownEndpoints([a], told, a)).toHaveLength(LIMITS.client_endpoints_max + 1);
+  const reported = Array.from({ length: 1_000 }, (_, at) => url(`10.0.1.${at % 256}`));
+  expect(knownEndpoints([a], reported, a)).toHaveLength(LIMITS.client_endpoints_max + 1);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { regionOf, signUpgrade } from '../../src/client/signed-identity.js';
+import { parseRegion, signUpgrade } from '../../src/client/signed-identity.js';
 
 const credentials = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'secret' };
 
@@ -8,7 +8,7 @@ test.each([
   ['wss://127.0.0.1:2225/v1/eu-central-1/', 'eu-central-1'],
   ['wss://127.0.0.1:2225/', 'us-east-1'],
 ])('%s is signed for %s', async (endpoint, region) => {
-  expect(regionOf(new URL(endpoint))).toBe(region);
+  expect(parseRegion(new URL(endpoint))).toBe(region);
   const { authorization } = await signUpgrade(endpoint, () => credentials);
   expect(authorization).toMatch(new RegExp(`Credential=AKIDEXAMPLE/\\d{8}/${region}/kms/aws4`));
 });

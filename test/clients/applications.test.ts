@@ -4,11 +4,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
 import { freePort, NGINX, nginxSettings } from '../support/nginx.js';
-import { RecipeFolder, blocksOf, recipesOf } from '../support/recipes.js';
+import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/recipes.js';
 
 /** Tests the recipes in docs/pkcs11.md that need Keyspan's own module, or a separate page. */
 const PAGE = 'docs/pkcs11.md';
-const block = recipesOf(PAGE);
+const block = loadRecipes(PAGE);
 const ENGINE = 'OpenSSL 3, by its engine';
 
 let daemon: DaemonFixture;
@@ -24,9 +24,9 @@ afterAll(async () => {
 });
 
 test('OpenSSL signs through the provider', () => {
-  const told = folder.run(block('OpenSSL 3, by its provider'));
-  expect(told).toContain('Verified OK');
-  expect(told).toContain('provider.pem: OK');
+  const output = folder.run(block('OpenSSL 3, by its provider'));
+  expect(output).toContain('Verified OK');
+  expect(output).toContain('provider.pem: OK');
 });
 
 test('two nginx workers keep serving under load while each HSM is killed in turn', async () => {
@@ -48,9 +48,9 @@ test('two nginx workers keep serving under load while each HSM is killed in turn
     for (const client of clients) await client.says('signed in the cluster');
     for (const { id } of await daemon.allActive()) {
       await callAdmin(daemon.home, 'HsmKill', { id });
-      const told = clients.map(({ stdout }) => stdout.length);
+      const output = clients.map(({ stdout }) => stdout.length);
       const isServed = (): boolean =>
-        clients.every(({ stdout }, at) => stdout.length > (told[at] ?? 0));
+        clients.every(({ stdout }, at) => stdout.length > (output[at] ?? 0));
       await eventually(async () => isServed() || undefined, 'answers without an HSM');
       await callAdmin(daemon.home, 'HsmStart', { id });
       await daemon.hsm(id);
@@ -88,8 +88,8 @@ function windowsProgram(): Buffer {
 
 test('osslsigncode signs a Windows program', () => {
   writeFileSync(join(folder.path, 'app.exe'), windowsProgram());
-  const told = folder.run(block('Windows programs'));
-  expect(told).toMatch(/Signature verification: ok/);
+  const output = folder.run(block('Windows programs'));
+  expect(output).toMatch(/Signature verification: ok/);
 });
 
 test('jarsigner signs with a key that keytool generated', () => {
@@ -100,23 +100,23 @@ test('jarsigner signs with a key that keytool generated', () => {
 test('ssh-keygen issues user certificates', () => {
   folder.write('askpass', '#!/bin/sh\nprintf "%s\\n" "$KEYSPAN_P11_PIN"\n');
   const ask = 'export SSH_ASKPASS=$PWD/askpass SSH_ASKPASS_REQUIRE=force';
-  const told = folder.run(`${ask}\n${block('OpenSSH', 1)}`);
-  expect(told).toMatch(/Type: ssh-ed25519-cert-v01@openssh.com user certificate/);
-  expect(told).toMatch(/Signing CA: RSA .+ \(using rsa-sha2-\d+\)/);
+  const output = folder.run(`${ask}\n${block('OpenSSH', 1)}`);
+  expect(output).toMatch(/Type: ssh-ed25519-cert-v01@openssh.com user certificate/);
+  expect(output).toMatch(/Signing CA: RSA .+ \(using rsa-sha2-\d+\)/);
 });
 
 test('node-webcrypto-p11 signs, although it does not request locking', () => {
-  const [, program = ''] = blocksOf(PAGE, 'js').get('Node') ?? [];
+  const [, program = ''] = blocksByHeading(PAGE, 'js').get('Node') ?? [];
   folder.write('webcrypto.mjs', program);
   expect(folder.run('node webcrypto.mjs')).toBe('true\n');
 });
 
 test('a C program receives the initialization vector that an HSM generated', () => {
-  const [program = ''] = blocksOf(PAGE, 'c').get('C') ?? [];
+  const [program = ''] = blocksByHeading(PAGE, 'c').get('C') ?? [];
   folder.write('order.c', program);
-  const told = folder.run('cc -Wall -I/usr/include/p11-kit-1 order.c -o order -ldl && ./order');
-  expect(told).toMatch(/^an order of ten, under the vector [0-9a-f]{4}…$/m);
-  expect(told).not.toContain('vector 0000');
+  const output = folder.run('cc -Wall -I/usr/include/p11-kit-1 order.c -o order -ldl && ./order');
+  expect(output).toMatch(/^an order of ten, under the vector [0-9a-f]{4}…$/m);
+  expect(output).not.toContain('vector 0000');
 });
 
 test(
@@ -126,15 +126,17 @@ test(
     const bare = 'unset KEYSPAN_HOME KEYSPAN_PKCS11_SOCKET P11_KIT_SERVER_ADDRESS';
     const own = `ln -s "$KEYSPAN_HOME" ~/.keyspan\n${bare}`;
     const listed = 'cat ~/.config/pkcs11/modules/keyspan.module';
-    const told = folder.runAtHome(`${own}\n${block('p11-kit, and all that it serves')}\n${listed}`);
-    expect(told).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
-    expect(told).toMatch(/Label: cluster-\w+/);
+    const output = folder.runAtHome(
+      `${own}\n${block('p11-kit, and all that it serves')}\n${listed}`,
+    );
+    expect(output).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
+    expect(output).toMatch(/Label: cluster-\w+/);
   },
 );
 
 test('applications on another machine use a forwarded socket', () => {
   const [issue, forward] = [block('On another machine'), block('On another machine', 1)];
   const there = 'export KEYSPAN_HOME=$PWD/nobody; unset KEYSPAN_PKCS11_SOCKET';
-  const told = folder.run(`${issue}\n${there}\n${forward}`);
-  expect(told).toMatch(/label: +signer$/m);
+  const output = folder.run(`${issue}\n${there}\n${forward}`);
+  expect(output).toMatch(/label: +signer$/m);
 });

@@ -45,7 +45,7 @@ afterAll(async () => {
 const { encrypt, decrypt } = buildClient(CommitmentPolicy.REQUIRE_ENCRYPT_REQUIRE_DECRYPT);
 const encryptionContext = { to: 'bob', purpose: 'letter' };
 
-async function sealed(
+async function encryptMessage(
   text: string,
   generatorKeyId: string,
   keyIds: string[] = [],
@@ -55,7 +55,7 @@ async function sealed(
 }
 
 /** Decrypts a message, and returns its plaintext and encryption context. */
-async function opened(message: Buffer, keyring: KmsKeyringNode): Promise<[string, object]> {
+async function decryptMessage(message: Buffer, keyring: KmsKeyringNode): Promise<[string, object]> {
   const { plaintext, messageHeader } = await decrypt(keyring, message);
   return [plaintext.toString(), messageHeader.encryptionContext];
 }
@@ -67,42 +67,46 @@ const discovery = (accountID = ACCOUNT): KmsKeyringNode => {
 };
 
 test('a keyring encrypts and decrypts, with a context', async () => {
-  const message = await sealed('dear bob', ALIAS);
+  const message = await encryptMessage('dear bob', ALIAS);
   expect(message.includes('dear bob')).toBe(false);
-  const [text, context] = await opened(message, strict(FIRST));
+  const [text, context] = await decryptMessage(message, strict(FIRST));
   expect(text).toBe('dear bob');
   expect(context).toMatchObject(encryptionContext);
-  await expect(opened(message, strict(SECOND))).rejects.toThrow(/unencryptedDataKey/i);
+  await expect(decryptMessage(message, strict(SECOND))).rejects.toThrow(/unencryptedDataKey/i);
 });
 
 test(
   'a message encrypted under two keys can be ' + 'decrypted with either when the other is disabled',
   async () => {
-    const message = await sealed('dear bob', FIRST, [SECOND]);
+    const message = await encryptMessage('dear bob', FIRST, [SECOND]);
     await kms.disableKey({ KeyId: FIRST });
     try {
-      expect((await opened(message, strict(FIRST, SECOND)))[0]).toBe('dear bob');
-      await expect(opened(message, strict(FIRST))).rejects.toThrow(/DisabledException|is disabled/);
-      await expect(sealed('dear bob', FIRST, [SECOND])).rejects.toThrow(/is disabled/);
+      expect((await decryptMessage(message, strict(FIRST, SECOND)))[0]).toBe('dear bob');
+      await expect(decryptMessage(message, strict(FIRST))).rejects.toThrow(
+        /DisabledException|is disabled/,
+      );
+      await expect(encryptMessage('dear bob', FIRST, [SECOND])).rejects.toThrow(/is disabled/);
     } finally {
       await kms.enableKey({ KeyId: FIRST });
     }
-    expect((await opened(message, strict(FIRST)))[0]).toBe('dear bob');
+    expect((await decryptMessage(message, strict(FIRST)))[0]).toBe('dear bob');
   },
 );
 
 test('a discovery keyring finds the key, within its filter', async () => {
-  const message = await sealed('dear bob', SECOND);
-  expect((await opened(message, discovery()))[0]).toBe('dear bob');
-  await expect(opened(message, discovery('123456789012'))).rejects.toThrow(/unencryptedDataKey/i);
+  const message = await encryptMessage('dear bob', SECOND);
+  expect((await decryptMessage(message, discovery()))[0]).toBe('dear bob');
+  await expect(decryptMessage(message, discovery('123456789012'))).rejects.toThrow(
+    /unencryptedDataKey/i,
+  );
 });
 
 test('a message with a modified context is refused', async () => {
-  const message = await sealed('dear bob', FIRST);
+  const message = await encryptMessage('dear bob', FIRST);
   const at = message.indexOf('bob');
   expect(at).toBeGreaterThan(0);
   message.write('eve', at);
-  await expect(opened(message, strict(FIRST))).rejects.toThrow(/InvalidCiphertext/);
+  await expect(decryptMessage(message, strict(FIRST))).rejects.toThrow(/InvalidCiphertext/);
 });
 
 test('a multi-Region keyring encrypts in one region and decrypts in another', async () => {
@@ -121,5 +125,5 @@ test('a multi-Region keyring encrypts in one region and decrypts in another', as
   expect(plaintext.toString()).toBe('dear bob');
   expect(messageHeader.encryptionContext).toMatchObject(encryptionContext);
   // a single-Region keyring does not accept the key of another region
-  await expect(opened(result, strict(there))).rejects.toThrow(/unencryptedDataKey/i);
+  await expect(decryptMessage(result, strict(there))).rejects.toThrow(/unencryptedDataKey/i);
 });

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { awsCli } from '../support/aws-cli.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { DoorSocket, refusedUpgrade } from '../support/door-socket.js';
+import { RawSocket, refusedUpgrade } from '../support/door-socket.js';
 import { presigned, signedHeaders, type SigningOptions } from '../support/sigv4-signer.js';
 
 const run = promisify(execFile);
@@ -129,11 +129,11 @@ describe('IAM set up through the AWS CLI', () => {
     const { ca } = daemon.pems();
     const request = { method: 'GET', path, headers: { host }, body: '' };
     const headers = await signedHeaders(request, { ...signing(alice), applyChecksum: false });
-    await using socket = await DoorSocket.open({ url: eni, ca, headers });
+    await using socket = await RawSocket.open({ url: eni, ca, headers });
     expect(await socket.refusal('CreateKey')).toBe('AccessDeniedException');
     const { target } = await presigned(request, signing(session));
     const url = `${eni.slice(0, eni.indexOf('/', 6))}${target}`;
-    await using other = await DoorSocket.open({ url, ca });
+    await using other = await RawSocket.open({ url, ca });
     expect((await other.call('Subscribe', { Events: ['hsm'] })).error).toBeUndefined();
     const forged = { ...signing(alice), secretAccessKey: 'x', applyChecksum: false };
     const wrong = await signedHeaders(request, forged);

@@ -22,7 +22,7 @@ afterAll(async () => {
 });
 
 /** Pairs the start of each table row's name with the Java operation that uses that mechanism. */
-const ASKED: readonly (readonly [string, string])[] = [
+const JAVA_OPERATIONS: readonly (readonly [string, string])[] = [
   ['RSA PKCS #1', 'cipher:RSA/ECB/PKCS1Padding'],
   ['RSA PKCS #1 with SHA-1', 'signature:SHA512withRSA'],
   ['RSA X.509', 'cipher:RSA/ECB/NoPadding'],
@@ -154,11 +154,13 @@ test.each([
   ['stock', '--stock'],
 ] as const)('Java can do exactly what the table in the docs says: %s', (module, option) => {
   folder.write('Try.java', TRY);
-  const asked = ASKED.map(([, what]) => what);
-  const told = folder.run(
+  const asked = JAVA_OPERATIONS.map(([, what]) => what);
+  const output = folder.run(
     `npx keyspan pkcs11 config java ${option} --out java.cfg
      java Try.java java.cfg "$KEYSPAN_P11_PIN" ${asked.join(' ')}`,
   );
-  const tried = told.split('\n').filter((line) => line.startsWith('tried'));
-  expect(tried).toEqual(ASKED.map(([row, what]) => `tried ${what} ${isPromised(row, module)}`));
+  const tried = output.split('\n').filter((line) => line.startsWith('tried'));
+  expect(tried).toEqual(
+    JAVA_OPERATIONS.map(([row, what]) => `tried ${what} ${isPromised(row, module)}`),
+  );
 });

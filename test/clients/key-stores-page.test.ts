@@ -3,19 +3,19 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { awsCli } from '../support/aws-cli.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { blocksOf, RecipeFolder } from '../support/recipes.js';
+import { blocksByHeading, RecipeFolder } from '../support/recipes.js';
 
 /** Runs the commands of the key store documentation page in order, exactly as written. */
-let told: ReadonlyMap<string, string>;
+let outputs: ReadonlyMap<string, string>;
 let daemon: DaemonFixture;
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
   using folder = new RecipeFolder(daemon.home.root);
   symlinkSync(join(await awsCli(), 'aws'), join(folder.path, 'aws'));
-  const blocks = [...blocksOf('docs/key-stores.md', 'sh')];
+  const blocks = [...blocksByHeading('docs/key-stores.md', 'sh')];
   const script = blocks.map(([heading, own]) => [`echo '## ${heading}'`, ...own].join('\n'));
   const parts = folder.run(script.join('\n')).split(/^## /m);
-  told = new Map(
+  outputs = new Map(
     parts.map((part) => [part.slice(0, part.indexOf('\n')), part.slice(part.indexOf('\n') + 1)]),
   );
 }, 400_000);
@@ -26,8 +26,8 @@ afterAll(async () => {
 const CONNECTED = String.raw`^CONNECTED\tNone$`;
 
 test('a key store is connected, and decrypts with one HSM killed', () => {
-  const said = told.get('On a CloudHSM cluster');
-  expect(said).toMatch(new RegExp(`${CONNECTED}[^]*^dear bob$[^]*^dear bob$`, 'm'));
+  const output = outputs.get('On a CloudHSM cluster');
+  expect(output).toMatch(new RegExp(`${CONNECTED}[^]*^dear bob$[^]*^dear bob$`, 'm'));
 });
 
 test.each([
@@ -38,14 +38,14 @@ test.each([
   'INSUFFICIENT_CLOUDHSM_HSMS',
   'CLUSTER_NOT_FOUND',
 ])('%s can be caused and then repaired', (code) => {
-  expect(told.get(code)).toMatch(new RegExp(`^FAILED\t${code}$[^]*${CONNECTED}`, 'm'));
+  expect(outputs.get(code)).toMatch(new RegExp(`^FAILED\t${code}$[^]*${CONNECTED}`, 'm'));
 });
 
 test('a key is unusable after its material is deleted', () => {
-  const said = told.get('Material that somebody deleted');
-  expect(said).toMatch(/KMSInvalidStateException[^]*^gone$/m);
+  const output = outputs.get('Material that somebody deleted');
+  expect(output).toMatch(/KMSInvalidStateException[^]*^gone$/m);
 });
 
 test('the store is deleted after its keys', () => {
-  expect(told.get('Deleting a key store')).toContain('PendingDeletion');
+  expect(outputs.get('Deleting a key store')).toContain('PendingDeletion');
 });

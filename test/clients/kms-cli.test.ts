@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { awsCli } from '../support/aws-cli.js';
-import { cliExamples, membersShown, type CliExample } from '../support/cli-examples.js';
+import { cliExamples, fieldsShown, type CliExample } from '../support/cli-examples.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { awsEnvironment, kmsClient } from '../support/kms-client.js';
 
@@ -17,7 +17,7 @@ const RSA_KEYS = {
   sign: '1234abcd-12ab-34cd-56ef-1234567890ac',
   decrypt: '1234abcd-12ab-34cd-56ef-1234567890ad',
 };
-const RSA_KEY_OF: Readonly<Record<string, string>> = {
+const RSA_KEY_BY_EXAMPLE: Readonly<Record<string, string>> = {
   sign: RSA_KEYS.sign,
   verify: RSA_KEYS.sign,
   'get-public-key': RSA_KEYS.decrypt,
@@ -29,13 +29,13 @@ const RSA_PAIR = ['encrypt 2', 'decrypt 2'];
 
 const TEXT = 'hello world\n';
 
-const ofRsa = (account: string): object[] => [
+const rsaKeySeeds = (account: string): object[] => [
   { id: RSA_KEYS.sign, account, keySpec: 'RSA_2048', keyUsage: 'SIGN_VERIFY' },
   { id: RSA_KEYS.decrypt, account, keySpec: 'RSA_2048', keyUsage: 'ENCRYPT_DECRYPT' },
 ];
 
 /** Builds the seed data that the examples expect to find in an account. */
-function seedOf(account: string): unknown {
+function buildSeed(account: string): unknown {
   const arn = (name: string): string => `arn:aws:iam::${account}:${name}`;
   const grant = (grantee: string, operations: string[]): object => ({
     grantee: arn(grantee),
@@ -72,7 +72,7 @@ function seedOf(account: string): unknown {
         aliases: ['alias/test-key'],
         grants: [grant('role/ExampleRole', ['Decrypt'])],
       },
-      ...(account === ACCOUNTS[0] ? ofRsa(account) : []),
+      ...(account === ACCOUNTS[0] ? rsaKeySeeds(account) : []),
     ],
   };
 }
@@ -84,19 +84,19 @@ interface Outcome {
 }
 
 /** An account with a working folder, and a bash shell that has Debian's AWS CLI. */
-interface Desk {
+interface Workspace {
   readonly daemon: DaemonFixture;
   readonly client: sdk.KMSClient;
   readonly folder: string;
   readonly bash: (script: string, cwd?: string) => Promise<Outcome>;
 }
 
-async function deskOf(account: string): Promise<Desk> {
+async function createWorkspace(account: string): Promise<Workspace> {
   const daemon = DaemonFixture.prepare();
   const folder = join(daemon.home.root, 'desk');
   mkdirSync(folder, { recursive: true });
   const seed = join(folder, 'seed.json');
-  writeFileSync(seed, JSON.stringify(seedOf(account)));
+  writeFileSync(seed, JSON.stringify(buildSeed(account)));
   await daemon.up({ hsms: 1, port: 0, account, region: 'us-west-2', seed });
   const told = await awsEnvironment(daemon);
   const PATH = `${await awsCli()}:/usr/bin:/bin`;
@@ -112,22 +112,23 @@ async function deskOf(account: string): Promise<Desk> {
   return { daemon, client, folder, bash };
 }
 
-const desks = new Map<string, Desk>();
+const workspaces = new Map<string, Workspace>();
 beforeAll(async () => {
   await Promise.all(
     ACCOUNTS.map(async (account) => {
-      desks.set(account, await deskOf(account));
+      workspaces.set(account, await createWorkspace(account));
     }),
   );
 });
 afterAll(async () => {
-  for (const { client } of desks.values()) client.destroy();
-  await Promise.all([...desks.values()].map(({ daemon }) => daemon[Symbol.asyncDispose]()));
+  for (const { client } of workspaces.values()) client.destroy();
+  await Promise.all([...workspaces.values()].map(({ daemon }) => daemon[Symbol.asyncDispose]()));
 });
-const desk = (account: string = ACCOUNTS[0]): Desk => desks.get(account) as Desk;
+const getWorkspace = (account: string = ACCOUNTS[0]): Workspace =>
+  workspaces.get(account) as Workspace;
 /** Returns the workspace of the account that an example refers to. */
-const deskFor = ({ script }: CliExample): Desk =>
-  desk(ACCOUNTS.find((account) => script.includes(account)));
+const workspaceFor = ({ script }: CliExample): Workspace =>
+  getWorkspace(ACCOUNTS.find((account) => script.includes(account)));
 
 const examples = cliExamples('kms');
 const named = (name: string): CliExample => {
@@ -137,7 +138,7 @@ const named = (name: string): CliExample => {
 };
 
 /** Examples that use custom key stores, which the account does not have. */
-const OF_KEY_STORES = [
+const KEY_STORE_EXAMPLES = [
   'connect-custom-key-store 1',
   'create-key 7',
   'create-key 8',
@@ -153,7 +154,7 @@ const OF_KEY_STORES = [
 ];
 
 /** Examples that cannot run in a shell as written, each with the reason and a fix. */
-const MENDED: Readonly<Record<string, (script: string) => string>> = {
+const SCRIPT_FIXES: Readonly<Record<string, (script: string) => string>> = {
   // the example has a shell prompt before the command
   'disconnect-custom-key-store 1': (script) => script.replace(/^\$ /, ''),
   // the example omits `aws kms`
@@ -173,8 +174,10 @@ const PATTERN = /\(ValidationException\).*'xksProxyAuthenticationCredential\.acc
  * Examples that refer to something that the account does not have, and the error that each one
  * fails with.
  */
-const ELSEWHERE: Readonly<Record<string, RegExp>> = {
-  ...Object.fromEntries(OF_KEY_STORES.map((name) => [name, /\(CustomKeyStoreNotFoundException\)/])),
+const EXPECTED_FAILURES: Readonly<Record<string, RegExp>> = {
+  ...Object.fromEntries(
+    KEY_STORE_EXAMPLES.map((name) => [name, /\(CustomKeyStoreNotFoundException\)/]),
+  ),
   'create-custom-key-store 1': /\(CloudHsmClusterNotFoundException\)/,
   // these need a key with imported material
   'delete-imported-key-material 1': /\(UnsupportedOperationException\).* origin is AWS_KMS/,
@@ -199,13 +202,13 @@ const ELSEWHERE: Readonly<Record<string, RegExp>> = {
 const NOT_SHOWN = ['SigningAlgorithms', 'MacAlgorithms', 'Truncated'];
 
 function script({ name, script: text }: CliExample): string {
-  const mended = MENDED[name]?.(text) ?? text;
-  const rsaKey = RSA_KEY_OF[name] ?? RSA_KEY_OF[name.split(' ')[0] ?? ''];
+  const mended = SCRIPT_FIXES[name]?.(text) ?? text;
+  const rsaKey = RSA_KEY_BY_EXAMPLE[name] ?? RSA_KEY_BY_EXAMPLE[name.split(' ')[0] ?? ''];
   return rsaKey === undefined ? mended : mended.replace(KEY, rsaKey).replace(OTHER, rsaKey);
 }
 
 /** Prepares the keys for examples that need more than the seed data. */
-const BEFORE: Readonly<Record<string, (at: Desk) => Promise<unknown>>> = {
+const BEFORE: Readonly<Record<string, (at: Workspace) => Promise<unknown>>> = {
   'cancel-key-deletion 1': ({ client }) =>
     client.send(new sdk.ScheduleKeyDeletionCommand({ KeyId: KEY })),
   'enable-key 1': ({ client }) => client.send(new sdk.DisableKeyCommand({ KeyId: KEY })),
@@ -213,8 +216,8 @@ const BEFORE: Readonly<Record<string, (at: Desk) => Promise<unknown>>> = {
     client.send(new sdk.EnableKeyRotationCommand({ KeyId: KEY })),
 };
 
-async function run(example: CliExample, folder = deskFor(example).folder): Promise<Outcome> {
-  const at = deskFor(example);
+async function run(example: CliExample, folder = workspaceFor(example).folder): Promise<Outcome> {
+  const at = workspaceFor(example);
   // another example's failure may have emptied this file
   writeFileSync(join(folder, 'ExamplePlaintextFile'), TEXT);
   for (const [file, text] of example.files) writeFileSync(join(folder, file), text);
@@ -223,7 +226,7 @@ async function run(example: CliExample, folder = deskFor(example).folder): Promi
 }
 
 /** Writes the files that the examples read but do not create themselves. */
-function fill(folder: string, ciphertext: Uint8Array): void {
+function writeInputFiles(folder: string, ciphertext: Uint8Array): void {
   writeFileSync(join(folder, 'ExampleEncryptedFile'), ciphertext);
   const names = ['UnsignedMessage', 'EncodedMessage', 'ExampleSignature', 'customerCA.crt'];
   for (const name of [...names, 'EncryptedKeyMaterial.bin', 'ImportToken.bin']) {
@@ -234,25 +237,25 @@ function fill(folder: string, ciphertext: Uint8Array): void {
 describe('the examples of the AWS CLI’s manual', () => {
   let refusals: Promise<ReadonlyMap<string, Outcome>>;
   beforeAll(async () => {
-    for (const { folder, client } of desks.values()) {
+    for (const { folder, client } of workspaces.values()) {
       const Plaintext = Buffer.from(TEXT);
       const made = await client.send(new sdk.EncryptCommand({ KeyId: KEY, Plaintext }));
-      fill(folder, made.CiphertextBlob ?? Plaintext);
+      writeInputFiles(folder, made.CiphertextBlob ?? Plaintext);
     }
-    refusals = refusedOnes();
+    refusals = runFailingExamples();
   });
 
   /**
    * Runs the examples that are expected to fail. They change nothing, so they run alongside the
    * others in a separate folder.
    */
-  async function refusedOnes(): Promise<ReadonlyMap<string, Outcome>> {
-    const folder = join(desk().folder, 'refusals');
+  async function runFailingExamples(): Promise<ReadonlyMap<string, Outcome>> {
+    const folder = join(getWorkspace().folder, 'refusals');
     mkdirSync(folder);
     const ends = new Map<string, Outcome>();
-    for (const name of Object.keys(ELSEWHERE)) {
+    for (const name of Object.keys(EXPECTED_FAILURES)) {
       // a failed example empties its output file
-      fill(folder, Buffer.from(TEXT));
+      writeInputFiles(folder, Buffer.from(TEXT));
       ends.set(name, await run(named(name), folder));
     }
     return ends;
@@ -260,14 +263,16 @@ describe('the examples of the AWS CLI’s manual', () => {
 
   test('are found, and include every example that this file lists', () => {
     expect(examples.length).toBeGreaterThan(60);
-    const listed = [...Object.keys(MENDED), ...Object.keys(ELSEWHERE)];
+    const listed = [...Object.keys(SCRIPT_FIXES), ...Object.keys(EXPECTED_FAILURES)];
     expect(listed.filter((name) => !examples.some((one) => one.name === name))).toEqual([]);
   });
 
-  const runnable = examples.filter(({ name }) => !RSA_PAIR.includes(name) && !ELSEWHERE[name]);
+  const runnable = examples.filter(
+    ({ name }) => !RSA_PAIR.includes(name) && !EXPECTED_FAILURES[name],
+  );
   test.each(runnable)('$name', async (example) => {
     // every example starts with the key enabled
-    const { client, folder } = deskFor(example);
+    const { client, folder } = workspaceFor(example);
     const { KeyMetadata } = await client.send(new sdk.DescribeKeyCommand({ KeyId: KEY }));
     if (KeyMetadata?.KeyState === 'PendingDeletion') {
       await client.send(new sdk.CancelKeyDeletionCommand({ KeyId: KEY }));
@@ -278,8 +283,8 @@ describe('the examples of the AWS CLI’s manual', () => {
     if (example.output === undefined) expect(stdout).toBe('');
     else {
       expect(() => JSON.parse(stdout) as unknown).not.toThrow();
-      const answered = membersShown(stdout);
-      const shown = [...membersShown(example.output)].filter((name) => !NOT_SHOWN.includes(name));
+      const answered = fieldsShown(stdout);
+      const shown = [...fieldsShown(example.output)].filter((name) => !NOT_SHOWN.includes(name));
       expect(shown.filter((name) => !answered.has(name))).toEqual([]);
     }
     if (example.name === 'decrypt 1') {
@@ -292,7 +297,7 @@ describe('the examples of the AWS CLI’s manual', () => {
   });
 
   test('for an RSA key decrypt what they encrypted', async () => {
-    const folder = join(desk().folder, 'rsa');
+    const folder = join(getWorkspace().folder, 'rsa');
     mkdirSync(folder);
     for (const name of RSA_PAIR) {
       expect(await run(named(name), folder)).toEqual({ code: 0, stdout: '', stderr: '' });
@@ -301,7 +306,7 @@ describe('the examples of the AWS CLI’s manual', () => {
     expect(readFileSync(join(folder, 'ExamplePlaintextFile'), 'utf8')).toBe(TEXT);
   });
 
-  test.each(Object.entries(ELSEWHERE))(
+  test.each(Object.entries(EXPECTED_FAILURES))(
     '%s fails because it refers to something that does not exist here',
     async (name, end) => {
       const { code, stderr } = (await refusals).get(name) ?? {};
@@ -312,7 +317,7 @@ describe('the examples of the AWS CLI’s manual', () => {
   test.each(['retire-grant 1', 'revoke-grant 1'])(
     '%s works with an existing grant id',
     async (name) => {
-      const { client, bash } = deskFor(named(name));
+      const { client, bash } = workspaceFor(named(name));
       const { GrantId = '' } = await client.send(
         new sdk.CreateGrantCommand({
           KeyId: KEY,
@@ -356,7 +361,7 @@ aws kms decrypt --ciphertext-blob fileb://secret.enc \\
 `;
 
 test('the commands of a typical first tutorial work', async () => {
-  const { code, stdout, stderr } = await desk().bash(TUTORIAL);
+  const { code, stdout, stderr } = await getWorkspace().bash(TUTORIAL);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   const pending = `arn:aws:kms:us-west-2:${ACCOUNTS[0]}:key/`;
   expect(stdout.split('\n')).toEqual([
@@ -409,7 +414,7 @@ openssl dgst -sha256 -verify public.pem -signature release.sig release.txt
 `;
 
 test('a private key is imported as the developer guide describes', async () => {
-  const { code, stdout, stderr } = await desk().bash(GUIDE);
+  const { code, stdout, stderr } = await getWorkspace().bash(GUIDE);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   expect(stdout).toBe('Enabled\tKEY_MATERIAL_EXPIRES\nVerified OK\n');
 }, 60_000);

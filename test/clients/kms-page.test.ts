@@ -5,28 +5,28 @@ import { packageFile } from '../../src/core/package-file.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 import { awsCli } from '../support/aws-cli.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { blocksOf, RecipeFolder } from '../support/recipes.js';
+import { blocksByHeading, RecipeFolder } from '../support/recipes.js';
 
 /**
  * Checks the KMS documentation page: its commands, exactly as written, and its table of actions.
  */
 const PAGE = 'docs/kms.md';
-const blocks = [...blocksOf(PAGE, 'sh')];
+const blocks = [...blocksByHeading(PAGE, 'sh')];
 
 describe("the page's commands, run in order,", () => {
-  let told: ReadonlyMap<string, string>;
+  let outputs: ReadonlyMap<string, string>;
   let daemon: DaemonFixture;
   beforeAll(async () => {
     daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
     using folder = new RecipeFolder(daemon.home.root);
     symlinkSync(join(await awsCli(), 'aws'), join(folder.path, 'aws'));
-    folder.write('token.mjs', blocksOf(PAGE, 'js').get('Signatures')?.[0] ?? '');
+    folder.write('token.mjs', blocksByHeading(PAGE, 'js').get('Signatures')?.[0] ?? '');
     const script = blocks.map(([heading, own]) => {
       const programs = heading === 'Signatures' ? ['node --no-warnings token.mjs'] : [];
       return [`echo '## ${heading}'`, ...own, ...programs].join('\n');
     });
     const parts = folder.run(script.join('\n')).split(/^## /m);
-    told = new Map(
+    outputs = new Map(
       parts.map((part) => [part.slice(0, part.indexOf('\n')), part.slice(part.indexOf('\n') + 1)]),
     );
   });
@@ -35,47 +35,47 @@ describe("the page's commands, run in order,", () => {
   });
 
   test('encrypt and decrypt', () => {
-    const said = told.get('KMS: the same as AWS, different, refused');
-    expect(said).toBe('dear bob\n');
+    const output = outputs.get('KMS: the same as AWS, different, refused');
+    expect(output).toBe('dear bob\n');
   });
 
   test('return plaintext that only an enclave can read', () => {
-    expect(told.get('Nitro enclaves')).toMatch(/^dear bob$/m);
+    expect(outputs.get('Nitro enclaves')).toMatch(/^dear bob$/m);
   });
 
   test('limit a user to what the policy allows', () => {
-    const said = told.get('Who may do what');
-    expect(said).toMatch(/^dear bob$/m);
-    expect(said).toMatch(/\(AccessDeniedException\).* because no identity-based policy allows /);
-    expect(said).toMatch(/refused, as it should be\n$/);
+    const output = outputs.get('Who may do what');
+    expect(output).toMatch(/^dear bob$/m);
+    expect(output).toMatch(/\(AccessDeniedException\).* because no identity-based policy allows /);
+    expect(output).toMatch(/refused, as it should be\n$/);
   });
 
   test('explain a decision with the output that the page shows', () => {
-    const said = told.get('Why, in each statement') ?? '';
-    expect(said).toMatch(/^ALLOWED: /m);
+    const output = outputs.get('Why, in each statement') ?? '';
+    expect(output).toMatch(/^ALLOWED: /m);
     const [, text = ''] = /The second one ends with\n\n((?: {4}.*\n|\n)+)/.exec(page()) ?? [];
     const wanted = text.replace(/^ {4}/gm, '').trimEnd().replace(/…$/, '');
     expect(wanted).toMatch(/^DENIED: /m);
-    expect(said).toContain(wanted);
+    expect(output).toContain(wanted);
   });
 
   test('create and revoke a grant', () => {
-    expect(told.get('Grants')).toMatch(/^dear bob$[^]*AccessDeniedException[^]*^revoked\n$/m);
+    expect(outputs.get('Grants')).toMatch(/^dear bob$[^]*AccessDeniedException[^]*^revoked\n$/m);
   });
 
   test('create signatures that OpenSSL and jose verify', () => {
-    const said = told.get('Signatures');
-    expect(said).toMatch(/^Verified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/);
+    const output = outputs.get('Signatures');
+    expect(output).toMatch(/^Verified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/);
   });
 
   test('import key material', () => {
-    expect(told.get('Imported key material')).toMatch(/^Enabled\n$/m);
+    expect(outputs.get('Imported key material')).toMatch(/^Enabled\n$/m);
   });
 
   test('rotate a key, and delete it', () => {
-    const said = told.get('Deletion, rotation and the clock');
-    expect(said).toMatch(/^dear bob$[^]*"PendingDeletion"[^]*^gone for good$/m);
-    expect(said).toContain('because the resource does not exist in this Region');
+    const output = outputs.get('Deletion, rotation and the clock');
+    expect(output).toMatch(/^dear bob$[^]*"PendingDeletion"[^]*^gone for good$/m);
+    expect(output).toContain('because the resource does not exist in this Region');
   });
 });
 

@@ -50,7 +50,7 @@ async function refused(
 }
 
 /** Returns the field names of a response, except those that the SDK adds. */
-const members = (answer: object): string[] =>
+const fieldNames = (answer: object): string[] =>
   Object.keys(answer)
     .filter((name) => name !== '$metadata')
     .sort();
@@ -61,13 +61,18 @@ describe('a walk through the actions', () => {
     const EncryptionContext = { to: 'bob' };
     const under = { KeyId: 'alias/ExampleAlias', EncryptionContext };
     const made = await client.send(new sdk.EncryptCommand({ ...under, Plaintext }));
-    expect(members(made)).toEqual(['CiphertextBlob', 'EncryptionAlgorithm', 'KeyId']);
+    expect(fieldNames(made)).toEqual(['CiphertextBlob', 'EncryptionAlgorithm', 'KeyId']);
     expect([made.KeyId, made.EncryptionAlgorithm]).toEqual([ARN, 'SYMMETRIC_DEFAULT']);
     expect(made.$metadata).toMatchObject({ httpStatusCode: 200, attempts: 1 });
     expect(made.$metadata.requestId).toMatch(REQUEST_ID);
     const { CiphertextBlob } = made;
     const opened = await client.send(new sdk.DecryptCommand({ CiphertextBlob, EncryptionContext }));
-    expect(members(opened)).toEqual(['EncryptionAlgorithm', 'KeyId', 'KeyMaterialId', 'Plaintext']);
+    expect(fieldNames(opened)).toEqual([
+      'EncryptionAlgorithm',
+      'KeyId',
+      'KeyMaterialId',
+      'Plaintext',
+    ]);
     expect(Buffer.from(opened.Plaintext ?? '').toString()).toBe('dear bob');
     const moved = await client.send(
       new sdk.ReEncryptCommand({
@@ -76,7 +81,7 @@ describe('a walk through the actions', () => {
         DestinationKeyId: OTHER,
       }),
     );
-    expect(members(moved)).toEqual([
+    expect(fieldNames(moved)).toEqual([
       'CiphertextBlob',
       'DestinationEncryptionAlgorithm',
       'DestinationKeyMaterialId',
@@ -89,21 +94,21 @@ describe('a walk through the actions', () => {
     const data = await client.send(
       new sdk.GenerateDataKeyCommand({ ...under, KeySpec: 'AES_256' }),
     );
-    expect(members(data)).toEqual(['CiphertextBlob', 'KeyId', 'KeyMaterialId', 'Plaintext']);
+    expect(fieldNames(data)).toEqual(['CiphertextBlob', 'KeyId', 'KeyMaterialId', 'Plaintext']);
     expect(data.Plaintext).toHaveLength(32);
     const bare = await client.send(
       new sdk.GenerateDataKeyWithoutPlaintextCommand({ ...under, NumberOfBytes: 24 }),
     );
-    expect(members(bare)).toEqual(['CiphertextBlob', 'KeyId', 'KeyMaterialId']);
+    expect(fieldNames(bare)).toEqual(['CiphertextBlob', 'KeyId', 'KeyMaterialId']);
     const random = await client.send(new sdk.GenerateRandomCommand({ NumberOfBytes: 7 }));
-    expect([members(random), random.Plaintext?.length]).toEqual([['Plaintext'], 7]);
+    expect([fieldNames(random), random.Plaintext?.length]).toEqual([['Plaintext'], 7]);
   });
 
   test('keys, their aliases, policies and tags', async () => {
     const { KeyMetadata } = await client.send(
       new sdk.CreateKeyCommand({ Description: 'one', Tags: [{ TagKey: 'a', TagValue: '1' }] }),
     );
-    expect(members(KeyMetadata ?? {})).toEqual([
+    expect(fieldNames(KeyMetadata ?? {})).toEqual([
       'AWSAccountId',
       'Arn',
       'CreationDate',
@@ -140,7 +145,7 @@ describe('a walk through the actions', () => {
     await client.send(new sdk.DeleteAliasCommand({ AliasName }));
     await refused(client.send(new sdk.DeleteAliasCommand({ AliasName })), sdk.NotFoundException);
     const got = await client.send(new sdk.GetKeyPolicyCommand({ KeyId }));
-    expect([members(got), got.PolicyName]).toEqual([['Policy', 'PolicyName'], 'default']);
+    expect([fieldNames(got), got.PolicyName]).toEqual([['Policy', 'PolicyName'], 'default']);
     await client.send(new sdk.PutKeyPolicyCommand({ KeyId, Policy: got.Policy }));
     await refused(
       client.send(new sdk.PutKeyPolicyCommand({ KeyId, Policy: '{' })),
@@ -181,7 +186,7 @@ describe('a walk through the actions', () => {
     const first = await client.send(
       new sdk.CreateGrantCommand({ ...grant, Operations: ['Decrypt'], Name: 'first' }),
     );
-    expect(members(first)).toEqual(['GrantId', 'GrantToken']);
+    expect(fieldNames(first)).toEqual(['GrantId', 'GrantToken']);
     const second = await client.send(
       new sdk.CreateGrantCommand({ ...grant, Operations: ['Encrypt'] }),
     );

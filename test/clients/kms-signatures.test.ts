@@ -117,11 +117,11 @@ describe('a JSON web token', () => {
 });
 
 test("the signer's address can be recovered from a signed Ethereum message", async () => {
-  const addressOf = (point: Uint8Array): string =>
+  const computeAddress = (point: Uint8Array): string =>
     Buffer.from(keccak_256(point.subarray(1)).subarray(-20)).toString('hex');
   const { x = '', y = '' } = (await publicKey('ECC_SECG_P256K1')).export({ format: 'jwk' });
   const coordinates = [x, y].map((text) => Buffer.from(text, 'base64url'));
-  const address = addressOf(Buffer.concat([Buffer.of(4), ...coordinates]));
+  const address = computeAddress(Buffer.concat([Buffer.of(4), ...coordinates]));
 
   for (const text of ['send 1 ether', 'send 2 ether', 'send 3 ether']) {
     const prefixed = `\x19Ethereum Signed Message:\n${text.length}${text}`;
@@ -130,7 +130,7 @@ test("the signer's address can be recovered from a signed Ethereum message", asy
     // blockchains accept only the lower of the two possible values of s
     const signature = secp256k1.Signature.fromDER(der).normalizeS();
     const recovered = [0, 1].map((bit) =>
-      addressOf(signature.addRecoveryBit(bit).recoverPublicKey(digest).toRawBytes(false)),
+      computeAddress(signature.addRecoveryBit(bit).recoverPublicKey(digest).toRawBytes(false)),
     );
     expect(recovered).toContain(address);
     expect(recovered[0]).not.toBe(recovered[1]);
@@ -167,7 +167,7 @@ describe('with a WebCrypto adapter whose private key is in KMS', () => {
       crypto,
     );
     const path = openssl.file(request.toString('pem'));
-    expect(openssl.agrees('req', '-verify', '-noout', '-in', path)).toBe(true);
+    expect(openssl.succeeds('req', '-verify', '-noout', '-in', path)).toBe(true);
     const subject = openssl.run('req', '-noout', '-subject', '-in', path).toString();
     expect(subject).toContain('kms.example.com');
   });
@@ -184,8 +184,8 @@ describe('with a WebCrypto adapter whose private key is in KMS', () => {
     const pem = openssl.file(certificate.toString('pem'));
     const args = ['cms', '-verify', '-binary', '-inform', 'DER', '-in', signature];
     const trust = ['-CAfile', pem, '-purpose', 'any', '-out', '/dev/null', '-content'];
-    expect(openssl.agrees(...args, ...trust, openssl.file(release))).toBe(true);
-    expect(openssl.agrees(...args, ...trust, pem)).toBe(false);
+    expect(openssl.succeeds(...args, ...trust, openssl.file(release))).toBe(true);
+    expect(openssl.succeeds(...args, ...trust, pem)).toBe(false);
   });
 });
 

@@ -6,15 +6,15 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { freePort, NGINX, nginxSettings } from '../support/nginx.js';
-import { RecipeFolder, blocksOf, recipesOf } from '../support/recipes.js';
+import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/recipes.js';
 
 /**
  * Runs the recipes in docs/pkcs11.md exactly as written, with the programs that they are written
  * for.
  */
 const PAGE = 'docs/pkcs11.md';
-const [program = ''] = blocksOf(PAGE, 'java').get('Java') ?? [];
-const block = recipesOf(PAGE);
+const [program = ''] = blocksByHeading(PAGE, 'java').get('Java') ?? [];
+const block = loadRecipes(PAGE);
 
 /** Loads a private key the way nginx does: with an engine that is loaded but not initialized. */
 const LOAD_KEY = `
@@ -71,24 +71,24 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for pkcs11-tool create keys and signatures that OpenSSL verifies', () => {
-    const told = folder.run(block('pkcs11-tool'));
-    expect(told).toContain('Verified OK');
-    expect(told.match(/Private Key Object/g)?.length).toBe(4);
+    const output = folder.run(block('pkcs11-tool'));
+    expect(output).toContain('Verified OK');
+    expect(output.match(/Private Key Object/g)?.length).toBe(4);
   });
 
   test('for pkcs11-tool decrypt what OpenSSL encrypted, and destroy a key', () => {
     const [shorthand = ''] = block('pkcs11-tool').split('\n');
-    const told = folder.run(`${shorthand}\n${block('pkcs11-tool', 1)}`);
-    expect(told).toContain('Signature Verified Successfully');
+    const output = folder.run(`${shorthand}\n${block('pkcs11-tool', 1)}`);
+    expect(output).toContain('Signature Verified Successfully');
     // the key is listed when it is created, but not after it is destroyed
-    expect(told.match(/Secret Key Object/g)?.length).toBe(1);
+    expect(output.match(/Secret Key Object/g)?.length).toBe(1);
   });
 
   test("run all of pkcs11-tool's self-tests in two lines, without an error", () => {
     const first = block('PKCS #11: any application, unmodified');
-    const told = folder.run(first.split('\n').slice(1).join('\n'));
-    expect(told).toContain('No errors');
-    expect(told).not.toMatch(/ERR:/);
+    const output = folder.run(first.split('\n').slice(1).join('\n'));
+    expect(output).toContain('No errors');
+    expect(output).not.toMatch(/ERR:/);
   });
 
   test('for OpenSSL create requests and certificates, and serve TLS', async () => {
@@ -98,8 +98,8 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     const port = await freePort();
     const server = block('OpenSSL 3, by its engine', 1).replaceAll('8443', String(port));
     const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
-    const told = folder.run(`${before}\n${server}`);
-    expect(told).toMatch(/Verification: OK/);
+    const output = folder.run(`${before}\n${server}`);
+    expect(output).toMatch(/Verification: OK/);
   });
 
   test('for OpenSSL provide keys to servers that do not initialize the engine', () => {
@@ -113,13 +113,13 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     folder.write('nginx.conf', nginxSettings(PAGE, port));
     const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 2).join('\n');
     const ask = `curl -sS --max-time 20 --retry 5 --retry-connrefused --cacert site.pem $SITE`;
-    const told = folder.run(`${before}
+    const output = folder.run(`${before}
       SITE=https://localhost:${port}
       sed -i "s/=PIN/=$KEYSPAN_P11_PIN/" nginx.conf
       ${NGINX} -e nginx.log -p "$PWD" -c nginx.conf > /dev/null 2>&1
       trap 'kill $(cat nginx.pid)' EXIT
       ${ask} && kill -HUP $(cat nginx.pid) && sleep 1 && ${ask}`);
-    expect(told.match(/signed in the cluster/g)?.length).toBe(2);
+    expect(output.match(/signed in the cluster/g)?.length).toBe(2);
   });
 
   test('for Java leave no unstored key pair behind', async () => {
@@ -141,33 +141,33 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for GnuTLS create a key and test it', () => {
-    const told = folder.run(block('GnuTLS'));
-    expect(told).toContain('Verifying against public key in the token... ok');
+    const output = folder.run(block('GnuTLS'));
+    expect(output).toContain('Verifying against public key in the token... ok');
   });
 
   test('for p11-kit make the cluster visible to all of its clients', async () => {
-    const told = folder.runAtHome(block('p11-kit, and all that it serves'));
+    const output = folder.runAtHome(block('p11-kit, and all that it serves'));
     const { cluster } = await daemon.status();
-    expect(told).toContain(`token: ${cluster.id}`);
-    expect(told).toContain(`Label: ${cluster.id}`);
+    expect(output).toContain(`token: ${cluster.id}`);
+    expect(output).toContain(`Label: ${cluster.id}`);
   });
 
   test('for p11-kit reach a cluster on another machine', () => {
     const issue = block('On another machine');
     const there = `${issue}\nunset P11_KIT_SERVER_ADDRESS\nexport KEYSPAN_HOME=$PWD/nobody`;
-    const told = folder.runAtHome(`${there}\n${block('On another machine', 2)}`);
-    expect(told).toMatch(/Label: signer$/m);
+    const output = folder.runAtHome(`${there}\n${block('On another machine', 2)}`);
+    expect(output).toMatch(/Label: signer$/m);
   });
 
   test('for Node sign with pkcs11js', () => {
-    const [signing = ''] = blocksOf(PAGE, 'js').get('Node') ?? [];
+    const [signing = ''] = blocksByHeading(PAGE, 'js').get('Node') ?? [];
     folder.write('sign.mjs', signing);
     expect(folder.run(block('Node'))).toContain('Verified OK');
   });
 
   test('for NSS create a certificate in the token', () => {
-    const told = folder.run(block('NSS'));
-    expect(told).toMatch(/:web +u,u,u/);
+    const output = folder.run(block('NSS'));
+    expect(output).toMatch(/:web +u,u,u/);
   });
 
   test('for OpenSSH list keys that a user can log in with', async () => {
@@ -205,9 +205,9 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
 
   test('let Java keep signing while each HSM is killed in turn', async () => {
     const count = 'for (int i = 0; i < Integer.parseInt(args[3]); i += 1)';
-    const untilTold = 'for (int i = 0; System.in.available() == 0; i += 1)';
+    const untilInput = 'for (int i = 0; System.in.available() == 0; i += 1)';
     const begun = 'if (i == 1) System.out.println("signing");';
-    folder.write('Sign.java', program.replace(`${count} {`, `${untilTold} {\n      ${begun}`));
+    folder.write('Sign.java', program.replace(`${count} {`, `${untilInput} {\n      ${begun}`));
     const signing = folder.start('exec java Sign.java java.cfg "$KEYSPAN_P11_PIN" orders');
     await signing.says('signing');
     await killEach(async () => {

@@ -8,7 +8,7 @@ import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs
 import { KeyStoreScene, KMS_PASSWORD } from '../support/key-store-scene.js';
 import { OfflineShell } from '../support/offline-shell.js';
 import { query } from '../support/query-client.js';
-import { blocksOf } from '../support/recipes.js';
+import { blocksByHeading } from '../support/recipes.js';
 
 const PAGE = 'docs/aws.md';
 const FOLDER = 'test/clients/terraform';
@@ -74,7 +74,7 @@ test('Terraform creates, changes and destroys them all', { timeout: 900_000 }, a
   await using scene = await KeyStoreScene.open({ cluster: true, hsms: 1 });
   const { daemon, url } = scene.account;
   const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
-  const [printed = ''] = blocksOf(PAGE, 'hcl').get('Terraform') ?? [];
+  const [printed = ''] = blocksByHeading(PAGE, 'hcl').get('Terraform') ?? [];
   const provider = printed.replaceAll('http://127.0.0.1:4599', url).replace('us-east-1', REGION);
   const cluster = { id: scene.cluster, password: KMS_PASSWORD, trust_anchor: scene.trustAnchor };
   shell.write('main.tf', `${provider}\n${configuration}`);

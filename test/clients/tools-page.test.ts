@@ -2,9 +2,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
 import { OfflineShell } from '../support/offline-shell.js';
-import { recipesOf } from '../support/recipes.js';
+import { loadRecipes } from '../support/recipes.js';
 
-const recipe = recipesOf('docs/tools.md');
+const recipe = loadRecipes('docs/tools.md');
 
 let prefix: string;
 let daemon: DaemonFixture;

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import { viewOf } from '../../src/cluster/clusters.js';
+import { toClusterView } from '../../src/cluster/clusters.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { clusterRecord, hsmRecord } from '../support/cluster-record.js';
-import { stillClusters } from '../support/still-clusters.js';
+import { emptyClusters } from '../support/still-clusters.js';
 
 test('all clusters of the store are opened', async () => {
   // a stored record is read back with its version
   const first = { ...clusterRecord(), v: 1 };
   const second = { ...clusterRecord({ state: 'UNINITIALIZED' }), v: 1 };
-  const { clusters } = await stillClusters([first, second]);
+  const { clusters } = await emptyClusters([first, second]);
   expect(clusters.all.map(({ record }) => record)).toEqual(expect.arrayContaining([first, second]));
   expect(clusters.get(second.id)?.record).toEqual(second);
   expect(clusters.get('cluster-aaaaaaaaaaa')).toBeUndefined();
@@ -16,18 +16,19 @@ test('all clusters of the store are opened', async () => {
   expect(clusters.withHsm(hsmRecord().id)).toBeUndefined();
   expect(clusters.takenEnis()).toEqual([]);
   const cluster = clusters.get(first.id);
-  expect(cluster && viewOf(cluster)).toEqual({ record: first, members: [] });
+  expect(cluster && toClusterView(cluster)).toEqual({ record: first, members: [] });
 });
 
 test('a deleted cluster leaves nothing in the store', async () => {
   const [gone, left] = [clusterRecord(), clusterRecord()];
-  const { clusters, store, secrets } = await stillClusters([gone, left]);
+  const { clusters, store, secrets } = await emptyClusters([gone, left]);
   for (const { id } of [gone, left]) {
-    await store.commit(secrets.newPasswordOf(id, 'admin'));
+    await store.commit(secrets.newUserPassword(id, 'admin'));
     await store.commit(secrets.newPins(id, hsmRecord().id));
   }
   // more records than a single commit may write
-  for (let at = 0; at < 150; at += 1) await store.commit(secrets.newPasswordOf(gone.id, `u${at}`));
+  for (let at = 0; at < 150; at += 1)
+    await store.commit(secrets.newUserPassword(gone.id, `u${at}`));
   await clusters.erase(gone.id);
   await clusters.erase(gone.id);
   expect(clusters.all.map(({ id }) => id)).toEqual([left.id]);

@@ -45,8 +45,8 @@ test('incomplete backups are removed, even after many attempts', async () => {
 
 test('the number of HSMs in an installation is limited', () => {
   const { clusters } = fixture.parts;
-  clusters.checkRoom(63);
-  expect(() => clusters.checkRoom(64)).toThrow(
+  clusters.checkCapacity(63);
+  expect(() => clusters.checkCapacity(64)).toThrow(
     'Each HSM is a process of this machine, and the limit is reached ' +
       '(hsms_per_installation_max, 64).',
   );

@@ -28,7 +28,7 @@ type Add = (n: number) => Promise<unknown>;
  * Concurrently adds `more` resources than the quota allows, and checks that exactly that many are
  * refused.
  */
-async function fill(max: number, code: string, add: Add, more = 1): Promise<void> {
+async function expectQuota(max: number, code: string, add: Add, more = 1): Promise<void> {
   const outcomes = await Promise.allSettled(Array.from({ length: max + more }, (_, n) => add(n)));
   const refusals = outcomes.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
   expect(refusals).toEqual(Array(more).fill(expect.objectContaining({ code })));
@@ -51,7 +51,7 @@ interface KmsRow {
   ) => Promise<unknown>;
 }
 
-const aKey = async (at: KmsFixture): Promise<string> => (await at.createKey()).KeyId;
+const createKey = async (at: KmsFixture): Promise<string> => (await at.createKey()).KeyId;
 const KMS: readonly KmsRow[] = [
   {
     what: 'keys of an account',
@@ -70,12 +70,12 @@ const KMS: readonly KmsRow[] = [
     max: LIMITS.kms_aliases_per_key_max,
     begin: async (at) => {
       // spread the aliases over two keys, because one cannot hold them all
-      const others = [await aKey(at), await aKey(at)];
+      const others = [await createKey(at), await createKey(at)];
       for (let n = 0; n <= LIMITS.kms_aliases_per_key_max; n += 1) {
         const TargetKeyId = others[n % 2];
         await at.call('CreateAlias', { AliasName: `alias/${n}`, TargetKeyId });
       }
-      return await aKey(at);
+      return await createKey(at);
     },
     add: (at, TargetKeyId, n, kms) =>
       at.call('UpdateAlias', { AliasName: `alias/${n}`, TargetKeyId }, ROOT, kms),
@@ -100,24 +100,27 @@ const KMS: readonly KmsRow[] = [
   },
 ];
 
-test.each(KMS)('$what', async ({ max, code = LIMIT, begin = aKey, add }) => {
+test.each(KMS)('$what', async ({ max, code = LIMIT, begin = createKey, add }) => {
   await using at = await KmsFixture.open();
   const key = await begin(at);
-  await fill(max, code, (n) => add(at, key, n, at.kms));
+  await expectQuota(max, code, (n) => add(at, key, n, at.kms));
 });
 
-test.each(KMS)('$what, across two daemons', async ({ max, code = LIMIT, begin = aKey, add }) => {
-  await using at = await KmsFixture.open();
-  await using another = await at.another();
-  const key = await begin(at);
-  await fill(max, code, (n) => add(at, key, n, n % 2 === 0 ? at.kms : another));
-});
+test.each(KMS)(
+  '$what, across two daemons',
+  async ({ max, code = LIMIT, begin = createKey, add }) => {
+    await using at = await KmsFixture.open();
+    await using another = await at.another();
+    const key = await begin(at);
+    await expectQuota(max, code, (n) => add(at, key, n, n % 2 === 0 ? at.kms : another));
+  },
+);
 
 test('many more aliases than a key may have', async () => {
   await using at = await KmsFixture.open();
-  const TargetKeyId = await aKey(at);
+  const TargetKeyId = await createKey(at);
   const add: Add = (n) => at.call('CreateAlias', { AliasName: `alias/${n}`, TargetKeyId });
-  await fill(LIMITS.kms_aliases_per_key_max, LIMIT, add, 30);
+  await expectQuota(LIMITS.kms_aliases_per_key_max, LIMIT, add, 30);
   const { Aliases } = await at.call('ListAliases', { KeyId: TargetKeyId, Limit: 100 });
   expect(Aliases).toHaveLength(LIMITS.kms_aliases_per_key_max);
 });
@@ -196,7 +199,7 @@ async function principals(): Promise<PrincipalsFixture> {
 
 test.each(IAM)('$what', async ({ max, action, params }) => {
   await using at = await principals();
-  await fill(max, LIMIT, (n) => at.call(action, params(n)));
+  await expectQuota(max, LIMIT, (n) => at.call(action, params(n)));
 });
 
 test('policies that are attached to a role', async () => {
@@ -206,20 +209,22 @@ test('policies that are attached to a role', async () => {
     await at.call('CreatePolicy', { PolicyName: `policy-${n}`, PolicyDocument });
   }
   const arn = (n: number): string => `arn:aws:iam::${ACCOUNT}:policy/policy-${n}`;
-  await fill(max, LIMIT, (n) => at.call('AttachRolePolicy', { RoleName, PolicyArn: arn(n) }));
+  await expectQuota(max, LIMIT, (n) =>
+    at.call('AttachRolePolicy', { RoleName, PolicyArn: arn(n) }),
+  );
 });
 
 test('users, across two daemons', async () => {
   await using at = await principals();
   await using another = await at.another();
-  await fill(LIMITS.iam_users_max - 1, LIMIT, (n) =>
+  await expectQuota(LIMITS.iam_users_max - 1, LIMIT, (n) =>
     (n % 2 === 0 ? at : another).call('CreateUser', { UserName: `user-${n}` }),
   );
 });
 
 test('tags of a cluster', async () => {
   const tags = new ResourceTags(new MemoryStore());
-  await fill(LIMITS.resource_tags_max, 'CloudHsmResourceLimitExceededException', (n) =>
+  await expectQuota(LIMITS.resource_tags_max, 'CloudHsmResourceLimitExceededException', (n) =>
     tags.add('cluster-a', [{ key: `${n}`, value: '' }]),
   );
 });
@@ -239,11 +244,11 @@ describe('users of an HSM', () => {
     machine.ask('user-create', { username, role: 'crypto-user', password }, { session });
 
   test('the first ones requested are created, so every HSM has the same users', async () => {
-    const room = LIMITS.hsm_users_max - machine.machine.users.size;
-    const names = Array.from({ length: room + 2 }, (_, n) => `user_${n}`);
+    const capacity = LIMITS.hsm_users_max - machine.machine.users.size;
+    const names = Array.from({ length: capacity + 2 }, (_, n) => `user_${n}`);
     const outcomes = await Promise.allSettled(names.map((name) => create(name)));
     const made = names.filter((_, at) => outcomes[at]?.status === 'fulfilled');
-    expect(made).toEqual(names.slice(0, room));
+    expect(made).toEqual(names.slice(0, capacity));
     expect(machine.machine.users.size).toBe(LIMITS.hsm_users_max);
   });
 

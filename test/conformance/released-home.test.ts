@@ -9,7 +9,7 @@ import { CKA, CKO } from '../../src/core/pkcs11.js';
 import { awsRequest } from '../support/aws-request.js';
 import { keyspan } from '../support/command.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { bytesOf, P11Client } from '../support/p11-client.js';
+import { requireBytes, P11Client } from '../support/p11-client.js';
 
 /**
  * Every later release must be able to read what the first release wrote: homes, backups, files and
@@ -52,7 +52,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-async function opened(blob: string, context?: Record<string, string>): Promise<string> {
+async function decryptText(blob: string, context?: Record<string, string>): Promise<string> {
   const CiphertextBlob = Buffer.from(blob, 'base64');
   const EncryptionContext = context;
   const { Plaintext } = await client.kms.decrypt({
@@ -64,20 +64,22 @@ async function opened(blob: string, context?: Record<string, string>): Promise<s
 
 test('ciphertexts of each key material, of a seeded key, and of a data key', async () => {
   for (const [index, letter] of made.letters.entries()) {
-    expect(await opened(letter, { n: String(index) })).toBe(`letter ${index}`);
+    expect(await decryptText(letter, { n: String(index) })).toBe(`letter ${index}`);
   }
-  expect(await opened(made.seeded)).toBe('seeded');
+  expect(await decryptText(made.seeded)).toBe('seeded');
   const { CiphertextBlob, Plaintext } = made.dataKey;
-  expect(Buffer.from(await opened(CiphertextBlob), 'latin1').toString('base64')).toBe(Plaintext);
+  expect(Buffer.from(await decryptText(CiphertextBlob), 'latin1').toString('base64')).toBe(
+    Plaintext,
+  );
 });
 
 test('keys with their states, alias, tags, grant and rotation', async () => {
-  const stateOf = async (KeyId: string): Promise<unknown> =>
+  const readKeyState = async (KeyId: string): Promise<unknown> =>
     ((await client.call('DescribeKey', { KeyId })).result['KeyMetadata'] as { KeyState: string })
       .KeyState;
-  expect(await stateOf('alias/letters')).toBe('Enabled');
-  expect(await stateOf(made.disabled)).toBe('Disabled');
-  expect(await stateOf(made.pending)).toBe('PendingDeletion');
+  expect(await readKeyState('alias/letters')).toBe('Enabled');
+  expect(await readKeyState(made.disabled)).toBe('Disabled');
+  expect(await readKeyState(made.pending)).toBe('PendingDeletion');
   const KeyId = made.key;
   const { result: tags } = await client.call('ListResourceTags', { KeyId });
   expect(tags).toMatchObject({ Tags: [{ TagKey: 'a' }] });
@@ -134,13 +136,13 @@ test('objects of PKCS #11 applications', async () => {
   const [slot = 0] = await application.slots();
   const session = await application.open(slot);
   await application.login(session, `${ALICE.username}:${ALICE.password}`);
-  const valueOf = async (type: number): Promise<Buffer> => {
+  const readValue = async (type: number): Promise<Buffer> => {
     const [object = 0] = await application.find(session, [{ type: CKA.CLASS, value: type }]);
     const [value] = await application.getAttributes(session, object, [CKA.VALUE]);
-    return Buffer.from(bytesOf(value?.value as Uint8Array));
+    return Buffer.from(requireBytes(value?.value as Uint8Array));
   };
-  expect((await valueOf(CKO.CERTIFICATE)).toString('base64')).toBe(made.certificate);
-  expect((await valueOf(CKO.DATA)).toString('utf8')).toBe(made.note);
+  expect((await readValue(CKO.CERTIFICATE)).toString('base64')).toBe(made.certificate);
+  expect((await readValue(CKO.DATA)).toString('utf8')).toBe(made.note);
 });
 
 test('an encrypted file, a backup, the audit log and the cluster itself', async () => {

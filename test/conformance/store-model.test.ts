@@ -65,7 +65,7 @@ const plainBatch = (batch: WatchBatch): unknown => ({
 });
 
 /** Builds the commit that a step describes, given the model's current state. */
-async function partOf(model: Store, wanted: Step & { do: 'commit' }): Promise<CommitPart> {
+async function buildCommit(model: Store, wanted: Step & { do: 'commit' }): Promise<CommitPart> {
   const compares = [];
   for (const [name, state] of wanted.compares) {
     const present = (await model.get(name))?.modRevision ?? null;
@@ -110,7 +110,7 @@ async function perform(store: Store, wanted: Step, part: CommitPart | undefined)
   }
 }
 
-const outcomeOf = (promise: Promise<unknown>): Promise<unknown> =>
+const captureOutcome = (promise: Promise<unknown>): Promise<unknown> =>
   promise.catch((error: unknown) => {
     if (!isKeyspanError(error)) throw error;
     return { refused: error.code };
@@ -122,7 +122,7 @@ const put = (name: string, compares: [string, Guess][] = []): Step => ({
   writes: [[name, Uint8Array.of(1)]],
 });
 /** Steps that random generation may miss: a conflict, and a watch from a compacted revision. */
-const worthy: Step[] = [
+const edgeCaseSteps: Step[] = [
   put('a'),
   put('b', [['a', 'stale']]),
   put('a'),
@@ -149,9 +149,9 @@ test('SQLite behaves like the in-memory store, even across restarts', async () =
             expect(store.id).toBe(id);
             continue;
           }
-          const part = wanted.do === 'commit' ? await partOf(model, wanted) : undefined;
-          const expected = await outcomeOf(perform(model, wanted, part));
-          expect(await outcomeOf(perform(store, wanted, part))).toEqual(expected);
+          const part = wanted.do === 'commit' ? await buildCommit(model, wanted) : undefined;
+          const expected = await captureOutcome(perform(model, wanted, part));
+          expect(await captureOutcome(perform(store, wanted, part))).toEqual(expected);
           if (JSON.stringify(expected)?.includes('StoreConflict')) conflicts += 1;
           if (JSON.stringify(expected)?.includes('StoreCompacted')) compacted += 1;
         }
@@ -162,7 +162,7 @@ test('SQLite behaves like the in-memory store, even across restarts', async () =
       }
     },
   );
-  await fc.assert(property, { numRuns: 40, examples: [[worthy]] });
+  await fc.assert(property, { numRuns: 40, examples: [[edgeCaseSteps]] });
   // check that the steps covered conflicts and compaction
   expect(conflicts).toBeGreaterThan(0);
   expect(compacted).toBeGreaterThan(0);

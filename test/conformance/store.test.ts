@@ -7,9 +7,9 @@ import type { Range, Store, Watch } from '../../src/store/store.js';
 import {
   brief,
   bytes,
-  deleteOf,
+  deleteOp,
   expectCode,
-  putOf,
+  putOp,
   readThrough,
   text,
   write,
@@ -26,7 +26,7 @@ const STORES: [string, (options: Options) => Promise<Store>][] = [
   ['sqlite', (options) => SqliteStore.open(temporaryDirectory(), options)],
 ];
 
-const keysOf = (range: Range): string[] => range.entries.map((entry) => entry.key);
+const listKeys = (range: Range): string[] => range.entries.map((entry) => entry.key);
 
 describe.each(STORES)('the %s store', (_, openStore) => {
   async function open(options: Options = {}): Promise<Store> {
@@ -39,8 +39,8 @@ describe.each(STORES)('the %s store', (_, openStore) => {
     test('are returned as they were put, with their create and mod revisions', async () => {
       const store = await open();
       expect(await store.get('a')).toBeUndefined();
-      const first = await write(store, putOf('a', 'one'));
-      const second = await write(store, putOf('b'), putOf('a', 'two'));
+      const first = await write(store, putOp('a', 'one'));
+      const second = await write(store, putOp('b'), putOp('a', 'two'));
       expect(second).toBe(first + 1);
       const entry = await store.get('a');
       expect(text(entry?.value)).toBe('two');
@@ -51,10 +51,10 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('get a new create revision after a delete', async () => {
       const store = await open();
-      await write(store, putOf('a'));
-      await write(store, deleteOf('a'));
+      await write(store, putOp('a'));
+      await write(store, deleteOp('a'));
       expect(await store.get('a')).toBeUndefined();
-      const revision = await write(store, putOf('a'));
+      const revision = await write(store, putOp('a'));
       expect((await store.get('a'))?.createRevision).toBe(revision);
     });
 
@@ -85,27 +85,27 @@ describe.each(STORES)('the %s store', (_, openStore) => {
   describe('a commit', () => {
     test('does not use up a revision if it changes nothing', async () => {
       const store = await open();
-      const revision = await write(store, putOf('a'));
+      const revision = await write(store, putOp('a'));
       expect(await write(store)).toBe(revision);
-      expect(await write(store, deleteOf('absent'))).toBe(revision);
+      expect(await write(store, deleteOp('absent'))).toBe(revision);
       expect(await writeIf(store, [{ key: 'a', modRevision: revision }])).toBe(revision);
       expect((await store.range('')).revision).toBe(revision);
     });
 
     test('succeeds only if all compares hold', async () => {
       const store = await open();
-      const revision = await writeIf(store, [{ key: 'a', modRevision: null }], putOf('a', '1'));
+      const revision = await writeIf(store, [{ key: 'a', modRevision: null }], putOp('a', '1'));
       const absent = { key: 'a', modRevision: null };
       const older = { key: 'a', modRevision: revision - 1 };
       const same = { key: 'a', modRevision: revision };
       const other = { key: 'b', modRevision: 1 };
-      await expectCode(writeIf(store, [absent], putOf('a', '2')), 'StoreConflict');
-      await expectCode(writeIf(store, [older], putOf('a', '2')), 'StoreConflict');
-      await expectCode(writeIf(store, [same, other], putOf('c'), putOf('a')), 'StoreConflict');
+      await expectCode(writeIf(store, [absent], putOp('a', '2')), 'StoreConflict');
+      await expectCode(writeIf(store, [older], putOp('a', '2')), 'StoreConflict');
+      await expectCode(writeIf(store, [same, other], putOp('c'), putOp('a')), 'StoreConflict');
       expect(text((await store.get('a'))?.value)).toBe('1');
       expect(await store.get('c')).toBeUndefined();
-      expect(await writeIf(store, [same], putOf('a', '2'))).toBe(revision + 1);
-      await expectCode(writeIf(store, [same], deleteOf('a')), 'StoreConflict');
+      expect(await writeIf(store, [same], putOp('a', '2'))).toBe(revision + 1);
+      await expectCode(writeIf(store, [same], deleteOp('a')), 'StoreConflict');
     });
 
     test('succeeds for only one of two writers with the same compare', async () => {
@@ -114,7 +114,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       for (let round = 0; round < 200; round += 1) {
         const compares: Compare[] = [{ key: 'leader', modRevision }];
         const race = ['red', 'blue'].map((name) =>
-          store.commit({ compares, writes: [putOf('leader', `${name} ${round}`)] }),
+          store.commit({ compares, writes: [putOp('leader', `${name} ${round}`)] }),
         );
         const results = await Promise.allSettled(race);
         const won = results.flatMap((result) =>
@@ -134,7 +134,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
     test('can fail without affecting the other commits in its group', async () => {
       const store = await open();
       const commits = Array.from({ length: 300 }, (_, i) =>
-        writeIf(store, [{ key: `k/${i % 100}`, modRevision: null }], putOf(`k/${i % 100}`)),
+        writeIf(store, [{ key: `k/${i % 100}`, modRevision: null }], putOp(`k/${i % 100}`)),
       );
       const results = await Promise.allSettled(commits);
       const states = results.map((result) => result.status);
@@ -145,7 +145,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('is limited in writes and compares', async () => {
       const store = await open();
-      const writes = Array.from({ length: 129 }, (_, i) => putOf(`w/${i}`));
+      const writes = Array.from({ length: 129 }, (_, i) => putOp(`w/${i}`));
       const compares = writes.map(({ key }) => ({ key, modRevision: null }));
       await expectCode(store.commit({ compares: [], writes }), 'StoreTooLarge');
       await expectCode(store.commit({ compares, writes: [] }), 'StoreTooLarge');
@@ -155,7 +155,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('may be larger if it is a bulk commit, and still makes all writes or none', async () => {
       const store = await open();
-      const writes = Array.from({ length: 900 }, (_, i) => putOf(`w/${i}`));
+      const writes = Array.from({ length: 900 }, (_, i) => putOp(`w/${i}`));
       const compares = writes.map(({ key }) => ({ key, modRevision: null }));
       const stale = [...compares, { key: 'absent', modRevision: 1 }];
       await expectCode(store.commit({ compares: stale, writes, isBulk: true }), 'StoreConflict');
@@ -168,9 +168,9 @@ describe.each(STORES)('the %s store', (_, openStore) => {
     test('limits keys and values by their size in bytes', async () => {
       const store = await open();
       const longest = 'é'.repeat(512);
-      await write(store, putOf(longest));
+      await write(store, putOp(longest));
       expect(await store.get(longest)).toBeDefined();
-      await expectCode(write(store, putOf(`${longest}x`)), 'StoreTooLarge');
+      await expectCode(write(store, putOp(`${longest}x`)), 'StoreTooLarge');
       await expectCode(store.get(`${longest}x`), 'StoreTooLarge');
       await expectCode(store.range(`${longest}x`), 'StoreTooLarge');
       const value = new Uint8Array(LIMITS.store_value_max_bytes + 1);
@@ -183,9 +183,9 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('cannot write a key twice, or an empty key', async () => {
       const store = await open();
-      await expect(write(store, putOf('a'), deleteOf('a'))).rejects.toThrow('each key once');
-      await expect(write(store, putOf(''))).rejects.toThrow('not empty');
-      await expect(write(store, putOf('a\ud800'))).rejects.toThrow('well-formed');
+      await expect(write(store, putOp('a'), deleteOp('a'))).rejects.toThrow('each key once');
+      await expect(write(store, putOp(''))).rejects.toThrow('not empty');
+      await expect(write(store, putOp('a\ud800'))).rejects.toThrow('well-formed');
       expect((await store.range('')).entries).toEqual([]);
     });
   });
@@ -194,42 +194,42 @@ describe.each(STORES)('the %s store', (_, openStore) => {
     test('covers exactly its prefix', async () => {
       const store = await open();
       const keys = ['a', 'a.', 'a/', 'a/1', 'a/1/x', 'a/é', 'a/\u{10ffff}', 'a0', 'b'];
-      await write(store, ...keys.map((key) => putOf(key)));
+      await write(store, ...keys.map((key) => putOp(key)));
       const under = await store.range('a/');
-      expect(keysOf(under)).toEqual(['a/', 'a/1', 'a/1/x', 'a/é', 'a/\u{10ffff}']);
-      expect(keysOf(await store.range('a/1'))).toEqual(['a/1', 'a/1/x']);
-      expect(keysOf(await store.range(''))).toEqual(keys);
+      expect(listKeys(under)).toEqual(['a/', 'a/1', 'a/1/x', 'a/é', 'a/\u{10ffff}']);
+      expect(listKeys(await store.range('a/1'))).toEqual(['a/1', 'a/1/x']);
+      expect(listKeys(await store.range(''))).toEqual(keys);
       expect(await store.range('c')).toEqual({ entries: [], revision: 1, more: false });
     });
 
     test("is ordered by the keys' bytes", async () => {
       const store = await open();
       const keys = ['\u{1f600}', '\ue000', '\uffff', 'z', 'a\u0000', 'a', 'é', '\u{10000}', 'aa'];
-      await write(store, ...keys.map((key) => putOf(key)));
+      await write(store, ...keys.map((key) => putOp(key)));
       const sorted = keys.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
-      expect(keysOf(await store.range(''))).toEqual(sorted);
+      expect(listKeys(await store.range(''))).toEqual(sorted);
       const behind = await store.range('', { after: '\uffff' });
-      expect(keysOf(behind)).toEqual(['\u{10000}', '\u{1f600}']);
+      expect(listKeys(behind)).toEqual(['\u{10000}', '\u{1f600}']);
     });
 
     test('returns each key once across all pages', async () => {
       const store = await open();
       const keys = Array.from({ length: 10 }, (_, i) => `p/${i}`);
-      await write(store, ...keys.map((key) => putOf(key)), putOf('p0'));
+      await write(store, ...keys.map((key) => putOp(key)), putOp('p0'));
       const first = await store.range('p/', { limit: 4 });
-      expect([keysOf(first), first.more]).toEqual([keys.slice(0, 4), true]);
+      expect([listKeys(first), first.more]).toEqual([keys.slice(0, 4), true]);
       const second = await store.range('p/', { limit: 4, after: 'p/3' });
-      expect([keysOf(second), second.more]).toEqual([keys.slice(4, 8), true]);
+      expect([listKeys(second), second.more]).toEqual([keys.slice(4, 8), true]);
       const third = await store.range('p/', { limit: 2, after: 'p/7' });
-      expect([keysOf(third), third.more]).toEqual([keys.slice(8), false]);
-      expect(keysOf(await store.range('p/', { after: 'p/55' }))).toEqual(keys.slice(6));
-      expect(keysOf(await store.range('p/', { after: 'a' }))).toEqual(keys);
-      expect(keysOf(await store.range('p/', { after: 'q' }))).toEqual([]);
+      expect([listKeys(third), third.more]).toEqual([keys.slice(8), false]);
+      expect(listKeys(await store.range('p/', { after: 'p/55' }))).toEqual(keys.slice(6));
+      expect(listKeys(await store.range('p/', { after: 'a' }))).toEqual(keys);
+      expect(listKeys(await store.range('p/', { after: 'q' }))).toEqual([]);
     });
 
     test('is never larger than the limit', async () => {
       const store = await open();
-      const all = Array.from({ length: 1_001 }, (_, i) => write(store, putOf(`n/${i}`)));
+      const all = Array.from({ length: 1_001 }, (_, i) => write(store, putOp(`n/${i}`)));
       await Promise.all(all);
       const range = await store.range('n/', { limit: 5_000 });
       expect([range.entries.length, range.more]).toEqual([LIMITS.store_range_max, true]);
@@ -239,12 +239,12 @@ describe.each(STORES)('the %s store', (_, openStore) => {
   describe('a watch', () => {
     test('reports the changes since an old revision, then new ones', async () => {
       const store = await open();
-      await write(store, putOf('a/1'));
-      await write(store, putOf('b/1'));
-      await write(store, putOf('a/2'), putOf('b/2'), deleteOf('a/1'));
+      await write(store, putOp('a/1'));
+      await write(store, putOp('b/1'));
+      await write(store, putOp('a/2'), putOp('b/2'), deleteOp('a/1'));
       const watch = await store.watch('a/', 0);
-      await write(store, deleteOf('b/1'));
-      const last = await write(store, putOf('a/3', 'three'));
+      await write(store, deleteOp('b/1'));
+      const last = await write(store, putOp('a/3', 'three'));
       const batches = await readThrough(watch, last);
       expect(brief(batches)).toEqual(['1+a/1', '3+a/2', '3-a/1', '5+a/3']);
       const event = batches.at(-1)?.events[0];
@@ -257,19 +257,19 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('reports new revisions even if nothing under its prefix changed', async () => {
       const store = await open();
-      await write(store, putOf('b'));
+      await write(store, putOp('b'));
       const watch = await store.watch('a/', 0);
       const iterator = watch[Symbol.asyncIterator]();
       expect((await iterator.next()).value).toEqual({ revision: 1, events: [] });
       const next = iterator.next();
-      await write(store, putOf('b'));
+      await write(store, putOp('b'));
       expect((await next).value).toEqual({ revision: 2, events: [] });
     });
 
     test('may begin at a future revision', async () => {
       const store = await open();
       const watch = await store.watch('', 2);
-      for (const key of ['a', 'b', 'c']) await write(store, putOf(key));
+      for (const key of ['a', 'b', 'c']) await write(store, putOp(key));
       expect(brief(await readThrough(watch, 3))).toEqual(['3+c']);
     });
 
@@ -279,7 +279,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       const watches: Promise<Watch>[] = [];
       const commits = Array.from({ length: total }, (_, i) => {
         if (i % 40 === 0) watches.push(store.watch('k/', 0));
-        return write(store, putOf(`k/${i}`));
+        return write(store, putOp(`k/${i}`));
       });
       await Promise.all(commits);
       const expected = Array.from({ length: total }, (_, i) => `${i + 1}+k/${i}`);
@@ -297,7 +297,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       })();
       await watch[Symbol.asyncDispose]();
       expect(await reading).toBe('ended');
-      await write(store, putOf('a'));
+      await write(store, putOp('a'));
       const next = await watch[Symbol.asyncIterator]().next();
       expect(next.done).toBe(true);
     });
@@ -306,29 +306,29 @@ describe.each(STORES)('the %s store', (_, openStore) => {
   describe('compaction', () => {
     test('deletes history, but no entries', async () => {
       const store = await open();
-      for (const key of ['a', 'b', 'c']) await write(store, putOf(key));
+      for (const key of ['a', 'b', 'c']) await write(store, putOp(key));
       await store.compact(2);
       await expectCode(store.watch('', 0), 'StoreCompacted');
       await expectCode(store.watch('', 1), 'StoreCompacted');
       expect(brief(await readThrough(await store.watch('', 2), 3))).toEqual(['3+c']);
-      expect(keysOf(await store.range(''))).toEqual(['a', 'b', 'c']);
+      expect(listKeys(await store.range(''))).toEqual(['a', 'b', 'c']);
     });
 
     test('never goes beyond the current revision, and never goes backwards', async () => {
       const store = await open();
-      await write(store, putOf('a'));
+      await write(store, putOp('a'));
       await store.compact(100);
       await store.compact(0);
       await expectCode(store.watch('', 0), 'StoreCompacted');
       const watch = await store.watch('', 1);
-      const revision = await write(store, putOf('b'));
+      const revision = await write(store, putOp('b'));
       expect(revision).toBe(2);
       expect(brief(await readThrough(watch, 2))).toEqual(['2+b']);
     });
 
     test('does not affect an open watch', async () => {
       const store = await open();
-      await write(store, putOf('a'));
+      await write(store, putOp('a'));
       const watch = await store.watch('', 0);
       await store.compact(1);
       expect(brief(await readThrough(watch, 1))).toEqual(['1+a']);
@@ -338,7 +338,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       const store = await open();
       const slow = await store.watch('', 0);
       const count = LIMITS.store_history_max + 1;
-      const commits = Array.from({ length: count }, (_, i) => write(store, putOf(`k/${i % 50}`)));
+      const commits = Array.from({ length: count }, (_, i) => write(store, putOp(`k/${i % 50}`)));
       await Promise.all(commits);
       await expectCode(store.watch('', 0), 'StoreCompacted');
       const whole = await readThrough(await store.watch('', 1), count);
@@ -368,23 +368,23 @@ describe.each(STORES)('the %s store', (_, openStore) => {
     test('deletes its entries in one revision when it is closed', async () => {
       const store = await open();
       const session = await store.session(10_000);
-      await write(store, putOf('lease/1', 'x', session.id), putOf('kept'));
-      const last = await write(store, putOf('lease/2', 'y', session.id));
+      await write(store, putOp('lease/1', 'x', session.id), putOp('kept'));
+      const last = await write(store, putOp('lease/2', 'y', session.id));
       expect((await store.get('lease/1'))?.lease).toBe(session.id);
       await session[Symbol.asyncDispose]();
-      expect(keysOf(await store.range(''))).toEqual(['kept']);
+      expect(listKeys(await store.range(''))).toEqual(['kept']);
       const batches = await readThrough(await store.watch('', last), last + 1);
       expect(brief(batches)).toEqual([`${last + 1}-lease/1`, `${last + 1}-lease/2`]);
       expect(session.lost.aborted).toBe(false);
-      await expectCode(write(store, putOf('lease/3', 'z', session.id)), 'StoreSessionLost');
+      await expectCode(write(store, putOp('lease/3', 'z', session.id)), 'StoreSessionLost');
       await session[Symbol.asyncDispose]();
     });
 
     test('no longer owns an entry that was put again without it', async () => {
       const store = await open();
       const session = await store.session(10_000);
-      await write(store, putOf('a', '1', session.id));
-      await write(store, putOf('a', '2'));
+      await write(store, putOp('a', '1', session.id));
+      await write(store, putOp('a', '2'));
       expect(await store.get('a')).not.toHaveProperty('lease');
       await session[Symbol.asyncDispose]();
       expect(text((await store.get('a'))?.value)).toBe('2');
@@ -394,10 +394,10 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       const { now, pass } = stopTime();
       const store = await open({ now });
       const session = await store.session(300);
-      await write(store, putOf('lease', 'x', session.id));
+      await write(store, putOp('lease', 'x', session.id));
       pass(3_000);
       expect(session.lost.aborted).toBe(false);
-      await write(store, putOf('lease', 'y', session.id));
+      await write(store, putOp('lease', 'y', session.id));
       expect(await store.get('lease')).toBeDefined();
     });
 
@@ -406,7 +406,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       const store = await open({ now });
       const session = await store.session(300);
       const other = await store.session(10_000);
-      await write(store, putOf('lease/1', 'x', session.id), putOf('lease/2', 'x', other.id));
+      await write(store, putOp('lease/1', 'x', session.id), putOp('lease/2', 'x', other.id));
       const watch = await store.watch('lease/', 1);
       sleep(299);
       expect(session.lost.aborted).toBe(false);
@@ -415,23 +415,23 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       expect(session.lost.aborted).toBe(true);
       expect(brief(await readThrough(watch, 2))).toEqual(['2-lease/1']);
       expect(other.lost.aborted).toBe(false);
-      expect(keysOf(await store.range('lease/'))).toEqual(['lease/2']);
+      expect(listKeys(await store.range('lease/'))).toEqual(['lease/2']);
     });
 
     test('accepts no put after it expires, even before the expiry is noticed', async () => {
       const { now, sleep } = stopTime();
       const store = await open({ now });
       const session = await store.session(300);
-      await write(store, putOf('lease', 'x', session.id));
+      await write(store, putOp('lease', 'x', session.id));
       sleep(300);
-      await expectCode(write(store, putOf('lease', 'y', session.id)), 'StoreSessionLost');
+      await expectCode(write(store, putOp('lease', 'y', session.id)), 'StoreSessionLost');
       expect(session.lost.aborted).toBe(true);
       expect(await store.get('lease')).toBeUndefined();
     });
 
     test('must exist', async () => {
       const store = await open();
-      await expectCode(write(store, putOf('a', 'x', 'nobody')), 'StoreSessionLost');
+      await expectCode(write(store, putOp('a', 'x', 'nobody')), 'StoreSessionLost');
     });
   });
 
@@ -450,7 +450,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       await expectCode(store.watch('a', 0), 'StoreClosed');
       await expectCode(store.session(1), 'StoreClosed');
       await expectCode(store.compact(1), 'StoreClosed');
-      await expectCode(write(store, putOf('a')), 'StoreClosed');
+      await expectCode(write(store, putOp('a')), 'StoreClosed');
       await session[Symbol.asyncDispose]();
       await watch[Symbol.asyncDispose]();
       await store[Symbol.asyncDispose]();
@@ -458,7 +458,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('completes earlier requests', async () => {
       const store = await open();
-      const commits = Array.from({ length: 50 }, (_, i) => write(store, putOf(`k/${i}`)));
+      const commits = Array.from({ length: 50 }, (_, i) => write(store, putOp(`k/${i}`)));
       await store[Symbol.asyncDispose]();
       const revisions = await Promise.all(commits);
       expect(revisions).toEqual(Array.from({ length: 50 }, (_, i) => i + 1));

@@ -59,13 +59,13 @@ describe.each([
   let subject: Subject;
   let vault: Vault;
   let key: HsmKeyId;
-  let sealed: Sealed;
+  let encrypted: Sealed;
 
   beforeAll(async () => {
     subject = await start();
     ({ vault } = subject);
     key = await newKey();
-    sealed = await vault.encrypt(key, { plaintext: PLAINTEXT, aad: AAD }, call());
+    encrypted = await vault.encrypt(key, { plaintext: PLAINTEXT, aad: AAD }, call());
   });
   afterAll(async () => {
     await subject?.[Symbol.asyncDispose]();
@@ -82,7 +82,7 @@ describe.each([
     change: Partial<Sealed> = {},
     aad: Uint8Array = AAD,
     id = key,
-  ): Promise<Uint8Array> => vault.decrypt(id, { ...sealed, ...change, aad }, call());
+  ): Promise<Uint8Array> => vault.decrypt(id, { ...encrypted, ...change, aad }, call());
   const flip = (bytes: Uint8Array, at = 0): Uint8Array => {
     const flipped = Buffer.from(bytes);
     flipped[at] = (flipped[at] ?? 0) ^ 1;
@@ -99,12 +99,12 @@ describe.each([
 
   test('decrypts what it encrypted, and reports which HSM did the work', async () => {
     const asked = call();
-    const input = { ...sealed, aad: AAD };
+    const input = { ...encrypted, aad: AAD };
     expect(Buffer.from(await vault.decrypt(key, input, asked))).toEqual(PLAINTEXT);
     expect(asked.servedBy).toMatch(/^hsm-/);
-    expect(sealed.iv).toHaveLength(12);
-    expect(sealed.tag).toHaveLength(16);
-    expect(sealed.ciphertext).toHaveLength(PLAINTEXT.length);
+    expect(encrypted.iv).toHaveLength(12);
+    expect(encrypted.tag).toHaveLength(16);
+    expect(encrypted.ciphertext).toHaveLength(PLAINTEXT.length);
   });
 
   test.each([1, 15, 16, 17, 4096])('encrypts and decrypts %i bytes', async (length) => {
@@ -132,10 +132,10 @@ describe.each([
   });
 
   test('refuses to decrypt modified data', async () => {
-    await expectCode(open({ iv: flip(sealed.iv) }), 'VaultDataInvalid');
-    await expectCode(open({ tag: flip(sealed.tag, 15) }), 'VaultDataInvalid');
-    await expectCode(open({ ciphertext: flip(sealed.ciphertext) }), 'VaultDataInvalid');
-    await expectCode(open({ ciphertext: sealed.ciphertext.subarray(1) }), 'VaultDataInvalid');
+    await expectCode(open({ iv: flip(encrypted.iv) }), 'VaultDataInvalid');
+    await expectCode(open({ tag: flip(encrypted.tag, 15) }), 'VaultDataInvalid');
+    await expectCode(open({ ciphertext: flip(encrypted.ciphertext) }), 'VaultDataInvalid');
+    await expectCode(open({ ciphertext: encrypted.ciphertext.subarray(1) }), 'VaultDataInvalid');
     await expectCode(open({}, Buffer.from('Context')), 'VaultDataInvalid');
     await expectCode(open({}, new Uint8Array()), 'VaultDataInvalid');
     expect(Buffer.from(await open())).toEqual(PLAINTEXT);
@@ -152,7 +152,7 @@ describe.each([
     await expectCode(vault.encrypt(absent, input, call()), 'VaultKeyMissing');
     const wanted = { length: 32, aad: AAD, withPlaintext: true };
     await expectCode(vault.dataKey(absent, wanted, call()), 'VaultKeyMissing');
-    const from = { key, input: { ...sealed, aad: AAD } };
+    const from = { key, input: { ...encrypted, aad: AAD } };
     await expectCode(vault.reencrypt(from, { key: absent, aad: AAD }, call()), 'VaultKeyMissing');
     await expectCode(
       vault.reencrypt({ ...from, key: absent }, { key, aad: AAD }, call()),
@@ -163,11 +163,11 @@ describe.each([
   test('reencrypt moves data from one key and context to another', async () => {
     const to = await newKey();
     const aad = Buffer.from('other');
-    const from = { key, input: { ...sealed, aad: AAD } };
+    const from = { key, input: { ...encrypted, aad: AAD } };
     const moved = await vault.reencrypt(from, { key: to, aad }, call());
     expect(Buffer.from(await vault.decrypt(to, { ...moved, aad }, call()))).toEqual(PLAINTEXT);
     await expectCode(vault.decrypt(key, { ...moved, aad }, call()), 'VaultDataInvalid');
-    const wrong = { key, input: { ...sealed, aad } };
+    const wrong = { key, input: { ...encrypted, aad } };
     await expectCode(vault.reencrypt(wrong, { key: to, aad }, call()), 'VaultDataInvalid');
   });
 

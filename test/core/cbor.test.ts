@@ -11,8 +11,8 @@ function asNumbers(value: unknown): unknown {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   if (Array.isArray(value)) return value.map(asNumbers);
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
-  const members = Object.entries(value).map(([name, member]) => [name, asNumbers(member)]);
-  return Object.fromEntries(members) as unknown;
+  const fieldNames = Object.entries(value).map(([name, member]) => [name, asNumbers(member)]);
+  return Object.fromEntries(fieldNames) as unknown;
 }
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
 
@@ -46,7 +46,7 @@ describe('a supported item', () => {
 });
 
 describe('the encoding', () => {
-  const members = fc.string().filter((name) => name !== '__proto__');
+  const fieldNames = fc.string().filter((name) => name !== '__proto__');
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(
       { maxDepth: 4 },
@@ -60,7 +60,7 @@ describe('the encoding', () => {
       fc.bigInt({ min: 2n ** 53n, max: 2n ** 64n - 1n }),
       fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes)),
       fc.array(tie('tree'), { maxLength: 30 }),
-      fc.dictionary(members, tie('tree'), { maxKeys: 30, noNullPrototype: true }),
+      fc.dictionary(fieldNames, tie('tree'), { maxKeys: 30, noNullPrototype: true }),
     ),
   }));
 

@@ -5,13 +5,13 @@ const DAY_MS = 86_400_000;
 
 test('only the simulated time can be moved, forwards or backwards', () => {
   const [now, moved] = [systemClock(), new MovableClock(DAY_MS)];
-  const aheadMs = (): number => Math.round((moved.civil() - now.civil()) / DAY_MS);
+  const aheadMs = (): number => Math.round((moved.simulated() - now.simulated()) / DAY_MS);
   expect(aheadMs()).toBe(1);
   moved.move(31 * DAY_MS);
   expect([aheadMs(), moved.offsetMs]).toEqual([31, 31 * DAY_MS]);
   moved.move(-DAY_MS);
   expect(aheadMs()).toBe(-1);
-  expect(moved.wire() - now.wire()).toBeLessThan(DAY_MS);
+  expect(moved.real() - now.real()).toBeLessThan(DAY_MS);
   expect(moved.monotonic() - now.monotonic()).toBeLessThan(DAY_MS);
 });
 

@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { CURVES, CURVE_NAMES, curveNamed, ecCurveNamed, isCurve } from '../../src/core/curves.js';
-import { pointOf } from '../../src/core/spki.js';
+import { extractPublicKeyBits } from '../../src/core/spki.js';
 
 const EC_CURVES = CURVE_NAMES.filter((name) => name !== 'ed25519');
 
@@ -10,7 +10,7 @@ test.each(EC_CURVES)('OpenSSL encodes keys on %s with these parameters and this 
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: openssl });
   const spki = publicKey.export({ format: 'der', type: 'spki' });
   expect(spki.includes(parameters)).toBe(true);
-  expect(pointOf(spki)).toHaveLength(1 + 2 * bytes);
+  expect(extractPublicKeyBits(spki)).toHaveLength(1 + 2 * bytes);
   expect(ecCurveNamed(publicKey.asymmetricKeyDetails?.namedCurve)).toBe(name);
   expect(isCurve(name)).toBe(true);
 });

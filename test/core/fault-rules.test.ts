@@ -11,7 +11,7 @@ const rule = (changes: Partial<FaultRule> = {}): FaultRule => ({
 });
 
 /** Runs `count` operations, and returns the 1-based numbers of those that trigger a fault. */
-function struck(faults: FaultRules, count: number): number[] {
+function findTriggered(faults: FaultRules, count: number): number[] {
   return Array.from({ length: count }, (_, at) => at + 1).filter(
     () => faults.take('encrypt', 'before') !== undefined,
   );
@@ -26,7 +26,7 @@ describe('a rule', () => {
   ])('triggers from match $nth on, $times times', ({ nth, times, expected }) => {
     const faults = new FaultRules();
     faults.add(rule({ nth, times }));
-    expect(struck(faults, 6)).toEqual(expected);
+    expect(findTriggered(faults, 6)).toEqual(expected);
     expect(faults.list()).toEqual([]);
   });
 
@@ -36,7 +36,7 @@ describe('a rule', () => {
     expect(faults.take('decrypt', 'before')).toBeUndefined();
     expect(faults.take('encrypt', 'after')).toBeUndefined();
     expect(faults.list()).toMatchObject([{ seen: 0 }]);
-    expect(struck(faults, 2)).toEqual([2]);
+    expect(findTriggered(faults, 2)).toEqual([2]);
   });
 
   test('with * matches every operation', () => {
@@ -69,5 +69,5 @@ test('the list shows pending rules and their matches until they are cleared', ()
   ]);
   faults.clear();
   expect(faults.list()).toEqual([]);
-  expect(struck(faults, 6)).toEqual([]);
+  expect(findTriggered(faults, 6)).toEqual([]);
 });

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import {
   PARAMETER_SETS,
-  ckpOf,
+  getCkp,
   keysOfPkcs8,
   mlDsaOfCkp,
   muHash,
@@ -21,7 +21,7 @@ import {
   mlDsaPublicKey,
   signMlDsa,
 } from '../../src/token/cryptography/ml-dsa.js';
-import { pkcs8OfSeed, spkiOfSeed } from '../../src/token/keys/key-import.js';
+import { pkcs8FromSeed, spkiFromSeed } from '../../src/token/keys/key-import.js';
 
 interface MlDsaVector {
   readonly pkcs8: string;
@@ -51,7 +51,7 @@ test('there is a vector for each parameter set', () => {
 test.each(known)('%s is encoded as OpenSSL encodes it', (set, { pkcs8, spki }) => {
   const seed = Buffer.from(Array.from({ length: seedBytes(set) }, (_, at) => at));
   expect(seedPkcs8(set, seed).toString('hex')).toBe(pkcs8);
-  const encoded = spkiOfSeed(set, seed);
+  const encoded = spkiFromSeed(set, seed);
   expect(createHash('sha256').update(encoded).digest('hex')).toBe(spki);
   expect(setOfSpki(encoded)).toBe(set);
   expect(seedOfPkcs8(Buffer.from(pkcs8, 'hex'))).toEqual({ set, seed });
@@ -60,7 +60,7 @@ test.each(known)('%s is encoded as OpenSSL encodes it', (set, { pkcs8, spki }) =
 
 test('other keys and truncated keys have no parameter set', () => {
   const seed = Buffer.alloc(32);
-  const [spki, pkcs8] = [spkiOfSeed('ML_DSA_44', seed), seedPkcs8('ML_DSA_44', seed)];
+  const [spki, pkcs8] = [spkiFromSeed('ML_DSA_44', seed), seedPkcs8('ML_DSA_44', seed)];
   for (const bytes of [spki.subarray(1), spki.subarray(0, -1), pkcs8, Buffer.alloc(0)]) {
     expect(setOfSpki(bytes)).toBeUndefined();
   }
@@ -90,7 +90,7 @@ test.each(ML_DSA_SETS)(
 );
 
 test.each(ML_DSA_SETS)('%s is written with its expanded key as OpenSSL writes it', (set) => {
-  const pkcs8 = pkcs8OfSeed(set, seed);
+  const pkcs8 = pkcs8FromSeed(set, seed);
   expect(sha256(pkcs8)).toBe(mlDsa[set].expanded);
   const expanded = mlDsaExpandedKey(set, seed);
   expect(keysOfPkcs8(pkcs8)).toEqual({ set, seed, expanded });
@@ -100,6 +100,6 @@ test.each(ML_DSA_SETS)('%s is written with its expanded key as OpenSSL writes it
 });
 
 test('only the CKP_ numbers of ML-DSA map to a parameter set', () => {
-  expect(ML_DSA_SETS.map((set) => mlDsaOfCkp(ckpOf(set)))).toEqual(ML_DSA_SETS);
+  expect(ML_DSA_SETS.map((set) => mlDsaOfCkp(getCkp(set)))).toEqual(ML_DSA_SETS);
   expect([0, 4].map(mlDsaOfCkp)).toEqual([undefined, undefined]);
 });

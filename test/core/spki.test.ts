@@ -1,7 +1,7 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { octetString } from '../../src/core/der.js';
-import { pointOf, rsaPartsOf } from '../../src/core/spki.js';
+import { extractPublicKeyBits, extractRsaParts } from '../../src/core/spki.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
 const spki = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
@@ -13,7 +13,7 @@ test.each([
   ['secp521r1', 133],
 ])('the point of a key on %s has %i bytes', (namedCurve, length) => {
   const { publicKey } = generateKeyPairSync('ec', { namedCurve });
-  const point = pointOf(spki(publicKey));
+  const point = extractPublicKeyBits(spki(publicKey));
   expect(point).toHaveLength(length);
   expect(point[0]).toBe(0x04);
   expect(octetString(point).subarray(-length).equals(point)).toBe(true);
@@ -22,12 +22,12 @@ test.each([
 test('the point of an Ed25519 key is its 32 bytes', () => {
   const { publicKey } = generateKeyPairSync('ed25519');
   const { x = '' } = publicKey.export({ format: 'jwk' });
-  expect(pointOf(spki(publicKey)).equals(Buffer.from(x, 'base64url'))).toBe(true);
+  expect(extractPublicKeyBits(spki(publicKey)).equals(Buffer.from(x, 'base64url'))).toBe(true);
 });
 
 test('an RSA key has a modulus and an exponent', () => {
   const { publicKey } = rsaPair();
-  const { n, e } = rsaPartsOf(spki(publicKey));
+  const { n, e } = extractRsaParts(spki(publicKey));
   expect(n).toHaveLength(256);
   expect(e.toString('hex')).toBe('010001');
 });

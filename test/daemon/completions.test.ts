@@ -8,25 +8,25 @@ import { KmsFixture, newCall, ROOT } from '../support/kms-fixture.js';
 import { silentLog } from '../support/silent-log.js';
 
 const PRINCIPAL: string = ROOT.principal.arn;
-const named = (token: string, request = 'r', principal = PRINCIPAL): Asked => ({
+const named = (token: string, request = 'r', principal = PRINCIPAL): CompletionRequest => ({
   principal,
   token,
   request,
 });
-type Asked = Parameters<Completions['of']>[0];
+type CompletionRequest = Parameters<Completions['of']>[0];
 
 interface Recorded {
   readonly readOnly: boolean;
   readonly resources: readonly object[];
 }
 
-class Desk implements AsyncDisposable {
-  readonly time = { wire: 1_800_000_000_000 };
+class Fixture implements AsyncDisposable {
+  readonly time = { real: 1_800_000_000_000 };
   readonly store = new MemoryStore();
 
   /** Opens the completed requests as a newly started daemon would. */
   async daemon(): Promise<Completions> {
-    const clock = { wire: () => this.time.wire };
+    const clock = { real: () => this.time.real };
     return await Completions.open({ store: this.store, clock, log: silentLog() });
   }
 
@@ -46,13 +46,13 @@ class Desk implements AsyncDisposable {
 }
 
 test('the next daemon knows completed requests, by caller and content', async () => {
-  await using desk = new Desk();
-  await using first = await desk.daemon();
+  await using scene = new Fixture();
+  await using first = await scene.daemon();
   const completion = first.of(named('t'));
   expect(completion.result).toBe(undefined);
-  await desk.store.commit(completion.part({ id: 'one', at: 1.5 }));
+  await scene.store.commit(completion.part({ id: 'one', at: 1.5 }));
 
-  await using second = await desk.daemon();
+  await using second = await scene.daemon();
   expect(second.of(named('t')).result).toEqual({ id: 'one', at: 1.5 });
   expect(() => second.of(named('t', 'other')).result).toThrow(/another request/);
   expect(second.of(named('t', 'r', `${PRINCIPAL}x`)).result).toBe(undefined);
@@ -60,68 +60,68 @@ test('the next daemon knows completed requests, by caller and content', async ()
 });
 
 test('only one of two daemons completes concurrent identical requests', async () => {
-  await using desk = new Desk();
-  await using first = await desk.daemon();
-  await using second = await desk.daemon();
+  await using scene = new Fixture();
+  await using first = await scene.daemon();
+  await using second = await scene.daemon();
   const parts = [first, second].map((one) => one.of(named('t')).part({}));
-  const outcomes = await Promise.allSettled(parts.map((part) => desk.store.commit(part)));
+  const outcomes = await Promise.allSettled(parts.map((part) => scene.store.commit(part)));
   expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected']);
   await expect.poll(() => second.of(named('t')).result).toEqual({});
   expect(() => second.of(named('t')).part({})).toThrow(/just been completed/);
 });
 
 test('expired records are ignored and deleted', async () => {
-  await using desk = new Desk();
-  await using completions = await desk.daemon();
+  await using scene = new Fixture();
+  await using completions = await scene.daemon();
   const put = async (token: string): Promise<void> => {
-    await desk.store.commit(completions.of(named(token)).part({ token }));
+    await scene.store.commit(completions.of(named(token)).part({ token }));
   };
   await put('old');
-  desk.time.wire += LIMITS.idempotency_ttl_ms - 1_000;
+  scene.time.real += LIMITS.idempotency_ttl_ms - 1_000;
   await put('young');
   await expect.poll(() => completions.of(named('old')).result).toEqual({ token: 'old' });
-  desk.time.wire += 1_000;
+  scene.time.real += 1_000;
   expect(completions.of(named('old')).result).toBe(undefined);
   // an expired token can be reused
   await put('old');
   await completions.sweep();
-  expect(await desk.count()).toBe(2);
-  desk.time.wire += LIMITS.idempotency_ttl_ms;
+  expect(await scene.count()).toBe(2);
+  scene.time.real += LIMITS.idempotency_ttl_ms;
   await completions.sweep();
-  expect(await desk.count()).toBe(0);
+  expect(await scene.count()).toBe(0);
 });
 
 test('the number of records is limited, and the oldest are deleted first', async () => {
-  await using desk = new Desk();
-  await using completions = await desk.daemon();
+  await using scene = new Fixture();
+  await using completions = await scene.daemon();
   const { idempotency_entries_max: max, store_commit_writes_max: atOnce } = LIMITS;
   const total = max + 2 * atOnce;
   for (let from = 0; from < total; from += atOnce) {
     const tokens = Array.from({ length: Math.min(atOnce, total - from) }, (_, at) => from + at);
     const parts = tokens.map((token) => completions.of(named(String(token))).part({}));
-    await desk.store.commit(joinParts(...parts));
+    await scene.store.commit(joinParts(...parts));
   }
-  await expect.poll(() => desk.count()).toBeLessThanOrEqual(max + atOnce);
+  await expect.poll(() => scene.count()).toBeLessThanOrEqual(max + atOnce);
   await completions.sweep();
-  expect(await desk.count()).toBe(max);
+  expect(await scene.count()).toBe(max);
   expect(completions.of(named('0')).result).toBe(undefined);
   expect(completions.of(named(String(total - 1))).result).toEqual({});
 });
 
 test('a corrupt record is deleted', async () => {
-  await using desk = new Desk();
+  await using scene = new Fixture();
   const key = KEYSPACE.completion('x');
   const value = Uint8Array.of(1, 2);
-  await desk.store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
-  await using completions = await desk.daemon();
+  await scene.store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
+  await using completions = await scene.daemon();
   await completions.sweep();
-  expect(await desk.count()).toBe(0);
+  expect(await scene.count()).toBe(0);
 });
 
 test('KMS applies a change once, and returns the same result when it is repeated', async () => {
   await using fixture = await KmsFixture.open();
   const { store, kms } = fixture;
-  const options = { store, clock: { wire: Date.now }, log: silentLog() };
+  const options = { store, clock: { real: Date.now }, log: silentLog() };
   const perform = async (by: Completions, action: string, params: object): Promise<object> => {
     const completion = by.of(named(action, JSON.stringify(params)));
     return await kms.perform(action, params, 'cbor', ROOT, { ...newCall(), completion }, 'test');

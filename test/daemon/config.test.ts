@@ -136,8 +136,8 @@ describe('an error names the setting', () => {
     ['hsms: 1\nhsms: 2\n', /line 2, column 1: this name is already used/],
     ['{"hsms": 1, "hsms": 2}', /line 1, column 13: this name is already used/],
     ['secretAccessKey: "hidden\n', /^(?!.*hidden).*keyspan\.yaml cannot be read: line 2, column 1/],
-  ])('%j', async (yaml, sentence) => {
-    expect(await refused(yaml)).toMatch(sentence);
+  ])('%j', async (yaml, pattern) => {
+    expect(await refused(yaml)).toMatch(pattern);
   });
 
   test.each([
@@ -148,8 +148,8 @@ describe('an error names the setting', () => {
     [['--dance'], /^KeyspanUsage: .*dance/],
     [['--hsms'], /^KeyspanUsage: .*hsms/],
     [['three'], /^KeyspanUsage: .*three/],
-  ])('%j', async (args, sentence) => {
-    expect(await refused(undefined, ...args)).toMatch(sentence);
+  ])('%j', async (args, pattern) => {
+    expect(await refused(undefined, ...args)).toMatch(pattern);
   });
 
   test('a file written on Windows is read, or refused because of its encoding', async () => {

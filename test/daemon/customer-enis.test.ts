@@ -6,7 +6,7 @@ import { CloudHsmAccount } from '../support/cloudhsm-account.js';
 import { eventually } from '../support/daemon-fixture.js';
 
 /** Whether a cluster whose certificate was issued by `ca` accepts TLS connections at `host`. */
-function answers(host: string, ca: string): Promise<boolean> {
+function acceptsTls(host: string, ca: string): Promise<boolean> {
   // the certificate names no address, because openssl created it from the CSR
   const options = { host, port: WEBSOCKET_PORT, ca, checkServerIdentity: () => undefined };
   return new Promise((resolve) => {
@@ -30,7 +30,7 @@ test('an ENI whose address is in use starts listening once the address is free',
     async () => (account.daemon.log().includes('could not open the ENIs') ? true : undefined),
     'it was tried',
   );
-  expect(await answers(EniIp, ca)).toBe(false);
+  expect(await acceptsTls(EniIp, ca)).toBe(false);
   await new Promise((resolve) => squatter.close(resolve));
-  await eventually(async () => ((await answers(EniIp, ca)) ? true : undefined), 'it is open');
+  await eventually(async () => ((await acceptsTls(EniIp, ca)) ? true : undefined), 'it is open');
 });

@@ -20,7 +20,7 @@ async function start(options: FixtureOptions = {}): Promise<DaemonFixture> {
 }
 
 /** Creates a key on every HSM and an alias for it, and returns a ciphertext encrypted with it. */
-async function fill(daemon: DaemonFixture): Promise<Uint8Array> {
+async function createTestData(daemon: DaemonFixture): Promise<Uint8Array> {
   await using client = await daemon.client();
   const { KeyId } = await client.kms.createKey();
   // a key is acknowledged once two HSMs have it, and a third may get it a moment later; each HSM
@@ -34,14 +34,14 @@ async function fill(daemon: DaemonFixture): Promise<Uint8Array> {
   return (await client.kms.encrypt(request)).CiphertextBlob;
 }
 
-async function open(daemon: DaemonFixture, CiphertextBlob: Uint8Array): Promise<void> {
+async function expectDecrypts(daemon: DaemonFixture, CiphertextBlob: Uint8Array): Promise<void> {
   await using client = await daemon.client();
   const { Plaintext } = await client.kms.decrypt({ CiphertextBlob });
   expect(Buffer.from(Plaintext)).toEqual(PLAINTEXT);
   await client.kms.encrypt({ KeyId: 'alias/kept', Plaintext: PLAINTEXT });
 }
 
-const idsOf = (status: StatusDocument): string[] => status.cluster.hsms.map(({ id }) => id);
+const getHsmIds = (status: StatusDocument): string[] => status.cluster.hsms.map(({ id }) => id);
 
 /** Starts the daemon, expects the start to fail, and returns the error. */
 async function refusal(
@@ -61,35 +61,35 @@ describe('a permanent home', () => {
     const daemon = await start({ port });
     const before = await daemon.status();
     const pems = daemon.pems();
-    const sealed = await fill(daemon);
+    const ciphertext = await createTestData(daemon);
     expect(await daemon.down()).toBe(0);
     await daemon.noProcesses();
     expect(exists(daemon.home.runtime)).toBe(false);
     // command-line options do not change an existing cluster
     const after = await daemon.up({ port, hsms: 5, region: 'eu-west-1' });
     expect(after.cluster.id).toBe(before.cluster.id);
-    expect(idsOf(after)).toEqual(idsOf(before));
+    expect(getHsmIds(after)).toEqual(getHsmIds(before));
     expect(after.endpoints).toEqual(before.endpoints);
     expect(after.cluster.region).toBe(before.cluster.region);
     expect(daemon.pems()).toEqual(pems);
-    await open(daemon, sealed);
+    await expectDecrypts(daemon, ciphertext);
   });
 
   test('has one daemon: a second one is refused with advice', async () => {
     const daemon = await start({ hsms: 1 });
-    const sealed = await fill(daemon);
+    const ciphertext = await createTestData(daemon);
     const second = await refusal(daemon);
     expect(second.code).toBe('StoreInUse');
     expect(second.message).toMatch(/^Another Keyspan daemon .*keyspan down.*--home/);
     const third = await refusal(daemon, { ephemeral: true });
     expect(third.code).toBe('KeyspanConfig');
     expect(third.message).toContain('permanent');
-    await open(daemon, sealed);
+    await expectDecrypts(daemon, ciphertext);
   });
 
   test('survives kill -9 of its daemon, even with a hung HSM', async () => {
     const daemon = await start();
-    const sealed = await fill(daemon);
+    const ciphertext = await createTestData(daemon);
     for (const stopped of [false, true]) {
       const [first] = await daemon.allActive();
       const before = daemon.processes();
@@ -103,7 +103,7 @@ describe('a permanent home', () => {
         return left.length === 0 ? true : undefined;
       }, 'the processes of the killed daemon end');
       expect(gone).toBe(true);
-      await open(daemon, sealed);
+      await expectDecrypts(daemon, ciphertext);
     }
   });
 
@@ -129,8 +129,8 @@ describe('a permanent home', () => {
 
   test('does not restart HSMs that the operator killed, even the last one', async () => {
     const daemon = await start();
-    const sealed = await fill(daemon);
-    const ids = idsOf(await daemon.status());
+    const ciphertext = await createTestData(daemon);
+    const ids = getHsmIds(await daemon.status());
     const [first = ''] = ids;
     await callAdmin(daemon.home, 'HsmKill', { id: first });
     await daemon.hsm(first, 'KILLED');
@@ -138,11 +138,11 @@ describe('a permanent home', () => {
     const degraded = await daemon.up();
     expect(degraded.state).toBe('DEGRADED');
     expect(degraded.cluster.hsms.map(({ state }) => state)).toEqual(['KILLED', 'ACTIVE', 'ACTIVE']);
-    await open(daemon, sealed);
+    await expectDecrypts(daemon, ciphertext);
     for (const id of ids.slice(1)) await callAdmin(daemon.home, 'HsmKill', { id });
     await daemon.down();
-    const dark = await daemon.up();
-    expect(dark.state).toBe('UNAVAILABLE');
+    const withoutHsms = await daemon.up();
+    expect(withoutHsms.state).toBe('UNAVAILABLE');
     await daemon.noProcesses();
     await callAdmin(daemon.home, 'HsmStart', { id: first });
     await daemon.hsm(first);
@@ -150,26 +150,26 @@ describe('a permanent home', () => {
       const { endpoints } = await daemon.status();
       return endpoints.websocket.length > 0 ? true : undefined;
     }, 'the doors open');
-    await open(daemon, sealed);
+    await expectDecrypts(daemon, ciphertext);
   });
 
   test('continues with the HSMs whose tokens are left', async () => {
     const daemon = await start();
-    const sealed = await fill(daemon);
-    const [lost = ''] = idsOf(await daemon.status());
+    const ciphertext = await createTestData(daemon);
+    const [lost = ''] = getHsmIds(await daemon.status());
     await daemon.down();
     rmSync(join(daemon.home.hsms, lost, 'tokens'), { recursive: true });
     const status = await daemon.up();
     expect(status.state).toBe('DEGRADED');
     expect(status.cluster.hsms[0]?.state).toBe('FAILED');
-    await open(daemon, sealed);
+    await expectDecrypts(daemon, ciphertext);
     expect(readdirSync(join(daemon.home.hsms, lost, 'tokens'))).toEqual([]);
   });
 
   test('does not start, and creates nothing, when every token is gone', async () => {
     const daemon = await start({ hsms: 2 });
-    await fill(daemon);
-    const ids = idsOf(await daemon.status());
+    await createTestData(daemon);
+    const ids = getHsmIds(await daemon.status());
     await daemon.down();
     for (const id of ids) rmSync(join(daemon.home.hsms, id), { recursive: true });
     const { code, message } = await refusal(daemon);
@@ -188,7 +188,7 @@ describe('a passphrase', () => {
 
   test('is required at the next start, and must be correct', async () => {
     const daemon = await start({ hsms: 1, env });
-    const sealed = await fill(daemon);
+    const ciphertext = await createTestData(daemon);
     await daemon.down();
     const wrong = await refusal(daemon, { env: { KEYSPAN_PASSPHRASE: 'battery staple' } });
     expect(wrong.code).toBe('KeyspanConfig');
@@ -196,7 +196,7 @@ describe('a passphrase', () => {
     const missing = await refusal(daemon);
     expect(missing.message).toMatch(/needs a passphrase: set KEYSPAN_PASSPHRASE/);
     await daemon.up({ env });
-    await open(daemon, sealed);
+    await expectDecrypts(daemon, ciphertext);
     expect(daemon.log()).not.toContain(env.KEYSPAN_PASSPHRASE);
   });
 });
@@ -205,8 +205,8 @@ describe('one HSM', () => {
   test('acknowledges keys alone, and reports it', async () => {
     const daemon = await start({ hsms: 1 });
     expect((await daemon.status()).cluster.keyAvailabilityCheck).toBe(false);
-    const sealed = await fill(daemon);
-    await open(daemon, sealed);
+    const ciphertext = await createTestData(daemon);
+    await expectDecrypts(daemon, ciphertext);
   });
 
   test('is not enough to acknowledge a key in a cluster of two', async () => {
@@ -224,7 +224,7 @@ describe('an ephemeral home', () => {
   test('leaves nothing behind', async () => {
     const daemon = await start({ ephemeral: true, hsms: 1 });
     const { root, runtime } = daemon.home;
-    await fill(daemon);
+    await createTestData(daemon);
     expect(await daemon.down()).toBe(0);
     expect(existsSync(root) ? readdirSync(root) : []).toEqual([]);
     expect(existsSync(runtime)).toBe(false);
@@ -233,19 +233,19 @@ describe('an ephemeral home', () => {
 
   test('has one daemon too, and a second one does not clear it', async () => {
     const daemon = await start({ ephemeral: true, hsms: 1 });
-    const sealed = await fill(daemon);
+    const ciphertext = await createTestData(daemon);
     for (const options of [{ ephemeral: true }, {}]) {
       const { code, message } = await refusal(daemon, options);
       expect(code).toBe('StoreInUse');
       expect(message).toContain('keyspan down');
     }
-    await open(daemon, sealed);
+    await expectDecrypts(daemon, ciphertext);
   });
 
   test('is empty after kill -9, and kills the hung processes that were left in it', async () => {
     const daemon = await start({ ephemeral: true, hsms: 1 });
     const before = await daemon.status();
-    await fill(daemon);
+    await createTestData(daemon);
     const [stopped] = daemon.processes();
     signal(stopped, 'SIGSTOP');
     await daemon.kill();
@@ -260,10 +260,10 @@ describe('an ephemeral home', () => {
 
 test('two homes run side by side', async () => {
   const [one, two] = await Promise.all([start({ hsms: 1 }), start({ hsms: 1 })]);
-  const [sealedByOne] = await Promise.all([fill(one), fill(two)]);
+  const [firstCiphertext] = await Promise.all([createTestData(one), createTestData(two)]);
   expect((await one.status()).endpoints).not.toEqual((await two.status()).endpoints);
   await using client = await two.client();
-  await expect(client.kms.decrypt({ CiphertextBlob: sealedByOne })).rejects.toMatchObject({
+  await expect(client.kms.decrypt({ CiphertextBlob: firstCiphertext })).rejects.toMatchObject({
     code: 'AccessDeniedException',
   });
 });
@@ -272,7 +272,7 @@ test('HSMs on consecutive ports of one address', async () => {
   const daemon = await start({ hsms: 2, eniMode: 'ports', bind: '127.0.0.1' });
   const ports = (await daemon.status()).endpoints.websocket.map((url) => new URL(url).port);
   expect(Number(ports[1])).toBe(Number(ports[0]) + 1);
-  await open(daemon, await fill(daemon));
+  await expectDecrypts(daemon, await createTestData(daemon));
 });
 
 /**

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
 import { diagnose } from '../../src/cli/pkcs11/doctor.js';
-import { addressOf, applicationSocket } from '../../src/cli/pkcs11/module.js';
+import { formatSocketAddress, applicationSocket } from '../../src/cli/pkcs11/module.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { P11Client } from '../support/p11-client.js';
 
@@ -19,7 +19,7 @@ const GREET = `
   socket.write(Buffer.of(0));`;
 
 /** Connects to a socket from another user's process, and returns the outcome. */
-function tried(socket: string, of: { readonly gid: number }): string {
+function connectAsStranger(socket: string, of: { readonly gid: number }): string {
   const options = { uid: STRANGER, gid: of.gid, cwd: '/', encoding: 'utf8' } as const;
   return spawnSync(process.execPath, ['-e', GREET, socket], options).stdout.trim();
 }
@@ -38,15 +38,17 @@ test('a group can use the PKCS #11 socket, and nothing else', async () => {
   expect(statSync(dirname(socket)).mode & 0o777).toBe(0o710);
   expect(statSync(home.runtime).mode & 0o777).toBe(0o700);
   if (isRoot) {
-    expect(tried(socket, { gid: group })).toBe('lets in');
-    expect(tried(socket, { gid: STRANGER })).toBe('EACCES');
+    expect(connectAsStranger(socket, { gid: group })).toBe('lets in');
+    expect(connectAsStranger(socket, { gid: STRANGER })).toBe('EACCES');
     for (const path of [home.adminSocket, home.pkcs11Socket]) {
-      expect(tried(path, { gid: group })).toBe('EACCES');
+      expect(connectAsStranger(path, { gid: group })).toBe('EACCES');
     }
   }
   // the original address still works for the daemon's own user
   expect(await (await P11Client.connect(home.pkcs11Socket)).slots()).toHaveLength(1);
-  const [, found, address] = await diagnose(home, { P11_KIT_SERVER_ADDRESS: addressOf(socket) });
+  const [, found, address] = await diagnose(home, {
+    P11_KIT_SERVER_ADDRESS: formatSocketAddress(socket),
+  });
   expect(found?.what).toBe(`${socket} is accessible to you and group ${group}, and responds`);
   expect(address?.isFine).toBe(true);
 

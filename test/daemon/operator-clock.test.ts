@@ -35,7 +35,7 @@ test('the clock moves back only with force, and only within its limits', async (
   expect(clock.offsetMs).toBe(30 * DAY_MS);
   await clock.advance({ byMs: -DAY_MS, force: true });
   expect(clock.offsetMs).toBe(29 * DAY_MS);
-  const byMs = LIMITS.civil_offset_max_ms;
+  const byMs = LIMITS.simulated_offset_max_ms;
   await expect(clock.advance({ byMs, force: true })).rejects.toMatchObject(refused);
   await clock.reset({ force: true });
   expect(clock.offsetMs).toBe(0);

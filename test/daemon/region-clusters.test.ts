@@ -41,7 +41,7 @@ async function restart(regions: Record<string, string>): Promise<void> {
 }
 
 /** Runs `work` as the account's root user in a region. */
-async function within<T>(region: string, work: (kms: KMS) => Promise<T>): Promise<T> {
+async function inRegion<T>(region: string, work: (kms: KMS) => Promise<T>): Promise<T> {
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
   const config: KMSClientConfig = { endpoint: account.url, region, credentials, maxAttempts: 1 };
   const kms = new KMS(config);
@@ -53,7 +53,7 @@ async function within<T>(region: string, work: (kms: KMS) => Promise<T>): Promis
 }
 
 async function replicated(input: object): Promise<string> {
-  return await within(REGION, async (kms) => {
+  return await inRegion(REGION, async (kms) => {
     const { KeyMetadata } = await kms.createKey({ ...input, MultiRegion: true });
     const { KeyId } = KeyMetadata ?? {};
     await kms.replicateKey({ KeyId, ReplicaRegion: IRELAND });
@@ -88,7 +88,7 @@ test("a region's own HSMs are enough to use the replica of another region's key"
     replicated({ KeySpec: 'RSA_2048', KeyUsage: 'SIGN_VERIFY' }),
   ]);
   const authenticate = { KeyId: mac, Message, MacAlgorithm: 'HMAC_SHA_256' } as const;
-  const [blobs, Mac] = await within(REGION, async (kms) => {
+  const [blobs, Mac] = await inRegion(REGION, async (kms) => {
     const before = await kms.encrypt({ KeyId: aes, Plaintext });
     await kms.rotateKeyOnDemand({ KeyId: aes });
     const after = await kms.encrypt({ KeyId: aes, Plaintext });
@@ -102,10 +102,10 @@ test("a region's own HSMs are enough to use the replica of another region's key"
   ];
   await withoutOwnHsm(async () => {
     const unavailable = { name: 'KeyUnavailableException' };
-    await within(REGION, (kms) =>
+    await inRegion(REGION, (kms) =>
       expect(kms.encrypt({ KeyId: aes, Plaintext })).rejects.toMatchObject(unavailable),
     );
-    await within(IRELAND, async (kms) => {
+    await inRegion(IRELAND, async (kms) => {
       for (const CiphertextBlob of blobs) {
         const opened = await kms.decrypt({ CiphertextBlob });
         expect(Buffer.from(opened.Plaintext ?? [])).toEqual(Plaintext);
@@ -131,9 +131,9 @@ test("a region's HSMs have the material of a seeded replica", async () => {
   const material = Buffer.alloc(32, 'seeded').toString('base64');
   const path = daemon.writeSeed({ keys: [{ id, material, replicas: [IRELAND] }] });
   expect(await callAdmin(daemon.home, 'Seed', { path })).toEqual({ made: 1, present: 0 });
-  const { CiphertextBlob } = await within(REGION, (kms) => kms.encrypt({ KeyId: id, Plaintext }));
+  const { CiphertextBlob } = await inRegion(REGION, (kms) => kms.encrypt({ KeyId: id, Plaintext }));
   await withoutOwnHsm(async () => {
-    const opened = await within(IRELAND, (kms) => kms.decrypt({ CiphertextBlob }));
+    const opened = await inRegion(IRELAND, (kms) => kms.decrypt({ CiphertextBlob }));
     expect(Buffer.from(opened.Plaintext ?? [])).toEqual(Plaintext);
   });
 });
@@ -141,31 +141,31 @@ test("a region's HSMs have the material of a seeded replica", async () => {
 test('a snapshot has the keys of both clusters', async () => {
   const { home } = account.daemon;
   const KeyId = await replicated({});
-  const { CiphertextBlob } = await within(REGION, (kms) => kms.encrypt({ KeyId, Plaintext }));
+  const { CiphertextBlob } = await inRegion(REGION, (kms) => kms.encrypt({ KeyId, Plaintext }));
   const { id } = await callAdmin(home, 'SnapshotTake');
   const deletion = { KeyId, PendingWindowInDays: 7 };
   for (const region of [IRELAND, REGION]) {
-    await within(region, (kms) => kms.scheduleKeyDeletion(deletion));
+    await inRegion(region, (kms) => kms.scheduleKeyDeletion(deletion));
     await callAdmin(home, 'ClockAdvance', { byMs: 691_200_000 });
-    await within(region, (kms) =>
+    await inRegion(region, (kms) =>
       expect(kms.decrypt({ CiphertextBlob })).rejects.toThrow('does not exist'),
     );
   }
   await callAdmin(home, 'SnapshotRestore', { id });
   for (const region of [IRELAND, REGION]) {
-    const opened = await within(region, (kms) => kms.decrypt({ CiphertextBlob }));
+    const opened = await inRegion(region, (kms) => kms.decrypt({ CiphertextBlob }));
     expect(Buffer.from(opened.Plaintext ?? [])).toEqual(Plaintext);
   }
 });
 
 test('a replication that was killed while copying can be repeated', async () => {
   const { daemon } = account;
-  const KeyId = await within(REGION, async (kms) => {
+  const KeyId = await inRegion(REGION, async (kms) => {
     const { KeyMetadata } = await kms.createKey({ MultiRegion: true });
     return KeyMetadata?.KeyId ?? expect.unreachable();
   });
   const replicate = (): Promise<unknown> =>
-    within(REGION, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: IRELAND }));
+    inRegion(REGION, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: IRELAND }));
   const step = { operation: 'replication.prepared', when: 'after', nth: 1, times: 1 };
   const rule = { ...step, action: { do: 'crash' } };
   await callAdmin(daemon.home, 'FaultAdd', { hsm: 'daemon', rule });
@@ -173,11 +173,11 @@ test('a replication that was killed while copying can be repeated', async () => 
   await daemon.kill();
   await account.up(OPTIONS);
   await account.active(cluster, 1);
-  await within(IRELAND, (kms) =>
+  await inRegion(IRELAND, (kms) =>
     expect(kms.describeKey({ KeyId })).rejects.toMatchObject({ name: 'NotFoundException' }),
   );
   await replicate();
-  await within(IRELAND, (kms) => kms.encrypt({ KeyId, Plaintext }));
+  await inRegion(IRELAND, (kms) => kms.encrypt({ KeyId, Plaintext }));
 });
 
 test('the cluster keeps its last HSM', async () => {

@@ -108,9 +108,10 @@ describe('an invalid seed is refused with the location', () => {
     await one.down();
     const wrong = await up(wrongKey());
     expect(wrong.code).toBe(1);
-    const sentence = 'other.json cannot be used: keys[0].material: must be 32 bytes in base64';
+    const expectedMessage =
+      'other.json cannot be used: keys[0].material: must be 32 bytes in base64';
     expect(failure(wrong)).toMatchObject({
-      error: { message: expect.stringContaining(sentence) as string },
+      error: { message: expect.stringContaining(expectedMessage) as string },
     });
     const another = await up(otherKey());
     expect(another.code).toBe(1);
@@ -133,10 +134,10 @@ test("no file in the home contains the seed's secrets", () => {
   for (const path of files) {
     const content = readFileSync(path);
     for (const secret of [MATERIAL, OLDER]) {
-      const forms = [secret, secret.toString('hex'), secret.toString('base64')];
+      const encodings = [secret, secret.toString('hex'), secret.toString('base64')];
       expect(content.includes(SECRET), path).toBe(false);
       expect(
-        forms.map((form) => content.includes(form)),
+        encodings.map((form) => content.includes(form)),
         path,
       ).toEqual([false, false, false]);
     }

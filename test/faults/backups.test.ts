@@ -7,9 +7,9 @@ import { eventually } from '../support/daemon-fixture.js';
 import { FaultScene } from '../support/fault-scene.js';
 import {
   armHsm,
-  haveStruck,
-  isSettled,
-  isWhole,
+  expectFaultsFired,
+  waitUntilSettled,
+  expectRecovered,
   killDaemonAt,
   operate,
 } from '../support/stepped-fault.js';
@@ -27,8 +27,8 @@ afterAll(async () => {
 
 // wait until any HSM that the previous test killed is back
 beforeEach(async () => {
-  await isSettled(scene);
-  await noneIsHalf();
+  await waitUntilSettled(scene);
+  await expectNoPartialBackup();
 });
 
 const listed = async (): Promise<readonly BackupStatus[]> =>
@@ -41,7 +41,7 @@ const newest = (): Promise<BackupStatus> =>
   }, 'a backup that is ready');
 
 /** Waits until every backup is ready and has its file, and no other file is left. */
-async function noneIsHalf(): Promise<void> {
+async function expectNoPartialBackup(): Promise<void> {
   await eventually(async () => {
     const backups = await listed();
     const files = readdirSync(scene.daemon.home.backups).sort();
@@ -52,13 +52,15 @@ async function noneIsHalf(): Promise<void> {
 }
 
 /** Adds an HSM, which triggers a backup, and then removes the HSM again. */
-async function joined(during: (join: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
+async function addAndRemoveHsm(
+  during: (join: () => Promise<unknown>) => Promise<unknown>,
+): Promise<void> {
   const before = (await scene.daemon.hsms()).map(({ id }) => id);
   await during(() => operate(scene, 'HsmAdd'));
   // a scheduled backup may have reached the step first; if the request was lost that way, repeat it
   if ((await scene.daemon.hsms()).length === before.length) await operate(scene, 'HsmAdd');
-  await isWhole(scene);
-  await noneIsHalf();
+  await expectRecovered(scene);
+  await expectNoPartialBackup();
   const more = (await scene.daemon.hsms()).filter(({ id }) => !before.includes(id));
   expect(more).toHaveLength(1);
   for (const { id } of more) await operate(scene, 'HsmRemove', { id });
@@ -68,7 +70,7 @@ describe('a backup is either complete or absent', () => {
   test.each(['backup.begun', 'backup.written'] as const)(
     'when the daemon is killed at %s',
     async (step) => {
-      await joined((join) => killDaemonAt(scene, step, join));
+      await addAndRemoveHsm((join) => killDaemonAt(scene, step, join));
     },
   );
 
@@ -80,7 +82,7 @@ describe('a backup is either complete or absent', () => {
   ] as const)('when the source HSM is killed at %s, %s the operation', async (operation, when) => {
     const count = (await listed()).length;
     const hsm = (await scene.daemon.hsms())[0]?.id ?? '';
-    await joined(async (join) => {
+    await addAndRemoveHsm(async (join) => {
       await armHsm(scene, { hsm, operation, when });
       await join();
       await eventually(async () => {
@@ -93,8 +95,8 @@ describe('a backup is either complete or absent', () => {
         'a backup',
       );
     });
-    await haveStruck(scene);
-    await noneIsHalf();
+    await expectFaultsFired(scene);
+    await expectNoPartialBackup();
   });
 });
 
@@ -128,13 +130,13 @@ describe("a cluster's last HSM is deleted atomically, and its keys can be restor
       return cluster.Hsms?.length === 0 ? cluster : undefined;
     }, 'the last HSM is gone');
     expect(State).toBe('ACTIVE');
-    await noneIsHalf();
+    await expectNoPartialBackup();
     const asking = await client();
     const AvailabilityZone = `${REGION}a`;
     await asking.send(new sdk.CreateHsmCommand({ ClusterId, AvailabilityZone }));
     asking.destroy();
     await scene.daemon.allActive();
-    await isWhole(scene);
+    await expectRecovered(scene);
   }
 
   test.each([
@@ -169,7 +171,7 @@ describe("a cluster's last HSM is deleted atomically, and its keys can be restor
       await deleteLast();
       await killDaemonAt(scene, step, createAgain);
       await scene.daemon.allActive();
-      await isWhole(scene);
+      await expectRecovered(scene);
     },
   );
 });

@@ -19,11 +19,11 @@ beforeAll(async () => {
 });
 afterAll(() => account?.[Symbol.asyncDispose]());
 
-const statusOf = async (id: string): Promise<ClusterStatus | undefined> =>
+const getClusterStatus = async (id: string): Promise<ClusterStatus | undefined> =>
   (await callAdmin(account.daemon.home, 'Status')).clusters.find((cluster) => cluster.id === id);
 
 /** Waits until the HSMs that were deleted are gone. */
-async function deletionsEnd(id: string): Promise<void> {
+async function waitForDeletions(id: string): Promise<void> {
   await eventually(async () => {
     const states = ((await account.cluster(id)).Hsms ?? []).map((hsm) => hsm.State);
     return states.includes('DELETE_IN_PROGRESS') ? undefined : true;
@@ -34,7 +34,7 @@ async function deletionsEnd(id: string): Promise<void> {
  * Follows the documented commands from the cluster's current state to an active cluster with two
  * HSMs, and then deletes the first HSM.
  */
-async function goOn(id: string): Promise<void> {
+async function finishCeremony(id: string): Promise<void> {
   const { State, Hsms = [] } = await account.cluster(id);
   if (State === 'UNINITIALIZED' && Hsms.length === 0) await account.createHsm(id);
   if (State === 'UNINITIALIZED') await account.initialize(id);
@@ -43,7 +43,7 @@ async function goOn(id: string): Promise<void> {
     async () => ((await account.cluster(id)).State === 'ACTIVE' ? true : undefined),
     'the cluster is active',
   );
-  await deletionsEnd(id);
+  await waitForDeletions(id);
   const zones = ['a', 'b'].map((letter) => ({ AvailabilityZone: `${REGION}${letter}` }));
   const left = (await account.cluster(id)).Hsms?.length ?? 0;
   for (const zone of zones.slice(left)) await account.createHsm(id, zone);
@@ -102,7 +102,7 @@ describe('the ceremony can be completed', () => {
         await account.daemon.kill();
         await asked;
         await account.up();
-        await goOn(id);
+        await finishCeremony(id);
         await account.daemon.kill();
         await account.up();
         await account.active(id, 1);
@@ -117,20 +117,22 @@ describe('the ceremony can be completed', () => {
     async (name) => {
       const id = await clusterBefore(name);
       // the last HSM in the list could be one that an earlier step deleted, which exits on its own
-      await deletionsEnd(id);
-      const pidOf = async (): Promise<number | undefined> =>
-        (await statusOf(id))?.hsms.at(-1)?.pid ?? undefined;
-      const before = name.startsWith('Delete') ? await pidOf() : undefined;
+      await waitForDeletions(id);
+      const getLastPid = async (): Promise<number | undefined> =>
+        (await getClusterStatus(id))?.hsms.at(-1)?.pid ?? undefined;
+      const before = name.startsWith('Delete') ? await getLastPid() : undefined;
       const asked = STEPS[name]?.(id).catch(() => undefined);
-      const pid = before ?? (await eventually(pidOf, 'an HSM process'));
+      const pid = before ?? (await eventually(getLastPid, 'an HSM process'));
       signal(pid, 'SIGKILL');
       await asked;
       await eventually(
         async () =>
-          (await statusOf(id))?.hsms.every(({ state }) => state === 'ACTIVE') ? true : undefined,
+          (await getClusterStatus(id))?.hsms.every(({ state }) => state === 'ACTIVE')
+            ? true
+            : undefined,
         'the HSMs serve again',
       );
-      await goOn(id);
+      await finishCeremony(id);
       await remove(id);
     },
     60_000,

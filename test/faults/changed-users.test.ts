@@ -3,7 +3,7 @@ import { pause } from '../../src/core/deadline.js';
 import type { ListedUser } from '../../src/protocol/hsm/session.js';
 import { eventually, signal } from '../support/daemon-fixture.js';
 import { FaultScene } from '../support/fault-scene.js';
-import { armHsm, isBack, killDaemonAt, operate } from '../support/stepped-fault.js';
+import { armHsm, waitForRestart, killDaemonAt, operate } from '../support/stepped-fault.js';
 import { cryptoUser, UserAdmin } from '../support/user-admin.js';
 
 const [OLD, NEW] = ['password-1', 'password-2'];
@@ -40,7 +40,7 @@ const logsIn = (username: string, password: string): Promise<boolean> =>
   }, `an answer to ${username}`);
 
 /** Runs `work` with all other HSMs stopped, to check what this HSM knows. */
-async function alone(hsm: string, work: () => Promise<void>): Promise<void> {
+async function withOnlyHsm(hsm: string, work: () => Promise<void>): Promise<void> {
   const others = (await scene.daemon.allActive()).filter(({ id }) => id !== hsm);
   for (const { id } of others) await operate(scene, 'HsmStop', { id });
   try {
@@ -87,8 +87,8 @@ test('an HSM that crashed receives user changes before it handles requests again
     return now.find(({ id }) => id === hsm.id)?.state === 'ACTIVE' ? undefined : true;
   }, 'it is away');
   await changeAll('crashed');
-  await isBack(scene, hsm);
-  await alone(hsm.id, () => isChanged('crashed'));
+  await waitForRestart(scene, hsm);
+  await withOnlyHsm(hsm.id, () => isChanged('crashed'));
 });
 
 test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'])(
@@ -103,7 +103,7 @@ test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'])(
     while ((await operate(scene, 'FaultList')).faults.length > 0) await pause(20);
     await changeAll(name);
     const { id } = await joining;
-    await alone(id, () => isChanged(name));
+    await withOnlyHsm(id, () => isChanged(name));
     await operate(scene, 'HsmRemove', { id });
   },
 );
@@ -116,7 +116,7 @@ test('an HSM that hung receives user changes before it handles requests again', 
   await changeAll('still');
   signal(hsm.pid, 'SIGCONT');
   await scene.daemon.allActive();
-  await alone(hsm.id, () => isChanged('still'));
+  await withOnlyHsm(hsm.id, () => isChanged('still'));
 });
 
 test('an HSM that dies during a change is reported, and does not let the user in', async () => {
@@ -127,12 +127,12 @@ test('an HSM that dies during a change is reported, and does not let the user in
   await expect(admin.changePassword('dying', NEW)).rejects.toMatchObject({
     message: 'User change-password failed on 1 of 3 connections',
   });
-  await isBack(scene, hsm);
+  await waitForRestart(scene, hsm);
   expect(await listed('dying')).toMatchObject({ 'missed-by': [hsm.id] });
-  await alone(hsm.id, async () => expect(await logsIn('dying', OLD)).toBe(false));
+  await withOnlyHsm(hsm.id, async () => expect(await logsIn('dying', OLD)).toBe(false));
   expect(await admin.changePassword('dying', NEW)).toEqual(cryptoUser('dying'));
   expect(await listed('dying')).not.toHaveProperty('missed-by');
-  await alone(hsm.id, async () => expect(await logsIn('dying', NEW)).toBe(true));
+  await withOnlyHsm(hsm.id, async () => expect(await logsIn('dying', NEW)).toBe(true));
 });
 
 test('an HSM that the operator stopped is reported, and does not let the user in', async () => {
@@ -145,7 +145,7 @@ test('an HSM that the operator stopped is reported, and does not let the user in
   await scene.daemon.allActive();
   const shown = { 'cluster-coverage': 'inconsistent', 'missed-by': [id] };
   expect(await listed('stopped')).toMatchObject(shown);
-  await alone(id, async () => expect(await logsIn('stopped', OLD)).toBe(false));
+  await withOnlyHsm(id, async () => expect(await logsIn('stopped', OLD)).toBe(false));
   expect(await admin.delete('stopped')).toEqual(cryptoUser('stopped'));
   expect(await listed('stopped')).toBeUndefined();
 });

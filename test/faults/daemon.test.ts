@@ -54,7 +54,7 @@ async function useFresh(): Promise<void> {
 const listed = (pids: readonly number[]): string => [...pids].sort((a, b) => a - b).join(', ');
 
 /** Checks that no process is running except those of the current HSMs. */
-async function noOrphan(): Promise<void> {
+async function expectNoOrphans(): Promise<void> {
   const pids = listed((await daemon.allActive()).map(({ pid }) => pid ?? 0));
   await eventually(
     async () => (listed(daemon.processes()) === pids ? true : undefined),
@@ -66,7 +66,7 @@ async function noOrphan(): Promise<void> {
  * Checks that no create is unfinished, no deleted key is waiting to be destroyed, and no HSM has a
  * stray copy.
  */
-async function inOrder(): Promise<void> {
+async function expectConsistent(): Promise<void> {
   await daemon.allActive();
   const check = await eventually(async () => {
     const now = await scene.repaired();
@@ -86,7 +86,7 @@ async function inOrder(): Promise<void> {
  * Waits for a random number of keys and then a random moment in the next create, which also works
  * on a slow machine.
  */
-async function anInstant(): Promise<void> {
+async function waitRandomMoment(): Promise<void> {
   const enough = fresh.length + Math.floor(Math.random() * (ACKNOWLEDGED_MAX + 1));
   // poll frequently, because every extra key is read again in each later round
   await expect.poll(() => fresh.length, { interval: 5 }).toBeGreaterThanOrEqual(enough);
@@ -99,21 +99,21 @@ describe('the daemon is killed under load', () => {
     for (let round = 0; round < ROUNDS; round += 1) {
       const clients = await Promise.all([0, 1].map(() => daemon.client()));
       const workers = clients.flatMap((client) => [work(client), work(client), work(client)]);
-      await anInstant();
+      await waitRandomMoment();
       await daemon.kill();
       await Promise.all(clients.map((client) => client.close()));
       await Promise.all(workers);
       await daemon.up();
       await useFresh();
-      await inOrder();
-      await noOrphan();
+      await expectConsistent();
+      await expectNoOrphans();
       // each round checks only the new keys; all keys are checked at the end
-      await scene.opensEverywhere(scene.kept.slice(seen));
+      await scene.expectDecryptsEverywhere(scene.kept.slice(seen));
       seen = scene.kept.length;
     }
     // the load created keys in addition to the initial ones
     expect(scene.kept.length).toBeGreaterThan(KEYS);
-    await scene.allIsWell();
+    await scene.expectHealthy();
   });
 
   test('while one of its HSMs hangs', async () => {
@@ -126,10 +126,10 @@ describe('the daemon is killed under load', () => {
       'the others have ended',
     );
     await daemon.up();
-    await noOrphan();
+    await expectNoOrphans();
     expect(daemon.processes()).not.toContain(stopped.pid);
     expect((await scene.hsm(1)).pid).not.toBe(stopped.pid);
-    await scene.allIsWell();
+    await scene.expectHealthy();
   });
 
   test('while one of its HSMs is paused by the operator', async () => {
@@ -144,8 +144,8 @@ describe('the daemon is killed under load', () => {
       'its old process is gone',
     );
     await callAdmin(daemon.home, 'HsmResume', { id });
-    await noOrphan();
-    await scene.allIsWell();
+    await expectNoOrphans();
+    await scene.expectHealthy();
   });
 });
 
@@ -158,5 +158,5 @@ test('a second daemon on the same home is refused, and the first keeps working',
     async () => (listed(daemon.processes()) === pids ? true : undefined),
     'no process of the second one is left',
   );
-  await scene.allIsWell();
+  await scene.expectHealthy();
 });

@@ -260,11 +260,11 @@ const shown = Object.entries(SHOWN_BY).flatMap(([fault, files]) =>
 
 test.each(shown)('$fault: $title', ({ path, title }) => {
   expect(existsSync(packageFile(path)), `a test file ${path}`).toBe(true);
-  expect(readFileSync(packageFile(path), 'utf8')).toMatch(titled(title));
+  expect(readFileSync(packageFile(path), 'utf8')).toMatch(titlePattern(title));
 });
 
 /** Builds a pattern for the title as it appears in `test('…'` or `test.each(…)('…'`. */
-function titled(title: string): RegExp {
+function titlePattern(title: string): RegExp {
   const text = title.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`);
   return new RegExp(`['\`} ]${text}['\`]`);
 }

@@ -5,8 +5,19 @@ import { describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import { pause } from '../../src/core/deadline.js';
 import { eventually } from '../support/daemon-fixture.js';
-import { PLAINTEXT, useFaultScene, type FaultScene, type Kept } from '../support/fault-scene.js';
-import { advance, haveStruck, isWhole, killDaemonAt, operate } from '../support/stepped-fault.js';
+import {
+  PLAINTEXT,
+  useFaultScene,
+  type FaultScene,
+  type AcknowledgedKey,
+} from '../support/fault-scene.js';
+import {
+  advance,
+  expectFaultsFired,
+  expectRecovered,
+  killDaemonAt,
+  operate,
+} from '../support/stepped-fault.js';
 import { listTokens } from '../support/token-listing.js';
 
 let scene: FaultScene;
@@ -21,7 +32,7 @@ const UNKNOWN = {
  * Creates a key with a grant, and with more materials and aliases than one commit can remove. Also
  * returns a ciphertext from its first material.
  */
-async function largeKey(): Promise<Kept & { readonly Arn: string }> {
+async function largeKey(): Promise<AcknowledgedKey & { readonly Arn: string }> {
   await using client = await scene.daemon.client();
   const { KeyId, Arn } = await client.kms.createKey();
   const { CiphertextBlob } = await client.kms.encrypt({ KeyId, Plaintext: PLAINTEXT });
@@ -40,7 +51,11 @@ async function schedule(KeyId: string, PendingWindowInDays: number): Promise<voi
 }
 
 /** Checks that the key and all its aliases are gone, and that the other keys still work. */
-async function isDead({ KeyId, Arn, CiphertextBlob }: Kept & { Arn: string }): Promise<void> {
+async function expectKeyRemoved({
+  KeyId,
+  Arn,
+  CiphertextBlob,
+}: AcknowledgedKey & { Arn: string }): Promise<void> {
   await using client = await scene.daemon.client();
   const gone = { code: 'NotFoundException', message: `Key '${Arn}' does not exist` };
   await expect(client.kms.decrypt({ CiphertextBlob })).rejects.toMatchObject(UNKNOWN);
@@ -68,11 +83,11 @@ describe("a key's waiting period ends", () => {
     await daemon.up(scene.options);
     await daemon.allActive();
     const key = await largeKey();
-    await isWhole(scene);
+    await expectRecovered(scene);
     await schedule(key.KeyId, 30);
     await operate(scene, 'HsmKill', { id: away });
     await advance(scene, 31);
-    await isDead(key);
+    await expectKeyRemoved(key);
     await eventually(async () => {
       const held = (await daemon.hsms()).filter(({ id }) => id !== away);
       return held.every(({ keys }) => keys === others.length + 1) ? true : undefined;
@@ -83,11 +98,11 @@ describe("a key's waiting period ends", () => {
     expect(second).toHaveLength(others.length + 26);
     await daemon.up(scene.options);
     await operate(scene, 'HsmStart', { id: away });
-    await isWhole(scene);
-    await isDead(key);
+    await expectRecovered(scene);
+    await expectKeyRemoved(key);
     expect(await listed()).toEqual([others, others, others]);
     await daemon.up(scene.options);
-    await isWhole(scene);
+    await expectRecovered(scene);
   });
 });
 
@@ -97,9 +112,9 @@ describe('a key is removed completely when the daemon is killed', () => {
     const key = await largeKey();
     await schedule(key.KeyId, 7);
     await killDaemonAt(scene, step, () => advance(scene, 8));
-    await isDead(key);
-    await isWhole(scene);
-    await haveStruck(scene);
+    await expectKeyRemoved(key);
+    await expectRecovered(scene);
+    await expectFaultsFired(scene);
   });
 });
 
@@ -123,7 +138,7 @@ test('an older copy of the store removes no key until it is adopted', async () =
   await client.call('CancelKeyDeletion', { KeyId: key.KeyId });
   await scene.keep(client);
   await client.close();
-  await isWhole(scene);
+  await expectRecovered(scene);
   await daemon.down();
   rmSync(daemon.home.store, { recursive: true });
   cpSync(copy, daemon.home.store, { recursive: true, preserveTimestamps: true });
@@ -135,5 +150,5 @@ test('an older copy of the store removes no key until it is adopted', async () =
   await pause(1_500);
   expect(await aliasesLeft()).toBe(20);
   await operate(scene, 'StoreAdopt');
-  await isDead(key);
+  await expectKeyRemoved(key);
 });

@@ -6,12 +6,12 @@ import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/fault-scen
 import {
   advance,
   armHsm,
-  haveStruck,
-  isBack,
-  isWhole,
+  expectFaultsFired,
+  waitForRestart,
+  expectRecovered,
   killDaemonAt,
   operate,
-  untilStruck,
+  repeatUntilFaultFires,
 } from '../support/stepped-fault.js';
 import { wrapMaterial } from '../support/wrapped-material.js';
 
@@ -33,7 +33,7 @@ interface Import {
 }
 
 /** Builds the request that imports `material` into a key. */
-async function wrapped(KeyId: string, material: Uint8Array): Promise<Import> {
+async function buildImport(KeyId: string, material: Uint8Array): Promise<Import> {
   const parameters = await call('GetParametersForImport', { KeyId, ...WRAPPING });
   const { PublicKey, ImportToken } = parameters as Import & { PublicKey: Uint8Array };
   const EncryptedKeyMaterial = wrapMaterial(PublicKey, WRAPPING.WrappingAlgorithm, material);
@@ -47,12 +47,12 @@ interface Described {
 /** Creates a key without material, and returns the request that imports material into it. */
 async function emptyKey(material = randomBytes(32)): Promise<Import> {
   const { KeyMetadata } = (await call('CreateKey', { Origin: 'EXTERNAL' })) as Described;
-  return await wrapped(KeyMetadata.KeyId, material);
+  return await buildImport(KeyMetadata.KeyId, material);
 }
 
 const describeKey = async (KeyId: string): Promise<Described['KeyMetadata']> =>
   ((await call('DescribeKey', { KeyId })) as Described).KeyMetadata;
-const stateOf = async (KeyId: string): Promise<string> => (await describeKey(KeyId)).KeyState;
+const getKeyState = async (KeyId: string): Promise<string> => (await describeKey(KeyId)).KeyState;
 
 /**
  * Encrypts with the key and keeps the ciphertext, which every HSM must be able to decrypt from now
@@ -76,11 +76,11 @@ describe('an import is atomic, and succeeds when it is repeated', () => {
     const { KeyId } = request;
     await killDaemonAt(scene, step, () => call('ImportKeyMaterial', request, { retries: false }));
     await scene.daemon.allActive();
-    expect(await stateOf(KeyId)).toBe(state);
+    expect(await getKeyState(KeyId)).toBe(state);
     await call('ImportKeyMaterial', request);
     await keep(KeyId);
-    await isWhole(scene);
-    await haveStruck(scene);
+    await expectRecovered(scene);
+    await expectFaultsFired(scene);
   });
 
   const moments = (['key-unwrap', 'insert'] as const).flatMap((operation) =>
@@ -89,7 +89,7 @@ describe('an import is atomic, and succeeds when it is repeated', () => {
   test.each(moments)('when an HSM is killed $when $operation', async ({ operation, when }) => {
     const hsm = (await scene.daemon.allActive())[0] ?? expect.unreachable();
     await armHsm(scene, { hsm: hsm.id, operation, when });
-    await untilStruck(scene, async () => {
+    await repeatUntilFaultFires(scene, async () => {
       const request = { ...(await emptyKey()), ...FOREVER };
       await using client = await scene.daemon.client({
         endpoints: [await scene.daemon.endpoint(hsm.id)],
@@ -97,8 +97,8 @@ describe('an import is atomic, and succeeds when it is repeated', () => {
       await client.call('ImportKeyMaterial', request);
       await keep(request.KeyId);
     });
-    await isBack(scene, hsm);
-    await isWhole(scene);
+    await waitForRestart(scene, hsm);
+    await expectRecovered(scene);
   });
 });
 
@@ -107,7 +107,7 @@ describe('expired material is gone from every HSM', () => {
    * Creates a key whose material expires in ten days of simulated time, and returns what is needed
    * to import it again.
    */
-  async function mortalKey(): Promise<{ KeyId: string; material: Buffer; before: number }> {
+  async function createExpiringKey(): Promise<{ KeyId: string; material: Buffer; before: number }> {
     const material = randomBytes(32);
     const request = await emptyKey(material);
     const { KeyId } = request;
@@ -118,58 +118,64 @@ describe('expired material is gone from every HSM', () => {
     return { KeyId, material, before };
   }
 
-  async function isExpired({ KeyId, before }: { KeyId: string; before: number }): Promise<void> {
-    expect(await stateOf(KeyId)).toBe('PendingImport');
+  async function expectExpired({
+    KeyId,
+    before,
+  }: {
+    KeyId: string;
+    before: number;
+  }): Promise<void> {
+    expect(await getKeyState(KeyId)).toBe('PendingImport');
     await eventually(async () => {
       const { live } = await operate(scene, 'ClusterCheck');
       // the wrapping key has expired as well
       return live === before - 1 ? true : undefined;
     }, 'the ledger has neither the material nor the wrapping key');
-    await isWhole(scene);
+    await expectRecovered(scene);
   }
 
-  async function returns({ KeyId, material }: { KeyId: string; material: Buffer }): Promise<void> {
-    await call('ImportKeyMaterial', { ...(await wrapped(KeyId, material)), ...FOREVER });
+  async function reimport({ KeyId, material }: { KeyId: string; material: Buffer }): Promise<void> {
+    await call('ImportKeyMaterial', { ...(await buildImport(KeyId, material)), ...FOREVER });
     await keep(KeyId);
   }
 
   test.each<StepName>(['expiry.begun', 'expiry.done'])(
     'when the daemon is killed at %s',
     async (step) => {
-      const key = await mortalKey();
+      const key = await createExpiringKey();
       await killDaemonAt(scene, step, () => advance(scene, 11));
       await scene.daemon.allActive();
-      await isExpired(key);
-      await returns(key);
-      await isWhole(scene);
-      await haveStruck(scene);
+      await expectExpired(key);
+      await reimport(key);
+      await expectRecovered(scene);
+      await expectFaultsFired(scene);
     },
   );
 
   test.each(['before', 'after'] as const)(
     'when an HSM is killed %s it discards its copy',
     async (when) => {
-      const key = await mortalKey();
+      const key = await createExpiringKey();
       const hsm = (await scene.daemon.allActive())[0] ?? expect.unreachable();
       await armHsm(scene, { hsm: hsm.id, operation: 'discard', when });
       await advance(scene, 11);
-      await isBack(scene, hsm);
-      await isExpired(key);
-      await haveStruck(scene);
+      await waitForRestart(scene, hsm);
+      await expectExpired(key);
+      await expectFaultsFired(scene);
     },
   );
 
   test('when an HSM was down', async () => {
-    const key = await mortalKey();
+    const key = await createExpiringKey();
     const away = (await scene.daemon.allActive())[1] ?? expect.unreachable();
     await operate(scene, 'HsmStop', { id: away.id });
     await scene.daemon.hsm(away.id, 'STOPPED');
     await advance(scene, 11);
-    expect(await stateOf(key.KeyId)).toBe('PendingImport');
+    expect(await getKeyState(key.KeyId)).toBe('PendingImport');
     await operate(scene, 'HsmStart', { id: away.id });
     await scene.daemon.hsm(away.id);
-    await isExpired(key);
-    await returns(key);
-    await isWhole(scene);
+    await expectExpired(key);
+    await reimport(key);
+    await expectRecovered(scene);
   });
 });

@@ -3,12 +3,12 @@ import type { DescribedKey } from '../../src/protocol/hsm/session.js';
 import { FaultScene } from '../support/fault-scene.js';
 import {
   armHsm,
-  haveStruck,
-  isBack,
-  isWhole,
+  expectFaultsFired,
+  waitForRestart,
+  expectRecovered,
   killDaemonAt,
   operate,
-  untilStruck,
+  repeatUntilFaultFires,
 } from '../support/stepped-fault.js';
 
 const PASSWORD = 'password-of-alice';
@@ -63,13 +63,13 @@ describe('a key pair is created', () => {
     const before = await count();
     await armHsm(scene, { hsm: hsm.id, operation, when });
     const pairs: Awaited<ReturnType<typeof newPair>>[] = [];
-    await untilStruck(scene, async () => {
+    await repeatUntilFaultFires(scene, async () => {
       // create several concurrently, so that each HSM generates one
       pairs.push(...(await Promise.all(Array.from({ length: 6 }, () => newPair(EC)))));
     });
     for (const { privateKey } of pairs) await sign(privateKey);
-    await isBack(scene, hsm);
-    await isWhole(scene);
+    await waitForRestart(scene, hsm);
+    await expectRecovered(scene);
     expect(await count()).toBe(before + 2 * pairs.length);
   });
 });
@@ -83,9 +83,9 @@ describe('neither half of a key pair is left behind', () => {
       await killDaemonAt(scene, step, () => newPair(EC));
       await scene.daemon.allActive();
       await logIn();
-      await isWhole(scene);
+      await expectRecovered(scene);
       expect(await count()).toBe(before);
-      await haveStruck(scene);
+      await expectFaultsFired(scene);
       await sign((await newPair(EC)).privateKey);
     },
   );

@@ -14,7 +14,7 @@ useDefaultPasswordCost();
 const OPTIONS = { cluster: true, hsms: 1, faults: true };
 let scene: KeyStoreScene;
 let store = '';
-let sealed: Uint8Array;
+let ciphertext: Uint8Array;
 beforeAll(async () => {
   scene = await KeyStoreScene.open(OPTIONS);
 });
@@ -75,8 +75,8 @@ describe('a daemon that is killed', () => {
     await killAt(step, beginToConnect);
     expect(await scene.settled(store)).toBe('CONNECTED');
     await scene.account.active(scene.cluster, 2);
-    sealed = await scene.encrypt((await scene.createKey(store)).KeyId);
-    expect(await scene.decrypt(sealed)).toBe('dear bob');
+    ciphertext = await scene.encrypt((await scene.createKey(store)).KeyId);
+    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
     await scene.disconnect(store);
   });
 
@@ -112,7 +112,7 @@ async function underLoad(work: () => Promise<unknown>): Promise<unknown[]> {
   const ending = new AbortController();
   const workers = Array.from({ length: 4 }, async () => {
     while (!ending.signal.aborted) {
-      await scene.decrypt(sealed).catch((error: unknown) => failures.push(error));
+      await scene.decrypt(ciphertext).catch((error: unknown) => failures.push(error));
       await pause(1);
     }
   });
@@ -145,7 +145,7 @@ describe('no request fails while one HSM is left', () => {
     await beginToConnect();
     await scene.operate(action, { id: first?.HsmId });
     expect(await scene.settled(store)).toBe('CONNECTED');
-    expect(await scene.decrypt(sealed)).toBe('dear bob');
+    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
     if (action !== 'HsmWipe') await scene.operate('HsmStart', { id: first?.HsmId });
     await scene.account.active(scene.cluster, 2);
   });
@@ -183,7 +183,7 @@ describe('an HSM that missed the last password change', () => {
     await scene.operate('FaultAdd', { hsm: other, rule });
     await beginToConnect();
     expect(await scene.settled(store)).toBe('CONNECTED');
-    expect(await scene.decrypt(sealed)).toBe('dear bob');
+    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   });
 });
 
@@ -209,11 +209,11 @@ test('NETWORK_ERRORS: the store fails to connect until the HSMs respond', async 
 test('without any HSM a key cannot be used, and the store stays connected', async () => {
   const hsms = await scene.account.active(scene.cluster, 2);
   for (const { HsmId: id } of hsms) await scene.operate('HsmKill', { id });
-  await expect(scene.decrypt(sealed)).rejects.toMatchObject({
+  await expect(scene.decrypt(ciphertext)).rejects.toMatchObject({
     name: 'KMSInvalidStateException',
     message: 'KMS cannot communicate with your CloudHSM cluster',
   });
   expect(await scene.state(store)).toBe('CONNECTED');
   await scene.operate('HsmStart', { id: hsms[1]?.HsmId });
-  expect(await scene.decrypt(sealed)).toBe('dear bob');
+  expect(await scene.decrypt(ciphertext)).toBe('dear bob');
 });

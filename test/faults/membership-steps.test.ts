@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
 import { useFaultScene, type FaultScene } from '../support/fault-scene.js';
-import { isWhole, killDaemonAt, operate } from '../support/stepped-fault.js';
+import { expectRecovered, killDaemonAt, operate } from '../support/stepped-fault.js';
 
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 5, { faults: true });
 
-const idsOf = (hsms: readonly HsmStatus[]): string[] => hsms.map(({ id }) => id);
+const getIds = (hsms: readonly HsmStatus[]): string[] => hsms.map(({ id }) => id);
 
 test.each([
   'member.committed',
@@ -15,10 +15,10 @@ test.each([
   'catch-up.examined',
   'catch-up.copied',
 ] as const)('the new HSM is a member after the daemon is killed at %s of a join', async (step) => {
-  const before = idsOf(await scene.daemon.hsms());
+  const before = getIds(await scene.daemon.hsms());
   await killDaemonAt(scene, step, () => operate(scene, 'HsmAdd'));
-  await isWhole(scene);
-  const joined = idsOf(await scene.daemon.hsms()).filter((id) => !before.includes(id));
+  await expectRecovered(scene);
+  const joined = getIds(await scene.daemon.hsms()).filter((id) => !before.includes(id));
   expect(joined).toHaveLength(1);
   await operate(scene, 'HsmRemove', { id: joined[0] });
 });
@@ -33,8 +33,8 @@ test.each([
   async (step, has) => {
     const { id } = await operate(scene, 'HsmAdd');
     await killDaemonAt(scene, step, () => operate(scene, 'HsmRemove', { id }));
-    await isWhole(scene);
-    const isMember = idsOf(await scene.daemon.hsms()).includes(id);
+    await expectRecovered(scene);
+    const isMember = getIds(await scene.daemon.hsms()).includes(id);
     expect(isMember).toBe(has === 'still');
     if (isMember) await operate(scene, 'HsmRemove', { id });
   },
@@ -49,10 +49,10 @@ test.each([
     const before = await scene.daemon.hsms();
     const old = before.at(-1) ?? expect.unreachable();
     await killDaemonAt(scene, step, () => operate(scene, action, { id: old.id }));
-    await isWhole(scene);
+    await expectRecovered(scene);
     const after = await scene.daemon.hsms();
     expect(after).toHaveLength(before.length);
-    expect(idsOf(after)).not.toContain(old.id);
+    expect(getIds(after)).not.toContain(old.id);
     expect(after.map(({ eniIp }) => eniIp)).toContain(old.eniIp);
   },
 );

@@ -3,7 +3,7 @@ import { KMS as Kms } from '@aws-sdk/client-kms';
 import { describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import { PLAINTEXT, useFaultScene, type FaultScene } from '../support/fault-scene.js';
-import { haveStruck, isWhole, killDaemonAt } from '../support/stepped-fault.js';
+import { expectFaultsFired, expectRecovered, killDaemonAt } from '../support/stepped-fault.js';
 
 const [HOME, AWAY] = ['us-east-1', 'eu-west-1'] as const;
 
@@ -11,7 +11,7 @@ let scene: FaultScene;
 useFaultScene((made) => (scene = made), 1, { faults: true, port: 0 });
 
 /** Runs `work` with an AWS SDK client for a region, with retries disabled. */
-async function within<T>(region: string, work: (kms: KMS) => Promise<T>): Promise<T> {
+async function inRegion<T>(region: string, work: (kms: KMS) => Promise<T>): Promise<T> {
   const { endpoints } = await scene.daemon.status();
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
   const kms = new Kms({ endpoint: endpoints.aws, credentials, region, maxAttempts: 1 });
@@ -32,7 +32,7 @@ const MISSING = { name: 'NotFoundException' };
 
 /** Describes a key as a region sees it. Returns undefined if the key does not exist there. */
 const seenFrom = (region: string, KeyId: string): Promise<Seen | undefined> =>
-  within(region, async (kms) => {
+  inRegion(region, async (kms) => {
     try {
       const { KeyMetadata } = await kms.describeKey({ KeyId });
       const { MultiRegionConfiguration: regions, CurrentKeyMaterialId } = KeyMetadata ?? {};
@@ -49,21 +49,21 @@ const seenFrom = (region: string, KeyId: string): Promise<Seen | undefined> =>
   });
 
 const createKey = (): Promise<string> =>
-  within(HOME, async (kms) => {
+  inRegion(HOME, async (kms) => {
     const { KeyMetadata } = await kms.createKey({ MultiRegion: true });
     return KeyMetadata?.KeyId ?? expect.unreachable();
   });
 
 /** Checks that each region can decrypt what the other encrypted. */
-async function areOne(KeyId: string): Promise<void> {
+async function expectSameMaterial(KeyId: string): Promise<void> {
   for (const [from, to] of [
     [HOME, AWAY],
     [AWAY, HOME],
   ] as const) {
-    const { CiphertextBlob } = await within(from, (kms) =>
+    const { CiphertextBlob } = await inRegion(from, (kms) =>
       kms.encrypt({ KeyId, Plaintext: PLAINTEXT }),
     );
-    const { Plaintext } = await within(to, (kms) => kms.decrypt({ CiphertextBlob }));
+    const { Plaintext } = await inRegion(to, (kms) => kms.decrypt({ CiphertextBlob }));
     expect(Buffer.from(Plaintext ?? [])).toEqual(PLAINTEXT);
   }
 }
@@ -76,7 +76,7 @@ describe('a replica is visible to both regions or to neither when the daemon is 
   test.each(steps)('at %s', async (step, isMade) => {
     const KeyId = await createKey();
     const replicate = (): Promise<unknown> =>
-      within(HOME, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: AWAY }));
+      inRegion(HOME, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: AWAY }));
     await killDaemonAt(scene, step, replicate);
     const replicas = isMade ? [AWAY] : [];
     expect(await seenFrom(HOME, KeyId)).toMatchObject({ type: 'PRIMARY', replicas });
@@ -89,9 +89,9 @@ describe('a replica is visible to both regions or to neither when the daemon is 
       await replicate();
     }
     await scene.daemon.allActive();
-    await areOne(KeyId);
-    await isWhole(scene);
-    await haveStruck(scene);
+    await expectSameMaterial(KeyId);
+    await expectRecovered(scene);
+    await expectFaultsFired(scene);
   });
 });
 
@@ -102,9 +102,9 @@ describe('both regions agree on the primary key when the daemon is killed', () =
   ];
   test.each(steps)('at %s', async (step, hasMoved) => {
     const KeyId = await createKey();
-    await within(HOME, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: AWAY }));
+    await inRegion(HOME, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: AWAY }));
     const move = (from: string, PrimaryRegion: string): Promise<unknown> =>
-      within(from, (kms) => kms.updatePrimaryRegion({ KeyId, PrimaryRegion }));
+      inRegion(from, (kms) => kms.updatePrimaryRegion({ KeyId, PrimaryRegion }));
     await killDaemonAt(scene, step, () => move(HOME, AWAY));
     const [primary, replica] = hasMoved ? [AWAY, HOME] : [HOME, AWAY];
     const agreed = { primary, replicas: [replica] };
@@ -119,8 +119,9 @@ describe('a rotation reaches both regions or neither when the daemon is killed',
   const steps: StepName[] = ['create.intended', 'create.made', 'create.spread'];
   test.each(steps)('at %s', async (step) => {
     const KeyId = await createKey();
-    await within(HOME, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: AWAY }));
-    const rotate = (): Promise<unknown> => within(HOME, (kms) => kms.rotateKeyOnDemand({ KeyId }));
+    await inRegion(HOME, (kms) => kms.replicateKey({ KeyId, ReplicaRegion: AWAY }));
+    const rotate = (): Promise<unknown> =>
+      inRegion(HOME, (kms) => kms.rotateKeyOnDemand({ KeyId }));
     await killDaemonAt(scene, step, rotate);
     const before = await seenFrom(HOME, KeyId);
     expect((await seenFrom(AWAY, KeyId))?.material).toBe(before?.material);
@@ -129,8 +130,8 @@ describe('a rotation reaches both regions or neither when the daemon is killed',
     const after = await seenFrom(HOME, KeyId);
     expect(after?.material).not.toBe(before?.material);
     expect((await seenFrom(AWAY, KeyId))?.material).toBe(after?.material);
-    await areOne(KeyId);
-    await isWhole(scene);
-    await haveStruck(scene);
+    await expectSameMaterial(KeyId);
+    await expectRecovered(scene);
+    await expectFaultsFired(scene);
   });
 });

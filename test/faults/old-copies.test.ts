@@ -14,9 +14,9 @@ import type { ClusterCheck } from '../../src/protocol/keyspan/admin.js';
 import type { RecordChange } from '../../src/protocol/hsm/key-frames.js';
 import { ClusterFixture } from '../support/cluster-fixture.js';
 import { eventually, type FixtureOptions } from '../support/daemon-fixture.js';
-import { FaultScene, PLAINTEXT, type Kept } from '../support/fault-scene.js';
-import { classOf, objectFiles } from '../support/object-files.js';
-import { RecordDoor, SHAREE, WITH_RECORD_DOOR } from '../support/record-door.js';
+import { FaultScene, PLAINTEXT, type AcknowledgedKey } from '../support/fault-scene.js';
+import { readObjectClass, objectFiles } from '../support/object-files.js';
+import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-door.js';
 import { expectCode } from '../support/store-calls.js';
 
 /** A saved copy of a directory, which can be restored later. */
@@ -48,24 +48,25 @@ describe('a store that is an older copy', () => {
   let scene: FaultScene;
   /** the home that each test starts with, and the keys in it */
   let prepared: OldCopy;
-  let known: readonly Kept[];
+  let known: readonly AcknowledgedKey[];
   /** the file of the last of those keys on the first HSM */
   let file = '';
   let shared: HsmKeyId;
 
   beforeAll(async () => {
-    scene = await FaultScene.start(3, WITH_RECORD_DOOR);
+    scene = await FaultScene.start(3, WITH_RECORD_EDITOR);
     const { daemon } = scene;
     const directory = join(daemon.home.hsms, (await scene.hsm(0)).id);
     const before = new Set(objectFiles(directory));
     await makeKeys(1)();
-    await scene.allIsWell();
-    const isNew = (path: string): boolean => !before.has(path) && classOf(path) === CKO.SECRET_KEY;
+    await scene.expectHealthy();
+    const isNew = (path: string): boolean =>
+      !before.has(path) && readObjectClass(path) === CKO.SECRET_KEY;
     file = objectFiles(directory).find(isNew) ?? expect.unreachable();
     known = [...scene.kept];
-    const door = new RecordDoor(daemon);
-    shared = await door.create();
-    await door.change(shared, { share: [SHAREE] });
+    const recordClient = new RecordEditor(daemon);
+    shared = await recordClient.create();
+    await recordClient.change(shared, { share: [SHAREE] });
     await daemon.down();
     prepared = new OldCopy(daemon.home.root);
   });
@@ -163,10 +164,10 @@ describe('a store that is an older copy', () => {
         expect(live).toBe(LIVE);
         for (const one of hsms) expect(one).toMatchObject({ missing: 0, unknown: 2, toDiscard: 0 });
       }
-      await scene.opensEverywhere();
+      await scene.expectDecryptsEverywhere();
       await callAdmin(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
       expect(await check()).toMatchObject({ clean: true, live: LIVE });
-      await scene.opensEverywhere();
+      await scene.expectDecryptsEverywhere();
       const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
       expect(audit.match(/"step":"discarded"/g)).toHaveLength(6);
       expect(audit).toContain('"action":"cluster discard-unknown"');
@@ -193,31 +194,31 @@ describe('a store that is an older copy', () => {
     await daemon.kill();
     await up();
     expect(await isBehind()).toBe(false);
-    await scene.allIsWell();
+    await scene.expectHealthy();
   });
 
   test('does not restore a revoked share: before its adoption, after it, or later', async () => {
     const { daemon } = scene;
-    const door = new RecordDoor(daemon);
+    const recordClient = new RecordEditor(daemon);
     const nowhere = [false, false, false];
-    await undo(() => door.change(shared, { unshare: [SHAREE] }), WITH_RECORD_DOOR);
+    await undo(() => recordClient.change(shared, { unshare: [SHAREE] }), WITH_RECORD_EDITOR);
     expect(await isBehind()).toBe(true);
-    expect(await door.allows(shared)).toEqual(nowhere);
+    expect(await recordClient.allows(shared)).toEqual(nowhere);
     for (const { ahead } of (await check()).hsms) expect(ahead).toBe(1);
-    await expect(door.change(shared, { share: [SHAREE] })).rejects.toMatchObject({
+    await expect(recordClient.change(shared, { share: [SHAREE] })).rejects.toMatchObject({
       code: 'KeyspanRefused',
     });
     await adopt();
-    await scene.allIsWell();
-    expect(await door.allows(shared)).toEqual(nowhere);
+    await scene.expectHealthy();
+    expect(await recordClient.allows(shared)).toEqual(nowhere);
     await daemon.down();
-    await up(WITH_RECORD_DOOR);
-    await scene.allIsWell();
-    expect(await door.allows(shared)).toEqual(nowhere);
+    await up(WITH_RECORD_EDITOR);
+    await scene.expectHealthy();
+    expect(await recordClient.allows(shared)).toEqual(nowhere);
     // and the key can be shared again
-    await door.change(shared, { share: [SHAREE] });
-    await scene.allIsWell();
-    expect(await door.allows(shared)).toEqual([true, true, true]);
+    await recordClient.change(shared, { share: [SHAREE] });
+    await scene.expectHealthy();
+    expect(await recordClient.allows(shared)).toEqual([true, true, true]);
   });
 });
 
@@ -286,7 +287,10 @@ describe('an HSM that is behind', () => {
    * Checks that the HSM has the live keys, that the destroyed key cannot be used, and that all
    * three HSMs agree.
    */
-  async function nothingLives(alive: readonly HsmKeyId[], dead: HsmKeyId): Promise<ClusterCheck> {
+  async function expectNotResurrected(
+    alive: readonly HsmKeyId[],
+    dead: HsmKeyId,
+  ): Promise<ClusterCheck> {
     const { cluster } = fixture;
     const state = await cluster.check(true);
     for (const id of alive) expect(await holds(id)).toBe(true);
@@ -304,7 +308,7 @@ describe('an HSM that is behind', () => {
       await destroyKey(dead);
       later = await makeKey();
     });
-    const state = await nothingLives([kept, later], dead);
+    const state = await expectNotResurrected([kept, later], dead);
     expect(state.clean).toBe(true);
     expect(await holds(dead)).toBe(false);
   });
@@ -321,7 +325,7 @@ describe('an HSM that is behind', () => {
     const later = await makeKey();
     await whileAway(async () => copy?.restore());
     copy?.[Symbol.dispose]();
-    const state = await nothingLives([kept, later], dead);
+    const state = await expectNotResurrected([kept, later], dead);
     // no record of its destruction is left, so the copy is set aside and reported, but not given to
     // any other HSM
     expect(state.hsms.map(({ unknown }) => unknown)).toEqual([0, 1, 0]);
@@ -331,7 +335,7 @@ describe('an HSM that is behind', () => {
   test('comes back from an older copy of its directory and does not undo an unshare', async () => {
     const { cluster, secrets } = fixture;
     const login = async (user: string): Promise<ClusterSession> =>
-      await cluster.login(user, await secrets.passwordOf(cluster.id, user));
+      await cluster.login(user, await secrets.getPassword(cluster.id, user));
     const [owner, friend] = [await login(USERS.kms), await login(USERS.cryptoUser)];
     const change = (key: HsmKeyId, what: RecordChange): Promise<void> =>
       cluster.records.change(owner, key, what, call());

@@ -5,7 +5,7 @@ import { pause } from '../../src/core/deadline.js';
 import { CKA, CKM, CKR } from '../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../src/protocol/p11/mechanism.js';
 import { eventually, signal } from '../support/daemon-fixture.js';
-import { P11Client, bytesOf } from '../support/p11-client.js';
+import { P11Client, requireBytes } from '../support/p11-client.js';
 import { P11Fixture, aesKey, template, type OpenedSession } from '../support/p11-fixture.js';
 
 let fixture: P11Fixture;
@@ -36,7 +36,7 @@ const back = async (id: string): Promise<void> => {
   await fixture.daemon.hsm(id);
 };
 
-async function isGood(data: Uint8Array, signature: Uint8Array): Promise<boolean> {
+async function isValid(data: Uint8Array, signature: Uint8Array): Promise<boolean> {
   const { client, session } = opened;
   const info = await client.attribute(session, pair.publicKey, CKA.PUBLIC_KEY_INFO);
   const key = createPublicKey({
@@ -59,7 +59,7 @@ describe('an HSM that dies', () => {
         await client.call('C_SignUpdate', [session, data.subarray(at, at + piece)]);
       }
       const [signature] = await client.call('C_SignFinal', [session, 512]);
-      expect(await isGood(data, bytesOf(signature)), id).toBe(true);
+      expect(await isValid(data, requireBytes(signature)), id).toBe(true);
       await back(id);
     }
   });
@@ -104,7 +104,7 @@ describe('an HSM that dies', () => {
   test('loses its session objects, and nothing else', async () => {
     const { client, session } = await fixture.open();
     const key = await client.create(session, aesKey(randomBytes(16)));
-    const home = await holderOf(client, session, key);
+    const home = await findHolder(client, session, key);
     await kill(home);
     const ecb = { type: CKM.AES_ECB };
     await client.call('C_EncryptInit', [session, ecb, key]);
@@ -115,9 +115,9 @@ describe('an HSM that dies', () => {
       template({ [CKA.LABEL]: 'fault', [CKA.CLASS]: 3 }),
     );
     const signature = await client.sign(session, SHA256_RSA, found, Buffer.from('still'));
-    expect(await isGood(Buffer.from('still'), signature)).toBe(true);
+    expect(await isValid(Buffer.from('still'), signature)).toBe(true);
     const other = await client.create(session, aesKey(randomBytes(16)));
-    expect(bytesOf((await encrypt(client, session, other))[0])).toHaveLength(16);
+    expect(requireBytes((await encrypt(client, session, other))[0])).toHaveLength(16);
     await back(home);
   });
 
@@ -128,7 +128,7 @@ describe('an HSM that dies', () => {
       for (let i = 0; i < 6; i += 1) {
         const data = Buffer.from(`${id} ${i}`);
         const signature = await client.sign(session, SHA256_RSA, pair.privateKey, data);
-        expect(await isGood(data, signature)).toBe(true);
+        expect(await isValid(data, signature)).toBe(true);
       }
       signal(pid, 'SIGCONT');
       await fixture.daemon.hsm(id);
@@ -146,7 +146,7 @@ const encrypt = async (
 };
 
 /** Finds the HSM that handles a key: the one whose operation count grows. */
-async function holderOf(client: P11Client, session: number, key: number): Promise<string> {
+async function findHolder(client: P11Client, session: number, key: number): Promise<string> {
   const counts = async (): Promise<ReadonlyMap<string, number>> => {
     const { body } = await fixture.daemon.adminRequest('/metrics', '', 'GET');
     const lines = body.matchAll(/^keyspan_hsm_operations_total\{.*?hsm="([^"]+)".*?\} (\d+)$/gm);

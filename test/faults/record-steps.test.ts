@@ -3,22 +3,22 @@ import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
 import { FaultScene } from '../support/fault-scene.js';
-import { RecordDoor, SHAREE, WITH_RECORD_DOOR } from '../support/record-door.js';
+import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-door.js';
 import {
   armHsm,
-  haveStruck,
-  isBack,
-  isSettled,
-  isWhole,
+  expectFaultsFired,
+  waitForRestart,
+  waitUntilSettled,
+  expectRecovered,
   killDaemonAt,
   operate,
 } from '../support/stepped-fault.js';
 
 let scene: FaultScene;
-let door: RecordDoor;
+let recordClient: RecordEditor;
 beforeAll(async () => {
-  scene = await FaultScene.start(2, WITH_RECORD_DOOR);
-  door = new RecordDoor(scene.daemon);
+  scene = await FaultScene.start(2, WITH_RECORD_EDITOR);
+  recordClient = new RecordEditor(scene.daemon);
 });
 afterAll(async () => {
   await scene?.[Symbol.asyncDispose]();
@@ -29,24 +29,24 @@ const everywhere = (what: boolean): boolean[] => [what, what, what];
 
 /** Creates a key that is shared on every HSM. */
 async function sharedKey(): Promise<HsmKeyId> {
-  const key = await door.create();
-  await door.change(key, { share: [SHAREE] });
-  await isSettled(scene);
-  expect(await door.allows(key)).toEqual(everywhere(true));
+  const key = await recordClient.create();
+  await recordClient.change(key, { share: [SHAREE] });
+  await waitUntilSettled(scene);
+  expect(await recordClient.allows(key)).toEqual(everywhere(true));
   return key;
 }
 
 const unshare = (key: HsmKeyId, entry?: string): Promise<void> =>
-  door.change(key, { unshare: [SHAREE] }, entry);
+  recordClient.change(key, { unshare: [SHAREE] }, entry);
 
 /**
  * Checks that all HSMs agree and that nothing needs repair, and returns whether the key is shared.
  */
 async function isShared(key: HsmKeyId): Promise<boolean> {
-  await isWhole(scene);
-  const [first, ...others] = await door.allows(key);
+  await expectRecovered(scene);
+  const [first, ...others] = await recordClient.allows(key);
   expect(others).toEqual([first, first]);
-  expect(await door.works(key)).toEqual(everywhere(true));
+  expect(await recordClient.works(key)).toEqual(everywhere(true));
   return first ?? expect.unreachable();
 }
 
@@ -82,10 +82,10 @@ describe('an acknowledged record change takes effect on every HSM', () => {
     await unshare(key);
     // once the change is acknowledged, no HSM uses the old record, including the one that is
     // restarting
-    expect(await door.allows(key)).not.toContain(true);
-    await isBack(scene, hsm);
+    expect(await recordClient.allows(key)).not.toContain(true);
+    await waitForRestart(scene, hsm);
     expect(await isShared(key)).toBe(false);
-    await haveStruck(scene);
+    await expectFaultsFired(scene);
   });
 
   test.each(MOMENTS)(
@@ -95,10 +95,10 @@ describe('an acknowledged record change takes effect on every HSM', () => {
       const hsm = (await scene.daemon.allActive())[2] ?? expect.unreachable();
       await armHsm(scene, { hsm: hsm.id, operation: 'record-prepare', when });
       await unshare(key, hsm.id);
-      expect(await door.allows(key)).not.toContain(true);
-      await isBack(scene, hsm);
+      expect(await recordClient.allows(key)).not.toContain(true);
+      await waitForRestart(scene, hsm);
       expect(await isShared(key)).toBe(false);
-      await haveStruck(scene);
+      await expectFaultsFired(scene);
     },
   );
 
@@ -112,7 +112,7 @@ describe('an acknowledged record change takes effect on every HSM', () => {
       await operate(scene, 'HsmStart', { id });
       await scene.daemon.hsm(id);
       expect(await isShared(key)).toBe(false);
-      await haveStruck(scene);
+      await expectFaultsFired(scene);
     },
   );
 
@@ -143,10 +143,10 @@ describe('a key that is destroyed is on no HSM', () => {
   const liveKeys = async (): Promise<number> => (await operate(scene, 'ClusterCheck')).live;
 
   async function isGone(key: HsmKeyId, before: number): Promise<void> {
-    await isWhole(scene);
+    await expectRecovered(scene);
     expect(await liveKeys()).toBe(before - 1);
-    expect(await door.works(key)).toEqual(everywhere(false));
-    await haveStruck(scene);
+    expect(await recordClient.works(key)).toEqual(everywhere(false));
+    await expectFaultsFired(scene);
   }
 
   const cases = [0, 1, 2].flatMap((at) => MOMENTS.map((when) => ({ at, when })));
@@ -157,15 +157,15 @@ describe('a key that is destroyed is on no HSM', () => {
     const before = await liveKeys();
     const hsm = (await scene.daemon.allActive())[at] ?? expect.unreachable();
     await armHsm(scene, { hsm: hsm.id, operation: 'discard', when });
-    await door.destroy(key);
-    await isBack(scene, hsm);
+    await recordClient.destroy(key);
+    await waitForRestart(scene, hsm);
     await isGone(key, before);
   });
 
   test('when the daemon is killed while the key is being destroyed', async () => {
     const key = await sharedKey();
     const before = await liveKeys();
-    await killDaemonAt(scene, 'bury.discarded', () => door.destroy(key));
+    await killDaemonAt(scene, 'bury.discarded', () => recordClient.destroy(key));
     await isGone(key, before);
   });
 
@@ -175,7 +175,7 @@ describe('a key that is destroyed is on no HSM', () => {
       const key = await sharedKey();
       const before = await liveKeys();
       const arm = (): Promise<void> => armHsm(scene, { hsm: 'next', operation: 'discard', when });
-      const { id } = await whileAway(() => door.destroy(key), arm);
+      const { id } = await whileAway(() => recordClient.destroy(key), arm);
       await operate(scene, 'HsmStart', { id });
       await scene.daemon.hsm(id);
       await isGone(key, before);
@@ -187,7 +187,7 @@ describe('a key that is destroyed is on no HSM', () => {
     async (step) => {
       const key = await sharedKey();
       const before = await liveKeys();
-      const { id } = await whileAway(() => door.destroy(key));
+      const { id } = await whileAway(() => recordClient.destroy(key));
       await killOnReturn(step, id);
       await isGone(key, before);
     },

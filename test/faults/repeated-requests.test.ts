@@ -37,38 +37,38 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-async function beginAnew(): Promise<void> {
+async function restartDaemon(): Promise<void> {
   await daemon.kill();
   await daemon.up();
   await daemon.allActive();
   await logIn();
 }
 
-interface Asked {
+interface RepeatableRequest {
   readonly action: string;
   readonly params: object;
   readonly token: string;
 }
-async function resultOf(
-  { action, params, token }: Asked,
+async function sendRequest(
+  { action, params, token }: RepeatableRequest,
   by = client,
 ): Promise<Record<string, unknown>> {
   return { ...(await by.call(action, params, { token })).result };
 }
 
 test('changes to KMS keys are applied once', async () => {
-  const made = await resultOf({
+  const made = await sendRequest({
     action: 'CreateKey',
     params: { Description: 'one', Tags: [{ TagKey: 'a', TagValue: 'b' }] },
     token: 'create',
   });
   const { KeyId } = made['KeyMetadata'] as { KeyId: string };
-  const other = (await resultOf({ action: 'CreateKey', params: {}, token: 'other' }))[
+  const other = (await sendRequest({ action: 'CreateKey', params: {}, token: 'other' }))[
     'KeyMetadata'
   ] as { KeyId: string };
   const GranteePrincipal = 'arn:aws:iam::000000000000:root';
   const grant = { KeyId, GranteePrincipal, Operations: ['Encrypt'] };
-  const asked: Asked[] = [
+  const asked: RepeatableRequest[] = [
     { action: 'RotateKeyOnDemand', params: { KeyId }, token: 'rotate' },
     { action: 'CreateAlias', params: { AliasName: 'alias/a', TargetKeyId: KeyId }, token: 'alias' },
     { action: 'DeleteAlias', params: { AliasName: 'alias/a' }, token: 'no alias' },
@@ -77,7 +77,7 @@ test('changes to KMS keys are applied once', async () => {
     { action: 'CancelKeyDeletion', params: { KeyId: other.KeyId }, token: 'cancel' },
   ];
   const many = { action: 'CreateKey', params: { MultiRegion: true }, token: 'many' };
-  const { KeyId: mrk } = (await resultOf(many))['KeyMetadata'] as { KeyId: string };
+  const { KeyId: mrk } = (await sendRequest(many))['KeyMetadata'] as { KeyId: string };
   const [first, second] = ['eu-west-1', 'eu-west-2'];
   asked.push(
     { action: 'ReplicateKey', params: { KeyId: mrk, ReplicaRegion: first }, token: 'replicate' },
@@ -85,17 +85,17 @@ test('changes to KMS keys are applied once', async () => {
     { action: 'UpdatePrimaryRegion', params: { KeyId: mrk, PrimaryRegion: first }, token: 'move' },
   );
   const answers: Record<string, unknown>[] = [];
-  for (const one of asked) answers.push(await resultOf(one));
-  await beginAnew();
+  for (const one of asked) answers.push(await sendRequest(one));
+  await restartDaemon();
 
   const create = {
     action: 'CreateKey',
     params: { Description: 'one', Tags: [{ TagKey: 'a', TagValue: 'b' }] },
     token: 'create',
   };
-  expect(await resultOf(create)).toEqual(made);
+  expect(await sendRequest(create)).toEqual(made);
   for (const [at, one] of asked.entries()) {
-    const { GrantToken, ...answer } = await resultOf(one);
+    const { GrantToken, ...answer } = await sendRequest(one);
     const { GrantToken: before, ...earlier } = answers[at] ?? {};
     expect(answer, one.action).toEqual(earlier);
     // a grant can have any number of tokens
@@ -109,23 +109,23 @@ test('changes to KMS keys are applied once', async () => {
   expect(grants.result['Grants']).toHaveLength(1);
 
   const changed = { ...create, params: { Description: 'two' } };
-  await expect(resultOf(changed)).rejects.toMatchObject({ code: 'ValidationException' });
+  await expect(sendRequest(changed)).rejects.toMatchObject({ code: 'ValidationException' });
   const principal = 'arn:aws:iam::000000000000:user/alice';
   const pems = await callAdmin(daemon.home, 'IssueCertificate', { principal });
   const { certificate, privateKey } = pems;
   await using alice = await daemon.client({ certificate, privateKey });
-  await expect(resultOf(create, alice)).rejects.toMatchObject({ code: 'AccessDeniedException' });
+  await expect(sendRequest(create, alice)).rejects.toMatchObject({ code: 'AccessDeniedException' });
 });
 
 test(
   'changes to the keys of HSM users are ' + 'applied once, even when repeated under a new login',
   async () => {
-    const generate = (label: string): Asked => ({
+    const generate = (label: string): RepeatableRequest => ({
       action: 'KeyGenerate',
       params: { session, spec: { type: 'aes', length: 32 }, key: { label } },
       token: `generate ${label}`,
     });
-    const pair = (): Asked => ({
+    const pair = (): RepeatableRequest => ({
       action: 'KeyGeneratePair',
       params: {
         session,
@@ -135,31 +135,31 @@ test(
       },
       token: 'pair',
     });
-    const made = (await resultOf(generate('kept')))['key'] as DescribedKey;
-    const gone = (await resultOf(generate('gone')))['key'] as DescribedKey;
-    const halves = await resultOf(pair());
+    const made = (await sendRequest(generate('kept')))['key'] as DescribedKey;
+    const gone = (await sendRequest(generate('gone')))['key'] as DescribedKey;
+    const halves = await sendRequest(pair());
     const [key, deleted] = [made['key-reference'], gone['key-reference']];
-    const changes = (): Asked[] => [
+    const changes = (): RepeatableRequest[] => [
       { action: 'KeyShare', params: { session, key, username: 'bob' }, token: 'share' },
       { action: 'KeyUnshare', params: { session, key, username: 'bob' }, token: 'unshare' },
       { action: 'KeyDelete', params: { session, key: deleted }, token: 'delete key' },
     ];
-    for (const one of changes()) expect(await resultOf(one)).toEqual({});
+    for (const one of changes()) expect(await sendRequest(one)).toEqual({});
     const count = async (): Promise<unknown> =>
       (await client.call('KeyFind', { session })).result['total'];
     const before = await count();
-    await beginAnew();
+    await restartDaemon();
 
-    const again = (await resultOf(generate('kept')))['key'] as DescribedKey;
+    const again = (await sendRequest(generate('kept')))['key'] as DescribedKey;
     expect(again).toEqual(made);
-    expect(await resultOf(pair())).toEqual(halves);
-    for (const one of changes()) expect(await resultOf(one)).toEqual({});
+    expect(await sendRequest(pair())).toEqual(halves);
+    for (const one of changes()) expect(await sendRequest(one)).toEqual({});
     expect(await count()).toBe(before);
   },
 );
 
 test('a session key that expired with its login is created again', async () => {
-  const generate = (): Asked => ({
+  const generate = (): RepeatableRequest => ({
     action: 'KeyGenerate',
     params: {
       session,
@@ -169,8 +169,8 @@ test('a session key that expired with its login is created again', async () => {
     },
     token: 'session key',
   });
-  const first = (await resultOf(generate()))['key'] as DescribedKey;
-  await beginAnew();
-  const second = (await resultOf(generate()))['key'] as DescribedKey;
+  const first = (await sendRequest(generate()))['key'] as DescribedKey;
+  await restartDaemon();
+  const second = (await sendRequest(generate()))['key'] as DescribedKey;
   expect(second['key-reference']).not.toBe(first['key-reference']);
 });

@@ -35,7 +35,7 @@ mark('a secret', KEYS.secret);
  * Returns the encodings in which a secret might appear in a file, including base64 at each possible
  * offset within longer content.
  */
-function forms(secret: Buffer): Buffer[] {
+function listEncodings(secret: Buffer): Buffer[] {
   const texts = [0, 1, 2].flatMap((begin) => {
     const whole = secret.length - begin - ((secret.length - begin) % 3);
     const inner = secret.subarray(begin, begin + whole);
@@ -46,7 +46,7 @@ function forms(secret: Buffer): Buffer[] {
 
 function found(where: string, content: Buffer): string[] {
   return [...marked]
-    .filter(([, secret]) => forms(secret).some((form) => content.includes(form)))
+    .filter(([, secret]) => listEncodings(secret).some((form) => content.includes(form)))
     .map(([name]) => `${name} in ${where}`);
 }
 
@@ -57,7 +57,7 @@ function filesIn(directory: string): string[] {
 }
 
 /** Repeatedly searches for secrets in what every process on the machine exposes in /proc. */
-class Watch {
+class ProcessWatcher {
   readonly seen = new Set<string>();
   looks = 0;
   #goesOn = true;
@@ -93,7 +93,7 @@ class Watch {
 
 let home: Home;
 let status: StatusDocument;
-let watch: Watch;
+let watch: ProcessWatcher;
 
 beforeAll(async () => {
   home = findHome(join(mkdtempSync(join(tmpdir(), 'keyspan-secrets-')), 'home'));
@@ -103,7 +103,7 @@ beforeAll(async () => {
     env: { KEYSPAN_LOG_LEVEL: 'debug' },
   });
   if (code !== 0) throw new Error(stderr);
-  watch = new Watch();
+  watch = new ProcessWatcher();
   status = (await callAdmin(home, 'Status')) as StatusDocument;
 });
 afterAll(async () => {

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { KeyspanClient } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { FaultScene, PLAINTEXT } from '../support/fault-scene.js';
-import { isWhole, killDaemonAt, operate } from '../support/stepped-fault.js';
+import { expectRecovered, killDaemonAt, operate } from '../support/stepped-fault.js';
 
 const WEEK_MS = 604_800_000;
 let scene: FaultScene;
@@ -34,8 +34,8 @@ async function open({ kms }: KeyspanClient): Promise<boolean> {
 /**
  * Checks that the snapshot was discarded with its daemon, and that the HSMs keep nothing for it.
  */
-async function isOver(): Promise<void> {
-  await isWhole(scene);
+async function expectSnapshotGone(): Promise<void> {
+  await expectRecovered(scene);
   expect(await operate(scene, 'SnapshotList')).toEqual({ snapshots: [] });
   await expect(operate(scene, 'SnapshotRestore', { id })).rejects.toThrow('There is no snapshot');
 }
@@ -43,7 +43,7 @@ async function isOver(): Promise<void> {
 test.each(['kill', 'down'] as const)('the daemon stops and restarts: %s', async (how) => {
   await scene.daemon[how]();
   await scene.daemon.up(scene.options);
-  await isOver();
+  await expectSnapshotGone();
   const client = await scene.client();
   await expect(open(client)).rejects.toThrow();
 });
@@ -52,7 +52,7 @@ test.each(['users.kept', 'create.intended', 'create.made', 'create.spread'] as c
   'the daemon is killed in the middle of a restore: %s',
   async (step) => {
     await killDaemonAt(scene, step, () => operate(scene, 'SnapshotRestore', { id }));
-    await isOver();
+    await expectSnapshotGone();
     const client = await scene.client();
     // the key is either fully restored or absent
     const isThere = (await client.kms.listKeys()).Keys.some(
@@ -78,7 +78,7 @@ test('a restore that is killed leaves all of it or none, however large it is', a
   await client.call('CreateAlias', { AliasName: 'alias/late', TargetKeyId: late.KeyId });
   // right after the HSMs' users are committed, so everything else must be committed too
   await killDaemonAt(scene, 'users.kept', () => operate(scene, 'SnapshotRestore', { id }));
-  await isOver();
+  await expectSnapshotGone();
   const { kms } = await scene.client();
   expect((await kms.listGrants({ KeyId })).Grants).toEqual([]);
   expect((await kms.listKeys()).Keys.map((key) => key.KeyId)).not.toContain(late.KeyId);

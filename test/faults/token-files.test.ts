@@ -9,7 +9,13 @@ import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
 import { eventually, signal, type DaemonFixture } from '../support/daemon-fixture.js';
 import { FaultScene } from '../support/fault-scene.js';
 import { readOnly, smallDisk, type SmallDisk } from '../support/full-disk.js';
-import { classOf, flip, objectFiles, tokenFolder, truncate } from '../support/object-files.js';
+import {
+  readObjectClass,
+  flip,
+  objectFiles,
+  tokenFolder,
+  truncate,
+} from '../support/object-files.js';
 
 const KEYS = 18;
 
@@ -18,12 +24,12 @@ let daemon: DaemonFixture;
 /** the object files that hold each HSM's own state: users, records, masking keys and identity */
 const own = new Map<string, ReadonlySet<string>>();
 
-const directoryOf = ({ id }: { id: string }): string => join(daemon.home.hsms, id);
+const getDirectory = ({ id }: { id: string }): string => join(daemon.home.hsms, id);
 
 /** Returns only the files that hold keys. */
 const keyFiles = (hsm: HsmStatus): string[] =>
-  objectFiles(directoryOf(hsm)).filter(
-    (path) => !own.get(hsm.id)?.has(path) && classOf(path) === CKO.SECRET_KEY,
+  objectFiles(getDirectory(hsm)).filter(
+    (path) => !own.get(hsm.id)?.has(path) && readObjectClass(path) === CKO.SECRET_KEY,
   );
 
 /**
@@ -45,7 +51,7 @@ function damage(all: readonly string[]): void {
 beforeAll(async () => {
   scene = await FaultScene.start(0);
   ({ daemon } = scene);
-  for (const hsm of await daemon.hsms()) own.set(hsm.id, new Set(objectFiles(directoryOf(hsm))));
+  for (const hsm of await daemon.hsms()) own.set(hsm.id, new Set(objectFiles(getDirectory(hsm))));
   await using client = await daemon.client();
   for (let count = 0; count < KEYS; count += 1) await scene.keep(client);
 });
@@ -67,7 +73,7 @@ describe('key files on one HSM are damaged, truncated and deleted', () => {
       await scene.whileStopped(hsm, () => damage(keyFiles(hsm)));
       await daemon.hsm(hsm.id);
     });
-    await scene.allIsWell();
+    await scene.expectHealthy();
   });
 
   test('while it is killed', async () => {
@@ -79,7 +85,7 @@ describe('key files on one HSM are damaged, truncated and deleted', () => {
       await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
       await daemon.hsm(hsm.id);
     });
-    await scene.allIsWell();
+    await scene.expectHealthy();
   });
 
   test('while it runs, and then it is killed', async () => {
@@ -91,7 +97,7 @@ describe('key files on one HSM are damaged, truncated and deleted', () => {
       await scene.noticed(hsm);
       await daemon.hsm(hsm.id);
     });
-    await scene.allIsWell();
+    await scene.expectHealthy();
   });
 });
 
@@ -99,22 +105,22 @@ test('an HSM whose token does not load is wiped, and a new one takes its place',
   const hsm = await scene.hsm(0);
   await scene.survive('a token that does not load, and hsm wipe', hsm, async () => {
     await scene.whileStopped(hsm, () => {
-      rmSync(join(tokenFolder(directoryOf(hsm)), 'token.copy'));
-      truncate(join(tokenFolder(directoryOf(hsm)), 'token.object'), 0.5);
+      rmSync(join(tokenFolder(getDirectory(hsm)), 'token.copy'));
+      truncate(join(tokenFolder(getDirectory(hsm)), 'token.object'), 0.5);
     });
     expect((await settled(hsm)).state).not.toBe('ACTIVE');
     await callAdmin(daemon.home, 'HsmWipe', { id: hsm.id }, LIMITS.join_timeout_ms);
   });
   const fresh = (await daemon.allActive()).find(({ eniIp }) => eniIp === hsm.eniIp);
   expect(fresh?.id).not.toBe(hsm.id);
-  await scene.allIsWell();
+  await scene.expectHealthy();
 });
 
 test('the directory of one HSM becomes read-only', async () => {
   const hsm = await scene.hsm(1);
   await scene.survive('directory read-only', hsm, async () => {
     {
-      using way = readOnly(directoryOf(hsm));
+      using way = readOnly(getDirectory(hsm));
       process.stdout.write(`read-only by ${way.how}\n`);
       await pause(1_000);
       // the HSM keeps serving the keys it has until it exits
@@ -126,13 +132,13 @@ test('the directory of one HSM becomes read-only', async () => {
     await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
     await daemon.hsm(hsm.id);
   });
-  await scene.allIsWell();
+  await scene.expectHealthy();
 });
 
 test('the disk of one HSM is full', async () => {
   const hsm = await scene.hsm(2);
   const disks: SmallDisk[] = [];
-  await scene.whileStopped(hsm, () => disks.push(smallDisk(directoryOf(hsm), 32 << 10)));
+  await scene.whileStopped(hsm, () => disks.push(smallDisk(getDirectory(hsm), 32 << 10)));
   const [disk = expect.unreachable()] = disks;
   process.stdout.write(`a full disk by ${disk.how}\n`);
   try {
@@ -147,10 +153,10 @@ test('the disk of one HSM is full', async () => {
       await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
       await daemon.hsm(hsm.id);
     });
-    await scene.allIsWell();
+    await scene.expectHealthy();
   } finally {
     await scene.whileStopped(hsm, () => disk[Symbol.dispose]());
   }
   await daemon.hsm(hsm.id);
-  await scene.allIsWell();
+  await scene.expectHealthy();
 });

@@ -12,7 +12,7 @@ import { KEYSPACE } from '../../src/store/keyspace.js';
 import { ClusterFixture } from '../support/cluster-fixture.js';
 import { eventually } from '../support/daemon-fixture.js';
 import {
-  classOf,
+  readObjectClass,
   exchangeValue,
   flip,
   objectFiles,
@@ -30,7 +30,7 @@ let admin: ClusterSession;
 const member = (at: number): Member => fixture.cluster.members[at] ?? expect.unreachable();
 const directoryOf = ({ id }: Member): string => join(fixture.home.hsms, id);
 const filesOfClass = (hsm: Member, objectClass: number): string[] =>
-  objectFiles(directoryOf(hsm)).filter((path) => classOf(path) === objectClass);
+  objectFiles(directoryOf(hsm)).filter((path) => readObjectClass(path) === objectClass);
 const create = (name: string): Promise<void> =>
   createUser(admin, { ...cryptoUser(name), password: PASSWORD });
 const userNames = async (hsm: Member): Promise<string[]> =>
@@ -40,7 +40,7 @@ function useCluster(hsms: number): void {
   beforeAll(async () => {
     fixture = await ClusterFixture.start(hsms);
     const { cluster, secrets } = fixture;
-    admin = await cluster.login(USERS.admin, await secrets.passwordOf(cluster.id, USERS.admin));
+    admin = await cluster.login(USERS.admin, await secrets.getPassword(cluster.id, USERS.admin));
     await fixture.makeKeyEverywhere();
   });
   afterAll(() => fixture?.[Symbol.asyncDispose]());
@@ -185,7 +185,7 @@ describe('a token of a cluster with two HSMs', () => {
 
   test('does not get back a deleted user whose deletion the store lacks', async () => {
     await create('dave');
-    const password = await fixture.secrets.passwordOf(fixture.cluster.id, USERS.admin);
+    const password = await fixture.secrets.getPassword(fixture.cluster.id, USERS.admin);
     const { channel = expect.unreachable(), epoch } = member(0);
     const { session } = await Member.login(channel, { username: USERS.admin, password }, soon());
     const fields = cryptoUser('dave');

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ListedUser } from '../../src/protocol/hsm/session.js';
 import { FaultScene } from '../support/fault-scene.js';
-import { armHsm, haveStruck, isBack, operate } from '../support/stepped-fault.js';
+import { armHsm, expectFaultsFired, waitForRestart, operate } from '../support/stepped-fault.js';
 import { cryptoUser, UserAdmin } from '../support/user-admin.js';
 
 const MOMENTS = ['before', 'after'] as const;
@@ -39,7 +39,7 @@ async function isEverywhere(username: string, password: string): Promise<void> {
  * Kills one HSM in the middle of a command. The command reports the failure unless that HSM had
  * already applied it.
  */
-async function dying(
+async function withHsmKilled(
   operation: 'user-create' | 'user-delete' | 'user-change-password',
   when: (typeof MOMENTS)[number],
   work: () => Promise<unknown>,
@@ -50,15 +50,15 @@ async function dying(
   await expect(work()).rejects.toMatchObject({
     message: expect.stringMatching(/ failed on 1 of 3 connections$/),
   });
-  await isBack(scene, hsm);
-  await haveStruck(scene);
+  await waitForRestart(scene, hsm);
+  await expectFaultsFired(scene);
 }
 
 describe.each(MOMENTS)('an HSM that is killed %s its part', (when) => {
   const name = `alice_${when}`;
 
   test('of user create is repaired by repeating the command', async () => {
-    await dying('user-create', when, () => admin.create(name));
+    await withHsmKilled('user-create', when, () => admin.create(name));
     const coverage = when === 'before' ? 'inconsistent' : 'full';
     expect(await listed(name)).toMatchObject({ 'cluster-coverage': coverage });
     if (when === 'before') await admin.create(name);
@@ -66,13 +66,15 @@ describe.each(MOMENTS)('an HSM that is killed %s its part', (when) => {
   });
 
   test('of user change-password is repaired by repeating the command', async () => {
-    await dying('user-change-password', when, () => admin.changePassword(name, 'password-2'));
+    await withHsmKilled('user-change-password', when, () =>
+      admin.changePassword(name, 'password-2'),
+    );
     await admin.changePassword(name, 'password-2');
     await isEverywhere(name, 'password-2');
   });
 
   test('of user delete is repaired by repeating the command', async () => {
-    await dying('user-delete', when, () => admin.delete(name));
+    await withHsmKilled('user-delete', when, () => admin.delete(name));
     const left = await listed(name);
     if (when === 'after') return expect(left).toBeUndefined();
     expect(left).toMatchObject({ 'cluster-coverage': 'inconsistent' });

@@ -8,11 +8,11 @@ import { awsRequest, wire } from '../support/aws-request.js';
 import { keyspan } from '../support/command.js';
 import { CONSOLE_POLICY } from '../support/console-policy.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { DoorSocket } from '../support/door-socket.js';
+import { RawSocket } from '../support/door-socket.js';
 import {
   EXAMPLES,
-  exampleOf,
-  OF_ANOTHER_KIND,
+  exampleRequest,
+  WRONG_KEY_KIND,
   setScene,
   type KeyScene,
 } from '../support/key-scene.js';
@@ -68,7 +68,7 @@ const policyOf = (Action: string | string[]): string =>
     Statement: [{ Effect: 'Allow', Action, Resource: '*' }],
   });
 
-const credentialsOf = (answer: ReadonlyMap<string, string>): Credentials => {
+const parseCredentials = (answer: ReadonlyMap<string, string>): Credentials => {
   const sessionToken = answer.get('SessionToken');
   return {
     accessKeyId: answer.get('AccessKeyId') ?? '',
@@ -77,14 +77,14 @@ const credentialsOf = (answer: ReadonlyMap<string, string>): Credentials => {
   };
 };
 
-async function makeUser(UserName: string, actions?: string[], root = ROOT): Promise<void> {
+async function createUser(UserName: string, actions?: string[], root = ROOT): Promise<void> {
   await query('iam', { Action: 'CreateUser', UserName }, root);
   if (actions) {
     const PolicyDocument = policyOf(actions);
     const policy = { Action: 'PutUserPolicy', UserName, PolicyName: 'p', PolicyDocument };
     await query('iam', policy, root);
   }
-  users[UserName] = credentialsOf(
+  users[UserName] = parseCredentials(
     await query('iam', { Action: 'CreateAccessKey', UserName }, root),
   );
 }
@@ -128,9 +128,9 @@ beforeAll(async () => {
   const { endpoints } = await daemon.up({ hsms: 1, port: 0, auth: 'any' });
   endpoint = endpoints.aws;
   [eni = ''] = endpoints.websocket;
-  for (const name of ['keyadmin', 'keyuser', 'nobody', 'grantee']) await makeUser(name);
-  await makeUser('delegate', ['kms:*']);
-  await makeUser('foreigner', ['kms:*'], { accessKeyId: OTHER, secretAccessKey: 'any' });
+  for (const name of ['keyadmin', 'keyuser', 'nobody', 'grantee']) await createUser(name);
+  await createUser('delegate', ['kms:*']);
+  await createUser('foreigner', ['kms:*'], { accessKeyId: OTHER, secretAccessKey: 'any' });
 });
 afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
@@ -160,7 +160,7 @@ test("the console's default policy applies to IAM users", async () => {
     const scene = await sceneOf({ Policy: CONSOLE_POLICY });
     for (const [action = '', ...cells] of rows) {
       const who = iam(`user/${name}`);
-      const params = exampleOf(action as KmsAction, scene, { who, Policy: CONSOLE_POLICY });
+      const params = exampleRequest(action as KmsAction, scene, { who, Policy: CONSOLE_POLICY });
       const expected = cells[at] === 'ok' ? 'ok' : 'AccessDeniedException';
       const outcome = await ask(action, params, users[name] ?? ROOT);
       expect(`${name} ${action}: ${outcome}`).toBe(`${name} ${action}: ${expected}`);
@@ -209,7 +209,7 @@ test("a session has the permissions of its role's policies", async () => {
     RoleArn: iam(`role/${RoleName}`),
     RoleSessionName: 'one',
   };
-  const credentials = credentialsOf(await query('sts', assume, users['delegate']));
+  const credentials = parseCredentials(await query('sts', assume, users['delegate']));
   const client = new sdk.KMSClient({ endpoint, region: REGION, credentials, maxAttempts: 1 });
   const { KeyId } = await sceneOf();
   const { Keys = [] } = await client.send(new sdk.ListKeysCommand());
@@ -230,15 +230,15 @@ test("a session has the permissions of its role's policies", async () => {
  * Sends a request to KMS.
  * @returns the error's code and message, or `done`
  */
-type Door = (action: string, params: object) => Promise<string>;
+type Transport = (action: string, params: object) => Promise<string>;
 
-const byHttp: Door = (action, params) =>
+const byHttp: Transport = (action, params) =>
   perform(action, params).then(
     () => 'done',
     (error: unknown) => (error as Error).message,
   );
 const bySocket =
-  (socket: DoorSocket): Door =>
+  (socket: RawSocket): Transport =>
   async (action, params) => {
     const { error } = await socket.call(action, params);
     return error ? `${error.code}: ${error.message}` : 'done';
@@ -250,7 +250,7 @@ const CHANGES_NOTHING = /^(?:Decrypt|DescribeKey|Encrypt|Generate|GetKey|List|Re
 test('every supported action works through each endpoint', async () => {
   await using json = await daemon.socket({ subprotocol: 'keyspan.v1.json' });
   await using cbor = await daemon.socket({ subprotocol: 'keyspan.v1.cbor' });
-  const doors: [string, Door, 'bytes' | 'base64'][] = [
+  const transports: [string, Transport, 'bytes' | 'base64'][] = [
     ['http', byHttp, 'base64'],
     ['json', bySocket(json), 'base64'],
     ['cbor', bySocket(cbor), 'bytes'],
@@ -258,27 +258,30 @@ test('every supported action works through each endpoint', async () => {
   const Policy = CONSOLE_POLICY;
   const common = await sceneOf();
   for (const action of Object.keys(EXAMPLES) as KmsAction[]) {
-    for (const [name, door, form] of doors) {
+    for (const [name, door, form] of transports) {
       const made = CHANGES_NOTHING.test(action) ? common : await sceneOf();
       const blob = made.CiphertextBlob as string;
       const CiphertextBlob = form === 'bytes' ? Buffer.from(blob, 'base64') : blob;
       const { before } = EXAMPLES[action] ?? {};
       if (before) await perform(before, { KeyId: made.KeyId });
       const scene = { ...made, CiphertextBlob };
-      const answer = await door(action, exampleOf(action, scene, { who: iam('root'), Policy }));
-      const outcome = OF_ANOTHER_KIND.test(answer) ? 'done' : answer;
+      const answer = await door(
+        action,
+        exampleRequest(action, scene, { who: iam('root'), Policy }),
+      );
+      const outcome = WRONG_KEY_KIND.test(answer) ? 'done' : answer;
       expect(`${action} by ${name}: ${outcome}`).toBe(`${action} by ${name}: done`);
     }
   }
 });
 
 describe('over a WebSocket whose upgrade request an IAM user signed', () => {
-  const open = async (who: Credentials | undefined): Promise<DoorSocket> => {
+  const open = async (who: Credentials | undefined): Promise<RawSocket> => {
     const { host, pathname: path } = new URL(eni);
     const request = { method: 'GET', path, headers: { host }, body: '' };
     const signing: SigningOptions = { ...who, service: 'kms', region: REGION };
     const headers = await signedHeaders(request, { ...signing, applyChecksum: false });
-    return await DoorSocket.open({ url: eni, ca: daemon.pems().ca, headers });
+    return await RawSocket.open({ url: eni, ca: daemon.pems().ca, headers });
   };
 
   test('a grant can be used through its grant token, and DryRun checks it', async () => {
@@ -313,7 +316,7 @@ describe('over a WebSocket whose upgrade request an IAM user signed', () => {
 });
 
 /** Requests an access key from the admin API. */
-const issued = (principal: string, seconds?: number): Promise<Credentials> =>
+const issueCredentials = (principal: string, seconds?: number): Promise<Credentials> =>
   callAdmin(daemon.home, 'IssueCredentials', { principal, ...(seconds && { seconds }) });
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -323,7 +326,7 @@ test.each([
   [iam('user/foreigner', OTHER), iam('user/foreigner', OTHER)],
   [iam('root', OTHER), iam('root', OTHER)],
 ])('the operator acts as %s', async (name, arn) => {
-  const answer = await query('sts', { Action: 'GetCallerIdentity' }, await issued(name));
+  const answer = await query('sts', { Action: 'GetCallerIdentity' }, await issueCredentials(name));
   expect(answer.get('Arn')).toBe(arn);
 });
 
@@ -331,7 +334,7 @@ test.each(['absent', 'role/keyuser', iam('role/absent'), 'arn:aws:s3:::bucket'])
   'the operator cannot act as %s',
   async (name) => {
     const refused = { code: 'KeyspanUsage', message: expect.stringContaining(name) as string };
-    await expect(issued(name)).rejects.toMatchObject(refused);
+    await expect(issueCredentials(name)).rejects.toMatchObject(refused);
   },
 );
 
@@ -351,9 +354,10 @@ describe('the client library with an access key', () => {
   });
 
   test('is refused when its session has expired, and continues with new credentials', async () => {
-    const short = await issued('delegate', 1);
+    const short = await issueCredentials('delegate', 1);
     let given = 0;
-    const source = (): Promise<Credentials> => issued('delegate', (given += 1) === 1 ? 1 : 60);
+    const source = (): Promise<Credentials> =>
+      issueCredentials('delegate', (given += 1) === 1 ? 1 : 60);
     await using fixed = await connect(short);
     await using renewed = await connect(source);
     await fixed.kms.listKeys();

@@ -19,7 +19,7 @@ import {
   fuzzFrames,
   fuzzSeed,
   mutatedBytes,
-  mutatedMembers,
+  mutatedFields,
   nested,
   strangeValue,
   type Members,
@@ -34,10 +34,10 @@ const RAW = FRAMES / 10;
 const WARM_UP = FRAMES / 4;
 const IN_FLIGHT = 64;
 const CONNECTIONS = 4;
-const PATIENCE_MS = 50_000;
+const TIMEOUT_MS = 50_000;
 const EPOCH = 5;
 /** `found`, `join` and similar operations: a cluster member refuses them whatever their fields */
-const NEWCOMERS = ['identity', 'found', 'join-offer', 'join', 'rejoin'];
+const JOIN_OPERATIONS = ['identity', 'found', 'join-offer', 'join', 'rejoin'];
 
 interface Corpus {
   /** token keys owned by alice and bob */
@@ -67,7 +67,7 @@ const WEIGHTS: Readonly<Partial<Record<HsmOperation, number>>> = {
   'fault-add': 0.2,
   'fault-list': 0.2,
   'fault-clear': 0.2,
-  ...Object.fromEntries(NEWCOMERS.map((name) => [name, 0.1])),
+  ...Object.fromEntries(JOIN_OPERATIONS.map((name) => [name, 0.1])),
 };
 const OPERATIONS = (Object.keys(HSM_OPERATIONS) as HsmOperation[]).map(
   (operation) => [operation, WEIGHTS[operation] ?? 1] as const,
@@ -79,7 +79,7 @@ const mostlyFlipped = (dice: Dice, bytes: Uint8Array): Uint8Array =>
 /**
  * Generates fields that pass validation. They never refer to anything that the corpus needs intact.
  */
-function rightFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Members {
+function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Members {
   const [keyId, toKeyId] = [dice.pick(corpus.keys), dice.pick(corpus.keys)];
   const aad = Buffer.from('aad');
   const data = dice.bytes(1 + dice.below(64));
@@ -205,14 +205,14 @@ type Frame = [number, unknown, unknown, unknown, unknown, unknown, ...unknown[]]
  */
 function mutant(dice: Dice, id: number, corpus: Corpus, sessions: Sessions): Frame {
   const operation = dice.weighed(OPERATIONS);
-  const fields = rightFields(dice, operation, corpus);
+  const fields = validFields(dice, operation, corpus);
   const role = dice.chance(0.8) ? roleFor(dice, operation) : dice.pick(ROLES);
   const session = operation === 'logout' ? 0 : sessions[role];
-  const frame: Frame = [id, PATIENCE_MS, EPOCH, operation, session, fields];
-  const wrong = (): Members => mutatedMembers(dice, fields);
+  const frame: Frame = [id, TIMEOUT_MS, EPOCH, operation, session, fields];
+  const wrong = (): Members => mutatedFields(dice, fields);
   dice.weighed<() => void>([
     [() => void (frame[5] = wrong()), 30],
-    [() => void (frame[5] = mutatedMembers(dice, wrong())), 5],
+    [() => void (frame[5] = mutatedFields(dice, wrong())), 5],
     [() => void (frame[5] = dice.chance(0.5) ? strangeValue(dice) : nested(dice.below(28))), 2],
     // the fields are valid but their values are useless: corrupted ciphertexts, wrong keys
     [() => undefined, 50],
@@ -316,8 +316,8 @@ class Flood {
       this.#socket.on('data', listen);
     });
     this.#waiting.set(id, undefined);
-    this.#socket.write(encodeFrame([id, PATIENCE_MS, 1, 'login', 0, { username, password }]));
-    return await within(take, deadlineIn(PATIENCE_MS), 'a login');
+    this.#socket.write(encodeFrame([id, TIMEOUT_MS, 1, 'login', 0, { username, password }]));
+    return await within(take, deadlineIn(TIMEOUT_MS), 'a login');
   }
 
   /** Sends `amount` mutants, limiting the number in flight, and waits for all responses. */
@@ -345,7 +345,7 @@ class Flood {
         this.#wake = resolve;
       });
       const oldest = String([...this.#waiting.values()][0]?.[3]);
-      await within(woken, deadlineIn(PATIENCE_MS), `an answer to ${oldest}`);
+      await within(woken, deadlineIn(TIMEOUT_MS), `an answer to ${oldest}`);
     }
   }
 
@@ -358,7 +358,7 @@ class Flood {
     const id = this.#nextId;
     this.#nextId += 1;
     this.#waiting.set(id, undefined);
-    this.#socket.write(encodeFrame([id, PATIENCE_MS, 1, 'info', 0, {}]));
+    this.#socket.write(encodeFrame([id, TIMEOUT_MS, 1, 'info', 0, {}]));
     // a response to the mutant has a different id
     while (this.#waiting.has(id) && !this.#isClosed) await this.#below(this.#waiting.size);
     this.broken.length = 0;
@@ -419,7 +419,7 @@ async function loginAll(flood: Flood): Promise<Sessions> {
 const KEPT = Buffer.from('kept');
 const AAD = Buffer.from('aad');
 
-async function makeCorpus(client: FrameClient, admin: number): Promise<Corpus> {
+async function createCorpus(client: FrameClient, admin: number): Promise<Corpus> {
   const as = { session: admin, epoch: EPOCH };
   const keys: string[] = [];
   let masked: Uint8Array = KEPT;
@@ -451,7 +451,7 @@ async function makeCorpus(client: FrameClient, admin: number): Promise<Corpus> {
  * Checks that all keys of the corpus pass their proofs, that no other key is left, and that the
  * ciphertext decrypts.
  */
-async function everythingHolds(client: FrameClient, corpus: Corpus): Promise<void> {
+async function expectCorpusIntact(client: FrameClient, corpus: Corpus): Promise<void> {
   const session = await client.login('app_user', PASSWORDS.appUser);
   const page = { after: '', limit: 2_000 };
   const { items } = await client.ask<'inventory'>('inventory', page, { session });
@@ -470,7 +470,7 @@ test('no frame crashes an HSM', { timeout: 300_000 }, async () => {
   await using host = await HsmHost.open();
   const hsm = await host.newHsm().start();
   const client = await hsm.connect();
-  const corpus = await makeCorpus(client, await host.found(hsm, client));
+  const corpus = await createCorpus(client, await host.found(hsm, client));
   const pid = hsm.process?.pid ?? 0;
   const info = () => client.ask<'info'>('info', {});
   const idle = await info();
@@ -507,10 +507,10 @@ test('no frame crashes an HSM', { timeout: 300_000 }, async () => {
   expect(tally.reached).toBeGreaterThanOrEqual(FRAMES / 2);
   expect(after, 'MiB').toBeLessThan(before * 1.5 + 64);
   await expect
-    .poll(async () => (await info()).sessions, { timeout: PATIENCE_MS })
+    .poll(async () => (await info()).sessions, { timeout: TIMEOUT_MS })
     .toBe(idle.sessions);
   const { keys, hotKeys } = await info();
   expect({ keys, hot: hotKeys <= keys }).toEqual({ keys: idle.keys, hot: true });
-  await everythingHolds(client, corpus);
-  await everythingHolds(await hsm.restart(), corpus);
+  await expectCorpusIntact(client, corpus);
+  await expectCorpusIntact(await hsm.restart(), corpus);
 });

@@ -38,7 +38,7 @@ async function allKeys(hsm: CryptoFixture, dice: Dice): Promise<readonly Keys[]>
   ];
   const keys: Keys[] = [];
   for (const pair of pairs) {
-    const { secret: does, open: undoes } = await hsm.bringPair(pair);
+    const { secret: does, open: undoes } = await hsm.importPair(pair);
     keys.push({ does, undoes });
   }
   const given = { encrypt: true, decrypt: true };
@@ -48,7 +48,7 @@ async function allKeys(hsm: CryptoFixture, dice: Dice): Promise<readonly Keys[]>
     ['generic-secret', 1],
     ['generic-secret', 800],
   ] as const) {
-    const key = await hsm.bring(kind, dice.bytes(length), given);
+    const key = await hsm.importKey(kind, dice.bytes(length), given);
     keys.push({ does: key, undoes: key });
   }
   return keys;

@@ -21,10 +21,10 @@ import { residentMiB } from '../support/resident-memory.js';
 const FRAMES = fuzzFrames();
 const LANES = P11_VERSIONS.length;
 /** requests sent before waiting for their responses, because each wait wakes three processes */
-const TOGETHER = 50;
-const PATIENCE_MS = 30_000;
+const BATCH_SIZE = 50;
+const TIMEOUT_MS = 30_000;
 /** reconnect after this many requests, to restore the handles and logins that mutants destroyed */
-const RENEWED_AFTER = 500;
+const RECONNECT_AFTER = 500;
 /** how much the daemon's memory may grow */
 const GROWTH_MAX_MIB = 96;
 
@@ -63,7 +63,7 @@ class Lane {
 
   /** Sends all mutants and waits for every expected response or disconnect. */
   async send(mutants: readonly P11Mutant[]): Promise<void> {
-    if (this.#isEnded || this.#sent >= RENEWED_AFTER) await this.#connect();
+    if (this.#isEnded || this.#sent >= RECONNECT_AFTER) await this.#connect();
     this.#sent += mutants.length;
     const others = mutants.filter((mutant) => !isEnding(mutant));
     for (const { codes } of others) for (const code of codes) this.#waiting.add(code);
@@ -81,7 +81,7 @@ class Lane {
     socket.write(Buffer.concat([this.#greeting, bytes]));
     // in all other cases the server must close the connection itself
     if (fate === 'incomplete') socket.end();
-    await within(closed, deadlineIn(PATIENCE_MS), 'end');
+    await within(closed, deadlineIn(TIMEOUT_MS), 'end');
   }
 
   close(): void {
@@ -138,7 +138,7 @@ class Lane {
   }
 
   async #answered(): Promise<void> {
-    const end = deadlineIn(PATIENCE_MS);
+    const end = deadlineIn(TIMEOUT_MS);
     while (this.#waiting.size > 0) {
       const told = `the codes ${[...this.#waiting].join(' ')}`;
       if (this.#isEnded) throw new Error(`the connection ended: ${told}`);
@@ -167,7 +167,7 @@ function* batches(mutants: Iterable<P11Mutant>): Generator<readonly P11Mutant[]>
   let batch: P11Mutant[] = [];
   for (const mutant of mutants) {
     batch.push(mutant);
-    if (batch.length < TOGETHER) continue;
+    if (batch.length < BATCH_SIZE) continue;
     yield batch;
     batch = [];
   }

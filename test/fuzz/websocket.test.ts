@@ -11,14 +11,14 @@ import {
 } from '../../src/protocol/keyspan/client-frames.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { DoorSocket, type Message } from '../support/door-socket.js';
+import { RawSocket, type Message } from '../support/door-socket.js';
 import {
   Dice,
   flippedBytes,
   fuzzFrames,
   fuzzSeed,
   mutatedBytes,
-  mutatedMembers,
+  mutatedFields,
   nested,
   strangeValue,
   type Members,
@@ -29,7 +29,7 @@ const MESSAGES = fuzzFrames();
 const WARM_UP = MESSAGES / 4;
 const CONNECTIONS_OF_EACH = 3;
 const IN_FLIGHT = 64;
-const PATIENCE_MS = 50_000;
+const TIMEOUT_MS = 50_000;
 
 /** Errors from the endpoint or from request validation, raised before an operation starts. */
 const EARLY = new Set([
@@ -79,7 +79,7 @@ const ACTIONS = (Object.keys(KMS_ACTIONS) as KmsAction[]).map(
 );
 
 /** Generates parameters that pass validation. */
-function rightParams(dice: Dice, action: KmsAction, corpus: Corpus): Members {
+function validParams(dice: Dice, action: KmsAction, corpus: Corpus): Members {
   const KeyId = dice.pick(corpus.keys);
   const CiphertextBlob = dice.pick(corpus.ciphertexts);
   const AliasName = `alias/fuzz-${dice.below(40)}`;
@@ -140,10 +140,10 @@ function mutant(dice: Dice, subprotocol: Subprotocol, count: number, corpus: Cor
 
 function anyMutant(dice: Dice, subprotocol: Subprotocol, count: number, corpus: Corpus): Sent {
   const action = dice.weighed(ACTIONS);
-  const params = rightParams(dice, action, corpus);
+  const params = validParams(dice, action, corpus);
   const id = `fuzz-${count}`;
   const token = dice.chance(0.2) ? { token: `t-${dice.below(2_000)}` } : {};
-  const wrong = (): Members => mutatedMembers(dice, params);
+  const wrong = (): Members => mutatedFields(dice, params);
   const request = (members: unknown, more: object = {}): Sent => ({
     data: encodeMessage(subprotocol, { id, action, params: members, ...token, ...more }),
     id,
@@ -154,10 +154,10 @@ function anyMutant(dice: Dice, subprotocol: Subprotocol, count: number, corpus: 
   };
   return dice.weighed<() => Sent>([
     [() => request(wrong()), 50],
-    [() => request(wrongInSense(dice, params, corpus)), 30],
-    [() => request(mutatedMembers(dice, wrong())), 8],
+    [() => request(mutateValues(dice, params, corpus)), 30],
+    [() => request(mutatedFields(dice, wrong())), 8],
     [() => request({ ...params, [`Extra${dice.below(5)}`]: nested(dice.below(60)) }), 3],
-    [() => request(strangeMembers(dice)), 2],
+    [() => request(strangeFields(dice)), 2],
     [() => request(wrong(), { action: otherAction(dice, action) }), 4],
     [() => ({ data: encodeMessage(subprotocol, envelope(dice, action, params)) }), 4],
     [() => ({ data: asMessage(subprotocol, raw()) }), 6],
@@ -167,7 +167,7 @@ function anyMutant(dice: Dice, subprotocol: Subprotocol, count: number, corpus: 
 }
 
 /** Mutates values so that they pass validation and the operation itself has to detect the error. */
-function wrongInSense(dice: Dice, params: Members, corpus: Corpus): Members {
+function mutateValues(dice: Dice, params: Members, corpus: Corpus): Members {
   const changed: Members = { ...params };
   for (const [name, value] of Object.entries(params)) {
     if (!dice.chance(0.6)) continue;
@@ -178,7 +178,7 @@ function wrongInSense(dice: Dice, params: Members, corpus: Corpus): Members {
   return dice.chance(0.1) ? { ...changed, DryRun: true } : changed;
 }
 
-function strangeMembers(dice: Dice): Members {
+function strangeFields(dice: Dice): Members {
   const value = strangeValue(dice);
   return typeof value === 'object' && value !== null && !Array.isArray(value)
     ? (value as Members)
@@ -200,7 +200,7 @@ const otherAction = (dice: Dice, action: KmsAction): string =>
 const envelope = (dice: Dice, action: string, params: Members): Members =>
   dice.chance(0.1)
     ? { id: 'r', action, params, [`x${dice.below(9)}`]: strangeValue(dice) }
-    : mutatedMembers(dice, { id: 'r', action, params, token: 'r' });
+    : mutatedFields(dice, { id: 'r', action, params, token: 'r' });
 
 /** JSON is sent as a text message; an empty buffer is sent unchanged. */
 const asMessage = (subprotocol: Subprotocol, bytes: Buffer): string | Buffer =>
@@ -256,7 +256,7 @@ class Flood {
     fixture: DaemonFixture,
     { url, subprotocol, tally }: { url: string; subprotocol: Subprotocol; tally: Tally },
   ): Promise<Flood> {
-    const { webSocket } = await DoorSocket.open({ ...fixture.pems(), url, subprotocol });
+    const { webSocket } = await RawSocket.open({ ...fixture.pems(), url, subprotocol });
     webSocket.removeAllListeners('message');
     return new Flood(webSocket, subprotocol, tally);
   }
@@ -299,12 +299,14 @@ class Flood {
       const woken = new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
-      await within(woken, deadlineIn(PATIENCE_MS), `answers to ${[...this.#waiting.values()][0]}`);
+      await within(woken, deadlineIn(TIMEOUT_MS), `answers to ${[...this.#waiting.values()][0]}`);
     }
   }
 }
 
-async function makeCorpus(fixture: DaemonFixture): Promise<Corpus & { readonly safe: Uint8Array }> {
+async function createCorpus(
+  fixture: DaemonFixture,
+): Promise<Corpus & { readonly safe: Uint8Array }> {
   await using client = await fixture.client();
   const keys: string[] = [];
   const ciphertexts: Uint8Array[] = [];
@@ -337,7 +339,7 @@ async function stillDecrypts(fixture: DaemonFixture, keyId: string, blob: Uint8A
   return Buffer.from(result['Plaintext'] as Uint8Array).toString();
 }
 
-const pidsOf = async (fixture: DaemonFixture): Promise<number[]> => [
+const listPids = async (fixture: DaemonFixture): Promise<number[]> => [
   fixture.pid,
   ...(await fixture.hsms()).map(({ pid }) => pid ?? 0),
 ];
@@ -346,8 +348,8 @@ test('no message crashes the daemon or an HSM', { timeout: 300_000 }, async () =
   const seed = fuzzSeed();
   await using fixture = await DaemonFixture.start({ hsms: 3 });
   await fixture.allActive();
-  const corpus = await makeCorpus(fixture);
-  const pids = await pidsOf(fixture);
+  const corpus = await createCorpus(fixture);
+  const pids = await listPids(fixture);
   const { websocket } = (await fixture.status()).endpoints;
   const tally: Tally = { answers: 0, reached: 0, codes: new Map(), faults: [] };
   const floods = await Promise.all(
@@ -372,7 +374,7 @@ test('no message crashes the daemon or an HSM', { timeout: 300_000 }, async () =
   process.stdout.write(`websocket fuzz: ${JSON.stringify({ ...figures, faults: undefined })}\n`);
   expect(floods.flatMap((flood) => flood.broken)).toEqual([]);
   expect(tally.faults).toEqual([]);
-  expect(await pidsOf(fixture)).toEqual(pids);
+  expect(await listPids(fixture)).toEqual(pids);
   expect(tally.answers).toBeGreaterThanOrEqual(MESSAGES);
   expect(tally.reached).toBeGreaterThanOrEqual(MESSAGES / 2);
   for (const [at, mib] of after.entries()) {

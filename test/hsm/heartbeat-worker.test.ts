@@ -5,7 +5,7 @@ import { Worker } from 'node:worker_threads';
 import { expect, onTestFinished, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 
-const PATIENT = { timeout: 30_000, interval: 10 };
+const POLLING = { timeout: 30_000, interval: 10 };
 
 test("the heartbeat thread reports whether the main thread's event loop is running", async () => {
   const folder = mkdtempSync(join(tmpdir(), 'keyspan-beats-'));
@@ -20,8 +20,8 @@ test("the heartbeat thread reports whether the main thread's event loop is runni
     rmSync(folder, { recursive: true });
   });
   const beats = (): string => readFileSync(file, 'utf8');
-  await expect.poll(beats, PATIENT).toMatch(/^ab{3}/);
+  await expect.poll(beats, POLLING).toMatch(/^ab{3}/);
   const before = beats().length;
   Atomics.add(turns, 0, 1);
-  await expect.poll(() => beats().slice(before), PATIENT).toMatch(/^b*ab/);
+  await expect.poll(() => beats().slice(before), POLLING).toMatch(/^b*ab/);
 });

@@ -27,7 +27,7 @@ afterAll(() => host[Symbol.asyncDispose]());
  * Stops and restarts the HSM, as `down` and `up` do.
  * @param afresh start without the manifest, from the token's contents alone
  */
-async function startAgain({ afresh = false } = {}): Promise<void> {
+async function restart({ afresh = false } = {}): Promise<void> {
   await hsm.process?.stop(deadlineIn(LIMITS.hsm_stop_timeout_ms));
   await hsm.exited();
   const manifest = join(hsm.launch.directory, 'manifest');
@@ -39,7 +39,7 @@ async function startAgain({ afresh = false } = {}): Promise<void> {
 }
 
 /** Returns the ids of the keys that the HSM reports. */
-async function held(recorded: boolean): Promise<string[]> {
+async function listKeyIds(recorded: boolean): Promise<string[]> {
   const session = await client.login('app_user', PASSWORDS.appUser);
   const fields = { after: '', limit: LIMITS.hsm_inventory_page_max, recorded };
   const { items, packed } = await client.ask<'inventory'>('inventory', fields, { session });
@@ -57,22 +57,22 @@ test('after a clean stop all keys are present and work', async () => {
   const data = Buffer.from('noted');
   const sealed = await client.ask<'encrypt'>('encrypt', { ...work, data }, { session: alice });
   const before = await client.ask<'info'>('info', {});
-  await startAgain();
+  await restart();
   const after = await client.ask<'info'>('info', {});
   expect(after).toMatchObject({ keys: before.keys, users: before.users, epoch: before.epoch });
-  expect(await held(true)).toEqual(keyIds.sort());
-  expect(await held(false)).toEqual(keyIds.sort());
+  expect(await listKeyIds(true)).toEqual(keyIds.sort());
+  expect(await listKeyIds(false)).toEqual(keyIds.sort());
   const opened = await client.ask<'decrypt'>('decrypt', { ...work, ...sealed }, { session: alice });
   expect(Buffer.from(opened.data).toString()).toBe('noted');
 });
 
 test('changes made after a start from the manifest are present at the next start', async () => {
-  await startAgain();
-  const [gone, ...kept] = await held(true);
+  await restart();
+  const [gone, ...kept] = await listKeyIds(true);
   await client.ask('destroy', { keyId: gone }, { session: alice });
   const { keyId: added } = await client.newKey(alice);
-  await startAgain();
-  expect(await held(true)).toEqual([...kept, added].sort());
+  await restart();
+  expect(await listKeyIds(true)).toEqual([...kept, added].sort());
 });
 
 test('a changed record survives a clean stop', async () => {
@@ -83,7 +83,7 @@ test('a changed record survives a clean stop', async () => {
   const appliance = await client.login('app_user', PASSWORDS.appUser);
   const { masked, digest } = prepared;
   await client.ask('record-apply', { masked }, { session: appliance });
-  await startAgain();
+  await restart();
   const session = await client.login('app_user', PASSWORDS.appUser);
   const all = { after: '', limit: LIMITS.hsm_inventory_page_max };
   for (const recorded of [true, false]) {
@@ -109,10 +109,10 @@ test(
       client.end();
       await client.closed;
       await pause(attempt / 8);
-      await startAgain();
-      const noted = await held(true);
-      await startAgain({ afresh: true });
-      expect(noted).toEqual(await held(false));
+      await restart();
+      const noted = await listKeyIds(true);
+      await restart({ afresh: true });
+      expect(noted).toEqual(await listKeyIds(false));
     }
   },
 );

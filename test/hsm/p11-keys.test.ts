@@ -11,8 +11,8 @@ import { newHsmKeyId, type HsmKeyId } from '../../src/core/ids.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { CKM, CKR } from '../../src/core/pkcs11.js';
 import { CkrFailure } from '../../src/token/ckr.js';
-import { CryptoFixture, SECRET_USES, type BroughtPair } from '../support/crypto-fixture.js';
-import { passwordOf } from '../support/hsm-machine.js';
+import { CryptoFixture, SECRET_USES, type ImportedPair } from '../support/crypto-fixture.js';
+import { initialPassword } from '../support/hsm-machine.js';
 import { rsaPair } from '../support/rsa-pair.js';
 import { refusedWith } from '../support/refusal.js';
 
@@ -31,8 +31,13 @@ const rsaKeys = rsaPair();
 const ecKeys = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const edKeys = generateKeyPairSync('ed25519');
 const bytes = { aes: randomBytes(32), hmac: randomBytes(20) };
-const keys: { aes: HsmKeyId; hmac: HsmKeyId; rsa: BroughtPair; ec: BroughtPair; ed: BroughtPair } =
-  {} as never;
+const keys: {
+  aes: HsmKeyId;
+  hmac: HsmKeyId;
+  rsa: ImportedPair;
+  ec: ImportedPair;
+  ed: ImportedPair;
+} = {} as never;
 beforeAll(async () => {
   keys.aes = await desk.createSecret(bytes.aes, 'aes');
   keys.hmac = await desk.createSecret(bytes.hmac, 'generic-secret');
@@ -95,7 +100,7 @@ describe('a cipher', () => {
 
 const signed = async (keyId: HsmKeyId, mechanism: object, data: Uint8Array): Promise<Buffer> =>
   Buffer.from((await alice('p11-sign', { keyId, mechanism, data })).signature);
-const holds = async (
+const verifies = async (
   keyId: HsmKeyId,
   mechanism: object,
   data: Uint8Array,
@@ -109,16 +114,16 @@ describe('a signature', () => {
     const mechanism = { type: CKM.SHA384_HMAC };
     const mac = await signed(keys.hmac, mechanism, DATA);
     expect(mac).toEqual(createHmac('sha384', bytes.hmac).update(DATA).digest());
-    expect(await holds(keys.hmac, mechanism, DATA, mac)).toBe(true);
-    expect(await holds(keys.hmac, mechanism, DATA, mac.subarray(1))).toBe(false);
-    expect(await holds(keys.hmac, mechanism, NOTHING, mac)).toBe(false);
+    expect(await verifies(keys.hmac, mechanism, DATA, mac)).toBe(true);
+    expect(await verifies(keys.hmac, mechanism, DATA, mac.subarray(1))).toBe(false);
+    expect(await verifies(keys.hmac, mechanism, NOTHING, mac)).toBe(false);
     const cmac = await signed(keys.aes, { type: CKM.AES_CMAC_GENERAL, macLength: 4 }, DATA);
     expect(cmac).toHaveLength(4);
     const general = { type: CKM.AES_CMAC_GENERAL, macLength: 4 };
-    expect(await holds(keys.aes, general, DATA, cmac)).toBe(true);
+    expect(await verifies(keys.aes, general, DATA, cmac)).toBe(true);
   });
 
-  const MISFITS: readonly [string, () => BroughtPair | HsmKeyId, object][] = [
+  const MISFITS: readonly [string, () => ImportedPair | HsmKeyId, object][] = [
     ['PSS with an EC key', () => keys.ec, PSS],
     ['PSS with an Ed25519 key', () => keys.ed, PSS],
     ['PSS with a secret', () => keys.hmac, PSS],
@@ -211,7 +216,7 @@ describe('a stream', () => {
     expect(await refusedWith(alice('stream-update', { stream, data: DATA }))).toBe(
       'HsmKeyNotFound',
     );
-    const session = await desk.fixture.login('alice', passwordOf('alice'));
+    const session = await desk.fixture.login('alice', initialPassword('alice'));
     await desk.fixture.ask('stream-open', DIGEST, { session });
     expect(desk.fixture.machine.streams.size).toBe(1);
     await desk.fixture.ask('logout', {}, { session });
@@ -282,7 +287,7 @@ describe('a derived key', () => {
     await alice('p11-derive', { ...fields, isSession: true, ...more });
     return key.keyId;
   };
-  const valueOf = async (keyId: HsmKeyId): Promise<Buffer> =>
+  const readValue = async (keyId: HsmKeyId): Promise<Buffer> =>
     Buffer.from((await alice('object-reveal', { keyId })).value);
   const shared = (): Buffer => {
     const { x = '', y = '' } = ecKeys.publicKey.export({ format: 'jwk' });
@@ -291,10 +296,10 @@ describe('a derived key', () => {
   };
 
   test('matches node:crypto, also when truncated', async () => {
-    expect(await valueOf(await derive({}))).toEqual(shared());
-    expect(await valueOf(await derive({ length: 20 }))).toEqual(shared().subarray(12));
+    expect(await readValue(await derive({}))).toEqual(shared());
+    expect(await readValue(await derive({ length: 20 }))).toEqual(shared().subarray(12));
     const cut = await derive({ type: 'aes', length: 16 });
-    expect(await valueOf(cut)).toEqual(shared().subarray(16));
+    expect(await readValue(cut)).toEqual(shared().subarray(16));
     const block = await cipher(cut, 'encrypt', { type: CKM.AES_ECB }, Buffer.alloc(16));
     const ecb = createCipheriv('aes-128-ecb', shared().subarray(16), null);
     expect(block.data).toEqual(ecb.update(Buffer.alloc(16)));
@@ -302,7 +307,7 @@ describe('a derived key', () => {
       .update(shared())
       .update(Buffer.of(0, 0, 0, 1));
     const hashed = await derive({ kdf: 6, type: 'aes', length: 32, sharedData: DATA });
-    expect(await valueOf(hashed)).toEqual(kdf.update(DATA).digest());
+    expect(await readValue(hashed)).toEqual(kdf.update(DATA).digest());
   });
 
   test('can be a cluster-wide key', async () => {

@@ -205,9 +205,9 @@ const forbidden = ROWS.flatMap(({ what, may, operations }) =>
 
 describe('an HSM refuses what the table forbids', () => {
   test.each(forbidden)('$who: $operation ($what)', async ({ operation, who }) => {
-    const door = who === 'unactivated-admin' ? fresh : client;
+    const connection = who === 'unactivated-admin' ? fresh : client;
     const fields = FIELDS[operation] ?? {};
-    const asked = door.ask<HsmOperation>(operation, fields, { session: sessions[who] });
+    const asked = connection.ask<HsmOperation>(operation, fields, { session: sessions[who] });
     const code = await asked.then(
       () => 'done',
       (error: { code: string }) => error.code,

@@ -44,7 +44,7 @@ afterAll(async () => {
   fixture[Symbol.dispose]();
 });
 
-const codeOf = ({ code }: { code?: unknown }): unknown => code;
+const getCode = ({ code }: { code?: unknown }): unknown => code;
 
 describe('the service', () => {
   test('has a socket with mode 0600', () => {
@@ -62,7 +62,7 @@ describe('the service', () => {
   test('answers each request, with HsmBusy over the limit', async () => {
     const client = (await FrameClient.connect(path)).greet();
     const asked = Array.from({ length: 3 * INFLIGHT }, () => client.ask('login', nobody));
-    const codes = await Promise.all(asked.map((one) => one.then(() => 'in', codeOf)));
+    const codes = await Promise.all(asked.map((one) => one.then(() => 'in', getCode)));
     expect(codes.filter((code) => code === 'HsmCredentialsRefused')).toHaveLength(INFLIGHT);
     expect(codes.filter((code) => code === 'HsmBusy')).toHaveLength(2 * INFLIGHT);
     expect(await client.ask('info', {})).toMatchObject({ sessions: 0 });
@@ -126,21 +126,21 @@ describe('the service', () => {
 
   test('drain finishes running requests, refuses new ones and closes sessions', async () => {
     const other = new Service({ machine: fixture.machine, log });
-    const place = join(fixture.tokens.directory, 'd');
-    await other.listen(place);
-    const client = (await FrameClient.connect(place)).greet();
+    const socketPath = join(fixture.tokens.directory, 'd');
+    await other.listen(socketPath);
+    const client = (await FrameClient.connect(socketPath)).greet();
     await client.login('app_user', 'appliance-secret');
     expect(fixture.machine.sessionCount).toBe(1);
-    const running = client.ask('login', nobody).catch(codeOf);
+    const running = client.ask('login', nobody).catch(getCode);
     // once a later request is answered, the login request must have arrived
     await client.ask('info', {});
     const drained = other.drain();
-    const late = client.ask('info', {}).catch(codeOf);
+    const late = client.ask('info', {}).catch(getCode);
     expect(await running).toBe('HsmCredentialsRefused');
     expect(await late).toBe('KeyspanConnection');
     await drained;
     await client.closed;
     await expect.poll(() => fixture.machine.sessionCount).toBe(0);
-    await expect(once(createConnection(place), 'connect')).rejects.toThrow();
+    await expect(once(createConnection(socketPath), 'connect')).rejects.toThrow();
   });
 });

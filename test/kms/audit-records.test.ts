@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import {
   ALICE,
-  callerOf,
+  makeCaller,
   KmsFixture,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
   ACCOUNT,
@@ -74,7 +74,7 @@ test('secrets of requests and responses never reach the log', async () => {
   await using at = await KmsFixture.open();
   const mark = 'marked-secret';
   const marked = Buffer.from(mark);
-  const policy = policyOf(allow(ROOT.principal.arn), allow(ALICE.principal.arn, 'kms:Encrypt'));
+  const policy = makePolicy(allow(ROOT.principal.arn), allow(ALICE.principal.arn, 'kms:Encrypt'));
   const { KeyId } = await at.createKey({ Policy: policy });
   const secrets: Uint8Array[] = [marked];
   const GrantTokens = [mark];
@@ -85,7 +85,7 @@ test('secrets of requests and responses never reach the log', async () => {
   const data = await at.call('GenerateDataKey', { KeyId, KeySpec: 'AES_256' });
   secrets.push(data.Plaintext, data.CiphertextBlob);
   secrets.push((await at.call('GenerateRandom', { NumberOfBytes: 32 })).Plaintext);
-  const stranger = callerOf(`arn:aws:iam::${ACCOUNT}:user/mallory`);
+  const stranger = makeCaller(`arn:aws:iam::${ACCOUNT}:user/mallory`);
   await at.refused('Encrypt', { KeyId, Plaintext: marked, GrantTokens }, stranger);
   await at.refused('Decrypt', { CiphertextBlob: Buffer.from(mark) });
   await at.refused('Encrypt', { KeyId, Plaintext: Buffer.of(1), GrantTokens: ['', mark] });

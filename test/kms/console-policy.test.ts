@@ -6,18 +6,18 @@ import type { KmsCaller } from '../../src/kms/facts/request.js';
 import { CONSOLE_POLICY } from '../support/console-policy.js';
 import {
   EXAMPLES,
-  exampleOf,
-  OF_ANOTHER_KIND,
+  exampleRequest,
+  WRONG_KEY_KIND,
   setScene,
   type KeyScene,
 } from '../support/key-scene.js';
-import { callerOf, KmsFixture, policyOf, REGION, undisclosed } from '../support/kms-fixture.js';
-import { leastParams } from '../support/least-params.js';
+import { makeCaller, KmsFixture, makePolicy, REGION, undisclosed } from '../support/kms-fixture.js';
+import { minimalParams } from '../support/least-params.js';
 
 const OWN = '123456789012';
 const OTHER = '444455556666';
 const iam = (name: string, account = OWN): string => `arn:aws:iam::${account}:${name}`;
-const ROOT = callerOf(iam('root'));
+const ROOT = makeCaller(iam('root'));
 
 const statement = (Effect: string, Action: string | string[]): object => ({
   Effect,
@@ -25,7 +25,7 @@ const statement = (Effect: string, Action: string | string[]): object => ({
   Resource: '*',
 });
 const identity = (...statements: object[]): Partial<Identity> => ({
-  policies: [parsePolicy(policyOf(...statements), 'identity')],
+  policies: [parsePolicy(makePolicy(...statements), 'identity')],
 });
 const EVERYTHING = statement('Allow', 'kms:*');
 
@@ -37,7 +37,7 @@ interface Role {
   readonly policy?: string;
 }
 
-const named = (name: string, account = OWN): KmsCaller => callerOf(iam(name, account));
+const named = (name: string, account = OWN): KmsCaller => makeCaller(iam(name, account));
 
 /** The callers, keyed by the column names of the tables. */
 const ROLES = {
@@ -62,7 +62,7 @@ const ROLES = {
     ),
   },
   sess: {
-    caller: callerOf(`arn:aws:sts::${OWN}:assumed-role/Deploy/one`),
+    caller: makeCaller(`arn:aws:sts::${OWN}:assumed-role/Deploy/one`),
     identity: identity(
       statement('Allow', ['kms:Encrypt', 'kms:Decrypt', 'kms:DescribeKey', 'kms:ListKeys']),
     ),
@@ -295,11 +295,11 @@ function readTable(text: string): Table {
 }
 
 /** Returns the refusal message that a table cell stands for. */
-function sentenceOf(cell: string, action: KmsAction, asked: Asked): string {
+function expectedMessage(cell: string, action: KmsAction, asked: Asked): string {
   const { arn } = asked.caller.principal;
   const permission = `kms:${action === 'ReEncrypt' ? 'ReEncryptFrom' : action}`;
   const who = `AccessDeniedException: User: ${arn} is not authorized to perform: ${permission}`;
-  const denied = `${who} on resource: ${resourceOf(action, asked)}`;
+  const denied = `${who} on resource: ${getResource(action, asked)}`;
   switch (cell) {
     case 'iam':
       return `${denied} because no identity-based policy allows the ${permission} action`;
@@ -311,7 +311,7 @@ function sentenceOf(cell: string, action: KmsAction, asked: Asked): string {
     case 'ret':
       return `${denied} because no grant allows the ${permission} action`;
     case 'gone':
-      return absenceOf(action, asked);
+      return notFoundMessage(action, asked);
     default:
       return 'done';
   }
@@ -322,38 +322,42 @@ interface Asked {
   readonly scene: KeyScene;
 }
 
-function resourceOf(action: KmsAction, { caller, scene }: Asked): string {
+function getResource(action: KmsAction, { caller, scene }: Asked): string {
   const { principal } = caller;
   if (action === 'ListRetirableGrants') return principal.arn;
   const on = EXAMPLES[action]?.on;
   if (on === 'key') return scene.Arn;
-  return on === 'alias' ? aliasOf(action, { caller, scene }) : '*';
+  return on === 'alias' ? getAlias(action, { caller, scene }) : '*';
 }
 
-function aliasOf(action: KmsAction, { caller, scene }: Asked): string {
+function getAlias(action: KmsAction, { caller, scene }: Asked): string {
   const name = action === 'CreateAlias' ? `${scene.alias}-new` : scene.alias;
   return `arn:aws:kms:${REGION}:${caller.principal.account}:${name}`;
 }
 
-const absenceOf = (action: KmsAction, asked: Asked): string =>
+const notFoundMessage = (action: KmsAction, asked: Asked): string =>
   action === 'CreateAlias'
     ? `NotFoundException: Key '${asked.scene.Arn}' does not exist`
-    : `NotFoundException: Alias ${aliasOf(action, asked)} is not found.`;
+    : `NotFoundException: Alias ${getAlias(action, asked)} is not found.`;
 
-async function outcomeOf(at: KmsFixture, action: KmsAction, params: object, caller: KmsCaller) {
+async function tryAction(at: KmsFixture, action: KmsAction, params: object, caller: KmsCaller) {
   try {
     await at.call(action, params, caller);
     return 'done';
   } catch (error) {
     const { code, message } = error as { code?: string; message: string };
     // allowed, but not with this kind of key or vault
-    if (OF_ANOTHER_KIND.test(`${code}: ${message}`)) return 'done';
+    if (WRONG_KEY_KIND.test(`${code}: ${message}`)) return 'done';
     return `${code ?? 'no code'}: ${message}`;
   }
 }
 
 /** Tries every action, each on a key that no earlier action has changed. */
-async function decisionsOf(column: string, role: Role, table: Table): Promise<[string, string][]> {
+async function collectDecisions(
+  column: string,
+  role: Role,
+  table: Table,
+): Promise<[string, string][]> {
   const { caller, policy: Policy = CONSOLE_POLICY } = role;
   await using at = await KmsFixture.withIdentities({
     [caller.principal.arn]: role.identity ?? {},
@@ -367,9 +371,9 @@ async function decisionsOf(column: string, role: Role, table: Table): Promise<[s
     if (before) scene = undefined;
     scene ??= await setScene(perform, { Policy, grant: GRANT });
     if (before) await perform(before, { KeyId: scene.KeyId });
-    const params = exampleOf(action, scene, { who: caller.principal.arn, Policy });
-    const outcome = await outcomeOf(at, action, params, caller);
-    const expected = sentenceOf(cells.get(column) ?? '', action, { caller, scene });
+    const params = exampleRequest(action, scene, { who: caller.principal.arn, Policy });
+    const outcome = await tryAction(at, action, params, caller);
+    const expected = expectedMessage(cells.get(column) ?? '', action, { caller, scene });
     pairs.push([`${action}: ${outcome}`, `${action}: ${expected}`]);
     // a refused request changes nothing, so its key can be reused
     if (before || outcome === 'done') scene = undefined;
@@ -384,7 +388,7 @@ const TABLES: [string, Readonly<Record<string, Role>>, Table][] = [
 
 describe.each(TABLES)('%s', (_, roles, table) => {
   test.each(Object.entries(roles))('gives the expected decisions for %s', async (column, role) => {
-    const pairs = await decisionsOf(column, role, table);
+    const pairs = await collectDecisions(column, role, table);
     expect(pairs.map(([outcome]) => outcome)).toEqual(pairs.map(([, expected]) => expected));
   });
 
@@ -392,7 +396,7 @@ describe.each(TABLES)('%s', (_, roles, table) => {
     await using at = await KmsFixture.open();
     const built: string[] = [];
     for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
-      const outcome = await outcomeOf(at, action, leastParams(action), ROOT);
+      const outcome = await tryAction(at, action, minimalParams(action), ROOT);
       // key stores belong to the account, so no key policy applies to them
       if (action.includes('CustomKeyStore')) continue;
       if (!outcome.includes('Keyspan does not support')) built.push(action);

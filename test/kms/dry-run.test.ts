@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
-import type { Members } from '../../src/protocol/aws/shapes.js';
+import type { Fields } from '../../src/protocol/aws/shapes.js';
 import { ALICE, KmsFixture, ROOT } from '../support/kms-fixture.js';
-import { leastParams } from '../support/least-params.js';
+import { minimalParams } from '../support/least-params.js';
 
 const DRY_RUN =
   'DryRunOperationException: The request would have succeeded, but the DryRun option is set.';
@@ -43,22 +43,22 @@ const CASES = Object.entries(REQUESTS) as [KmsAction, (given: Given) => object][
 test('every action that has DryRun is either tested or not implemented', async () => {
   await using at = await KmsFixture.open();
   for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
-    const members: Members = KMS_ACTIONS[action];
-    if (!members['DryRun'] || REQUESTS[action] || ELSEWHERE.includes(action)) continue;
-    expect(await at.refused(action, { ...leastParams(action), DryRun: true })).toBe(
+    const fields: Fields = KMS_ACTIONS[action];
+    if (!fields['DryRun'] || REQUESTS[action] || ELSEWHERE.includes(action)) continue;
+    expect(await at.refused(action, { ...minimalParams(action), DryRun: true })).toBe(
       `UnsupportedOperationException: Keyspan does not support the ${action} operation.`,
     );
   }
 });
 
-describe.each(CASES)('%s', (action, requestOf) => {
+describe.each(CASES)('%s', (action, buildRequest) => {
   test('reports that the request would have succeeded, and has no effect', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, CurrentKeyMaterialId } = await at.createKey();
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Buffer.of(7) });
-    const request = requestOf({ KeyId, CiphertextBlob });
+    const request = buildRequest({ KeyId, CiphertextBlob });
     expect(await at.refused(action, { ...request, DryRun: true })).toBe(DRY_RUN);
-    await at.call(action, { ...requestOf({ KeyId, CiphertextBlob }), DryRun: false });
+    await at.call(action, { ...buildRequest({ KeyId, CiphertextBlob }), DryRun: false });
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
     expect(KeyMetadata.CurrentKeyMaterialId).toBe(CurrentKeyMaterialId);
   });
@@ -69,7 +69,7 @@ describe.each(CASES)('%s', (action, requestOf) => {
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Buffer.of(7) });
     await at.call('DisableKey', { KeyId });
     const ask = (given: Given, more: object = {}, caller = ROOT): Promise<string> =>
-      at.refused(action, { ...requestOf(given), ...more, DryRun: true }, caller);
+      at.refused(action, { ...buildRequest(given), ...more, DryRun: true }, caller);
     const good = { KeyId, CiphertextBlob };
     const tooMany = { GrantTokens: Array.from({ length: 11 }, () => 't') };
     expect(await ask({ ...good, KeyId: ABSENT }, tooMany, ALICE)).toMatch(/^ValidationException/);

@@ -3,8 +3,8 @@ import { ExternalKeyScene } from '../support/external-key-scene.js';
 import {
   ACCOUNT,
   allow,
-  callerOf,
-  policyOf,
+  makeCaller,
+  makePolicy,
   ROOT,
   text,
   type KmsFixture,
@@ -22,7 +22,7 @@ let KeyId: string;
 beforeEach(async () => {
   scene = await ExternalKeyScene.open();
   ({ at } = scene);
-  ({ KeyId } = await at.createKey(scene.keyOf('external-1')));
+  ({ KeyId } = await at.createKey(scene.keyParams('external-1')));
 });
 afterEach(() => scene[Symbol.asyncDispose]());
 
@@ -60,8 +60,8 @@ describe('a KMS key in an external key manager', () => {
 
   test("tells the proxy a session's role", async () => {
     const role = `arn:aws:iam::${ACCOUNT}:role/orders`;
-    const session = callerOf(`arn:aws:sts::${ACCOUNT}:assumed-role/orders/one`);
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(role));
+    const session = makeCaller(`arn:aws:sts::${ACCOUNT}:assumed-role/orders/one`);
+    const Policy = makePolicy(allow(ROOT.principal.arn), allow(role));
     await at.call('PutKeyPolicy', { KeyId, Policy });
     await at.call('GenerateDataKey', { KeyId, KeySpec: 'AES_256' }, session);
     const { body } = scene.proxy.seen.at(-1) ?? {};
@@ -98,7 +98,7 @@ describe('a KMS key in an external key manager', () => {
   test('has exclusive use of its external key until it is deleted', async () => {
     const { proxy } = scene;
     proxy.addKey('wanted');
-    const wanted = scene.keyOf('wanted');
+    const wanted = scene.keyParams('wanted');
     const made = await Promise.allSettled([at.createKey(wanted), at.createKey(wanted)]);
     const [one] = made.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
     const refusals = made.flatMap((one) =>
@@ -107,13 +107,13 @@ describe('a KMS key in an external key manager', () => {
     expect(refusals).toEqual(['XksKeyAlreadyInUseException']);
     expect(await at.refused('CreateKey', wanted)).toMatch(/^XksKeyAlreadyInUseException: /);
     await at.call('ScheduleKeyDeletion', { KeyId: one?.KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 8 * DAY_MS;
+    at.time.simulated += 8 * DAY_MS;
     await at.kms.jobs.run();
     expect(await at.createKey(wanted)).toMatchObject({ XksKeyConfiguration: { Id: 'wanted' } });
   });
 
   test('is refused with the reason when the external key is unusable', async () => {
-    expect(await at.refused('CreateKey', scene.keyOf('absent'))).toMatch(
+    expect(await at.refused('CreateKey', scene.keyParams('absent'))).toMatch(
       /^XksKeyNotFoundException: The external key .* was not found/,
     );
     const params = { KeyId, Plaintext: Buffer.from(Plaintext) };
@@ -163,7 +163,7 @@ describe('an external key store', () => {
       const { keyStore: CustomKeyStoreId } = scene;
       await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
       await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-      at.time.civil += 8 * DAY_MS;
+      at.time.simulated += 8 * DAY_MS;
       expect(await entries()).toHaveLength(3);
       await at.kms.jobs.run();
       expect(await entries()).toEqual([]);

@@ -5,20 +5,20 @@ import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   newCall,
   OTHER_ACCOUNT,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../support/kms-fixture.js';
 
 const alice = ALICE.principal.arn;
 const root = ROOT.principal.arn;
-const BOB = callerOf(`arn:aws:iam::${OTHER_ACCOUNT}:user/bob`);
-const SESSION = callerOf(`arn:aws:sts::${ACCOUNT}:assumed-role/Deploy/one`);
+const BOB = makeCaller(`arn:aws:iam::${OTHER_ACCOUNT}:user/bob`);
+const SESSION = makeCaller(`arn:aws:sts::${ACCOUNT}:assumed-role/Deploy/one`);
 const ROLE = `arn:aws:iam::${ACCOUNT}:role/Deploy`;
 const Plaintext = (): Buffer => Buffer.from('x');
 
@@ -30,7 +30,7 @@ const may = (Action: string | string[], rest: object = {}): object => ({
 });
 const mayNot = (Action: string): object => ({ ...may(Action), Effect: 'Deny' });
 const document = (...statements: object[]): PolicyDocument =>
-  parsePolicy(policyOf(...statements), 'identity');
+  parsePolicy(makePolicy(...statements), 'identity');
 const identityOf = (...statements: object[]): Partial<Identity> => ({
   policies: [document(...statements)],
 });
@@ -66,13 +66,17 @@ describe('a key that delegates to its account', () => {
       [alice]: { policies, tags: new Map([['team', 'post']]) },
       [SESSION.principal.arn]: { policies },
     });
-    const keyOf = async (TagValue: string): Promise<object> => {
+    const createTaggedKey = async (TagValue: string): Promise<object> => {
       const { KeyId } = await at.createKey({ Tags: [{ TagKey: 'Team', TagValue }] });
       return { KeyId, Plaintext: Plaintext() };
     };
-    await at.call('Encrypt', await keyOf('post'), ALICE);
-    expect(await at.refused('Encrypt', await keyOf('mail'), ALICE)).toMatch(/^AccessDenied/);
-    expect(await at.refused('Encrypt', await keyOf('post'), SESSION)).toMatch(/^AccessDenied/);
+    await at.call('Encrypt', await createTaggedKey('post'), ALICE);
+    expect(await at.refused('Encrypt', await createTaggedKey('mail'), ALICE)).toMatch(
+      /^AccessDenied/,
+    );
+    expect(await at.refused('Encrypt', await createTaggedKey('post'), SESSION)).toMatch(
+      /^AccessDenied/,
+    );
   });
 
   test('is identified by its aliases', async () => {
@@ -90,7 +94,7 @@ describe('a key that delegates to its account', () => {
 describe("the caller's own policies", () => {
   test('allow nothing if the key does not delegate to the account', async () => {
     await using at = await KmsFixture.withIdentities({ [alice]: identityOf(may('kms:*')) });
-    const Policy = policyOf(allow(SESSION.principal.arn));
+    const Policy = makePolicy(allow(SESSION.principal.arn));
     const { KeyId } = await at.createKey({ Policy, BypassPolicyLockoutSafetyCheck: true });
     expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(
       because('because no resource-based policy allows the kms:DescribeKey action'),
@@ -99,7 +103,7 @@ describe("the caller's own policies", () => {
 
   test('can deny what the key allows', async () => {
     await using at = await KmsFixture.withIdentities({ [alice]: identityOf(mayNot('kms:De*')) });
-    const { KeyId } = await at.createKey({ Policy: policyOf(allow(root), allow(alice)) });
+    const { KeyId } = await at.createKey({ Policy: makePolicy(allow(root), allow(alice)) });
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, ALICE);
     expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(
       because('with an explicit deny in an identity-based policy'),
@@ -113,7 +117,7 @@ describe("the caller's own policies", () => {
         session: [document(may(['kms:Encrypt', 'kms:DisableKey']), mayNot('kms:EnableKey'))],
       },
     });
-    const { KeyId } = await at.createKey({ Policy: policyOf(allow(root), allow(ROLE)) });
+    const { KeyId } = await at.createKey({ Policy: makePolicy(allow(root), allow(ROLE)) });
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, SESSION);
     expect(await at.refused('DisableKey', { KeyId }, SESSION)).toMatch(
       because('because no permissions boundary allows the kms:DisableKey action'),
@@ -129,7 +133,7 @@ describe("the caller's own policies", () => {
   test('are also required for a key of another account', async () => {
     const known: Record<string, Partial<Identity>> = {};
     await using at = await KmsFixture.withIdentities(known);
-    const Policy = policyOf(allow(root), allow(OTHER_ROOT.principal.arn));
+    const Policy = makePolicy(allow(root), allow(OTHER_ROOT.principal.arn));
     const { Arn: KeyId } = await at.createKey({ Policy });
     const request = { KeyId, Plaintext: Plaintext() };
     expect(await at.refused('Encrypt', request, BOB)).toMatch(/because no identity-based policy/);
@@ -240,7 +244,7 @@ describe('actions without a key', () => {
 });
 
 /** For each action: a condition, a request that meets it, and one that does not. */
-const OF_ONE_ACTION: [string, object, object, object][] = [
+const ACTION_CONDITIONS: [string, object, object, object][] = [
   [
     'TagResource',
     { StringEquals: { 'aws:RequestTag/Team': 'post' } },
@@ -277,8 +281,8 @@ const OF_ONE_ACTION: [string, object, object, object][] = [
   [
     'PutKeyPolicy',
     { Null: { 'kms:BypassPolicyLockoutSafetyCheck': 'true' } },
-    { Policy: policyOf(allow(root)) },
-    { Policy: policyOf(allow(root)), BypassPolicyLockoutSafetyCheck: true },
+    { Policy: makePolicy(allow(root)) },
+    { Policy: makePolicy(allow(root)), BypassPolicyLockoutSafetyCheck: true },
   ],
   [
     'CreateGrant',
@@ -309,10 +313,10 @@ const OF_ONE_ACTION: [string, object, object, object][] = [
 ];
 
 describe('action-specific condition keys', () => {
-  test.each(OF_ONE_ACTION)('%s: %j', async (action, Condition, met, unmet) => {
+  test.each(ACTION_CONDITIONS)('%s: %j', async (action, Condition, met, unmet) => {
     await using at = await KmsFixture.open();
     const Action = `kms:${action}`;
-    const Policy = policyOf(allow(root), { ...allow(alice, Action), Condition });
+    const Policy = makePolicy(allow(root), { ...allow(alice, Action), Condition });
     const { KeyId } = await at.createKey({ Policy });
     expect(await at.refused(action, { KeyId, ...unmet }, ALICE)).toMatch(
       because(`because no identity-based policy allows the ${Action} action`),
@@ -350,7 +354,7 @@ describe('conditions on the connection', () => {
   ])('%s', async (_, Condition, met, unmet) => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey({
-      Policy: policyOf(allow(root), { ...allow(alice), Condition }),
+      Policy: makePolicy(allow(root), { ...allow(alice), Condition }),
     });
     const request = { KeyId, Plaintext: Plaintext() };
     await at.call('Encrypt', { ...request, Plaintext: Plaintext() }, { ...ALICE, origin: met });
@@ -360,12 +364,12 @@ describe('conditions on the connection', () => {
 
   test('conditions use simulated time', async () => {
     await using at = await KmsFixture.open();
-    const until = new Date(at.time.civil + 1_000).toISOString();
+    const until = new Date(at.time.simulated + 1_000).toISOString();
     const Condition = { DateLessThan: { 'aws:CurrentTime': until } };
-    const Policy = policyOf(allow(root), { ...allow(alice), Condition });
+    const Policy = makePolicy(allow(root), { ...allow(alice), Condition });
     const { KeyId } = await at.createKey({ Policy });
     await at.call('DescribeKey', { KeyId }, ALICE);
-    at.time.civil += 1_000;
+    at.time.simulated += 1_000;
     expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(/^AccessDenied/);
   });
 });
@@ -373,7 +377,7 @@ describe('conditions on the connection', () => {
 test('a policy that matches requests without encryption context is refused', async () => {
   await using at = await KmsFixture.open();
   const Condition = { 'ForAllValues:StringEquals': { 'kms:EncryptionContext:team': 'post' } };
-  const Policy = policyOf(allow(root), { ...allow(alice), Condition });
+  const Policy = makePolicy(allow(root), { ...allow(alice), Condition });
   expect(await at.refused('CreateKey', { Policy })).toMatch(
     /^MalformedPolicyDocumentException: OverlyPermissiveCondition: /,
   );

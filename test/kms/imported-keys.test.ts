@@ -57,7 +57,7 @@ const MATERIALS: Readonly<Record<string, readonly [usage: string, make: () => Bu
   ECC_NIST_EDWARDS25519: ['SIGN_VERIFY', () => pkcs8(generateKeyPairSync('ed25519'))],
 };
 const made = new Map<string, Buffer>();
-const materialOf = (spec: string): Buffer => {
+const getMaterial = (spec: string): Buffer => {
   const known = made.get(spec) ?? MATERIALS[spec]?.[1]() ?? expect.unreachable();
   made.set(spec, known);
   return known;
@@ -150,8 +150,8 @@ describe('imported material works in a key', () => {
     '%s under %s',
     async (spec, wrapping) => {
       const KeyId = await emptyKey(spec);
-      await importInto(KeyId, materialOf(spec), wrapping);
-      await expectMaterial(KeyId, spec, materialOf(spec));
+      await importInto(KeyId, getMaterial(spec), wrapping);
+      await expectMaterial(KeyId, spec, getMaterial(spec));
     },
   );
 
@@ -179,8 +179,8 @@ describe('imported material works in a key', () => {
     'P-521 under RSAES and %s',
     async (spec) => {
       const KeyId = await emptyKey('ECC_NIST_P521');
-      await importInto(KeyId, materialOf('ECC_NIST_P521'), 'RSAES_OAEP_SHA_256', spec);
-      await expectMaterial(KeyId, 'ECC_NIST_P521', materialOf('ECC_NIST_P521'));
+      await importInto(KeyId, getMaterial('ECC_NIST_P521'), 'RSAES_OAEP_SHA_256', spec);
+      await expectMaterial(KeyId, 'ECC_NIST_P521', getMaterial('ECC_NIST_P521'));
     },
     30_000,
   );
@@ -188,7 +188,7 @@ describe('imported material works in a key', () => {
 
 describe('invalid material is always refused with the same error, and changes nothing', () => {
   /** A P-256 private key whose embedded public point does not belong to it. */
-  function foreignPoint(isOnCurve: boolean): Buffer {
+  function keyWithWrongPoint(isOnCurve: boolean): Buffer {
     const [own, other] = [ec('prime256v1')(), ec('prime256v1')()];
     // the point comes last in the encoding (RFC 5915)
     const wrong = Buffer.concat([own.subarray(0, -64), other.subarray(-64)]);
@@ -216,8 +216,8 @@ describe('invalid material is always refused with the same error, and changes no
     ['an RSA key of another length', 'RSA_3072', aes, rsa(2_048)],
     ['bytes that are no private key', 'ECC_NIST_P256', aes, () => randomBytes(138)],
     ['a cut private key', 'RSA_2048', aes, () => rsa(2_048)().subarray(0, -9)],
-    ['a point off the curve', 'ECC_NIST_P256', aes, () => foreignPoint(false)],
-    ['the point of another key', 'ECC_NIST_P256', aes, () => foreignPoint(true)],
+    ['a point off the curve', 'ECC_NIST_P256', aes, () => keyWithWrongPoint(false)],
+    ['the point of another key', 'ECC_NIST_P256', aes, () => keyWithWrongPoint(true)],
     ['the modulus of another key', 'RSA_2048', aes, mixedRsa],
   ])('%s for %s', async (_, spec, wrapping, make) => {
     const KeyId = await emptyKey(spec);
@@ -225,7 +225,7 @@ describe('invalid material is always refused with the same error, and changes no
     const EncryptedKeyMaterial = wrapMaterial(PublicKey, wrapping, make());
     const request = { KeyId, ImportToken, EncryptedKeyMaterial, ...FOREVER };
     expect(await at.refused('ImportKeyMaterial', request)).toBe('InvalidCiphertextException: ');
-    await importInto(KeyId, materialOf(spec), wrapping);
+    await importInto(KeyId, getMaterial(spec), wrapping);
   });
 
   test.each<[string, Wrapping, (blob: Buffer) => Buffer]>([
@@ -259,19 +259,19 @@ test('only symmetric keys with material have a rotation status and import detail
 });
 
 test('rotations, an expiry and a deletion happen over a simulated year', async () => {
-  const start = at.time.civil;
+  const start = at.time.simulated;
   const day = (count: number): number => (start + count * 86_400_000) / 1_000;
   const material = randomBytes(32);
-  const mortal = await emptyKey('SYMMETRIC_DEFAULT');
-  const { PublicKey, ImportToken } = await parameters(mortal, aes);
+  const expiring = await emptyKey('SYMMETRIC_DEFAULT');
+  const { PublicKey, ImportToken } = await parameters(expiring, aes);
   const EncryptedKeyMaterial = wrapMaterial(PublicKey, aes, material);
-  const request = { KeyId: mortal, ImportToken, EncryptedKeyMaterial, ValidTo: day(100) };
+  const request = { KeyId: expiring, ImportToken, EncryptedKeyMaterial, ValidTo: day(100) };
   await at.call('ImportKeyMaterial', request);
   const { KeyId: rotating } = await at.createKey();
   await at.call('EnableKeyRotation', { KeyId: rotating, RotationPeriodInDays: 90 });
   const { KeyId: doomed } = await at.createKey();
   const sealed = await Promise.all(
-    [mortal, rotating].map((KeyId) => at.call('Encrypt', { KeyId, Plaintext: randomBytes(9) })),
+    [expiring, rotating].map((KeyId) => at.call('Encrypt', { KeyId, Plaintext: randomBytes(9) })),
   );
   const keys = async (): Promise<number> => {
     const [hsm] = await cluster.cluster.status();
@@ -280,10 +280,10 @@ test('rotations, an expiry and a deletion happen over a simulated year', async (
   const changes: string[] = [];
   let before = '';
   for (let days = 0; days <= 365; days += 5) {
-    at.time.civil = start + days * 86_400_000;
+    at.time.simulated = start + days * 86_400_000;
     if (days === 200) await at.call('ScheduleKeyDeletion', { KeyId: doomed });
     await at.kms.jobs.run();
-    const { KeyMetadata } = await at.call('DescribeKey', { KeyId: mortal });
+    const { KeyMetadata } = await at.call('DescribeKey', { KeyId: expiring });
     const { Rotations } = await at.call('ListKeyRotations', { KeyId: rotating });
     const isThere = await at.call('DescribeKey', { KeyId: doomed }).then(
       ({ KeyMetadata: { KeyState } }) => KeyState,
@@ -304,7 +304,7 @@ test('rotations, an expiry and a deletion happen over a simulated year', async (
     '360: PendingImport, 4, gone',
   ]);
   const held = await keys();
-  await importInto(mortal, material, aes);
+  await importInto(expiring, material, aes);
   for (const { CiphertextBlob } of sealed) await at.call('Decrypt', { CiphertextBlob });
   // the material and a new wrapping key
   await expect.poll(keys).toBe(held + 2);

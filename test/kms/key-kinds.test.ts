@@ -12,7 +12,7 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { pointOf } from '../../src/core/spki.js';
+import { extractPublicKeyBits } from '../../src/core/spki.js';
 import type { VaultDirectory } from '../../src/core/vault.js';
 import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../src/protocol/aws/kms-members.js';
 import type { KmsFixture } from '../support/kms-fixture.js';
@@ -25,14 +25,14 @@ useKmsOnHsm((made) => ({ at } = made));
 
 const made = new Map<string, Promise<string>>();
 /** Returns a key of this kind. Tests share these keys. */
-const keyOf = (KeySpec: string, KeyUsage: string): Promise<string> => {
+const getSharedKey = (KeySpec: string, KeyUsage: string): Promise<string> => {
   const name = `${KeySpec} ${KeyUsage}`;
   const known = made.get(name) ?? at.createKey({ KeySpec, KeyUsage }).then(({ KeyId }) => KeyId);
   made.set(name, known);
   return known;
 };
 
-async function publicKeyOf(KeyId: string): Promise<KeyObject> {
+async function fetchPublicKey(KeyId: string): Promise<KeyObject> {
   const { PublicKey } = await at.call('GetPublicKey', { KeyId });
   return createPublicKey({ key: Buffer.from(PublicKey), format: 'der', type: 'spki' });
 }
@@ -65,7 +65,7 @@ function isSigned(
   signature: Uint8Array,
 ): boolean {
   if (algorithm === 'ED25519_PH_SHA_512') {
-    const point = pointOf(key.export({ format: 'der', type: 'spki' }));
+    const point = extractPublicKeyBits(key.export({ format: 'der', type: 'spki' }));
     return ed25519ph.verify(signature, message, point);
   }
   if (algorithm === 'ED25519_SHA_512') return verifies(null, message, key, signature);
@@ -76,14 +76,14 @@ function isSigned(
   return verifies(hash, message, { key, padding, saltLength }, signature);
 }
 
-const hashOf = (algorithm: string): string => `sha${algorithm.slice(-3)}`;
+const getHashName = (algorithm: string): string => `sha${algorithm.slice(-3)}`;
 const digest = (algorithm: string, message: Uint8Array): Buffer =>
-  createHash(hashOf(algorithm)).update(message).digest();
+  createHash(getHashName(algorithm)).update(message).digest();
 
 describe('signs and verifies', () => {
   test.each(signatures)('%s with %s', async (spec, SigningAlgorithm) => {
-    const KeyId = await keyOf(spec, 'SIGN_VERIFY');
-    const key = await publicKeyOf(KeyId);
+    const KeyId = await getSharedKey(spec, 'SIGN_VERIFY');
+    const key = await fetchPublicKey(KeyId);
     const message = randomBytes(4_096);
     const isPh = SigningAlgorithm === 'ED25519_PH_SHA_512';
     const hashed = digest(SigningAlgorithm, message);
@@ -118,7 +118,7 @@ describe('signs and verifies', () => {
   test.each(signatures)(
     '%s with %s refuses a digest of the wrong length',
     async (spec, algorithm) => {
-      const KeyId = await keyOf(spec, 'SIGN_VERIFY');
+      const KeyId = await getSharedKey(spec, 'SIGN_VERIFY');
       const request = { KeyId, SigningAlgorithm: algorithm, Message: randomBytes(33) };
       const refused = await at.refused('Sign', { ...request, MessageType: 'DIGEST' });
       expect(refused).toBe(
@@ -133,7 +133,7 @@ describe('signs and verifies', () => {
   );
 
   test.each(Object.entries(SIGNING))('%s accepts only its own algorithms', async (spec, own) => {
-    const KeyId = await keyOf(spec, 'SIGN_VERIFY');
+    const KeyId = await getSharedKey(spec, 'SIGN_VERIFY');
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
     expect([...KeyMetadata.SigningAlgorithms].sort()).toEqual([...own].sort());
     for (const SigningAlgorithm of SIGNING_ALGORITHMS.filter((one) => !own.includes(one))) {
@@ -153,7 +153,7 @@ const ciphers = RSA.flatMap((spec) =>
 
 describe('encrypts and decrypts', () => {
   test.each(ciphers)('%s with %s', async (spec, EncryptionAlgorithm, oaepHash, bytes) => {
-    const KeyId = await keyOf(spec, 'ENCRYPT_DECRYPT');
+    const KeyId = await getSharedKey(spec, 'ENCRYPT_DECRYPT');
     const modulus = Number(spec.slice(4)) / 8;
     const most = modulus - 2 * bytes - 2;
     const plaintext = randomBytes(most);
@@ -167,7 +167,7 @@ describe('encrypts and decrypts', () => {
     expect(Buffer.from(opened.Plaintext)).toEqual(plaintext);
     expect(opened).not.toHaveProperty('KeyMaterialId');
     // a ciphertext that OpenSSL created with the public key
-    const key = await publicKeyOf(KeyId);
+    const key = await fetchPublicKey(KeyId);
     const foreign = publicEncrypt(
       { key, oaepHash, padding: constants.RSA_PKCS1_OAEP_PADDING },
       plaintext,
@@ -183,7 +183,7 @@ describe('encrypts and decrypts', () => {
   test(
     'but refuses an RSA ciphertext that is ' + 'damaged, too long or not below the modulus',
     async () => {
-      const KeyId = await keyOf('RSA_2048', 'ENCRYPT_DECRYPT');
+      const KeyId = await getSharedKey('RSA_2048', 'ENCRYPT_DECRYPT');
       const EncryptionAlgorithm = 'RSAES_OAEP_SHA_256';
       const request = { KeyId, EncryptionAlgorithm };
       const blobs = [randomBytes(256).fill(0, 0, 1), randomBytes(255), Buffer.alloc(256, 0xff)];
@@ -205,9 +205,9 @@ describe('encrypts and decrypts', () => {
 
   test('from each kind of key to every other kind', async () => {
     const keys = [
-      [await keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'), 'SYMMETRIC_DEFAULT'],
-      [await keyOf('RSA_2048', 'ENCRYPT_DECRYPT'), 'RSAES_OAEP_SHA_256'],
-      [await keyOf('RSA_3072', 'ENCRYPT_DECRYPT'), 'RSAES_OAEP_SHA_1'],
+      [await getSharedKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'), 'SYMMETRIC_DEFAULT'],
+      [await getSharedKey('RSA_2048', 'ENCRYPT_DECRYPT'), 'RSAES_OAEP_SHA_256'],
+      [await getSharedKey('RSA_3072', 'ENCRYPT_DECRYPT'), 'RSAES_OAEP_SHA_1'],
     ] as const;
     const plaintext = randomBytes(100);
     for (const [from, SourceEncryptionAlgorithm] of keys) {
@@ -236,8 +236,8 @@ describe('encrypts and decrypts', () => {
 
   test('but reports a plaintext that is too long for the destination key', async () => {
     const [from, to] = [
-      await keyOf('RSA_4096', 'ENCRYPT_DECRYPT'),
-      await keyOf('RSA_2048', 'ENCRYPT_DECRYPT'),
+      await getSharedKey('RSA_4096', 'ENCRYPT_DECRYPT'),
+      await getSharedKey('RSA_2048', 'ENCRYPT_DECRYPT'),
     ];
     const algorithm = 'RSAES_OAEP_SHA_256';
     const { CiphertextBlob } = await at.call('Encrypt', {
@@ -258,7 +258,7 @@ describe('encrypts and decrypts', () => {
 
 describe('generates and verifies MACs', () => {
   test.each([224, 256, 384, 512])('HMAC_%i', async (bits) => {
-    const KeyId = await keyOf(`HMAC_${bits}`, 'GENERATE_VERIFY_MAC');
+    const KeyId = await getSharedKey(`HMAC_${bits}`, 'GENERATE_VERIFY_MAC');
     const request = { KeyId, MacAlgorithm: `HMAC_SHA_${bits}`, Message: randomBytes(4_096) };
     const { Mac } = await at.call('GenerateMac', request);
     expect(Mac).toHaveLength(bits / 8);
@@ -282,27 +282,27 @@ describe('agrees on a secret', () => {
   const curves = { P256: 'prime256v1', P384: 'secp384r1', P521: 'secp521r1' };
   const other = (namedCurve: string): { privateKey: KeyObject; publicKey: KeyObject } =>
     generateKeyPairSync('ec', { namedCurve });
-  const derOf = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
+  const exportDer = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
 
   test.each(Object.entries(curves))('with ECC_NIST_%s', async (name, namedCurve) => {
-    const KeyId = await keyOf(`ECC_NIST_${name}`, 'KEY_AGREEMENT');
+    const KeyId = await getSharedKey(`ECC_NIST_${name}`, 'KEY_AGREEMENT');
     const peer = other(namedCurve);
-    const request = { KeyId, KeyAgreementAlgorithm: 'ECDH', PublicKey: derOf(peer.publicKey) };
+    const request = { KeyId, KeyAgreementAlgorithm: 'ECDH', PublicKey: exportDer(peer.publicKey) };
     const answer = await at.call('DeriveSharedSecret', request);
     const expected = diffieHellman({
       privateKey: peer.privateKey,
-      publicKey: await publicKeyOf(KeyId),
+      publicKey: await fetchPublicKey(KeyId),
     });
     expect(Buffer.from(answer.SharedSecret)).toEqual(expected);
     expect(answer).toMatchObject({ KeyAgreementAlgorithm: 'ECDH', KeyOrigin: 'AWS_KMS' });
   });
 
   test('only with a point on its curve', async () => {
-    const KeyId = await keyOf('ECC_NIST_P256', 'KEY_AGREEMENT');
-    const good = derOf(other('prime256v1').publicKey);
+    const KeyId = await getSharedKey('ECC_NIST_P256', 'KEY_AGREEMENT');
+    const good = exportDer(other('prime256v1').publicKey);
     const off = Buffer.from(good);
     off[off.length - 1] = (off.at(-1) ?? 0) ^ 1;
-    for (const PublicKey of [off, derOf(other('secp384r1').publicKey), Buffer.from('x')]) {
+    for (const PublicKey of [off, exportDer(other('secp384r1').publicKey), Buffer.from('x')]) {
       const request = { KeyId, KeyAgreementAlgorithm: 'ECDH', PublicKey };
       expect(await at.refused('DeriveSharedSecret', request)).toBe('ValidationException: ');
     }
@@ -313,7 +313,7 @@ describe('generates data key pairs', () => {
   test.each([...RSA, ...Object.keys(SIGNING).filter((spec) => spec.startsWith('ECC'))])(
     '%s',
     async (KeyPairSpec) => {
-      const KeyId = await keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT');
+      const KeyId = await getSharedKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT');
       const EncryptionContext = { for: KeyPairSpec };
       const pair = await at.call('GenerateDataKeyPair', { KeyId, KeyPairSpec, EncryptionContext });
       const secret = createPrivateKey({
@@ -321,7 +321,7 @@ describe('generates data key pairs', () => {
         format: 'der',
         type: 'pkcs8',
       });
-      expect(derOf(createPublicKey(secret))).toEqual(Buffer.from(pair.PublicKey));
+      expect(exportDer(createPublicKey(secret))).toEqual(Buffer.from(pair.PublicKey));
       const opened = await at.call('Decrypt', {
         CiphertextBlob: pair.PrivateKeyCiphertextBlob,
         EncryptionContext,
@@ -333,7 +333,7 @@ describe('generates data key pairs', () => {
     },
   );
 
-  const derOf = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
+  const exportDer = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
 });
 
 /** The usages of each spec (KMS API, CreateKey). */
@@ -379,7 +379,7 @@ test('each key supports only the operations of its usage', async () => {
   } as const;
   for (const [spec, usages] of Object.entries(USAGES)) {
     for (const usage of usages) {
-      const KeyId = await keyOf(spec, usage);
+      const KeyId = await getSharedKey(spec, usage);
       for (const [needed, [action, params]] of Object.entries(requests)) {
         if (needed === usage) continue;
         expect(await at.refused(action, { KeyId, ...params })).toMatch(
@@ -400,8 +400,11 @@ test('with DryRun each action says whether it would succeed', async () => {
   const peer = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey;
   const PublicKey = peer.export({ format: 'der', type: 'spki' });
   const [curve, pair] = ['ECC_NIST_P256', { KeyPairSpec: 'ECC_NIST_P256' }];
-  const signer = { KeyId: await keyOf(curve, 'SIGN_VERIFY'), ...signed };
-  const authenticator = { KeyId: await keyOf('HMAC_256', 'GENERATE_VERIFY_MAC'), ...authenticated };
+  const signer = { KeyId: await getSharedKey(curve, 'SIGN_VERIFY'), ...signed };
+  const authenticator = {
+    KeyId: await getSharedKey('HMAC_256', 'GENERATE_VERIFY_MAC'),
+    ...authenticated,
+  };
   const { Signature } = await at.call('Sign', signer);
   const { Mac } = await at.call('GenerateMac', authenticator);
   const wrong = { Signature: Message, Mac: Message, DryRun: true };
@@ -416,7 +419,7 @@ test('with DryRun each action says whether it would succeed', async () => {
     ['GenerateDataKeyPair', 'SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT', pair],
     ['GenerateDataKeyPairWithoutPlaintext', 'SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT', pair],
   ] as const) {
-    const request = { KeyId: await keyOf(spec, usage), ...params, DryRun: true };
+    const request = { KeyId: await getSharedKey(spec, usage), ...params, DryRun: true };
     expect(await at.refused(action, request)).toMatch(/^DryRunOperationException: /);
   }
 });
@@ -429,14 +432,14 @@ describe.each([
   ['ML_DSA_44', 'SIGN_VERIFY'],
 ])('a key of spec %s for %s', (spec, usage) => {
   test('reports that it is not rotated', async () => {
-    const KeyId = await keyOf(spec, usage);
+    const KeyId = await getSharedKey(spec, usage);
     expect((await at.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled).toBe(false);
   });
 
   test('is the incorrect key for a symmetric ciphertext', async () => {
     const [KeyId, own] = [
-      await keyOf(spec, usage),
-      await keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
+      await getSharedKey(spec, usage),
+      await getSharedKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
     ];
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId: own, Plaintext: Buffer.of(1) });
     const moved = { CiphertextBlob, SourceKeyId: KeyId, DestinationKeyId: own };
@@ -448,7 +451,7 @@ describe.each([
 test(
   'only key pairs have a public key, ' + 'which is available even while they are disabled',
   async () => {
-    const KeyId = await keyOf('ECC_SECG_P256K1', 'SIGN_VERIFY');
+    const KeyId = await getSharedKey('ECC_SECG_P256K1', 'SIGN_VERIFY');
     await at.call('DisableKey', { KeyId });
     const answer = await at.call('GetPublicKey', { KeyId });
     expect(answer).toMatchObject({
@@ -464,7 +467,7 @@ test(
       ['SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'],
       ['HMAC_256', 'GENERATE_VERIFY_MAC'],
     ] as const) {
-      const refused = await at.refused('GetPublicKey', { KeyId: await keyOf(spec, usage) });
+      const refused = await at.refused('GetPublicKey', { KeyId: await getSharedKey(spec, usage) });
       expect(refused).toMatch(/^UnsupportedOperationException: /);
     }
   },

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { eventually } from '../support/daemon-fixture.js';
-import { ALICE, allow, KmsFixture, policyOf, ROOT, text } from '../support/kms-fixture.js';
+import { ALICE, allow, KmsFixture, makePolicy, ROOT, text } from '../support/kms-fixture.js';
 import { SoftwareKeyStores } from '../support/software-key-stores.js';
 
 /** Tests how KMS treats keys in custom key stores, using in-memory vaults. */
@@ -36,7 +36,7 @@ async function connect(at: KmsFixture, CustomKeyStoreId: string): Promise<void> 
   }, 'the store is connected');
 }
 
-const stateOf = async ({ at, KeyId }: Scene): Promise<string | undefined> =>
+const getKeyState = async ({ at, KeyId }: Scene): Promise<string | undefined> =>
   (await at.call('DescribeKey', { KeyId })).KeyMetadata?.KeyState;
 
 const LETTER = 'dear bob';
@@ -92,7 +92,7 @@ describe('a key in a custom key store', () => {
     await at.call('Encrypt', { KeyId, Plaintext: letter() }, ALICE);
     const Condition = { StringEquals: { 'kms:KeyOrigin': 'AWS_CLOUDHSM' } };
     const statement = { ...allow(ALICE.principal.arn, 'kms:Decrypt'), Condition };
-    const Policy = policyOf(allow(ROOT.principal.arn), statement);
+    const Policy = makePolicy(allow(ROOT.principal.arn), statement);
     const params = { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store, Policy };
     const made = await at.createKey(params);
     const sealed = await at.call('Encrypt', { KeyId: made.KeyId, Plaintext: letter() });
@@ -122,7 +122,7 @@ describe('while its store is disconnected, a key', () => {
     const { at, store: CustomKeyStoreId, KeyId } = scene;
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: letter() });
     await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
-    expect(await stateOf(scene)).toBe('Unavailable');
+    expect(await getKeyState(scene)).toBe('Unavailable');
     expect(await at.refused('Decrypt', { CiphertextBlob })).toMatch(
       /^KMSInvalidStateException: arn:.* is unavailable\.$/,
     );
@@ -130,9 +130,9 @@ describe('while its store is disconnected, a key', () => {
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
     // takes effect once the store is reconnected
     await at.call('DisableKey', { KeyId });
-    expect(await stateOf(scene)).toBe('Unavailable');
+    expect(await getKeyState(scene)).toBe('Unavailable');
     await connect(at, CustomKeyStoreId);
-    expect(await stateOf(scene)).toBe('Disabled');
+    expect(await getKeyState(scene)).toBe('Disabled');
     await at.call('EnableKey', { KeyId });
     await at.call('Decrypt', { CiphertextBlob });
   });
@@ -143,8 +143,8 @@ describe('while its store is disconnected, a key', () => {
     await at.createKey({ Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store });
     await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: store });
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    expect(await stateOf(scene)).toBe('PendingDeletion');
-    at.time.civil += 8 * 86_400_000;
+    expect(await getKeyState(scene)).toBe('PendingDeletion');
+    at.time.simulated += 8 * 86_400_000;
     await at.kms.jobs.run();
     expect(await at.refused('DescribeKey', { KeyId })).toMatch(/^NotFoundException/);
     const [hsmKey] = peers.vaults.get(store)?.keys.keys() ?? [];

@@ -12,7 +12,7 @@ import {
   REGION,
   ROOT,
 } from '../support/kms-fixture.js';
-import { leastParams } from '../support/least-params.js';
+import { minimalParams } from '../support/least-params.js';
 
 describe('every request', () => {
   test('writes one audit line, whatever the outcome', async () => {
@@ -65,7 +65,7 @@ describe('every request', () => {
 test('every action of the API is implemented', async () => {
   await using at = await KmsFixture.open();
   for (const action of Object.keys(KMS_ACTIONS) as KmsAction[]) {
-    const ended = await at.call(action, leastParams(action)).then(
+    const ended = await at.call(action, minimalParams(action)).then(
       () => 'done',
       (error: unknown) => (error as Error).message,
     );

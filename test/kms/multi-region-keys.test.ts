@@ -96,7 +96,7 @@ test('the HSM keeps the material until the key is deleted in the last region', a
   for (const caller of [ROOT, OHIO]) {
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, caller);
   }
-  at.time.civil += 7 * DAY_MS;
+  at.time.simulated += 7 * DAY_MS;
   await at.kms.jobs.run();
   await at.call('CancelKeyDeletion', { KeyId });
   await at.call('EnableKey', { KeyId });
@@ -104,7 +104,7 @@ test('the HSM keeps the material until the key is deleted in the last region', a
   expect(Buffer.from(opened.Plaintext).toString()).toBe('secret');
   expect(await held()).toBe(before + 2);
   await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-  at.time.civil += 7 * DAY_MS;
+  at.time.simulated += 7 * DAY_MS;
   await at.kms.jobs.run();
   await expect.poll(held).toBe(before);
 });
@@ -123,7 +123,7 @@ describe('with imported material', () => {
     more: object = {},
   ): Promise<string | undefined> {
     // materials are listed in the order of their imports
-    at.time.civil += 1_000;
+    at.time.simulated += 1_000;
     const wrapping = { KeyId, WrappingAlgorithm, WrappingKeySpec: 'RSA_2048' };
     const { PublicKey, ImportToken } = await at.call('GetParametersForImport', wrapping, caller);
     const request = {
@@ -161,8 +161,8 @@ describe('with imported material', () => {
     expect(await stateIn(OHIO, KeyId)).toBe('PendingImport');
     const wrong = 'IncorrectKeyMaterialException';
     expect(await importInto(OHIO, KeyId, randomBytes(32))).toBe(wrong);
-    const anew = { ImportType: 'NEW_KEY_MATERIAL' };
-    expect(await importInto(OHIO, KeyId, randomBytes(32), anew)).toBe(wrong);
+    const again = { ImportType: 'NEW_KEY_MATERIAL' };
+    expect(await importInto(OHIO, KeyId, randomBytes(32), again)).toBe(wrong);
     expect(await importInto(OHIO, KeyId, material)).toBeUndefined();
     expect(await stateIn(OHIO, KeyId)).toBe('Enabled');
 
@@ -180,8 +180,8 @@ describe('with imported material', () => {
     await importInto(ROOT, KeyId, first);
     await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO.region });
     await importInto(OHIO, KeyId, first);
-    const anew = { ImportType: 'NEW_KEY_MATERIAL' };
-    expect(await importInto(ROOT, KeyId, second, anew)).toBeUndefined();
+    const again = { ImportType: 'NEW_KEY_MATERIAL' };
+    expect(await importInto(ROOT, KeyId, second, again)).toBeUndefined();
     const waiting = 'PENDING_MULTI_REGION_IMPORT_AND_ROTATION';
     expect(await materialsIn(ROOT, KeyId)).toEqual(['CURRENT IMPORTED', `${waiting} IMPORTED`]);
     expect(await at.refused('RotateKeyOnDemand', { KeyId })).toMatch(
@@ -196,7 +196,7 @@ describe('with imported material', () => {
     await importInto(OHIO, KeyId, second);
     await at.call('DeleteImportedKeyMaterial', { KeyId, KeyMaterialId });
     expect(await materialsIn(OHIO, KeyId)).toEqual(['CURRENT IMPORTED']);
-    expect(await importInto(ROOT, KeyId, third, anew)).toBeUndefined();
+    expect(await importInto(ROOT, KeyId, third, again)).toBeUndefined();
     expect(await importInto(OHIO, KeyId, third)).toBeUndefined();
     expect(await materialsIn(OHIO, KeyId)).toEqual([
       'CURRENT IMPORTED',

@@ -5,11 +5,11 @@ import { describe, expect, test } from 'vitest';
 import { USERS } from '../../src/cluster/records/new-cluster.js';
 import { CKA, CKK } from '../../src/core/pkcs11.js';
 import { seedBytes, seedOfPkcs8, seedPkcs8, setOfSpki } from '../../src/core/post-quantum.js';
-import { pointOf } from '../../src/core/spki.js';
+import { extractPublicKeyBits } from '../../src/core/spki.js';
 import type { VaultDirectory } from '../../src/core/vault.js';
-import { attributeOf } from '../../src/front/p11-rpc/attribute-values.js';
+import { getAttribute } from '../../src/front/p11-rpc/attribute-values.js';
 import { KnownObject } from '../../src/front/p11-rpc/known-object.js';
-import { attributesOf } from '../../src/protocol/hsm/key-description.js';
+import { describeAttributes } from '../../src/protocol/hsm/key-description.js';
 import type { KeyInfo } from '../../src/protocol/hsm/key-frames.js';
 import type { ClusterFixture } from '../support/cluster-fixture.js';
 import { type KmsFixture, newCall } from '../support/kms-fixture.js';
@@ -26,14 +26,14 @@ let cluster: ClusterFixture;
 let at: KmsFixture<VaultDirectory>;
 useKmsOnHsm((made) => ({ at, hsms: cluster } = made));
 
-async function keyOf(
+async function createKeyPair(
   KeySpec: string,
   KeyUsage: string,
 ): Promise<{ readonly KeyId: string; readonly publicKey: Buffer }> {
   const { KeyId } = await at.createKey({ KeySpec, KeyUsage });
   const { PublicKey } = await at.call('GetPublicKey', { KeyId });
   expect(setOfSpki(PublicKey)).toBe(KeySpec);
-  return { KeyId, publicKey: pointOf(PublicKey) };
+  return { KeyId, publicKey: extractPublicKeyBits(PublicKey) };
 }
 
 const shake256 = (...parts: Uint8Array[]): Buffer =>
@@ -41,7 +41,7 @@ const shake256 = (...parts: Uint8Array[]): Buffer =>
 
 describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
   test('signs a message, or its representative μ', async () => {
-    const { KeyId, publicKey } = await keyOf(spec, 'SIGN_VERIFY');
+    const { KeyId, publicKey } = await createKeyPair(spec, 'SIGN_VERIFY');
     const message = randomBytes(4_096);
     const mu = shake256(shake256(publicKey), Buffer.of(0, 0), message);
     const request = { KeyId, SigningAlgorithm: 'ML_DSA_SHAKE_256' };
@@ -64,7 +64,7 @@ describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
   });
 
   test('refuses a digest, and a μ of the wrong length', async () => {
-    const { KeyId } = await keyOf(spec, 'SIGN_VERIFY');
+    const { KeyId } = await createKeyPair(spec, 'SIGN_VERIFY');
     const request = { KeyId, SigningAlgorithm: 'ML_DSA_SHAKE_256', Message: randomBytes(63) };
     expect(await at.refused('Sign', { ...request, MessageType: 'DIGEST' })).toBe(
       `ValidationException: Message type DIGEST is incompatible with key spec ${spec}.`,
@@ -80,7 +80,7 @@ describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
 
 describe.each(Object.entries(KEM))('%s', (spec, kem) => {
   test('shares a secret with whoever has the public key', async () => {
-    const { KeyId, publicKey } = await keyOf(spec, 'ENCAPSULATE_DECAPSULATE');
+    const { KeyId, publicKey } = await createKeyPair(spec, 'ENCAPSULATE_DECAPSULATE');
     const request = { KeyId, EncapsulationAlgorithm: 'ML_KEM' };
     const { cipherText, sharedSecret } = kem.encapsulate(publicKey);
     const opened = await at.call('Decapsulate', {
@@ -108,7 +108,7 @@ describe.each(Object.entries(KEM))('%s', (spec, kem) => {
     const pair = await at.call('GenerateDataKeyPair', { KeyId, KeyPairSpec: spec });
     const { set, seed = Buffer.alloc(0) } = seedOfPkcs8(pair.PrivateKeyPlaintext) ?? {};
     expect(set).toBe(spec);
-    expect(Buffer.from(kem.keygen(seed).publicKey)).toEqual(pointOf(pair.PublicKey));
+    expect(Buffer.from(kem.keygen(seed).publicKey)).toEqual(extractPublicKeyBits(pair.PublicKey));
     const { Plaintext } = await at.call('Decrypt', {
       CiphertextBlob: pair.PrivateKeyCiphertextBlob,
     });
@@ -123,13 +123,13 @@ test.each(['ML_DSA_44', 'ML_KEM_768'] as const)('%s is imported as a seed', asyn
   const made = await vault.importKey(kind, seedPkcs8(set, seed), newCall());
   made.abandon();
   const { publicKey } = (set === 'ML_DSA_44' ? ml_dsa44 : ml_kem768).keygen(seed);
-  expect(pointOf(made.publicKey ?? Buffer.alloc(0))).toEqual(Buffer.from(publicKey));
+  expect(extractPublicKeyBits(made.publicKey ?? Buffer.alloc(0))).toEqual(Buffer.from(publicKey));
   const other = vault.importKey({ ...kind, spec: 'ML_DSA_87' }, seedPkcs8(set, seed), newCall());
   await expect(other).rejects.toMatchObject({ code: 'VaultDataInvalid' });
 });
 
 test('with DryRun both actions say whether they would succeed', async () => {
-  const { KeyId } = await keyOf('ML_KEM_512', 'ENCAPSULATE_DECAPSULATE');
+  const { KeyId } = await createKeyPair('ML_KEM_512', 'ENCAPSULATE_DECAPSULATE');
   const request = { KeyId, EncapsulationAlgorithm: 'ML_KEM', DryRun: true };
   const SharedSecretCiphertextBlob = Buffer.alloc(768);
   for (const [action, params] of [
@@ -143,23 +143,23 @@ test('with DryRun both actions say whether they would succeed', async () => {
 });
 
 test('cloudhsm-cli and PKCS #11 can show the keys', async () => {
-  await keyOf('ML_DSA_87', 'SIGN_VERIFY');
+  await createKeyPair('ML_DSA_87', 'SIGN_VERIFY');
   const { id } = cluster.cluster;
-  const password = await cluster.secrets.passwordOf(id, USERS.kms);
+  const password = await cluster.secrets.getPassword(id, USERS.kms);
   const session = await cluster.cluster.login(USERS.kms, password);
   const filter = { attributes: { 'key-type': 'ml-dsa' } };
   const { keys } = await session.run('key-find', { filter, limit: 100, verbose: true }, newCall());
   const infos = keys as readonly KeyInfo[];
   expect(infos.length).toBeGreaterThan(0);
   for (const { object, label } of infos) {
-    const shown = attributesOf(object, label);
+    const shown = describeAttributes(object, label);
     expect(shown).toMatchObject({ 'key-type': 'ml-dsa', class: 'private-key', sign: true });
     expect(shown).not.toHaveProperty('curve');
   }
   const { objects } = await session.run('object-find', { limit: 500 }, newCall());
-  const types = objects.map((facts) => {
-    const known = new KnownObject(facts);
-    return [attributeOf(known, CKA.KEY_TYPE), attributeOf(known, CKA.PARAMETER_SET)];
+  const types = objects.map((info) => {
+    const known = new KnownObject(info);
+    return [getAttribute(known, CKA.KEY_TYPE), getAttribute(known, CKA.PARAMETER_SET)];
   });
   expect(types).toContainEqual([CKK.ML_DSA, 3]);
   cluster.cluster.logout(session);

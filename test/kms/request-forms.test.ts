@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { isKeyspanError } from '../../src/core/errors.js';
 import type { Encoding } from '../../src/protocol/aws/parser.js';
-import type { Member, Members, Shape } from '../../src/protocol/aws/shapes.js';
+import type { Field, Fields, Shape } from '../../src/protocol/aws/shapes.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
 import { KmsFixture, newCall, ROOT } from '../support/kms-fixture.js';
-import { leastParams, leastValue } from '../support/least-params.js';
+import { minimalParams, minimalValue } from '../support/least-params.js';
 
 /**
  * Tests every parameter of every action with each kind of invalid value that its shape defines. The
@@ -27,7 +27,7 @@ const TOO_SHORT = validation('Member must have length greater than or equal to')
 const TOO_LONG = validation('Member must have length less than or equal to');
 const TOO_SMALL = validation('Member must have value greater than or equal to');
 const TOO_LARGE = validation('Member must have value less than or equal to');
-const MISFORMED = validation('Member must satisfy regular expression pattern: ');
+const PATTERN_MISMATCH = validation('Member must satisfy regular expression pattern: ');
 const FOREIGN = validation('Member must satisfy enum value set: ');
 
 const WRONG_TYPES: Readonly<Record<Shape['kind'], readonly Value[]>> = {
@@ -41,7 +41,7 @@ const WRONG_TYPES: Readonly<Record<Shape['kind'], readonly Value[]>> = {
   structure: ['x', 7, true, []],
 };
 
-function casesOf(shape: Shape): Case[] {
+function invalidCases(shape: Shape): Case[] {
   const wrongTypes = WRONG_TYPES[shape.kind].map((value) => ({
     what: `of another type: ${JSON.stringify(value)}`,
     value,
@@ -67,7 +67,7 @@ function boundCases(shape: Shape): Case[] {
   } else if (shape.kind === 'list') {
     const items = (count: number): Value => Array.from({ length: count }, () => item(shape.of));
     if (shape.max !== undefined) add('too long', items(shape.max + 1), TOO_LONG);
-    for (const { what, value, refusal } of casesOf(shape.of)) {
+    for (const { what, value, refusal } of invalidCases(shape.of)) {
       // for a list of strings, a single message names all constraints on the items
       add(`with an item ${what}`, [value], refusal);
     }
@@ -77,33 +77,33 @@ function boundCases(shape: Shape): Case[] {
     add('with null', new Map([['a', null]]), SERIALIZATION);
     add('with half a character', new Map([['a', '\ud800']]), SERIALIZATION);
   } else if (shape.kind === 'structure') {
-    for (const [name, member] of Object.entries<Member>(shape.members)) {
+    for (const [name, member] of Object.entries<Field>(shape.members)) {
       for (const { what, value, refusal } of memberCases(member)) {
-        add(`whose ${name} is ${what}`, withMember(leastValue(shape), name, value), refusal);
+        add(`whose ${name} is ${what}`, withMember(minimalValue(shape), name, value), refusal);
       }
     }
   }
   return cases;
 }
 
-const item = (shape: Shape): Value => leastValue(shape);
+const item = (shape: Shape): Value => minimalValue(shape);
 
 function stringCases(shape: Shape & { kind: 'string' }): Case[] {
   const cases: Case[] = [];
   if (shape.pattern) {
     const length = Math.max(shape.min ?? 1, 1);
     const value = '\u{1F511}'.repeat(Math.ceil(length / 2));
-    cases.push({ what: 'outside its pattern', value, refusal: MISFORMED });
+    cases.push({ what: 'outside its pattern', value, refusal: PATTERN_MISMATCH });
   }
   if (shape.values) cases.push({ what: 'not of its enum', value: 'NOT_ONE', refusal: FOREIGN });
   return cases;
 }
 
-function memberCases(member: Member): Case[] {
-  if (!member.required) return casesOf(member);
+function memberCases(member: Field): Case[] {
+  if (!member.required) return invalidCases(member);
   const refusal = validation('Member must not be null');
   const absent = { what: 'absent', value: ABSENT, refusal };
-  return [absent, { what: 'null', value: null, refusal }, ...casesOf(member)];
+  return [absent, { what: 'null', value: null, refusal }, ...invalidCases(member)];
 }
 
 function withMember(params: unknown, name: string, value: Value): Record<string, Value> {
@@ -146,11 +146,11 @@ const ENCODINGS: readonly Encoding[] = ['json', 'cbor'];
 describe.each(Object.keys(KMS_ACTIONS) as KmsAction[])('%s', (action) => {
   test('refuses each field that violates its schema', async () => {
     await using at = await KmsFixture.open();
-    const members: Members = KMS_ACTIONS[action];
+    const members: Fields = KMS_ACTIONS[action];
     const wrong: string[] = [];
     for (const [name, member] of Object.entries(members)) {
       for (const { what, value, refusal } of memberCases(member)) {
-        const params = withMember(leastParams(action), name, value);
+        const params = withMember(minimalParams(action), name, value);
         for (const encoding of ENCODINGS) {
           const answered = await answer(at, action, params, encoding);
           const isRefused = refusal.test(answered) && !INTERNAL.test(answered);
@@ -164,11 +164,11 @@ describe.each(Object.keys(KMS_ACTIONS) as KmsAction[])('%s', (action) => {
   test('reports no schema or internal error for a field that is valid or null', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
-    const least = leastParams(action);
+    const least = minimalParams(action);
     for (const name of Object.keys(least)) if (name.endsWith('KeyId')) least[name] = KeyId;
-    for (const [name, member] of Object.entries<Member>(KMS_ACTIONS[action])) {
+    for (const [name, member] of Object.entries<Field>(KMS_ACTIONS[action])) {
       if (member.required) continue;
-      for (const value of [leastValue(member), null]) {
+      for (const value of [minimalValue(member), null]) {
         for (const encoding of ENCODINGS) {
           const answered = await answer(at, action, withMember(least, name, value), encoding);
           expect(answered, `${name} in ${encoding}`).not.toMatch(INTERNAL);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { Identity } from '../../src/iam/policies/identities.js';
 import { parsePolicy } from '../../src/iam/policies/policy-document.js';
 import type { KmsAction } from '../../src/protocol/aws/kms.js';
-import { ALICE, KmsFixture, policyOf } from '../support/kms-fixture.js';
+import { ALICE, KmsFixture, makePolicy } from '../support/kms-fixture.js';
 
 interface Row {
   readonly keys: readonly string[];
@@ -62,7 +62,7 @@ async function scene(at: KmsFixture) {
     ListAliases: [{}],
     ListKeys: [{}],
     ListRetirableGrants: [{ RetiringPrincipal: arn }],
-    PutKeyPolicy: [{ KeyId, Policy: policyOf(), BypassPolicyLockoutSafetyCheck: true }],
+    PutKeyPolicy: [{ KeyId, Policy: makePolicy(), BypassPolicyLockoutSafetyCheck: true }],
     ReEncryptFrom: [reEncrypt],
     ReEncryptTo: [reEncrypt],
     RetireGrant: [{ KeyId, GrantId }],
@@ -82,7 +82,7 @@ const whole = (key: string): string => {
 };
 
 /** A new key has no tags yet. */
-const isOfNew = (action: string, key: string): boolean =>
+const isTagOfNewKey = (action: string, key: string): boolean =>
   action === 'CreateKey' && key === 'aws:ResourceTag';
 
 test.each(REFERENCE)(
@@ -93,8 +93,8 @@ test.each(REFERENCE)(
     const { requests, KeyId } = await scene(at);
     const missing: string[] = [];
     for (const permission of actions.split(' ')) {
-      for (const key of keys.filter((one) => !isOfNew(permission, one))) {
-        const text = policyOf(
+      for (const key of keys.filter((one) => !isTagOfNewKey(permission, one))) {
+        const text = makePolicy(
           // allow the permissions that are checked before the one under test
           { Effect: 'Allow', Action: 'kms:ReEncryptFrom', Resource: '*' },
           { Effect: 'Allow', Action: 'kms:*Alias', Resource: 'arn:aws:kms:*:*:alias/*' },

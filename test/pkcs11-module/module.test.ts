@@ -261,7 +261,7 @@ const HELLO = Buffer.from('4b0000000100000000000000080000000100000000', 'hex');
  * Runs an application that makes two calls to a mock server, and returns its result. `message`
  * counts from 0.
  */
-async function callsAt(
+async function callMockServer(
   answer: (socket: Socket, request: Buffer, message: number) => void,
 ): Promise<Ended> {
   const path = join(programs.folder, 'server.sock');
@@ -286,15 +286,15 @@ describe('another server', () => {
 
   test("is refused if it is p11-kit's or does not respond", async () => {
     const both = { code: 0, output: `${DEVICE_ERROR} ${DEVICE_ERROR}\n` };
-    expect(await callsAt((socket) => socket.write(Buffer.of(2)))).toEqual(both);
-    expect(await callsAt(() => undefined)).toEqual(both);
+    expect(await callMockServer((socket) => socket.write(Buffer.of(2)))).toEqual(both);
+    expect(await callMockServer(() => undefined)).toEqual(both);
   });
 
   test('that disconnects during a call, or never replies, fails only that call', async () => {
     const version = { major: 1, minor: 0 };
     const info: P11Values<'C_GetSlotInfo'> = ['a slot', 'a maker', 1, version, version];
     const serve = (fail: (socket: Socket) => void) =>
-      callsAt((socket, request, message) => {
+      callMockServer((socket, request, message) => {
         if (message % 2 === 0) socket.write(HELLO);
         else if (message === 1) fail(socket);
         else socket.write(writeReply(request.readUInt32BE(0), 'C_GetSlotInfo', info, P11_DIALECT));

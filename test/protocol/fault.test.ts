@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { faultRule } from '../../src/protocol/fault.js';
-import { FormError } from '../../src/protocol/form.js';
+import { SchemaError } from '../../src/protocol/form.js';
 
 const RULE = { operation: 'insert', when: 'after', nth: 2, times: 3, action: { do: 'crash' } };
 
@@ -38,6 +38,6 @@ describe('a fault rule received over the wire', () => {
     ['an error that every object has', { ...RULE, action: { do: 'error', ckr: 'CKR_toString' } }],
     ['more than a rule', { ...RULE, hsm: 'next' }],
   ])('%s is refused', (_, value) => {
-    expect(() => faultRule(value)).toThrow(FormError);
+    expect(() => faultRule(value)).toThrow(SchemaError);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { isHsmId, newClusterId, newHsmId } from '../../src/core/ids.js';
 import {
-  FormError,
+  SchemaError,
   accept,
   base64,
   bytes,
@@ -17,13 +17,13 @@ import {
   orElse,
   text,
   tuple,
-  type Form,
+  type Schema,
 } from '../../src/protocol/form.js';
 
 const HSM = newHsmId();
 
 /** [description, schema, values that it accepts, values that it refuses] */
-const FORMS: [string, Form<unknown>, unknown[], unknown[]][] = [
+const SCHEMAS: [string, Schema<unknown>, unknown[], unknown[]][] = [
   ['a text', text({ max: 3 }), ['a', 'abc', '€€€'], ['', 'abcd', 1, null, undefined, ['a']]],
   ['a text that may be empty', text({ min: 0, max: 1 }), ['', 'a'], ['ab']],
   ['a text of a pattern', text({ max: 3, pattern: /^[a-z]+$/ }), ['abc'], ['aB', 'a\n']],
@@ -45,14 +45,14 @@ const FORMS: [string, Form<unknown>, unknown[], unknown[]][] = [
   ['an object', object({ a: flag }), [{ a: true }], [{}, { a: 1 }, { a: true, b: 1 }, null, 'a']],
 ];
 
-describe.each(FORMS)('%s', (_, form, good, bad) => {
+describe.each(SCHEMAS)('%s', (_, form, good, bad) => {
   test.each(good.map((value) => [value]))('accepts %s', (value) => {
     expect(form(value)).toEqual(value);
     expect(accept(form, value)).toEqual(value);
   });
 
   test.each(bad.map((value) => [value]))('refuses %s', (value) => {
-    expect(() => form(value)).toThrow(FormError);
+    expect(() => form(value)).toThrow(SchemaError);
     expect(accept(form, value)).toBeUndefined();
   });
 });
@@ -73,15 +73,15 @@ describe('an object', () => {
 
   test('is not fooled by properties of Object.prototype', () => {
     expect(() => form({ must: true, toString: 1 })).toThrow('has a member of unknown name');
-    expect(() => form(JSON.parse('{"must":true,"__proto__":{"a":1}}'))).toThrow(FormError);
-    expect(() => object({ constructor: flag })({})).toThrow(FormError);
+    expect(() => form(JSON.parse('{"must":true,"__proto__":{"a":1}}'))).toThrow(SchemaError);
+    expect(() => object({ constructor: flag })({})).toThrow(SchemaError);
   });
 });
 
 test('bytes in Base64 are decoded', () => {
   const form = base64({ min: 1, max: 2 });
   expect(form('AQI=')).toEqual(Buffer.of(1, 2));
-  for (const wrong of ['', 'AAAA', 'AA', '_w==', 1]) expect(() => form(wrong)).toThrow(FormError);
+  for (const wrong of ['', 'AAAA', 'AA', '_w==', 1]) expect(() => form(wrong)).toThrow(SchemaError);
 });
 
 test('an open object drops unknown fields', () => {
@@ -89,19 +89,19 @@ test('an open object drops unknown fields', () => {
   expect(form({ must: true, toString: 1, other: [] })).toEqual({ must: true });
   expect(() => form({ may: true })).toThrow('must is missing');
   expect(() => form([])).toThrow('is not an object');
-  expect(() => open({ constructor: flag })({})).toThrow(FormError);
+  expect(() => open({ constructor: flag })({})).toThrow(SchemaError);
 });
 
 test('an error says where the value is wrong', () => {
   const form = object({ users: list(object({ name: text({ max: 3 }) }), { max: 4 }) });
   const wrong = { users: [{ name: 'abc' }, { name: 'abcd' }] };
   expect(() => form(wrong)).toThrow('users.1.name must have 1 to 3 characters');
-  const error = new FormError('is wrong', ['a']);
+  const error = new SchemaError('is wrong', ['a']);
   expect(error.within('b')).toMatchObject({ message: 'b.a is wrong', path: ['b', 'a'] });
 });
 
 test('an exception other than SchemaError is a bug, and propagates', () => {
-  const broken: Form<unknown> = () => {
+  const broken: Schema<unknown> = () => {
     throw new TypeError('a fault');
   };
   expect(() => accept(broken, 1)).toThrow(TypeError);

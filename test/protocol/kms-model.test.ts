@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { isSilent, KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
-import type { Member, Members, Shape } from '../../src/protocol/aws/shapes.js';
+import type { Field, Fields, Shape } from '../../src/protocol/aws/shapes.js';
 import { serviceModel, type ModelShape } from '../support/botocore-model.js';
 
 /** The model that Debian's awscli ships. It dates from 2023, so it lacks newer additions. */
@@ -73,7 +73,7 @@ const found: string[] = [];
 const newerMembers: string[] = [];
 const newerPatterns: string[] = [];
 
-function shapeOf(name: string): ModelShape {
+function getShape(name: string): ModelShape {
   const shape = shapes[name];
   if (!shape) throw new Error(`the model has no shape ${name}`);
   return shape;
@@ -98,28 +98,28 @@ function compare(ours: Shape, theirs: ModelShape, at: string): void {
     return;
   }
   compareBounds(ours as Bounds, theirs, at);
-  if (ours.kind === 'list') compare(ours.of, shapeOf(theirs.member?.shape ?? ''), `${at}[]`);
+  if (ours.kind === 'list') compare(ours.of, getShape(theirs.member?.shape ?? ''), `${at}[]`);
   if (ours.kind !== 'string') return;
   if (ours.pattern?.text !== theirs.pattern) newerPatterns.push(at);
   // our enum may have newer values after the model's, which error messages list first
   if (theirs.enum) expect(ours.values, at).toEqual(expect.arrayContaining([...theirs.enum]));
 }
 
-function compareMembers(members: Members, theirs: ModelShape, at: string): void {
+function compareMembers(members: Fields, theirs: ModelShape, at: string): void {
   const absent = Object.keys(theirs.members ?? {}).filter((name) => !members[name]);
   expect(absent, at).toEqual([]);
-  for (const [name, shape] of Object.entries<Member>(members)) {
+  for (const [name, shape] of Object.entries<Field>(members)) {
     const model = theirs.members?.[name];
-    if (model) compare(shape, shapeOf(model.shape), `${at}.${name}`);
+    if (model) compare(shape, getShape(model.shape), `${at}.${name}`);
     else newerMembers.push(`${at}.${name}`);
   }
 }
 
 test("lengths, patterns and enums agree with AWS's model", () => {
   const newer: string[] = [];
-  for (const [action, members] of Object.entries<Members>(KMS_ACTIONS)) {
+  for (const [action, members] of Object.entries<Fields>(KMS_ACTIONS)) {
     const operation = operations[action];
-    if (operation) compareMembers(members, shapeOf(operation.input.shape), action);
+    if (operation) compareMembers(members, getShape(operation.input.shape), action);
     else newer.push(action);
   }
   expect(newer.toSorted()).toEqual(NEWER);

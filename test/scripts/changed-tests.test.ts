@@ -47,10 +47,10 @@ test(
 );
 
 test('skips tests that take too long, unless they were changed themselves', () => {
-  const secondsOf = (path: string): number => (path.startsWith('test/faults') ? 1_000 : 1);
-  const reached = changedTests(graph, tests, ['src/core/a.ts'], secondsOf);
+  const getSeconds = (path: string): number => (path.startsWith('test/faults') ? 1_000 : 1);
+  const reached = changedTests(graph, tests, ['src/core/a.ts'], getSeconds);
   expect(reached.left).toEqual(['test/faults/d.test.ts']);
-  expect(changedTests(graph, tests, ['test/faults/d.test.ts'], secondsOf).left).toEqual([]);
+  expect(changedTests(graph, tests, ['test/faults/d.test.ts'], getSeconds).left).toEqual([]);
 });
 
 test('the long test files that are listed exist', () => {

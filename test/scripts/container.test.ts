@@ -71,11 +71,11 @@ test.each([
     `chmod 500 /data; ${ENTRY} --auth any`,
     'cannot write to /data',
   ],
-])('a single message reports that %s', (_, script, sentence) => {
+])('a single message reports that %s', (_, script, message) => {
   const { status, stdout, stderr } = contained(script);
   expect([status, stdout]).toEqual([252, '']);
   expect(stderr).toMatch(/^keyspan: .*\n$/);
-  expect(stderr).toContain(sentence);
+  expect(stderr).toContain(message);
 });
 
 test('the documented HSM ports are those that the home /data gets', async () => {

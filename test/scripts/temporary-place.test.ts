@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { isUsable, needsDisk, OF_FILES } from '../support/temporary-place.js';
+import { isUsable, needsDisk, DISK_TESTS } from '../support/temporary-place.js';
 
 test('each test that is listed as needing a disk exists', () => {
   const names = readdirSync(packageFile('test'), { recursive: true, encoding: 'utf8' });
   const isThere = (start: string): boolean =>
     names.some((name) => `test/${name}`.startsWith(start));
-  expect(OF_FILES.filter((start) => !isThere(start))).toEqual([]);
+  expect(DISK_TESTS.filter((start) => !isThere(start))).toEqual([]);
   expect(needsDisk(packageFile('test/store/sqlite.test.ts'))).toBe(true);
   expect(needsDisk(packageFile('test/faults/daemon.test.ts'))).toBe(false);
 });

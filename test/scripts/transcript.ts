@@ -56,7 +56,7 @@ export function readTranscript(text: string): Step[] {
 }
 
 /** The arguments of every `cloudhsm-cli` command in a transcript. */
-export function commandsOf(steps: readonly Step[]): string[][] {
+export function listCommands(steps: readonly Step[]): string[][] {
   return steps.flatMap(({ kind, text }) => {
     const typed = kind === 'command' ? text : /cloudhsm-cli ([^|>;&]*)/.exec(text)?.[1];
     return typed === undefined ? [] : [splitWords(typed)];
@@ -78,7 +78,7 @@ const run = promisify(execFile);
  * they capture. It provides two RSA key pairs, `rsa1.key` and `rsa2.key`, for transcripts that do
  * not need fresh ones.
  */
-export class Stage implements Disposable {
+export class TranscriptPlayer implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'keyspan-transcript-'));
   readonly #known: Map<string, string>;
   readonly #env: NodeJS.ProcessEnv;

@@ -7,7 +7,7 @@ import { buildProgram } from '../../src/cli/cloudhsm/program.js';
 import { Session } from '../../src/cli/cloudhsm/session.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { DaemonFixture, eventually } from '../support/daemon-fixture.js';
-import { commandsOf, Stage, transcript } from './transcript.js';
+import { listCommands, TranscriptPlayer, transcript } from './transcript.js';
 
 let daemon: DaemonFixture;
 let known: Record<string, string>;
@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(() => daemon?.[Symbol.asyncDispose]());
 
 async function play(name: string, more: Record<string, string> = {}): Promise<void> {
-  using stage = new Stage(daemon.home.root, { ...known, ...more });
+  using stage = new TranscriptPlayer(daemon.home.root, { ...known, ...more });
   await stage.play(name, transcript(name));
 }
 
@@ -35,14 +35,14 @@ test.each(NAMES)('%s', async (name) => play(name));
 
 test('replicate', async () => {
   const source = (await daemon.status()).cluster.id;
-  const destination = await cloneOf(source);
+  const destination = await cloneCluster(source);
   await play('replicate', { source, destination });
 });
 
 test.each(LAST)('%s', async (name) => play(name));
 
 /** Creates a cluster from a backup of another one. */
-async function cloneOf(source: string): Promise<string> {
+async function cloneCluster(source: string): Promise<string> {
   const { region, endpoints } = await daemon.status();
   const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
   const client = new sdk.CloudHSMV2Client({ endpoint: endpoints.aws, region, credentials });
@@ -75,22 +75,22 @@ test('each command has a transcript', () => {
     [...NAMES, ...LAST, 'replicate'].map((name) => `${name}.txt`).sort(),
   );
   const typed = names
-    .flatMap((name) => commandsOf(transcript(name.replace('.txt', ''))))
+    .flatMap((name) => listCommands(transcript(name.replace('.txt', ''))))
     .map((words) => words.join(' ').replaceAll(/ --\S+ [^\s-]\S*/g, ''));
   const context = {
     session: new Session(),
     terminal: { secret: async () => undefined, question: async () => undefined },
   };
   const program = buildProgram({ context, single: true }, () => undefined);
-  const leaves = leavesOf(program);
+  const leaves = listLeafCommands(program);
   expect(leaves.length).toBeGreaterThan(60);
   const missing = leaves.filter((leaf) => !typed.some((line) => `${line} `.startsWith(`${leaf} `)));
   expect(missing).toEqual([]);
 });
 
 /** The full name of each command that has no subcommands. */
-function leavesOf(command: Command, words: readonly string[] = []): string[] {
-  const below = command.commands.flatMap((one) => leavesOf(one, [...words, one.name()]));
+function listLeafCommands(command: Command, words: readonly string[] = []): string[] {
+  const below = command.commands.flatMap((one) => listLeafCommands(one, [...words, one.name()]));
   const isGroup = command.commands.length > 0;
   return isGroup ? below : [words.join(' ')];
 }

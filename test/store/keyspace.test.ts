@@ -15,7 +15,7 @@ const [kmsKey, material, grant] = [newKmsKeyId(), newMaterialId(), newGrantId()]
 const [account, region] = ['123456789012', 'us-east-1'];
 
 /** Each range, and an entry that it must include. */
-const RANGES: Record<string, readonly [prefix: string, fact: string]> = {
+const RANGES: Record<string, readonly [prefix: string, record: string]> = {
   accessKeys: [KEYSPACE.accessKeys, KEYSPACE.accessKey('AKIAIOSFODNN7EXAMPLE')],
   clusters: [KEYSPACE.clusters, KEYSPACE.cluster(cluster)],
   hsms: [KEYSPACE.hsms(cluster), KEYSPACE.hsm(cluster, hsm)],
@@ -48,9 +48,9 @@ describe('the keyspace', () => {
   test.each(Object.entries(RANGES))(
     '%s: a range contains its own records and no others',
     (name, own) => {
-      const [prefix, fact] = own;
+      const [prefix, entry] = own;
       expect(prefix.endsWith('/')).toBe(true);
-      expect(fact.startsWith(prefix)).toBe(true);
+      expect(entry.startsWith(prefix)).toBe(true);
       const others = Object.entries(RANGES).filter(([other]) => other !== name);
       for (const [, [, foreign]] of others) expect(foreign.startsWith(prefix)).toBe(false);
       for (const foreign of SINGLE) expect(foreign.startsWith(prefix)).toBe(false);
@@ -62,7 +62,7 @@ describe('the keyspace', () => {
     for (const range of [keys, materials, grants, aliases]) {
       expect(range?.[1].startsWith(KEYSPACE.kms)).toBe(true);
     }
-    for (const [, fact] of Object.values(rest)) expect(fact.startsWith(KEYSPACE.kms)).toBe(false);
+    for (const [, entry] of Object.values(rest)) expect(entry.startsWith(KEYSPACE.kms)).toBe(false);
   });
 
   test('keys of different clusters, regions and accounts differ', () => {

@@ -3,7 +3,7 @@ import { joinParts, type CommitPart } from '../../src/core/commit.js';
 import { KeyspanError } from '../../src/core/errors.js';
 import { Quotas, type QuotaItem } from '../../src/store/quotas.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { Snapshot } from '../../src/store/snapshot.js';
+import { WatchCache } from '../../src/store/snapshot.js';
 
 const MAX = 3;
 
@@ -11,16 +11,16 @@ const MAX = 3;
 class Daemon {
   readonly quotas: Quotas;
   readonly store: MemoryStore;
-  readonly shown: Snapshot<unknown>;
+  readonly shown: WatchCache<unknown>;
 
-  private constructor(store: MemoryStore, shown: Snapshot<unknown>) {
+  private constructor(store: MemoryStore, shown: WatchCache<unknown>) {
     this.store = store;
     this.shown = shown;
     this.quotas = new Quotas(store, 'counting', (revision) => shown.waitFor(revision));
   }
 
   static async on(store: MemoryStore): Promise<Daemon> {
-    return new Daemon(store, await Snapshot.open(store, 'thing/', () => true));
+    return new Daemon(store, await WatchCache.open(store, 'thing/', () => true));
   }
 
   of(path: string): QuotaItem {

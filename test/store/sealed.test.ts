@@ -50,13 +50,13 @@ describe('an encrypted value', () => {
 
 describe('the installation key', () => {
   const pathIn = (directory: string): string => join(directory, 'secrets', 'installation.key');
-  const modeOf = (path: string): number => statSync(path).mode & 0o777;
+  const fileMode = (path: string): number => statSync(path).mode & 0o777;
   const purpose = (key: InstallationKey): string => hex(key.derive('test'));
 
   test('is created once, readable only by its owner', async () => {
     const path = pathIn(temporaryDirectory());
     const made = await loadInstallationKey({ path });
-    expect([modeOf(path), modeOf(dirname(path))]).toEqual([0o600, 0o700]);
+    expect([fileMode(path), fileMode(dirname(path))]).toEqual([0o600, 0o700]);
     expect(readdirSync(dirname(path))).toEqual(['installation.key']);
     const again = await loadInstallationKey({ path, passphrase: '' });
     expect(purpose(again)).toBe(purpose(made));
@@ -75,7 +75,7 @@ describe('the installation key', () => {
   test('is encrypted if there is a passphrase', async () => {
     const path = pathIn(temporaryDirectory());
     const made = await loadInstallationKey({ path, passphrase: 'correct horse' });
-    expect(modeOf(path)).toBe(0o600);
+    expect(fileMode(path)).toBe(0o600);
     expect(readFileSync(path).length).toBe(1 + 16 + 12 + 32 + 16);
     const again = await loadInstallationKey({ path, passphrase: 'correct horse' });
     expect(purpose(again)).toBe(purpose(made));

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { KeyspanError } from '../../src/core/errors.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { Snapshot, type SnapshotOptions } from '../../src/store/snapshot.js';
+import { WatchCache, type WatchCacheOptions } from '../../src/store/snapshot.js';
 import { SqliteStore } from '../../src/store/sqlite.js';
 import type {
   Entry,
@@ -13,7 +13,7 @@ import type {
   Watch,
   WatchBatch,
 } from '../../src/store/store.js';
-import { bytes, deleteOf, expectCode, putOf, text, write } from '../support/store-calls.js';
+import { bytes, deleteOp, expectCode, putOp, text, write } from '../support/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const STORES: [string, () => Promise<Store>][] = [
@@ -30,14 +30,14 @@ const decode = (entry: Entry): string => {
 async function follow(
   store: StoreReader,
   prefix: string,
-  options: SnapshotOptions = {},
-): Promise<Snapshot<string>> {
-  const snapshot = await Snapshot.open(store, prefix, decode, options);
+  options: WatchCacheOptions = {},
+): Promise<WatchCache<string>> {
+  const snapshot = await WatchCache.open(store, prefix, decode, options);
   onTestFinished(() => snapshot[Symbol.asyncDispose]());
   return snapshot;
 }
 
-const keysOf = (snapshot: Snapshot<string>, prefix?: string): string[] =>
+const listKeys = (snapshot: WatchCache<string>, prefix?: string): string[] =>
   snapshot.entries(prefix).map((entry) => entry.key);
 
 describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
@@ -49,18 +49,18 @@ describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
 
   test('shows existing entries and later changes', async () => {
     const store = await open();
-    const first = await write(store, putOf('k/2', 'two'), putOf('k/1', 'one'), putOf('k0'));
+    const first = await write(store, putOp('k/2', 'two'), putOp('k/1', 'one'), putOp('k0'));
     const snapshot = await follow(store, 'k/');
     expect(snapshot.get('k/1')).toEqual({ value: 'one', modRevision: first });
     expect(snapshot.get('k0')).toBeUndefined();
-    const second = await write(store, putOf('k/3/x', 'new'), deleteOf('k/2'), putOf('k/1', '1'));
+    const second = await write(store, putOp('k/3/x', 'new'), deleteOp('k/2'), putOp('k/1', '1'));
     await snapshot.waitFor(second);
     expect(snapshot.get('k/2')).toBeUndefined();
     expect(snapshot.entries()).toEqual([
       { key: 'k/1', value: '1', modRevision: second },
       { key: 'k/3/x', value: 'new', modRevision: second },
     ]);
-    expect(keysOf(snapshot, 'k/3/')).toEqual(['k/3/x']);
+    expect(listKeys(snapshot, 'k/3/')).toEqual(['k/3/x']);
     const page = snapshot.entries('k/', { after: 'k/1', limit: 1 });
     expect(page.map((entry) => entry.key)).toEqual(['k/3/x']);
   });
@@ -70,7 +70,7 @@ describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
     const snapshot = await follow(store, 'k/');
     const writer = async (name: string): Promise<void> => {
       for (let i = 0; i < 60; i += 1) {
-        const revision = await write(store, putOf(`k/${name}`, String(i)));
+        const revision = await write(store, putOp(`k/${name}`, String(i)));
         await snapshot.waitFor(revision);
         expect(snapshot.revision).toBeGreaterThanOrEqual(revision);
         expect(snapshot.get(`k/${name}`)).toEqual({ value: String(i), modRevision: revision });
@@ -82,7 +82,7 @@ describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
   test('waits for revisions without a change under its prefix', async () => {
     const store = await open();
     const snapshot = await follow(store, 'k/');
-    for (let i = 0; i < 20; i += 1) await snapshot.waitFor(await write(store, putOf('other')));
+    for (let i = 0; i < 20; i += 1) await snapshot.waitFor(await write(store, putOp('other')));
     expect(snapshot.revision).toBe(20);
     await snapshot.waitFor(20);
     await snapshot.waitFor(0);
@@ -92,20 +92,20 @@ describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
     const store = await open();
     const count = 2_500;
     const names = Array.from({ length: count }, (_, i) => `k/${String(i).padStart(5, '0')}`);
-    await Promise.all(names.map((key) => write(store, putOf(key, 'old'))));
+    await Promise.all(names.map((key) => write(store, putOp(key, 'old'))));
     const opening = follow(store, 'k/');
     const changes = names.map((key, i) =>
-      i % 3 === 0 ? write(store, deleteOf(key)) : write(store, putOf(key, 'new')),
+      i % 3 === 0 ? write(store, deleteOp(key)) : write(store, putOp(key, 'new')),
     );
     const snapshot = await opening;
     await snapshot.waitFor(Math.max(...(await Promise.all(changes))));
-    expect(keysOf(snapshot)).toEqual(names.filter((_, i) => i % 3 !== 0));
+    expect(listKeys(snapshot)).toEqual(names.filter((_, i) => i % 3 !== 0));
     expect(snapshot.entries().every((entry) => entry.value === 'new')).toBe(true);
   });
 
   test('reports changed keys', async () => {
     const store = await open();
-    await write(store, putOf('k/1'));
+    await write(store, putOp('k/1'));
     const told: string[][] = [];
     const seen: boolean[] = [];
     const snapshot = await follow(store, 'k/', {
@@ -114,16 +114,16 @@ describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
         seen.push(snapshot.get('k/2') !== undefined);
       },
     });
-    await write(store, putOf('k/2'), deleteOf('k/1'), putOf('other'));
-    await write(store, putOf('other'));
-    await snapshot.waitFor(await write(store, deleteOf('k/2')));
+    await write(store, putOp('k/2'), deleteOp('k/1'), putOp('other'));
+    await write(store, putOp('other'));
+    await snapshot.waitFor(await write(store, deleteOp('k/2')));
     expect(told).toEqual([['k/2', 'k/1'], ['k/2']]);
     expect(seen).toEqual([true, false]);
   });
 
   test('every read throws once the store is closed', async () => {
     const store = await open();
-    await write(store, putOf('k/1'));
+    await write(store, putOp('k/1'));
     const snapshot = await follow(store, 'k/');
     const waiting = expectCode(snapshot.waitFor(100), 'StoreClosed');
     await store[Symbol.asyncDispose]();
@@ -141,46 +141,46 @@ describe.each(STORES)('a watch cache of the store in %s', (_, openStore) => {
     await snapshot[Symbol.asyncDispose]();
     await waiting;
     expect(() => snapshot.get('k/1')).toThrow(KeyspanError);
-    await write(store, putOf('k/1'));
+    await write(store, putOp('k/1'));
     await snapshot[Symbol.asyncDispose]();
   });
 
   test('cannot be opened on a closed store', async () => {
     const store = await open();
     await store[Symbol.asyncDispose]();
-    await expectCode(Snapshot.open(store, 'k/', decode), 'StoreClosed');
+    await expectCode(WatchCache.open(store, 'k/', decode), 'StoreClosed');
   });
 
   test('only an entry that cannot be decoded throws', async () => {
     const store = await open();
-    await write(store, putOf('k/1', 'broken'), putOf('k/2', 'fine'));
+    await write(store, putOp('k/1', 'broken'), putOp('k/2', 'fine'));
     const snapshot = await follow(store, 'k/');
     expect(() => snapshot.get('k/1')).toThrow('cannot be read');
     expect(() => snapshot.entries()).toThrow('cannot be read');
     expect(snapshot.get('k/2')?.value).toBe('fine');
-    await snapshot.waitFor(await write(store, putOf('k/1', 'mended')));
-    expect(keysOf(snapshot)).toEqual(['k/1', 'k/2']);
+    await snapshot.waitFor(await write(store, putOp('k/1', 'mended')));
+    expect(listKeys(snapshot)).toEqual(['k/1', 'k/2']);
   });
 });
 
 test('a watch cache that fell behind the history reloads', async () => {
   const store = await MemoryStore.open();
   onTestFinished(() => store[Symbol.asyncDispose]());
-  await write(store, putOf('k/gone'), putOf('k/kept'));
+  await write(store, putOp('k/gone'), putOp('k/kept'));
   const told: string[] = [];
   const onChange = (keys: readonly string[]): void => void told.push(...keys);
   const snapshot = await follow(store, 'k/', { onChange });
   // all in one turn of the event loop, so that the cache cannot keep up
-  const commits = [write(store, deleteOf('k/gone'))];
+  const commits = [write(store, deleteOp('k/gone'))];
   for (let i = 0; i <= LIMITS.store_history_max; i += 1) {
-    commits.push(write(store, putOf('k/busy', String(i))));
+    commits.push(write(store, putOp('k/busy', String(i))));
   }
   const revisions = await Promise.all(commits);
   await snapshot.waitFor(revisions.at(-1) ?? 0);
-  expect(keysOf(snapshot)).toEqual(['k/busy', 'k/kept']);
+  expect(listKeys(snapshot)).toEqual(['k/busy', 'k/kept']);
   expect(snapshot.get('k/busy')?.value).toBe(String(LIMITS.store_history_max));
   expect(new Set(told)).toEqual(new Set(['k/gone', 'k/busy']));
-  await snapshot.waitFor(await write(store, putOf('k/next', 'after')));
+  await snapshot.waitFor(await write(store, putOp('k/next', 'after')));
   expect(snapshot.get('k/next')?.value).toBe('after');
 });
 
@@ -237,13 +237,13 @@ test.each(['StoreCompacted', 'StoreFailed'] as const)(
   async (code) => {
     const store = await MemoryStore.open();
     onTestFinished(() => store[Symbol.asyncDispose]());
-    await write(store, putOf('k/1', 'old'));
+    await write(store, putOp('k/1', 'old'));
     const reader = new FaultyReader(store);
     const snapshot = await follow(reader, 'k/');
     const openGate = reader.closeGate();
     reader.breakWatches(new KeyspanError(code));
     await expect.poll(() => reader.ranges, { timeout: 30_000 }).toBe(2);
-    const revision = await write(store, putOf('k/1', 'new'));
+    const revision = await write(store, putOp('k/1', 'new'));
     expect(() => snapshot.get('k/1')).toThrow(KeyspanError);
     expect(() => snapshot.entries()).toThrow(KeyspanError);
     let reached = false;
@@ -263,7 +263,7 @@ test('the decoder sees stored values', async () => {
   onTestFinished(() => store[Symbol.asyncDispose]());
   const value = bytes('\u0000\u0001');
   await store.commit({ compares: [], writes: [{ op: 'put', key: 'k/1', value }] });
-  const snapshot = await Snapshot.open(store, 'k/', (entry) => [...entry.value]);
+  const snapshot = await WatchCache.open(store, 'k/', (entry) => [...entry.value]);
   onTestFinished(() => snapshot[Symbol.asyncDispose]());
   expect(snapshot.get('k/1')?.value).toEqual([0, 1]);
 });

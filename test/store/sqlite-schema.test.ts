@@ -9,7 +9,7 @@ function memory(): Database {
   return db;
 }
 
-const versionOf = (db: Database): unknown =>
+const readVersion = (db: Database): unknown =>
   db.prepare<[], { user_version: number }>('PRAGMA user_version').get()?.user_version;
 
 const step =
@@ -27,7 +27,7 @@ test('runs pending migrations in order, each once', () => {
   migrate(db, [one, two, three]);
   const rows = db.prepare<[], { a: number }>('SELECT a FROM t ORDER BY rowid').all();
   expect(rows.map(({ a }) => a)).toEqual([2, 3]);
-  expect(versionOf(db)).toBe(3);
+  expect(readVersion(db)).toBe(3);
 });
 
 test('refuses a newer schema', () => {
@@ -47,5 +47,5 @@ test('a new store has an id', () => {
   migrate(db);
   const sql = "SELECT value FROM meta WHERE name = 'store_id'";
   expect(db.prepare<[], { value: string }>(sql).get()?.value).toMatch(/^[0-9a-f]{32}$/);
-  expect(versionOf(db)).toBe(MIGRATIONS.length);
+  expect(readVersion(db)).toBe(MIGRATIONS.length);
 });

@@ -13,14 +13,14 @@ import {
   brief,
   bytes,
   expectCode,
-  putOf,
+  putOp,
   readThrough,
   text,
   write,
 } from '../support/store-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const modeOf = (path: string): number => statSync(path).mode & 0o777;
+const fileMode = (path: string): number => statSync(path).mode & 0o777;
 
 async function open(directory: string): Promise<SqliteStore> {
   const store = await SqliteStore.open(directory);
@@ -49,7 +49,7 @@ function start(directory: string, code: string, shell = ''): ChildProcess {
 }
 
 /** Reads the child's output until there are `enough` lines or the child has exited. */
-async function linesOf(child: ChildProcess, enough = Infinity): Promise<string[]> {
+async function readLines(child: ChildProcess, enough = Infinity): Promise<string[]> {
   const lines: string[] = [];
   if (!child.stdout) throw new Error('no output');
   for await (const line of createInterface({ input: child.stdout })) {
@@ -62,14 +62,14 @@ async function linesOf(child: ChildProcess, enough = Infinity): Promise<string[]
 test('a reopened store keeps its id, entries, revision and history', async () => {
   const directory = join(temporaryDirectory(), 'store');
   const before = await openStore({ kind: 'sqlite', directory });
-  await write(before, putOf('a/1', 'one'));
-  await write(before, putOf('a/2'));
+  await write(before, putOp('a/1', 'one'));
+  await write(before, putOp('a/2'));
   await before.compact(1);
   await before[Symbol.asyncDispose]();
   const store = await open(directory);
   expect(store.id).toBe(before.id);
   expect(text((await store.get('a/1'))?.value)).toBe('one');
-  expect(await write(store, putOf('a/3'))).toBe(3);
+  expect(await write(store, putOp('a/3'))).toBe(3);
   expect(brief(await readThrough(await store.watch('', 1), 3))).toEqual(['2+a/2', '3+a/3']);
   await expectCode(store.watch('', 0), 'StoreCompacted');
 });
@@ -77,20 +77,20 @@ test('a reopened store keeps its id, entries, revision and history', async () =>
 test('a revision is never used twice, even when all history was compacted', async () => {
   const directory = temporaryDirectory();
   const before = await SqliteStore.open(directory);
-  for (const key of ['a', 'b', 'c']) await write(before, putOf(key));
+  for (const key of ['a', 'b', 'c']) await write(before, putOp(key));
   await before.compact(3);
   await before[Symbol.asyncDispose]();
   const store = await open(directory);
   expect((await store.range('')).revision).toBe(3);
-  expect(await write(store, putOf('d'))).toBe(4);
+  expect(await write(store, putOp('d'))).toBe(4);
 });
 
 test('entries of sessions are deleted on restart, in one revision that watches see', async () => {
   const directory = temporaryDirectory();
   const before = await SqliteStore.open(directory);
   const session = await before.session(60_000);
-  await write(before, putOf('lease/1', 'x', session.id), putOf('lease/2', 'x', session.id));
-  await write(before, putOf('kept'));
+  await write(before, putOp('lease/1', 'x', session.id), putOp('lease/2', 'x', session.id));
+  await write(before, putOp('kept'));
   await before[Symbol.asyncDispose]();
   const store = await open(directory);
   const range = await store.range('');
@@ -104,11 +104,11 @@ test('only the owner can read the files', async () => {
   mkdirSync(directory, { recursive: true });
   chmodSync(directory, 0o755);
   const store = await open(directory);
-  await write(store, putOf('a'));
-  expect(modeOf(directory)).toBe(0o700);
+  await write(store, putOp('a'));
+  expect(fileMode(directory)).toBe(0o700);
   const files = readdirSync(directory);
   expect(files.length).toBeGreaterThan(1);
-  for (const file of files) expect([file, modeOf(join(directory, file))]).toEqual([file, 0o600]);
+  for (const file of files) expect([file, fileMode(join(directory, file))]).toEqual([file, 0o600]);
 });
 
 test('acknowledged commits survive kill -9', async () => {
@@ -128,7 +128,7 @@ test('acknowledged commits survive kill -9', async () => {
        await Promise.all([1, 2, 3, 4, 5, 6, 7, 8].map(work));`,
     );
     const exit = once(child, 'exit');
-    acknowledged.push(...(await linesOf(child, 40 + round * 25)));
+    acknowledged.push(...(await readLines(child, 40 + round * 25)));
     child.kill('SIGKILL');
     await exit;
   }
@@ -146,19 +146,19 @@ test('acknowledged commits survive kill -9', async () => {
 test('a second process gets StoreInUse with advice', async () => {
   const directory = temporaryDirectory();
   const store = await open(directory);
-  await write(store, putOf('a'));
-  const [line] = await linesOf(start(directory, ''));
+  await write(store, putOp('a'));
+  const [line] = await readLines(start(directory, ''));
   expect(line).toBe(
     `StoreInUse Another Keyspan daemon uses the store in ${directory}. ` +
       'Stop it with `keyspan down`, or choose another home with --home.',
   );
-  expect(await write(store, putOf('b'))).toBe(2);
+  expect(await write(store, putOp('b'))).toBe(2);
 });
 
 test('the store can be opened after its owner was killed', async () => {
   const directory = temporaryDirectory();
   const child = start(directory, `await put('a'); await say('put'); setInterval(() => {}, 1e6);`);
-  expect(await linesOf(child, 1)).toEqual(['put']);
+  expect(await readLines(child, 1)).toEqual(['put']);
   await expectCode(SqliteStore.open(directory), 'StoreInUse');
   const exit = once(child, 'exit');
   child.kill('SIGKILL');
@@ -186,7 +186,7 @@ test('a file that cannot grow fails the store with an error code, without loss',
      await say(String(count));`,
     'trap "" XFSZ; ulimit -f 1500;',
   );
-  const [first, second, count] = await linesOf(child);
+  const [first, second, count] = await readLines(child);
   expect([first, second]).toEqual(['StoreFailed', 'StoreFailed']);
   const store = await open(directory);
   for (let i = 0; i < Number(count); i += 1) expect(await store.get(`k/${i}`)).toBeDefined();

@@ -2,16 +2,16 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { newClusterId } from '../../src/core/ids.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { Snapshot } from '../../src/store/snapshot.js';
+import { WatchCache } from '../../src/store/snapshot.js';
 import {
-  RETURNING_PREFIXES,
+  RESTORED_PREFIXES,
   StateMirror,
   differences,
-  isReturning,
-  takeBackPart,
+  isRestored,
+  revertPart,
   type StateImage,
 } from '../../src/store/state-image.js';
-import { bytes, deleteOf, expectCode, putOf, text, write } from '../support/store-calls.js';
+import { bytes, deleteOp, expectCode, putOp, text, write } from '../support/store-calls.js';
 
 /**
  * Entries that a restore leaves alone. Every new kind of entry must be listed either here or among
@@ -49,7 +49,7 @@ const PATHS = Object.values(KEYSPACE).map((path): string =>
 test('each kind of entry is either restored or left alone', () => {
   const isIn = (path: string, prefix: string): boolean =>
     path.startsWith(prefix) || prefix.startsWith(path);
-  const both = [RETURNING_PREFIXES, STAYING_PREFIXES];
+  const both = [RESTORED_PREFIXES, STAYING_PREFIXES];
   const undecided = PATHS.filter(
     (path) => both.filter((some) => some.some((prefix) => isIn(path, prefix))).length !== 1,
   );
@@ -71,13 +71,13 @@ describe('images', () => {
 
   test('are restored by conditional commits', async () => {
     const { store, read } = await open();
-    await write(store, putOf('a/1', 'one'), putOf('a/2', 'two'), putOf('b/1', 'other'));
+    await write(store, putOp('a/1', 'one'), putOp('a/2', 'two'), putOp('b/1', 'other'));
     const earlier = await read();
-    await write(store, putOf('a/1', 'changed'), deleteOf('a/2'), putOf('c/3', 'new'));
-    await write(store, putOf('b/1', 'changed'));
+    await write(store, putOp('a/1', 'changed'), deleteOp('a/2'), putOp('c/3', 'new'));
+    await write(store, putOp('b/1', 'changed'));
     const changes = differences(earlier, await read());
     expect(changes).toHaveLength(3);
-    const parts = changes.map(takeBackPart);
+    const parts = changes.map(revertPart);
     for (const part of parts) await store.commit(part);
     expect(valuesOf(await read())).toEqual([
       ['a/1', 'one'],
@@ -90,22 +90,22 @@ describe('images', () => {
 
   test('are read once all caches are at the same revision', async () => {
     const { store, read } = await open();
-    const other = await Snapshot.open(store, 'a/', ({ value }) => text(value));
+    const other = await WatchCache.open(store, 'a/', ({ value }) => text(value));
     onTestFinished(() => other[Symbol.asyncDispose]());
     for (let at = 0; at < 20; at += 1) {
-      const revision = await write(store, putOf('a/1', String(at)));
+      const revision = await write(store, putOp('a/1', String(at)));
       await read();
       expect([other.revision, other.get('a/1')?.value]).toEqual([revision, String(at)]);
     }
   });
 
   test('include entries that are read but never restored', () => {
-    const entry = (key: string): Parameters<typeof isReturning>[0] => ({
+    const entry = (key: string): Parameters<typeof isRestored>[0] => ({
       earlier: undefined,
       present: { key, value: bytes(''), modRevision: 1 },
     });
-    expect(isReturning(entry('kms/key/1/2/3'))).toBe(true);
-    expect(isReturning(entry(KEYSPACE.ledger(newClusterId())))).toBe(false);
-    expect(isReturning(entry('kms/key-store/1/2/3'))).toBe(false);
+    expect(isRestored(entry('kms/key/1/2/3'))).toBe(true);
+    expect(isRestored(entry(KEYSPACE.ledger(newClusterId())))).toBe(false);
+    expect(isRestored(entry('kms/key-store/1/2/3'))).toBe(false);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeValue, encodeValue, membersOf } from '../../src/store/value.js';
+import { decodeValue, encodeValue, pickFields } from '../../src/store/value.js';
 import {
   bytes as blob,
   list,
@@ -29,7 +29,7 @@ test('values survive a round trip, blobs included', () => {
 
 test('fields are picked by name, omitting absent ones', () => {
   const record = { name: 'a', note: undefined, blob: null, more: 1 };
-  expect(membersOf(record, ['name', 'note', 'blob', 'list'])).toStrictEqual({
+  expect(pickFields(record, ['name', 'note', 'blob', 'list'])).toStrictEqual({
     name: 'a',
     blob: null,
   });

@@ -18,7 +18,7 @@ export function awsInterpreter(): readonly [string, ...string[]] {
  * has the AWS CLI loaded. It uses low-level modules, because more convenient ones would take longer
  * to load than the whole command takes.
  */
-const clientOf = (interpreter: string, path: string): string => `#!${interpreter} -IS
+const clientScript = (interpreter: string, path: string): string => `#!${interpreter} -IS
 import os, sys
 from _socket import AF_UNIX, SCM_RIGHTS, SOCK_SEQPACKET, SOL_SOCKET, socket
 door = socket(AF_UNIX, SOCK_SEQPACKET)
@@ -42,7 +42,7 @@ async function load(): Promise<string> {
   });
   const [said] = (await once(server.stdout, 'data')) as [Buffer];
   if (!said.toString().startsWith('ready')) throw new Error('the AWS CLI did not load');
-  writeFileSync(join(folder, 'aws'), clientOf(interpreter, path), { mode: 0o700 });
+  writeFileSync(join(folder, 'aws'), clientScript(interpreter, path), { mode: 0o700 });
   // the server exits with this process, and does not keep it alive
   server.unref();
   for (const pipe of [server.stdin, server.stdout]) (pipe as Socket).unref();

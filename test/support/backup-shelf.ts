@@ -10,7 +10,7 @@ import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
-export interface Shelf {
+export interface BackupsFixture {
   readonly backups: Backups;
   readonly store: MemoryStore;
   readonly secrets: Secrets;
@@ -22,7 +22,7 @@ export interface Shelf {
 }
 
 /** Creates the backup service of a fresh installation, with its hardware CAs but without HSMs. */
-export async function newShelf(): Promise<Shelf> {
+export async function newBackupsFixture(): Promise<BackupsFixture> {
   const store = new MemoryStore();
   const sealer = new Sealer(new InstallationKey(randomBytes(32)));
   const secrets = new Secrets(store, sealer);
@@ -39,7 +39,7 @@ export async function newShelf(): Promise<Shelf> {
       store,
       secrets,
       sealer,
-      civil: () => clock.nowMs,
+      simulated: () => clock.nowMs,
     });
     onTestFinished(() => backups[Symbol.asyncDispose]());
     return backups;

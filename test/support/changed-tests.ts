@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { secondsOf } from './durations.js';
+import { getDuration } from './durations.js';
 import type { ImportGraph } from './import-graph.js';
 
 /** As much test time as two workers finish in less than two minutes. */
@@ -30,7 +30,7 @@ export function changedTests(
   graph: ImportGraph,
   tests: readonly string[],
   changed: readonly string[],
-  secondsFor = secondsOf,
+  secondsFor = getDuration,
 ): Selection {
   const distances = graph.distances(changed);
   const reached = tests

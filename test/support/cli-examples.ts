@@ -15,7 +15,7 @@ export interface CliExample {
 }
 
 /** Python code that prints the folder of the awscli package, which contains the examples. */
-const ASK = 'import awscli; print(awscli.__path__[0])';
+const PRINT_PACKAGE_PATH = 'import awscli; print(awscli.__path__[0])';
 
 /**
  * The folder of a service's examples.
@@ -24,7 +24,7 @@ const ASK = 'import awscli; print(awscli.__path__[0])';
 export function examplesFolder(service: string): string {
   const [interpreter, ...args] = awsInterpreter();
   const options = { encoding: 'utf8' } as const;
-  const folder = execFileSync(interpreter, [...args, '-c', ASK], options).trim();
+  const folder = execFileSync(interpreter, [...args, '-c', PRINT_PACKAGE_PATH], options).trim();
   const path = join(folder, 'examples', service);
   if (!existsSync(path)) throw new Error(`no examples in ${path}: apt-get install awscli`);
   return path;
@@ -37,13 +37,13 @@ export function cliExamples(service: string): readonly CliExample[] {
     .filter((file) => file.endsWith('.rst'))
     .sort()
     .flatMap((file) =>
-      examplesOf(readFileSync(join(folder, file), 'utf8'), basename(file, '.rst')),
+      parseExamples(readFileSync(join(folder, file), 'utf8'), basename(file, '.rst')),
     );
 }
 
 /** The examples of one page. */
-export function examplesOf(page: string, name: string): readonly CliExample[] {
-  const blocks = blocksOf(page);
+export function parseExamples(page: string, name: string): readonly CliExample[] {
+  const blocks = parseBlocks(page);
   const files = new Map(
     blocks.flatMap(({ before, text }) => {
       const [, file] = /^Contents of ``(.+)``::$/.exec(before) ?? [];
@@ -63,7 +63,7 @@ export function examplesOf(page: string, name: string): readonly CliExample[] {
 }
 
 /** The field names that appear in an output, at any depth. */
-export function membersShown(output: string): ReadonlySet<string> {
+export function fieldsShown(output: string): ReadonlySet<string> {
   return new Set([...output.matchAll(/"(\w+)"\s*:/g)].map(([, name = '']) => name));
 }
 
@@ -76,7 +76,7 @@ interface Block {
 }
 
 /** The literal blocks of a page in reStructuredText. */
-function blocksOf(page: string): Block[] {
+function parseBlocks(page: string): Block[] {
   const blocks: Block[] = [];
   let heading = '';
   let before: string | undefined;

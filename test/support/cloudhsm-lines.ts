@@ -1,4 +1,4 @@
-import { messageOf } from '../../src/cli/cloudhsm/answer.js';
+import { getErrorMessage } from '../../src/cli/cloudhsm/answer.js';
 import type { Context } from '../../src/cli/cloudhsm/context.js';
 import { runLine } from '../../src/cli/cloudhsm/program.js';
 import { Session } from '../../src/cli/cloudhsm/session.js';
@@ -27,7 +27,7 @@ export function cloudhsmCommand(
   words: readonly string[],
   options: LineOptions,
 ): Promise<Printed | { readonly help: string }> {
-  return inSession(options, (context) => outcomeOf(words, context, true));
+  return inSession(options, (context) => runCommand(words, context, true));
 }
 
 /**
@@ -43,7 +43,7 @@ export function cloudhsmLines(
   return inSession({ ...options, input }, async (context, typed) => {
     const printed: Printed[] = [];
     for (let line = typed.shift(); line !== undefined; line = typed.shift()) {
-      printed.push((await outcomeOf(line, context, false)) as Printed);
+      printed.push((await runCommand(line, context, false)) as Printed);
     }
     return printed;
   });
@@ -70,7 +70,7 @@ async function inSession<T>(
   }
 }
 
-async function outcomeOf(
+async function runCommand(
   given: readonly string[] | string,
   context: Context,
   single: boolean,
@@ -82,6 +82,6 @@ async function outcomeOf(
     // round-trip through JSON, as if the result were read from the output
     return JSON.parse(JSON.stringify({ error_code: 0, ...outcome })) as Printed;
   } catch (error) {
-    return { error_code: 1, data: messageOf(error) };
+    return { error_code: 1, data: getErrorMessage(error) };
   }
 }

@@ -13,7 +13,7 @@ import { LIMITS } from '../../src/core/limits.js';
 import { SYMMETRIC } from '../../src/core/vault.js';
 import type { Home } from '../../src/core/system/home.js';
 import { readConfig } from '../../src/daemon/config.js';
-import { addressesOf, ensureAuthorities, prepareHome } from '../../src/daemon/installation.js';
+import { loadAddressBlock, ensureAuthorities, prepareHome } from '../../src/daemon/installation.js';
 import type { ClusterCheck } from '../../src/protocol/keyspan/admin.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
@@ -49,7 +49,7 @@ export class ClusterFixture implements AsyncDisposable {
     const store = new MemoryStore();
     const secrets = new Secrets(store, new Sealer(new InstallationKey(randomBytes(32))));
     await ensureAuthorities(store, secrets, config);
-    const block = await addressesOf(store, config, new Reservations(home.secrets));
+    const block = await loadAddressBlock(store, config, new Reservations(home.secrets));
     const id = await createCluster(store, secrets, {
       account,
       region,

@@ -11,7 +11,7 @@ import type { HsmFields, HsmOperation, HsmResults } from '../../src/protocol/hsm
 import { heldKey } from '../../src/hsm/state/held-keys.js';
 import { MachineFixture } from './hsm-machine.js';
 
-export interface BroughtPair {
+export interface ImportedPair {
   readonly secret: HsmKeyId;
   readonly open: HsmKeyId;
   readonly privateKey: KeyObject;
@@ -20,7 +20,7 @@ export interface BroughtPair {
 
 type Kind = HsmFields<'key-unwrap'>['kind'];
 type Flags = Record<string, boolean>;
-interface Kept {
+interface ObjectOptions {
   /** if true, the object belongs to the cluster rather than to Alice's session */
   readonly token?: boolean | undefined;
   readonly flags?: Flags | undefined;
@@ -78,17 +78,22 @@ export class CryptoFixture implements Disposable {
   createSecret(
     value: Uint8Array,
     type: 'aes' | 'generic-secret',
-    kept: Kept = {},
+    options: ObjectOptions = {},
   ): Promise<HsmKeyId> {
-    return this.create({ kind: 'secret-key', type, value }, SECRET_USES, kept);
+    return this.create({ kind: 'secret-key', type, value }, SECRET_USES, options);
   }
 
   /** Imports a secret, or a private key in PKCS #8, as a session key of Alice's. */
-  async bring(kind: Kind, bytes: Uint8Array, given: Flags, more: object = {}): Promise<HsmKeyId> {
+  async importKey(
+    kind: Kind,
+    bytes: Uint8Array,
+    given: Flags,
+    more: object = {},
+  ): Promise<HsmKeyId> {
     const wrappingId = (this.#carrier ??= await this.#newCarrier());
     const key = this.making(given);
     const mechanism = { name: 'rsa-aes', hash: 'sha256' };
-    const data = wrapped(this.spkiOf(wrappingId), bytes);
+    const data = wrapped(this.getSpki(wrappingId), bytes);
     const fields = { key, wrappingId, mechanism, data, kind, isSession: true, ...more };
     await this.alice('key-unwrap', fields);
     return key.keyId;
@@ -101,12 +106,12 @@ export class CryptoFixture implements Disposable {
     return privateKey.keyId;
   }
 
-  bringPrivate(key: KeyObject, given: Flags, more: object = {}): Promise<HsmKeyId> {
+  importPrivate(key: KeyObject, given: Flags, more: object = {}): Promise<HsmKeyId> {
     const kind = key.asymmetricKeyType === 'rsa' ? 'rsa-private' : 'ec-private';
-    return this.bring(kind, key.export({ format: 'der', type: 'pkcs8' }), given, more);
+    return this.importKey(kind, key.export({ format: 'der', type: 'pkcs8' }), given, more);
   }
 
-  async bringPublic(key: KeyObject, given: Flags, more: object = {}): Promise<HsmKeyId> {
+  async importPublic(key: KeyObject, given: Flags, more: object = {}): Promise<HsmKeyId> {
     const making = this.making(given);
     const type = key.asymmetricKeyType === 'rsa' ? 'rsa' : 'ec';
     const der = key.export({ format: 'der', type: 'spki' });
@@ -117,10 +122,10 @@ export class CryptoFixture implements Disposable {
   /**
    * Imports both halves of an externally generated pair, with all the uses that its type supports.
    */
-  async bringPair(pair: { privateKey: KeyObject; publicKey: KeyObject }): Promise<BroughtPair> {
+  async importPair(pair: { privateKey: KeyObject; publicKey: KeyObject }): Promise<ImportedPair> {
     const isRsa = pair.privateKey.asymmetricKeyType === 'rsa';
-    const secret = await this.bringPrivate(pair.privateKey, { sign: true, decrypt: isRsa });
-    const open = await this.bringPublic(pair.publicKey, { verify: true, encrypt: isRsa });
+    const secret = await this.importPrivate(pair.privateKey, { sign: true, decrypt: isRsa });
+    const open = await this.importPublic(pair.publicKey, { verify: true, encrypt: isRsa });
     return { ...pair, secret, open };
   }
 
@@ -128,9 +133,13 @@ export class CryptoFixture implements Disposable {
    * Creates an object with this content under PKCS #11's rules, in Alice's session or in the
    * cluster.
    */
-  async create(content: object, uses: readonly string[], kept: Kept = {}): Promise<HsmKeyId> {
-    const key = this.p11Making(uses, kept.flags);
-    const isSession = !kept.token;
+  async create(
+    content: object,
+    uses: readonly string[],
+    options: ObjectOptions = {},
+  ): Promise<HsmKeyId> {
+    const key = this.p11Making(uses, options.flags);
+    const isSession = !options.token;
     const { masked } = await this.alice('object-create', { key, content, isSession });
     if (!isSession) await this.as('app_user', 'insert', { masked });
     return key.keyId;
@@ -140,8 +149,8 @@ export class CryptoFixture implements Disposable {
   async createPair(
     made: { readonly privateKey: KeyObject; readonly publicKey: KeyObject },
     uses: { readonly secret: readonly string[]; readonly open: readonly string[] },
-    { token, flags }: Kept = {},
-  ): Promise<BroughtPair> {
+    { token, flags }: ObjectOptions = {},
+  ): Promise<ImportedPair> {
     const pkcs8 = made.privateKey.export({ format: 'der', type: 'pkcs8' });
     const spki = made.publicKey.export({ format: 'der', type: 'spki' });
     const secret = { kind: 'private-key', value: pkcs8 };
@@ -154,7 +163,7 @@ export class CryptoFixture implements Disposable {
   }
 
   /** The public key that the HSM stores for one of Alice's keys. */
-  spkiOf(id: HsmKeyId): Uint8Array {
+  getSpki(id: HsmKeyId): Uint8Array {
     const { machine, sessions } = this.fixture;
     const session = machine.session(sessions['alice'] ?? 0);
     const spki = heldKey(machine, session, id).record.object?.public;
@@ -178,7 +187,7 @@ export class CryptoFixture implements Disposable {
   }
 
   /** Runs an operation and returns its error code, or `done` if it succeeds. */
-  async codeOf(who: string, operation: HsmOperation, fields: unknown): Promise<string> {
+  async outcomeCode(who: string, operation: HsmOperation, fields: unknown): Promise<string> {
     const asked = this.as(who, operation, fields);
     return await asked.then(
       () => 'done',

@@ -90,7 +90,7 @@ const SIGNATURES = [
 ];
 const DIGESTS = [CKM.SHA_1, CKM.SHA224, CKM.SHA256, CKM.SHA384, CKM.SHA512, CKM.AES_CMAC];
 
-function mechanismOf(dice: Dice, types: readonly number[]): Members {
+function randomMechanism(dice: Dice, types: readonly number[]): Members {
   return {
     type: dice.pick(types),
     ...(dice.chance(0.7) && { iv: dice.bytes(dice.pick([16, 12, 1, 128])) }),
@@ -107,7 +107,7 @@ function mechanismOf(dice: Dice, types: readonly number[]): Members {
 }
 
 /** Random parameters for a function that derives keys from secret keys. */
-function kdfOf(dice: Dice, keyId: unknown): Members {
+function randomKdf(dice: Dice, keyId: unknown): Members {
   const data = (): Uint8Array => dice.bytes(dice.below(40));
   if (dice.chance(0.5)) {
     const prf = dice.pick(SIGNATURES);
@@ -134,17 +134,17 @@ export function cryptoFields(
     'p11-cipher': () => ({
       keyId,
       direction: dice.pick(['encrypt', 'decrypt']),
-      mechanism: mechanismOf(dice, CIPHERS),
+      mechanism: randomMechanism(dice, CIPHERS),
       data,
     }),
-    'p11-sign': () => ({ keyId, mechanism: mechanismOf(dice, SIGNATURES), data }),
+    'p11-sign': () => ({ keyId, mechanism: randomMechanism(dice, SIGNATURES), data }),
     'direct-use': () => ({
       keyId,
       purpose: dice.pick(USES.slice(0, 4)),
-      mechanism: mechanismOf(dice, SIGNATURES).type,
+      mechanism: randomMechanism(dice, SIGNATURES).type,
       handle: 1 + dice.below(9),
     }),
-    'p11-verify': () => ({ keyId, mechanism: mechanismOf(dice, SIGNATURES), data, signature }),
+    'p11-verify': () => ({ keyId, mechanism: randomMechanism(dice, SIGNATURES), data, signature }),
     'p11-derive': () => ({
       baseId: keyId,
       key: of.key,
@@ -152,12 +152,12 @@ export function cryptoFields(
       length: dice.pick([16, 32, 64, 800]),
       kdf: dice.below(10),
       publicData: dice.chance(0.5) ? of.point : flippedBytes(dice, of.point),
-      ...(dice.chance(0.4) && kdfOf(dice, keyId)),
+      ...(dice.chance(0.4) && randomKdf(dice, keyId)),
     }),
     digest: () => ({ type: dice.pick(DIGESTS), data }),
     'stream-open': () => ({
       purpose: dice.pick(['digest', 'sign', 'verify']),
-      mechanism: mechanismOf(dice, dice.chance(0.5) ? DIGESTS : SIGNATURES),
+      mechanism: randomMechanism(dice, dice.chance(0.5) ? DIGESTS : SIGNATURES),
       ...(dice.chance(0.9) && { keyId }),
     }),
     'stream-update': () => ({ stream, data }),

@@ -25,7 +25,7 @@ import { DAEMON_FLAGS } from '../../src/core/node-flags.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome, type Home } from '../../src/core/system/home.js';
 import type { HsmStatus, StatusDocument } from '../../src/protocol/keyspan/admin.js';
-import { DoorSocket, type DoorSocketOptions } from './door-socket.js';
+import { RawSocket, type RawSocketOptions } from './door-socket.js';
 
 /** How long a test waits for anything before it gives up. Allows for slow machines. */
 const PATIENCE_MS = 40_000;
@@ -184,9 +184,9 @@ export class DaemonFixture implements AsyncDisposable {
   }
 
   /** Opens a raw WebSocket to an ENI. It is closed with the fixture. */
-  async socket(options: Partial<DoorSocketOptions> = {}): Promise<DoorSocket> {
+  async socket(options: Partial<RawSocketOptions> = {}): Promise<RawSocket> {
     const url = options.url ?? (await this.status()).endpoints.websocket[0] ?? '';
-    const socket = await DoorSocket.open({ ...this.pems(), ...options, url });
+    const socket = await RawSocket.open({ ...this.pems(), ...options, url });
     this.#closing.push(socket);
     return socket;
   }
@@ -226,7 +226,7 @@ export class DaemonFixture implements AsyncDisposable {
 
   /** The HSM processes of this home, including stopped ones, whichever daemon started them. */
   processes(): number[] {
-    return processesOf(this.home);
+    return findProcesses(this.home);
   }
 
   /** Waits until no HSM process of this home is left. */
@@ -256,7 +256,7 @@ async function ended(child: ChildProcess): Promise<number | null> {
 }
 
 /** Finds the processes that inherited the home's environment, except for the daemon. */
-function processesOf(home: Home): number[] {
+function findProcesses(home: Home): number[] {
   const isOurs = (pid: string): boolean => {
     try {
       const environment = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
@@ -278,7 +278,7 @@ export function signal(pid: number | null | undefined, name: NodeJS.Signals): vo
 }
 
 /** the range of polling intervals in milliseconds; polling also puts load on whatever is polled */
-const [ASK_AGAIN_MIN, ASK_AGAIN_MAX] = [25, 150];
+const [POLL_MIN_MS, POLL_MAX_MS] = [25, 150];
 
 /** Polls, at growing intervals, until the function returns a value. */
 export async function eventually<T>(
@@ -287,7 +287,7 @@ export async function eventually<T>(
   timeoutMs = PATIENCE_MS,
 ): Promise<T> {
   const deadline = deadlineIn(timeoutMs);
-  for (let wait = ASK_AGAIN_MIN; ; wait = Math.min(1.5 * wait, ASK_AGAIN_MAX)) {
+  for (let wait = POLL_MIN_MS; ; wait = Math.min(1.5 * wait, POLL_MAX_MS)) {
     const found = await ask();
     if (found !== undefined) return found;
     if (hasPassed(deadline)) throw new Error(`it did not come to: ${what}`);

@@ -57,10 +57,13 @@ export class DirectApplication implements Disposable {
     call: 'C_Encrypt' | 'C_Decrypt' | 'C_Sign',
     mechanism: P11Mechanism,
     data: Uint8Array,
-    { room = 4_096, handle = HANDLE }: { room?: P11Args<'C_Sign'>[2]; handle?: number } = {},
+    {
+      capacity = 4_096,
+      handle = HANDLE,
+    }: { capacity?: P11Args<'C_Sign'>[2]; handle?: number } = {},
   ): void {
     const init = quietRequest(1, `${call}Init`, [9, mechanism, handle]);
-    this.write(init, writeRequest(2, call, [9, data, room], P11_DIALECT));
+    this.write(init, writeRequest(2, call, [9, data, capacity], P11_DIALECT));
   }
 
   async result(): Promise<Buffer | number> {

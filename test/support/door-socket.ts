@@ -8,7 +8,7 @@ import {
   type Subprotocol,
 } from '../../src/protocol/keyspan/client-frames.js';
 
-export interface DoorSocketOptions {
+export interface RawSocketOptions {
   readonly url: string;
   readonly ca: string;
   readonly certificate?: string | undefined;
@@ -33,7 +33,7 @@ const PATIENCE_MS = 30_000;
 /**
  * A client that speaks the WebSocket endpoint's protocol directly, and can violate it on purpose.
  */
-export class DoorSocket implements AsyncDisposable {
+export class RawSocket implements AsyncDisposable {
   readonly webSocket: WebSocket;
   readonly received: Message[] = [];
   readonly #subprotocol: Subprotocol;
@@ -54,10 +54,10 @@ export class DoorSocket implements AsyncDisposable {
     });
   }
 
-  static async open(options: DoorSocketOptions): Promise<DoorSocket> {
+  static async open(options: RawSocketOptions): Promise<RawSocket> {
     const { url, subprotocol = 'keyspan.v1.json' } = options;
-    const webSocket = new WebSocket(url, subprotocol, tlsOf(options));
-    const socket = new DoorSocket(webSocket, subprotocol);
+    const webSocket = new WebSocket(url, subprotocol, tlsOptions(options));
+    const socket = new RawSocket(webSocket, subprotocol);
     await within(once(webSocket, 'open'), deadlineIn(PATIENCE_MS), 'the upgrade');
     return socket;
   }
@@ -72,7 +72,7 @@ export class DoorSocket implements AsyncDisposable {
   }
 
   async call(action: string, params: object = {}, more: object = {}): Promise<Message> {
-    const id = `call-${(DoorSocket.#calls += 1)}`;
+    const id = `call-${(RawSocket.#calls += 1)}`;
     this.send({ id, action, params, ...more });
     return await this.until((message) => message.id === id);
   }
@@ -119,7 +119,7 @@ export class DoorSocket implements AsyncDisposable {
   }
 }
 
-const tlsOf = (options: DoorSocketOptions): object => ({
+const tlsOptions = (options: RawSocketOptions): object => ({
   ca: options.ca,
   cert: options.certificate,
   key: options.privateKey,
@@ -133,14 +133,14 @@ const tlsOf = (options: DoorSocketOptions): object => ({
  * @returns the HTTP status, `cut` if the connection ended before there was one, or `opened`
  */
 export async function refusedUpgrade(
-  options: Omit<DoorSocketOptions, 'subprotocol'> & {
+  options: Omit<RawSocketOptions, 'subprotocol'> & {
     readonly subprotocols?: string[];
     readonly path?: string;
   },
 ): Promise<number | 'cut' | 'opened'> {
   const { subprotocols = ['keyspan.v1.json'], path } = options;
   const url = path === undefined ? options.url : new URL(path, options.url).href;
-  const webSocket = new WebSocket(url, subprotocols, tlsOf(options));
+  const webSocket = new WebSocket(url, subprotocols, tlsOptions(options));
   const outcome = new Promise<number | 'cut' | 'opened'>((resolve) => {
     webSocket.once('open', () => resolve('opened'));
     webSocket.once('unexpected-response', (_request, response: IncomingMessage) => {

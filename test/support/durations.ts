@@ -9,4 +9,4 @@ const durations = JSON.parse(
 export const LONG_TESTS = Object.keys(durations);
 
 /** @param path relative to the project's root */
-export const secondsOf = (path: string): number => durations[path] ?? 1;
+export const getDuration = (path: string): number => durations[path] ?? 1;

@@ -90,7 +90,7 @@ export class ExternalKeyScene implements AsyncDisposable {
   }
 
   /** The CreateKey parameters for an external key. */
-  keyOf(XksKeyId: string): object {
+  keyParams(XksKeyId: string): object {
     return { Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId: this.keyStore, XksKeyId };
   }
 

@@ -1,5 +1,5 @@
 import type { KeyStoreId } from '../../src/core/ids.js';
-import type { KeyStore, ProxyPlace } from '../../src/core/key-stores/connector.js';
+import type { KeyStore, ProxyLocation } from '../../src/core/key-stores/connector.js';
 import type { VaultDirectory } from '../../src/core/vault.js';
 import type { Store } from '../../src/store/store.js';
 import { AllowedAddresses } from '../../src/xks/allowed-addresses.js';
@@ -22,7 +22,7 @@ export const connectorTo = (
     settings: { addresses, ca: proxy.ca, answerMs: ANSWER_MS },
   });
 
-export const placeOf = ({ access }: XksProxy): ProxyPlace => ({
+export const proxyLocation = ({ access }: XksProxy): ProxyLocation => ({
   type: 'EXTERNAL_KEY_STORE',
   connectivity: 'PUBLIC_ENDPOINT',
   endpoint: access.endpoint,
@@ -33,9 +33,9 @@ export const placeOf = ({ access }: XksProxy): ProxyPlace => ({
 export const keyStoreAt = (
   proxy: XksProxy,
   id = 'cks-0123456789abcdef0',
-): KeyStore<ProxyPlace> => ({
+): KeyStore<ProxyLocation> => ({
   id: id as KeyStoreId,
   account: '123456789012',
   region: proxy.region,
-  place: placeOf(proxy),
+  place: proxyLocation(proxy),
 });

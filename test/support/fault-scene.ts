@@ -8,7 +8,7 @@ import type { ClusterCheck, HsmStatus } from '../../src/protocol/keyspan/admin.j
 import { DaemonFixture, eventually, type FixtureOptions } from './daemon-fixture.js';
 
 /** An acknowledged key, and a ciphertext that it must always be able to decrypt. */
-export interface Kept {
+export interface AcknowledgedKey {
   readonly KeyId: string;
   readonly CiphertextBlob: Uint8Array;
 }
@@ -25,7 +25,7 @@ const WORKERS = 8;
 const ROUND_TRIP_PAUSE_MAX_MS = 20;
 const CREATE_PAUSE_MS = 50;
 /** the number of requests in a burst, besides creating a key; most of them run without a pause */
-const ROUSED_REQUESTS = 20;
+const BURST_REQUESTS = 20;
 
 /** how long to wait for a busy HSM */
 const LATE_MS = 10_000;
@@ -39,18 +39,18 @@ export class SteadyLoad {
   longestMs = 0;
   requests = 0;
   readonly #client: KeyspanClient;
-  readonly #kept: Kept[];
+  readonly #kept: AcknowledgedKey[];
   readonly #options: { retries?: boolean; timeoutMs?: number };
   readonly #workers: Promise<void>[];
   #ending = false;
   #rest = new AbortController();
   /** workers do not pause between round trips until the request count reaches this value */
-  #restlessUntil = ROUSED_REQUESTS;
+  #burstUntil = BURST_REQUESTS;
 
   /** @param kept the keys to work with; newly acknowledged keys are added to it */
   constructor(
     client: KeyspanClient,
-    kept: Kept[],
+    kept: AcknowledgedKey[],
     options: { retries?: boolean; timeoutMs?: number } = {},
   ) {
     this.#client = client;
@@ -66,8 +66,8 @@ export class SteadyLoad {
    * Starts a burst: all workers have requests in flight on return, and send many more without
    * pausing.
    */
-  async rouse(): Promise<void> {
-    this.#restlessUntil = this.requests + ROUSED_REQUESTS;
+  async burst(): Promise<void> {
+    this.#burstUntil = this.requests + BURST_REQUESTS;
     this.#rest.abort();
     this.#rest = new AbortController();
     // the workers send their requests before timers run
@@ -75,10 +75,10 @@ export class SteadyLoad {
   }
 
   /** Waits until the requests of the current burst have been made. */
-  async calm(): Promise<void> {
+  async burstFinished(): Promise<void> {
     const isCalm = async (): Promise<true | undefined> =>
-      this.requests >= this.#restlessUntil ? true : undefined;
-    await eventually(isCalm, `${this.#restlessUntil} requests`);
+      this.requests >= this.#burstUntil ? true : undefined;
+    await eventually(isCalm, `${this.#burstUntil} requests`);
   }
 
   async end(): Promise<void> {
@@ -118,7 +118,7 @@ export class SteadyLoad {
     const sealed = { CiphertextBlob, ...context };
     const opened = await this.#timed(kms.decrypt(sealed, this.#options));
     if (!PLAINTEXT.equals(opened.Plaintext)) throw new Error('another plaintext came back');
-    if (this.requests < this.#restlessUntil) return;
+    if (this.requests < this.#burstUntil) return;
     await pause(ROUND_TRIP_PAUSE_MAX_MS * Math.random(), this.#rest.signal);
   }
 
@@ -135,7 +135,7 @@ export class SteadyLoad {
 /** A cluster to inject faults into, with the keys that it has acknowledged. */
 export class FaultScene implements AsyncDisposable {
   readonly daemon: DaemonFixture;
-  readonly kept: Kept[] = [];
+  readonly kept: AcknowledgedKey[] = [];
   /** the options for every start of the daemon */
   readonly options: FixtureOptions;
   /** the longest request during each fault */
@@ -192,20 +192,21 @@ export class FaultScene implements AsyncDisposable {
       new SteadyLoad(anywhere, this.kept),
     ] as const;
     try {
-      const rouse = (): Promise<unknown> => Promise.all(loads.map((load) => load.rouse()));
-      const calm = (): Promise<unknown> => Promise.all(loads.map((load) => load.calm()));
-      await calm();
-      await rouse();
+      const burst = (): Promise<unknown> => Promise.all(loads.map((load) => load.burst()));
+      const burstFinished = (): Promise<unknown> =>
+        Promise.all(loads.map((load) => load.burstFinished()));
+      await burstFinished();
+      await burst();
       await fault();
-      await rouse();
-      await calm();
+      await burst();
+      await burstFinished();
     } finally {
       await Promise.all(loads.map((load) => load.end()));
       await Promise.all([strict.close(), anywhere.close()]);
     }
     this.#note(name, loads);
     for (const load of loads) {
-      expect(load.failures, this.#lastWords()).toEqual([]);
+      expect(load.failures, this.#logTail()).toEqual([]);
       expect(load.requests).toBeGreaterThan(20);
     }
   }
@@ -219,7 +220,7 @@ export class FaultScene implements AsyncDisposable {
   }
 
   /** The end of the daemon's log, which shows what it was doing when a request failed. */
-  #lastWords(): string {
+  #logTail(): string {
     const lines = this.daemon.log().trimEnd().split('\n');
     return `no request fails; the log ends with\n${lines.slice(-LOG_LINES).join('\n')}\n`;
   }
@@ -253,16 +254,16 @@ export class FaultScene implements AsyncDisposable {
    * Waits for a clean check, then verifies that each ACTIVE HSM can decrypt with every acknowledged
    * key.
    */
-  async allIsWell(kept: readonly Kept[] = this.kept): Promise<void> {
+  async expectHealthy(kept: readonly AcknowledgedKey[] = this.kept): Promise<void> {
     await eventually(async () => {
       const { clean, intents } = await this.repaired();
       return clean && intents === 0 ? true : undefined;
     }, 'a clean check after the repair');
-    await this.opensEverywhere(kept);
+    await this.expectDecryptsEverywhere(kept);
   }
 
   /** Verifies that each ACTIVE HSM can itself decrypt with every acknowledged key. */
-  async opensEverywhere(kept: readonly Kept[] = this.kept): Promise<void> {
+  async expectDecryptsEverywhere(kept: readonly AcknowledgedKey[] = this.kept): Promise<void> {
     const { cluster, endpoints } = await this.daemon.status();
     let active = 0;
     for (const [index, { id, state }] of cluster.hsms.entries()) {
@@ -275,10 +276,10 @@ export class FaultScene implements AsyncDisposable {
 
   async #opens(
     { id, endpoint }: { id: string; endpoint: string },
-    kept: readonly Kept[],
+    kept: readonly AcknowledgedKey[],
   ): Promise<void> {
     const client = await this.daemon.client({ endpoints: [endpoint] });
-    const open = async ({ KeyId, CiphertextBlob }: Kept): Promise<true | undefined> => {
+    const open = async ({ KeyId, CiphertextBlob }: AcknowledgedKey): Promise<true | undefined> => {
       const { result, hsm } = await client.call('Decrypt', { CiphertextBlob });
       expect(result['Plaintext'], KeyId).toEqual(PLAINTEXT);
       // routing briefly skips a busy HSM that has missed heartbeats

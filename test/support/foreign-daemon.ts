@@ -14,7 +14,7 @@ export interface Arrival {
   readonly request: ClientRequest;
   readonly socket: WebSocket;
   /** the ENI on which the request arrived */
-  readonly eni: ForeignEni;
+  readonly eni: FakeEni;
   readonly answer: (result: object, hsm?: string) => void;
   readonly refuse: (code: string, message?: string) => void;
   readonly send: (message: object) => void;
@@ -23,7 +23,7 @@ export interface Arrival {
 export type Behaviour = (arrival: Arrival) => void;
 
 /** One ENI of a fake daemon: a real TLS and WebSocket server on a free port. */
-export class ForeignEni {
+export class FakeEni {
   readonly requests: ClientRequest[] = [];
   /** the size in bytes of each received chunk of TLS data */
   readonly chunks: number[] = [];

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { findHome, type Home } from '../../src/core/system/home.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
-import { ForeignEni, type Arrival } from './foreign-daemon.js';
+import { FakeEni, type Arrival } from './foreign-daemon.js';
 import { makeTlsFiles } from './tls-files.js';
 
 /** Produces the responses of the admin socket. A result with `error` becomes a 400. */
@@ -16,11 +16,11 @@ export type AdminBehaviour = (action: string, params: object) => unknown;
  * A fake installation: a home with certificates, the admin socket, and one ENI with a minimal KMS.
  * It uses none of the daemon's code, so the tools are tested purely as clients.
  */
-export class ForeignInstallation {
+export class FakeInstallation {
   readonly home: Home;
   readonly calls: { action: string; params: object }[] = [];
   admin: AdminBehaviour = () => ({});
-  #eni: ForeignEni | undefined;
+  #eni: FakeEni | undefined;
   #server: Server | undefined;
   readonly #folder: string;
 
@@ -34,7 +34,7 @@ export class ForeignInstallation {
     return join(this.#folder, name);
   }
 
-  get eni(): ForeignEni {
+  get eni(): FakeEni {
     if (!this.#eni) throw new Error('not started');
     return this.#eni;
   }
@@ -47,7 +47,7 @@ export class ForeignInstallation {
     writeFileSync(this.home.customerCa, files.ca);
     writeFileSync(this.home.clientCertificate, files.client.certificate);
     writeFileSync(this.home.clientKey, files.client.privateKey);
-    this.#eni = await new ForeignEni(files, playKms).listen();
+    this.#eni = await new FakeEni(files, fakeKms).listen();
     const server = createServer((request, response) => {
       const chunks: Buffer[] = [];
       request.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -105,8 +105,8 @@ export class ForeignInstallation {
  * Shares one installation among all tests of a file. Before each test, the recorded calls are
  * cleared and the behaviour is reset to `admin`.
  */
-export function useForeignInstallation(admin: AdminBehaviour = () => ({})): ForeignInstallation {
-  const place = new ForeignInstallation();
+export function useFakeInstallation(admin: AdminBehaviour = () => ({})): FakeInstallation {
+  const place = new FakeInstallation();
   beforeAll(() => place.start());
   afterAll(() => place.stop());
   beforeEach(() => {
@@ -121,7 +121,7 @@ const KEY = Buffer.alloc(32, 1);
 /**
  * A minimal KMS: data keys under one AES-GCM key, with the context as AAD. Accepts CBOR and JSON.
  */
-function playKms({ request, answer, refuse }: Arrival): void {
+function fakeKms({ request, answer, refuse }: Arrival): void {
   const { action, params } = request;
   const aad = Buffer.from(JSON.stringify(params['EncryptionContext'] ?? {}));
   if (action === 'GenerateDataKey') {

@@ -67,10 +67,10 @@ export function smallDisk(directory: string, sizeKib: number): SmallDisk {
     chmodSync(directory, mode & 0o777);
   }
   rmSync(aside, { recursive: true });
-  return mounted ? diskOf(directory) : BOUNDED;
+  return mounted ? mountedDisk(directory) : BOUNDED;
 }
 
-function diskOf(directory: string): SmallDisk {
+function mountedDisk(directory: string): SmallDisk {
   const filler = join(directory, 'filler');
   return {
     how: 'tmpfs',

@@ -25,7 +25,7 @@ export const PASSWORDS = {
  * The password of a user that `MachineFixture` creates. It is marked as random, so the HSM does not
  * stretch it.
  */
-export const passwordOf = (username: string): string => `the-first-password-of-${username}`;
+export const initialPassword = (username: string): string => `the-first-password-of-${username}`;
 
 /**
  * An in-process HSM machine on a real token, to which tests send the requests that a daemon would.
@@ -63,12 +63,12 @@ export class MachineFixture implements Disposable {
     const fixture = await MachineFixture.founded();
     const { sessions } = fixture;
     const before = await fixture.login('admin', PASSWORDS.admin);
-    const password = passwordOf('admin');
+    const password = initialPassword('admin');
     await fixture.ask('activate', { password, random: true }, { session: before });
     sessions['admin'] = await fixture.login('admin', password);
     sessions['app_user'] = await fixture.login('app_user', PASSWORDS.app_user);
     for (const username of ['alice', 'bob']) {
-      const own = { password: passwordOf(username), random: true };
+      const own = { password: initialPassword(username), random: true };
       const user = { username, role: 'crypto-user', ...own };
       await fixture.as('admin', 'user-create', user);
       sessions[username] = await fixture.login(username, own.password);

@@ -1,4 +1,4 @@
-import { importsOf, resolveImport, type SourceFile } from './tidy.js';
+import { listImports, resolveImport, type SourceFile } from './tidy.js';
 
 /** Matches type-only imports, which load no file. */
 const TYPES = /^\s*(?:import|export)\s+type\s[^;]*;/gm;
@@ -27,7 +27,7 @@ export class ImportGraph {
 
   constructor(files: readonly SourceFile[]) {
     for (const { path, text } of files) {
-      const specifiers = importsOf(text.replaceAll(TYPES, ''));
+      const specifiers = listImports(text.replaceAll(TYPES, ''));
       const loaded = specifiers.map((name) => resolveImport(path, name) ?? name);
       const started = [...text.matchAll(STARTED)].map(
         ([, folder = '', name = '']) => `src/${folder}/${MODULES[name] ?? name}.ts`,

@@ -36,11 +36,11 @@ export async function importInto(
   return (await at.call('ImportKeyMaterial', request)).KeyMaterialId;
 }
 
-export const metadataOf = async (at: KmsFixture, KeyId: string): Promise<object> =>
+export const fetchMetadata = async (at: KmsFixture, KeyId: string): Promise<object> =>
   (await at.call('DescribeKey', { KeyId })).KeyMetadata;
 
 export const expiresIn = (at: KmsFixture, days: number): { readonly ValidTo: number } => ({
-  ValidTo: (at.time.civil + days * DAY_MS) / 1_000,
+  ValidTo: (at.time.simulated + days * DAY_MS) / 1_000,
 });
 
 /** The number of HSM keys in the vaults' ledger. */

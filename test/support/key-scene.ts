@@ -158,7 +158,7 @@ const plaintextLike = ({ CiphertextBlob }: KeyScene): unknown =>
   typeof CiphertextBlob === 'string' ? 'AAEC' : Buffer.of(0, 1, 2);
 
 /** The complete example request of an action. PutKeyPolicy puts the key's existing policy. */
-export function exampleOf(
+export function exampleRequest(
   action: KmsAction,
   scene: KeyScene,
   options: { readonly who: string; readonly Policy: string },
@@ -170,5 +170,5 @@ export function exampleOf(
 }
 
 /** Matches the error of an example that was authorized, but needs another kind of key or vault. */
-export const OF_ANOTHER_KIND =
+export const WRONG_KEY_KIND =
   /Exception.* (?:is not valid for|is not a multi-region|do not support this)/;

@@ -1,14 +1,14 @@
 import { expect } from 'vitest';
-import { KMS_ANSWERS } from '../../src/protocol/aws/kms-answers.js';
+import { KMS_RESPONSES } from '../../src/protocol/aws/kms-answers.js';
 import type { KmsAction } from '../../src/protocol/aws/kms.js';
-import { parseStructure, planOf } from '../../src/protocol/aws/parser.js';
-import type { Members, Shape } from '../../src/protocol/aws/shapes.js';
+import { parseStructure, getPlan } from '../../src/protocol/aws/parser.js';
+import type { Fields, Shape } from '../../src/protocol/aws/shapes.js';
 
 /** Checks the fields of a KMS result, and their types, against the table of responses. */
 export function expectAnswer(action: KmsAction, answer: object): void {
-  const members: Members = KMS_ANSWERS[action];
-  expect(unknownMembers({ kind: 'structure', members }, answer, action)).toEqual([]);
-  parseStructure(planOf(members), modelled(answer), 'cbor');
+  const members: Fields = KMS_RESPONSES[action];
+  expect(unknownFields({ kind: 'structure', members }, answer, action)).toEqual([]);
+  parseStructure(getPlan(members), modelled(answer), 'cbor');
 }
 
 /** AWS repeats KeySpec in CustomerMasterKeySpec, even for newer specs that its model lacks. */
@@ -21,14 +21,14 @@ function modelled<T>(value: T): T {
   return { ...rest, ...(KeySpec && { KeySpec }) } as T;
 }
 
-function unknownMembers(shape: Shape, value: unknown, at: string): string[] {
+function unknownFields(shape: Shape, value: unknown, at: string): string[] {
   if (shape.kind === 'list') {
-    return (value as unknown[]).flatMap((item) => unknownMembers(shape.of, item, `${at}[]`));
+    return (value as unknown[]).flatMap((item) => unknownFields(shape.of, item, `${at}[]`));
   }
   if (shape.kind !== 'structure') return [];
   return Object.entries(value as object).flatMap(([name, member]) => {
     const known = shape.members[name];
     if (!known) return [`${at}.${name}`];
-    return member === undefined ? [] : unknownMembers(known, member, `${at}.${name}`);
+    return member === undefined ? [] : unknownFields(known, member, `${at}.${name}`);
   });
 }

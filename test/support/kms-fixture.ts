@@ -30,15 +30,15 @@ export const ACCOUNT = '111122223333';
 export const OTHER_ACCOUNT = '444455556666';
 export const REGION = 'eu-central-1';
 
-export const callerOf = (arn: string, region = REGION): KmsCaller => ({
+export const makeCaller = (arn: string, region = REGION): KmsCaller => ({
   principal: parsePrincipal(arn),
   region,
 });
-export const ROOT = callerOf(`arn:aws:iam::${ACCOUNT}:root`);
+export const ROOT = makeCaller(`arn:aws:iam::${ACCOUNT}:root`);
 /** The same caller in another region. */
 export const inRegion = (caller: KmsCaller, region: string): KmsCaller => ({ ...caller, region });
-export const OTHER_ROOT = callerOf(`arn:aws:iam::${OTHER_ACCOUNT}:root`);
-export const ALICE = callerOf(`arn:aws:iam::${ACCOUNT}:user/alice`);
+export const OTHER_ROOT = makeCaller(`arn:aws:iam::${OTHER_ACCOUNT}:root`);
+export const ALICE = makeCaller(`arn:aws:iam::${ACCOUNT}:user/alice`);
 
 /** The error that KMS returns to callers from other accounts, whether or not the key exists. */
 export const undisclosed = (
@@ -123,7 +123,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   readonly #directory: string;
   readonly #settings: KmsSettings & KmsOptions;
   /** simulated time, and how far monotonic time is ahead, in milliseconds */
-  readonly time: { civil: number; ahead: number };
+  readonly time: { simulated: number; ahead: number };
 
   private constructor(parts: {
     store: Store;
@@ -131,7 +131,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     kms: Kms;
     audit: AuditLog;
     directory: string;
-    time: { civil: number; ahead: number };
+    time: { simulated: number; ahead: number };
     settings: KmsSettings & KmsOptions;
   }) {
     this.store = parts.store;
@@ -167,10 +167,10 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     settings: KmsSettings & KmsOptions,
     directory = temporaryDirectory(),
   ): Promise<KmsFixture<Vaults>> {
-    const time = { civil: 1_800_000_000_123, ahead: 0 };
+    const time = { simulated: 1_800_000_000_123, ahead: 0 };
     const clock: Clock = {
-      civil: () => time.civil,
-      wire: Date.now,
+      simulated: () => time.simulated,
+      real: Date.now,
       monotonic: () => performance.now() + time.ahead,
     };
     const audit = await AuditLog.open(directory);
@@ -193,8 +193,8 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
   /** A second daemon's KMS on the same store. */
   async another(others: Pick<KmsDependencies, 'jobs'> = {}): Promise<Kms> {
     const clock: Clock = {
-      civil: () => this.time.civil,
-      wire: Date.now,
+      simulated: () => this.time.simulated,
+      real: Date.now,
       monotonic: () => performance.now() + this.time.ahead,
     };
     const events = new Events(this.#audit, clock);
@@ -271,7 +271,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
 export const newCall = (): Call => ({ requestId: newRequestId(), deadline: deadlineIn(30_000) });
 
 /** A policy with the given statements. */
-export const policyOf = (...statements: object[]): string =>
+export const makePolicy = (...statements: object[]): string =>
   JSON.stringify({ Version: '2012-10-17', Statement: statements });
 
 export const allow = (arn: string, Action: string | string[] = 'kms:*'): object => ({

@@ -1,11 +1,11 @@
-import type { Member, Members } from '../../src/protocol/aws/shapes.js';
+import type { Field, Fields } from '../../src/protocol/aws/shapes.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
 
 /** The pattern of region fields, which need a real region name as their value. */
 const REGION_PATTERN = '^([a-z]+-){2,3}\\d+$';
 
 /** A minimal valid value for a field of this shape. Blobs are bytes. */
-export function leastValue(shape: Member): unknown {
+export function minimalValue(shape: Field): unknown {
   switch (shape.kind) {
     case 'string':
       if (shape.pattern?.text === REGION_PATTERN) return 'eu-central-1';
@@ -13,9 +13,9 @@ export function leastValue(shape: Member): unknown {
     case 'blob':
       return Buffer.of(1);
     case 'list':
-      return [leastValue(shape.of)];
+      return [minimalValue(shape.of)];
     case 'structure':
-      return leastMembers(shape.members);
+      return minimalFields(shape.members);
     case 'map':
       return new Map();
     case 'boolean':
@@ -28,13 +28,13 @@ export function leastValue(shape: Member): unknown {
 }
 
 /** Minimal values for the required fields. */
-const leastMembers = (members: Members): Record<string, unknown> =>
+const minimalFields = (members: Fields): Record<string, unknown> =>
   Object.fromEntries(
-    Object.entries<Member>(members)
+    Object.entries<Field>(members)
       .filter(([, shape]) => shape.required)
-      .map(([name, shape]) => [name, leastValue(shape)]),
+      .map(([name, shape]) => [name, minimalValue(shape)]),
   );
 
 /** The required parameters of an action, with values that pass schema validation. */
-export const leastParams = (action: KmsAction): Record<string, unknown> =>
-  leastMembers(KMS_ACTIONS[action]);
+export const minimalParams = (action: KmsAction): Record<string, unknown> =>
+  minimalFields(KMS_ACTIONS[action]);

@@ -1,6 +1,6 @@
 import { relative } from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { secondsOf } from './durations.js';
+import { getDuration } from './durations.js';
 
 /**
  * Runs files of the same kind together, because each change of kind starts a process that has to
@@ -12,7 +12,7 @@ export class LongFirst extends BaseSequencer {
     const sorted = await super.sort(files);
     const seconds = ({ moduleId }: TestSpecification): number => {
       const path = relative(this.ctx.config.root, moduleId).replaceAll('\\', '/');
-      return secondsOf(path);
+      return getDuration(path);
     };
     const kind = ({ project }: TestSpecification): string => project.name;
     return sorted.toSorted((a, b) => kind(a).localeCompare(kind(b)) || seconds(b) - seconds(a));

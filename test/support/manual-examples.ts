@@ -15,15 +15,15 @@ export function blocks(page: string, language: string): string[] {
  * to run.
  */
 export function withoutNpm(): { PATH: string } {
-  return npxOf('');
+  return pathWithFakeNpx('');
 }
 
 /** Like `withoutNpm`, but the first use of each program goes through the real npx. */
 export function withNpmOnce(): { PATH: string } {
-  return npxOf('mkdir "$0-$name" 2> /dev/null && PATH=${PATH#*:} exec npx "$@"');
+  return pathWithFakeNpx('mkdir "$0-$name" 2> /dev/null && PATH=${PATH#*:} exec npx "$@"');
 }
 
-function npxOf(before: string): { PATH: string } {
+function pathWithFakeNpx(before: string): { PATH: string } {
   const folder = temporaryDirectory();
   const script = [
     '#!/bin/sh',

@@ -28,14 +28,14 @@ const ROOTS = INDICES.map((at) => {
   return 2 * reversed + 1;
 });
 
-const sumOf = (values: Polynomial, exponent: (at: number) => number): number =>
+const sumTerms = (values: Polynomial, exponent: (at: number) => number): number =>
   values.reduce((sum, one, at) => (sum + one * (POWERS[exponent(at) % (2 * N)] ?? 0)) % Q, 0);
 const evaluate = (given: Polynomial): Polynomial =>
-  ROOTS.map((root) => sumOf(given, (at) => root * at));
+  ROOTS.map((root) => sumTerms(given, (at) => root * at));
 /** The inverse of `evaluate`. 8,347,681 is 1/256 modulo q. */
 const interpolate = (values: Polynomial): Polynomial =>
   INDICES.map(
-    (power) => (sumOf(values, (at) => (2 * N - (ROOTS[at] ?? 0)) * power) * 8_347_681) % Q,
+    (power) => (sumTerms(values, (at) => (2 * N - (ROOTS[at] ?? 0)) * power) * 8_347_681) % Q,
   );
 
 /** Regroups little-endian numbers of `from` bits into numbers of `to` bits. */
@@ -68,7 +68,7 @@ function sample(seed: Uint8Array, column: number, row: number): Polynomial {
 }
 
 /** SampleInBall */
-function challengeOf(seal: Uint8Array, tau: number): Polynomial {
+function sampleInBall(seal: Uint8Array, tau: number): Polynomial {
   const stream = shake('shake256', 2_000, seal);
   const signs = regroup(stream.subarray(0, 8), 8, 1);
   const made = INDICES.map(() => 0);
@@ -84,7 +84,7 @@ function challengeOf(seal: Uint8Array, tau: number): Polynomial {
 }
 
 /** HintBitUnpack: the positions of the ones in each polynomial. */
-const hintsOf = (packed: Uint8Array, omega: number): ReadonlySet<number>[] => {
+const unpackHints = (packed: Uint8Array, omega: number): ReadonlySet<number>[] => {
   const ends = [...packed.subarray(omega)];
   return ends.map((end, at) => new Set(packed.subarray(ends[at - 1] ?? 0, end)));
 };
@@ -114,9 +114,9 @@ export function isMlDsaSignature(
     one.map((value) => 2 ** bits - value),
   );
   if (z.flat().some((value) => Math.abs(value) >= 2 ** bits - tau * eta)) return false;
-  const hints = hintsOf(signature.subarray(end), omega);
+  const hints = unpackHints(signature.subarray(end), omega);
   const responses = z.map((one) => evaluate(one.map((value) => (value + Q) % Q)));
-  const challenge = evaluate(challengeOf(c, tau));
+  const challenge = evaluate(sampleInBall(c, tau));
   const high = polynomials(publicKey.subarray(32), 10).flatMap((t1, row) => {
     const t = evaluate(t1.map((value) => value * 2 ** 13));
     const matrix = responses.map((_, column) => sample(publicKey.subarray(0, 32), column, row));

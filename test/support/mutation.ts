@@ -85,14 +85,14 @@ export function strangeValue(dice: Dice): unknown {
     [() => [], 1],
     [() => ({}), 1],
     [() => [dice.pick(TEXTS), dice.pick(NUMBERS)], 1],
-    [() => ownMember(dice.pick(PROTOTYPE_NAMES), dice.pick(TEXTS)), 1],
+    [() => defineField(dice.pick(PROTOTYPE_NAMES), dice.pick(TEXTS)), 1],
     [() => nested(1 + dice.below(28)), 1],
     [() => 'x'.repeat(dice.below(9_000)), 1],
   ])();
 }
 
 /** Defines an own property with any name. A plain assignment would not work for `__proto__`. */
-export function ownMember(name: string, value: unknown, target: Members = {}): Members {
+export function defineField(name: string, value: unknown, target: Members = {}): Members {
   const settings = { value, enumerable: true, configurable: true, writable: true };
   return Object.defineProperty(target, name, settings);
 }
@@ -140,7 +140,7 @@ export function mutatedValue(dice: Dice, value: unknown): unknown {
   if (typeof value === 'boolean') return !value;
   if (value instanceof Uint8Array) return mutatedBytes(dice, value);
   if (Array.isArray(value)) return mutatedList(dice, value);
-  if (typeof value === 'object' && value !== null) return mutatedMembers(dice, value as Members);
+  if (typeof value === 'object' && value !== null) return mutatedFields(dice, value as Members);
   return strangeValue(dice);
 }
 
@@ -156,10 +156,10 @@ function mutatedList(dice: Dice, list: readonly unknown[]): unknown[] {
 }
 
 /** The given fields with one of them dropped, added, renamed, doubled or changed. */
-export function mutatedMembers(dice: Dice, members: Members): Members {
+export function mutatedFields(dice: Dice, members: Members): Members {
   const copy: Members = { ...members };
   const name = dice.pick(Object.keys(members));
-  const changed = (value: unknown): Members => ownMember(name, value, copy);
+  const changed = (value: unknown): Members => defineField(name, value, copy);
   const change: readonly (readonly [() => Members, number])[] =
     name === undefined
       ? []
@@ -168,11 +168,11 @@ export function mutatedMembers(dice: Dice, members: Members): Members {
           [() => changed(strangeValue(dice)), 1],
           [() => changed([members[name]]), 0.5],
           [() => (delete copy[name], copy), 1],
-          [() => (delete copy[name], ownMember(name.toLowerCase(), members[name], copy)), 0.5],
+          [() => (delete copy[name], defineField(name.toLowerCase(), members[name], copy)), 0.5],
         ];
   return dice.weighed<() => Members>([
     ...change,
-    [() => ownMember(dice.pick(PROTOTYPE_NAMES), strangeValue(dice), copy), 0.5],
-    [() => ownMember(`Unknown${dice.below(9)}`, strangeValue(dice), copy), 1],
+    [() => defineField(dice.pick(PROTOTYPE_NAMES), strangeValue(dice), copy), 0.5],
+    [() => defineField(`Unknown${dice.below(9)}`, strangeValue(dice), copy), 1],
   ])();
 }

@@ -1,6 +1,6 @@
 import { createServer, type AddressInfo } from 'node:net';
 import { userInfo } from 'node:os';
-import { blocksOf } from './recipes.js';
+import { blocksByHeading } from './recipes.js';
 
 export const NGINX = '/usr/sbin/nginx';
 
@@ -14,7 +14,7 @@ const FOLDERS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
  * port.
  */
 export function nginxSettings(page: string, port: number): string {
-  const [settings = ''] = blocksOf(page, 'nginx').get('nginx') ?? [];
+  const [settings = ''] = blocksByHeading(page, 'nginx').get('nginx') ?? [];
   const own = settings
     .replace('www-data', userInfo().username)
     .replace('8443', String(port))

@@ -30,7 +30,7 @@ export function objectFiles(directory: string): string[] {
 }
 
 /** The CKO number of an object; undefined while its file is being written. */
-export function classOf(path: string): number | undefined {
+export function readObjectClass(path: string): number | undefined {
   const file = readFileSync(path);
   return file.length < CLASS_OFFSET + WORD ? undefined : Number(file.readBigUInt64BE(CLASS_OFFSET));
 }
@@ -68,17 +68,17 @@ function* attributes(file: Buffer): Generator<Attribute> {
   }
 }
 
-const turn = (file: Buffer, at: number): void => {
+const flipBits = (file: Buffer, at: number): void => {
   file[at] = (file[at] ?? 0) ^ 0x5a;
 };
 
 /** Makes every encrypted attribute fail to decrypt, but leaves the file's structure intact. */
-export function spoilPadding(path: string): void {
+export function corruptPadding(path: string): void {
   const file = readFileSync(path);
   for (const { kind, at, length } of attributes(file)) {
     const isEncrypted = kind === BYTES_KIND && length >= 2 * BLOCK_BYTES;
     // in CBC, a bit that is flipped in one block is flipped in the next block's plaintext
-    if (isEncrypted) turn(file, at + length - 1 - BLOCK_BYTES);
+    if (isEncrypted) flipBits(file, at + length - 1 - BLOCK_BYTES);
   }
   writeFileSync(path, file);
 }
@@ -88,6 +88,6 @@ export function exchangeValue(path: string): void {
   const file = readFileSync(path);
   const value = [...attributes(file)].find(({ type }) => type === CKA.VALUE);
   // the first block is the IV, so a bit that is flipped in it is flipped in the value
-  if (value) turn(file, value.at);
+  if (value) flipBits(file, value.at);
   writeFileSync(path, file);
 }

@@ -9,7 +9,7 @@ import {
 } from '../../src/protocol/hsm/objects.js';
 import { newKeyRecord } from './hsm-machine.js';
 
-export const loginOf = (username: string, role: Session['role'] = 'crypto-user'): Session => ({
+export const makeSession = (username: string, role: Session['role'] = 'crypto-user'): Session => ({
   id: 1,
   username,
   role,

@@ -26,7 +26,7 @@ export type KeyKind = keyof typeof KEYS | keyof typeof RSA_BITS;
 export const CA = ['basicConstraints=critical,CA:TRUE'];
 export const PSS = ['-sigopt', 'rsa_padding_mode:pss'];
 
-export interface Wanted {
+export interface CertificateOptions {
   /** the kind of key to generate, unless an existing key is named for reuse */
   readonly key?: KeyKind;
   readonly keyOf?: string;
@@ -71,11 +71,11 @@ export class OpensslAuthorities implements Disposable {
   }
 
   /** Issues a certificate in PEM. It can later issue others under `name`. */
-  certify(name: string, wanted: Wanted = {}): string {
+  certify(name: string, wanted: CertificateOptions = {}): string {
     const { key = 'P-256', keyOf, issuer, subject = `/CN=${name}`, extensions } = wanted;
     const request = keyOf === undefined ? this.#newRequest(name, key, subject) : undefined;
     if (keyOf !== undefined) writeFileSync(this.#path(`${name}.key`), this.#read(`${keyOf}.key`));
-    const csr = request ?? this.#requestOf(keyOf ?? name, subject);
+    const csr = request ?? this.#getRequest(keyOf ?? name, subject);
     const { days = 3652, more = [] } = wanted;
     const signer =
       issuer === undefined
@@ -94,7 +94,7 @@ export class OpensslAuthorities implements Disposable {
   #newRequest(name: string, kind: KeyKind, subject: string): string {
     if (!(kind in KEYS)) {
       this.newKey(name, kind);
-      return this.#requestOf(name, subject);
+      return this.#getRequest(name, subject);
     }
     const key = ['-newkey', ...KEYS[kind as keyof typeof KEYS], '-noenc', '-keyout', `${name}.key`];
     this.openssl('req', '-new', ...key, '-subj', subject, '-out', `${name}.csr`);
@@ -102,7 +102,7 @@ export class OpensslAuthorities implements Disposable {
   }
 
   /** Returns the request for this key and subject, creating it on first use. */
-  #requestOf(key: string, subject: string): string {
+  #getRequest(key: string, subject: string): string {
     const id = this.privateKey(key) + subject;
     const made = this.#requests.get(id);
     if (made !== undefined) return made;

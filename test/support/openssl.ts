@@ -35,7 +35,7 @@ export class OpenSsl implements Disposable {
   }
 
   /** Whether the command succeeds. */
-  agrees(...args: readonly string[]): boolean {
+  succeeds(...args: readonly string[]): boolean {
     try {
       this.run(...args);
       return true;

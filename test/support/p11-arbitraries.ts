@@ -2,11 +2,11 @@ import * as fc from 'fast-check';
 import {
   attributeKind,
   type P11Attribute,
-  type P11AttributeRoom,
+  type P11AttributeBuffer,
 } from '../../src/protocol/p11/attributes.js';
 import { P11_CALLS, callNamed, type P11CallName } from '../../src/protocol/p11/calls.js';
 import {
-  mechanismsOf,
+  getStockMechanisms,
   PARAMETER_KINDS,
   type P11Mechanism,
 } from '../../src/protocol/p11/mechanism.js';
@@ -70,13 +70,17 @@ export function attributes(depth = 3): fc.Arbitrary<P11Attribute[]> {
 }
 
 /** The attribute buffers that a client of this version asks the server to fill. */
-export function rooms(version: P11Version, depth = 3): fc.Arbitrary<P11AttributeRoom[]> {
+export function capacities(version: P11Version, depth = 3): fc.Arbitrary<P11AttributeBuffer[]> {
   const types = depth > 1 && version > 0 ? [...ONE_OF_EACH_KIND, ...TEMPLATES] : ONE_OF_EACH_KIND;
   const one = fc.tuple(fc.constantFrom(...types), fc.integer({ min: 0, max: 99 }));
-  const filled = one.chain(([type, room]) =>
-    room > 0 && attributeKind(type) === 'templates'
-      ? rooms(version, depth - 1).map((nested): P11AttributeRoom => ({ type, room, nested }))
-      : fc.constant<P11AttributeRoom>({ type, room, nested: undefined }),
+  const filled = one.chain(([type, capacity]) =>
+    capacity > 0 && attributeKind(type) === 'templates'
+      ? capacities(version, depth - 1).map((nested): P11AttributeBuffer => ({
+          type,
+          capacity,
+          nested,
+        }))
+      : fc.constant<P11AttributeBuffer>({ type, capacity, nested: undefined }),
   );
   return fc.array(filled, { maxLength: 4 });
 }
@@ -163,7 +167,7 @@ export function mechanisms(version: P11Version): fc.Arbitrary<P11Mechanism | nul
 }
 
 function stockMechanisms(version: StockVersion): fc.Arbitrary<P11Mechanism> {
-  return fc.constantFrom(...mechanismsOf(version)).chain((type) => {
+  return fc.constantFrom(...getStockMechanisms(version)).chain((type) => {
     const kind = PARAMETER_KINDS.get(type);
     const without = fc.constant<P11Mechanism>({ type, parameter: undefined });
     if (kind === undefined) return without;
@@ -187,7 +191,7 @@ function requestValue(token: string, size: number, version: P11Version): fc.Arbi
       ),
     fu: () => word,
     aA: () => attributes(),
-    fA: () => rooms(version),
+    fA: () => capacities(version),
     M: () => mechanisms(version),
   };
   return byToken[token]?.() ?? fc.constant(undefined);

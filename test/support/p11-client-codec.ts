@@ -5,25 +5,25 @@ import {
   readAttributes,
   writeAttributes,
   type P11Attribute,
-  type P11AttributeRoom,
+  type P11AttributeBuffer,
 } from '../../src/protocol/p11/attributes.js';
 import {
   callNamed,
-  callOfId,
+  findCallById,
   type P11Arg,
   type P11Args,
   type P11CallName,
   type P11ReplyField,
   type P11ReplyValue,
   type P11RequestField,
-  type P11Room,
+  type P11BufferSize,
 } from '../../src/protocol/p11/calls.js';
 import {
   ANY_STOCK,
-  EMPTY_ROOM,
+  EMPTY_BUFFER,
   ERROR_ID,
   readText,
-  replyOf,
+  getReplyFormat,
   writeText,
 } from '../../src/protocol/p11/codec.js';
 import {
@@ -33,8 +33,8 @@ import {
   type P11Mechanism,
 } from '../../src/protocol/p11/mechanism.js';
 import {
-  PARAMETER_FORMS,
-  type P11Member,
+  PARAMETER_FORMATS,
+  type P11Field,
   type P11Parameter,
   type P11Variant,
 } from '../../src/protocol/p11/parameter.js';
@@ -92,13 +92,13 @@ function writeArg(
     case 'ay':
       return writeBytesArg(writer, arg as Uint8Array | null, version);
     case 'fy':
-      return writer.u32(roomWord(arg as P11Room, version));
+      return writer.u32(capacityWord(arg as P11BufferSize, version));
     case 'M':
       return writeMechanism(writer, arg as P11Mechanism | null, version);
     case 'aA':
       return writeAttributes(writer, arg as readonly P11Attribute[]);
     case 'fA':
-      return writeRooms(writer, arg as readonly P11AttributeRoom[], version);
+      return writeCapacities(writer, arg as readonly P11AttributeBuffer[], version);
     case 'fu':
       return writer.u32(arg as number);
     case 'y':
@@ -120,26 +120,26 @@ function writeBytesArg(writer: P11Writer, bytes: Uint8Array | null, version: P11
   writer.array(bytes);
 }
 
-function roomWord(room: P11Room, version: P11Version): number {
-  if (room === 'none') return 0;
-  return room === 0 && version > 0 ? EMPTY_ROOM : room;
+function capacityWord(capacity: P11BufferSize, version: P11Version): number {
+  if (capacity === 'none') return 0;
+  return capacity === 0 && version > 0 ? EMPTY_BUFFER : capacity;
 }
 
 /**
  * Writes the buffers of an attribute list (`fA`), as clients of `version` do. Templates are nested
  * from version 1 on (0.25.4).
  */
-export function writeRooms(
+export function writeCapacities(
   writer: P11Writer,
-  rooms: readonly P11AttributeRoom[],
+  capacities: readonly P11AttributeBuffer[],
   version: P11Version,
 ): void {
-  writer.u32(rooms.length);
-  for (const { type, room, nested } of rooms) {
+  writer.u32(capacities.length);
+  for (const { type, capacity, nested } of capacities) {
     writer.u32(type);
-    writer.u32(room);
-    const nests = version > 0 && room !== 0 && attributeKind(type) === 'templates';
-    if (nests) writeRooms(writer, nested ?? [], version);
+    writer.u32(capacity);
+    const nests = version > 0 && capacity !== 0 && attributeKind(type) === 'templates';
+    if (nests) writeCapacities(writer, nested ?? [], version);
   }
 }
 
@@ -153,7 +153,7 @@ export function writeMechanism(
   if (mechanism === null) return;
   const { type, parameter } = mechanism;
   if (version === P11_DIALECT) {
-    writer.u8(parameter ? PARAMETER_FORMS[parameter.kind].code : 0);
+    writer.u8(parameter ? PARAMETER_FORMATS[parameter.kind].code : 0);
     if (parameter) writeParameter(writer, parameter);
     return;
   }
@@ -174,17 +174,17 @@ export function writeMechanism(
 type Members = Record<string, unknown>;
 
 export function writeParameter(writer: P11Writer, parameter: P11Parameter): void {
-  const { members } = PARAMETER_FORMS[parameter.kind];
+  const { members } = PARAMETER_FORMATS[parameter.kind];
   writeMembers(writer, members, parameter);
 }
 
-function writeMembers(writer: P11Writer, members: readonly P11Member[], from: object): void {
+function writeMembers(writer: P11Writer, members: readonly P11Field[], from: object): void {
   for (const member of members) {
     writeMember(writer, member, (from as Members)[member.name]);
   }
 }
 
-function writeMember(writer: P11Writer, member: P11Member, value: unknown): void {
+function writeMember(writer: P11Writer, member: P11Field, value: unknown): void {
   switch (member.as) {
     case 'ulong':
       return writer.u64(value as number);
@@ -227,9 +227,9 @@ export function readReply(body: Uint8Array, version: P11Version = ANY_STOCK): P1
     reader.expect('u');
     return { call: undefined, rv: reader.u64(), values: [] };
   }
-  const known = callOfId(id);
+  const known = findCallById(id);
   if (known === undefined) throw new P11WireError(`no call has the number ${id}`);
-  const { signature, fields } = replyOf(known, version);
+  const { signature, fields } = getReplyFormat(known, version);
   reader.expect(signature);
   const values = fields.map((field) => readValue(reader, field));
   return { call: known.name, rv: CKR.OK, values };

@@ -5,13 +5,13 @@ import { CKA, CKF, CKR, CKU, ckrName } from '../../src/core/pkcs11.js';
 import {
   attributeKind,
   type P11Attribute,
-  type P11AttributeRoom,
+  type P11AttributeBuffer,
 } from '../../src/protocol/p11/attributes.js';
 import {
   P11_HANDSHAKE,
   type P11Args,
   type P11CallName,
-  type P11Room,
+  type P11BufferSize,
   type P11Values,
 } from '../../src/protocol/p11/calls.js';
 import { P11FrameReader } from '../../src/protocol/p11/frames.js';
@@ -69,7 +69,7 @@ type CipherInput = [
 
 const FIRST_CODE = 0x10;
 /** larger than any result in the tests */
-const ROOM_BYTES = 65_536;
+const BUFFER_BYTES = 65_536;
 
 /**
  * A client for as much of p11-kit's RPC protocol as tests need. Calls may be made while others are
@@ -199,14 +199,14 @@ export class P11Client {
   async slots(tokenPresent = true): Promise<readonly number[]> {
     const present = tokenPresent ? 1 : 0;
     const [count] = await this.call('C_GetSlotList', [present, 0]);
-    const [slots] = await this.call('C_GetSlotList', [present, lengthOf(count)]);
-    return listOf(slots);
+    const [slots] = await this.call('C_GetSlotList', [present, resultLength(count)]);
+    return requireList(slots);
   }
 
   async mechanisms(slot: number): Promise<readonly number[]> {
     const [count] = await this.call('C_GetMechanismList', [slot, 0]);
-    const [types] = await this.call('C_GetMechanismList', [slot, lengthOf(count)]);
-    return listOf(types);
+    const [types] = await this.call('C_GetMechanismList', [slot, resultLength(count)]);
+    return requireList(types);
   }
 
   /** Opens a session, which is read-write unless `flags` say otherwise. */
@@ -233,7 +233,7 @@ export class P11Client {
     const found: number[] = [];
     for (;;) {
       const [some] = await this.call('C_FindObjects', [session, max]);
-      const objects = listOf(some);
+      const objects = requireList(some);
       found.push(...objects);
       if (objects.length === 0) break;
     }
@@ -265,9 +265,9 @@ export class P11Client {
   async attributesInto(
     session: number,
     object: number,
-    rooms: readonly P11AttributeRoom[],
+    capacities: readonly P11AttributeBuffer[],
   ): Promise<{ attributes: readonly P11Attribute[]; rv: number }> {
-    const [attributes, rv] = await this.call('C_GetAttributeValue', [session, object, rooms]);
+    const [attributes, rv] = await this.call('C_GetAttributeValue', [session, object, capacities]);
     return { attributes, rv };
   }
 
@@ -280,12 +280,12 @@ export class P11Client {
     object: number,
     types: readonly number[],
   ): Promise<P11Attribute[]> {
-    const asked = types.map((type) => ({ type, room: 0 }));
+    const asked = types.map((type) => ({ type, capacity: 0 }));
     const sizes = await this.attributesInto(session, object, asked);
-    const rooms = sizes.attributes
+    const capacities = sizes.attributes
       .filter(({ value }) => value !== undefined)
-      .map((attribute) => ({ type: attribute.type, room: sizeOf(attribute) }));
-    const filled = rooms.length === 0 ? [] : await this.#fill(session, object, rooms);
+      .map((attribute) => ({ type: attribute.type, capacity: requiredSize(attribute) }));
+    const filled = capacities.length === 0 ? [] : await this.#fill(session, object, capacities);
     return types.map(
       (type) => filled.find((one) => one.type === type) ?? { type, value: undefined },
     );
@@ -294,10 +294,10 @@ export class P11Client {
   async #fill(
     session: number,
     object: number,
-    rooms: readonly P11AttributeRoom[],
+    capacities: readonly P11AttributeBuffer[],
   ): Promise<readonly P11Attribute[]> {
-    const wanted = rooms.filter(({ room }) => room > 0);
-    const empty = rooms.filter(({ room }) => room === 0);
+    const wanted = capacities.filter(({ capacity }) => capacity > 0);
+    const empty = capacities.filter(({ capacity }) => capacity === 0);
     const none = empty.map(({ type }) => ({ type, value: new Uint8Array(0) }));
     if (wanted.length === 0) return none;
     const { attributes } = await this.attributesInto(session, object, wanted);
@@ -305,14 +305,21 @@ export class P11Client {
   }
 
   /** Reads the value of one attribute in a single call, with a buffer of `room` bytes. */
-  async attribute(session: number, object: number, type: number, room = ROOM_BYTES) {
-    const fixed = { byte: 1, ulong: 8, date: 8, bytes: room, mechanisms: room, templates: room };
-    const rooms = [{ type, room: fixed[attributeKind(type)] }];
-    return (await this.attributesInto(session, object, rooms)).attributes[0]?.value;
+  async attribute(session: number, object: number, type: number, capacity = BUFFER_BYTES) {
+    const fixed = {
+      byte: 1,
+      ulong: 8,
+      date: 8,
+      bytes: capacity,
+      mechanisms: capacity,
+      templates: capacity,
+    };
+    const capacities = [{ type, capacity: fixed[attributeKind(type)] }];
+    return (await this.attributesInto(session, object, capacities)).attributes[0]?.value;
   }
 
   /** Reads the CKA_VALUE of a key or data object. */
-  async valueOf(session: number, object: number): Promise<Buffer> {
+  async readValue(session: number, object: number): Promise<Buffer> {
     return Buffer.from((await this.attribute(session, object, CKA.VALUE)) as Uint8Array);
   }
 
@@ -350,10 +357,12 @@ export class P11Client {
     session: number,
     mechanism: P11Mechanism,
     keys: { readonly wrapping: number; readonly key: number },
-    room: P11Room = ROOM_BYTES,
+    capacity: P11BufferSize = BUFFER_BYTES,
   ): Promise<Uint8Array> {
     const { wrapping, key } = keys;
-    return bytesOf((await this.call('C_WrapKey', [session, mechanism, wrapping, key, room]))[0]);
+    return requireBytes(
+      (await this.call('C_WrapKey', [session, mechanism, wrapping, key, capacity]))[0],
+    );
   }
 
   unwrap(
@@ -408,7 +417,7 @@ export class P11Client {
       await this.call('C_Verify', [session, data, signature]);
       return;
     }
-    for (const piece of piecesOf(data, pieceBytes)) {
+    for (const piece of splitIntoPieces(data, pieceBytes)) {
       await this.call('C_VerifyUpdate', [session, piece]);
     }
     await this.call('C_VerifyFinal', [session, signature]);
@@ -439,12 +448,12 @@ export class P11Client {
     { pieceBytes }: P11Pieces,
   ): Promise<Uint8Array> {
     if (pieceBytes === undefined) {
-      return bytesOf((await this.call(call, [session, data, ROOM_BYTES]))[0]);
+      return requireBytes((await this.call(call, [session, data, BUFFER_BYTES]))[0]);
     }
-    for (const piece of piecesOf(data, pieceBytes)) {
+    for (const piece of splitIntoPieces(data, pieceBytes)) {
       await this.call(`${call}Update`, [session, piece]);
     }
-    return bytesOf((await this.call(`${call}Final`, [session, ROOM_BYTES]))[0]);
+    return requireBytes((await this.call(`${call}Final`, [session, BUFFER_BYTES]))[0]);
   }
 
   async #cipher(
@@ -452,48 +461,48 @@ export class P11Client {
     ...[session, mechanism, key, data, { pieceBytes } = {}]: CipherInput
   ): Promise<Uint8Array> {
     await this.call(`${call}Init`, [session, mechanism, key]);
-    const room = data.length + ROOM_BYTES;
+    const capacity = data.length + BUFFER_BYTES;
     if (pieceBytes === undefined) {
-      return bytesOf((await this.call(call, [session, data, room]))[0]);
+      return requireBytes((await this.call(call, [session, data, capacity]))[0]);
     }
     const parts: Uint8Array[] = [];
-    for (const piece of piecesOf(data, pieceBytes)) {
-      parts.push(bytesOf((await this.call(`${call}Update`, [session, piece, room]))[0]));
+    for (const piece of splitIntoPieces(data, pieceBytes)) {
+      parts.push(requireBytes((await this.call(`${call}Update`, [session, piece, capacity]))[0]));
     }
-    parts.push(bytesOf((await this.call(`${call}Final`, [session, room]))[0]));
+    parts.push(requireBytes((await this.call(`${call}Final`, [session, capacity]))[0]));
     return Buffer.concat(parts);
   }
 
   async random(session: number, length: number): Promise<Uint8Array> {
-    const room = length === 0 ? 'none' : length;
-    return bytesOf((await this.call('C_GenerateRandom', [session, room]))[0]);
+    const capacity = length === 0 ? 'none' : length;
+    return requireBytes((await this.call('C_GenerateRandom', [session, capacity]))[0]);
   }
 }
 
 const first = ([value]: readonly [number, ...unknown[]]): number => value;
 
 /** Returns the bytes of a result, and throws if the server returned only a length. */
-export function bytesOf(value: Uint8Array | number): Uint8Array {
+export function requireBytes(value: Uint8Array | number): Uint8Array {
   if (typeof value !== 'number') return value;
   throw new Error(`the result is only said to have ${value} bytes`);
 }
 
-function listOf(value: readonly number[] | number): readonly number[] {
+function requireList(value: readonly number[] | number): readonly number[] {
   if (typeof value !== 'number') return value;
   throw new Error(`the list is only said to have ${value} items`);
 }
 
-const lengthOf = (value: readonly number[] | number): number =>
+const resultLength = (value: readonly number[] | number): number =>
   typeof value === 'number' ? value : value.length;
 
 /** The buffer size that an attribute needs, according to the reply to a length query. */
-function sizeOf({ type, value, length }: P11Attribute): number {
+function requiredSize({ type, value, length }: P11Attribute): number {
   const fixed = { byte: 1, ulong: 8 } as const;
   const kind = attributeKind(type);
   if (kind === 'byte' || kind === 'ulong') return fixed[kind];
   return length ?? (value instanceof Uint8Array ? value.length : 0);
 }
 
-function* piecesOf(data: Uint8Array, pieceBytes: number): Generator<Uint8Array> {
+function* splitIntoPieces(data: Uint8Array, pieceBytes: number): Generator<Uint8Array> {
   for (let at = 0; at < data.length; at += pieceBytes) yield data.subarray(at, at + pieceBytes);
 }

@@ -29,9 +29,9 @@ export class P11Fixture implements AsyncDisposable {
   static async start(options: FixtureOptions = {}): Promise<P11Fixture> {
     const daemon = await DaemonFixture.start(options);
     const { cryptoUser, admin } = await callAdmin(daemon.home, 'Credentials');
-    const pinOf = (user: { username: string; password: string } | undefined): string =>
+    const formatPin = (user: { username: string; password: string } | undefined): string =>
       `${user?.username}:${user?.password}`;
-    return new P11Fixture(daemon, { pin: pinOf(cryptoUser), soPin: pinOf(admin) });
+    return new P11Fixture(daemon, { pin: formatPin(cryptoUser), soPin: formatPin(admin) });
   }
 
   get socket(): string {

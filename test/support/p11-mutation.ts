@@ -36,11 +36,11 @@ export interface P11Seed {
  * `pending`: the same, except for a call that may block forever. `dropped`: the connection must be
  * closed. `incomplete`: the server waits for more bytes.
  */
-export type P11Fate = 'answered' | 'pending' | 'dropped' | 'incomplete';
+export type P11Outcome = 'answered' | 'pending' | 'dropped' | 'incomplete';
 
 export interface P11Mutant {
   readonly bytes: Buffer;
-  readonly fate: P11Fate;
+  readonly fate: P11Outcome;
   /** the codes of the requests that get a reply, in order */
   readonly codes: readonly number[];
   /** the calls that the requests reach */
@@ -147,20 +147,20 @@ function choices(token: P11RequestField['token'], handles: P11Handles): readonly
     fy: ['none', 0, 1, 16, 64, 512, 65_536, 0xffff_fffe],
     fu: [0, 1, 10, 1_000, 0xffff_ffff],
     aA: template,
-    fA: ROOMS,
+    fA: BUFFER_SIZES,
     M: [null, ...MECHANISMS],
   };
   return byToken[token] ?? [];
 }
 
-const ROOMS: readonly unknown[] = [
+const BUFFER_SIZES: readonly unknown[] = [
   [],
-  [{ type: CKA.CLASS, room: 8 }],
-  [{ type: CKA.LABEL, room: 0 }],
-  [CKA.CLASS, CKA.KEY_TYPE, CKA.ID, CKA.MODULUS].map((type) => ({ type, room: 512 })),
-  [CKA.VALUE, CKA.PRIVATE_EXPONENT, 0x8000_0001].map((type) => ({ type, room: 64 })),
-  [{ type: CKA.WRAP_TEMPLATE, room: 24, nested: [{ type: CKA.LABEL, room: 9 }] }],
-  [{ type: CKA.ALLOWED_MECHANISMS, room: 0xffff_ffff }],
+  [{ type: CKA.CLASS, capacity: 8 }],
+  [{ type: CKA.LABEL, capacity: 0 }],
+  [CKA.CLASS, CKA.KEY_TYPE, CKA.ID, CKA.MODULUS].map((type) => ({ type, capacity: 512 })),
+  [CKA.VALUE, CKA.PRIVATE_EXPONENT, 0x8000_0001].map((type) => ({ type, capacity: 64 })),
+  [{ type: CKA.WRAP_TEMPLATE, capacity: 24, nested: [{ type: CKA.LABEL, capacity: 9 }] }],
+  [{ type: CKA.ALLOWED_MECHANISMS, capacity: 0xffff_ffff }],
 ];
 
 const SLOT_CALLS: readonly P11CallName[] = [
@@ -213,7 +213,7 @@ function specialSeeds(handles: P11Handles): P11Seed[] {
     ...template.map((one) => seed('C_CreateObject', [session, one])),
     seed('C_CopyObject', [session, secretKey, [label]]),
     seed('C_DestroyObject', [session, 0x7fff_ffff]),
-    ...ROOMS.map((one) =>
+    ...BUFFER_SIZES.map((one) =>
       seed('C_GetAttributeValue', [session, privateKey, one as P11Args<'C_GetAttributeValue'>[2]]),
     ),
     seed('C_SetAttributeValue', [session, secretKey, [label]]),
@@ -288,7 +288,7 @@ export function* p11Mutants(plan: P11MutationPlan): Generator<P11Mutant> {
     const bytes = gentle
       ? otherValues(dice, chosen, plan, code)
       : damaged(dice, chosen, { plan, code, seeds });
-    const mutant = { bytes, ...fateOf(bytes, plan.version) };
+    const mutant = { bytes, ...predictOutcome(bytes, plan.version) };
     if (mutant.calls.length > 0) reached += 1;
     yield mutant;
   }
@@ -301,7 +301,7 @@ function pickSeed(dice: Dice, seeds: readonly P11Seed[]): P11Seed {
   }
 }
 
-function frameOf({ call, args }: P11Seed, code: number, version: P11Version): Buffer {
+function encodeSeed({ call, args }: P11Seed, code: number, version: P11Version): Buffer {
   return writeRequest(code, call, args as P11Args<P11CallName>, version);
 }
 
@@ -319,7 +319,7 @@ function otherValues(dice: Dice, chosen: P11Seed, plan: P11MutationPlan, code: n
         ? mutatedBytes(dice, value)
         : dice.pick(choices(token, plan.handles));
   }
-  return frameOf({ call: chosen.call, args }, code, plan.version);
+  return encodeSeed({ call: chosen.call, args }, code, plan.version);
 }
 
 interface Circumstances {
@@ -332,23 +332,26 @@ const HEAD_BYTES = 12;
 
 function damaged(dice: Dice, chosen: P11Seed, { plan, code, seeds }: Circumstances): Buffer {
   const { version } = plan;
-  const frame = frameOf(chosen, code, version);
-  const other = frameOf(dice.pick(seeds), code, version);
+  const frame = encodeSeed(chosen, code, version);
+  const other = encodeSeed(dice.pick(seeds), code, version);
   const argsAt = argsStart(frame);
   return dice.weighed<() => Buffer>([
     [() => flippedWithin(dice, frame, argsAt), 5],
     [() => withWord(dice, frame, argsAt), 4],
-    [() => withLength(mutatedBytes(dice, bodyOf(frame)), code), 2],
-    [() => withLength(spliced(dice, bodyOf(frame), bodyOf(other)), code), 2],
-    [() => withLength(bodyOf(frame).subarray(0, dice.below(bodyOf(frame).length)), code), 1],
-    [() => withLength(Buffer.concat([bodyOf(frame), bodyOf(other)]), code), 1],
-    [() => Buffer.concat([flippedBytes(dice, frame.subarray(0, HEAD_BYTES)), bodyOf(frame)]), 0.5],
+    [() => withLength(mutatedBytes(dice, frameBody(frame)), code), 2],
+    [() => withLength(spliced(dice, frameBody(frame), frameBody(other)), code), 2],
+    [() => withLength(frameBody(frame).subarray(0, dice.below(frameBody(frame).length)), code), 1],
+    [() => withLength(Buffer.concat([frameBody(frame), frameBody(other)]), code), 1],
+    [
+      () => Buffer.concat([flippedBytes(dice, frame.subarray(0, HEAD_BYTES)), frameBody(frame)]),
+      0.5,
+    ],
     [() => frame.subarray(0, 1 + dice.below(frame.length - 1)), 0.5],
     [() => dice.bytes(1 + dice.below(64)), 0.25],
   ])();
 }
 
-const bodyOf = (frame: Buffer): Buffer =>
+const frameBody = (frame: Buffer): Buffer =>
   frame.subarray(HEAD_BYTES + frame.readUInt32BE(4), frame.length);
 
 /** The offset of the first argument, after the call's number and signature. */
@@ -375,10 +378,10 @@ const WORDS = [
 
 /** Overwrites four bytes (a length, a count, a type or half a handle) with a boundary value. */
 function withWord(dice: Dice, frame: Buffer, from: number): Buffer {
-  const room = frame.length - from - 4;
-  if (room < 0) return flippedBytes(dice, frame);
+  const capacity = frame.length - from - 4;
+  if (capacity < 0) return flippedBytes(dice, frame);
   const changed = Buffer.from(frame);
-  changed.writeUInt32BE(dice.pick(WORDS), from + dice.below(room + 1));
+  changed.writeUInt32BE(dice.pick(WORDS), from + dice.below(capacity + 1));
   return changed;
 }
 
@@ -390,7 +393,7 @@ function spliced(dice: Dice, one: Buffer, other: Buffer): Buffer {
 }
 
 /** @throws any error other than P11WireError, which indicates a bug in the codec */
-function fateOf(bytes: Buffer, version: P11Version): Omit<P11Mutant, 'bytes'> {
+function predictOutcome(bytes: Buffer, version: P11Version): Omit<P11Mutant, 'bytes'> {
   const reader = new P11FrameReader();
   const codes: number[] = [];
   const calls: P11CallName[] = [];

@@ -10,7 +10,7 @@ import { newRequestId } from '../../src/core/ids.js';
 import { openClusterServices, type ClusterServices } from '../../src/daemon/cluster-services.js';
 import { readConfig, type DaemonConfig } from '../../src/daemon/config.js';
 import { prepareHome } from '../../src/daemon/installation.js';
-import { tlsOf } from '../../src/daemon/tls.js';
+import { loadClusterTls } from '../../src/daemon/tls.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import { eventually } from './daemon-fixture.js';
@@ -65,7 +65,7 @@ export class PartsFixture implements AsyncDisposable {
         secrets,
         sealer,
         log: silentLog(),
-        civil: () => this.clock.nowMs,
+        simulated: () => this.clock.nowMs,
         claimed: nothing,
         changed: nothing,
         repaired: nothing,
@@ -79,7 +79,7 @@ export class PartsFixture implements AsyncDisposable {
       clusters.all.map((one) => one.ready({ timeoutMs: 60_000, settleMs: 60_000, signal })),
     );
     const { own } = clusters;
-    if (own?.members.some(({ channel }) => channel)) await tlsOf(own, secrets, []);
+    if (own?.members.some(({ channel }) => channel)) await loadClusterTls(own, secrets, []);
   }
 
   async close(): Promise<void> {
@@ -102,7 +102,7 @@ export class PartsFixture implements AsyncDisposable {
   }
 
   /** Creates a cluster with two HSMs from a backup of the installation's own cluster. */
-  async relative(): Promise<RunningCluster> {
+  async cloneOwnCluster(): Promise<RunningCluster> {
     const { control, backups, jobs } = this.parts;
     const { account, region } = this.own.record;
     const id = await jobs.takeComplete(this.own);

@@ -37,8 +37,8 @@ export const trusting = (AWS: string | string[], more: object = {}): string =>
   });
 
 /** The fields of a response, loosely typed so that any name can be read. */
-export interface Members {
-  readonly [name: string]: Members & string & readonly (Members & string)[];
+export interface ResponseFields {
+  readonly [name: string]: ResponseFields & string & readonly (ResponseFields & string)[];
 }
 
 /** Principals in an in-memory store, with IAM and STS in front of them. */
@@ -46,7 +46,7 @@ export class PrincipalsFixture implements AsyncDisposable {
   readonly store: MemoryStore;
   readonly sealer: Sealer;
   /** both times in milliseconds since 1970 */
-  readonly time = { wire: 1_800_000_000_000, civil: 1_900_000_000_000 };
+  readonly time = { real: 1_800_000_000_000, simulated: 1_900_000_000_000 };
   readonly keys: StoredAccessKeys;
   readonly directory: Directory;
   readonly sessions: Sessions;
@@ -71,17 +71,20 @@ export class PrincipalsFixture implements AsyncDisposable {
     this.directory = directory;
     this.sessions = new Sessions({
       sealer: this.sealer,
-      wire: () => this.time.wire,
-      idOf: (principal) => directory.idOf(principal),
+      real: () => this.time.real,
+      findId: (principal) => directory.findId(principal),
     });
     this.#audit = parts.audit;
     this.#folder = parts.folder;
-    const civil = (): number => this.time.civil;
-    const clock = { civil, wire: () => this.time.wire, monotonic: () => performance.now() };
+    const simulated = (): number => this.time.simulated;
+    const clock = { simulated, real: () => this.time.real, monotonic: () => performance.now() };
     const options = { events: new Events(parts.audit, clock), log: silentLog() };
     const { rootMayAssume } = parts;
-    this.#iam = iamService({ directory, civil }, options);
-    this.#sts = stsService({ directory, civil, sessions: this.sessions, rootMayAssume }, options);
+    this.#iam = iamService({ directory, simulated }, options);
+    this.#sts = stsService(
+      { directory, simulated, sessions: this.sessions, rootMayAssume },
+      options,
+    );
   }
 
   static async open({ rootMayAssume = false } = {}): Promise<PrincipalsFixture> {
@@ -106,7 +109,7 @@ export class PrincipalsFixture implements AsyncDisposable {
   }
 
   /** Sends one request to IAM, or to STS if it is an STS action. */
-  async call(action: string, params: object = {}, principal = ROOT): Promise<Members> {
+  async call(action: string, params: object = {}, principal = ROOT): Promise<ResponseFields> {
     const isSts = /^(AssumeRole|GetCallerIdentity|GetSessionToken|GetAccessKeyInfo)$/.test(action);
     const caller: AwsCaller = {
       principal,
@@ -115,7 +118,12 @@ export class PrincipalsFixture implements AsyncDisposable {
     };
     const service = isSts ? this.#sts : this.#iam;
     const call = { requestId: newRequestId(), deadline: deadlineIn(30_000) };
-    return (await service.perform(action, parametersOf(params), caller, call)) as Members;
+    return (await service.perform(
+      action,
+      toQueryParameters(params),
+      caller,
+      call,
+    )) as ResponseFields;
   }
 
   /**
@@ -154,11 +162,11 @@ export class PrincipalsFixture implements AsyncDisposable {
 }
 
 /** Flattens fields into parameters of the Query protocol. */
-export function parametersOf(value: unknown, name = ''): Map<string, string> {
+export function toQueryParameters(value: unknown, name = ''): Map<string, string> {
   if (value === undefined) return new Map();
   if (Array.isArray(value)) {
     return new Map(
-      value.flatMap((item, at) => [...parametersOf(item, `${name}.member.${at + 1}`)]),
+      value.flatMap((item, at) => [...toQueryParameters(item, `${name}.member.${at + 1}`)]),
     );
   }
   if (typeof value !== 'object' || value === null) {
@@ -166,6 +174,6 @@ export function parametersOf(value: unknown, name = ''): Map<string, string> {
   }
   const prefix = name === '' ? '' : `${name}.`;
   return new Map(
-    Object.entries(value).flatMap(([key, member]) => [...parametersOf(member, prefix + key)]),
+    Object.entries(value).flatMap(([key, member]) => [...toQueryParameters(member, prefix + key)]),
   );
 }

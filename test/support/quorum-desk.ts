@@ -18,10 +18,10 @@ export interface WrittenApproval {
 }
 
 const base64 = (bytes: Uint8Array): Base64 => Buffer.from(bytes).toString('base64');
-const bytesOf = (text: Base64): Buffer => Buffer.from(text, 'base64');
+const fromBase64 = (text: Base64): Buffer => Buffer.from(text, 'base64');
 
 /** Acts as HSM users on the admin endpoint, the way cloudhsm-cli does. */
-export class QuorumDesk {
+export class QuorumClient {
   readonly daemon: DaemonFixture;
 
   constructor(daemon: DaemonFixture) {
@@ -52,7 +52,10 @@ export class QuorumDesk {
 
   /** Signs each token separately. */
   signEach(tokens: readonly WrittenToken[], signer: TokenSigner): object[] {
-    return tokens.map(({ token }) => ({ token, signature: base64(signer.sign(bytesOf(token))) }));
+    return tokens.map(({ token }) => ({
+      token,
+      signature: base64(signer.sign(fromBase64(token))),
+    }));
   }
 
   async register(session: string, signer: TokenSigner): Promise<AdminResults['UserChangeQuorum']> {
@@ -67,7 +70,7 @@ export class QuorumDesk {
     signers: Readonly<Record<string, TokenSigner>>,
   ): Promise<WrittenApproval> {
     const tokens = await this.tokens(session, service);
-    return this.approve(Buffer.concat(tokens.map(({ token }) => bytesOf(token))), signers);
+    return this.approve(Buffer.concat(tokens.map(({ token }) => fromBase64(token))), signers);
   }
 
   approve(data: Uint8Array, signers: Readonly<Record<string, TokenSigner>>): WrittenApproval {

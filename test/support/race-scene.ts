@@ -3,7 +3,7 @@ import { callAdmin, callLongRunning } from '../../src/cli/admin-client.js';
 import { CKA, ckrName } from '../../src/core/pkcs11.js';
 import { awsRequest } from './aws-request.js';
 import type { DaemonFixture } from './daemon-fixture.js';
-import type { DoorSocket } from './door-socket.js';
+import type { RawSocket } from './door-socket.js';
 import { P11Client, P11Error } from './p11-client.js';
 import { template } from './p11-fixture.js';
 import { query, QueryError, type QueryAnswer, type QueryParams } from './query-client.js';
@@ -30,7 +30,7 @@ const textAt = (answer: unknown, ...path: string[]): string =>
  */
 export class RaceScene {
   readonly daemon: DaemonFixture;
-  readonly #socket: DoorSocket;
+  readonly #socket: RawSocket;
   readonly #url: string;
   readonly #logins = new Map<HsmUser, string>();
   #adminPassword = '';
@@ -49,7 +49,7 @@ export class RaceScene {
 
   private constructor(
     daemon: DaemonFixture,
-    socket: DoorSocket,
+    socket: RawSocket,
     status: Awaited<ReturnType<DaemonFixture['status']>>,
   ) {
     this.daemon = daemon;

@@ -15,7 +15,7 @@ import { javaOptions } from './java.js';
 import { RunningCommand } from './run-place.js';
 
 /** The code blocks of a page, grouped by the heading above them. */
-export function blocksOf(page: string, language: string): ReadonlyMap<string, string[]> {
+export function blocksByHeading(page: string, language: string): ReadonlyMap<string, string[]> {
   const blocks = new Map<string, string[]>();
   let heading = '';
   let block: string[] | undefined;
@@ -34,8 +34,8 @@ export function blocksOf(page: string, language: string): ReadonlyMap<string, st
 }
 
 /** Returns a function that finds a page's shell recipes by heading and index. */
-export function recipesOf(page: string): (heading: string, at?: number) => string {
-  const recipes = blocksOf(page, 'sh');
+export function loadRecipes(page: string): (heading: string, at?: number) => string {
+  const recipes = blocksByHeading(page, 'sh');
   return (heading, at = 0) => {
     const found = recipes.get(heading)?.[at];
     if (found === undefined) throw new Error(`${page} has no recipe ${heading}`);
@@ -47,13 +47,13 @@ export function recipesOf(page: string): (heading: string, at?: number) => strin
  * p11-kit's module folders for one user and for the whole machine. Applications that run as root
  * read only the latter.
  */
-const HOMES_MODULES = '~/.config/pkcs11/modules';
-const MACHINES_MODULES = '/etc/pkcs11/modules';
+const USER_MODULES = '~/.config/pkcs11/modules';
+const SYSTEM_MODULES = '/etc/pkcs11/modules';
 
 /**
  * matches the notice that Java prints about its options, which is not part of any recipe's output
  */
-const JAVA_SAID = /^Picked up JAVA_TOOL_OPTIONS: .*\n/gm;
+const JAVA_NOTICE = /^Picked up JAVA_TOOL_OPTIONS: .*\n/gm;
 
 /** A folder to run recipes in, with `npx keyspan` and its modules set up as for a new user. */
 export class RecipeFolder implements Disposable {
@@ -78,7 +78,7 @@ export class RecipeFolder implements Disposable {
     return { ...process.env, KEYSPAN_HOME: this.#home, PATH: `${this.path}:${PATH}` };
   }
 
-  #environmentOf(script: string): NodeJS.ProcessEnv {
+  #environmentFor(script: string): NodeJS.ProcessEnv {
     const isOfJava = /\b(?:java|jar|keytool)/i.test(script);
     return { ...this.environment, ...(isOfJava && { JAVA_TOOL_OPTIONS: javaOptions() }) };
   }
@@ -95,7 +95,7 @@ export class RecipeFolder implements Disposable {
 
   /** Starts a script in the background. */
   start(script: string): RunningCommand {
-    const options = { cwd: this.path, env: this.#environmentOf(script) };
+    const options = { cwd: this.path, env: this.#environmentFor(script) };
     return new RunningCommand(spawn('bash', ['-c', this.#afterFirstLine(script)], options));
   }
 
@@ -108,13 +108,13 @@ export class RecipeFolder implements Disposable {
     try {
       const told = execFileSync('bash', ['-c', whole], {
         cwd: this.path,
-        env: this.#environmentOf(script),
+        env: this.#environmentFor(script),
         encoding: 'utf8',
         // more than the slowest recipe needs on a busy machine
         timeout: 150_000,
         stdio: ['ignore', 'pipe', 'pipe'],
       });
-      return told.replaceAll(JAVA_SAID, '');
+      return told.replaceAll(JAVA_NOTICE, '');
     } catch (error) {
       const { stdout = '', stderr = '' } = error as { stdout?: string; stderr?: string };
       throw new Error(`${script}\n${stdout}${stderr}`, { cause: error });
@@ -133,16 +133,16 @@ export class RecipeFolder implements Disposable {
     const start = ['export HOME=$PWD/at-home', 'unset XDG_CONFIG_HOME', fresh];
     if (process.getuid?.() !== 0) return this.run([...start, run].join('\n'));
     const canUnshare = spawnSync('unshare', ['--mount', 'true']).status === 0;
-    const covered = `mount --bind ~/.config/pkcs11/modules ${MACHINES_MODULES}`;
-    mkdirSync(MACHINES_MODULES, { recursive: true });
+    const covered = `mount --bind ~/.config/pkcs11/modules ${SYSTEM_MODULES}`;
+    mkdirSync(SYSTEM_MODULES, { recursive: true });
     if (canUnshare) {
       return this.run([...start, `unshare --mount bash -c '${covered} && exec ${run}'`].join('\n'));
     }
-    const own = join(MACHINES_MODULES, 'keyspan.module');
+    const own = join(SYSTEM_MODULES, 'keyspan.module');
     if (existsSync(own)) throw new Error(`${own} is there already: this test would replace it`);
     this.write(
       'at-home.sh',
-      `set -euo pipefail\n${script.replaceAll(HOMES_MODULES, MACHINES_MODULES)}\n`,
+      `set -euo pipefail\n${script.replaceAll(USER_MODULES, SYSTEM_MODULES)}\n`,
     );
     try {
       return this.run([...start, run].join('\n'));

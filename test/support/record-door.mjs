@@ -18,12 +18,12 @@ void import('../../dist/daemon/main.js');
 
 function serve(cluster, { home, store, secrets }) {
   const call = (entry) => ({
-    requestId: 'record-door',
+    requestId: 'record-editor',
     deadline: performance.now() + 30_000,
     ...(entry && { entry }),
   });
-  const sessionOf = async (user) =>
-    await cluster.login(user, await secrets.passwordOf(cluster.id, user));
+  const openSession = async (user) =>
+    await cluster.login(user, await secrets.getPassword(cluster.id, user));
   const actions = {
     async create() {
       const prepared = await cluster.vault.createKey(SYMMETRIC, call());
@@ -36,7 +36,7 @@ function serve(cluster, { home, store, secrets }) {
       return {};
     },
     async change({ user, key, change, entry }) {
-      const session = await sessionOf(user);
+      const session = await openSession(user);
       try {
         await cluster.records.change(session, key, change, call(entry));
         return {};
@@ -46,7 +46,7 @@ function serve(cluster, { home, store, secrets }) {
     },
     /** for each HSM, whether it lets this user use the key; null if it does not respond */
     async allows({ user, key }) {
-      const session = await sessionOf(user);
+      const session = await openSession(user);
       const fields = { keyId: key, aad: Buffer.alloc(0), data: Buffer.from('x') };
       const allows = async ({ id }) => {
         try {
@@ -75,7 +75,7 @@ function serve(cluster, { home, store, secrets }) {
     }
   };
   const server = createServer((request, response) => void answer(request, response));
-  const path = join(home.runtime, 'record-door.sock');
+  const path = join(home.runtime, 'record-editor.sock');
   // a daemon that was killed leaves its socket behind
   rmSync(path, { force: true });
   server.listen(path);

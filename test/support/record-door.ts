@@ -19,7 +19,7 @@ function bundle(): string {
   const path = packageFile('node_modules/.cache/keyspan-daemon-program.cjs');
   const file = `${path}.${process.pid}`;
   const options = JSON.stringify({
-    input: packageFile('test/support/record-door.mjs'),
+    input: packageFile('test/support/record-editor.mjs'),
     platform: 'node',
     external: ['bufferutil', 'utf-8-validate', '@peculiar/x509', 'yaml', 'prom-client'],
     output: { file, format: 'cjs', codeSplitting: false, banner: PROLOGUE, comments: false },
@@ -32,14 +32,14 @@ function bundle(): string {
   return path;
 }
 
-/** Options that start a daemon with the extra socket of `record-door.mjs`. */
-export const WITH_RECORD_DOOR: FixtureOptions = { faults: true, program: bundle() };
+/** Options that start a daemon with the extra socket of `record-editor.mjs`. */
+export const WITH_RECORD_EDITOR: FixtureOptions = { faults: true, program: bundle() };
 
 /** The user with whom these tests share keys. */
 export const SHAREE = USERS.cryptoUser;
 
 /** Makes a real daemon change key records, as its own code would for a client. */
-export class RecordDoor {
+export class RecordEditor {
   readonly #daemon: DaemonFixture;
 
   constructor(daemon: DaemonFixture) {
@@ -75,7 +75,7 @@ export class RecordDoor {
    * meanwhile
    */
   async #ask(action: string, params: object): Promise<unknown> {
-    const socketPath = join(this.#daemon.home.runtime, 'record-door.sock');
+    const socketPath = join(this.#daemon.home.runtime, 'record-editor.sock');
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request({ socketPath, path: `/${action}`, method: 'POST', agent: false }, resolve)
         .once('error', () => reject(new KeyspanError('KeyspanConnection')))

@@ -24,12 +24,12 @@ const known = new Map<string, RsaPair>();
  */
 export function rsaPair(modulusLength = 2_048, which = 0): RsaPair {
   const name = `${modulusLength}-${which}.pem`;
-  const pair = known.get(name) ?? pairOf(readOrMake(join(FOLDER, name), modulusLength));
+  const pair = known.get(name) ?? parsePair(readOrMake(join(FOLDER, name), modulusLength));
   known.set(name, pair);
   return pair;
 }
 
-const pairOf = (pem: string | Buffer): RsaPair => ({
+const parsePair = (pem: string | Buffer): RsaPair => ({
   publicKey: createPublicKey(pem),
   privateKey: createPrivateKey(pem),
 });

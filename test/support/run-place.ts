@@ -16,7 +16,7 @@ export interface RunOutcome {
  * A temporary directory for programs that start their own clusters. It reports what they leave
  * behind.
  */
-export class RunPlace implements Disposable {
+export class RunDirectory implements Disposable {
   // a short path, because it also holds sockets
   readonly path = mkdtempSync(join(tmpdir(), 'r-'));
 

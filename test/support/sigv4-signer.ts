@@ -49,7 +49,7 @@ export interface SigningOptions {
   readonly applyChecksum?: boolean;
 }
 
-function signerOf(options: SigningOptions): SignatureV4 {
+function createSigner(options: SigningOptions): SignatureV4 {
   const { accessKeyId = 'test', secretAccessKey = 'test', sessionToken } = options;
   return new SignatureV4({
     service: options.service ?? 'cloudhsm',
@@ -67,7 +67,7 @@ export async function presigned(
 ): Promise<SentRequest> {
   const { method, path, query = {}, headers, body } = request;
   const { date, expiresIn = 900 } = options;
-  const signed = await signerOf(options).presign(
+  const signed = await createSigner(options).presign(
     { method, protocol: 'http:', hostname: 'unused', path, query, headers, body },
     { expiresIn, ...(date && { signingDate: date }) },
   );
@@ -84,7 +84,7 @@ export async function signedHeaders(
   options: SigningOptions = {},
 ): Promise<Record<string, string>> {
   const { date } = options;
-  const signer = signerOf(options);
+  const signer = createSigner(options);
   const { method, path, query, headers, body } = request;
   const signed = await signer.sign(
     { method, protocol: 'http:', hostname: 'unused', path, query: query ?? {}, headers, body },

@@ -64,7 +64,10 @@ export async function killDaemonAt(
  * Repeats `work` until the fault has fired. Long operations go to the least busy HSM, which may not
  * be the one with the fault.
  */
-export async function untilStruck(scene: FaultScene, work: () => Promise<unknown>): Promise<void> {
+export async function repeatUntilFaultFires(
+  scene: FaultScene,
+  work: () => Promise<unknown>,
+): Promise<void> {
   await eventually(async () => {
     await work();
     return (await operate(scene, 'FaultList')).faults.length === 0 ? true : undefined;
@@ -72,7 +75,7 @@ export async function untilStruck(scene: FaultScene, work: () => Promise<unknown
 }
 
 /** Waits until a new process has replaced the HSM's killed one. */
-export async function isBack(scene: FaultScene, { id, pid }: HsmStatus): Promise<void> {
+export async function waitForRestart(scene: FaultScene, { id, pid }: HsmStatus): Promise<void> {
   await eventually(async () => {
     const now = (await scene.daemon.hsms()).find((hsm) => hsm.id === id);
     return now?.state === 'ACTIVE' && now.pid !== pid ? true : undefined;
@@ -80,7 +83,7 @@ export async function isBack(scene: FaultScene, { id, pid }: HsmStatus): Promise
 }
 
 /** Checks that every injected fault has fired. */
-export async function haveStruck(scene: FaultScene): Promise<void> {
+export async function expectFaultsFired(scene: FaultScene): Promise<void> {
   expect((await operate(scene, 'FaultList')).faults).toEqual([]);
 }
 
@@ -94,7 +97,7 @@ function isGone(pid: number): boolean {
 }
 
 /** Waits until every HSM is serving and has all its keys, without a manual repair. */
-export async function isSettled(scene: FaultScene): Promise<ClusterCheck> {
+export async function waitUntilSettled(scene: FaultScene): Promise<ClusterCheck> {
   await scene.daemon.allActive();
   return await eventually(async () => {
     const check = await operate(scene, 'ClusterCheck');
@@ -107,11 +110,11 @@ export async function isSettled(scene: FaultScene): Promise<ClusterCheck> {
  * Like `waitUntilSettled`, but also checks that the HSMs hold exactly the live keys and can decrypt
  * with them, and that no stale directory or process is left.
  */
-export async function isWhole(scene: FaultScene): Promise<void> {
-  const { live } = await isSettled(scene);
+export async function expectRecovered(scene: FaultScene): Promise<void> {
+  const { live } = await waitUntilSettled(scene);
   const hsms = await scene.daemon.hsms();
   expect(hsms.map(({ keys }) => keys)).toEqual(hsms.map(() => live));
-  await scene.allIsWell();
+  await scene.expectHealthy();
   const ids = hsms.map(({ id }) => id).sort();
   expect(readdirSync(scene.daemon.home.hsms).sort()).toEqual(ids);
   await eventually(async () => {

@@ -13,7 +13,7 @@ import { temporaryDirectory } from './temporary-directory.js';
 
 export const BLOCK = { mode: 'ports', bind: '127.0.0.1', firstPort: 21_600 } as const;
 
-export interface StillClusters {
+export interface EmptyClusters {
   readonly clusters: Clusters;
   readonly store: MemoryStore;
   readonly secrets: Secrets;
@@ -21,12 +21,12 @@ export interface StillClusters {
 }
 
 /** Creates callers' clusters without any HSMs, in a separate store. */
-export async function stillClusters(records: readonly ClusterRecord[]): Promise<StillClusters> {
+export async function emptyClusters(records: readonly ClusterRecord[]): Promise<EmptyClusters> {
   const store = new MemoryStore();
   const sealer = new Sealer(new InstallationKey(randomBytes(32)));
   const secrets = new Secrets(store, sealer);
   const home = findHome(temporaryDirectory());
-  const backups = await Backups.open({ home, store, secrets, sealer, civil: () => 0 });
+  const backups = await Backups.open({ home, store, secrets, sealer, simulated: () => 0 });
   onTestFinished(() => backups[Symbol.asyncDispose]());
   for (const record of records) {
     const put = {

@@ -7,13 +7,13 @@ export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(te
 export const text = (value: Uint8Array | undefined): string | undefined =>
   value && Buffer.from(value).toString('utf8');
 
-export const putOf = (key: string, value = key, lease?: string): Put => ({
+export const putOp = (key: string, value = key, lease?: string): Put => ({
   op: 'put',
   key,
   value: bytes(value),
   ...(lease === undefined ? {} : { lease }),
 });
-export const deleteOf = (key: string): Delete => ({ op: 'delete', key });
+export const deleteOp = (key: string): Delete => ({ op: 'delete', key });
 
 export const write = (store: Store, ...writes: Write[]): Promise<number> =>
   store.commit({ compares: [], writes });

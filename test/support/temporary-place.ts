@@ -8,7 +8,7 @@ const FREE_MIN_BYTES = 512 << 20;
  * Tests of how files are written, replaced and damaged. They need a real disk, because only a disk
  * reuses inodes.
  */
-export const OF_FILES = [
+export const DISK_TESTS = [
   'test/audit/',
   'test/cli/audit',
   'test/cli/up.test.ts',
@@ -39,4 +39,4 @@ export function isUsable(folder: string): boolean {
   }
 }
 
-export const needsDisk = (path: string): boolean => OF_FILES.some((one) => path.includes(one));
+export const needsDisk = (path: string): boolean => DISK_TESTS.some((one) => path.includes(one));

@@ -8,7 +8,7 @@ export interface SourceFile {
 }
 
 /** What a folder or subfolder of src may import: our folders and subfolders, and packages. */
-export interface Wall {
+export interface ImportRule {
   readonly ours: readonly string[];
   readonly packages: readonly string[];
 }
@@ -40,7 +40,7 @@ const IMPORTS = [
 ];
 
 /** Lists everything that a file imports, including type-only and dynamic imports. */
-export function importsOf(text: string): string[] {
+export function listImports(text: string): string[] {
   const code = withoutComments(text);
   return IMPORTS.flatMap((form) => [...code.matchAll(form)].map((match) => match[1] ?? ''));
 }
@@ -53,16 +53,16 @@ export function resolveImport(from: string, specifier: string): string | undefin
   return normalize(join(dirname(from), specifier)).replace(/\.js$/, '.ts');
 }
 
-const folderOf = (path: string): string => path.split('/')[1] ?? '';
+const getFolder = (path: string): string => path.split('/')[1] ?? '';
 
 /**
  * Returns `hsm/state` for `src/hsm/state/machine.ts`, or the top-level folder for a file that is
  * not in a subfolder.
  */
-const roomOf = (path: string): string => path.split('/').slice(1, -1).join('/');
+const getSubfolder = (path: string): string => path.split('/').slice(1, -1).join('/');
 
 /** Reduces `@scope/name/part` to `@scope/name`, and `name/part` to `name`. */
-const packageOf = (specifier: string): string =>
+const getPackageName = (specifier: string): string =>
   specifier
     .split('/')
     .slice(0, specifier.startsWith('@') ? 2 : 1)
@@ -72,22 +72,22 @@ const packageOf = (specifier: string): string =>
  * Finds imports that break an import rule. A subfolder with its own rule is treated separately from
  * its folder.
  */
-export function wallViolations(
+export function importRuleViolations(
   files: readonly SourceFile[],
-  walls: Readonly<Record<string, Wall>>,
+  rules: Readonly<Record<string, ImportRule>>,
 ): string[] {
   return files.flatMap(({ path, text }) => {
-    const own = roomOf(path) in walls ? roomOf(path) : folderOf(path);
-    const wall = walls[own];
-    if (!wall) return [`${path}: the folder stands in no wall`];
-    return importsOf(text).flatMap((specifier) => {
+    const own = getSubfolder(path) in rules ? getSubfolder(path) : getFolder(path);
+    const rule = rules[own];
+    if (!rule) return [`${path}: the folder stands in no wall`];
+    return listImports(text).flatMap((specifier) => {
       if (specifier.startsWith('node:')) return [];
       const target = resolveImport(path, specifier);
       const allowed =
         target === undefined
-          ? wall.packages.includes(packageOf(specifier))
-          : [folderOf(target), roomOf(target)].some(
-              (one) => one === own || wall.ours.includes(one),
+          ? rule.packages.includes(getPackageName(specifier))
+          : [getFolder(target), getSubfolder(target)].some(
+              (one) => one === own || rule.ours.includes(one),
             );
       return allowed ? [] : [`${path}: ${specifier}`];
     });
@@ -95,9 +95,9 @@ export function wallViolations(
 }
 
 /** Finds import cycles. Each is reported once, as the paths along it. */
-export const cycles = (files: readonly SourceFile[]): string[] => circlesOf(graph(files));
+export const cycles = (files: readonly SourceFile[]): string[] => findCycles(graph(files));
 
-function circlesOf(edges: ReadonlyMap<string, readonly string[]>): string[] {
+function findCycles(edges: ReadonlyMap<string, readonly string[]>): string[] {
   const state = new Map<string, 'open' | 'done'>();
   const found: string[] = [];
   const visit = (path: string, trail: readonly string[]): void => {
@@ -117,16 +117,19 @@ function circlesOf(edges: ReadonlyMap<string, readonly string[]>): string[] {
 /**
  * Finds import cycles between the subfolders of a folder. Files outside the subfolders are ignored.
  */
-export function roomCircles(files: readonly SourceFile[]): string[] {
-  const isRoom = (room: string): boolean => room.includes('/');
-  const rooms = new Map<string, Set<string>>();
+export function subfolderCycles(files: readonly SourceFile[]): string[] {
+  const isSubfolder = (subfolder: string): boolean => subfolder.includes('/');
+  const subfolders = new Map<string, Set<string>>();
   for (const [path, targets] of graph(files)) {
-    const room = roomOf(path);
-    const others = targets.map(roomOf).filter((one) => one !== room && isRoom(one));
-    const own = others.filter((one) => one.split('/')[0] === room.split('/')[0]);
-    if (isRoom(room)) rooms.set(room, new Set([...(rooms.get(room) ?? []), ...own]));
+    const subfolder = getSubfolder(path);
+    const others = targets.map(getSubfolder).filter((one) => one !== subfolder && isSubfolder(one));
+    const own = others.filter((one) => one.split('/')[0] === subfolder.split('/')[0]);
+    if (isSubfolder(subfolder))
+      subfolders.set(subfolder, new Set([...(subfolders.get(subfolder) ?? []), ...own]));
   }
-  return circlesOf(new Map([...rooms].map(([room, others]) => [room, [...others]])));
+  return findCycles(
+    new Map([...subfolders].map(([subfolder, others]) => [subfolder, [...others]])),
+  );
 }
 
 /**
@@ -134,15 +137,18 @@ export function roomCircles(files: readonly SourceFile[]): string[] {
  */
 export function crowded(files: readonly SourceFile[], max: number): string[] {
   const counts = new Map<string, number>();
-  for (const { path } of files) counts.set(roomOf(path), (counts.get(roomOf(path)) ?? 0) + 1);
-  return [...counts].flatMap(([room, count]) => (count > max ? [`${room}: ${count} files`] : []));
+  for (const { path } of files)
+    counts.set(getSubfolder(path), (counts.get(getSubfolder(path)) ?? 0) + 1);
+  return [...counts].flatMap(([subfolder, count]) =>
+    count > max ? [`${subfolder}: ${count} files`] : [],
+  );
 }
 
 function graph(files: readonly SourceFile[]): Map<string, string[]> {
   return new Map(
     files.map(({ path, text }) => [
       path,
-      importsOf(text).flatMap((specifier) => resolveImport(path, specifier) ?? []),
+      listImports(text).flatMap((specifier) => resolveImport(path, specifier) ?? []),
     ]),
   );
 }
@@ -182,7 +188,7 @@ export function wideLines(
   });
 }
 
-const anchorOf = (heading: string): string =>
+const toAnchor = (heading: string): string =>
   heading
     .toLowerCase()
     .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
@@ -190,7 +196,7 @@ const anchorOf = (heading: string): string =>
 
 /** The anchors that GitHub generates from a page's headings. */
 export const anchorsIn = (page: string): string[] =>
-  [...page.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => anchorOf(heading));
+  [...page.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => toAnchor(heading));
 
 /** A path from the root to a file or folder, optionally with a heading. */
 interface Reference {
@@ -217,12 +223,15 @@ function referencesOfCode({ text }: SourceFile): Reference[] {
   const pages = flat.matchAll(/\b((?:docs|src)\/[\w/-]+\.md)\b(?:, "([^"]+)")?/g);
   return [...pages].map(([, path = '', heading]) => ({
     path,
-    anchor: heading === undefined ? undefined : anchorOf(heading),
+    anchor: heading === undefined ? undefined : toAnchor(heading),
   }));
 }
 
 /** Finds references in `files` to files, folders and headings that do not exist in `all`. */
-export function lostReferences(files: readonly SourceFile[], all: readonly SourceFile[]): string[] {
+export function brokenReferences(
+  files: readonly SourceFile[],
+  all: readonly SourceFile[],
+): string[] {
   const texts = new Map(all.map(({ path, text }) => [path, text]));
   const isThere = ({ path, anchor }: Reference): boolean => {
     const text = texts.get(path);
@@ -297,7 +306,7 @@ export function unusedExports(files: readonly SourceFile[], faces: readonly stri
     const code = withoutComments(text);
     const words: string[] = code.match(/\w+/g) ?? [];
     const distinct = new Set(words);
-    for (const specifier of importsOf(text)) {
+    for (const specifier of listImports(text)) {
       const target = resolveImport(path, specifier)?.replace(/^dist\//, 'src/') ?? specifier;
       used.set(target, [...(used.get(target) ?? []), distinct]);
     }
@@ -333,13 +342,13 @@ export function untested(
   const cover = (path: string): void => {
     if (covered.has(path) || !edges.has(path)) return;
     covered.add(path);
-    for (const next of edges.get(path) ?? []) if (folderOf(next) === folderOf(path)) cover(next);
+    for (const next of edges.get(path) ?? []) if (getFolder(next) === getFolder(path)) cover(next);
   };
   const loads = graph(tests);
   for (const { path } of tests.filter((file) => file.path.endsWith('.test.ts'))) {
-    const folder = folderOf(path);
+    const folder = getFolder(path);
     for (const target of loadedBy(path, loads)) {
-      if (folderOf(target) === folder || folder === 'conformance') cover(target);
+      if (getFolder(target) === folder || folder === 'conformance') cover(target);
     }
   }
   const meant = (program: string): string[] =>
@@ -379,7 +388,7 @@ function loadedBy(path: string, edges: ReadonlyMap<string, readonly string[]>): 
  */
 export function undocumented(codes: Readonly<Record<string, string>>, page: string): string[] {
   const rows = [...page.matchAll(/^\| `(\w+)` \| (.+) \|$/gm)];
-  const written = new Map(rows.map(([, code = '', sentence = '']) => [code, sentence]));
+  const written = new Map(rows.map(([, code = '', message = '']) => [code, message]));
   const wrong = Object.entries(codes).filter(([code, text]) => written.get(code) !== text);
   const gone = [...written.keys()].filter((code) => !Object.hasOwn(codes, code));
   return [...wrong.map(([code]) => code), ...gone];

@@ -8,8 +8,8 @@ import type { ClusterSession } from '../../src/cluster/sessions/cluster-session.
 import { createUser } from '../../src/cluster/users/user-changes.js';
 import type { Clock } from '../../src/core/clock.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
-import { xksTlsOf } from '../../src/daemon/xks/tls.js';
-import { XksDoor } from '../../src/front/xks/door.js';
+import { loadXksTls } from '../../src/daemon/xks/tls.js';
+import { XksServer } from '../../src/front/xks/door.js';
 import { XksProxy } from '../../src/front/xks/proxy.js';
 import { XksTenants, type TenantTerms } from '../../src/iam/xks/tenants.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
@@ -47,7 +47,7 @@ export class XksFixture implements AsyncDisposable {
     const { cluster, secrets, store, home } = this.hsms;
     const admin = await cluster.login(
       USERS.admin,
-      await secrets.passwordOf(cluster.id, USERS.admin),
+      await secrets.getPassword(cluster.id, USERS.admin),
     );
     for (const username of ['alice', 'bob']) {
       await createUser(admin, { username, role: 'crypto-user', password: PASSWORD });
@@ -55,15 +55,19 @@ export class XksFixture implements AsyncDisposable {
     }
     const sealer = new Sealer(new InstallationKey(randomBytes(32)));
     this.tenants = this.#keep(await XksTenants.open(store, sealer));
-    const clock: Clock = { civil: Date.now, wire: Date.now, monotonic: () => performance.now() };
+    const clock: Clock = {
+      simulated: Date.now,
+      real: Date.now,
+      monotonic: () => performance.now(),
+    };
     this.#audit = join(home.root, 'audit.jsonl');
     const audit = this.#keep(await AuditLog.open(home.root));
     const log = silentLog();
     const events = new Events(audit, clock);
     const parts = { tenants: this.tenants, cluster, secrets, clock, events, log };
     this.proxy = this.#keep(new XksProxy({ ...parts, version: '1.2.3' }));
-    const tls = await xksTlsOf({ bind: '127.0.0.1', names: [] }, secrets);
-    const door = this.#keep(new XksDoor({ proxy: this.proxy, tls, log }));
+    const tls = await loadXksTls({ bind: '127.0.0.1', names: [] }, secrets);
+    const door = this.#keep(new XksServer({ proxy: this.proxy, tls, log }));
     this.url = await door.listen({ port: 0, host: '127.0.0.1' });
     this.#ca = readFileSync(home.customerCa, 'utf8');
   }
@@ -77,17 +81,17 @@ export class XksFixture implements AsyncDisposable {
   async caller(terms: Partial<TenantTerms> = {}): Promise<XksCaller> {
     const usual = { uriPath: '/kms/xks/v1', user: 'alice', password: Buffer.from(PASSWORD) };
     const { id, secret } = await this.tenants.create({ ...usual, ...terms }, Date.now());
-    return this.callerOf(id, Buffer.from(secret).toString());
+    return this.createCaller(id, Buffer.from(secret).toString());
   }
 
-  callerOf(id: string, secret: string): XksCaller {
+  createCaller(id: string, secret: string): XksCaller {
     const caller = new XksCaller(this.url, { id, secret }, { ca: this.#ca });
     this.#keep(caller);
     return caller;
   }
 
   /** Imports an AES key whose value the test knows. */
-  async bringKey(
+  async importKey(
     label: string,
     value: Uint8Array,
     options: { readonly user?: string; readonly given?: Record<string, boolean> } = {},

@@ -5,13 +5,13 @@ import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
 import { InstalledPackage, outputIn } from '../support/installed-project.js';
 import { installTool } from '../support/npm-tool.js';
-import { blocksOf } from '../support/recipes.js';
+import { blocksByHeading } from '../support/recipes.js';
 import { isUnreachable } from '../support/registry.js';
 
 /** Runs the recipes of docs/ci.md verbatim, in projects that have Keyspan installed. */
 const PAGE = 'docs/ci.md';
 const blockIn = (heading: string, language: string, at = 0): string => {
-  const found = blocksOf(PAGE, language).get(heading)?.[at];
+  const found = blocksByHeading(PAGE, language).get(heading)?.[at];
   if (found === undefined) throw new Error(`${PAGE} has no such block below ${heading}`);
   return found;
 };

@@ -187,15 +187,15 @@ test('keys of every kind are restored, including those with imported material', 
   const material = Buffer.alloc(32, 7).toString('base64');
   await keyspan.seed({ keys: [{ id: imported, material }] });
   const sealed = await Promise.all([regional, imported].map(encrypt));
-  const publicOf = async (KeyId: string): Promise<Buffer> =>
+  const fetchPublicKey = async (KeyId: string): Promise<Buffer> =>
     Buffer.from((await kms.send(new GetPublicKeyCommand({ KeyId }))).PublicKey ?? []);
-  const publicKeys = await Promise.all([sign, edwards].map(publicOf));
+  const publicKeys = await Promise.all([sign, edwards].map(fetchPublicKey));
   await using later = await keyspan.snapshot();
   await destroy(sign, edwards, regional, imported);
   expect((await keys()).includes(sign)).toBe(false);
   await keyspan.restore(later);
   expect(await Promise.all(sealed.map(decrypt))).toEqual(['letter', 'letter']);
-  expect(await Promise.all([sign, edwards].map(publicOf))).toEqual(publicKeys);
+  expect(await Promise.all([sign, edwards].map(fetchPublicKey))).toEqual(publicKeys);
   const SigningAlgorithm = 'ECDSA_SHA_256';
   await kms.send(new SignCommand({ KeyId: sign, Message: Plaintext, SigningAlgorithm }));
   // restore the earlier snapshot, and then the later one again

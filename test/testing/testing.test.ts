@@ -17,7 +17,7 @@ import {
   startKeyspan,
   type Keyspan,
 } from '../../src/testing/testing.js';
-import { RunningCommand, RunPlace } from '../support/run-place.js';
+import { RunningCommand, RunDirectory } from '../support/run-place.js';
 
 const KEY = '1234abcd-12ab-34cd-56ef-1234567890ab';
 const Plaintext = Buffer.from('letter');
@@ -136,7 +136,7 @@ describe('a process that exits without calling stop leaves nothing behind', () =
     ['by an error', "throw new Error('odd')", 1],
     ['killed', 'setInterval(() => undefined, 1000)', null],
   ])('%s', async (_, end, code) => {
-    using place = new RunPlace();
+    using place = new RunDirectory();
     const options = { env: place.environment };
     const running = new RunningCommand(spawn(process.execPath, ['-e', program(end)], options));
     await running.says('ready');

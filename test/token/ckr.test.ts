@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { isKeyspanError, KeyspanError } from '../../src/core/errors.js';
 import { CKR } from '../../src/core/pkcs11.js';
-import { attempt, CkrFailure, ckrOf, tokenError } from '../../src/token/ckr.js';
+import { attempt, CkrFailure, extractCkr, tokenError } from '../../src/token/ckr.js';
 
 /** An error with a code, as the binding throws it. Only C_FindObjects throws a bare message. */
 const thrown = (code: number): Error => Object.assign(new Error('CKR_SOMETHING'), { code });
@@ -22,7 +22,7 @@ test.each([
 ])('return value %i maps to %s', (ckr, code) => {
   const error = tokenError(thrown(ckr), 'C_Encrypt');
   expect(isKeyspanError(error) && error.code).toBe(code);
-  expect(ckrOf(error)).toBe(ckr);
+  expect(extractCkr(error)).toBe(ckr);
 });
 
 test('the cause names the call and the return value, the message does not', () => {
@@ -32,12 +32,12 @@ test('the cause names the call and the return value, the message does not', () =
 });
 
 test('the return value is parsed from a message of the binding', () => {
-  expect(ckrOf(new Error('CKR_SESSION_HANDLE_INVALID:179'))).toBe(CKR.SESSION_HANDLE_INVALID);
+  expect(extractCkr(new Error('CKR_SESSION_HANDLE_INVALID:179'))).toBe(CKR.SESSION_HANDLE_INVALID);
 });
 
 test('an error that is not from PKCS#11 passes unchanged', () => {
   for (const mistake of [new TypeError('Argument 1 has wrong type'), 'text', undefined]) {
-    expect(ckrOf(mistake)).toBeUndefined();
+    expect(extractCkr(mistake)).toBeUndefined();
     expect(tokenError(mistake, 'C_Encrypt')).toBe(mistake);
   }
   const own = new KeyspanError('HsmBusy');

@@ -11,10 +11,10 @@ import {
   findObjects,
   readAttributes,
 } from '../../src/token/objects.js';
-import { findIdentity, makeIdentity } from '../../src/token/cryptography/identity.js';
+import { findIdentity, createIdentity } from '../../src/token/cryptography/identity.js';
 import { withAes256Length, storedAesKey } from '../../src/token/template.js';
 import type { Handle } from '../../src/token/token.js';
-import { objectFiles, spoilPadding } from '../support/object-files.js';
+import { objectFiles, corruptPadding } from '../support/object-files.js';
 import { TokenFixture } from '../support/token-fixture.js';
 import { listData, listKeys } from '../support/token-state.js';
 
@@ -35,7 +35,7 @@ test('keys are listed with their records and labels, also after a restart', () =
   const large = Buffer.alloc(4096, 0xa5);
   makeKey(Buffer.from([1, 2, 3]), 'Schlüssel');
   makeKey(large, '');
-  makeIdentity(fixture.token);
+  createIdentity(fixture.token);
   fixture.restart();
   const listed = listKeys(fixture.token);
   expect(listed.map((key) => key.label).sort()).toEqual(['', 'Schlüssel']);
@@ -143,7 +143,7 @@ test('a damaged file does not prevent reading other objects', () => {
   const data = made(() => createData(token, { application, label: 'd', value: Buffer.from('d') }));
   createData(token, { application, label: 'whole', value: Buffer.from('w') });
   token[Symbol.dispose]();
-  for (const path of [key, data]) spoilPadding(path);
+  for (const path of [key, data]) corruptPadding(path);
   expect(fixture.reopen()).toEqual([]);
   const keys = listKeys(fixture.token);
   expect(keys).toHaveLength(before + 2);

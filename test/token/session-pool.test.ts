@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { CKM, CKR } from '../../src/core/pkcs11.js';
-import { ckrOf } from '../../src/token/ckr.js';
+import { extractCkr } from '../../src/token/ckr.js';
 import type { Handle } from '../../src/token/cryptoki.js';
 import { AES_CMAC } from '../../src/token/mechanism.js';
 import { SessionPool } from '../../src/token/session-pool.js';
@@ -43,7 +43,7 @@ const fail = (ckr: number, harmless?: ReadonlySet<number>): number | undefined =
       harmless,
     );
   } catch (error) {
-    return ckrOf(error);
+    return extractCkr(error);
   }
   return undefined;
 };
@@ -83,7 +83,7 @@ test('a blocked session is retired, and the next call works', () => {
   try {
     mac();
   } catch (error) {
-    ckr = ckrOf(error);
+    ckr = extractCkr(error);
   }
   expect(ckr).toBe(CKR.OPERATION_ACTIVE);
   expect(pool.retired).toBe(1);

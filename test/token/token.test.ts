@@ -13,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => fixture[Symbol.dispose]());
 
-const codeOf = (run: () => unknown): string => {
+const errorCode = (run: () => unknown): string => {
   try {
     run();
   } catch (error) {
@@ -29,8 +29,8 @@ describe('a token directory without a token', () => {
   });
 
   test('refuses work that needs a token', () => {
-    expect(codeOf(() => fixture.token.random(8))).toBe('HsmPhase');
-    expect(codeOf(() => fixture.token.loginUser(fixture.userPin))).toBe('HsmPhase');
+    expect(errorCode(() => fixture.token.random(8))).toBe('HsmPhase');
+    expect(errorCode(() => fixture.token.loginUser(fixture.userPin))).toBe('HsmPhase');
   });
 });
 
@@ -45,7 +45,7 @@ describe('initialisation', () => {
   });
 
   test('creates a token with device information', () => {
-    expect(codeOf(() => fixture.token.device)).toBe('HsmPhase');
+    expect(errorCode(() => fixture.token.device)).toBe('HsmPhase');
     fixture.token.initialize({ label: 'one', ...fixture.pins });
     const { vendor, model, hardware, firmware } = fixture.token.device;
     expect(vendor).toMatch(/\S$/);
@@ -62,7 +62,7 @@ describe('initialisation', () => {
 
   test('is refused the second time', () => {
     fixture.token.initialize({ label: 'one', ...fixture.pins });
-    expect(codeOf(() => fixture.token.initialize({ label: 'two', ...fixture.pins }))).toBe(
+    expect(errorCode(() => fixture.token.initialize({ label: 'two', ...fixture.pins }))).toBe(
       'HsmPhase',
     );
     expect(fixture.token.info.label).toBe('one');
@@ -82,8 +82,8 @@ describe('a token that fails to load', () => {
     const [folder = ''] = readdirSync(tokens);
     rmSync(join(tokens, folder, 'token.object'));
     fixture.token = Token.open(fixture);
-    expect(codeOf(() => fixture.token.info)).toBe('HsmDeviceError');
-    expect(codeOf(() => fixture.token.initialize({ label: 'two', ...fixture.pins }))).toBe(
+    expect(errorCode(() => fixture.token.info)).toBe('HsmDeviceError');
+    expect(errorCode(() => fixture.token.initialize({ label: 'two', ...fixture.pins }))).toBe(
       'HsmDeviceError',
     );
   });
@@ -91,7 +91,7 @@ describe('a token that fails to load', () => {
   test('an extra folder beside a token is an error', () => {
     fixture.token.initialize({ label: 'one', ...fixture.pins });
     mkdirSync(join(fixture.directory, 'tokens', 'stray'));
-    expect(codeOf(() => fixture.token.info)).toBe('HsmDeviceError');
+    expect(errorCode(() => fixture.token.info)).toBe('HsmDeviceError');
   });
 });
 
@@ -135,7 +135,7 @@ describe('random', () => {
     expect(fixture.token.random(max)).toHaveLength(max);
     expect(fixture.token.random(32)).not.toEqual(fixture.token.random(32));
     for (const length of [0, -1, 1.5, max + 1, Number.NaN]) {
-      expect(codeOf(() => fixture.token.random(length))).toBe('HsmBadFrame');
+      expect(errorCode(() => fixture.token.random(length))).toBe('HsmBadFrame');
     }
   });
 
@@ -160,7 +160,7 @@ describe('attach', () => {
 
   test('is refused if no thread has opened the token', () => {
     fixture.token[Symbol.dispose]();
-    expect(codeOf(() => Token.attach(fixture))).toBe('HsmPhase');
+    expect(errorCode(() => Token.attach(fixture))).toBe('HsmPhase');
     fixture.token = Token.open(fixture);
   });
 });

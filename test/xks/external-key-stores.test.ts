@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type {
   KeyStoreCheck,
   KeyStoreSecrets,
-  ProxyPlace,
+  ProxyLocation,
 } from '../../src/core/key-stores/connector.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { AllowedAddresses } from '../../src/xks/allowed-addresses.js';
@@ -38,8 +38,8 @@ const secrets = (secret: Uint8Array = proxy.access.secretAccessKey): KeyStoreSec
 
 describe('a store can be created', () => {
   const check = (
-    changes: Partial<ProxyPlace> = {},
-    more: Partial<KeyStoreCheck<ProxyPlace>> = {},
+    changes: Partial<ProxyLocation> = {},
+    more: Partial<KeyStoreCheck<ProxyLocation>> = {},
   ): Promise<void> => {
     const wanted = keyStoreAt(proxy);
     const place = { ...wanted.place, ...changes };

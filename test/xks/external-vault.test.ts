@@ -152,7 +152,7 @@ describe('a new key', () => {
 });
 
 describe('a failure', () => {
-  const sentenceOf = async (asked: Promise<unknown>): Promise<string> => {
+  const failureMessage = async (asked: Promise<unknown>): Promise<string> => {
     const error: unknown = await asked.then(
       () => expect.unreachable(),
       (reason: unknown) => reason,
@@ -170,10 +170,10 @@ describe('a failure', () => {
     ['NoSuchException', 400, /cannot interpret/],
   ])(
     'that the proxy reports as %s is explained to the caller',
-    async (errorName, status, sentence) => {
+    async (errorName, status, pattern) => {
       proxy.fault = (response) => sendJson(response, status, { errorName });
-      expect(await sentenceOf(encrypt())).toMatch(sentence);
-      expect(await sentenceOf(decrypt())).toMatch(sentence);
+      expect(await failureMessage(encrypt())).toMatch(pattern);
+      expect(await failureMessage(decrypt())).toMatch(pattern);
     },
   );
 
@@ -186,27 +186,27 @@ describe('a failure', () => {
       const wrong = Buffer.alloc(32).toString('base64');
       for (const value of [wrong, undefined]) {
         change({ ciphertextDataIntegrityValue: value });
-        expect(await sentenceOf(encrypt())).toMatch(/cannot interpret/);
+        expect(await failureMessage(encrypt())).toMatch(/cannot interpret/);
       }
       change({ ciphertext: 'AA==' });
-      expect(await sentenceOf(encrypt())).toMatch(/cannot interpret/);
+      expect(await failureMessage(encrypt())).toMatch(/cannot interpret/);
     },
   );
 
   test("to decrypt with the right key never returns another key's data", async () => {
     const other = Buffer.alloc(PLAINTEXT.length).toString('base64');
     proxy.fault = (response) => sendJson(response, 200, { plaintext: other });
-    expect(await sentenceOf(decrypt())).toMatch(/submitted for decryption/);
+    expect(await failureMessage(decrypt())).toMatch(/submitted for decryption/);
     proxy.fault = undefined;
     expect(Buffer.from(await decrypt())).toEqual(PLAINTEXT);
   });
 
   test('to supply the right context or ciphertext is refused by the proxy', async () => {
-    expect(await sentenceOf(decrypt({}, Buffer.from('other')))).toMatch(/proxy rejected/);
+    expect(await failureMessage(decrypt({}, Buffer.from('other')))).toMatch(/proxy rejected/);
     const altered = Buffer.from(sealed.ciphertext);
     altered.writeUInt8(altered.readUInt8(altered.length - 1) ^ 1, altered.length - 1);
-    expect(await sentenceOf(decrypt({ ciphertext: altered }))).toMatch(/proxy rejected/);
-    expect(await sentenceOf(decrypt({ tag: Buffer.alloc(16) }))).toMatch(/submitted/);
+    expect(await failureMessage(decrypt({ ciphertext: altered }))).toMatch(/proxy rejected/);
+    expect(await failureMessage(decrypt({ tag: Buffer.alloc(16) }))).toMatch(/submitted/);
   });
 
   test(

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import type { Logger } from '../../src/core/system/log.js';
-import type { XksAnswers } from '../../src/protocol/xks/answers.js';
+import type { XksResponses } from '../../src/protocol/xks/answers.js';
 import { XksFailure } from '../../src/xks/failure.js';
 import { HealthWatch } from '../../src/xks/health-watch.js';
 import { eventually } from '../support/daemon-fixture.js';
 
-type Health = XksAnswers['GetHealthStatus'];
+type Health = XksResponses['GetHealthStatus'];
 
-const healthOf = (...states: Health['ekmFleetDetails'][number]['healthStatus'][]): Health => ({
+const makeHealth = (...states: Health['ekmFleetDetails'][number]['healthStatus'][]): Health => ({
   xksProxyFleetSize: 1,
   xksProxyVendor: 'a',
   xksProxyModel: 'b',
@@ -27,15 +27,15 @@ test('each change in health is logged once', async () => {
       lines.push(`${level} ${health}`);
   const log = { info: note('info'), warn: note('warn') } as unknown as Logger;
   const answers: (() => Health)[] = [
-    () => healthOf('ACTIVE', 'ACTIVE'),
-    () => healthOf('ACTIVE', 'DEGRADED'),
-    () => healthOf('ACTIVE', 'DEGRADED'),
+    () => makeHealth('ACTIVE', 'ACTIVE'),
+    () => makeHealth('ACTIVE', 'DEGRADED'),
+    () => makeHealth('ACTIVE', 'DEGRADED'),
     () => {
       throw new XksFailure('TimedOut', 'late');
     },
-    () => healthOf('ACTIVE'),
+    () => makeHealth('ACTIVE'),
   ];
-  const ask = async (): Promise<Health> => (answers.shift() ?? (() => healthOf('ACTIVE')))();
+  const ask = async (): Promise<Health> => (answers.shift() ?? (() => makeHealth('ACTIVE')))();
   using _ = new HealthWatch(ask, { keyStore: 'cks-1', log, intervalMs: 5 });
   await eventually(async () => (lines.length >= 3 ? true : undefined), 'three changes');
   expect(lines).toEqual(['warn ekm-1 DEGRADED', 'warn TimedOut', 'info ACTIVE']);

@@ -40,7 +40,7 @@ afterAll(async () => {
   await proxy[Symbol.asyncDispose]();
 });
 
-const faultOf = async (asked: Promise<unknown>): Promise<XksFault | undefined> =>
+const catchFault = async (asked: Promise<unknown>): Promise<XksFault | undefined> =>
   asked.then(
     () => undefined,
     (error: { fault: XksFault }) => error.fault,
@@ -60,10 +60,12 @@ test("a proxy that verifies AWS signatures accepts the client's", async () => {
 });
 
 test('an error has the name that the proxy gave it', async () => {
-  expect(await faultOf(client.ask('Encrypt', 'none', encrypt))).toBe('KeyNotFoundException');
+  expect(await catchFault(client.ask('Encrypt', 'none', encrypt))).toBe('KeyNotFoundException');
   const access = { ...proxy.access, secretAccessKey: Buffer.from('another') };
   using stranger = new ProxyClient(access, settings());
-  expect(await faultOf(stranger.health({ requestMetadata }))).toBe('AuthenticationFailedException');
+  expect(await catchFault(stranger.health({ requestMetadata }))).toBe(
+    'AuthenticationFailedException',
+  );
 });
 
 const reply =
@@ -92,7 +94,7 @@ describe('a proxy that', () => {
   test.each(FAULTS)('%s fails this request, and not the next', async (_, fault, expected) => {
     proxy.fault = fault;
     const began = monotonic();
-    expect(await faultOf(client.ask('Encrypt', 'external-1', encrypt))).toBe(expected);
+    expect(await catchFault(client.ask('Encrypt', 'external-1', encrypt))).toBe(expected);
     expect(monotonic() - began).toBeLessThan(ANSWER_MS + 1_000);
     proxy.fault = undefined;
     expect(await client.ask('Encrypt', 'external-1', encrypt)).toBeDefined();
@@ -103,7 +105,7 @@ describe('a proxy that', () => {
     client[Symbol.dispose]();
     client = new ProxyClient(proxy.access, settings());
     proxy.fault = () => undefined;
-    const asked = Array.from({ length: 80 }, () => faultOf(hasty.health({ requestMetadata })));
+    const asked = Array.from({ length: 80 }, () => catchFault(hasty.health({ requestMetadata })));
     const faults = new Set(await Promise.all(asked));
     expect([...faults].every((fault) => fault === 'TimedOut' || fault === 'Unreachable')).toBe(
       true,
@@ -117,7 +119,7 @@ describe('a proxy that', () => {
     const before = proxy.seen.length;
     const location = `${proxy.endpoint}${proxy.uriPath}/health`;
     proxy.fault = reply(307, '', { location });
-    expect(await faultOf(client.health({ requestMetadata }))).toBe('Malformed');
+    expect(await catchFault(client.health({ requestMetadata }))).toBe('Malformed');
     expect(proxy.seen).toHaveLength(before + 1);
   });
 
@@ -131,7 +133,7 @@ describe('a proxy that', () => {
 describe('a connection', () => {
   const reach = async (changes: Partial<ProxySettings>, endpoint = proxy.endpoint) => {
     using other = new ProxyClient({ ...proxy.access, endpoint }, settings(changes));
-    return await faultOf(other.health({ requestMetadata }));
+    return await catchFault(other.health({ requestMetadata }));
   };
 
   test(
@@ -164,7 +166,7 @@ describe('a connection', () => {
     await using strict = await XksProxy.start({ requireClient: true });
     const ask = async (changes: Partial<ProxySettings>): Promise<XksFault | undefined> => {
       using other = new ProxyClient(strict.access, settings(changes));
-      return await faultOf(other.health({ requestMetadata }));
+      return await catchFault(other.health({ requestMetadata }));
     };
     expect(await ask({})).toBe('TlsRefused');
     const { certificate: cert, privateKey: key } = strict.client;

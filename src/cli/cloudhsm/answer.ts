@@ -16,7 +16,7 @@ const MESSAGES: Readonly<Record<string, string>> = {
 };
 
 /** The message for any thrown value. */
-export function messageOf(error: unknown): string {
+export function getErrorMessage(error: unknown): string {
   const { code, message } = describeError(error).error;
   return MESSAGES[code] ?? message;
 }

@@ -4,7 +4,7 @@ import { contentOfPem, ecdsaFromDer } from '../../core/der.js';
 import { LIMITS } from '../../core/limits.js';
 import { type HashName, HASH_NAMES } from '../../core/hashes.js';
 import { muHash } from '../../core/post-quantum.js';
-import { pointOf } from '../../core/spki.js';
+import { extractPublicKeyBits } from '../../core/spki.js';
 import { readSignature } from '../../core/text/input-pem.js';
 import { usageError, type Context } from './context.js';
 import { readAttributes } from './key-filter.js';
@@ -17,7 +17,7 @@ import {
 } from './key-commands.js';
 import { signedData, type SignedData } from './signed-data.js';
 import { readApproval } from './token-files.js';
-import { approvalOf } from './user-commands.js';
+import { readApprovalParam } from './user-commands.js';
 import { readData, writePrivateFile, type DataOptions } from './user-files.js';
 
 /** Options that depend on the mechanism. */
@@ -30,20 +30,20 @@ export interface MechanismOptions {
   readonly iv?: string;
 }
 
-function hashOf(name: string, text: string): HashName {
+function parseHash(name: string, text: string): HashName {
   const hash = HASH_NAMES.find((one) => one === text);
   if (!hash) throw usageError(`${name} must be one of: ${HASH_NAMES.join(', ')}`);
   return hash;
 }
 
 /** Parses `mgf1-sha256` and the like. */
-function mgfOf(text: string): HashName {
+function parseMgf(text: string): HashName {
   if (!text.startsWith('mgf1-'))
     throw usageError(`--mgf must be mgf1- followed by one of: ${HASH_NAMES.join(', ')}`);
-  return hashOf('--mgf', text.slice('mgf1-'.length));
+  return parseHash('--mgf', text.slice('mgf1-'.length));
 }
 
-function numberOf(name: string, text: string): number {
+function parseNumber(name: string, text: string): number {
   if (!/^\d{1,5}$/.test(text)) throw usageError(`${name} must be a whole number`);
   return Number(text);
 }
@@ -54,16 +54,18 @@ interface Mechanism {
   readonly hash?: HashName;
 }
 
-function mechanismOf(name: string, options: MechanismOptions): Mechanism {
+function parseMechanism(name: string, options: MechanismOptions): Mechanism {
   // ML-DSA has only one hash, which is built into the mechanism
   if (name === 'ml-dsa') return { name };
   const { hashFunction, mgf, saltLength, tagLengthBits, aad, iv } = options;
   return {
     name,
-    ...(hashFunction !== undefined && { hash: hashOf('--hash-function', hashFunction) }),
-    ...(mgf !== undefined && { mgf: mgfOf(mgf) }),
-    ...(saltLength !== undefined && { saltLength: numberOf('--salt-length', saltLength) }),
-    ...(tagLengthBits !== undefined && { tagBits: numberOf('--tag-length-bits', tagLengthBits) }),
+    ...(hashFunction !== undefined && { hash: parseHash('--hash-function', hashFunction) }),
+    ...(mgf !== undefined && { mgf: parseMgf(mgf) }),
+    ...(saltLength !== undefined && { saltLength: parseNumber('--salt-length', saltLength) }),
+    ...(tagLengthBits !== undefined && {
+      tagBits: parseNumber('--tag-length-bits', tagLengthBits),
+    }),
     ...(aad !== undefined && { aad: hexBlob('--aad', aad) }),
     ...(iv !== undefined && { iv: hexBlob('--iv', iv) }),
   };
@@ -86,13 +88,13 @@ async function signing(
   options: SignOptions,
 ): Promise<SignedData & { readonly key: string; readonly mechanism: Mechanism }> {
   const { dataType = 'raw', keyFilter, clusterId } = options;
-  const mechanism = mechanismOf(name, options);
+  const mechanism = parseMechanism(name, options);
   let found: string | undefined;
   const find = async (): Promise<string> =>
     (found ??= await findReference(context, options, keyFilter));
   const startMu = async (): Promise<Hash> => {
     const { pem } = await context.session.act('KeyPublic', { key: await find() }, clusterId);
-    return muHash(pointOf(contentOfPem(pem)));
+    return muHash(extractPublicKeyBits(contentOfPem(pem)));
   };
   const data = await signedData(options, {
     mechanism: name,
@@ -109,7 +111,7 @@ export async function sign(
   mechanism: string,
   options: SignOptions,
 ): Promise<unknown> {
-  const approval = approvalOf(options);
+  const approval = readApprovalParam(options);
   const params = { ...(await signing(context, mechanism, options)), ...approval };
   const { signature } = await context.session.act('KeySign', params, options.clusterId);
   return { 'key-reference': params.key, signature };
@@ -151,7 +153,7 @@ export async function wrap(
 ): Promise<unknown> {
   const { payloadApproval, wrappingApproval, path } = options;
   const asked = {
-    mechanism: mechanismOf(mechanism, options),
+    mechanism: parseMechanism(mechanism, options),
     ...(payloadApproval !== undefined && { payloadApproval: readApproval(payloadApproval) }),
     ...(wrappingApproval !== undefined && { wrappingApproval: readApproval(wrappingApproval) }),
   };
@@ -188,12 +190,12 @@ export async function unwrap(
   const { label, keyTypeClass: kind } = options;
   const { manageKeyQuorumValue: manage, useKeyQuorumValue: use } = options;
   const asked = {
-    mechanism: mechanismOf(mechanism, options),
+    mechanism: parseMechanism(mechanism, options),
     data: readData(options, '--data', LIMITS.cli_data_file_max_bytes),
     kind,
     key: { label, attributes: readAttributes(options.attributes) },
     ...commonParams(options, { manage, use }),
-    ...approvalOf(options),
+    ...readApprovalParam(options),
   };
   const wrapping = await findReference(context, options, options.filter);
   return await context.session.act('KeyUnwrap', { wrapping, ...asked }, options.clusterId);

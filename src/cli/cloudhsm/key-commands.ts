@@ -6,7 +6,7 @@ import { ML_DSA_SETS, mlDsaName } from '../../core/post-quantum.js';
 import type { HsmSessionResults } from '../../protocol/hsm/session.js';
 import { usageError, type ClusterOptions, type Context } from './context.js';
 import { readAttributes, readFilter } from './key-filter.js';
-import { approvalOf, withDestination, type ReplicateOptions } from './user-commands.js';
+import { readApprovalParam, withDestination, type ReplicateOptions } from './user-commands.js';
 import { referencePem, type ReferenceEncoding } from './reference-pem.js';
 import { writePrivateFile } from './user-files.js';
 
@@ -23,7 +23,7 @@ type Key = Found['keys'][number];
 
 const UNCHECKED_VARIABLE = 'CLOUDHSM_DISABLE_KEY_AVAILABILITY_CHECK';
 
-const checkOf = ({ disableKeyAvailabilityCheck }: KeyOptions): object =>
+const availabilityCheckParams = ({ disableKeyAvailabilityCheck }: KeyOptions): object =>
   disableKeyAvailabilityCheck || process.env[UNCHECKED_VARIABLE] === 'true'
     ? { availabilityCheck: false }
     : {};
@@ -38,7 +38,12 @@ async function findKey(
   filter: readonly string[],
   cluster = options.clusterId,
 ): Promise<Key> {
-  const asked = { filter: readFilter(filter), limit: 2, verbose: true, ...checkOf(options) };
+  const asked = {
+    filter: readFilter(filter),
+    limit: 2,
+    verbose: true,
+    ...availabilityCheckParams(options),
+  };
   const { keys, total } = await session.act('KeyFind', asked, cluster);
   const [key] = keys;
   if (!key) throw usageError('Key not found');
@@ -74,7 +79,7 @@ export async function listKeys(
   const start = readCount('--starting-token', options.startingToken ?? '0', 0);
   const { verbose = false } = options;
   const filter = readFilter(options.filter ?? []);
-  const common = { filter, ...checkOf(options) };
+  const common = { filter, ...availabilityCheckParams(options) };
   const keys: Key[] = [];
   let total = 0;
   let seen = 0;
@@ -118,11 +123,16 @@ interface Quorum {
 
 export function commonParams(options: KeyCreationOptions, quorum: Quorum = {}): object {
   const { session: sessionKey, shareCryptoUsers: share } = options;
-  return { sessionKey, ...(share && { share }), ...quorumOf(quorum), ...checkOf(options) };
+  return {
+    sessionKey,
+    ...(share && { share }),
+    ...parseQuorum(quorum),
+    ...availabilityCheckParams(options),
+  };
 }
 
 /** Requires both quorum values or neither. The HSM validates their range. */
-function quorumOf({ manage, use }: Quorum): object {
+function parseQuorum({ manage, use }: Quorum): object {
   if (manage === undefined && use === undefined) return {};
   if (manage === undefined || use === undefined) {
     throw usageError('The manage key and use key quorum values must be given together');
@@ -291,7 +301,7 @@ export async function setAttribute(
 ): Promise<unknown> {
   const { name, value, clusterId } = options;
   const key = await findReference(context, options, options.filter);
-  const params = { key, name, value, ...approvalOf(options) };
+  const params = { key, name, value, ...readApprovalParam(options) };
   await context.session.act('KeySetAttribute', params, clusterId);
   return { message: 'Attribute set successfully' };
 }
@@ -304,7 +314,7 @@ export async function shareKey(
 ): Promise<unknown> {
   const { username, clusterId } = options;
   const key = await findReference(context, options, options.filter);
-  await context.session.act(action, { key, username, ...approvalOf(options) }, clusterId);
+  await context.session.act(action, { key, username, ...readApprovalParam(options) }, clusterId);
   const done = action === 'KeyShare' ? 'shared' : 'unshared';
   return { message: `Key ${done} successfully` };
 }

@@ -25,7 +25,7 @@ export async function runLine(words: readonly string[], options: ProgramOptions)
   let outcome: Outcome | undefined;
   const program = buildProgram(options, (found) => (outcome = found));
   let help = '';
-  overAll(program, (command) =>
+  forEachCommand(program, (command) =>
     command.exitOverride().configureOutput({
       writeOut: (text) => (help += text),
       writeErr: () => undefined,
@@ -36,13 +36,13 @@ export async function runLine(words: readonly string[], options: ProgramOptions)
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) return { help };
-    throw new KeyspanError('KeyspanUsage', complaint(error));
+    throw new KeyspanError('KeyspanUsage', formatUsageError(error));
   }
   return outcome ?? { help };
 }
 
 /** Returns the help text for the program, or for the command that `words` names. */
-function helpOf(program: Command, words: readonly string[]): string {
+function getHelpText(program: Command, words: readonly string[]): string {
   let found = program;
   for (const word of words) {
     const next = found.commands.find((command) => command.name() === word);
@@ -52,14 +52,14 @@ function helpOf(program: Command, words: readonly string[]): string {
   return found.helpInformation();
 }
 
-function complaint({ code, message }: CommanderError): string {
+function formatUsageError({ code, message }: CommanderError): string {
   if (code === 'commander.help') return 'No command was given; run help to list the commands';
   return message.replace(/^error: /, '').replaceAll('\n', ' ');
 }
 
-function overAll(command: Command, change: (command: Command) => unknown): void {
+function forEachCommand(command: Command, change: (command: Command) => unknown): void {
   change(command);
-  for (const one of command.commands) overAll(one, change);
+  for (const one of command.commands) forEachCommand(one, change);
 }
 
 type Found = (outcome: Outcome) => void;
@@ -101,7 +101,7 @@ export function buildProgram({ context, single }: ProgramOptions, found: Found):
     .command('help')
     .argument('[command...]')
     .description('show the help of a command')
-    .action((words: string[]) => found({ help: helpOf(program, words) }));
+    .action((words: string[]) => found({ help: getHelpText(program, words) }));
   program
     .command('quit')
     .description('leave interactive mode')

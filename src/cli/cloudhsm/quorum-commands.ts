@@ -2,7 +2,7 @@ import type { QuorumService } from '../../protocol/hsm/session.js';
 import { usageError, type ClusterOptions, type Context } from './context.js';
 import { findReference, type KeyOptions } from './key-commands.js';
 import { writeApproval, writeUnsigned } from './token-files.js';
-import { approvalOf } from './user-commands.js';
+import { readApprovalParam } from './user-commands.js';
 
 /** `quorum token-sign generate`: writes a token for others to sign. */
 export async function generateToken(
@@ -50,7 +50,7 @@ export async function setValue(
 ): Promise<string> {
   const { service, value, clusterId } = options;
   if (!/^[1-8]$/.test(value)) throw usageError('--value must be a whole number from 1 to 8');
-  const params = { service, value: Number(value), ...approvalOf(options) };
+  const params = { service, value: Number(value), ...readApprovalParam(options) };
   await session.act('QuorumSetValue', params, clusterId);
   return 'Set quorum value successful';
 }

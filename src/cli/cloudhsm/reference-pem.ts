@@ -1,6 +1,6 @@
 import { parseHex } from '../../core/bytes.js';
-import { bitString, contentOfPem, der, octetString, pemOf, sequence } from '../../core/der.js';
-import { pointOf, rsaPartsOf } from '../../core/spki.js';
+import { bitString, contentOfPem, der, octetString, encodePem, sequence } from '../../core/der.js';
+import { extractPublicKeyBits, extractRsaParts } from '../../core/spki.js';
 import { CURVES, isCurve } from '../../core/curves.js';
 
 /**
@@ -42,16 +42,16 @@ export function referencePem(
   const number = Buffer.concat([MAGIC, parseHex(key.reference.slice(2))]);
   const spki = contentOfPem(key.publicPem);
   if (encoding === 'cloudhsm-reference-pem') {
-    return pemOf('CLOUDHSM KEY REFERENCE', sequence(octetString(number), spki));
+    return encodePem('CLOUDHSM KEY REFERENCE', sequence(octetString(number), spki));
   }
-  if (key.kind === 'rsa') return pemOf('RSA PRIVATE KEY', rsaPrivateKey(number, spki));
+  if (key.kind === 'rsa') return encodePem('RSA PRIVATE KEY', rsaPrivateKey(number, spki));
   if (!isCurve(key.kind) || key.kind === 'ed25519') return undefined;
   const { bytes } = CURVES[key.kind];
-  return pemOf('EC PRIVATE KEY', ecPrivateKey(number, { spki, bytes }));
+  return encodePem('EC PRIVATE KEY', ecPrivateKey(number, { spki, bytes }));
 }
 
 function rsaPrivateKey(number: Buffer, spki: Buffer): Buffer {
-  const { n, e } = rsaPartsOf(spki);
+  const { n, e } = extractRsaParts(spki);
   const nothing = integer(Buffer.of(0));
   const version = nothing;
   // the primes, their exponents, and the coefficient
@@ -66,7 +66,7 @@ function ecPrivateKey(number: Buffer, key: { spki: Buffer; bytes: number }): Buf
     integer(Buffer.of(1)),
     octetString(filled),
     der(0xa0, curveIn(spki)),
-    der(0xa1, bitString(pointOf(spki))),
+    der(0xa1, bitString(extractPublicKeyBits(spki))),
   );
 }
 

@@ -1,5 +1,5 @@
 import { print, handleUncaughtErrors, exitOnOutputError } from '../terminal/output.js';
-import { printAnswer, messageOf } from './answer.js';
+import { printAnswer, getErrorMessage } from './answer.js';
 import type { ClusterOptions } from './context.js';
 import { readHistory, writeHistory } from './history.js';
 import { runLine } from './program.js';
@@ -24,7 +24,7 @@ export async function runCloudhsmCli(args: readonly string[]): Promise<number> {
     if ('begin' in outcome) await runInteractive(session, terminal, outcome.begin);
     return 0;
   } catch (error) {
-    return printAnswer({ failure: messageOf(error) });
+    return printAnswer({ failure: getErrorMessage(error) });
   } finally {
     await session.end();
   }
@@ -43,7 +43,7 @@ async function runInteractive(
   });
   const context = { session, terminal };
   for (;;) {
-    const line = await terminal.line(promptOf(session));
+    const line = await terminal.line(formatPrompt(session));
     if (line === undefined) return;
     try {
       const words = splitWords(line);
@@ -53,12 +53,12 @@ async function runInteractive(
       if ('data' in outcome) printAnswer(outcome);
       if ('help' in outcome) print(outcome.help.trimEnd());
     } catch (error) {
-      printAnswer({ failure: messageOf(error) });
+      printAnswer({ failure: getErrorMessage(error) });
     }
   }
 }
 
 /** Builds the prompt, which shows the user and cluster if the login named a cluster. */
-function promptOf({ login }: Session): string {
+function formatPrompt({ login }: Session): string {
   return login?.cluster === undefined ? 'aws-cloudhsm > ' : `${login.username}@${login.cluster} > `;
 }

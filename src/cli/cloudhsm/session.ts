@@ -25,9 +25,9 @@ export interface Credentials {
 }
 
 /** Actions that need a login. */
-type OfLogin = Exclude<AdminAction, 'UserLogin' | 'ClusterActivate'>;
+type LoginAction = Exclude<AdminAction, 'UserLogin' | 'ClusterActivate'>;
 /** Actions that need no login. */
-type Open = 'HsmInfo' | 'UserList' | 'QuorumList' | 'QuorumListValues';
+type PublicAction = 'HsmInfo' | 'UserList' | 'QuorumList' | 'QuorumListValues';
 
 /** The connection to the daemon, and the logins that commands share: one per cluster. */
 export class Session {
@@ -55,7 +55,7 @@ export class Session {
   }
 
   /** Runs an action that needs no login. */
-  async query<A extends Open>(action: A, cluster = this.cluster): Promise<AdminResults[A]> {
+  async query<A extends PublicAction>(action: A, cluster = this.cluster): Promise<AdminResults[A]> {
     const login = await this.loginOn(cluster);
     const asked = { cluster: cluster ?? login?.cluster, session: login?.token };
     return await this.#removeIfEnded(login, () => this.call(action, asked));
@@ -102,7 +102,7 @@ export class Session {
    * @param cluster the cluster named by the command, if any; a user must be logged in to it
    * @throws KeyspanError, ServiceError HsmNotLoggedIn without a login
    */
-  async act<A extends OfLogin>(
+  async act<A extends LoginAction>(
     action: A,
     params: object,
     cluster = this.cluster,

@@ -20,13 +20,13 @@ interface HsmToken {
 }
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
-const bytesOf = (text: unknown): Buffer => Buffer.from(String(text), 'base64');
+const decodeBase64 = (text: unknown): Buffer => Buffer.from(String(text), 'base64');
 const sha256 = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
 
 /** Writes the unsigned tokens of all HSMs, for MFA or for registering a key. */
 export function writeUnsigned(path: string, tokens: readonly HsmToken[]): void {
   const all = tokens.map(({ token }) => {
-    const data = bytesOf(token);
+    const data = decodeBase64(token);
     return { approval_data: base64(data), unsigned: base64(sha256(data)), signed: '' };
   });
   writeDocument(path, { version: VERSION, tokens: all });
@@ -42,14 +42,17 @@ export function readSigned(
   given: readonly HsmToken[] = [],
 ): { token: string; signature: string }[] {
   const { tokens } = readDocument(path);
-  if (!Array.isArray(tokens) || tokens.length === 0) throw bad(path, 'it holds no tokens');
-  const known = new Map(given.map(({ token }) => [base64(sha256(bytesOf(token))), String(token)]));
+  if (!Array.isArray(tokens) || tokens.length === 0)
+    throw invalidTokenFile(path, 'it holds no tokens');
+  const known = new Map(
+    given.map(({ token }) => [base64(sha256(decodeBase64(token))), String(token)]),
+  );
   return tokens.map((one: unknown) => {
     const { approval_data: data, unsigned, signed } = (one ?? {}) as Record<string, unknown>;
     const token = readBase64(data) ?? known.get(readBase64(unsigned) ?? '');
-    if (token === undefined) throw bad(path, 'a token has no approval_data');
+    if (token === undefined) throw invalidTokenFile(path, 'a token has no approval_data');
     const signature = readBase64(signed);
-    if (signature === undefined) throw bad(path, 'a token is not signed');
+    if (signature === undefined) throw invalidTokenFile(path, 'a token is not signed');
     return { token, signature };
   });
 }
@@ -60,7 +63,7 @@ export function writeApproval(
   of: { readonly service: string; readonly key?: string | undefined },
   tokens: readonly HsmToken[],
 ): void {
-  const data = Buffer.concat(tokens.map(({ token }) => bytesOf(token)));
+  const data = Buffer.concat(tokens.map(({ token }) => decodeBase64(token)));
   const key = of.key === undefined ? {} : { service: of.service, key_reference: of.key };
   writeDocument(path, {
     version: VERSION,
@@ -85,13 +88,14 @@ export interface ApprovalFile {
 export function readApproval(path: string): ApprovalFile {
   const { approval_data, signatures } = readDocument(path);
   const data = readBase64(approval_data);
-  if (data === undefined) throw bad(path, 'it has no approval_data');
-  if (!Array.isArray(signatures)) throw bad(path, 'it has no list of signatures');
+  if (data === undefined) throw invalidTokenFile(path, 'it has no approval_data');
+  if (!Array.isArray(signatures)) throw invalidTokenFile(path, 'it has no list of signatures');
   const read = signatures.map((one: unknown) => {
     const { username, role, signature: signed } = (one ?? {}) as Record<string, unknown>;
-    if (typeof username !== 'string') throw bad(path, 'a signature has no username');
+    if (typeof username !== 'string') throw invalidTokenFile(path, 'a signature has no username');
     const signature = readBase64(signed);
-    if (signature === undefined) throw bad(path, `the signature of ${username} is not base64`);
+    if (signature === undefined)
+      throw invalidTokenFile(path, `the signature of ${username} is not base64`);
     return { username, signature, ...(typeof role === 'string' && role !== '' && { role }) };
   });
   return { data, signatures: read };
@@ -104,13 +108,13 @@ function readBase64(value: unknown): string | undefined {
   return text !== '' && parseBase64(text) ? text : undefined;
 }
 
-const bad = (path: string, what: string): KeyspanError =>
+const invalidTokenFile = (path: string, what: string): KeyspanError =>
   usageError(`The file ${printable(path)} is not a token file: ${what}`);
 
 function readDocument(path: string): Record<string, unknown> {
   const value = readInputFile(path, LIMITS.token_file_max_bytes, decodeJson);
   if (typeof value === 'object' && value !== null) return value as Record<string, unknown>;
-  throw bad(path, 'it is not a JSON object');
+  throw invalidTokenFile(path, 'it is not a JSON object');
 }
 
 function writeDocument(path: string, document: object): void {

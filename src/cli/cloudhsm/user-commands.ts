@@ -43,13 +43,13 @@ export async function activate(
 }
 
 /** Reads the approval parameter from the token file, if one was given. */
-export const approvalOf = ({ approval }: { readonly approval?: string }): object =>
+export const readApprovalParam = ({ approval }: { readonly approval?: string }): object =>
   approval === undefined ? {} : { approval: readApproval(approval) };
 
 /** `user create`: creates the user on every reachable HSM. Admins only. */
 export async function createUser(context: Context, options: PasswordOptions): Promise<unknown> {
   const user = await withNewPassword(context, options);
-  const params = { ...user, ...approvalOf(options) };
+  const params = { ...user, ...readApprovalParam(options) };
   return await context.session.act('UserCreate', params, options.clusterId);
 }
 
@@ -57,7 +57,11 @@ export async function createUser(context: Context, options: PasswordOptions): Pr
 export async function deleteUser({ session }: Context, options: UserOptions): Promise<unknown> {
   const { username, role, clusterId } = options;
   checkName(username);
-  return await session.act('UserDelete', { username, role, ...approvalOf(options) }, clusterId);
+  return await session.act(
+    'UserDelete',
+    { username, role, ...readApprovalParam(options) },
+    clusterId,
+  );
 }
 
 /**
@@ -73,7 +77,7 @@ export async function changePassword(
 ): Promise<unknown> {
   const user = await withNewPassword(context, options);
   const { deregisterMfa, deregisterQuorum } = options;
-  const params = { ...user, deregisterMfa, deregisterQuorum, ...approvalOf(options) };
+  const params = { ...user, deregisterMfa, deregisterQuorum, ...readApprovalParam(options) };
   return await context.session.act('UserChangePassword', params, options.clusterId);
 }
 
@@ -104,10 +108,11 @@ export async function changeMfa(
 ): Promise<unknown> {
   const { session, terminal } = context;
   const { clusterId, token, changePassword: password, changeQuorum } = options;
-  const isOver = options.deregister === true || options.disable === true;
-  if (isOver === (token !== undefined)) throw usageError('Give either --token or --deregister');
+  const isDeregistering = options.deregister === true || options.disable === true;
+  if (isDeregistering === (token !== undefined))
+    throw usageError('Give either --token or --deregister');
   const user = await withNewPassword(context, { ...options, password });
-  const common = { ...user, changeQuorum, ...approvalOf(options) };
+  const common = { ...user, changeQuorum, ...readApprovalParam(options) };
   if (token === undefined) return await session.act('UserChangeMfa', common, clusterId);
   const asked = { service: 'registration' };
   const { tokens } = await session.act('QuorumGenerate', asked, clusterId);

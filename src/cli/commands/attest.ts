@@ -34,7 +34,7 @@ export async function makeAttestation(options: AttestOptions): Promise<number> {
   }
   const pcrs = { 0: ZEROS, 1: ZEROS, 2: ZEROS, ...readRegisters(pcr) };
   const publicKey = readInputFile(options.publicKey, LIMITS.pem_file_max_bytes, readEnclaveKey);
-  const root = await rootOf(options.root ?? findHome(options.home).attestationRoot);
+  const root = await readOrCreateRoot(options.root ?? findHome(options.home).attestationRoot);
   const instance = `i-${randomBytes(8).toString('hex')}`;
   const module_id = `${instance}-enc${randomBytes(8).toString('hex')}`;
   const document = await attest(root, { module_id, pcrs, public_key: publicKey });
@@ -53,8 +53,8 @@ function readRegisters(given: Readonly<Record<string, string>> = {}): Record<str
     const digits = value.replace(/^0x/, '');
     const isIndex = /^\d{1,2}$/.test(index) && Number(index) < REGISTERS;
     if (isIndex && REGISTER.test(digits)) return [Number(index), Buffer.from(digits, 'hex')];
-    const sentence = '--pcr must be N=HEX, with N from 0 to 31 and 32 to 64 bytes in hexadecimal';
-    throw new KeyspanError('KeyspanUsage', sentence);
+    const message = '--pcr must be N=HEX, with N from 0 to 31 and 32 to 64 bytes in hexadecimal';
+    throw new KeyspanError('KeyspanUsage', message);
   });
   return Object.fromEntries(read) as Record<string, Uint8Array>;
 }
@@ -66,7 +66,7 @@ function readEnclaveKey(bytes: Buffer): Buffer {
 }
 
 /** Reads the root, creating it if it does not exist. */
-async function rootOf(path: string): Promise<Buffer> {
+async function readOrCreateRoot(path: string): Promise<Buffer> {
   if (!existsSync(path)) {
     const root = await makeRoot();
     // another command may be faster; then its root counts

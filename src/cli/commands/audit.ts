@@ -15,7 +15,7 @@ import { EXIT, print, printJson } from '../terminal/output.js';
 const POLL_MS = 200;
 const READ_BYTES = 64 * 1024;
 
-const nameOf = (age: number): string => (age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
+const formatFileName = (age: number): string => (age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`);
 
 /**
  * Checks that no line of the audit log was altered, removed, moved or cut off. If the daemon is
@@ -24,7 +24,7 @@ const nameOf = (age: number): string => (age === 0 ? 'audit.jsonl' : `audit.${ag
 export async function verifyAudit(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
   // fetch the seal before reading the files, so that an intact log is sure to contain it
-  const anchor = await askHead(home);
+  const anchor = await fetchChainHead(home);
   const files = readFiles(home).reverse();
   // with an anchor, the check itself reports missing files
   if (!anchor) requireSome(files, home);
@@ -34,7 +34,7 @@ export async function verifyAudit(options: SharedOptions): Promise<number> {
   return report.whole ? EXIT.ok : EXIT.failed;
 }
 
-async function askHead(home: Home): Promise<ChainHead | undefined> {
+async function fetchChainHead(home: Home): Promise<ChainHead | undefined> {
   try {
     const head = await callAdmin(home, 'AuditHead');
     return head.sequence > 0 ? head : undefined;
@@ -57,8 +57,8 @@ function readFiles({ audit }: Home): ReadFile[] {
   const known = new Set<number>();
   const files: ReadFile[] = [];
   for (let age = 0; age < LIMITS.audit_files_max; age += 1) {
-    const name = nameOf(age);
-    const file = openIfThere(join(audit, name));
+    const name = formatFileName(age);
+    const file = openIfExists(join(audit, name));
     if (file === undefined) continue;
     try {
       const { ino } = fstatSync(file);
@@ -77,7 +77,7 @@ function requireSome(files: readonly ReadFile[], { audit }: Home): void {
   throw new KeyspanError('KeyspanUsage', `there is no audit log in ${audit}`);
 }
 
-function openIfThere(path: string): number | undefined {
+function openIfExists(path: string): number | undefined {
   try {
     return openSync(path, 'r');
   } catch (error) {
@@ -156,7 +156,7 @@ function lastLines(files: readonly AuditText[], options: TailOptions): string[] 
 
 type Entry = Readonly<Record<string, unknown>>;
 
-function entryIn(line: string): Entry | undefined {
+function parseEntry(line: string): Entry | undefined {
   try {
     return JSON.parse(line) as Entry;
   } catch {
@@ -169,14 +169,20 @@ function isWanted(line: string, { event, key }: TailOptions): boolean {
   if (line === '' || (line.startsWith(SEAL_START) && event !== 'audit.seal')) return false;
   if (key !== undefined && !line.includes(key)) return false;
   if (event === undefined && key === undefined) return true;
-  const entry = entryIn(line) ?? {};
+  const entry = parseEntry(line) ?? {};
   if (event !== undefined && ![entry['eventName'], entry['event'], entry['action']].includes(event))
     return false;
-  return key === undefined || namesOf(entry).some((name) => name.includes(key));
+  return key === undefined || listResourceNames(entry).some((name) => name.includes(key));
 }
 
 /** Lists the resources that an entry mentions. */
-function namesOf({ resources, requestParameters, resource, target, key }: Entry): string[] {
+function listResourceNames({
+  resources,
+  requestParameters,
+  resource,
+  target,
+  key,
+}: Entry): string[] {
   const { keyId, targetKeyId, aliasName } = (requestParameters ?? {}) as Entry;
   const listed = Array.isArray(resources) ? resources.map((one) => (one as Entry)['ARN']) : [];
   const all: unknown[] = [...listed, keyId, targetKeyId, aliasName, resource, target, key];
@@ -189,7 +195,7 @@ function show(line: string, { json }: TailOptions): void {
 
 /** Formats an entry: time, caller, action, resource, result, HSM. */
 export function formatAuditLine(line: string): string {
-  const entry = entryIn(line);
+  const entry = parseEntry(line);
   if (!entry) return line;
   if (entry['eventVersion'] !== undefined) return formatCall(entry);
   const { time, event, sequence: _, ...rest } = entry;
@@ -229,7 +235,7 @@ class Follower {
 
   /** @param read the part of the current file that was already read */
   static async open({ audit }: Home, read: ReadFile | undefined): Promise<Follower> {
-    const path = join(audit, nameOf(0));
+    const path = join(audit, formatFileName(0));
     const file = await open(path, 'r');
     const isSame = (await file.stat()).ino === read?.ino;
     return new Follower(path, file, isSame ? read.bytes.lastIndexOf(0x0a) + 1 : 0);

@@ -70,14 +70,16 @@ export async function importBackup(
     ? DaemonFile.forInput(file, LIMITS.backup_file_max_bytes)
     : new DaemonFile(file, resolve(file));
   const params = { path: input.path, ...(region !== undefined && { region }) };
-  const backup = await input.during(importBy(findHome(options.home), params, passphrases));
+  const backup = await input.during(
+    importWithPassphrases(findHome(options.home), params, passphrases),
+  );
   if (options.json) printJson(backup);
   else print(line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`);
   return EXIT.ok;
 }
 
 /** Tries the passphrases in order. */
-async function importBy(
+async function importWithPassphrases(
   home: Home,
   params: object,
   passphrases: readonly string[],
@@ -88,6 +90,6 @@ async function importBy(
   } catch (error) {
     const isSealed = error instanceof ServiceError && error.code === 'KeyspanBackupRefused';
     if (!isSealed || others.length === 0) throw error;
-    return await importBy(home, params, others);
+    return await importWithPassphrases(home, params, others);
   }
 }

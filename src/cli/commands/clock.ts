@@ -52,14 +52,14 @@ const DURATION = /^-?(?:\d{1,9}[wdhms])+$/;
  */
 export function durationMs(text: string): number {
   if (!DURATION.test(text)) {
-    const sentence = `${text} is not a duration: write 30d, 12h or 2w, or combine w, d, h, m and s`;
-    throw new KeyspanError('KeyspanUsage', sentence);
+    const message = `${text} is not a duration: write 30d, 12h or 2w, or combine w, d, h, m and s`;
+    throw new KeyspanError('KeyspanUsage', message);
   }
   let ms = 0;
   for (const [, count = '', unit] of text.matchAll(/(\d+)([wdhms])/g)) {
     ms += Number(count) * UNITS_MS[unit as Unit];
   }
-  if (ms > LIMITS.civil_offset_max_ms) {
+  if (ms > LIMITS.simulated_offset_max_ms) {
     throw new KeyspanError('KeyspanUsage', `${text} is more than 50 years`);
   }
   return text.startsWith('-') ? -ms : ms;

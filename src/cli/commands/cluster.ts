@@ -12,8 +12,8 @@ export async function checkCluster(
   options: SharedOptions & { readonly repair?: boolean },
 ): Promise<number> {
   const params = { repair: options.repair ?? false };
-  const patienceMs = LIMITS.join_timeout_ms;
-  const check = await callAdmin(findHome(options.home), 'ClusterCheck', params, patienceMs);
+  const timeoutMs = LIMITS.join_timeout_ms;
+  const check = await callAdmin(findHome(options.home), 'ClusterCheck', params, timeoutMs);
   if (options.json) printJson(check);
   else print(checkText(check));
   return check.clean ? EXIT.ok : EXIT.failed;
@@ -28,9 +28,9 @@ export async function discardUnknown(
     throw new KeyspanError('KeyspanUsage', 'give either keys or --all');
   }
   const params = all ? {} : { keys };
-  const patienceMs = LIMITS.join_timeout_ms;
+  const timeoutMs = LIMITS.join_timeout_ms;
   const home = findHome(options.home);
-  const outcome = await callAdmin(home, 'ClusterDiscardUnknown', params, patienceMs);
+  const outcome = await callAdmin(home, 'ClusterDiscardUnknown', params, timeoutMs);
   if (options.json) printJson(outcome);
   else print(discardedText(outcome));
   return EXIT.ok;

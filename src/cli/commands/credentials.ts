@@ -10,8 +10,8 @@ export async function credentials(options: SharedOptions): Promise<number> {
     printJson(document);
     return EXIT.ok;
   }
-  const rows = Object.entries(document).flatMap(([kind, members]) =>
-    Object.entries(members as Record<string, string>).map(([name, value]) => [kind, name, value]),
+  const rows = Object.entries(document).flatMap(([kind, fields]) =>
+    Object.entries(fields as Record<string, string>).map(([name, value]) => [kind, name, value]),
   );
   print(table(['WHAT', 'MEMBER', 'VALUE'], rows));
   return EXIT.ok;

@@ -28,7 +28,7 @@ export async function decrypt(options: DecryptOptions): Promise<number> {
     return EXIT.ok;
   } catch (cause) {
     if (!isKeyspanError(cause, 'KeyspanFileFormat')) throw cause;
-    const sentence = `${inputName(options.file)}: ${cause.message}`;
-    throw new KeyspanError(cause.code, sentence, { cause });
+    const message = `${inputName(options.file)}: ${cause.message}`;
+    throw new KeyspanError(cause.code, message, { cause });
   }
 }

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { parse } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, homeDirectory, type Home } from '../../core/system/home.js';
-import { foreignEntries, isHome, removeHome } from '../../core/system/home-contents.js';
+import { listUnrelatedEntries, isHome, removeHome } from '../../core/system/home-contents.js';
 import { LIMITS } from '../../core/limits.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
@@ -60,9 +60,9 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<number | 
     process.kill(running.pid, 'SIGTERM');
     return running.pid;
   }
-  const hindrance = whyUnreachable(home);
-  if (hindrance === undefined) return undefined;
-  throw new KeyspanError('KeyspanConnection', hindrance);
+  const reason = whyUnreachable(home);
+  if (reason === undefined) return undefined;
+  throw new KeyspanError('KeyspanConnection', reason);
 }
 
 /**
@@ -75,6 +75,6 @@ export function checkDeletable(home: Home): void {
   if (!existsSync(root)) return;
   const user = homeDirectory();
   const broad = root === parse(root).root || `${user ?? ''}/`.startsWith(`${root}/`);
-  if (!broad && (isHome(home) || foreignEntries(home).length === 0)) return;
+  if (!broad && (isHome(home) || listUnrelatedEntries(home).length === 0)) return;
   throw new KeyspanError('KeyspanRefused', `${root} does not look like a Keyspan home`);
 }

@@ -4,7 +4,7 @@ import { findHome, type Home } from '../../core/system/home.js';
 import type { CredentialsDocument, InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
 import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
-import { addressOf, applicationSocket } from '../pkcs11/module.js';
+import { formatSocketAddress, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule } from '../pkcs11/own-module.js';
 import type { SharedOptions } from '../global-options.js';
 
@@ -126,7 +126,7 @@ export function clientVariables({
     ...endpointVariables(status),
     ...credentialVariables(credentials.rootAccessKey),
     // the HSM user for programs that use the HSMs directly
-    ...(cryptoUser && { CLOUDHSM_PIN: pinOf(cryptoUser) }),
+    ...(cryptoUser && { CLOUDHSM_PIN: formatPin(cryptoUser) }),
     ...pkcs11Variables(applicationSocket(home), module, credentials),
   };
 }
@@ -160,7 +160,7 @@ export const credentialVariables = (key: Credentials): Record<string, string> =>
   ...(key.sessionToken !== undefined && { AWS_SESSION_TOKEN: key.sessionToken }),
 });
 
-const pinOf = ({ username, password }: { username: string; password: string }): string =>
+const formatPin = ({ username, password }: { username: string; password: string }): string =>
   `${username}:${password}`;
 
 /**
@@ -173,21 +173,21 @@ export const pkcs11Variables = (
   module: string | undefined,
   { cryptoUser }: Partial<CredentialsDocument> = {},
 ): Record<string, string> => ({
-  P11_KIT_SERVER_ADDRESS: addressOf(socket),
+  P11_KIT_SERVER_ADDRESS: formatSocketAddress(socket),
   KEYSPAN_PKCS11_SOCKET: socket,
   ...(module !== undefined && { KEYSPAN_PKCS11_MODULE: module }),
-  ...(cryptoUser && { KEYSPAN_P11_PIN: pinOf(cryptoUser) }),
+  ...(cryptoUser && { KEYSPAN_P11_PIN: formatPin(cryptoUser) }),
 });
 
 /** Formats variables for a POSIX shell, or for GitHub's `$GITHUB_ENV`. */
 export function formatVariables(
   variables: Readonly<Record<string, string>>,
-  form: 'shell' | 'github',
+  format: 'shell' | 'github',
 ): string {
   const quote = (value: string): string => `'${value.replaceAll("'", String.raw`'\''`)}'`;
   return Object.entries(variables)
     .map(([name, value]) =>
-      form === 'shell' ? `export ${name}=${quote(value)}` : `${name}=${value}`,
+      format === 'shell' ? `export ${name}=${quote(value)}` : `${name}=${value}`,
     )
     .join('\n');
 }

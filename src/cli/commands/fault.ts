@@ -28,7 +28,7 @@ export interface FaultOptions extends SharedOptions, FaultSettings {
  * Converts the options to a fault action. Exactly one of the four must be given.
  * @throws KeyspanError KeyspanUsage
  */
-function actionOf({ delay, error, drop, crash }: FaultSettings): FaultAction {
+function parseFaultAction({ delay, error, drop, crash }: FaultSettings): FaultAction {
   const actions: FaultAction[] = [];
   if (delay !== undefined) actions.push({ do: 'delay', ms: delay });
   if (error !== undefined) actions.push({ do: 'error', ckr: error });
@@ -43,14 +43,14 @@ function actionOf({ delay, error, drop, crash }: FaultSettings): FaultAction {
 }
 
 /** @throws the same errors as `parseFaultAction` */
-export function ruleOf(settings: FaultSettings): FaultRule {
+export function buildFaultRule(settings: FaultSettings): FaultRule {
   const { operation, when, nth, times } = settings;
-  return { operation, when, nth, times, action: actionOf(settings) };
+  return { operation, when, nth, times, action: parseFaultAction(settings) };
 }
 
 export async function addFault(options: FaultOptions): Promise<number> {
   const { hsm, operation } = options;
-  const params = { hsm, rule: ruleOf(options) };
+  const params = { hsm, rule: buildFaultRule(options) };
   const { id } = await callAdmin(findHome(options.home), 'FaultAdd', params);
   if (options.json) printJson({ id });
   else print(line`Added fault ${id} to ${hsm} for ${operation}.`);

@@ -7,7 +7,7 @@ import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
 import { writeOutputFile } from '../files/file-target.js';
 import { formatConfiguration, isJavaPath, type Tool } from '../pkcs11/configuration.js';
 import { diagnose } from '../pkcs11/doctor.js';
-import { addressOf, applicationSocket } from '../pkcs11/module.js';
+import { formatSocketAddress, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule, isFoundWithoutSocket } from '../pkcs11/own-module.js';
 import { forwardApplications, type ForwardOptions } from '../pkcs11/forward.js';
 import { pipeApplication, type RemoteOptions } from '../pkcs11/stdio.js';
@@ -39,7 +39,7 @@ export async function pkcs11Config(
   const isRemote = tool === 'p11-kit' && (options.stock || !isFoundWithoutSocket(home));
   const needsModule = tool !== 'module' && !isRemote;
   const module = needsModule ? await moduleFor(options) : '';
-  const entry = isRemote ? `remote: ${addressOf(socket)}` : `module: ${module}`;
+  const entry = isRemote ? `remote: ${formatSocketAddress(socket)}` : `module: ${module}`;
   const text = formatConfiguration(tool, { module, socket, entry });
   if (tool === 'java' && !isJavaPath(module)) {
     const advice = 'Link or copy the module to an ASCII path, and put that in the line "library".';

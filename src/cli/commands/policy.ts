@@ -21,23 +21,23 @@ export interface ExplainOptions extends SharedOptions {
 export async function explainPolicy(options: ExplainOptions): Promise<number> {
   const { principal, action, key, context = {}, condition = {} } = options;
   const question = { principal, action, key, encryptionContext: context, conditions: condition };
-  const told = await callAdmin(findHome(options.home), 'PolicyExplain', question);
-  if (options.json) printJson(told);
-  else print(formatExplanation(told));
-  return told.allowed ? EXIT.ok : EXIT.failed;
+  const explanation = await callAdmin(findHome(options.home), 'PolicyExplain', question);
+  if (options.json) printJson(explanation);
+  else print(formatExplanation(explanation));
+  return explanation.allowed ? EXIT.ok : EXIT.failed;
 }
 
 /**
  * Formats an explanation: each policy with its statements and the conditions that did not match,
  * then the decision.
  */
-export function formatExplanation(told: PolicyExplanation): string {
-  const walk = told.policies.map(({ type, statements }) =>
+export function formatExplanation(explanation: PolicyExplanation): string {
+  const walk = explanation.policies.map(({ type, statements }) =>
     [type, ...statements.flatMap(formatStatement)].join('\n'),
   );
-  const hasOwn = told.policies.some(({ type }) => type === 'identity-based policy');
+  const hasOwn = explanation.policies.some(({ type }) => type === 'identity-based policy');
   const none = hasOwn ? [] : ['identity-based policy\n  none'];
-  const verdict = `${told.allowed ? 'ALLOWED' : 'DENIED'}: ${printable(told.reason)}`;
+  const verdict = `${explanation.allowed ? 'ALLOWED' : 'DENIED'}: ${printable(explanation.reason)}`;
   return [...walk, ...none, verdict].join('\n\n');
 }
 

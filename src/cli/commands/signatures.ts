@@ -36,7 +36,7 @@ export async function verify(options: VerifyOptions): Promise<number> {
     const Signature = toKmsSignature(given, request.SigningAlgorithm);
     return await kms.verify({ ...request, Signature }).catch((error: unknown) => {
       const what = `the ${request.SigningAlgorithm} signature of ${inputName(file)}`;
-      throw explained(error, `${signature} is not ${what}`);
+      throw withMessage(error, `${signature} is not ${what}`);
     });
   });
   if (options.json) printJson(answer);
@@ -58,7 +58,7 @@ function toKmsSignature(signature: Buffer, algorithm: string): Buffer {
 }
 
 /** Adds a message to the error, because KMS rejects an invalid signature without one. */
-const explained = (error: unknown, sentence: string): unknown =>
+const withMessage = (error: unknown, message: string): unknown =>
   error instanceof ServiceError && error.message === ''
-    ? new ServiceError(error.code, sentence)
+    ? new ServiceError(error.code, message)
     : error;

@@ -6,7 +6,7 @@ import { readMetrics } from '../metrics-text.js';
 import { EXIT, print } from '../terminal/output.js';
 import { Screen } from '../terminal/screen.js';
 import type { SharedOptions } from '../global-options.js';
-import { frameOf, frameText, type Frame, type Observation } from '../top-frame.js';
+import { computeFrame, frameText, type Frame, type Observation } from '../top-frame.js';
 
 const INTERVAL_MS = 1_000;
 
@@ -48,7 +48,7 @@ async function* frames(home: Home, signal: AbortSignal): AsyncGenerator<Frame> {
     await pause(INTERVAL_MS, signal);
     if (signal.aborted) return;
     const after = await observe(home);
-    yield frameOf(before, after);
+    yield computeFrame(before, after);
     before = after;
   }
 }

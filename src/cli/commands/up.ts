@@ -145,9 +145,9 @@ function forwardSignals(
   settings: { readonly detached: boolean },
 ): () => void {
   // a terminal also sends Ctrl-C to a daemon in the same foreground group
-  const told = process.stdin.isTTY && !settings.detached;
+  const daemonGetsCtrlC = process.stdin.isTTY && !settings.detached;
   const forward = (signal: NodeJS.Signals): void => {
-    if (signal === 'SIGINT' && told) return;
+    if (signal === 'SIGINT' && daemonGetsCtrlC) return;
     // a closed terminal should also stop the daemon gracefully
     child.kill(signal === 'SIGHUP' ? 'SIGTERM' : signal);
   };

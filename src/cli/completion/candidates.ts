@@ -3,10 +3,10 @@ import { deadlineIn, within } from '../../core/deadline.js';
 import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
 import { connectToCluster } from '../cluster-client.js';
-import { continuationOf, type Candidate } from './command-line.js';
+import { findContinuation, type Candidate } from './command-line.js';
 
 /** Kept short, because the user is waiting after pressing Tab. */
-const PATIENCE_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 /** the largest page that KMS returns */
 const KEYS_MAX = 1_000;
 
@@ -21,8 +21,10 @@ export async function candidatesFor(
   const whole = words.at(-1) ?? '';
   const [, option = '', value = whole] = /^(--[\w-]+)=([^]*)$/.exec(whole) ?? [];
   // bash splits `--option=value` and passes `=` as a separate word; other shells do not
-  const before = [...words.slice(0, -1), option].flatMap(atEquals).filter((word) => word !== '');
-  const { candidates, ids, home } = continuationOf(program, before);
+  const before = [...words.slice(0, -1), option]
+    .flatMap(splitAtEquals)
+    .filter((word) => word !== '');
+  const { candidates, ids, home } = findContinuation(program, before);
   const typed = value === '=' ? '' : value;
   return [...candidates, ...(ids ? await liveIds(ids, home) : [])]
     .filter((one) => one.value.startsWith(typed))
@@ -30,14 +32,14 @@ export async function candidatesFor(
     .map((one) => (option === '' ? one : { ...one, value: `${option}=${one.value}` }));
 }
 
-const atEquals = (word: string): string[] =>
+const splitAtEquals = (word: string): string[] =>
   word.startsWith('--') ? word.split(/=([^]*)/, 2) : [word === '=' ? '' : word];
 
 /** Lists an installation's HSM or KMS key ids, or nothing if it is not running. */
 async function liveIds(ids: 'hsms' | 'keys', home: string | undefined): Promise<Candidate[]> {
   const asked = ids === 'hsms' ? hsmIds(home) : keyIds(home);
   try {
-    return await within(asked, deadlineIn(PATIENCE_MS), 'the ids');
+    return await within(asked, deadlineIn(TIMEOUT_MS), 'the ids');
   } catch {
     return [];
   }

@@ -28,9 +28,9 @@ interface Position {
 }
 
 /** @param words the complete words before the cursor, without the program name */
-export function continuationOf(program: Command, words: readonly string[]): Continuation {
+export function findContinuation(program: Command, words: readonly string[]): Continuation {
   const at = words.reduce(follow, { command: program, given: 0 });
-  return { ...nextOf(at), home: at.home };
+  return { ...listNextWords(at), home: at.home };
 }
 
 function follow(at: Position, word: string): Position {
@@ -44,28 +44,28 @@ function follow(at: Position, word: string): Position {
   return inner ? { ...at, command: inner, given: 0 } : { ...at, given: given + 1 };
 }
 
-function nextOf({ command, option, given }: Position): Continuation {
-  if (option) return valuesOf(option, command);
+function listNextWords({ command, option, given }: Position): Continuation {
+  if (option) return listValues(option, command);
   const help = command.createHelp();
   const options = help.visibleOptions(command).map(({ long, description }) => [long, description]);
   const commands = help.visibleCommands(command).map((one) => [one.name(), one.description()]);
   const { registeredArguments: all } = command;
   const last = all.at(-1);
-  const values = valuesOf(all[given] ?? (last?.variadic ? last : undefined), command);
+  const values = listValues(all[given] ?? (last?.variadic ? last : undefined), command);
   return { ...values, candidates: [...values.candidates, ...listed([...commands, ...options])] };
 }
 
 const listed = (all: readonly (readonly (string | undefined)[])[]): Candidate[] =>
   all.map(([value = '', description = '']) => ({ value, description }));
 
-function valuesOf(one: Option | Argument | undefined, command: Command): Continuation {
+function listValues(one: Option | Argument | undefined, command: Command): Continuation {
   return {
     candidates: listed((one?.argChoices ?? []).map((value) => [value])),
-    ids: idsOf(one, command),
+    ids: getIdKind(one, command),
   };
 }
 
-function idsOf(one: Option | Argument | undefined, command: Command): Continuation['ids'] {
+function getIdKind(one: Option | Argument | undefined, command: Command): Continuation['ids'] {
   if (!one) return undefined;
   const name = 'long' in one ? one.long : one.name();
   if (name === '--hsm' || (name === 'id' && command.parent?.name() === 'hsm')) return 'hsms';

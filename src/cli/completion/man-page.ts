@@ -13,9 +13,9 @@ export function manPage(program: Command): string {
     '.I COMMAND',
     '[options]',
     '.SH OPTIONS',
-    ...optionsOf(program),
+    ...formatOptions(program),
     '.SH COMMANDS',
-    ...program.commands.flatMap((one) => sectionsOf(one, [name])),
+    ...program.commands.flatMap((one) => formatSections(one, [name])),
     '.SH SEE ALSO',
     `The manual is in the package's folder`,
     '.IR docs .',
@@ -24,23 +24,24 @@ export function manPage(program: Command): string {
 }
 
 /** Formats the section of a leaf command, or the sections of a group's subcommands. */
-function sectionsOf(command: Command, path: readonly string[]): string[] {
+function formatSections(command: Command, path: readonly string[]): string[] {
   if (!isVisible(command)) return [];
   const words = [...path, command.name()];
-  if (command.commands.length > 0) return command.commands.flatMap((one) => sectionsOf(one, words));
+  if (command.commands.length > 0)
+    return command.commands.flatMap((one) => formatSections(one, words));
   const { registeredArguments: all } = command;
   return [
     `.SS ${text([...words, ...all.map(placeholder)].join(' '))}`,
-    sentence(command.description()),
+    capitalized(command.description()),
     ...all.flatMap((one) => entry(placeholder(one), one.description)),
-    ...optionsOf(command),
+    ...formatOptions(command),
   ];
 }
 
 const isVisible = (command: Command): boolean =>
   command.parent?.createHelp().visibleCommands(command.parent).includes(command) === true;
 
-const optionsOf = (command: Command): string[] =>
+const formatOptions = (command: Command): string[] =>
   command
     .createHelp()
     .visibleOptions(command)
@@ -52,9 +53,9 @@ const placeholder = (one: Argument): string => {
 };
 
 const entry = (term: string, description: string): string[] =>
-  description === '' ? [] : ['.TP', `.B ${text(term)}`, sentence(description)];
+  description === '' ? [] : ['.TP', `.B ${text(term)}`, capitalized(description)];
 
-const sentence = (words: string): string => text(words.charAt(0).toUpperCase() + words.slice(1));
+const capitalized = (words: string): string => text(words.charAt(0).toUpperCase() + words.slice(1));
 
 /** Escapes plain text for roff, where a line must not begin with a control character. */
 const text = (plain: string): string =>

@@ -6,7 +6,7 @@ import { decodeJson, parseInputJson } from '../../core/text/input-json.js';
 import { decodeText } from '../../core/text/input-text.js';
 import { findSimilarName } from '../../core/text/similar-name.js';
 import { isKmsAction, KMS_ACTIONS } from '../../protocol/aws/kms.js';
-import { structure, type Members, type Shape } from '../../protocol/aws/shapes.js';
+import { structure, type Fields, type Shape } from '../../protocol/aws/shapes.js';
 import { checkPolicySyntax } from './policy-file.js';
 
 /**
@@ -19,7 +19,7 @@ export function readParams(action: string, text: string): Record<string, unknown
   if (typeof params !== 'object' || params === null || Array.isArray(params)) {
     throw new KeyspanError('KeyspanUsage', 'the parameters are not a JSON object');
   }
-  const shape = isKmsAction(action) ? structure<Members>(KMS_ACTIONS[action]) : undefined;
+  const shape = isKmsAction(action) ? structure<Fields>(KMS_ACTIONS[action]) : undefined;
   return readValue(params, shape, action) as Record<string, unknown>;
 }
 
@@ -67,7 +67,7 @@ function readString(value: string, path: string): string {
   return text;
 }
 
-function unknownField(path: string, name: string, fields: Members): KeyspanError {
+function unknownField(path: string, name: string, fields: Fields): KeyspanError {
   const known = Object.keys(fields);
   const similar = findSimilarName(name, known);
   const advice = similar ? `Did you mean "${similar}"?` : `Its fields are ${known.join(', ')}.`;

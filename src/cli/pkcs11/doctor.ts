@@ -13,7 +13,7 @@ import {
   findClientModule,
   findModuleFile,
   hasOpensslEngine,
-  pathOf,
+  parseSocketAddress,
 } from './module.js';
 import { applicationModule, isFoundWithoutSocket } from './own-module.js';
 import { loadModules } from '../requirements.js';
@@ -42,12 +42,12 @@ export async function diagnose(
   home: Home,
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<Finding[]> {
-  const status = await statusOf(home);
+  const status = await fetchStatus(home);
   const here = [...(await modules()), ...tools(env)];
   const other = givenSocket(env)?.path;
   // a service that has access through a group uses another user's installation
   if (!status && other !== undefined && other !== applicationSocket(home)) {
-    return [await foreign(other), ...here];
+    return [await checkOtherUsersSocket(other), ...here];
   }
   const needed = machine();
   return [
@@ -81,7 +81,7 @@ function machine(): Finding[] {
   ];
 }
 
-async function statusOf(home: Home): Promise<InstallationStatus | undefined> {
+async function fetchStatus(home: Home): Promise<InstallationStatus | undefined> {
   try {
     return await callAdmin(home, 'Status');
   } catch (error) {
@@ -108,8 +108,8 @@ function daemon(status: InstallationStatus | undefined): Finding[] {
 }
 
 /** Checks the socket of another user's daemon. */
-async function foreign(path: string): Promise<Finding> {
-  const answer = await answerOf(path);
+async function checkOtherUsersSocket(path: string): Promise<Finding> {
+  const answer = await probeSocket(path);
   if (answer === 'yes') return fine(`${path} responds`);
   if (answer !== 'EACCES') return wrong(`nothing responds on ${path}`, 'Is its daemon running?');
   const advice =
@@ -132,7 +132,7 @@ async function socket(home: Home): Promise<Finding[]> {
     found.push(wrong(`${path} belongs to another user`, 'Run the daemon as yourself.'));
   } else if ((mode & (isGroups ? 0o007 : 0o077)) !== 0) {
     found.push(wrong(`other users can open ${path}`, `chmod 600 ${path}`));
-  } else if ((await answerOf(path)) === 'yes') {
+  } else if ((await probeSocket(path)) === 'yes') {
     const whose = isGroups ? `accessible to you and group ${gid}` : 'accessible only to you';
     found.push(fine(`${path} is ${whose}, and responds`));
   } else found.push(wrong(`nothing responds on ${path}`, 'keyspan down, then keyspan up --detach'));
@@ -143,7 +143,7 @@ async function socket(home: Home): Promise<Finding[]> {
  * Tests whether the socket speaks p11-kit's protocol, which begins with one byte in each direction.
  * Returns `yes`, a system error code, or `no`.
  */
-async function answerOf(path: string): Promise<string> {
+async function probeSocket(path: string): Promise<string> {
   const stream = createConnection(path);
   try {
     stream.write(Buffer.of(0));
@@ -165,7 +165,7 @@ function givenSocket(env: Environment): { name: string; value: string; path?: st
   const own = readVariable('KEYSPAN_PKCS11_SOCKET', env);
   if (own !== undefined) return { name: 'KEYSPAN_PKCS11_SOCKET', value: own, path: own };
   const value = readVariable('P11_KIT_SERVER_ADDRESS', env);
-  const path = value === undefined ? undefined : pathOf(value);
+  const path = value === undefined ? undefined : parseSocketAddress(value);
   if (value === undefined) return undefined;
   return { name: 'P11_KIT_SERVER_ADDRESS', value, ...(path !== undefined && { path }) };
 }
@@ -218,12 +218,14 @@ function stockModule(): Finding[] {
   const found = clientVersion();
   if (!found)
     return [fine(path, 'Its version is unknown, so its supported mechanisms are unknown too.')];
-  return [fine(`${path}, version ${found.version}`, found.isWide ? WIDE : NARROW)];
+  return [
+    fine(`${path}, version ${found.version}`, found.isWide ? NEW_CLIENT_LIMITS : OLD_CLIENT_LIMITS),
+  ];
 }
 
-const NARROW =
+const OLD_CLIENT_LIMITS =
   'This version does not support AES-GCM, -CBC or -CTR, ECDH, ECDSA or PSS with a hash, or CMAC.';
-const WIDE = 'No version supports EdDSA, or wrapping with AES-KEY-WRAP.';
+const NEW_CLIENT_LIMITS = 'No version supports EdDSA, or wrapping with AES-KEY-WRAP.';
 
 /** Optional programs from the documentation, with their Debian packages. */
 const TOOLS = {

@@ -31,13 +31,13 @@ export async function forwardApplications(
 ): Promise<void> {
   const endpoint = options.endpoint ?? readVariable('KEYSPAN_ENDPOINTS');
   if (endpoint === undefined) {
-    const sentence = 'Give --endpoint, or set KEYSPAN_ENDPOINTS with keyspan env.';
-    throw new KeyspanError('KeyspanUsage', sentence);
+    const message = 'Give --endpoint, or set KEYSPAN_ENDPOINTS with keyspan env.';
+    throw new KeyspanError('KeyspanUsage', message);
   }
   const cluster = remoteCluster({ ...options, endpoint });
-  await tryOut(cluster);
+  await testConnection(cluster);
   const path = resolve(options.listen);
-  await vacate(path);
+  await removeStaleSocket(path);
   const open = new Set<Socket>();
   const server = createServer((socket) => {
     open.add(socket);
@@ -57,7 +57,7 @@ export async function forwardApplications(
  * Tests the connection, so that a wrong certificate or address is reported now and not when the
  * first application connects.
  */
-async function tryOut(cluster: Pkcs11StreamOptions): Promise<void> {
+async function testConnection(cluster: Pkcs11StreamOptions): Promise<void> {
   try {
     (await openPkcs11Stream(cluster)).destroy();
   } catch (error) {
@@ -67,7 +67,7 @@ async function tryOut(cluster: Pkcs11StreamOptions): Promise<void> {
 }
 
 /** Removes a stale socket left by a process that has exited. */
-async function vacate(path: string): Promise<void> {
+async function removeStaleSocket(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (!found) return;
   if (!found.isSocket()) throw new KeyspanError('KeyspanRefused', `${path} is not a socket.`);

@@ -9,7 +9,7 @@ import { homeDirectory, type Home } from '../../core/system/home.js';
 const NAME = 'p11-kit-client.so';
 
 /** The folders where p11-kit's client is usually installed. */
-function places(): string[] {
+function clientModuleFolders(): string[] {
   const plain = ['/usr/lib64/pkcs11', '/usr/lib/pkcs11', '/usr/local/lib/pkcs11'];
   const brew = ['/opt/homebrew/lib/pkcs11', '/usr/local/opt/p11-kit/lib/pkcs11'];
   return [...libraries().map((folder) => join(folder, 'pkcs11')), ...plain, ...brew];
@@ -26,7 +26,9 @@ export const hasOpensslEngine = (): boolean =>
   [...libraries(), '/usr/lib64'].some((folder) => existsSync(join(folder, 'engines-3/pkcs11.so')));
 
 /** @param among the folders to search */
-export function findClientModule(among: readonly string[] = places()): string | undefined {
+export function findClientModule(
+  among: readonly string[] = clientModuleFolders(),
+): string | undefined {
   return among.map((place) => join(place, NAME)).find((path) => existsSync(path));
 }
 
@@ -34,8 +36,8 @@ export function findClientModule(among: readonly string[] = places()): string | 
 export function clientModule(): string {
   const found = findClientModule();
   if (found !== undefined) return found;
-  const sentence = `${NAME} is missing: install p11-kit-modules (Debian) or p11-kit.`;
-  throw new KeyspanError('KeyspanConfig', sentence);
+  const message = `${NAME} is missing: install p11-kit-modules (Debian) or p11-kit.`;
+  throw new KeyspanError('KeyspanConfig', message);
 }
 
 /**
@@ -51,7 +53,7 @@ export function applicationSocket({ pkcs11Socket }: Home): string {
 }
 
 /** Formats an address for p11-kit: special characters are percent-encoded. */
-export const addressOf = (socket: string): string =>
+export const formatSocketAddress = (socket: string): string =>
   `unix:path=${socket.replaceAll(/[^A-Za-z0-9/._-]/g, (one) =>
     [...Buffer.from(one, 'utf8')]
       .map((byte) => `%${byte.toString(16).toUpperCase().padStart(2, '0')}`)
@@ -59,10 +61,11 @@ export const addressOf = (socket: string): string =>
   )}`;
 
 /** Whether an address refers to the given socket. The same path can be encoded in several ways. */
-export const isAddressOf = (socket: string, address: string): boolean => pathOf(address) === socket;
+export const refersToSocket = (socket: string, address: string): boolean =>
+  parseSocketAddress(address) === socket;
 
 /** The socket path in an address; undefined if there is none. */
-export function pathOf(address: string): string | undefined {
+export function parseSocketAddress(address: string): string | undefined {
   const [, path] = /^unix:path=([^;]*)$/.exec(address) ?? [];
   if (path === undefined) return undefined;
   try {
@@ -81,8 +84,8 @@ export function findModuleFile(
   among: readonly string[] = moduleFolders(),
 ): string | undefined {
   return among.flatMap(moduleFiles).find((file) => {
-    const remote = /^\s*remote:\s*(\S+)\s*$/m.exec(readable(file))?.[1];
-    return remote !== undefined && isAddressOf(socket, remote);
+    const remote = /^\s*remote:\s*(\S+)\s*$/m.exec(readOrEmpty(file))?.[1];
+    return remote !== undefined && refersToSocket(socket, remote);
   });
 }
 
@@ -98,7 +101,7 @@ function moduleFolders(): string[] {
  * Reads a file, treating an unreadable one as empty because it cannot affect this user's
  * applications.
  */
-function readable(file: string): string {
+function readOrEmpty(file: string): string {
   try {
     return readFileSync(file, 'utf8');
   } catch {
@@ -129,7 +132,7 @@ export function clientVersion(): ClientVersion | undefined {
     ['rpm', '-q', '--qf', '%{VERSION}', 'p11-kit'],
     ['p11-kit', '--version'],
   ] as const) {
-    const version = /\d+\.\d+\.\d+/.exec(ask(program, words))?.[0];
+    const version = /\d+\.\d+\.\d+/.exec(captureOutput(program, words))?.[0];
     if (version === undefined) continue;
     const [, minor = 0] = version.split('.').map(Number);
     return { version, isWide: minor >= 25 || !version.startsWith('0.') };
@@ -137,7 +140,7 @@ export function clientVersion(): ClientVersion | undefined {
   return undefined;
 }
 
-function ask(program: string, words: readonly string[]): string {
+function captureOutput(program: string, words: readonly string[]): string {
   try {
     return execFileSync(program, [...words], {
       encoding: 'utf8',

@@ -22,7 +22,7 @@ export interface Probed {
   readonly problems: readonly string[];
 }
 
-const ONE_EACH =
+const NEEDS_TOKEN_DIRECTORY =
   'the module must store its token in the directory named by SOFTHSM2_CONF, because each HSM ' +
   "needs its own directory and repairs SoftHSM2's object files there";
 
@@ -44,13 +44,13 @@ export async function probe(library: string, options: ProbeOptions): Promise<Pro
     const hasToken = readdirSync(tokens).length > 0;
     const profile = {
       ...standard,
-      name: options.name ?? nameOf(library),
+      name: options.name ?? deriveProfileName(library),
       title: `${found.description} (${found.manufacturer})`,
       description: `${found.description}, as keyspan pkcs11 probe found it`,
       libraries: { [process.platform]: [library] },
       quirks: { gcm_authentication_failures: found.gcmFailures as (keyof typeof CKR)[] },
     };
-    return { profile, problems: [...found.problems, ...(hasToken ? [] : [ONE_EACH])] };
+    return { profile, problems: [...found.problems, ...(hasToken ? [] : [NEEDS_TOKEN_DIRECTORY])] };
   } finally {
     if (options.directory === undefined) rmSync(directory, { recursive: true, force: true });
   }
@@ -73,7 +73,7 @@ function prepare(directory: string, { configuration }: ModuleProfileFile): strin
 }
 
 /** Derives a profile name from a library path: `libsofthsm2.so` becomes `softhsm2`. */
-const nameOf = (library: string): string =>
+const deriveProfileName = (library: string): string =>
   basename(library)
     .replace(/^lib|\..*$/g, '')
     .toLowerCase()

@@ -87,8 +87,8 @@ export const remoteCluster = (
 
 function pem(path: string | undefined, option: string, read = readCertificatesPem): string {
   if (path === undefined) {
-    const sentence = `Give ${option}, or set the variables from keyspan env.`;
-    throw new KeyspanError('KeyspanConfig', sentence);
+    const message = `Give ${option}, or set the variables from keyspan env.`;
+    throw new KeyspanError('KeyspanConfig', message);
   }
   try {
     return readInputFile(path, LIMITS.certificate_file_max_bytes, read);

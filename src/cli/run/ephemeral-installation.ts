@@ -89,7 +89,7 @@ export class EphemeralInstallation implements AsyncDisposable {
     child?.ref();
     this.#lifeline?.destroy();
     if (child) await stopDaemon(child, LIMITS.down_timeout_ms);
-    endHsms(this.home);
+    killHsms(this.home);
     this.#remove(child?.pid);
   }
 
@@ -114,7 +114,7 @@ function removeAbandoned(): void {
   try {
     for (const path of findAbandonedFolders()) {
       const home = findHome(path);
-      endHsms(home);
+      killHsms(home);
       for (const folder of [home.runtime, path]) rmSync(folder, { recursive: true, force: true });
     }
   } catch {
@@ -127,12 +127,12 @@ async function checkUnused(home: Home): Promise<void> {
   await checkEphemeral(home);
   const { daemonRecord, root } = findHome(home.root);
   if (!findRunning(daemonRecord)) return;
-  const sentence = `Another installation is running on ${root}. Choose another --home, or omit it.`;
-  throw new KeyspanError('KeyspanRefused', sentence);
+  const message = `Another installation is running on ${root}. Choose another --home, or omit it.`;
+  throw new KeyspanError('KeyspanRefused', message);
 }
 
 /** Kills the HSMs of a killed daemon, because paused ones would otherwise never exit. */
-function endHsms({ hsms }: Home): void {
+function killHsms({ hsms }: Home): void {
   if (!existsSync(hsms)) return;
   for (const name of readdirSync(hsms)) {
     const left = findRunning(join(hsms, name, HSM_PID_FILE));

@@ -14,10 +14,10 @@ import { readVariable } from '../../core/system/environment.js';
 import type { Home } from '../../core/system/home.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
-import { attend, endedBy, environmentWith, type Ended } from '../child.js';
+import { superviseChild, exitStatusForSignal, environmentWith, type ExitStatus } from '../child.js';
 import { openSeed, type StartOptions } from '../daemon-process.js';
 import { EphemeralInstallation } from './ephemeral-installation.js';
-import { EXIT, exitCodeOf, printError } from '../terminal/output.js';
+import { EXIT, getExitCode, printError } from '../terminal/output.js';
 
 /**
  * The exit codes that `env`, `timeout` and shells use for their own failures, which leaves all
@@ -30,7 +30,12 @@ const NOT_FOUND = 127;
 /** Signals that interrupt startup. */
 const INTERRUPTING = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP'] as const;
 /** Signals that end a process without a core dump. */
-const PLAIN_ENDS: ReadonlySet<string> = new Set(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGKILL']);
+const SIGNALS_WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set([
+  'SIGINT',
+  'SIGTERM',
+  'SIGHUP',
+  'SIGKILL',
+]);
 
 export interface RunOptions extends StartOptions {
   readonly home?: string;
@@ -43,11 +48,11 @@ type Words = readonly string[];
 
 /** A signal that arrived before the command started. */
 class Interruption extends Error {
-  readonly ended: Ended;
+  readonly ended: ExitStatus;
 
   constructor(signal: NodeJS.Signals) {
     super(signal);
-    this.ended = endedBy(signal);
+    this.ended = exitStatusForSignal(signal);
   }
 }
 
@@ -56,12 +61,13 @@ class Interruption extends Error {
  * @returns the command's exit code; if a signal killed the command, it also kills this process
  */
 export async function run(options: RunOptions & { readonly command: Words }): Promise<number> {
-  const { code, signal } = await runToEnd(options).catch(endWith);
-  if (signal !== undefined && PLAIN_ENDS.has(signal)) process.kill(process.pid, signal);
+  const { code, signal } = await runToEnd(options).catch(toExitStatus);
+  if (signal !== undefined && SIGNALS_WITHOUT_CORE_DUMP.has(signal))
+    process.kill(process.pid, signal);
   return code;
 }
 
-async function runToEnd(options: RunOptions & { readonly command: Words }): Promise<Ended> {
+async function runToEnd(options: RunOptions & { readonly command: Words }): Promise<ExitStatus> {
   const { command, home, keepLogs, ...start } = options;
   const path = findProgram(command[0] ?? '');
   if (typeof path !== 'string') return path;
@@ -72,7 +78,7 @@ async function runToEnd(options: RunOptions & { readonly command: Words }): Prom
   await using installation = await EphemeralInstallation.prepare(home);
   const ended = await runOn(installation, { path, command }, () =>
     installation.start(start, seed),
-  ).catch(endWith);
+  ).catch(toExitStatus);
   if (ended.code !== 0 && logs !== undefined) copyLogs(installation.home, logs);
   return ended;
 }
@@ -81,8 +87,8 @@ async function runOn(
   installation: EphemeralInstallation,
   { path, command: [argv0, ...args] }: { readonly path: string; readonly command: Words },
   start: () => Promise<unknown>,
-): Promise<Ended> {
-  return await attend(async () => {
+): Promise<ExitStatus> {
+  return await superviseChild(async () => {
     const starting = start().then(() => installation.variables());
     const env = environmentWith(await unlessInterrupted(starting));
     return spawn(path, args, { argv0, env, stdio: 'inherit' });
@@ -116,7 +122,7 @@ async function unlessInterrupted<T>(work: Promise<T>): Promise<T> {
 }
 
 /** Converts an error that kept the command from starting into this process's exit status. */
-function endWith(error: unknown): Ended {
+function toExitStatus(error: unknown): ExitStatus {
   if (error instanceof Interruption) return error.ended;
   const { syscall, path, code } = error as NodeJS.ErrnoException;
   if (syscall?.startsWith('spawn')) {
@@ -124,11 +130,11 @@ function endWith(error: unknown): Ended {
     return fail(NOT_EXECUTABLE, line`${path ?? ''} cannot be run: ${reason ?? ''}`);
   }
   printError(error);
-  return { code: exitCodeOf(error) === EXIT.usage ? EXIT.usage : NOT_STARTED };
+  return { code: getExitCode(error) === EXIT.usage ? EXIT.usage : NOT_STARTED };
 }
 
-function fail(code: number, sentence: string): Ended {
-  printError(new KeyspanError('KeyspanUsage', sentence));
+function fail(code: number, message: string): ExitStatus {
+  printError(new KeyspanError('KeyspanUsage', message));
   return { code };
 }
 
@@ -137,7 +143,7 @@ function fail(code: number, sentence: string): Ended {
  * searched.
  * @returns its path, or how this process ends without it
  */
-function findProgram(program: string): string | Ended {
+function findProgram(program: string): string | ExitStatus {
   const folders = (readVariable('PATH') ?? '').split(delimiter);
   const isPath = program.includes('/');
   const places = isPath ? [program] : folders.map((folder) => resolve(folder, program));
@@ -178,8 +184,8 @@ function directoryFor(path: string): string {
     return resolve(path);
   } catch (cause) {
     const reason = toFileError(cause, path, 'written')?.reason ?? '';
-    const sentence = line`The logs cannot be kept in ${path}: ${reason}`;
-    throw new KeyspanError('KeyspanUsage', sentence, { cause });
+    const message = line`The logs cannot be kept in ${path}: ${reason}`;
+    throw new KeyspanError('KeyspanUsage', message, { cause });
   }
 }
 

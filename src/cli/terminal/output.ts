@@ -23,7 +23,7 @@ const UNREACHED = new Set(['KeyspanConnection', 'KeyspanNotRunning', 'KeyspanDea
 const ABSENT = new Set(['ENOENT', 'EISDIR', 'EACCES', 'ENOTDIR', 'EPERM', 'EBADF']);
 
 /** The exit code for an error. */
-export function exitCodeOf(error: unknown): number {
+export function getExitCode(error: unknown): number {
   if (error instanceof ServiceError)
     return error.code === 'KeyspanUsage' ? EXIT.usage : EXIT.refused;
   if (isKeyspanError(error)) {
@@ -46,7 +46,7 @@ export function describeError(error: unknown): { error: { code: string; message:
   const system = systemCode(error);
   if (system !== undefined && !isErrorCode(system)) {
     const code = ABSENT.has(system) ? 'KeyspanUsage' : system;
-    return { error: { code, message: fileSentence(error) ?? message } };
+    return { error: { code, message: describeFileError(error) ?? message } };
   }
   return { error: { code: 'InternalFailure', message } };
 }
@@ -77,7 +77,7 @@ export function ignoreOutputErrors(): void {
 }
 
 /** Builds a message for a file system error that no caller has already explained. */
-function fileSentence(error: unknown): string | undefined {
+function describeFileError(error: unknown): string | undefined {
   const { path, syscall } = error as { path?: unknown; syscall?: unknown };
   if (typeof path !== 'string') return undefined;
   const isMaking =
@@ -106,7 +106,7 @@ export function printJson(value: unknown): void {
 export function handleUncaughtErrors(): void {
   process.on('uncaughtException', (error: unknown) => {
     printError(error);
-    process.exit(exitCodeOf(error));
+    process.exit(getExitCode(error));
   });
 }
 

@@ -7,17 +7,17 @@ import { Terminal } from './terminal.js';
 /** Reads backup passphrases from a prompt, a pipe or the first line of a file. */
 
 const MAX_BYTES = LIMITS.passphrase_file_max_bytes;
-const isPerson = (): boolean => process.stdin.isTTY && process.stderr.isTTY;
+const isInteractive = (): boolean => process.stdin.isTTY && process.stderr.isTTY;
 
 /**
  * Reads the passphrase for a new file.
  * @throws KeyspanError KeyspanUsage, FileError, InputError
  */
 export async function newPassphrase(file: string | undefined): Promise<string> {
-  if (file !== undefined) return checked(linesOf(readInputFile(file, MAX_BYTES))[0] ?? '');
-  const [first = '', second] = isPerson()
+  if (file !== undefined) return checked(splitLines(readInputFile(file, MAX_BYTES))[0] ?? '');
+  const [first = '', second] = isInteractive()
     ? await ask('Passphrase:', 'Passphrase again:')
-    : linesOf(decodeText(await readPiped(2)));
+    : splitLines(decodeText(await readPiped(2)));
   if (checked(first) === second) return first;
   throw new KeyspanError('KeyspanUsage', 'The passphrases do not match.');
 }
@@ -29,31 +29,31 @@ export async function newPassphrase(file: string | undefined): Promise<string> {
  * @throws KeyspanError KeyspanUsage, FileError
  */
 export async function knownPassphrases(file: string | undefined): Promise<readonly string[]> {
-  if (file === undefined && isPerson()) return (await ask('Passphrase:')).map(checked);
+  if (file === undefined && isInteractive()) return (await ask('Passphrase:')).map(checked);
   const bytes = file === undefined ? await readPiped(1) : readInputBytes(file, MAX_BYTES);
   const old = bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
   const all = [...new Set([firstLine(bytes) ?? old, old])];
-  const fitting = all.filter(isOfLength);
+  const fitting = all.filter(hasValidLength);
   return fitting.length > 0 ? fitting : all.map(checked);
 }
 
 /** The first line; undefined for an unknown encoding. */
 function firstLine(bytes: Uint8Array): string | undefined {
   try {
-    return linesOf(decodeText(bytes))[0];
+    return splitLines(decodeText(bytes))[0];
   } catch (error) {
     if (error instanceof InputError) return undefined;
     throw error;
   }
 }
 
-const linesOf = (text: string): string[] => text.split(/\r\n?|\n/);
+const splitLines = (text: string): string[] => text.split(/\r\n?|\n/);
 
-const isOfLength = ({ length }: string): boolean =>
+const hasValidLength = ({ length }: string): boolean =>
   length >= LIMITS.backup_passphrase_min_chars && length <= LIMITS.backup_passphrase_max_chars;
 
 function checked(passphrase: string): string {
-  if (isOfLength(passphrase)) return passphrase;
+  if (hasValidLength(passphrase)) return passphrase;
   const { backup_passphrase_min_chars: min, backup_passphrase_max_chars: max } = LIMITS;
   throw new KeyspanError('KeyspanUsage', `A passphrase must have ${min} to ${max} characters.`);
 }

@@ -21,7 +21,7 @@ export class Terminal implements Disposable {
   /** saves the history, if saving is enabled */
   #keep: ((lines: readonly string[]) => void) | undefined;
 
-  get #isPerson(): boolean {
+  get #isInteractive(): boolean {
     return this.#input.isTTY && this.#screen.isTTY;
   }
 
@@ -43,7 +43,7 @@ export class Terminal implements Disposable {
    */
   async line(prompt: string): Promise<string | undefined> {
     const { lines, next } = this.#open();
-    if (this.#isPerson) {
+    if (this.#isInteractive) {
       lines.setPrompt(prompt);
       lines.prompt();
     }
@@ -70,13 +70,13 @@ export class Terminal implements Disposable {
    */
   async secret(question: string): Promise<string | undefined> {
     this.#open();
-    if (this.#isPerson) this.#screen.write(`${question} `);
+    if (this.#isInteractive) this.#screen.write(`${question} `);
     this.#isSecret = true;
     try {
       return await this.line('');
     } finally {
       this.#isSecret = false;
-      if (this.#isPerson) this.#screen.write('\n');
+      if (this.#isInteractive) this.#screen.write('\n');
     }
   }
 
@@ -95,7 +95,7 @@ export class Terminal implements Disposable {
     });
     // readline takes the width of the terminal from here
     Object.defineProperty(output, 'columns', { get: () => screen.columns });
-    const terminal = this.#isPerson;
+    const terminal = this.#isInteractive;
     const history = [...this.#history];
     if (!terminal) this.#piped = this.#input.pipe(new TextInput());
     const input = this.#piped ?? this.#input;
@@ -115,7 +115,7 @@ export class Terminal implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    if (this.#isPerson && this.#reader) this.#keep?.(this.#history);
+    if (this.#isInteractive && this.#reader) this.#keep?.(this.#history);
     this.#reader?.lines.close();
     if (!this.#piped) return;
     // otherwise the process would wait for the end of the pipe

@@ -14,7 +14,7 @@ import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
 import { AllowedAddresses } from '../../xks/allowed-addresses.js';
 import { examine, type Finding } from '../../xks/check/examination.js';
 import { measureLatency, type LatencyReport } from '../../xks/check/latency.js';
-import type { LineSettings } from '../../xks/https-line.js';
+import type { ConnectionSettings } from '../../xks/https-line.js';
 import { ProxyClient } from '../../xks/proxy-client.js';
 import type { ProxyAccess } from '../../xks/signed-request.js';
 import type { SharedOptions } from '../global-options.js';
@@ -34,13 +34,13 @@ export interface XksCheckOptions extends SharedOptions {
 
 /** Checks an XKS proxy. The exit code is 1 if it violates a clause of the specification. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
-  const access = accessOf(options);
+  const access = readProxyAccess(options);
   const { ca, rate = 50, seconds = 2 } = options;
-  const settings: LineSettings = {
+  const settings: ConnectionSettings = {
     // allow any address, because the user chose the proxy explicitly
     addresses: new AllowedAddresses(['0.0.0.0/0', '::/0']),
     ca: ca === undefined ? undefined : readKeyFile(ca, readCertificatesPem),
-    identity: identityOf(options),
+    identity: readClientIdentity(options),
   };
   const findings: Finding[] = [];
   for await (const finding of examine(access, options.key, settings)) {
@@ -64,16 +64,16 @@ const credentialFile = open({
 });
 
 /** @throws KeyspanError KeyspanUsage */
-function accessOf({ url, credential, region = 'us-east-1' }: XksCheckOptions): ProxyAccess {
+function readProxyAccess({ url, credential, region = 'us-east-1' }: XksCheckOptions): ProxyAccess {
   if (!/^https:\/\/[^/?#@]+\/?$/.test(url) || !URL.canParse(url)) {
     throw new KeyspanError('KeyspanUsage', 'the URL must be https://HOST or https://HOST:PORT');
   }
   const content = readInputFile(credential, LIMITS.settings_file_max_bytes);
   const read = accept(credentialFile, parseInputJson(content));
   if (!read) {
-    const sentence =
+    const message =
       `${credential} is not a credential in the ` + 'JSON format that the AWS console accepts';
-    throw new KeyspanError('KeyspanUsage', sentence);
+    throw new KeyspanError('KeyspanUsage', message);
   }
   const { AccessKeyId, RawSecretAccessKey } = read.XksProxyAuthenticationCredential;
   return {
@@ -89,7 +89,10 @@ const readKeyFile = <T>(path: string, read: (bytes: Buffer) => T): T =>
   readInputFile(path, LIMITS.certificate_file_max_bytes, read);
 
 /** @throws KeyspanError KeyspanUsage */
-function identityOf({ certificate, privateKey }: XksCheckOptions): LineSettings['identity'] {
+function readClientIdentity({
+  certificate,
+  privateKey,
+}: XksCheckOptions): ConnectionSettings['identity'] {
   if (certificate === undefined && privateKey === undefined) return undefined;
   if (certificate !== undefined && privateKey !== undefined) {
     const chain = readKeyFile(certificate, readCertificates);

@@ -15,7 +15,7 @@ export interface PathOptions extends SharedOptions {
   readonly prefix?: string;
 }
 
-const pathOf = ({ prefix = '' }: PathOptions): string => {
+const buildUriPath = ({ prefix = '' }: PathOptions): string => {
   const parts = prefix.split('/').filter((part) => part !== '');
   return ['', ...parts, 'kms', 'xks', 'v1'].join('/');
 };
@@ -30,10 +30,10 @@ export async function createCredential(
   },
 ): Promise<number> {
   const { user: name, out } = options;
-  const user = name === undefined ? undefined : { name, password: await passwordOf(options) };
+  const user = name === undefined ? undefined : { name, password: await readPassword(options) };
   const policy = options.policy === undefined ? undefined : readPolicy(options.policy);
   const home = findHome(options.home);
-  const params = { path: pathOf(options), user, policy };
+  const params = { path: buildUriPath(options), user, policy };
   const made = await callAdmin(home, 'XksCredentialCreate', params);
   if (out === undefined || reachesStandardOutput(out)) {
     printJson(made);
@@ -53,7 +53,7 @@ export async function createCredential(
 }
 
 /** @throws KeyspanError KeyspanUsage if no password is given */
-async function passwordOf({ passwordFile }: { readonly passwordFile?: string }): Promise<string> {
+async function readPassword({ passwordFile }: { readonly passwordFile?: string }): Promise<string> {
   if (passwordFile !== undefined) {
     const text = readInputFile(passwordFile, LIMITS.passphrase_file_max_bytes);
     return text.split(/\r\n?|\n/, 1)[0] ?? '';
@@ -106,7 +106,7 @@ export async function setPolicy(
   const { file } = options;
   const policy = file === undefined ? undefined : readPolicy(file);
   const set = await callAdmin(findHome(options.home), 'XksPolicySet', {
-    path: pathOf(options),
+    path: buildUriPath(options),
     policy,
   });
   if (options.json) printJson(set);

@@ -4,7 +4,7 @@ import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { bytes, int, list, named, object, oneOf, text, type FormOf } from '../../protocol/form.js';
+import { bytes, int, list, named, object, oneOf, text, type Infer } from '../../protocol/form.js';
 import type { Sealer } from '../../store/sealed.js';
 import { decodeLedgerEntry, encodeLedgerEntry, type LedgerEntry } from '../keys/key-ledger.js';
 
@@ -55,7 +55,7 @@ const head = object({
   store: name,
   stamp: int({ min: 0 }),
 });
-export type BackupHead = Omit<FormOf<typeof head>, 'piece'>;
+export type BackupHead = Omit<Infer<typeof head>, 'piece'>;
 
 const key = object({ id: named<HsmKeyId>(), entry: blob, masked: blob });
 /** A key in a backup: its ledger entry and the masked key. */
@@ -188,12 +188,12 @@ export async function readBackupFile(path: string): Promise<Buffer> {
 }
 
 /** Extracts the salt of a passphrase-encrypted file. */
-export const saltOf = (file: Buffer): Uint8Array => file.subarray(MAGIC.length, HEADER_BYTES);
+export const readSalt = (file: Buffer): Uint8Array => file.subarray(MAGIC.length, HEADER_BYTES);
 
 /** Whether this sealing can decrypt the backup's first piece. */
 export function isSealedBy(file: Buffer, sealing: Sealing): boolean {
   try {
-    return !piecesOf(file, sealing).next().done;
+    return !decryptPieces(file, sealing).next().done;
   } catch {
     return false;
   }
@@ -206,7 +206,7 @@ export function isSealedBy(file: Buffer, sealing: Sealing): boolean {
  */
 export async function openBackup(file: Buffer, sealing: Sealing): Promise<BackupContent> {
   try {
-    const pieces = piecesOf(file, sealing);
+    const pieces = decryptPieces(file, sealing);
     const { piece: _, ...found } = head(pieces.next().value);
     const all = new Map<HsmKeyId, BackupEntry>();
     for (const item of pieces) {
@@ -228,8 +228,11 @@ export async function openBackup(file: Buffer, sealing: Sealing): Promise<Backup
 
 const isEnd = (item: unknown): boolean => (item as { piece?: unknown } | null)?.piece === 'end';
 
-function* piecesOf(file: Buffer, { sealer, name: of }: Sealing): Generator<unknown, undefined> {
-  const salt = saltOf(file);
+function* decryptPieces(
+  file: Buffer,
+  { sealer, name: of }: Sealing,
+): Generator<unknown, undefined> {
+  const salt = readSalt(file);
   let at = HEADER_BYTES;
   for (let count = 0; at < file.length; count += 1) {
     const from = at + LENGTH_BYTES;

@@ -11,7 +11,7 @@ import {
 import { unwrapPadded, wrapPadded } from '../../core/aes-key-wrap.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import { publicKeyOf, spkiOf } from '../../core/spki.js';
+import { importPublicKey, deriveSpki } from '../../core/spki.js';
 import type { WrappedMaskingKeys } from '../../protocol/hsm/frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
@@ -54,7 +54,7 @@ export class BackupKey {
    * @throws KeyspanError KeyspanBackupRefused when they were wrapped for another key
    */
   async rewrap(wrapped: WrappedMaskingKeys, publicKey: Uint8Array): Promise<WrappedMaskingKeys> {
-    const to = publicKeyOf(publicKey);
+    const to = importPublicKey(publicKey);
     return await this.open(wrapped, (keys) => wrapFor(to, keys));
   }
 
@@ -67,7 +67,7 @@ export class BackupKey {
     work: (keys: WrappedMaskingKeys) => T | Promise<T>,
   ): Promise<T> {
     const { privateKey } = await this.#key();
-    const unwrap = unwrapperOf(privateKey);
+    const unwrap = createUnwrapper(privateKey);
     const opened: Uint8Array[] = [];
     try {
       for (const role of ROLES) opened.push(unwrap(wrapped[role]));
@@ -138,14 +138,14 @@ function agreedWrap(publicKey: KeyObject): (secret: Uint8Array) => Uint8Array {
  * Returns a function that unwraps what `wrapFor` or an HSM wrapped.
  * @param pkcs8 the recipient's private key
  */
-function unwrapperOf(pkcs8: Uint8Array): (wrapped: Uint8Array) => Uint8Array {
+function createUnwrapper(pkcs8: Uint8Array): (wrapped: Uint8Array) => Uint8Array {
   const privateKey = createPrivateKey({ key: asBuffer(pkcs8), format: 'der', type: 'pkcs8' });
   if (privateKey.asymmetricKeyType !== 'ec') {
     return (wrapped) => privateDecrypt({ key: privateKey, ...OAEP }, wrapped);
   }
-  const senderBytes = spkiOf(pkcs8).length;
+  const senderBytes = deriveSpki(pkcs8).length;
   return (wrapped) => {
-    const publicKey = publicKeyOf(wrapped.subarray(0, senderBytes));
+    const publicKey = importPublicKey(wrapped.subarray(0, senderBytes));
     return unwrapPadded(diffieHellman({ privateKey, publicKey }), wrapped.subarray(senderBytes));
   };
 }

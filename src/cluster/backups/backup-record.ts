@@ -8,7 +8,7 @@ import {
   object,
   oneOf,
   text,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import type { ResourceTag } from '../records/resource-tags.js';
@@ -44,7 +44,7 @@ const schema = object({
   /** the resource policy, from PutResourcePolicy */
   policy: nullable(text({ max: 20_000 })),
 });
-export type BackupRecord = Omit<FormOf<typeof schema>, 'v'>;
+export type BackupRecord = Omit<Infer<typeof schema>, 'v'>;
 
 export const encodeBackup = (record: BackupRecord): Uint8Array => encodeValue(VERSION, record);
 export const decodeBackup = (value: Uint8Array): BackupRecord => decodeValue(value, schema);
@@ -83,14 +83,14 @@ export const isComplete = ({ readyMs, deleteMs }: BackupRecord): boolean =>
   readyMs !== null && deleteMs === null;
 
 /** The fields that determine the order of backups. */
-export type BackupPlace = Pick<BackupRecord, 'id' | 'createdMs'>;
+export type BackupSortKey = Pick<BackupRecord, 'id' | 'createdMs'>;
 
 /** Newest first. */
-export const newestFirst = (a: BackupPlace, b: BackupPlace): number =>
+export const newestFirst = (a: BackupSortKey, b: BackupSortKey): number =>
   b.createdMs - a.createdMs || (a.id < b.id ? 1 : -1);
 
 /** Finds the newest complete backup of a cluster, ignoring copies. */
-export const latestOf = (
+export const findLatestBackup = (
   cluster: ClusterId,
   records: readonly BackupRecord[],
 ): BackupRecord | undefined =>
@@ -108,15 +108,15 @@ export const latestOf = (
 export function expired(
   records: readonly BackupRecord[],
   nowMs: number,
-  daysOf: (cluster: ClusterId) => number | undefined,
+  getRetentionDays: (cluster: ClusterId) => number | undefined,
 ): BackupRecord[] {
   const clusters = new Set(records.map(({ cluster }) => cluster));
-  const last = new Set([...clusters].map((cluster) => latestOf(cluster, records)?.id));
+  const last = new Set([...clusters].map((cluster) => findLatestBackup(cluster, records)?.id));
   return records.filter((record) => {
     const { id, cluster, source, neverExpires, deleteMs, createdMs, retentionDays } = record;
     if (deleteMs !== null) return nowMs >= deleteMs;
     if (source !== null || neverExpires || last.has(id) || !isComplete(record)) return false;
-    return nowMs >= createdMs + (daysOf(cluster) ?? retentionDays) * DAY_MS;
+    return nowMs >= createdMs + (getRetentionDays(cluster) ?? retentionDays) * DAY_MS;
   });
 }
 

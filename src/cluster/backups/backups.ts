@@ -10,7 +10,7 @@ import { isBackupId, newBackupId, type BackupId } from '../../core/ids.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { sealerFromPassphrase, type Sealer } from '../../store/sealed.js';
-import { Snapshot } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/snapshot.js';
 import type { Store } from '../../store/store.js';
 import {
   BackupWriter,
@@ -18,7 +18,7 @@ import {
   isSealedBy,
   openBackup,
   readBackupFile,
-  saltOf,
+  readSalt,
   type BackupContent,
   type Sealing,
 } from './backup-file.js';
@@ -39,7 +39,7 @@ export interface BackupsOptions {
   readonly secrets: Secrets;
   readonly sealer: Sealer;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
 }
 
 const EXPORTED = 'exported backup';
@@ -52,16 +52,16 @@ const FILE_SUFFIX = '.backup';
 export class Backups implements AsyncDisposable {
   readonly backupKey: BackupKey;
   readonly #options: BackupsOptions;
-  readonly #records: Snapshot<BackupRecord>;
+  readonly #records: WatchCache<BackupRecord>;
 
-  private constructor(options: BackupsOptions, records: Snapshot<BackupRecord>) {
+  private constructor(options: BackupsOptions, records: WatchCache<BackupRecord>) {
     this.#options = options;
     this.#records = records;
     this.backupKey = new BackupKey(options.store, options.secrets);
   }
 
   static async open(options: BackupsOptions): Promise<Backups> {
-    const records = await Snapshot.open(options.store, KEYSPACE.backups, ({ value }) =>
+    const records = await WatchCache.open(options.store, KEYSPACE.backups, ({ value }) =>
       decodeBackup(value),
     );
     const backups = new Backups(options, records);
@@ -71,7 +71,7 @@ export class Backups implements AsyncDisposable {
 
   /** Lists the backups that are not in the DELETED state. */
   present(): BackupRecord[] {
-    const nowMs = this.#options.civil();
+    const nowMs = this.#options.simulated();
     return this.all().filter((record) => shownBackupState(record, nowMs) !== 'DELETED');
   }
 
@@ -80,11 +80,11 @@ export class Backups implements AsyncDisposable {
     return [...this.#records.entries()].map(({ value }) => value);
   }
 
-  pathOf(id: BackupId): string {
+  getPath(id: BackupId): string {
     return join(this.#options.home.backups, `${id}${FILE_SUFFIX}`);
   }
 
-  sealingOf(id: BackupId): Sealing {
+  getSealing(id: BackupId): Sealing {
     return { sealer: this.#options.sealer, name: KEYSPACE.backup(id) };
   }
 
@@ -97,7 +97,7 @@ export class Backups implements AsyncDisposable {
   }
 
   async #content(id: BackupId): Promise<BackupContent> {
-    return await openBackup(await readBackupFile(this.pathOf(id)), this.sealingOf(id));
+    return await openBackup(await readBackupFile(this.getPath(id)), this.getSealing(id));
   }
 
   /** Writes the record, then the file, then marks the record as complete. */
@@ -127,8 +127,8 @@ export class Backups implements AsyncDisposable {
     let record: BackupRecord | undefined;
     const revision = await changeValue(this.#options.store, KEYSPACE.backup(id), (entry) => {
       if (!entry) {
-        const sentence = `The backup ${id} could not be found.`;
-        throw new KeyspanError('CloudHsmResourceNotFoundException', sentence);
+        const message = `The backup ${id} could not be found.`;
+        throw new KeyspanError('CloudHsmResourceNotFoundException', message);
       }
       record = to(decodeBackup(entry.value));
       return encodeBackup(record);
@@ -141,7 +141,7 @@ export class Backups implements AsyncDisposable {
   async remove(id: BackupId): Promise<void> {
     const keys = [KEYSPACE.backup(id), KEYSPACE.resourceTags(id)];
     await this.#commit({ compares: [], writes: keys.map((key) => ({ op: 'delete', key })) });
-    await rm(this.pathOf(id), { force: true });
+    await rm(this.getPath(id), { force: true });
   }
 
   /**
@@ -152,13 +152,13 @@ export class Backups implements AsyncDisposable {
     const content = await this.#content(from.id);
     const { id: backup, cluster } = from;
     const source = { region: from.region, backup, cluster };
-    const copiedMs = Math.floor(this.#options.civil());
+    const copiedMs = Math.floor(this.#options.simulated());
     const record = { ...from, region, source, copiedMs, policy: null, neverExpires: false };
     return await this.add(record, (id) => this.#write(id, content), readyMs);
   }
 
   async #write(id: BackupId, content: BackupContent): Promise<void> {
-    await writeContent(this.pathOf(id), this.sealingOf(id), content);
+    await writeContent(this.getPath(id), this.getSealing(id), content);
   }
 
   /**
@@ -192,7 +192,7 @@ export class Backups implements AsyncDisposable {
   ): Promise<BackupRecord> {
     const file = await readExported(path);
     const sealing = {
-      sealer: await sealerFromPassphrase(passphrase, saltOf(file)),
+      sealer: await sealerFromPassphrase(passphrase, readSalt(file)),
       name: EXPORTED,
     };
     if (!isSealedBy(file, sealing)) {
@@ -204,7 +204,7 @@ export class Backups implements AsyncDisposable {
     const wrapped = await this.backupKey.wrap(head.wrapped);
     wipe(head.wrapped.wrap, head.wrapped.seal, head.wrapped.auth);
     const content = { head: { ...head, wrapped }, keys };
-    const nowMs = Math.floor(this.#options.civil());
+    const nowMs = Math.floor(this.#options.simulated());
     const { cluster, createdMs, retentionDays, hsmType, mode } = head;
     const record = {
       ...NEW_BACKUP,
@@ -240,8 +240,8 @@ export class Backups implements AsyncDisposable {
   }
 }
 
-const refused = (sentence: string, cause?: unknown): KeyspanError =>
-  new KeyspanError('KeyspanBackupRefused', sentence, { cause });
+const refused = (message: string, cause?: unknown): KeyspanError =>
+  new KeyspanError('KeyspanBackupRefused', message, { cause });
 
 /**
  * Reads an exported file.
@@ -252,8 +252,8 @@ async function readExported(path: string): Promise<Buffer> {
     return await readBackupFile(path);
   } catch (error) {
     const { cause } = error as KeyspanError;
-    const sentence = `The file ${path} is not an exported backup`;
-    throw refused(toFileError(cause, path, 'read')?.message ?? sentence, error);
+    const message = `The file ${path} is not an exported backup`;
+    throw refused(toFileError(cause, path, 'read')?.message ?? message, error);
   }
 }
 

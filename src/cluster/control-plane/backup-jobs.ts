@@ -9,7 +9,7 @@ import {
   BACKUP_INTERVAL_MS,
   NEW_BACKUP,
   expired,
-  latestOf,
+  findLatestBackup,
   excess,
   type BackupRecord,
 } from '../backups/backup-record.js';
@@ -25,7 +25,7 @@ export interface BackupJobsOptions {
   readonly store: Store;
   readonly secrets: Secrets;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
   /** scales the durations that AWS's steps take */
   readonly timeScale: number;
   readonly log: Logger;
@@ -87,7 +87,7 @@ export class BackupJobs implements AsyncDisposable {
     } catch (error) {
       log.warn({ err: error, cluster: cluster.id }, 'no backup could be taken');
     }
-    const latest = latestOf(cluster.id, backups.present());
+    const latest = findLatestBackup(cluster.id, backups.present());
     if (latest && (await this.#holdsAll(latest, cluster))) return latest.id;
     throw new KeyspanError('KeyspanRefused', 'No backup holds every key of the cluster.');
   }
@@ -110,11 +110,11 @@ export class BackupJobs implements AsyncDisposable {
       await this.#purge().catch((error: unknown) => {
         this.#options.log.warn({ err: error }, 'old backups could not be removed');
       });
-      const isStirred = this.#options
+      const isUnsettled = this.#options
         .clusters()
         .some((one) => this.#canBackUp(one) && !isSettled(one, this.#changedAt.get(one.id)));
       const { backup_poll_interval_ms: later, backup_quiet_poll_ms: soon } = LIMITS;
-      await pause(isStirred ? soon : later, either);
+      await pause(isUnsettled ? soon : later, either);
     }
   }
 
@@ -138,23 +138,23 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   #canBackUp({ id, record, members }: RunningCluster): boolean {
-    const resting = this.#retries.get(id);
+    const retry = this.#retries.get(id);
     return (
       isActivated(record) &&
       record.certificate !== null &&
       record.restoreFrom === null &&
       members.some(({ channel }) => channel) &&
-      (resting === undefined || hasPassed(resting.until))
+      (retry === undefined || hasPassed(retry.until))
     );
   }
 
   #isDue(cluster: RunningCluster): boolean {
-    const { backups, civil } = this.#options;
+    const { backups, simulated } = this.#options;
     const { id } = cluster;
     if (!this.#canBackUp(cluster) || !isSettled(cluster, this.#changedAt.get(id))) return false;
     if (this.#requested.has(id)) return true;
-    const latest = latestOf(id, backups.present());
-    return !latest || civil() >= latest.createdMs + BACKUP_INTERVAL_MS;
+    const latest = findLatestBackup(id, backups.present());
+    return !latest || simulated() >= latest.createdMs + BACKUP_INTERVAL_MS;
   }
 
   #take(cluster: RunningCluster): Promise<{ record: BackupRecord; lost: number }> {
@@ -162,9 +162,9 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   async #takeNow(cluster: RunningCluster): Promise<{ record: BackupRecord; lost: number }> {
-    const { backups, store, secrets, civil, timeScale, log } = this.#options;
-    await this.#makeRoom(cluster.id);
-    const nowMs = Math.floor(civil());
+    const { backups, store, secrets, simulated, timeScale, log } = this.#options;
+    await this.#freeCapacity(cluster.id);
+    const nowMs = Math.floor(simulated());
     const { account, region, retentionDays, hsmType, mode } = cluster.record;
     const of = {
       ...NEW_BACKUP,
@@ -180,8 +180,8 @@ export class BackupJobs implements AsyncDisposable {
     const record = await backups.add(
       of,
       async (id) => {
-        const path = backups.pathOf(id);
-        const sealing = backups.sealingOf(id);
+        const path = backups.getPath(id);
+        const sealing = backups.getSealing(id);
         const { backupKey } = backups;
         const { signal } = this.#closing;
         const what = { cluster, backupKey, secrets, store, path, sealing, nowMs, signal, log };
@@ -196,11 +196,11 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   /** Removes the oldest backups so that a new one fits within the limit. */
-  async #makeRoom(cluster: ClusterId): Promise<void> {
+  async #freeCapacity(cluster: ClusterId): Promise<void> {
     const { backups } = this.#options;
     const own = backups.present().filter((one) => one.cluster === cluster);
-    const room = LIMITS.backups_per_cluster_max - 1;
-    for (const { id } of excess(own, room, this.#needed())) await backups.remove(id);
+    const maxKept = LIMITS.backups_per_cluster_max - 1;
+    for (const { id } of excess(own, maxKept, this.#needed())) await backups.remove(id);
   }
 
   /** The backups that clusters are being restored from. */
@@ -209,11 +209,11 @@ export class BackupJobs implements AsyncDisposable {
   }
 
   async #purge(): Promise<void> {
-    const { backups, clusters, civil, log } = this.#options;
-    const daysOf = (cluster: ClusterId): number | undefined =>
+    const { backups, clusters, simulated, log } = this.#options;
+    const getRetentionDays = (cluster: ClusterId): number | undefined =>
       clusters().find(({ id }) => id === cluster)?.record.retentionDays;
     const needed = this.#needed();
-    for (const { id } of expired(backups.all(), civil(), daysOf)) {
+    for (const { id } of expired(backups.all(), simulated(), getRetentionDays)) {
       if (needed.has(id)) continue;
       try {
         await backups.remove(id);

@@ -15,7 +15,7 @@ export interface BackupRequestsOptions {
   /** the existing clusters */
   readonly clusters: () => readonly RunningCluster[];
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
   /** scales the durations that AWS's steps take */
   readonly timeScale: number;
 }
@@ -42,11 +42,11 @@ export class BackupRequests {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async copy(record: BackupRecord, region: string): Promise<BackupRecord> {
-    const { backups, civil, timeScale } = this.#options;
+    const { backups, simulated, timeScale } = this.#options;
     this.#requireState(record, 'READY');
     if (region === record.region) throw refused(`Backup '${record.id}' is in ${region} already.`);
     try {
-      return await backups.copy(record, region, dueAt('backup', civil(), timeScale));
+      return await backups.copy(record, region, dueAt('backup', simulated(), timeScale));
     } catch (error) {
       if (!isKeyspanError(error, 'KeyspanBackupRefused')) throw error;
       throw refused(`Backup '${record.id}' cannot be copied: ${error.message}.`, error);
@@ -59,14 +59,14 @@ export class BackupRequests {
    * restored from it
    */
   async delete(record: BackupRecord): Promise<BackupRecord> {
-    const { backups, civil } = this.#options;
+    const { backups, simulated } = this.#options;
     this.#requireState(record, 'READY');
     const needing = this.#clusterNeeding(record);
     if (needing) {
       const because = `cluster '${needing.id}' has no HSM and will be restored from it`;
       throw refused(`Backup '${record.id}' cannot be deleted: ${because}.`);
     }
-    const deleteMs = Math.floor(civil() + DELETION_GRACE_MS);
+    const deleteMs = Math.floor(simulated() + DELETION_GRACE_MS);
     return await backups.change(record.id, (now) => ({ ...now, deleteMs }));
   }
 
@@ -106,7 +106,7 @@ export class BackupRequests {
     const record = this.find(id);
     if (!record) throw new KeyspanError('KeyspanUsage', `there is no backup ${id}`);
     if (!isComplete(record)) {
-      const state = shownBackupState(record, this.#options.civil());
+      const state = shownBackupState(record, this.#options.simulated());
       throw new KeyspanError('KeyspanUsage', `the backup ${id} is in state ${state}, not READY`);
     }
     await this.#options.backups.exportTo(record.id, path, passphrase);
@@ -123,10 +123,10 @@ export class BackupRequests {
   }
 
   #requireState(record: BackupRecord, wanted: 'READY' | 'PENDING_DELETION'): void {
-    const state = shownBackupState(record, this.#options.civil());
+    const state = shownBackupState(record, this.#options.simulated());
     if (state !== wanted) throw refused(`Backup '${record.id}' is in state ${state}.`);
   }
 }
 
-const refused = (sentence: string, cause?: unknown): KeyspanError =>
-  new KeyspanError('CloudHsmInvalidRequestException', sentence, { cause });
+const refused = (message: string, cause?: unknown): KeyspanError =>
+  new KeyspanError('CloudHsmInvalidRequestException', message, { cause });

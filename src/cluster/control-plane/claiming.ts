@@ -61,8 +61,8 @@ export async function claim(
 ): Promise<void> {
   const { ceremony, id } = cluster.record;
   if (!ceremony) {
-    const sentence = `Cluster '${id}' has no HSM yet, so there is no certificate to sign.`;
-    throw new KeyspanError('CloudHsmInvalidRequestException', sentence);
+    const message = `Cluster '${id}' has no HSM yet, so there is no certificate to sign.`;
+    throw new KeyspanError('CloudHsmInvalidRequestException', message);
   }
   const { publicKey } = new X509Certificate(ceremony.hsmCertificate);
   const spki = new Uint8Array(publicKey.export({ type: 'spki', format: 'der' }));
@@ -70,8 +70,8 @@ export async function claim(
   const checked = await checkClaim({ signedCert, trustAnchor, publicKey: spki, nowMs });
   await cluster.changeRecord((record) => {
     if (record.ceremony?.csr !== ceremony.csr) {
-      const sentence = `Cluster '${id}' is already initialized, or its HSM has been replaced.`;
-      throw new KeyspanError('CloudHsmInvalidRequestException', sentence);
+      const message = `Cluster '${id}' is already initialized, or its HSM has been replaced.`;
+      throw new KeyspanError('CloudHsmInvalidRequestException', message);
     }
     return initialized({ ...record, ...checked, ceremony: null });
   });

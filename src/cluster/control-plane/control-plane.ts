@@ -18,7 +18,7 @@ import { newHsm } from '../repair/membership.js';
 import type { OpenedBackup } from '../backups/restoring.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
-import type { Place, Subnets } from '../records/subnets.js';
+import type { AccountRegion, Subnets } from '../records/subnets.js';
 
 /** An account's limits in one region (CloudHSM User Guide, quotas). */
 export interface Quotas {
@@ -34,7 +34,7 @@ export interface ControlPlaneOptions {
   readonly store: Store;
   readonly secrets: Secrets;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
   /** scales the durations of AWS's steps: 0 is instant, 1 is as long as on AWS */
   readonly timeScale: number;
   readonly quotas: Quotas;
@@ -46,7 +46,7 @@ export interface ControlPlaneOptions {
 }
 
 /** The parameters of CreateCluster. */
-export interface NewClusterRequest extends Place {
+export interface NewClusterRequest extends AccountRegion {
   readonly hsmType: string;
   readonly subnetIds: readonly string[];
   readonly retentionDays: number;
@@ -96,8 +96,8 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async initialize(cluster: RunningCluster, signed: Claim): Promise<void> {
-    const { civil, timeScale } = this.#options;
-    const nowMs = civil();
+    const { simulated, timeScale } = this.#options;
+    const nowMs = simulated();
     const { record } = cluster;
     const state = shownState(record, nowMs);
     if (state !== 'UNINITIALIZED') throw wrongState(record, state);
@@ -116,9 +116,9 @@ export class ControlPlane implements AsyncDisposable {
    * delay.
    */
   async activated(id: ClusterId): Promise<void> {
-    const { civil, timeScale } = this.#options;
+    const { simulated, timeScale } = this.#options;
     const cluster = this.find(id);
-    const dueMs = dueAt('activate', civil(), timeScale);
+    const dueMs = dueAt('activate', simulated(), timeScale);
     await cluster.changeRecord((now) =>
       isActivated(now) ? now : { ...now, state: 'ACTIVE', dueMs },
     );
@@ -147,7 +147,7 @@ export class ControlPlane implements AsyncDisposable {
 
   /** Lists the clusters that have not been deleted. */
   present(): RunningCluster[] {
-    const nowMs = this.#options.civil();
+    const nowMs = this.#options.simulated();
     return this.#options.clusters.all.filter((cluster) => {
       if (shownState(cluster.record, nowMs) !== 'DELETED') return true;
       const { id } = cluster;
@@ -158,22 +158,22 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @throws KeyspanError CloudHsmInvalidRequestException */
   create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    return this.#inTurn(() => this.#create(wanted));
+    return this.#serialize(() => this.#create(wanted));
   }
 
   async #create(wanted: NewClusterRequest): Promise<RunningCluster> {
     const { clusters, subnets, store, secrets, quotas } = this.#options;
     this.#checkType(wanted);
     const { source } = wanted;
-    const opened = source && (await this.#sourceOf(wanted, source));
+    const opened = source && (await this.#openSourceBackup(wanted, source));
     if (this.#counted(wanted).length >= quotas.clusters) {
       throw refused(
         `The account has reached its quota of ${quotas.clusters} clusters in ${wanted.region}.`,
       );
     }
     const found = await subnets.of(wanted, wanted.subnetIds);
-    const { civil, timeScale } = this.#options;
-    const nowMs = civil();
+    const { simulated, timeScale } = this.#options;
+    const nowMs = simulated();
     const { account, region, hsmType, mode = 'FIPS', networkType, retentionDays } = wanted;
     const of = {
       account,
@@ -198,12 +198,12 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /** Checks that the requested cluster can be created from the backup, and opens the backup. */
-  async #sourceOf(
+  async #openSourceBackup(
     { hsmType, mode }: NewClusterRequest,
     source: BackupRecord,
   ): Promise<{ readonly id: BackupId; readonly backup: OpenedBackup }> {
     const { id } = source;
-    const state = shownBackupState(source, this.#options.civil());
+    const state = shownBackupState(source, this.#options.simulated());
     if (state !== 'READY') throw refused(`Backup '${id}' is in state ${state}.`);
     if (mode !== undefined && mode !== source.mode) {
       throw refused(`Backup '${id}' can be restored in mode ${source.mode} only.`);
@@ -233,7 +233,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /** Lists the clusters that count towards an account's quotas. */
-  #counted({ account, region }: Place): RunningCluster[] {
+  #counted({ account, region }: AccountRegion): RunningCluster[] {
     return this.present().filter(
       ({ record }) =>
         record.origin === 'caller' && record.account === account && record.region === region,
@@ -246,36 +246,36 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
-    return this.#inTurn(() => this.#createHsm(cluster, az, ip));
+    return this.#serialize(() => this.#createHsm(cluster, az, ip));
   }
 
   async #createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
     // check early as well, before waiting for another HSM to finish joining
-    this.#checkRoom(cluster);
+    this.#checkCapacity(cluster);
     const id = await cluster.membership.enter(() => this.#newHsmRecord(cluster, az, ip));
     return cluster.member(id);
   }
 
   async #newHsmRecord(cluster: RunningCluster, az: string, ip?: string): Promise<HsmRecord> {
-    const { clusters, subnets, civil, timeScale } = this.#options;
-    this.#checkRoom(cluster);
+    const { clusters, subnets, simulated, timeScale } = this.#options;
+    this.#checkCapacity(cluster);
     const { record } = cluster;
     const subnetId = record.subnets[az];
     if (subnetId === undefined) throw refused(`Cluster '${record.id}' has no subnet in ${az}.`);
     // fail now if the backup is unusable, because the HSM could never become active
     if (record.restoreFrom !== null) await this.#read(record.restoreFrom);
     const eni = await subnets.eni(record, subnetId, clusters.takenEnis(), ip);
-    const readyMs = dueAt('createHsm', civil(), timeScale);
+    const readyMs = dueAt('createHsm', simulated(), timeScale);
     return { ...newHsm({ az, subnetId, eni, eniId: newEniId() }), readyMs };
   }
 
-  #checkRoom(cluster: RunningCluster): void {
-    const { clusters, quotas, civil } = this.#options;
+  #checkCapacity(cluster: RunningCluster): void {
+    const { clusters, quotas, simulated } = this.#options;
     const { record, members } = cluster;
-    const state = shownState(record, civil());
+    const state = shownState(record, simulated());
     if (state !== 'ACTIVE' && members.length > 0) {
-      const sentence = 'already contains an HSM but has not yet been fully activated';
-      throw refused(`Cluster '${record.id}' ${sentence}`);
+      const message = 'already contains an HSM but has not yet been fully activated';
+      throw refused(`Cluster '${record.id}' ${message}`);
     }
     if (state !== 'ACTIVE' && state !== 'UNINITIALIZED') throw wrongState(record, state);
     if (members.length >= LIMITS.hsms_per_cluster_max) {
@@ -287,7 +287,7 @@ export class ControlPlane implements AsyncDisposable {
         `The account has reached its quota of ${quotas.hsms} HSMs in ${record.region}.`,
       );
     }
-    clusters.checkRoom();
+    clusters.checkCapacity();
   }
 
   /**
@@ -295,17 +295,17 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
-    return this.#inTurn(() => this.#deleteHsm(cluster, member));
+    return this.#serialize(() => this.#deleteHsm(cluster, member));
   }
 
   async #deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
-    const { civil, timeScale } = this.#options;
+    const { simulated, timeScale } = this.#options;
     const { id, record } = member;
     if (record.leaveMs !== null) throw refused(`HSM '${id}' is being deleted already.`);
     const staying = cluster.members.filter((one) => one.record.leaveMs === null);
     if (staying.length === 1) this.#checkLast(cluster);
-    const leaveMs = dueAt('deleteHsm', civil(), timeScale);
-    member.record = await cluster.facts.changeHsm(id, (hsm) => ({ ...hsm, leaveMs }));
+    const leaveMs = dueAt('deleteHsm', simulated(), timeScale);
+    member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({ ...hsm, leaveMs }));
     this.#begin(id, () => this.#remove(cluster, id));
   }
 
@@ -353,7 +353,10 @@ export class ControlPlane implements AsyncDisposable {
       'an HSM could not be deleted and remains in the cluster',
     );
     const member = cluster.member(id);
-    member.record = await cluster.facts.changeHsm(id, (hsm) => ({ ...hsm, leaveMs: null }));
+    member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({
+      ...hsm,
+      leaveMs: null,
+    }));
   }
 
   /**
@@ -375,11 +378,11 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @throws KeyspanError CloudHsmInvalidRequestException while the cluster has HSMs */
   delete(cluster: RunningCluster): Promise<void> {
-    return this.#inTurn(() => this.#delete(cluster));
+    return this.#serialize(() => this.#delete(cluster));
   }
 
   async #delete(cluster: RunningCluster): Promise<void> {
-    const { civil, timeScale } = this.#options;
+    const { simulated, timeScale } = this.#options;
     const { record, members } = cluster;
     if (backsKms(cluster)) {
       throw refused(`Cluster '${record.id}' backs KMS keys and cannot be deleted.`);
@@ -388,7 +391,7 @@ export class ControlPlane implements AsyncDisposable {
       throw refused(`Cluster '${record.id}' still contains HSMs. Delete them first.`);
     }
     if (record.state === 'DELETE_IN_PROGRESS') throw wrongState(record, record.state);
-    const dueMs = dueAt('deleteCluster', civil(), timeScale);
+    const dueMs = dueAt('deleteCluster', simulated(), timeScale);
     await cluster.changeRecord((now) => ({ ...now, state: 'DELETE_IN_PROGRESS', dueMs }));
   }
 
@@ -402,16 +405,16 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
-    const { civil, timeScale } = this.#options;
+    const { simulated, timeScale } = this.#options;
     const { record, members } = cluster;
-    const nowMs = civil();
+    const nowMs = simulated();
     const state = shownState(record, nowMs);
     if (state !== 'ACTIVE') throw wrongState(record, state);
     if (hsmType === record.hsmType)
       throw refused(`Cluster '${record.id}' already has that HsmType.`);
-    const isBack = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
-    const isForth = record.hsmType === HSM1 && hsmType === HSM2;
-    if (!isBack && !isForth) throw refused('Provided HsmType is not supported.');
+    const isRollback = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
+    const isUpgrade = record.hsmType === HSM1 && hsmType === HSM2;
+    if (!isRollback && !isUpgrade) throw refused('Provided HsmType is not supported.');
     if (members.length >= LIMITS.hsms_per_cluster_max) {
       throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
     }
@@ -420,9 +423,9 @@ export class ControlPlane implements AsyncDisposable {
       ...now,
       hsmType,
       dueMs,
-      state: isBack ? 'ROLLBACK_IN_PROGRESS' : 'MODIFY_IN_PROGRESS',
-      formerHsmType: isBack ? null : now.hsmType,
-      rollbackUntilMs: isBack ? null : Math.floor(nowMs + ROLLBACK_MS),
+      state: isRollback ? 'ROLLBACK_IN_PROGRESS' : 'MODIFY_IN_PROGRESS',
+      formerHsmType: isRollback ? null : now.hsmType,
+      rollbackUntilMs: isRollback ? null : Math.floor(nowMs + ROLLBACK_MS),
     }));
   }
 
@@ -430,13 +433,13 @@ export class ControlPlane implements AsyncDisposable {
     const { signal } = this.#closing;
     for (;;) {
       if (signal.aborted) return false;
-      const leftMs = timeMs - this.#options.civil();
+      const leftMs = timeMs - this.#options.simulated();
       if (leftMs <= 0) return true;
       await pause(Math.min(leftMs, POLL_MS), signal);
     }
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#turn.then(work);
     this.#turn = turn.catch(() => undefined);
     return turn;
@@ -461,8 +464,8 @@ const backsKms = ({ record, ledger, holdsKmsKeys }: RunningCluster): boolean =>
   holdsKmsKeys &&
   [...ledger.all()].some(([id, { state }]) => state === 'live' && id !== record.clusterKey);
 
-const refused = (sentence: string, cause?: unknown): KeyspanError =>
-  new KeyspanError('CloudHsmInvalidRequestException', sentence, { cause });
+const refused = (message: string, cause?: unknown): KeyspanError =>
+  new KeyspanError('CloudHsmInvalidRequestException', message, { cause });
 
 const wrongState = ({ id }: { id: ClusterId }, state: string): KeyspanError =>
   refused(`Cluster '${id}' is in state ${state}.`);

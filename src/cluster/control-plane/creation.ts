@@ -18,7 +18,7 @@ export async function createCallerCluster(
 ): Promise<ClusterId> {
   const record = newClusterRecord(of);
   const users = [USERS.appliance, USERS.preCrypto];
-  const passwords = users.map((user) => secrets.newPasswordOf(record.id, user));
+  const passwords = users.map((user) => secrets.newUserPassword(record.id, user));
   await store.commit(joinParts(put(record), ...passwords));
   return record.id;
 }
@@ -54,9 +54,9 @@ export async function createFromBackup(
     restoreFrom: source,
   });
   const entries = [...keys.values()].map(({ id, entry }) => putEntry(record.id, id, entry));
-  const atOnce = LIMITS.store_commit_writes_max;
-  for (let at = 0; at < entries.length; at += atOnce) {
-    await store.commit({ compares: [], writes: entries.slice(at, at + atOnce) });
+  const batchSize = LIMITS.store_commit_writes_max;
+  for (let at = 0; at < entries.length; at += batchSize) {
+    await store.commit({ compares: [], writes: entries.slice(at, at + batchSize) });
   }
   const password = Buffer.from(head.appliancePassword);
   const secret = secrets.put(KEYSPACE.userSecret(record.id, USERS.appliance), password);

@@ -10,7 +10,7 @@ import {
   type BackupEntry,
   type Sealing,
 } from '../backups/backup-file.js';
-import { familyOf } from '../records/cluster.js';
+import { getFamily } from '../records/cluster.js';
 import { USERS } from '../records/new-cluster.js';
 import type { Member } from '../records/member.js';
 import { readMaskedKeys } from '../keys/masked-copies.js';
@@ -46,7 +46,7 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
   const sources = cluster.members
     .filter((member) => member.isReachable)
     .sort((a, b) => Number(b.channel !== undefined) - Number(a.channel !== undefined));
-  const head = await headOf(options, sources);
+  const head = await buildHead(options, sources);
   await using writer = await BackupWriter.open(path, sealing, head);
   await cluster.ledger.refresh();
   const live = [...cluster.ledger.all()].filter(([, { state }]) => state === 'live');
@@ -57,7 +57,7 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
       throw new KeyspanError('KeyspanRefused', 'The backup was cancelled.');
     const some = ids.slice(at, at + LIMITS.backup_batch_keys_max);
     const given = await readMaskedKeys(sources, some);
-    await writer.add(some.flatMap((id) => entryOf(cluster, id, given.get(id))));
+    await writer.add(some.flatMap((id) => toBackupEntries(cluster, id, given.get(id))));
     // ignore keys that were destroyed meanwhile
     const isLost = (id: HsmKeyId): boolean =>
       !given.has(id) && cluster.ledger.get(id)?.state === 'live';
@@ -70,7 +70,7 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
   return lost;
 }
 
-async function headOf(
+async function buildHead(
   { cluster, backupKey, secrets, store, nowMs }: TakeBackupOptions,
   sources: readonly Member[],
 ): Promise<BackupHead> {
@@ -93,9 +93,9 @@ async function headOf(
     founder,
     ...given,
     cluster: cluster.id,
-    family: familyOf(record),
+    family: getFamily(record),
     createdMs: Math.floor(nowMs),
-    appliancePassword: await secrets.passwordOf(cluster.id, USERS.appliance),
+    appliancePassword: await secrets.getPassword(cluster.id, USERS.appliance),
     store: store.id,
     stamp: await cluster.stamp(),
   };
@@ -121,7 +121,7 @@ async function requestHandover(
  * Builds a backup entry from the current ledger entry, because the key's record may have changed
  * since the backup began.
  */
-function entryOf(
+function toBackupEntries(
   { ledger }: RunningCluster,
   id: HsmKeyId,
   masked: Uint8Array | undefined,

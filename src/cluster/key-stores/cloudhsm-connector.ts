@@ -3,15 +3,15 @@ import { KeyspanError } from '../../core/errors.js';
 import { parsePem } from '../../core/text/input-pem.js';
 import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
 import type {
-  CloudHsmPlace,
+  CloudHsmLocation,
   KeyStore,
   KeyStoreCheck,
   KeyStoreConnector,
   KeyStoreSecrets,
 } from '../../core/key-stores/connector.js';
 import type { Vault } from '../../core/vault.js';
-import { viewOf } from '../clusters.js';
-import { familyOf } from '../records/cluster.js';
+import { toClusterView } from '../clusters.js';
+import { getFamily } from '../records/cluster.js';
 import { shownState } from '../records/cluster-states.js';
 import { describeHsm } from '../records/description.js';
 import type { RunningCluster } from '../running-cluster.js';
@@ -22,13 +22,13 @@ export interface CloudHsmConnectorOptions {
   /** the clusters in the CloudHSM API, excluding deleted ones */
   readonly clusters: () => readonly RunningCluster[];
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
 }
 
-type Store = KeyStore<CloudHsmPlace>;
+type Store = KeyStore<CloudHsmLocation>;
 
 /** Connects KMS to key stores that are backed by clusters created through the CloudHSM API. */
-export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
+export class CloudHsmConnector implements KeyStoreConnector<CloudHsmLocation> {
   readonly #options: CloudHsmConnectorOptions;
 
   constructor(options: CloudHsmConnectorOptions) {
@@ -40,13 +40,13 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
    * CloudHsmClusterInvalidConfigurationException, IncorrectTrustAnchorException,
    * CloudHsmClusterInUseException, CloudHsmClusterNotRelatedException
    */
-  async check(store: KeyStoreCheck<CloudHsmPlace>): Promise<void> {
+  async check(store: KeyStoreCheck<CloudHsmLocation>): Promise<void> {
     const { place, step, former } = store;
     const cluster = this.#find(store);
     // the connection attempt reports this later, as a ConnectionErrorCode
     if (!cluster && step === 'connect') return;
     if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`);
-    const state = shownState(cluster.record, this.#options.civil());
+    const state = shownState(cluster.record, this.#options.simulated());
     if (state !== 'ACTIVE') throw refusal('NotActive', `The cluster ${cluster.id} is ${state}.`);
     if (step === 'connect') {
       if (cluster.members.length === 0) throw tooFewHsms(cluster.id, 1);
@@ -97,27 +97,27 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
 
   /** Counts the zones that have an active HSM according to DescribeClusters. */
   #zones(cluster: RunningCluster): number {
-    const { record, members } = viewOf(cluster);
-    const nowMs = this.#options.civil();
+    const { record, members } = toClusterView(cluster);
+    const nowMs = this.#options.simulated();
     const hsms = members.map((member) => describeHsm(record, member, nowMs));
     const active = hsms.filter(({ State }) => State === 'ACTIVE');
     return new Set(active.map(({ AvailabilityZone }) => AvailabilityZone)).size;
   }
 
   /** Whether two clusters share a backup history, and therefore a certificate. */
-  #isRelated({ id, record }: RunningCluster, former: CloudHsmPlace): boolean {
-    if (id === former.cluster || familyOf(record) === former.cluster) return true;
+  #isRelated({ id, record }: RunningCluster, former: CloudHsmLocation): boolean {
+    if (id === former.cluster || getFamily(record) === former.cluster) return true;
     const before = this.#options.clusters().find((one) => one.id === former.cluster);
-    return before !== undefined && familyOf(before.record) === familyOf(record);
+    return before !== undefined && getFamily(before.record) === getFamily(record);
   }
 
   /**
    * Rejects a cluster if it, or a related cluster, is used by another key store or by KMS itself.
    */
-  #requireFree(cluster: RunningCluster, { others }: KeyStoreCheck<CloudHsmPlace>): void {
+  #requireFree(cluster: RunningCluster, { others }: KeyStoreCheck<CloudHsmLocation>): void {
     const taken = others.some(({ place }) => this.#isRelated(cluster, place));
     const own = this.#options.clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys);
-    const isOwn = own.some(({ record }) => familyOf(record) === familyOf(cluster.record));
+    const isOwn = own.some(({ record }) => getFamily(record) === getFamily(cluster.record));
     if (!taken && !isOwn) return;
     const what = isOwn ? 'KMS itself' : 'another custom key store';
     throw refusal('InUse', `The cluster ${cluster.id}, or a related one, belongs to ${what}.`);
@@ -126,8 +126,8 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmPlace> {
 
 type Refusal = 'InUse' | 'NotActive' | 'NotFound' | 'NotRelated';
 
-const refusal = (why: Refusal, sentence: string): KeyspanError =>
-  new KeyspanError(`CloudHsmCluster${why}Exception`, sentence);
+const refusal = (why: Refusal, message: string): KeyspanError =>
+  new KeyspanError(`CloudHsmCluster${why}Exception`, message);
 
 /** The certificates of a text, however it is wrapped. AWS takes only PEM here. */
 function fingerprints(pem: string): string {
@@ -140,7 +140,10 @@ function fingerprints(pem: string): string {
 }
 
 /** @throws IncorrectTrustAnchorException */
-function requireTrustAnchor({ id, record }: RunningCluster, { trustAnchor }: CloudHsmPlace): void {
+function requireTrustAnchor(
+  { id, record }: RunningCluster,
+  { trustAnchor }: CloudHsmLocation,
+): void {
   const given = fingerprints(trustAnchor);
   if (given !== '' && given === fingerprints(record.trustAnchor ?? '')) return;
   throw new KeyspanError(

@@ -25,8 +25,8 @@ export class KeyStoreVault extends ClusterVault {
     readonly zones: () => number;
   }) {
     const { id, cluster, session } = options;
-    const { replicator, ledger, stampAt } = cluster;
-    super({ id, session, replicator, ledger, stampAt, unavailable });
+    const { replicator, ledger, watermarkAt } = cluster;
+    super({ id, session, replicator, ledger, watermarkAt, unavailable });
     this.cluster = cluster;
     this.session = session;
     this.#zones = options.zones;

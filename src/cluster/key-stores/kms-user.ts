@@ -12,7 +12,7 @@ import { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
 import { newPassword } from '../records/secrets.js';
 import type { RunningCluster } from '../running-cluster.js';
-import { askEach } from '../sessions/ask-each.js';
+import { queryAllHsms } from '../sessions/ask-each.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mostDecisive } from '../sessions/failures.js';
 import { isRefusedLogin } from '../sessions/logins.js';
@@ -63,15 +63,15 @@ export async function takeOverKmsUser(
       await checkUser(cluster);
       return await logIn(cluster, secrets);
     } catch (error) {
-      const isOver = !isKeyspanError(error, 'KeyspanConnection') || hasPassed(deadline);
-      if (isOver) throw connectionFailure(error);
+      const shouldGiveUp = !isKeyspanError(error, 'KeyspanConnection') || hasPassed(deadline);
+      if (shouldGiveUp) throw connectionFailure(error);
       await pause(RETRY_MS);
     }
   }
 }
 
 async function logIn(cluster: RunningCluster, secrets: KeyStoreSecrets): Promise<ClusterSession> {
-  const [password = '', former] = secrets.known.map(textOf);
+  const [password = '', former] = secrets.known.map(decodeSecret);
   if (former !== undefined) await completeChange(cluster, { password, former });
   const session = cluster.logins.open(USERNAME, password);
   // count before logging in, because an HSM that leaves in the meantime is no longer listed
@@ -79,7 +79,7 @@ async function logIn(cluster: RunningCluster, secrets: KeyStoreSecrets): Promise
   try {
     const outcomes = await cluster.logins.complete(session);
     await requireAccepted(cluster, outcomes, excused);
-    if (session.size === 0) throw lossOf(outcomes);
+    if (session.size === 0) throw pickLoginError(outcomes);
     await renewPassword(cluster, session, secrets);
     return session;
   } catch (error) {
@@ -115,27 +115,27 @@ async function requireAccepted(
 }
 
 /** The error to report when no login succeeded and no up-to-date HSM rejected the password. */
-const lossOf = (outcomes: readonly PromiseSettledResult<void>[]): unknown =>
+const pickLoginError = (outcomes: readonly PromiseSettledResult<void>[]): unknown =>
   mostDecisive(
     outcomes.filter((one) => one.status !== 'rejected' || !isRefusedLogin(one.reason)),
   ) ?? new KeyspanError('VaultUnavailable');
 
-const textOf = (secret: Uint8Array): string => Buffer.from(secret).toString('utf8');
+const decodeSecret = (secret: Uint8Array): string => Buffer.from(secret).toString('utf8');
 
 /** Checks for problems that a login would not reveal, or would count as a wrong password. */
 async function checkUser(cluster: RunningCluster): Promise<void> {
   if (cluster.logins.has(USERNAME)) {
     throw new ConnectionFailure('USER_LOGGED_IN', `${USERNAME} is logged in elsewhere`);
   }
-  const answers = await askEach(cluster.members, 'user-list', {});
+  const answers = await queryAllHsms(cluster.members, 'user-list', {});
   for (const { member, result } of answers) {
     const user = result.users.find(({ username }) => username === USERNAME);
-    const fault = faultOf(user);
+    const fault = findUserProblem(user);
     if (fault) throw new ConnectionFailure(fault, `${USERNAME} on ${member.id}`);
   }
 }
 
-function faultOf(user: HsmUser | undefined): ConnectionErrorCode | undefined {
+function findUserProblem(user: HsmUser | undefined): ConnectionErrorCode | undefined {
   if (user?.role !== ROLE) return 'USER_NOT_FOUND';
   if (user.locked) return 'USER_LOCKED_OUT';
   return user.mfa ? 'INVALID_CREDENTIALS' : undefined;
@@ -148,7 +148,7 @@ async function completeChange(
 ): Promise<void> {
   await Promise.all(
     members.map(async ({ channel, epoch }) => {
-      if (!channel || (await opens(channel, password))) return;
+      if (!channel || (await acceptsPassword(channel, password))) return;
       const deadline = deadlineIn(LIMITS.request_timeout_ms);
       const user = { username: USERNAME, password: former };
       const { session } = await Member.login(channel, user, deadline);
@@ -160,7 +160,7 @@ async function completeChange(
   );
 }
 
-async function opens(channel: Channel, password: string): Promise<boolean> {
+async function acceptsPassword(channel: Channel, password: string): Promise<boolean> {
   const deadline = deadlineIn(LIMITS.request_timeout_ms);
   try {
     const { session } = await Member.login(channel, { username: USERNAME, password }, deadline);
@@ -186,9 +186,9 @@ async function renewPassword(
       await setPassword(cluster, session, password);
       break;
     } catch (error) {
-      const isOver = isKeyspanError(error, 'VaultUnavailable') || hasPassed(deadline);
+      const shouldGiveUp = isKeyspanError(error, 'VaultUnavailable') || hasPassed(deadline);
       // the HSMs may already have the new password, so do not try the old one again
-      if (isOver) throw connectionFailure(error);
+      if (shouldGiveUp) throw connectionFailure(error);
       await pause(RETRY_MS);
     }
   }
@@ -213,7 +213,7 @@ function keepPassword(cluster: RunningCluster, session: ClusterSession, password
 
 /** Logs in `kmsuser` on every active or starting HSM, with the password that KMS gave it. */
 export function resumeKmsUser(cluster: RunningCluster, secret: Uint8Array): ClusterSession {
-  const password = textOf(secret);
+  const password = decodeSecret(secret);
   const session = cluster.logins.open(USERNAME, password);
   keepPassword(cluster, session, password);
   void cluster.logins.complete(session);

@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Store } from '../../store/store.js';
-import { askAnyHsm, type Member } from '../records/member.js';
+import { requestFromAnyHsm, type Member } from '../records/member.js';
 import type { Replicator } from './replicator.js';
 
 /**
@@ -14,7 +14,7 @@ import type { Replicator } from './replicator.js';
 export type ClusterKeyAlgorithm = 'RSA-2048' | 'P-256';
 
 /** The parts of a cluster needed to generate its certificate key. */
-interface Place {
+interface ClusterParts {
   readonly members: readonly Member[];
   readonly replicator: Replicator;
   readonly store: Store;
@@ -22,7 +22,7 @@ interface Place {
 
 /** Generates the key for a cluster's certificate and replicates it like any new key. */
 export async function makeClusterKey(
-  { members, replicator, store }: Place,
+  { members, replicator, store }: ClusterParts,
   algorithm: ClusterKeyAlgorithm,
 ): Promise<HsmKeyId> {
   const elliptic = algorithm === 'P-256';
@@ -30,12 +30,12 @@ export async function makeClusterKey(
     requestId: 'cluster-key',
     deadline: deadlineIn(LIMITS.hsm_start_timeout_ms),
   };
-  const maker = members.find((member) => member.channel);
-  if (!maker) throw new KeyspanError('VaultUnavailable');
+  const creator = members.find((member) => member.channel);
+  if (!creator) throw new KeyspanError('VaultUnavailable');
   const prepared = await replicator.create(
     'cluster-key',
     (keyId) =>
-      maker.ask(
+      creator.ask(
         'generate',
         { keyId, kind: 'cluster-key', elliptic, label: 'cluster' },
         call.deadline,
@@ -57,5 +57,5 @@ export async function readClusterKey(
   members: readonly Member[],
   keyId: HsmKeyId,
 ): Promise<Uint8Array> {
-  return (await askAnyHsm(members, 'cluster-key', { keyId })).privateKey;
+  return (await requestFromAnyHsm(members, 'cluster-key', { keyId })).privateKey;
 }

@@ -2,9 +2,9 @@ import { joinParts, type CommitPart, type Put } from '../../core/commit.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { isHsmKeyId, type ClusterId, type HsmKeyId } from '../../core/ids.js';
-import { bytes, int, named, nullable, object, oneOf, type FormOf } from '../../protocol/form.js';
+import { bytes, int, named, nullable, object, oneOf, type Infer } from '../../protocol/form.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { Snapshot } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/snapshot.js';
 import type { Entry, Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 
@@ -15,7 +15,7 @@ import { decodeValue, encodeValue } from '../../store/value.js';
  */
 const VERSION = 2;
 const masked = bytes({ max: LIMITS.frame_size_max_bytes });
-const members = {
+const commonFields = {
   state: oneOf('intent', 'live', 'abandoned', 'tombstone'),
   epoch: int({ min: 0 }),
   purpose: named<string>(),
@@ -30,9 +30,9 @@ const members = {
  */
 const record = nullable(object({ digest: bytes({ max: 64 }), masked }));
 
-const firstVersion = object({ v: oneOf(1), ...members });
-const presentVersion = object({ v: oneOf(VERSION), ...members, record });
-type Stored = FormOf<typeof presentVersion>;
+const firstVersion = object({ v: oneOf(1), ...commonFields });
+const presentVersion = object({ v: oneOf(VERSION), ...commonFields, record });
+type Stored = Infer<typeof presentVersion>;
 export type LedgerEntry = Omit<Stored, 'v'>;
 export type CommittedRecord = NonNullable<LedgerEntry['record']>;
 
@@ -82,7 +82,7 @@ export const OBJECT_PURPOSE = 'object';
 export class KeyLedger implements AsyncDisposable {
   readonly #store: Store;
   readonly #cluster: ClusterId;
-  readonly #entries: Snapshot<LedgerEntry>;
+  readonly #entries: WatchCache<LedgerEntry>;
   readonly #listeners: Set<Listener>;
   /** cached per revision, because startup compares every HSM with thousands of entries */
   #all: { revision: number; entries: ReadonlyMap<HsmKeyId, LedgerEntry> } | undefined;
@@ -90,7 +90,7 @@ export class KeyLedger implements AsyncDisposable {
   private constructor(
     store: Store,
     cluster: ClusterId,
-    entries: Snapshot<LedgerEntry>,
+    entries: WatchCache<LedgerEntry>,
     listeners: Set<Listener>,
   ) {
     this.#store = store;
@@ -107,7 +107,7 @@ export class KeyLedger implements AsyncDisposable {
       const ids = keys.map((key) => key.slice(prefix.length)).filter(isHsmKeyId);
       for (const listener of listeners) listener(ids);
     };
-    const entries = await Snapshot.open(store, prefix, decode, { onChange });
+    const entries = await WatchCache.open(store, prefix, decode, { onChange });
     return new KeyLedger(store, cluster, entries, listeners);
   }
 
@@ -171,7 +171,10 @@ export class KeyLedger implements AsyncDisposable {
    * because until then the key's copies may still be destroyed.
    * @throws StoreConflict if the key is live or being created
    */
-  async createReturn(id: HsmKeyId, attempt: { epoch: number; purpose: string }): Promise<Intent> {
+  async createRestoreIntent(
+    id: HsmKeyId,
+    attempt: { epoch: number; purpose: string },
+  ): Promise<Intent> {
     const key = this.#key(id);
     const entry = await this.#store.get(key);
     const before = entry && decode(entry);

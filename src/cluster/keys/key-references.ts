@@ -22,7 +22,10 @@ const hex = (value: number, digits: number): string => value.toString(16).padSta
  * because keys keep their references when they are copied. It is all zeros for a new cluster, and
  * derived from the cluster id for one restored from a backup.
  */
-function rangeOf({ id, sourceBackupId }: Pick<ClusterRecord, 'id' | 'sourceBackupId'>): string {
+function computeRangePrefix({
+  id,
+  sourceBackupId,
+}: Pick<ClusterRecord, 'id' | 'sourceBackupId'>): string {
   if (sourceBackupId === null) return hex(0, RANGE_DIGITS);
   const digest = createHash('sha256').update(id).digest();
   return hex(0x400000 | (digest.readUIntBE(0, 3) & 0x3fffff), RANGE_DIGITS);
@@ -61,7 +64,7 @@ export class KeyReferences {
     }
     const number = this.#next;
     this.#next += 1;
-    const prefix = rangeOf(this.#record()) + hex(adoption % 256, ADOPTION_DIGITS);
+    const prefix = computeRangePrefix(this.#record()) + hex(adoption % 256, ADOPTION_DIGITS);
     return `0x${prefix}${hex(number, NUMBER_DIGITS)}`;
   }
 

@@ -1,7 +1,7 @@
 import type { HsmKeyId } from '../../core/ids.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import type { AttributeValue, DescribedKey, KeyUser } from '../../protocol/hsm/session.js';
-import { attributesOf } from '../../protocol/hsm/key-description.js';
+import { describeAttributes } from '../../protocol/hsm/key-description.js';
 
 /** A key, merged from several HSMs. */
 export interface KeyView {
@@ -41,7 +41,7 @@ function describeKey(copies: readonly KeyInfo[], hsms: number): KeyView {
   const [first] = copies as [KeyInfo];
   const { object, id } = first;
   const everywhere = copies.length === hsms;
-  const usersOf = (names: (key: KeyInfo) => readonly string[]): KeyUser[] => {
+  const mergeUsers = (names: (key: KeyInfo) => readonly string[]): KeyUser[] => {
     const all = new Set(copies.flatMap(names));
     return [...all].sort().map((username) => ({
       username,
@@ -53,15 +53,15 @@ function describeKey(copies: readonly KeyInfo[], hsms: number): KeyView {
   const described: DescribedKey = {
     'key-reference': object.reference,
     'key-info': {
-      'key-owners': usersOf(({ owner }) => [owner]),
-      'shared-users': usersOf(({ sharedWith }) => sharedWith),
+      'key-owners': mergeUsers(({ owner }) => [owner]),
+      'shared-users': mergeUsers(({ sharedWith }) => sharedWith),
       'key-quorum-values': {
         'manage-key-quorum-value': object.manage,
         'use-key-quorum-value': object.use,
       },
       'cluster-coverage': coverage(everywhere),
     },
-    attributes: mergeAttributes(copies.map((copy) => attributesOf(copy.object, copy.label))),
+    attributes: mergeAttributes(copies.map((copy) => describeAttributes(copy.object, copy.label))),
   };
   return { id, described, spki: object.public };
 }

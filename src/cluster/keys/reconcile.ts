@@ -44,7 +44,7 @@ export function compare(
   for (const [id, entry] of ledger) {
     const item = held.get(id);
     if (item) explained.add(id);
-    const difference = differenceOf(item, entry);
+    const difference = findDifference(item, entry);
     if (difference) found[difference].push(id);
   }
   if (explained.size < held.size) found.unknown.push(...without(held.keys(), explained));
@@ -54,23 +54,26 @@ export function compare(
 const without = (ids: Iterable<HsmKeyId>, known: ReadonlySet<HsmKeyId>): HsmKeyId[] =>
   [...ids].filter((id) => !known.has(id));
 
-function differenceOf(item: InventoryItem | undefined, entry: LedgerEntry): Difference | undefined {
+function findDifference(
+  item: InventoryItem | undefined,
+  entry: LedgerEntry,
+): Difference | undefined {
   if (entry.state === 'intent') return undefined;
   if (entry.state !== 'live') return item && 'discard';
   if (!item) return 'missing';
   if (item.proof.length === 0) return 'damaged';
-  if (!isTheKey(item, entry)) return 'conflicting';
+  if (!hasCommittedProof(item, entry)) return 'conflicting';
   if (item.revision < entry.revision) return 'superseded';
   if (item.revision > entry.revision) return 'ahead';
-  return isTheRecord(item, entry) ? undefined : 'conflicting';
+  return hasCommittedRecord(item, entry) ? undefined : 'conflicting';
 }
 
-const isTheKey = (item: InventoryItem, entry: LedgerEntry): boolean =>
+const hasCommittedProof = (item: InventoryItem, entry: LedgerEntry): boolean =>
   entry.proof !== null && equalConstantTime(item.proof, entry.proof);
 
 /**
  * Whether a copy has the committed record. A key has only one initial record, so only changed
  * records are compared, by digest.
  */
-const isTheRecord = (item: InventoryItem, { record }: LedgerEntry): boolean =>
+const hasCommittedRecord = (item: InventoryItem, { record }: LedgerEntry): boolean =>
   record === null || equalConstantTime(item.digest, record.digest);

@@ -32,7 +32,7 @@ export interface CreateRequest {
 }
 
 /** A deleted key that is being restored from a snapshot. */
-export interface ReturningKey {
+export interface RestoredKey {
   readonly id: HsmKeyId;
   readonly masked: Uint8Array;
   /** the key's ledger entry from when it was live */
@@ -229,7 +229,7 @@ export class Replicator {
   }
 
   /** Restores deleted keys to all HSMs, keeping their ids. HSMs that are offline get them later. */
-  bringBack(keys: readonly ReturningKey[], call: Call): Promise<PreparedKeys> {
+  restoreKeys(keys: readonly RestoredKey[], call: Call): Promise<PreparedKeys> {
     const returning = new Map(keys.map((key) => [key.id, key.entry]));
     const made = keys.map(({ masked, entry: { proof } }) => ({ masked, proof }));
     return this.#queue.run(async () => {
@@ -250,8 +250,8 @@ export class Replicator {
       const active = staying.filter((member) => member.channel).length;
       const needed = this.#needed(wanted);
       if (active >= needed) return;
-      const hopeful = staying.filter(({ supervisor }) => supervisor.isExpected).length;
-      if (hopeful < needed || hasPassed(until)) throw this.#tooFew(active, needed);
+      const expected = staying.filter(({ supervisor }) => supervisor.isExpected).length;
+      if (expected < needed || hasPassed(until)) throw this.#tooFew(active, needed);
       await pause(20);
     }
   }
@@ -276,13 +276,13 @@ export class Replicator {
     // prevents an unhandled rejection while the intents are written
     making.catch(() => undefined);
     const { ledger } = this.#options;
-    const intents = await this.#intend(ids, (id) => {
+    const intents = await this.#writeIntents(ids, (id) => {
       const entry = returning?.get(id);
       if (!entry) return ledger.createIntent(id, { epoch: epoch(), purpose });
-      return ledger.createReturn(id, { epoch: epoch(), purpose: entry.purpose });
+      return ledger.createRestoreIntent(id, { epoch: epoch(), purpose: entry.purpose });
     });
-    const revisionOf = (id: HsmKeyId): number => returning?.get(id)?.revision ?? 1;
-    const creates = ids.map((id) => this.#begin(id, revisionOf(id), wanted));
+    const getRevision = (id: HsmKeyId): number => returning?.get(id)?.revision ?? 1;
+    const creates = ids.map((id) => this.#begin(id, getRevision(id), wanted));
     try {
       await this.#options.step?.('create.intended');
       const made = await making;
@@ -308,7 +308,7 @@ export class Replicator {
   }
 
   /** Writes all intents, or none. */
-  async #intend(
+  async #writeIntents(
     ids: readonly HsmKeyId[],
     intend: (id: HsmKeyId) => Promise<Intent>,
   ): Promise<Intent[]> {

@@ -42,14 +42,14 @@ export class StoreAge {
   }
 
   /** Converts a store revision to a watermark, which is comparable across adoptions. */
-  stampAt(revision: number): number {
+  watermarkAt(revision: number): number {
     return this.#record().adoption * ADOPTION_WEIGHT + revision;
   }
 
   /** The current watermark. */
   async now(): Promise<number> {
     const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
-    return this.stampAt(revision);
+    return this.watermarkAt(revision);
   }
 
   /** Sets the HSMs that repairs must wait for after startup. */
@@ -68,12 +68,12 @@ export class StoreAge {
     // first compare with the revision at which the store was opened, because writes during startup
     // could hide that it is an old copy
     const isFirst = !this.#compared.has(hsm);
-    const known = isFirst ? this.stampAt(this.#store.openedAt) : await this.now();
+    const known = isFirst ? this.watermarkAt(this.#store.openedAt) : await this.now();
     this.#compared.add(hsm);
-    const foreign = seen.store !== null && seen.store !== this.#store.id;
+    const isOtherStore = seen.store !== null && seen.store !== this.#store.id;
     // allow a record to be one ahead: a killed daemon may have left a record that it never
     // committed
-    if (foreign || seen.stamp > known || seen.recordStamp > known + 1) {
+    if (isOtherStore || seen.stamp > known || seen.recordStamp > known + 1) {
       this.#isBehind = true;
       const what = { hsm, ...seen };
       this.#log.error(

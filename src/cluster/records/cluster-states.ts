@@ -77,7 +77,7 @@ const ACTIVATED: ReadonlySet<string> = new Set([
   'ROLLBACK_IN_PROGRESS',
 ]);
 
-export const messageOf = (state: ShownClusterState): string | undefined => MESSAGES[state];
+export const getStateMessage = (state: ShownClusterState): string | undefined => MESSAGES[state];
 
 /** Whether an active HSM is still shown as being created. */
 export function isBeingCreated(cluster: ClusterRecord, hsm: HsmRecord, nowMs: number): boolean {

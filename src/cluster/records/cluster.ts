@@ -8,7 +8,7 @@ import {
   oneOf,
   orElse,
   text,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import type { BackupId, ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
@@ -85,7 +85,7 @@ const clusterSchema = object({
   /** the CSR and certificates for the operator, until the cluster is claimed */
   ceremony: orElse(nullable(ceremony), null),
 });
-export type ClusterRecord = Omit<FormOf<typeof clusterSchema>, 'v'>;
+export type ClusterRecord = Omit<Infer<typeof clusterSchema>, 'v'>;
 
 const hsmSchema = object({
   v: oneOf(VERSION),
@@ -105,13 +105,13 @@ const hsmSchema = object({
   /** when the HSM will be removed; set by DeleteHsm */
   leaveMs: orElse(moment, null),
 });
-export type HsmRecord = Omit<FormOf<typeof hsmSchema>, 'v'>;
+export type HsmRecord = Omit<Infer<typeof hsmSchema>, 'v'>;
 
 /**
  * Returns the id of a cluster's family, which is embedded in masked objects, transcripts and HSMs.
  * Clusters with the same backup history share it, so they can unmask each other's keys.
  */
-export const familyOf = ({ id, family }: Pick<ClusterRecord, 'id' | 'family'>): ClusterId =>
+export const getFamily = ({ id, family }: Pick<ClusterRecord, 'id' | 'family'>): ClusterId =>
   family ?? id;
 
 export const encodeCluster = (record: ClusterRecord): Uint8Array => encodeValue(VERSION, record);
@@ -121,5 +121,5 @@ export const encodeHsm = (record: HsmRecord): Uint8Array => encodeValue(VERSION,
 export const decodeHsm = (value: Uint8Array): HsmRecord => decodeValue(value, hsmSchema);
 
 /** Distributes HSMs over three availability zones. */
-export const azOf = (region: string, index: number): string =>
+export const pickZone = (region: string, index: number): string =>
   `${region}${'abcdef'[index % 3] ?? 'a'}`;

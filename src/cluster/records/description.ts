@@ -6,7 +6,12 @@ import type {
   CloudHsmHsm,
 } from '../../protocol/aws/cloudhsm.js';
 import type { ClusterRecord, HsmRecord } from './cluster.js';
-import { isBeingCreated, messageOf, shownState, type ShownClusterState } from './cluster-states.js';
+import {
+  isBeingCreated,
+  getStateMessage,
+  shownState,
+  type ShownClusterState,
+} from './cluster-states.js';
 import type { ResourceTag } from './resource-tags.js';
 
 /** A cluster with its HSMs. */
@@ -27,7 +32,7 @@ export interface MemberView {
  * The time to use when describing a request that was just accepted, so that its step shows as in
  * progress even if it takes no time.
  */
-export const AS_ASKED = -Infinity;
+export const JUST_REQUESTED = -Infinity;
 
 /** Builds the CloudHSM V2 API's Cluster object for a given simulated time. */
 export function describeCluster(
@@ -36,11 +41,11 @@ export function describeCluster(
   nowMs: number,
 ): CloudHsmCluster {
   const state = shownState(record, nowMs);
-  const message = messageOf(state);
+  const message = getStateMessage(state);
   return {
     BackupPolicy: 'DEFAULT',
     BackupRetentionPolicy: { Type: 'DAYS', Value: String(record.retentionDays) },
-    Certificates: certificatesOf(record, state),
+    Certificates: describeCertificates(record, state),
     ClusterId: record.id,
     ...(record.createdMs !== null && { CreateTimestamp: record.createdMs / 1_000 }),
     Hsms: members.map((member) => describeHsm(record, member, nowMs)),
@@ -50,7 +55,7 @@ export function describeCluster(
     }),
     Mode: record.mode,
     NetworkType: record.networkType,
-    SecurityGroup: securityGroupOf(record.id),
+    SecurityGroup: deriveSecurityGroupId(record.id),
     ...(record.sourceBackupId !== null && { SourceBackupId: record.sourceBackupId }),
     State: state,
     ...(message !== undefined && { StateMessage: message }),
@@ -67,7 +72,7 @@ export function describeHsm(
   nowMs: number,
 ): CloudHsmHsm {
   const { record } = member;
-  const state = stateOf(cluster, member, nowMs);
+  const state = computeHsmState(cluster, member, nowMs);
   return {
     AvailabilityZone: record.az,
     ClusterId: cluster.id,
@@ -85,7 +90,7 @@ export function describeHsm(
 /**
  * Maps an HSM to one of AWS's five states. An HSM that cannot currently serve requests is DEGRADED.
  */
-function stateOf(
+function computeHsmState(
   cluster: ClusterRecord,
   { record, state, isLeaving, isNew }: MemberView,
   nowMs: number,
@@ -101,7 +106,7 @@ function stateOf(
  * Returns the CSR and its certificates or, once the cluster is claimed, only the cluster's
  * certificate.
  */
-function certificatesOf(
+function describeCertificates(
   { certificate, ceremony }: ClusterRecord,
   state: ShownClusterState,
 ): CloudHsmCertificates {
@@ -118,5 +123,5 @@ function certificatesOf(
 }
 
 /** Derives an id for the cluster's security group. Security groups are not emulated. */
-const securityGroupOf = (cluster: string): string =>
+const deriveSecurityGroupId = (cluster: string): string =>
   `sg-${createHash('sha256').update(cluster).digest('hex').slice(0, 17)}`;

@@ -7,7 +7,7 @@ import { HSM_OPERATIONS } from '../../protocol/hsm/frames.js';
 import type { Member } from './member.js';
 
 /** The process that a fault targets: an HSM's id, `next` for the next HSM process, or `daemon`. */
-export type FaultPlace = string;
+export type FaultTarget = string;
 
 /** The steps of the daemon's work after which faults can be injected. */
 export const STEPS = [
@@ -78,11 +78,11 @@ export class FaultInjector {
    * @throws KeyspanError KeyspanUsage for an unknown HSM or operation, LimitExceededException, or
    * KeyspanConnection if the HSM does not respond
    */
-  async add(place: FaultPlace, rule: FaultRule): Promise<number> {
+  async add(place: FaultTarget, rule: FaultRule): Promise<number> {
     const known = place === 'daemon' ? STEPS : Object.keys(HSM_OPERATIONS);
     if (rule.operation !== '*' && !(known as readonly string[]).includes(rule.operation)) {
-      const sentence = `${rule.operation} must be one of: *, ${known.join(', ')}`;
-      throw new KeyspanError('KeyspanUsage', sentence);
+      const message = `${rule.operation} must be one of: *, ${known.join(', ')}`;
+      throw new KeyspanError('KeyspanUsage', message);
     }
     if (place !== 'next' && place !== 'daemon') return await this.#addTo(place, rule);
     const waiting = place === 'next' ? this.#next.length : this.#own.list().length;
@@ -101,7 +101,7 @@ export class FaultInjector {
   async list(): Promise<PlacedFault[]> {
     const own = this.#own.list().map((fault) => ({ ...fault, hsm: 'daemon' }));
     const next = this.#next.map((rule, at) => ({ ...rule, id: at + 1, seen: 0, hsm: 'next' }));
-    const theirs = await Promise.all(this.#members().map((member) => listOf(member)));
+    const theirs = await Promise.all(this.#members().map((member) => fetchFaults(member)));
     return [...own, ...next, ...theirs.flat()];
   }
 
@@ -136,7 +136,7 @@ export class FaultInjector {
 }
 
 /** Lists an HSM's faults, or none if the HSM does not respond, which a fault may cause. */
-async function listOf({ id, channel }: Member): Promise<PlacedFault[]> {
+async function fetchFaults({ id, channel }: Member): Promise<PlacedFault[]> {
   const deadline = deadlineIn(LIMITS.status_timeout_ms);
   const answer = channel?.request({ operation: 'fault-list', fields: {}, deadline });
   const { faults } = (await answer?.catch(() => undefined)) ?? { faults: [] };

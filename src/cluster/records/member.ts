@@ -90,7 +90,7 @@ export class Member {
  * Runs an operation as the appliance user on each HSM in turn until one succeeds.
  * @throws KeyspanError the last HSM's error, or VaultUnavailable if none is reachable
  */
-export async function askAnyHsm<Op extends HsmOperation>(
+export async function requestFromAnyHsm<Op extends HsmOperation>(
   members: readonly Member[],
   operation: Op,
   fields: HsmFields<Op>,
@@ -108,7 +108,7 @@ export async function askAnyHsm<Op extends HsmOperation>(
 }
 
 /** Fetches an HSM's status for the operator. */
-export async function statusOf(member: Member): Promise<HsmStatus> {
+export async function fetchHsmStatus(member: Member): Promise<HsmStatus> {
   const { supervisor, record } = member;
   const deadline = deadlineIn(LIMITS.status_timeout_ms);
   const { channel } = supervisor;
@@ -128,5 +128,5 @@ export async function statusOf(member: Member): Promise<HsmStatus> {
 }
 
 /** Describes in one line why the HSMs are not active. */
-export const reasonsOf = (members: readonly Member[]): string =>
+export const formatReasons = (members: readonly Member[]): string =>
   members.map(({ id, supervisor }) => `${id}: ${supervisor.reason ?? 'unknown'}.`).join(' ');

@@ -9,7 +9,13 @@ import {
 } from '../../core/ids.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
-import { azOf, encodeCluster, encodeHsm, type ClusterRecord, type HsmRecord } from './cluster.js';
+import {
+  pickZone,
+  encodeCluster,
+  encodeHsm,
+  type ClusterRecord,
+  type HsmRecord,
+} from './cluster.js';
 import { eniAt, type Block } from './network.js';
 import type { Secrets } from './secrets.js';
 
@@ -67,7 +73,7 @@ export async function createCluster(
   const parts: CommitPart[] = [
     create(KEYSPACE.cluster(id), encodeCluster(record)),
     ...Object.values(USERS).map((user) =>
-      secrets.newPasswordOf(id, user, SHOWN.includes(user) ? SHOWN_PASSWORD_CHARS : undefined),
+      secrets.newUserPassword(id, user, SHOWN.includes(user) ? SHOWN_PASSWORD_CHARS : undefined),
     ),
     ...hsms.map((hsm) => create(KEYSPACE.hsm(id, hsm.id), encodeHsm(hsm))),
     ...hsms.map((hsm) => secrets.newPins(id, hsm.id)),
@@ -134,7 +140,7 @@ export const newVpcId = (): string => awsId('vpc');
 function newHsms({ hsms, region, block }: NewCluster): HsmRecord[] {
   const subnets = new Map<string, string>();
   return Array.from({ length: hsms }, (_, index) => {
-    const az = azOf(region, index);
+    const az = pickZone(region, index);
     const subnetId = subnets.get(az) ?? newSubnetId();
     subnets.set(az, subnetId);
     const eni = eniAt(block, index);

@@ -37,8 +37,8 @@ export class ResourceTags {
     await this.#change(resource, (present) => {
       const result = [...present.filter(({ key }) => !added.has(key)), ...tags];
       if (result.length <= LIMITS.resource_tags_max) return result;
-      const sentence = `A resource can have at most ${LIMITS.resource_tags_max} tags.`;
-      throw new KeyspanError('CloudHsmResourceLimitExceededException', sentence);
+      const message = `A resource can have at most ${LIMITS.resource_tags_max} tags.`;
+      throw new KeyspanError('CloudHsmResourceLimitExceededException', message);
     });
   }
 

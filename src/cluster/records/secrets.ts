@@ -50,7 +50,7 @@ export class Secrets {
     return { soPin: pins.subarray(0, at), userPin: pins.subarray(at + 1) };
   }
 
-  newPasswordOf(cluster: ClusterId, user: string, chars?: number): CommitPart {
+  newUserPassword(cluster: ClusterId, user: string, chars?: number): CommitPart {
     return this.put(KEYSPACE.userSecret(cluster, user), Buffer.from(newPassword(chars)));
   }
 
@@ -61,7 +61,7 @@ export class Secrets {
     await this.#store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
   }
 
-  async passwordOf(cluster: ClusterId, user: string): Promise<string> {
+  async getPassword(cluster: ClusterId, user: string): Promise<string> {
     return Buffer.from(await this.get(KEYSPACE.userSecret(cluster, user))).toString('utf8');
   }
 

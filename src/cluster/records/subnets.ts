@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
-import { named, nullable, object, oneOf, text, type FormOf } from '../../protocol/form.js';
+import { named, nullable, object, oneOf, text, type Infer } from '../../protocol/form.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
@@ -18,9 +18,9 @@ const schema = object({
   /** the first three octets of a /24 in 127/8; null if the ENIs use the installation's ports */
   prefix: nullable(text({ max: 64 })),
 });
-export type Subnet = Omit<FormOf<typeof schema>, 'v'>;
+export type Subnet = Omit<Infer<typeof schema>, 'v'>;
 
-export interface Place {
+export interface AccountRegion {
   readonly account: string;
   readonly region: string;
 }
@@ -64,7 +64,7 @@ export class Subnets {
    * zone.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
-  async of(place: Place, ids: readonly string[]): Promise<Subnet[]> {
+  async of(place: AccountRegion, ids: readonly string[]): Promise<Subnet[]> {
     const { entries } = await this.#store.range(KEYSPACE.subnets(place.account, place.region));
     const known = new Map(entries.map(({ value }) => [decode(value).id, decode(value)]));
     const named = ids.flatMap((id) => known.get(id) ?? []);
@@ -87,7 +87,10 @@ export class Subnets {
     return subnets;
   }
 
-  async #make(place: Place, made: { id: string; vpcId: string; az: string }): Promise<Subnet> {
+  async #make(
+    place: AccountRegion,
+    made: { id: string; vpcId: string; az: string },
+  ): Promise<Subnet> {
     const subnet = { ...made, prefix: await this.#newPrefix(made.id) };
     const key = KEYSPACE.subnet(place.account, place.region, made.id);
     await this.#store.commit({
@@ -114,7 +117,7 @@ export class Subnets {
    * @param ip the requested address
    * @throws KeyspanError CloudHsmInvalidRequestException if the requested address is not available
    */
-  async eni(place: Place, id: string, taken: readonly Eni[], ip?: string): Promise<Eni> {
+  async eni(place: AccountRegion, id: string, taken: readonly Eni[], ip?: string): Promise<Eni> {
     const entry = await this.#store.get(KEYSPACE.subnet(place.account, place.region, id));
     const prefix = entry ? decode(entry.value).prefix : null;
     const block: Block = prefix === null ? this.#block : { mode: 'addresses', prefix };
@@ -146,5 +149,5 @@ function freeZone(region: string, taken: ReadonlySet<string>): string {
 
 const decode = (value: Uint8Array): Subnet => decodeValue(value, schema);
 
-const refused = (sentence: string): KeyspanError =>
-  new KeyspanError('CloudHsmInvalidRequestException', sentence);
+const refused = (message: string): KeyspanError =>
+  new KeyspanError('CloudHsmInvalidRequestException', message);

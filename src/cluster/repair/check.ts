@@ -48,8 +48,8 @@ export function commonDifferences(
     };
     // a key that is missing in only one inspection is still being copied
     const lacked = new Set(earlier.missing);
-    const onTheirWay = one.differences.missing.filter((key) => !lacked.has(key));
-    return { ...one, held: new Set([...(one.held ?? []), ...onTheirWay]), differences };
+    const inTransit = one.differences.missing.filter((key) => !lacked.has(key));
+    return { ...one, held: new Set([...(one.held ?? []), ...inTransit]), differences };
   });
   return { ledger: new Map([...now.ledger].filter(stays)), members: examined };
 }

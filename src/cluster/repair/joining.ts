@@ -12,7 +12,7 @@ import type {
   HsmResults,
 } from '../../protocol/hsm/frames.js';
 import type { OpenedBackup } from '../backups/restoring.js';
-import { familyOf, type ClusterRecord } from '../records/cluster.js';
+import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import type { ClusterRecords } from '../records/cluster-records.js';
 import { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
@@ -25,7 +25,7 @@ const STEP_MS = LIMITS.request_timeout_ms;
 
 export interface JoiningOptions {
   readonly id: ClusterId;
-  readonly facts: ClusterRecords;
+  readonly clusterRecords: ClusterRecords;
   readonly secrets: Secrets;
   readonly users: UserTable;
   readonly tokens: TokenRepair;
@@ -70,8 +70,8 @@ export class Joining {
   async #found(member: Member, channel: Channel): Promise<void> {
     const { id, secrets, record } = this.#options;
     const { certificates, root } = await this.#certify(member, channel);
-    const appliance = await secrets.passwordOf(id, USERS.appliance);
-    const admin = await secrets.passwordOf(id, USERS.preCrypto);
+    const appliance = await secrets.getPassword(id, USERS.appliance);
+    const admin = await secrets.getPassword(id, USERS.preCrypto);
     await ask(channel, 'found', {
       maskingKeyId: record().maskingKeyId,
       certificates,
@@ -194,7 +194,7 @@ export class Joining {
     const offer = await ask(channel, 'join-offer', {});
     const opened = await backup();
     const { publicKey: identity } = await ask(channel, 'identity', {});
-    return await opened?.handOver({ hsm, family: familyOf(record()), identity, ...offer });
+    return await opened?.handOver({ hsm, family: getFamily(record()), identity, ...offer });
   }
 
   /**
@@ -202,11 +202,11 @@ export class Joining {
    * crash.
    */
   async finishFounding(member: Member, channel: Channel): Promise<void> {
-    const { record, facts, changed, users } = this.#options;
+    const { record, clusterRecords, changed, users } = this.#options;
     if (record().founded || member.id !== record().founder) return;
     if (record().origin === 'caller') {
       // a caller-created cluster is claimed and activated by its operator
-      return changed(await facts.changeCluster((now) => ({ ...now, founded: true })));
+      return changed(await clusterRecords.changeCluster((now) => ({ ...now, founded: true })));
     }
     await this.#activate(channel);
     const admin = await this.#login(channel, USERS.admin, USERS.admin);
@@ -214,7 +214,9 @@ export class Joining {
     await ask(channel, 'logout', {}, admin.session);
     // repairs compare each HSM's users with these
     await users.storeChange([member.id]);
-    changed(await facts.changeCluster((now) => ({ ...now, founded: true, state: 'ACTIVE' })));
+    changed(
+      await clusterRecords.changeCluster((now) => ({ ...now, founded: true, state: 'ACTIVE' })),
+    );
   }
 
   async #activate(channel: Channel): Promise<void> {
@@ -223,7 +225,7 @@ export class Joining {
     const admin = users.find(({ username }) => username === USERS.admin);
     if (admin?.role !== 'unactivated-admin') return;
     const before = await this.#login(channel, USERS.admin, USERS.preCrypto);
-    const password = await secrets.passwordOf(id, USERS.admin);
+    const password = await secrets.getPassword(id, USERS.admin);
     const fields = { password, random: true } as const;
     await ask(channel, 'activate', fields, before.session, this.#options.record().epoch);
   }
@@ -234,7 +236,7 @@ export class Joining {
     secret: string,
   ): Promise<{ channel: Channel; session: number }> {
     const { id, secrets } = this.#options;
-    const password = await secrets.passwordOf(id, secret);
+    const password = await secrets.getPassword(id, secret);
     return await Member.login(channel, { username, password }, deadlineIn(STEP_MS));
   }
 
@@ -243,7 +245,7 @@ export class Joining {
     const fields = {
       username,
       role: 'crypto-user' as const,
-      password: await secrets.passwordOf(id, username),
+      password: await secrets.getPassword(id, username),
       random: true,
     };
     try {

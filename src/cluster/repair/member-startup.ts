@@ -15,7 +15,7 @@ import type { StoreAge } from '../keys/store-age.js';
 import { Joining, type JoiningOptions } from './joining.js';
 
 const STEP_MS = LIMITS.request_timeout_ms;
-const COPIES_AT_ONCE = 8;
+const CONCURRENT_COPIES = 8;
 
 /** The result of a repair, as counts of keys. */
 export interface Repair {
@@ -66,14 +66,17 @@ export class MemberStartup {
     channel: Channel,
     attachSessions: () => Promise<void>,
   ): Promise<void> {
-    const { secrets, id, facts, tokens, users } = this.#options;
+    const { secrets, id, clusterRecords, tokens, users } = this.#options;
     member.appliance = undefined;
     if (channel.peer.phase === 'new') await this.#joining.enter(member, channel);
     // this also covers a crash between the join and this commit
     if (!member.record.joined) {
-      member.record = await facts.changeHsm(member.id, (hsm) => ({ ...hsm, joined: true }));
+      member.record = await clusterRecords.changeHsm(member.id, (hsm) => ({
+        ...hsm,
+        joined: true,
+      }));
     }
-    const password = await secrets.passwordOf(id, USERS.appliance);
+    const password = await secrets.getPassword(id, USERS.appliance);
     const user = { username: USERS.appliance, password };
     const appliance = await Member.login(channel, user, deadlineIn(STEP_MS));
     await this.#options.age.compare(member.id, appliance);
@@ -92,12 +95,12 @@ export class MemberStartup {
 
   /** Marks a restore as complete once an HSM holds every live key. */
   async #finishRestoring(held: ReadonlySet<HsmKeyId>): Promise<void> {
-    const { record, ledger, facts, changed } = this.#options;
+    const { record, ledger, clusterRecords, changed } = this.#options;
     if (record().restoreFrom === null) return;
     const isHeld = ([id, { state }]: [HsmKeyId, { state: string }]): boolean =>
       state !== 'live' || held.has(id);
     if (![...ledger.all()].every(isHeld)) return;
-    changed(await facts.changeCluster((now) => ({ ...now, restoreFrom: null })));
+    changed(await clusterRecords.changeCluster((now) => ({ ...now, restoreFrom: null })));
   }
 
   /**
@@ -246,7 +249,7 @@ export class MemberStartup {
    */
   async #copy(member: Member, id: HsmKeyId, replace: boolean): Promise<boolean> {
     const { log } = this.#options;
-    for (const { from, give } of await this.#sourcesOf(member, id)) {
+    for (const { from, give } of await this.#listSources(member, id)) {
       try {
         const masked = await give();
         if (replace) await member.ask('discard', { keyId: id }, deadlineIn(STEP_MS));
@@ -263,7 +266,7 @@ export class MemberStartup {
   }
 
   /** Lists the possible sources of a copy: the other HSMs and, during a restore, the backup. */
-  async #sourcesOf(
+  async #listSources(
     member: Member,
     keyId: HsmKeyId,
   ): Promise<{ from: string; give: () => Promise<Uint8Array> }[]> {
@@ -308,6 +311,6 @@ async function filterFailed(
       if (!(await work(id))) failed.push(id);
     }
   };
-  await Promise.all(Array.from({ length: COPIES_AT_ONCE }, worker));
+  await Promise.all(Array.from({ length: CONCURRENT_COPIES }, worker));
   return failed;
 }

@@ -16,8 +16,8 @@ import type { Condition } from '../../core/tasks/condition.js';
 import type { Logger } from '../../core/system/log.js';
 import type { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import { endLeftover } from '../../hsm/supervision/process.js';
-import { applicationSocketOf } from '../../hsm/supervision/launch.js';
+import { killLeftover } from '../../hsm/supervision/process.js';
+import { getApplicationSocket } from '../../hsm/supervision/launch.js';
 import { permitFilePath } from '../../hsm/supervision/permit-file.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
 import type { ClusterRecords } from '../records/cluster-records.js';
@@ -34,7 +34,7 @@ import type { TokenRepair } from './token-repair.js';
 export interface MembershipOptions {
   readonly id: ClusterId;
   readonly home: Home;
-  readonly facts: ClusterRecords;
+  readonly clusterRecords: ClusterRecords;
   readonly secrets: Secrets;
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
@@ -91,13 +91,13 @@ export class Membership {
   async #newHsmIn(az: string | undefined): Promise<HsmRecord> {
     const { members, freeEni, record } = this.#options;
     if (members().length >= LIMITS.hsms_per_cluster_max) {
-      const sentence = `A cluster can have at most ${LIMITS.hsms_per_cluster_max} HSMs.`;
-      throw new KeyspanError('KeyspanRefused', sentence);
+      const message = `A cluster can have at most ${LIMITS.hsms_per_cluster_max} HSMs.`;
+      throw new KeyspanError('KeyspanRefused', message);
     }
     const zone = az ?? emptiestAz(record(), members());
-    if (!isAzOf(record().region, zone)) {
-      const sentence = `${zone} is not an availability zone of ${record().region}`;
-      throw new KeyspanError('KeyspanUsage', sentence);
+    if (!isZoneInRegion(record().region, zone)) {
+      const message = `${zone} is not an availability zone of ${record().region}`;
+      throw new KeyspanError('KeyspanUsage', message);
     }
     if (record().restoreFrom === null) this.#requireSource();
     const eni = await freeEni(
@@ -141,7 +141,7 @@ export class Membership {
   removeLast(id: HsmId, also: (record: ClusterRecord) => ClusterRecord): Promise<void> {
     return this.#turns.run(async () => {
       const member = this.#find(id);
-      if (this.#options.members().length > 1) return await this.#leaveInOrder(member);
+      if (this.#options.members().length > 1) return await this.#leaveGracefully(member);
       await this.#change({ leave: member, also });
     });
   }
@@ -153,7 +153,7 @@ export class Membership {
   retire(id: HsmId, save: () => Promise<BackupId>): Promise<void> {
     return this.#turns.run(async () => {
       const member = this.#find(id);
-      if (this.#options.members().length > 1) return await this.#leaveInOrder(member);
+      if (this.#options.members().length > 1) return await this.#leaveGracefully(member);
       await this.#withoutCreates(member, async () => {
         const restoreFrom = await save();
         await this.#options.step?.('leave.proved');
@@ -165,11 +165,11 @@ export class Membership {
   /** @throws KeyspanError KeyspanRefused unless the other HSMs hold every live key and user */
   remove(id: HsmId): Promise<void> {
     return this.#turns.run(async () => {
-      await this.#leaveInOrder(this.#find(id));
+      await this.#leaveGracefully(this.#find(id));
     });
   }
 
-  #leaveInOrder(member: Member): Promise<void> {
+  #leaveGracefully(member: Member): Promise<void> {
     return this.#leave(member, () => this.#change({ leave: member }));
   }
 
@@ -196,7 +196,7 @@ export class Membership {
 
   /** Deletes the leftover directories of HSMs that were removed just before a daemon crash. */
   async finishRemovals(): Promise<void> {
-    for (const id of await this.#options.facts.removed()) await this.#erase(id);
+    for (const id of await this.#options.clusterRecords.removed()) await this.#erase(id);
   }
 
   #find(id: HsmId): Member {
@@ -266,8 +266,8 @@ export class Membership {
       holdings.filter((held) => held.has(key)).length < needed;
     const short = keys.filter((key) => isShort(key) && isLive(key)).length;
     if (short === 0) return;
-    const sentence = `The other HSMs have too few copies of ${short} live keys.`;
-    throw new KeyspanError('KeyspanRefused', sentence);
+    const message = `The other HSMs have too few copies of ${short} live keys.`;
+    throw new KeyspanError('KeyspanRefused', message);
   }
 
   async #change(change: {
@@ -277,7 +277,7 @@ export class Membership {
     lost?: boolean;
     also?: (record: ClusterRecord) => ClusterRecord;
   }): Promise<void> {
-    const { facts, secrets, id, applyChange: adopt, age, members } = this.#options;
+    const { clusterRecords, secrets, id, applyChange: adopt, age, members } = this.#options;
     const { join: newHsmRecord, leave, also } = change;
     if (age.isBehind) {
       throw new KeyspanError(
@@ -285,7 +285,7 @@ export class Membership {
         'The store is an old copy. Run: keyspan store adopt',
       );
     }
-    const record = await facts.changeMembership({
+    const record = await clusterRecords.changeMembership({
       alone: members().length === 2 && newHsmRecord === undefined,
       ...(newHsmRecord && {
         join: { record: newHsmRecord, secret: secrets.newPins(id, newHsmRecord.id) },
@@ -312,13 +312,13 @@ export class Membership {
 
   async #erase(id: HsmId): Promise<void> {
     const directory = join(this.#options.home.hsms, id);
-    await endLeftover(directory);
+    await killLeftover(directory);
     await rm(directory, { recursive: true, force: true });
     const socket = join(this.#options.home.runtime, `${id}.sock`);
-    const paths = [socket, applicationSocketOf(socket), permitFilePath(socket)];
+    const paths = [socket, getApplicationSocket(socket), permitFilePath(socket)];
     for (const path of paths) await rm(path, { force: true });
     await this.#options.step?.('member.erased');
-    await this.#options.facts.forgetRemoved(id);
+    await this.#options.clusterRecords.forgetRemoved(id);
   }
 
   /**
@@ -347,11 +347,11 @@ export class Membership {
 
   /** Goes back to requiring two copies of new keys once two HSMs are active. */
   async #raiseAvailability(): Promise<void> {
-    const { facts, record, applyChange: adopt, members } = this.#options;
+    const { clusterRecords, record, applyChange: adopt, members } = this.#options;
     const serving = members().filter(({ channel }) => channel);
     if (record().availability === AVAILABILITY || serving.length < AVAILABILITY) return;
     const raise = (now: ClusterRecord): ClusterRecord => ({ ...now, availability: AVAILABILITY });
-    adopt({ record: await facts.changeCluster(raise) });
+    adopt({ record: await clusterRecords.changeCluster(raise) });
   }
 }
 
@@ -390,7 +390,7 @@ function replacementFor({
   return newHsm({ az, subnetId, eni: { ip, port }, eniId });
 }
 
-const isAzOf = (region: string, az: string): boolean =>
+const isZoneInRegion = (region: string, az: string): boolean =>
   az.startsWith(region) && /^[a-f]$/.test(az.slice(region.length));
 
 function emptiestAz(record: ClusterRecord, members: readonly Member[]): string {

@@ -10,7 +10,7 @@ import type { AuthenticatedRecord } from '../../protocol/hsm/frames.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
-import { askAnyHsm, type Member } from '../records/member.js';
+import { requestFromAnyHsm, type Member } from '../records/member.js';
 import { sendRecord } from '../keys/record-repair.js';
 import type { Replicator, Step } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
@@ -90,15 +90,15 @@ export class RecordChanges {
    * @returns the new revision
    * @throws the same errors as `change`
    */
-  async takeBack(id: HsmKeyId, masked: Uint8Array, call: Call): Promise<number> {
+  async revertRecord(id: HsmKeyId, masked: Uint8Array, call: Call): Promise<number> {
     const { ledger, age } = this.#options;
     let revision = 0;
     await this.inTurn(id, async () => {
       for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
         const from = await ledger.liveEntry(id);
         revision = from.entry.revision + 1;
-        const fields = { masked, revision, stamp: age.stampAt(ledger.revision + 1) };
-        const { record } = await askAnyHsm(this.#options.members(), 'key-renew', fields);
+        const fields = { masked, revision, stamp: age.watermarkAt(ledger.revision + 1) };
+        const { record } = await requestFromAnyHsm(this.#options.members(), 'key-renew', fields);
         if (!(await ledger.updateRecord(from, record))) continue;
         return await this.#distribute(id, record, call).catch((error: unknown) => {
           // offline HSMs get the record when they come back
@@ -142,7 +142,7 @@ export class RecordChanges {
       await replicator.waitForEnough(call);
       const from = await ledger.liveEntry(id);
       // the commit will have a higher revision than the current one
-      const fields = { keyId: id, ...request, stamp: age.stampAt(ledger.revision + 1) };
+      const fields = { keyId: id, ...request, stamp: age.watermarkAt(ledger.revision + 1) };
       const prepared = await session.run('record-prepare', fields, call, id);
       await step?.('change.prepared');
       if (prepared.revision !== from.entry.revision + 1) {
@@ -187,9 +187,9 @@ export class RecordChanges {
     for (const member of behind) replicator.markMissing(member.id, [id]);
     const active = members().filter((member) => member.channel && having.has(member.id)).length;
     if (active >= needed()) return;
-    const sentence =
+    const message =
       `the change is committed, but only ${active} ` + `of ${needed()} HSMs have it so far`;
-    throw new KeyspanError('VaultNotDurable', sentence);
+    throw new KeyspanError('VaultNotDurable', message);
   }
 
   async #send(

@@ -56,8 +56,8 @@ export class UnknownCopies {
 
   #refuseBehind(): void {
     if (!this.#options.age.isBehind) return;
-    const sentence = 'The store is an old copy: it cannot tell which copies are unknown.';
-    throw new KeyspanError('KeyspanRefused', sentence);
+    const message = 'The store is an old copy: it cannot tell which copies are unknown.';
+    throw new KeyspanError('KeyspanRefused', message);
   }
 
   async #refuseKnown(keys: readonly HsmKeyId[]): Promise<void> {

@@ -168,8 +168,8 @@ export class Upkeep implements AsyncDisposable {
     if (repair) await this.round();
     const { members, needed } = this.#options;
     const first = await this.#inspect();
-    const atOnce = summarize(first, Math.min(needed(), members().length));
-    if (atOnce.clean) return atOnce;
+    const initial = summarize(first, Math.min(needed(), members().length));
+    if (initial.clean) return initial;
     // check again, because keys may have been in the middle of being copied
     await pause(LIMITS.repair_pause_ms, this.#closing.signal);
     const both = commonDifferences(first, await this.#inspect());

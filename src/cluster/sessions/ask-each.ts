@@ -22,7 +22,7 @@ export interface Answer<T> {
  * HSM succeeds. If no HSM is active, it waits for one that is starting.
  * @throws KeyspanError an HSM's error if all fail, or VaultUnavailable if none is active
  */
-export async function askEach<Op extends HsmOperation>(
+export async function queryAllHsms<Op extends HsmOperation>(
   members: readonly QueriedMember[],
   operation: Op,
   fields: HsmFields<Op>,

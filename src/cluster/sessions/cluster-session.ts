@@ -6,12 +6,12 @@ import type { BootId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
-import { hsmIdOfToken } from '../../protocol/hsm/token.js';
+import { readTokenHsmId } from '../../protocol/hsm/token.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import { waitWhileExpected } from './wait-for-hsm.js';
 import { Member, type HsmLogin } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
-import { goesAnywhere, selectFreeHsm, selectHsm, union } from './placement.js';
+import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './placement.js';
 import type { ChangeOutcome, UserTable, AffectedUser } from './user-table.js';
 import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-forms.js';
@@ -49,7 +49,7 @@ export interface ClusterSessionOptions {
 export type UserLogin = [username: string, password: string, mfa?: readonly SignedToken[]];
 
 /** The same fields for all HSMs, or a function that returns the fields for each. */
-type FieldsOf<Op extends HsmOperation> = HsmFields<Op> | ((hsm: HsmId) => HsmFields<Op>);
+type FieldsOrFactory<Op extends HsmOperation> = HsmFields<Op> | ((hsm: HsmId) => HsmFields<Op>);
 
 /** The request fields that carry approvals. */
 const APPROVALS = ['approval', 'payloadApproval', 'wrappingApproval'] as const;
@@ -109,7 +109,7 @@ export class ClusterSession {
 
   constructor(options: ClusterSessionOptions) {
     this.#options = options;
-    this.#factors = new Map((options.mfa ?? []).map((one) => [hsmIdOfToken(one.token), one]));
+    this.#factors = new Map((options.mfa ?? []).map((one) => [readTokenHsmId(one.token), one]));
     this.#password = options.password;
   }
 
@@ -229,11 +229,11 @@ export class ClusterSession {
     this.#order = [...this.#logins.values()];
   }
 
-  #addLogin(member: Member, line: HsmLogin): void {
+  #addLogin(member: Member, hsmLogin: HsmLogin): void {
     // the session keys of the previous login on this HSM no longer exist
     for (const [id, home] of this.#sessionKeys)
       if (home === member.id) this.#sessionKeys.delete(id);
-    this.#logins.set(member.id, new MemberLogin(member, line));
+    this.#logins.set(member.id, new MemberLogin(member, hsmLogin));
     if (this.#isLoggedOut) return this.logout();
     this.#order = [...this.#logins.values()];
   }
@@ -261,13 +261,13 @@ export class ClusterSession {
     let avoid = operation === 'key-find' ? this.#hsmsBehind() : this.#hsmsWithout(key, second);
     let failed: MemberLogin[] | undefined;
     const only = this.#pinned(operation, key, second);
-    const isFree = goesAnywhere(operation, fields, this.#sessionKeys.size > 0);
+    const isFree = usesLeastBusyHsm(operation, fields, this.#sessionKeys.size > 0);
     for (let attempt = 0; attempt < LIMITS.attempts_max; attempt += 1) {
       let login = this.#selectLogin(isFree, only, call, avoid);
       if (!login && ended) [login, ended] = [await this.#renew(ended), undefined];
       if (!login && only === undefined && !this.#isLoggedOut && isUnanswered(failure)) {
         const left = (): ReadonlySet<HsmId> | undefined =>
-          union(this.#hsmsWithout(key, second), idsOf(failed));
+          union(this.#hsmsWithout(key, second), getActiveIds(failed));
         login = await this.#waitForLogin(call, left);
         avoid = left();
       }
@@ -339,9 +339,9 @@ export class ClusterSession {
     avoid: () => ReadonlySet<HsmId> | undefined,
   ): Promise<MemberLogin | undefined> {
     let login: MemberLogin | undefined;
-    const isThere = (): boolean =>
+    const hasLogin = (): boolean =>
       (login = selectHsm(this.#order, call.entry, avoid())) !== undefined;
-    await waitWhileExpected(this.#options.members, isThere, call.deadline);
+    await waitWhileExpected(this.#options.members, hasLogin, call.deadline);
     return login;
   }
 
@@ -428,31 +428,33 @@ export class ClusterSession {
    */
   async runOnEach<Op extends HsmOperation>(
     operation: Op,
-    fieldsOf: FieldsOf<Op>,
+    fieldsOrFactory: FieldsOrFactory<Op>,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
-    const whose: AffectedUser = {};
-    const push = (): Promise<ChangeOutcome<Op>[]> => this.#runOnActive(operation, fieldsOf, whose);
+    const affected: AffectedUser = {};
+    const push = (): Promise<ChangeOutcome<Op>[]> =>
+      this.#runOnActive(operation, fieldsOrFactory, affected);
     const { users } = this.#options;
-    if (users && USER_CHANGES.has(operation)) return await users.change(push, whose);
+    if (users && USER_CHANGES.has(operation)) return await users.change(push, affected);
     return (await push()).map(({ outcome }) => outcome);
   }
 
   async #runOnActive<Op extends HsmOperation>(
     operation: Op,
-    fieldsOf: FieldsOf<Op>,
-    whose: AffectedUser,
+    fieldsOrFactory: FieldsOrFactory<Op>,
+    affected: AffectedUser,
   ): Promise<ChangeOutcome<Op>[]> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const isReady = (): boolean => this.size > 0 || this.#isLoggedOut;
     await waitWhileExpected(this.#options.members, isReady, deadline);
     // also after the wait for its turn: an earlier change of the user may have ended the login
     if (this.#isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
-    if (operation === 'user-change-quorum') whose.username = this.username;
+    if (operation === 'user-change-quorum') affected.username = this.username;
     const logins = this.#serving();
     const hung = new Set<MemberLogin>();
     const requests = logins.map(async (login) => {
-      const fields = typeof fieldsOf === 'function' ? fieldsOf(login.id) : fieldsOf;
-      if ('username' in fields) whose.username = fields.username.toLowerCase();
+      const fields =
+        typeof fieldsOrFactory === 'function' ? fieldsOrFactory(login.id) : fieldsOrFactory;
+      if ('username' in fields) affected.username = fields.username.toLowerCase();
       const ask = ({ channel, session, member: { epoch } }: MemberLogin): Promise<HsmResults[Op]> =>
         channel.request({ operation, fields, deadline, session, epoch });
       return await ask(login).catch(async (error: unknown) => {
@@ -464,7 +466,7 @@ export class ClusterSession {
     });
     const outcomes = await Promise.allSettled(requests);
     const isDone = outcomes.some(({ status }) => status === 'fulfilled');
-    if (isDone && ENDS_LOGINS.has(operation)) this.#endOthers(whose);
+    if (isDone && ENDS_LOGINS.has(operation)) this.#endOthers(affected);
     return outcomes.map((outcome, at) => {
       const login = logins[at] as MemberLogin;
       return { hsm: login.id, outcome, isHung: hung.has(login) };
@@ -497,5 +499,5 @@ const sessionKeysLost = (id: HsmId): KeyspanError =>
  * Returns the ids of the failed HSMs that are still active. One that has gone down since may
  * succeed after it restarts.
  */
-const idsOf = (failed: readonly MemberLogin[] | undefined): ReadonlySet<HsmId> | undefined =>
+const getActiveIds = (failed: readonly MemberLogin[] | undefined): ReadonlySet<HsmId> | undefined =>
   failed && new Set(failed.filter(({ isActive }) => isActive).map(({ id }) => id));

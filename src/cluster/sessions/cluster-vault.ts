@@ -34,19 +34,19 @@ import type {
   WrappedKey,
 } from '../../core/vault.js';
 import { CKM } from '../../core/pkcs11.js';
-import { pairSpecOf } from '../../core/spki.js';
+import { detectPairSpec } from '../../core/spki.js';
 import type { HsmFields, HsmOperation, HsmResults, SealedData } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
 import type { ClusterSession } from './cluster-session.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import type { Replicator } from '../keys/replicator.js';
 import {
-  attributesOf,
+  buildKeyAttributes,
   describeMaterial,
   isHmac,
   KMS_LABEL,
   PAIRS,
-  referenceOf,
+  deriveReference,
   secretLengths,
   SECRETS,
   unwrapTarget,
@@ -112,7 +112,7 @@ export interface ClusterVaultOptions {
   readonly replicator: Replicator;
   readonly ledger: KeyLedger;
   /** converts a store revision to a watermark, for key records */
-  readonly stampAt: (revision: number) => number;
+  readonly watermarkAt: (revision: number) => number;
   /** builds the error for when no HSM is reachable; VaultUnavailable by default */
   readonly unavailable?: ((cause: unknown) => KeyspanError) | undefined;
 }
@@ -126,14 +126,14 @@ export class ClusterVault
   readonly #session: ClusterSession;
   readonly #replicator: Replicator;
   readonly #ledger: KeyLedger;
-  readonly #stampAt: (revision: number) => number;
+  readonly #watermarkAt: (revision: number) => number;
 
   constructor(options: ClusterVaultOptions) {
     this.id = options.id;
     this.#session = options.session;
     this.#replicator = options.replicator;
     this.#ledger = options.ledger;
-    this.#stampAt = options.stampAt;
+    this.#watermarkAt = options.watermarkAt;
     this.#unavailable = options.unavailable;
   }
 
@@ -151,7 +151,7 @@ export class ClusterVault
       const fields = { keyId, stamp, label, kind: 'aes-256' } as const;
       return await this.#session.run('generate', fields, call);
     }
-    const key = attributesOf(keyId, purpose);
+    const key = buildKeyAttributes(keyId, purpose);
     if (isHmac(spec)) {
       return await this.#session.run('key-generate', { key, spec: SECRETS[spec], stamp }, call);
     }
@@ -179,9 +179,9 @@ export class ClusterVault
       const { min, max } = secretLengths(spec);
       if (material.length < min || material.length > max) throw wrongMaterial(spec);
     }
-    const fields = { key: attributesOf(keyId, purpose), content, stamp };
+    const fields = { key: buildKeyAttributes(keyId, purpose), content, stamp };
     const made = await this.#session.run('object-create', fields, call);
-    if (made.public && pairSpecOf(made.public) !== spec) throw wrongMaterial(spec);
+    if (made.public && detectPairSpec(made.public) !== spec) throw wrongMaterial(spec);
     return made;
   }
 
@@ -201,11 +201,11 @@ export class ClusterVault
     { wrappingKey, mechanism, data, label }: WrappedKey,
     call: Call,
   ): Promise<HsmResults['key-unwrap']> {
-    const key = attributesOf(keyId, purpose);
+    const key = buildKeyAttributes(keyId, purpose);
     const how = { wrappingId: wrappingKey, mechanism, data, ...unwrapTarget(spec), macOf: label };
     try {
       const made = await this.#session.run('key-unwrap', { key, stamp, ...how }, call, wrappingKey);
-      if (made.public && pairSpecOf(made.public) !== spec) throw wrongMaterial(spec);
+      if (made.public && detectPairSpec(made.public) !== spec) throw wrongMaterial(spec);
       return made;
     } catch (error) {
       if (isKeyspanError(error, 'HsmAttributeRefused')) throw wrongMaterial(spec, error);
@@ -219,7 +219,7 @@ export class ClusterVault
   copyKey(from: Vault, key: HsmKeyId, call: Call): Promise<PreparedKey> {
     if (!(from instanceof ClusterVault)) throw new KeyspanError('VaultUnsupported');
     const exported = ({ keyId, stamp }: NamedKey): Promise<CreatedKey> => {
-      const as = { keyId, reference: referenceOf(keyId), stamp };
+      const as = { keyId, reference: deriveReference(keyId), stamp };
       return from.#session.run('key-export', { keyId: key, as }, call, key);
     };
     return this.#prepare(exported, call);
@@ -229,7 +229,7 @@ export class ClusterVault
     let publicKey: Uint8Array | undefined;
     const generate = async (keyId: HsmKeyId): Promise<HsmResults['generate']> => {
       // the intent will have a higher revision than the current one
-      const stamp = this.#stampAt(this.#ledger.revision + 1);
+      const stamp = this.#watermarkAt(this.#ledger.revision + 1);
       const { masked, proof, public: spki } = await make({ keyId, stamp });
       if (!masked) throw new KeyspanError('HsmDeviceError');
       publicKey = spki;
@@ -239,7 +239,7 @@ export class ClusterVault
       const prepared = await this.#replicator.create('kms', generate, call);
       return publicKey ? { ...prepared, publicKey } : prepared;
     } catch (error) {
-      throw this.#errorOf(error);
+      throw this.#toVaultError(error);
     }
   }
 
@@ -253,7 +253,7 @@ export class ClusterVault
     try {
       return sealed(await this.#session.run('encrypt', fields, call, key));
     } catch (error) {
-      throw this.#errorOf(error);
+      throw this.#toVaultError(error);
     }
   }
 
@@ -262,7 +262,7 @@ export class ClusterVault
     try {
       return (await this.#session.run('decrypt', fields, call, key)).data;
     } catch (error) {
-      throw this.#errorOf(error);
+      throw this.#toVaultError(error);
     }
   }
 
@@ -349,7 +349,7 @@ export class ClusterVault
     return (await this.#run('random', { length }, call)).data;
   }
 
-  #errorOf(error: unknown): unknown {
+  #toVaultError(error: unknown): unknown {
     const failure = asVaultError(error);
     const isAway = this.#unavailable && isKeyspanError(failure, 'VaultUnavailable');
     return isAway ? this.#unavailable?.(failure) : failure;
@@ -365,7 +365,7 @@ export class ClusterVault
     try {
       return await this.#session.run(operation, fields, call, key, second);
     } catch (error) {
-      throw this.#errorOf(error);
+      throw this.#toVaultError(error);
     }
   }
 }

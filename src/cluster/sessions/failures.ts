@@ -22,7 +22,7 @@ const ORDER: readonly (readonly ErrorCode[])[] = [
 ];
 const FIRST_REFUSAL = 4;
 
-function weightOf(failure: unknown): number {
+function rankFailure(failure: unknown): number {
   if (failure === undefined) return -1;
   const weight = isKeyspanError(failure)
     ? ORDER.findIndex((codes) => codes.includes(failure.code))
@@ -32,14 +32,14 @@ function weightOf(failure: unknown): number {
 }
 
 /** Whether an HSM deliberately refused the request, as opposed to failing. */
-export const isRefusal = (failure: unknown): boolean => weightOf(failure) >= FIRST_REFUSAL;
+export const isRefusal = (failure: unknown): boolean => rankFailure(failure) >= FIRST_REFUSAL;
 
 /**
  * Selects the more decisive of two errors, so that a lost connection does not hide another HSM's
  * refusal. The later one wins a tie.
  */
 export const moreDecisive = (one: unknown, later: unknown): unknown =>
-  weightOf(later) >= weightOf(one) ? later : one;
+  rankFailure(later) >= rankFailure(one) ? later : one;
 
 /** The most decisive error of several HSMs, or undefined. */
 export const mostDecisive = (outcomes: readonly PromiseSettledResult<unknown>[]): unknown =>

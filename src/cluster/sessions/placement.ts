@@ -15,7 +15,7 @@ const SHORT: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
  * session key if the session has others, because they may be used together and must be on the same
  * HSM.
  */
-export function goesAnywhere(
+export function usesLeastBusyHsm(
   operation: HsmOperation,
   fields: object,
   hasSessionKeys: boolean,

@@ -5,13 +5,13 @@ import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import { int, list, mapOf, object, oneOf, text, type FormOf } from '../../protocol/form.js';
+import { int, list, mapOf, object, oneOf, text, type Infer } from '../../protocol/form.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import { sealedUsers } from '../../protocol/hsm/quorum-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
-import { askEach, type Answer } from './ask-each.js';
+import { queryAllHsms, type Answer } from './ask-each.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import type { Member } from '../records/member.js';
 import type { Step } from '../keys/replicator.js';
@@ -54,7 +54,7 @@ const tableSchema = object({
     }),
   ),
 });
-type Table = Omit<FormOf<typeof tableSchema>, 'v'>;
+type Table = Omit<Infer<typeof tableSchema>, 'v'>;
 type MemberState = Table['hsms'][string];
 
 /** The result of a change. */
@@ -153,10 +153,15 @@ export class UserTable {
       // a hung HSM counts as offline, but one that died counts as failed, because the change may
       // have killed it
       const answered = isDone ? outcomes.filter(({ isHung }) => !isHung) : outcomes;
-      const idsOf = (is: (outcome: PromiseSettledResult<unknown>) => boolean): HsmId[] =>
+      const selectHsmIds = (is: (outcome: PromiseSettledResult<unknown>) => boolean): HsmId[] =>
         answered.flatMap(({ hsm, outcome }) => (is(outcome) ? [hsm] : []));
-      const having = [...idsOf(({ status }) => status === 'fulfilled'), ...idsOf(isAlreadyDone)];
-      const failed = idsOf((outcome) => outcome.status === 'rejected' && !isAlreadyDone(outcome));
+      const having = [
+        ...selectHsmIds(({ status }) => status === 'fulfilled'),
+        ...selectHsmIds(isAlreadyDone),
+      ];
+      const failed = selectHsmIds(
+        (outcome) => outcome.status === 'rejected' && !isAlreadyDone(outcome),
+      );
       // store it even if all HSMs already had the change, because an earlier daemon may have died
       // before this step
       const isMade = isDone || (having.length > 0 && failed.length === 0);
@@ -189,7 +194,7 @@ export class UserTable {
    * @param commit commits the users together with the rest of the snapshot
    * @throws as `change`; VaultUnavailable
    */
-  takeBack(earlier: Uint8Array, unchanged: readonly string[], commit: Commit): Promise<void> {
+  restoreUsers(earlier: Uint8Array, unchanged: readonly string[], commit: Commit): Promise<void> {
     return this.#turns.run(async () => {
       const change = { having: [], taken: { earlier, unchanged } };
       const table = await this.#store(change, commit);
@@ -212,7 +217,7 @@ export class UserTable {
     const isLocked = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.username === username && user.locked);
     try {
-      const answers = await askEach(serving, 'user-list', {});
+      const answers = await queryAllHsms(serving, 'user-list', {});
       const locking = answers.filter(isLocked);
       if (locking.length === 0) return;
       await this.storeChange([...locking, ...answers].map(({ member }) => member.id));

@@ -80,13 +80,13 @@ const USES: Readonly<Record<KeyPurpose, readonly FlagName[]>> = {
 export const KMS_LABEL = 'kms';
 
 /** Derives a KMS key's reference, from a range that is never allocated to users. */
-export const referenceOf = (keyId: HsmKeyId): string => `0xf${keyId.slice(0, 15)}`;
+export const deriveReference = (keyId: HsmKeyId): string => `0xf${keyId.slice(0, 15)}`;
 
 /** Builds the attributes of a key that never leaves the HSMs. */
-export function attributesOf(
+export function buildKeyAttributes(
   keyId: HsmKeyId,
   purpose: KeyPurpose,
 ): HsmFields<'key-generate'>['key'] {
   const given = Object.fromEntries(['sensitive', ...USES[purpose]].map((name) => [name, true]));
-  return { keyId, reference: referenceOf(keyId), label: KMS_LABEL, pkcs11: true, given };
+  return { keyId, reference: deriveReference(keyId), label: KMS_LABEL, pkcs11: true, given };
 }

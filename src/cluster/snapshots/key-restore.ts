@@ -5,8 +5,8 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { PreparedKey } from '../../core/vault.js';
-import { askAnyHsm } from '../records/member.js';
-import type { ReturningKey } from '../keys/replicator.js';
+import { requestFromAnyHsm } from '../records/member.js';
+import type { RestoredKey } from '../keys/replicator.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { LiveKey, SavedKey } from './saved-cluster.js';
 
@@ -18,10 +18,10 @@ export interface KeyDifferences {
   readonly deleted: readonly HsmKeyId[];
 }
 
-const AT_ONCE = 8;
+const CONCURRENCY = 8;
 const RETRY_MS = 20;
 /** Errors after which another attempt may succeed. */
-const PASSING: ReadonlySet<string> = new Set(['StoreConflict', 'VaultBusy', 'VaultNotDurable']);
+const TRANSIENT: ReadonlySet<string> = new Set(['StoreConflict', 'VaultBusy', 'VaultNotDurable']);
 
 /**
  * Processes several items concurrently. It waits for all running work to finish, even after an
@@ -33,7 +33,7 @@ async function forEach<T>(items: readonly T[], work: (item: T) => Promise<void>)
   const worker = async (): Promise<void> => {
     for (let item = open.pop(); item !== undefined; item = open.pop()) await work(item);
   };
-  const outcomes = await Promise.allSettled(Array.from({ length: AT_ONCE }, worker));
+  const outcomes = await Promise.allSettled(Array.from({ length: CONCURRENCY }, worker));
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
 }
 
@@ -68,28 +68,28 @@ export class KeyRestore implements Disposable {
    */
   async prepare(ids: readonly HsmKeyId[]): Promise<void> {
     const open = ids.filter((id) => !this.#prepared.has(id));
-    const portions: HsmKeyId[][] = [];
-    while (open.length > 0) portions.push(open.splice(0, LIMITS.backup_batch_keys_max));
-    await forEach(portions, (some) => this.#bringBack(some));
+    const batches: HsmKeyId[][] = [];
+    while (open.length > 0) batches.push(open.splice(0, LIMITS.backup_batch_keys_max));
+    await forEach(batches, (some) => this.#restoreBatch(some));
   }
 
   /** Copies one batch of keys, retrying if HSMs are lost in the meantime. */
-  async #bringBack(ids: readonly HsmKeyId[]): Promise<void> {
+  async #restoreBatch(ids: readonly HsmKeyId[]): Promise<void> {
     const { replicator, ledger } = this.#cluster;
     const deadline = deadlineIn(2 * LIMITS.request_timeout_ms);
     for (;;) {
       try {
         const call: Call = { requestId: 'restore', deadline };
-        const returning = await Promise.all(ids.map((id) => this.#returning(id)));
-        const { keys } = await replicator.bringBack(returning, call);
+        const returning = await Promise.all(ids.map((id) => this.#prepareKey(id)));
+        const { keys } = await replicator.restoreKeys(returning, call);
         for (const [at, key] of keys.entries()) {
           const revision = returning[at]?.entry.revision ?? 1;
           this.#prepared.set(key.id, { key, revision });
         }
         return;
       } catch (error) {
-        const isPassing = isKeyspanError(error) && PASSING.has(error.code);
-        if (!isPassing || hasPassed(deadline)) throw error;
+        const isTransient = isKeyspanError(error) && TRANSIENT.has(error.code);
+        if (!isTransient || hasPassed(deadline)) throw error;
       }
       await pause(RETRY_MS);
       await ledger.refresh();
@@ -100,16 +100,16 @@ export class KeyRestore implements Disposable {
    * Prepares a deleted key with its record from the snapshot. An offline HSM may still have a copy
    * with a later record, in which case the key is restored under an even higher revision.
    */
-  async #returning(id: HsmKeyId): Promise<ReturningKey> {
-    const { members, ledger, stampAt } = this.#cluster;
+  async #prepareKey(id: HsmKeyId): Promise<RestoredKey> {
+    const { members, ledger, watermarkAt } = this.#cluster;
     const { entry, masked } = this.#saved.get(id) as SavedKey;
     const { proof } = entry;
     if (!masked || !proof) throw new KeyspanError('VaultKeyMissing');
     const last = ledger.get(id)?.revision ?? entry.revision;
     if (last <= entry.revision) return { id, masked, entry: { ...entry, proof } };
     const revision = last + 1;
-    const fields = { masked, revision, stamp: stampAt(ledger.revision + 1) };
-    const renewed = await askAnyHsm(members, 'key-renew', fields);
+    const fields = { masked, revision, stamp: watermarkAt(ledger.revision + 1) };
+    const renewed = await requestFromAnyHsm(members, 'key-renew', fields);
     const { digest, masked: record } = renewed.record;
     const reachable = members.filter(({ isReachable }) => isReachable);
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
@@ -140,7 +140,7 @@ export class KeyRestore implements Disposable {
   }
 
   /** Reverts the changed records of keys that were never deleted. */
-  async takeBackRecords(present: ReadonlyMap<HsmKeyId, LiveKey>): Promise<void> {
+  async revertRecords(present: ReadonlyMap<HsmKeyId, LiveKey>): Promise<void> {
     const changed = [...this.#saved].flatMap(([id, saved]) => {
       const now = present.get(id);
       const { masked } = saved;
@@ -150,7 +150,7 @@ export class KeyRestore implements Disposable {
       const deadline = deadlineIn(LIMITS.request_timeout_ms);
       const call: Call = { requestId: 'restore', deadline };
       try {
-        saved.revision = await this.#cluster.records.takeBack(id, masked, call);
+        saved.revision = await this.#cluster.records.revertRecord(id, masked, call);
       } catch (error) {
         // a request deleted the key in the meantime
         if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;

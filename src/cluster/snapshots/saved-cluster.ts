@@ -38,7 +38,7 @@ export interface SavedCluster {
  */
 const decoded = new WeakMap<Uint8Array, LedgerEntry>();
 
-function entryOf(value: Uint8Array): LedgerEntry {
+function decodeEntryCached(value: Uint8Array): LedgerEntry {
   const entry = decoded.get(value) ?? decodeLedgerEntry(value);
   decoded.set(value, entry);
   return entry;
@@ -51,7 +51,7 @@ export function liveKeysIn(image: StateImage, cluster: ClusterId): Map<HsmKeyId,
   for (const { key, value, modRevision } of image.values()) {
     if (!key.startsWith(prefix)) continue;
     const id = key.slice(prefix.length);
-    const entry = entryOf(value);
+    const entry = decodeEntryCached(value);
     if (isHsmKeyId(id) && entry.state === 'live') live.set(id, { entry, modRevision });
   }
   return live;

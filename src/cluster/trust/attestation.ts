@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { assert } from '../../core/assert.js';
-import { spkiOf } from '../../core/spki.js';
+import { deriveSpki } from '../../core/spki.js';
 import {
   authorityExtensions,
   authorityNames,
   issue,
-  privateKeyOf,
+  parsePrivateKey,
   type KeyAndCertificate,
 } from './certificates.js';
 import { basicConstraints, encodeName, keyUsages, writeRequest } from './x509.js';
@@ -45,8 +45,8 @@ export function attest(options: {
   const isBelow = below.checkIssued(new X509Certificate(manufacturer.certificate));
   assert(isBelow, 'the manufacturer certified the hardware');
   const certified = authorityNames.get(hardware.certificate);
-  const key = privateKeyOf(options.privateKey);
-  const spki = spkiOf(options.privateKey);
+  const key = parsePrivateKey(options.privateKey);
+  const spki = deriveSpki(options.privateKey);
   const CN = `HSM:${hsm}:PARTN:1, for FIPS mode`;
   const subject = encodeName({ C: 'US', ST: 'CA', O: 'Cavium', OU: 'N3FIPS', L: 'SanJose', CN });
   const usages = keyUsages('digitalSignature', 'keyEncipherment');

@@ -5,7 +5,7 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { Memo } from '../../core/memo.js';
-import { spkiOf } from '../../core/spki.js';
+import { deriveSpki } from '../../core/spki.js';
 import { BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
 import {
   alternativeNames,
@@ -13,7 +13,7 @@ import {
   encodeName,
   extendedKeyUsage,
   keyUsages,
-  subjectOf,
+  readSubject,
   writeCertificate,
   type Issuer,
   type Name,
@@ -37,7 +37,7 @@ export interface KeyAndCertificate {
   readonly privateKey: Uint8Array;
 }
 
-export const privateKeyOf = (pkcs8: Uint8Array): KeyObject =>
+export const parsePrivateKey = (pkcs8: Uint8Array): KeyObject =>
   createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' });
 
 const SPKI = { format: 'der', type: 'spki' } as const;
@@ -45,7 +45,7 @@ const SPKI = { format: 'der', type: 'spki' } as const;
 /** The name and public key in an authority's certificate. */
 export const authorityNames = new Memo((certificate) => {
   const read = new X509Certificate(certificate);
-  return { name: subjectOf(read), spki: read.publicKey.export(SPKI) };
+  return { name: readSubject(read), spki: read.publicKey.export(SPKI) };
 }, ISSUERS_MAX);
 
 /**
@@ -64,7 +64,7 @@ export function issue(options: {
     options.subject instanceof Uint8Array ? options.subject : encodeName(options.subject);
   const parent: Issuer =
     'certificate' in issuer
-      ? { ...authorityNames.get(issuer.certificate), key: privateKeyOf(issuer.privateKey) }
+      ? { ...authorityNames.get(issuer.certificate), key: parsePrivateKey(issuer.privateKey) }
       : { name: subject, spki, key: issuer };
   const now = Date.now();
   return writeCertificate({
@@ -153,7 +153,7 @@ export function certifyCluster(options: {
   const { operator, cluster, privateKey, addresses } = options;
   return issue({
     subject: { O: 'Keyspan (emulated)', OU: cluster, CN: `HSM:${cluster}:PARTN:1` },
-    spki: spkiOf(privateKey),
+    spki: deriveSpki(privateKey),
     issuer: operator,
     days: 3652,
     extensions: [
@@ -215,4 +215,4 @@ export function certifyClient(options: {
 
 /** Converts a PKCS #8 key from DER to PEM. */
 export const privateKeyPem = (privateKey: Uint8Array): string =>
-  privateKeyOf(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString();
+  parsePrivateKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString();

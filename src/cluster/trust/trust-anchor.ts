@@ -85,7 +85,7 @@ export async function checkClaim(options: {
   const [signed] = signedBlocks.map((der) => readCertificate('SignedCert', der, parse));
   const [issuer] = chain;
   assert(signed && issuer, 'input without certificates was rejected earlier');
-  for (const certificate of [...chain, signed]) checkForm(certificate, nowMs);
+  for (const certificate of [...chain, signed]) checkCommonRules(certificate, nowMs);
   for (const certificate of chain) checkAuthority(certificate);
   checkOrder(chain);
   checkPathLengths(chain);
@@ -96,21 +96,21 @@ export async function checkClaim(options: {
   };
 }
 
-function refuse(sentence: string, cause?: unknown): never {
-  throw new KeyspanError('CloudHsmInvalidRequestException', sentence, { cause });
+function refuse(message: string, cause?: unknown): never {
+  throw new KeyspanError('CloudHsmInvalidRequestException', message, { cause });
 }
 
 /** The DER of each certificate in a text. Like AWS, this takes only PEM. */
-function pemBlocks(member: string, text: string): Buffer[] {
+function pemBlocks(field: string, text: string): Buffer[] {
   const max = LIMITS.trust_anchor_max_bytes;
-  if (Buffer.byteLength(text) > max) refuse(`${member} is larger than ${max} bytes.`);
+  if (Buffer.byteLength(text) > max) refuse(`${field} is larger than ${max} bytes.`);
   const blocks = explainInput(
     () => parsePem(text),
-    () => refuse(`${member} has a damaged PEM block.`),
+    () => refuse(`${field} has a damaged PEM block.`),
   );
-  const foreign = blocks.find(({ label }) => label !== 'CERTIFICATE');
-  if (foreign) refuse(`${member} holds a ${foreign.label}. It may hold certificates only.`);
-  if (blocks.length === 0) refuse(`${member} holds no certificate in PEM form.`);
+  const unexpected = blocks.find(({ label }) => label !== 'CERTIFICATE');
+  if (unexpected) refuse(`${field} holds a ${unexpected.label}. It may hold certificates only.`);
+  if (blocks.length === 0) refuse(`${field} holds no certificate in PEM form.`);
   return blocks.map(({ der }) => der);
 }
 
@@ -142,7 +142,7 @@ function readCertificate(name: string, der: Buffer, parse: Parse): Certificate {
       x509,
       key,
       curve: (parsed.publicKey.algorithm as { namedCurve?: string }).namedCurve,
-      digest: digestOf(parsed),
+      digest: getSignatureDigest(parsed),
       notBeforeMs: parsed.notBefore.getTime(),
       notAfterMs: parsed.notAfter.getTime(),
       extensions: parsed.extensions.map(({ type }) => type),
@@ -154,10 +154,10 @@ function readCertificate(name: string, der: Buffer, parse: Parse): Certificate {
 
 function refuseKey(name: string): never {
   const allowed = 'RSA 2048, 3072 or 4096, P-256, P-384 or P-521';
-  return refuse(`The key of ${inSentence(name)} must be ${allowed}.`);
+  return refuse(`The key of ${lowercaseName(name)} must be ${allowed}.`);
 }
 
-const inSentence = (name: string): string => name.replace(/^Certificate/, 'certificate');
+const lowercaseName = (name: string): string => name.replace(/^Certificate/, 'certificate');
 
 function isAllowedKey(key: KeyObject): boolean {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;
@@ -166,7 +166,7 @@ function isAllowedKey(key: KeyObject): boolean {
 }
 
 /** Returns the signature's digest, or the algorithm's name if the algorithm is not allowed. */
-function digestOf({ signatureAlgorithm }: ParsedCertificate): string {
+function getSignatureDigest({ signatureAlgorithm }: ParsedCertificate): string {
   const { name, hash } = signatureAlgorithm as { name: string; hash?: { name: string } };
   if (!SIGNATURES.includes(name)) return NAMED[name] ?? name;
   // RSASSA-PSS without parameters means SHA-1 (RFC 4055 §3.1)
@@ -175,7 +175,7 @@ function digestOf({ signatureAlgorithm }: ParsedCertificate): string {
 }
 
 /** Checks the rules that apply to every certificate. */
-function checkForm(certificate: Certificate, nowMs: number): void {
+function checkCommonRules(certificate: Certificate, nowMs: number): void {
   const { name, key, curve, digest, extensions, notBeforeMs, notAfterMs } = certificate;
   // RFC 5480 §2.1.1: a certificate must use a named curve
   if (key.asymmetricKeyType === 'ec' && curve === undefined) refuseKey(name);
@@ -199,8 +199,8 @@ function checkOrder(chain: readonly Certificate[]): void {
     const isSelfSigned = isIssuedBy(certificate, certificate);
     if (!next) {
       if (isSelfSigned) return;
-      const sentence = chain.length === 1 ? name : `${name}, the last,`;
-      refuse(`${sentence} is not self-signed. The root must come last.`);
+      const message = chain.length === 1 ? name : `${name}, the last,`;
+      refuse(`${message} is not self-signed. The root must come last.`);
     }
     if (isSelfSigned)
       refuse(`${name} is self-signed. Only the root may be, and it must come last.`);
@@ -258,7 +258,7 @@ function checkSigned(
   if (!signed.key.equals(createPublicKey({ key, format: 'der', type: 'spki' }))) {
     refuse("The public key of SignedCert does not match the cluster's CSR.");
   }
-  const by = inSentence(issuer.name);
+  const by = lowercaseName(issuer.name);
   if (!namesIssuer(signed, issuer)) {
     refuse(`SignedCert was not issued by ${by}: it names another issuer.`);
   }

@@ -3,13 +3,13 @@ import { isIPv4 } from 'node:net';
 import {
   bitString,
   der,
-  elementsOf,
+  splitElements,
   objectId,
   octetString,
   sequence,
-  pemOf,
+  encodePem,
 } from '../../core/der.js';
-import { keyIdentifierOf } from '../../core/spki.js';
+import { computeKeyIdentifier } from '../../core/spki.js';
 
 /**
  * Writes X.509 certificates (RFC 5280) and certificate requests (PKCS #10, RFC 2986). A new
@@ -113,10 +113,10 @@ export interface Issuer {
 }
 
 /** Extracts the subject of a certificate in DER. */
-export function subjectOf({ raw }: X509Certificate): Buffer {
-  const [content = raw] = elementsOf(raw);
+export function readSubject({ raw }: X509Certificate): Buffer {
+  const [content = raw] = splitElements(raw);
   // version, serial number, algorithm, issuer, validity, subject
-  return elementsOf(content)[5] ?? sequence();
+  return splitElements(content)[5] ?? sequence();
 }
 
 /** @returns PEM */
@@ -131,8 +131,8 @@ export function writeCertificate(options: {
   const { subject, spki, issuer, notBeforeMs, notAfterMs, extensions } = options;
   // strict clients such as Python need both identifiers (RFC 5280 §4.2.1)
   const identifiers = [
-    extension('551d0e', false, octetString(keyIdentifierOf(spki))),
-    extension('551d23', false, sequence(der(0x80, keyIdentifierOf(issuer.spki)))),
+    extension('551d0e', false, octetString(computeKeyIdentifier(spki))),
+    extension('551d23', false, sequence(der(0x80, computeKeyIdentifier(issuer.spki)))),
   ];
   const serial = randomBytes(16);
   // make it positive, with no leading zero byte
@@ -147,12 +147,12 @@ export function writeCertificate(options: {
     spki,
     der(0xa3, sequence(...extensions, ...identifiers)),
   );
-  return pemOf('CERTIFICATE', signedBy(issuer.key, content));
+  return encodePem('CERTIFICATE', signedBy(issuer.key, content));
 }
 
 /** @returns PEM */
 export const writeRequest = (subject: Uint8Array, spki: Uint8Array, key: KeyObject): string =>
-  pemOf(
+  encodePem(
     'CERTIFICATE REQUEST',
     signedBy(key, sequence(der(0x02, Buffer.of(0)), subject, spki, der(0xa0))),
   );

@@ -5,7 +5,12 @@ import { LIMITS } from '../../core/limits.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import type { HsmInfo, ListedUser, UserStrategy } from '../../protocol/hsm/session.js';
 import type { HsmResults, HsmRole, HsmUser } from '../../protocol/hsm/frames.js';
-import { askEach, commonValue, type Answer, type QueriedMember } from '../sessions/ask-each.js';
+import {
+  queryAllHsms,
+  commonValue,
+  type Answer,
+  type QueriedMember,
+} from '../sessions/ask-each.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { isActivated } from '../records/cluster-states.js';
 import { USERS } from '../records/new-cluster.js';
@@ -24,7 +29,7 @@ export interface UsersCluster {
 
 export interface ClusterUsersOptions {
   readonly cluster: UsersCluster;
-  readonly secrets: Pick<Secrets, 'passwordOf'>;
+  readonly secrets: Pick<Secrets, 'getPassword'>;
   /** called after activation; its errors propagate to the caller */
   readonly activated?: ((cluster: ClusterId) => Promise<void>) | undefined;
 }
@@ -45,7 +50,7 @@ export class ClusterUsers {
    * @throws KeyspanError VaultUnavailable when none is active
    */
   async hsmInfo(): Promise<readonly HsmInfo[]> {
-    const answers = await askEach(this.#options.cluster.members, 'info', {});
+    const answers = await queryAllHsms(this.#options.cluster.members, 'info', {});
     const { mode } = this.#options.cluster.record;
     return answers.map(({ member, result }) => describeHsm(member.id, result, mode));
   }
@@ -55,7 +60,7 @@ export class ClusterUsers {
    * @throws KeyspanError VaultUnavailable when none is active
    */
   async userList(): Promise<readonly ListedUser[]> {
-    const answers = await askEach(this.#options.cluster.members, 'user-list', {});
+    const answers = await queryAllHsms(this.#options.cluster.members, 'user-list', {});
     return mergeUsers(answers.map(({ result }) => result.users)).map((user) => {
       const missedBy = this.#options.cluster.users?.missedBy(user.username) ?? [];
       return missedBy.length > 0 ? { ...user, 'missed-by': missedBy } : user;
@@ -68,7 +73,7 @@ export class ClusterUsers {
    */
   async expect(username: string, role: HsmRole): Promise<void> {
     const name = username.toLowerCase();
-    const answers = await askEach(this.#options.cluster.members, 'user-list', {});
+    const answers = await queryAllHsms(this.#options.cluster.members, 'user-list', {});
     const isKnown = answers.some(({ result }) =>
       result.users.some((user) => user.username === name && user.role === role),
     );
@@ -85,7 +90,7 @@ export class ClusterUsers {
     if (cluster.record.certificate === null) {
       throw new KeyspanError('KeyspanRefused', 'Cluster is not initialized');
     }
-    const answers = await askEach(this.#options.cluster.members, 'user-list', {});
+    const answers = await queryAllHsms(this.#options.cluster.members, 'user-list', {});
     const isFresh = ({ result }: Answer<HsmResults['user-list']>): boolean =>
       result.users.some((user) => user.role === 'unactivated-admin');
     const fresh = answers.filter(isFresh);
@@ -93,7 +98,7 @@ export class ClusterUsers {
       throw new KeyspanError('KeyspanRefused', 'Cluster is already activated');
     }
     for (const answer of answers) if (!isFresh(answer)) await confirm(answer.channel, password);
-    const before = await this.#options.secrets.passwordOf(cluster.id, USERS.preCrypto);
+    const before = await this.#options.secrets.getPassword(cluster.id, USERS.preCrypto);
     const outcomes = await Promise.allSettled(
       fresh.map(({ channel, member }) =>
         activateHsm(channel, { before, password, epoch: member.epoch }),
@@ -156,14 +161,14 @@ export function mergeUsers(lists: readonly (readonly HsmUser[])[]): readonly Lis
     username,
     role: commonValue(users.map(({ role }) => ROLES[role])),
     locked: commonValue(users.map(({ locked }) => (locked ? 'true' : 'false'))),
-    mfa: strategyOf(users.map(({ mfa, keyHash }) => (mfa ? keyHash : undefined))),
-    quorum: strategyOf(users.map(({ quorum, keyHash }) => (quorum ? keyHash : undefined))),
+    mfa: describeStrategy(users.map(({ mfa, keyHash }) => (mfa ? keyHash : undefined))),
+    quorum: describeStrategy(users.map(({ quorum, keyHash }) => (quorum ? keyHash : undefined))),
     'cluster-coverage': users.length === lists.length ? 'full' : 'inconsistent',
   }));
 }
 
 /** Reports the `token-sign` strategy if any HSM has a key for the user. */
-function strategyOf(keys: readonly (string | undefined)[]): readonly UserStrategy[] {
+function describeStrategy(keys: readonly (string | undefined)[]): readonly UserStrategy[] {
   if (keys.every((key) => key === undefined)) return [];
   const isSame = commonValue(keys.map((key) => key ?? 'none')) !== 'inconsistent';
   return [{ strategy: 'token-sign', status: isSame ? 'enabled' : 'inconsistent' }];

@@ -1,7 +1,7 @@
 import type { Call } from '../../core/call.js';
 import { KeyspanError, isErrorCode, isKeyspanError } from '../../core/errors.js';
 import type { ClusterRecord } from '../records/cluster.js';
-import { familyOf } from '../records/cluster.js';
+import { getFamily } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyView } from '../keys/key-views.js';
 import type { UserKeys } from './user-keys.js';
@@ -25,13 +25,13 @@ export async function replicateKey(
   reference: string,
   call: Call,
 ): Promise<KeyView> {
-  if (familyOf(from.cluster.record) !== familyOf(to.cluster.record)) {
+  if (getFamily(from.cluster.record) !== getFamily(to.cluster.record)) {
     throw new KeyspanError('KeyspanRefused', 'The clusters do not share a backup history');
   }
   const known = await from.cluster.keys.describe(from.session, reference);
   if (JSON.stringify(known.described).includes('"inconsistent"')) {
-    const sentence = 'The selected key is not synchronized throughout the cluster';
-    throw new KeyspanError('KeyspanRefused', sentence);
+    const message = 'The selected key is not synchronized throughout the cluster';
+    throw new KeyspanError('KeyspanRefused', message);
   }
   const made = await from.session.run('key-export', { keyId: known.id }, call, known.id);
   const answers = await to.session.runOnEach('key-acceptable', { masked: made.masked });
@@ -39,7 +39,7 @@ export async function replicateKey(
     one.status === 'rejected' ? [one.reason as unknown] : [],
   );
   if (answers.length === 0) throw new KeyspanError('VaultUnavailable');
-  if (refusals.length > 0) throw refusalOf(refusals, answers.length);
+  if (refusals.length > 0) throw combineRefusals(refusals, answers.length);
   const isHere = answers.every((one) => one.status === 'fulfilled' && one.value.isHere);
   if (!isHere) await to.cluster.keys.importKey(known.id, made, call);
   return await to.cluster.keys.describe(to.session, reference);
@@ -48,7 +48,7 @@ export async function replicateKey(
 /**
  * Returns the HSMs' error if they all agree, and otherwise an error with the number of failures.
  */
-function refusalOf(refusals: readonly unknown[], total: number): unknown {
+function combineRefusals(refusals: readonly unknown[], total: number): unknown {
   const codes = new Set(refusals.map((one) => (isKeyspanError(one) ? one.code : '')));
   const [code] = codes;
   const isShared = codes.size === 1 && refusals.length === total && isErrorCode(code);

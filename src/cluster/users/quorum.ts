@@ -7,9 +7,9 @@ import type {
   QuorumValues,
   UnsignedToken,
 } from '../../protocol/hsm/session.js';
-import { hsmIdOfToken } from '../../protocol/hsm/token.js';
+import { readTokenHsmId } from '../../protocol/hsm/token.js';
 import type { HsmToken } from '../../protocol/hsm/quorum-frames.js';
-import { askEach, commonValue, type QueriedMember } from '../sessions/ask-each.js';
+import { queryAllHsms, commonValue, type QueriedMember } from '../sessions/ask-each.js';
 import { checkOutcomes, type UserSession } from './user-changes.js';
 import { ADMIN_SERVICES } from '../../protocol/hsm/user-forms.js';
 
@@ -30,15 +30,15 @@ export async function newTokens(
   const outcomes = await session.runOnEach('token-create', fields);
   for (const outcome of outcomes) {
     // rethrow this error as it is, because its message tells the user what to do
-    const isThere =
+    const alreadyExists =
       outcome.status === 'rejected' && isKeyspanError(outcome.reason, 'HsmAlreadyExists');
-    if (isThere) throw outcome.reason;
+    if (alreadyExists) throw outcome.reason;
   }
   checkOutcomes('Quorum token generate', outcomes);
   return outcomes.flatMap((outcome) => {
     if (outcome.status === 'rejected') return [];
     const { token } = outcome.value;
-    return { hsm: hsmIdOfToken(token) ?? '', token };
+    return { hsm: readTokenHsmId(token) ?? '', token };
   });
 }
 
@@ -54,7 +54,7 @@ export async function setQuorumValue(
 }
 
 export async function quorumValues(members: readonly QueriedMember[]): Promise<QuorumValues> {
-  const answers = await askEach(members, 'quorum-values', {});
+  const answers = await queryAllHsms(members, 'quorum-values', {});
   return mergeValues(answers.map(({ result }) => result));
 }
 
@@ -68,7 +68,7 @@ export function mergeValues(all: readonly HsmResults['quorum-values'][]): Quorum
 export async function listTokens(
   members: readonly QueriedMember[],
 ): Promise<readonly ListedToken[]> {
-  const answers = await askEach(members, 'token-list', {});
+  const answers = await queryAllHsms(members, 'token-list', {});
   return mergeTokens(answers.map(({ result }) => result));
 }
 
@@ -83,11 +83,11 @@ export function mergeTokens(lists: readonly HsmResults['token-list'][]): readonl
   const values = mergeValues(lists.map((list) => list.values));
   const groups = new Map<string, HsmToken>();
   for (const token of lists.flatMap(({ tokens }) => tokens)) {
-    const name = nameOf(token);
+    const name = getGroupKey(token);
     if (!groups.has(name)) groups.set(name, token);
   }
   return [...groups].flatMap(([name, { username, service, key }]): ListedToken[] => {
-    const same = lists.map(({ tokens }) => tokens.filter((token) => nameOf(token) === name));
+    const same = lists.map(({ tokens }) => tokens.filter((token) => getGroupKey(token) === name));
     const fewest = Math.min(...same.map((tokens) => tokens.length));
     if (isAdminService(service)) {
       const left = Math.min(...same.flat().map(({ expiresInMs }) => expiresInMs));
@@ -108,5 +108,5 @@ export function mergeTokens(lists: readonly HsmResults['token-list'][]): readonl
   });
 }
 
-const nameOf = ({ username, service, key = '' }: HsmToken): string =>
+const getGroupKey = ({ username, service, key = '' }: HsmToken): string =>
   `${username} ${service} ${key}`;

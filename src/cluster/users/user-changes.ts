@@ -78,13 +78,13 @@ export function checkOutcomes(
   const [first] = failures;
   if (outcomes.length === 0) throw new KeyspanError('VaultUnavailable');
   if (first === undefined) return;
-  const codes = new Set(failures.map(codeOf));
+  const codes = new Set(failures.map(getErrorCode));
   if (failures.length === outcomes.length && codes.size === 1) throw first;
-  const real = failures.filter((failure) => codeOf(failure) !== idle);
+  const real = failures.filter((failure) => getErrorCode(failure) !== idle);
   if (real.length === 0) return;
   const message = `${what} failed on ${real.length} of ${outcomes.length} connections`;
   throw new KeyspanError('KeyspanRefused', message, { cause: real[0] });
 }
 
-const codeOf = (failure: unknown): ErrorCode =>
+const getErrorCode = (failure: unknown): ErrorCode =>
   isKeyspanError(failure) && isErrorCode(failure.code) ? failure.code : 'InternalFailure';

@@ -4,8 +4,8 @@ import { readPublicKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { CliUser, SignedToken, UnsignedToken } from '../../protocol/hsm/session.js';
-import { hsmIdOfToken } from '../../protocol/hsm/token.js';
-import { askEach, type QueriedMember } from '../sessions/ask-each.js';
+import { readTokenHsmId } from '../../protocol/hsm/token.js';
+import { queryAllHsms, type QueriedMember } from '../sessions/ask-each.js';
 import { isDone, checkOutcomes, deleteUnusedTokens, type UserSession } from './user-changes.js';
 
 /** Changes second factors and approval keys on each HSM, in the same way as user-changes.ts. */
@@ -25,13 +25,13 @@ export async function mfaTokens(
   members: readonly QueriedMember[],
   username: string,
 ): Promise<readonly UnsignedToken[]> {
-  const answers = await askEach(members, 'mfa-challenge', { username });
+  const answers = await queryAllHsms(members, 'mfa-challenge', { username });
   return answers.map(({ member, result }) => ({ hsm: member.id, token: result.token }));
 }
 
 /** Finds the signed token that came from this HSM. */
-function ownOf(tokens: readonly SignedToken[], hsm: HsmId): SignedToken {
-  const own = tokens.find(({ token }) => hsmIdOfToken(token) === hsm);
+function findTokenForHsm(tokens: readonly SignedToken[], hsm: HsmId): SignedToken {
+  const own = tokens.find(({ token }) => readTokenHsmId(token) === hsm);
   if (own) return own;
   throw new KeyspanError('HsmFactorRefused', `No token from ${hsm} was signed`);
 }
@@ -50,7 +50,7 @@ export async function changeMfa(
 ): Promise<void> {
   const { username, password, publicKey } = change;
   const outcomes = await session.runOnEach('user-change-mfa', (hsm) =>
-    publicKey ? { ...change, proof: ownOf(tokens, hsm) } : change,
+    publicKey ? { ...change, proof: findTokenForHsm(tokens, hsm) } : change,
   );
   const isOwn = username.toLowerCase() === session.username;
   if (isOwn && password !== undefined && outcomes.some(isDone)) session.setPassword(password);
@@ -70,7 +70,7 @@ export async function changeQuorum(
 ): Promise<CliUser> {
   const outcomes = await session.runOnEach('user-change-quorum', (hsm) => ({
     publicKey,
-    proof: ownOf(tokens, hsm),
+    proof: findTokenForHsm(tokens, hsm),
   }));
   checkOutcomes('User change-quorum', outcomes);
   const [first] = outcomes;

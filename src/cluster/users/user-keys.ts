@@ -28,7 +28,7 @@ export interface UserKeysOptions {
   readonly references: KeyReferences;
   readonly store: Store;
   /** converts a store revision to a watermark, for key records */
-  readonly stampAt: (revision: number) => number;
+  readonly watermarkAt: (revision: number) => number;
 }
 
 type NewKeyAttributes = HsmFields<'key-generate'>['key'];
@@ -145,7 +145,7 @@ export class UserKeys {
     const outcomes = await session.runOnEach('key-find', { ...page, verbose: true });
     const answers = outcomes.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
     if (answers.length === 0) throw mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
-    const lists = answers.map(({ keys }) => keys.filter(isWhole));
+    const lists = answers.map(({ keys }) => keys.filter(hasAllAttributes));
     return {
       keys: mergeKeys(lists, (id) => session.isSessionKey(id)).slice(0, page.limit),
       total: Math.max(...answers.map(({ total }) => total)),
@@ -199,7 +199,7 @@ export class UserKeys {
   ): Promise<ObjectIds> {
     const { key, purpose } = what;
     const { oneCopyIsEnough = false, isSession = false, ...rest } = what.fields;
-    const from = sourceKeysOf(rest);
+    const from = listSourceKeys(rest);
     const options = { isSession, count: 1, oneCopyIsEnough, purpose };
     const make: Make = async ([name], stamp, own) => {
       const fields = { ...rest, isSession, key: { ...key, ...name }, stamp };
@@ -239,28 +239,28 @@ export class UserKeys {
   ): Promise<readonly ObjectIds[]> {
     // a retried request whose first response was lost: return the existing objects
     const kept = options.isSession ? undefined : call.completion?.result;
-    if (kept) return fromKept(kept);
+    if (kept) return fromCompletionResult(kept);
     const references = await this.#options.references.allocate(options.count);
-    const namesOf = (ids: readonly HsmKeyId[]): ObjectIds[] =>
+    const withReferences = (ids: readonly HsmKeyId[]): ObjectIds[] =>
       ids.map((keyId, at) => ({ keyId, reference: references[at] ?? '' }));
     // keep all session keys of a login on the same HSM
     const entry = options.isSession ? session.sessionKeyHsm : undefined;
     const own: Call = entry ? { ...call, entry } : call;
     const work = (ids: readonly HsmKeyId[]): Promise<CreatedKey[]> =>
-      make(namesOf(ids), this.#stamp(), own);
+      make(withReferences(ids), this.#nextWatermark(), own);
     try {
       const done = (ids: readonly HsmKeyId[]): CommitPart =>
-        completionPart(call, toKept(namesOf(ids)));
-      return namesOf(await this.#create(session, { ...options, done }, work, own));
+        completionPart(call, toCompletionResult(withReferences(ids)));
+      return withReferences(await this.#create(session, { ...options, done }, work, own));
     } finally {
       if (own !== call) copyOutcome(call, own);
     }
   }
 
   /** The watermark for a new key. Its intent will have a higher revision than the current one. */
-  #stamp(): number {
-    const { stampAt, ledger } = this.#options;
-    return stampAt(ledger.revision + 1);
+  #nextWatermark(): number {
+    const { watermarkAt, ledger } = this.#options;
+    return watermarkAt(ledger.revision + 1);
   }
 
   async #create(
@@ -329,7 +329,7 @@ export class UserKeys {
     if (call.completion?.result) return;
     const fromId = await this.resolve(session, reference, call);
     const make = async ([keyId]: readonly HsmKeyId[]): Promise<CreatedKey[]> => {
-      const fields = { fromId, keyId: keyId as HsmKeyId, stamp: this.#stamp() };
+      const fields = { fromId, keyId: keyId as HsmKeyId, stamp: this.#nextWatermark() };
       return [await session.run('key-keep', fields, call, fromId)];
     };
     const done = (): CommitPart => completionPart(call);
@@ -455,7 +455,7 @@ function asKeyNotFound(error: unknown): never {
 }
 
 /** Lists the existing keys that an operation uses, which the HSM must have. */
-function sourceKeysOf(fields: object): [HsmKeyId?, HsmKeyId?] {
+function listSourceKeys(fields: object): [HsmKeyId?, HsmKeyId?] {
   const { wrappingId, baseId, fromId, hkdf } = fields as Readonly<
     Record<'wrappingId' | 'baseId' | 'fromId', HsmKeyId | undefined>
   > &
@@ -466,13 +466,13 @@ function sourceKeysOf(fields: object): [HsmKeyId?, HsmKeyId?] {
 const NOTHING: CommitPart = { compares: [], writes: [] };
 
 /** Converts the identifiers of new objects to the result that is stored for retried requests. */
-const toKept = (names: readonly ObjectIds[]): CompletionResult =>
+const toCompletionResult = (names: readonly ObjectIds[]): CompletionResult =>
   Object.fromEntries(names.map(({ keyId, reference }) => [reference, keyId]));
-const fromKept = (kept: CompletionResult): ObjectIds[] =>
+const fromCompletionResult = (kept: CompletionResult): ObjectIds[] =>
   Object.entries(kept).map(([reference, keyId]) => ({ reference, keyId: keyId as HsmKeyId }));
 
 /** Whether the HSM returned all attributes. Admins get only references and labels. */
-const isWhole = (key: object): key is KeyInfo => 'object' in key;
+const hasAllAttributes = (key: object): key is KeyInfo => 'object' in key;
 
 function asMasked({ masked, proof }: CreatedKey): HsmResults['generate'] {
   if (!masked) throw new KeyspanError('HsmProtocol');

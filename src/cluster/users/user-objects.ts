@@ -132,7 +132,7 @@ export class UserObjects {
     const parts: HsmKeyId[][] = [];
     const open = new Map<string, HsmKeyId[]>();
     for (const id of new Set(ids)) {
-      const place = this.#locationOf(session, id);
+      const place = this.#getLocationKey(session, id);
       const part = open.get(place);
       if (part && part.length < LIMITS.p11_object_page_max) part.push(id);
       else {
@@ -145,7 +145,7 @@ export class UserObjects {
   }
 
   /** Returns a string that identifies the set of HSMs that have a key. */
-  #locationOf(session: OperationRunner, id: HsmKeyId): string {
+  #getLocationKey(session: OperationRunner, id: HsmKeyId): string {
     const lacking = this.#options.replicator.hsmsWithout(id);
     return sessionKeys(session)?.hsmOfSessionKey(id) ?? [...(lacking ?? [])].sort().join(' ');
   }
@@ -241,7 +241,7 @@ export class UserObjects {
 const isGone = (error: unknown): boolean =>
   isKeyspanError(error, 'VaultKeyMissing') || isKeyspanError(error, 'KeyspanConnection');
 
-const referenceOf = ({ object }: KeyInfo): string => object.reference;
+const getReference = ({ object }: KeyInfo): string => object.reference;
 
 /**
  * Merges pages from several HSMs. It stops at the earliest end of a page that has more objects,
@@ -250,12 +250,12 @@ const referenceOf = ({ object }: KeyInfo): string => object.reference;
 export function mergePages(pages: readonly ObjectPage[], limit: number): ObjectPage {
   const ends = pages.flatMap(({ objects, more }) => {
     const last = objects.at(-1);
-    return more && last ? [referenceOf(last)] : [];
+    return more && last ? [getReference(last)] : [];
   });
   const [end] = ends.sort();
   const known = new Map(pages.flatMap(({ objects }) => objects).map((one) => [one.id, one]));
-  const within = [...known.values()].filter((one) => !end || referenceOf(one) <= end);
-  within.sort((a, b) => (referenceOf(a) < referenceOf(b) ? -1 : 1));
+  const within = [...known.values()].filter((one) => !end || getReference(one) <= end);
+  within.sort((a, b) => (getReference(a) < getReference(b) ? -1 : 1));
   return {
     objects: within.slice(0, limit),
     more: end !== undefined || within.length > limit,

@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ListedUser } from '../../protocol/hsm/session.js';
-import { familyOf, type ClusterRecord } from '../records/cluster.js';
+import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { ClusterUsers, type ClusterUsersOptions } from './cluster-users.js';
 import { checkOutcomes } from './user-changes.js';
@@ -26,7 +26,7 @@ export async function replicateUser(
   user: HsmFields<'user-extract'>,
   users: ClusterUsersOptions,
 ): Promise<ListedUser> {
-  if (familyOf(source.cluster.record) !== familyOf(destination.cluster.record)) {
+  if (getFamily(source.cluster.record) !== getFamily(destination.cluster.record)) {
     throw new KeyspanError('KeyspanRefused', 'The clusters are not related');
   }
   const given = await source.session.runOnEach('user-extract', user);

@@ -2,7 +2,7 @@ import type { KeyStoreId } from '../ids.js';
 import type { Vault } from '../vault.js';
 
 /** A CloudHSM cluster. */
-export interface CloudHsmPlace {
+export interface CloudHsmLocation {
   readonly type: 'AWS_CLOUDHSM';
   readonly cluster: string;
   /** the certificate with which the cluster was initialized; PEM */
@@ -10,7 +10,7 @@ export interface CloudHsmPlace {
 }
 
 /** The proxy of an external key manager, as DescribeCustomKeyStores shows it. */
-export interface ProxyPlace {
+export interface ProxyLocation {
   readonly type: 'EXTERNAL_KEY_STORE';
   readonly connectivity: 'PUBLIC_ENDPOINT' | 'VPC_ENDPOINT_SERVICE';
   readonly endpoint: string;
@@ -21,11 +21,11 @@ export interface ProxyPlace {
 }
 
 /** What backs a key store: a CloudHSM cluster or an XKS proxy. */
-export type KeyStorePlace = CloudHsmPlace | ProxyPlace;
-export type KeyStoreType = KeyStorePlace['type'];
+export type KeyStoreLocation = CloudHsmLocation | ProxyLocation;
+export type KeyStoreType = KeyStoreLocation['type'];
 
 /** A key store of an account in a region. */
-export interface KeyStore<P extends KeyStorePlace = KeyStorePlace> {
+export interface KeyStore<P extends KeyStoreLocation = KeyStoreLocation> {
   readonly id: KeyStoreId;
   readonly account: string;
   readonly region: string;
@@ -47,7 +47,7 @@ export interface KeyStoreSecrets {
 }
 
 /** A key store that is about to be created, updated or connected. */
-export interface KeyStoreCheck<P extends KeyStorePlace = KeyStorePlace> extends KeyStore<P> {
+export interface KeyStoreCheck<P extends KeyStoreLocation = KeyStoreLocation> extends KeyStore<P> {
   readonly step: 'create' | 'update' | 'connect';
   readonly secret: Uint8Array;
   /** for an update, the previous location */
@@ -60,7 +60,7 @@ export interface KeyStoreCheck<P extends KeyStorePlace = KeyStorePlace> extends 
  * Connects KMS to key stores of one type. Each call applies its own deadlines and finishes within
  * seconds.
  */
-export interface KeyStoreConnector<P extends KeyStorePlace = KeyStorePlace> {
+export interface KeyStoreConnector<P extends KeyStoreLocation = KeyStoreLocation> {
   /**
    * Checks up front for problems that would prevent a connection.
    * @throws KeyspanError with the code of the AWS exception that the KMS caller receives
@@ -82,5 +82,5 @@ export interface KeyStoreConnector<P extends KeyStorePlace = KeyStorePlace> {
 
 /** The connector for each supported key store type. */
 export type KeyStoreConnectors = {
-  readonly [T in KeyStoreType]?: KeyStoreConnector<Extract<KeyStorePlace, { readonly type: T }>>;
+  readonly [T in KeyStoreType]?: KeyStoreConnector<Extract<KeyStoreLocation, { readonly type: T }>>;
 };

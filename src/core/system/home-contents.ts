@@ -66,7 +66,7 @@ export async function isPermanent(home: Home): Promise<boolean> {
 }
 
 /** The entries that prevent a folder from becoming a home. Empty for a home or an empty folder. */
-export function foreignEntries(home: Home): string[] {
+export function listUnrelatedEntries(home: Home): string[] {
   if (exists(home.config) || isHome(home)) return [];
   return list(home.root).filter((name) => {
     const names = FOLDERS.get(name);

@@ -67,7 +67,7 @@ export function findHome(option?: string): Home {
  * @throws the same errors as `findHome`
  */
 export function newHome(option?: string): Home {
-  const root = rootOf(option);
+  const root = resolveRoot(option);
   const name = createHash('sha256').update(root).digest('hex').slice(0, 12);
   return layOut(root, join(runtimeBase(), `keyspan-${ownUserId()}-${name}`));
 }
@@ -75,7 +75,7 @@ export function newHome(option?: string): Home {
 /** The numeric user id. Users in containers often have no name. */
 export const ownUserId = (): number => process.getuid?.() ?? 0;
 
-function rootOf(option?: string): string {
+function resolveRoot(option?: string): string {
   if (option === '') throw new KeyspanError('KeyspanUsage', '--home is empty');
   return resolve(
     option ?? readVariable('KEYSPAN_HOME') ?? join(requireHomeDirectory(), '.keyspan'),
@@ -95,8 +95,8 @@ export function homeDirectory(): string | undefined {
 function requireHomeDirectory(): string {
   const found = homeDirectory();
   if (found !== undefined) return found;
-  const sentence = 'This user has no home directory: set KEYSPAN_HOME, or give --home.';
-  throw new KeyspanError('KeyspanConfig', sentence);
+  const message = 'This user has no home directory: set KEYSPAN_HOME, or give --home.';
+  throw new KeyspanError('KeyspanConfig', message);
 }
 
 const RUNTIME_BASE_MAX_CHARS = 40;

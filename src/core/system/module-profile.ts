@@ -45,9 +45,9 @@ function readOwnProfile(path: string): ModuleProfileFile {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as ModuleProfileFile;
   } catch (cause) {
-    const sentence =
+    const message =
       `${LIBRARY_VARIABLE} does not point to a ` + `profile from keyspan pkcs11 probe: ${path}`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
+    throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }
 
@@ -79,6 +79,6 @@ export function findModuleLibrary(file: ModuleProfileFile = readModuleProfile())
   }
   const found = (file.libraries[process.platform] ?? []).find((path) => existsSync(path));
   if (found !== undefined) return found;
-  const sentence = `${file.title} is not installed. ${installCommand(file.packages)}`;
-  throw new KeyspanError('KeyspanConfig', sentence);
+  const message = `${file.title} is not installed. ${installCommand(file.packages)}`;
+  throw new KeyspanError('KeyspanConfig', message);
 }

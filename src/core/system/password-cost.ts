@@ -18,6 +18,6 @@ export function readPasswordCost(env?: Environment): number {
   const given = readVariable(VARIABLE, env) ?? String(max);
   const cost = Number(given);
   if (/^\d+$/.test(given) && cost >= min && cost <= max) return cost;
-  const sentence = `${VARIABLE} must be a whole number from ${min} to ${max}`;
-  throw new KeyspanError('KeyspanConfig', sentence);
+  const message = `${VARIABLE} must be a whole number from ${min} to ${max}`;
+  throw new KeyspanError('KeyspanConfig', message);
 }

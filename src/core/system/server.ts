@@ -18,7 +18,8 @@ export const isLoopback = (address: string): boolean =>
   address === 'localhost' || address === '::1' || address.startsWith('127.');
 
 /** Whether a listen address is a wildcard for all of this machine's addresses. */
-export const isEverywhere = (address: string): boolean => address === '0.0.0.0' || address === '::';
+export const isWildcardAddress = (address: string): boolean =>
+  address === '0.0.0.0' || address === '::';
 
 /** Formats a URL origin, putting an IPv6 address in brackets. */
 export const originAt = (scheme: 'http' | 'https', host: string, port: number): string =>

@@ -34,7 +34,7 @@ type Container = Set<string> | undefined;
  * Finds the first position where a string is not valid JSON (RFC 8259) or an object repeats a name.
  * It is not recursive, so deeply nested input cannot overflow the stack.
  */
-class Walk {
+class JsonValidator {
   readonly #text: string;
   readonly #open: Container[] = [];
   #next: Next = 'value';
@@ -151,7 +151,7 @@ class Walk {
  * @throws InputError with line and column
  */
 export function parseInputJson(text: string): unknown {
-  new Walk(text).run();
+  new JsonValidator(text).run();
   return JSON.parse(text) as unknown;
 }
 

@@ -7,7 +7,7 @@ import {
 } from 'node:crypto';
 import { asBuffer } from '../bytes.js';
 import { CURVES, ecCurveNamed } from '../curves.js';
-import { bitString, der, elementsOf, sequence, valueStart } from '../der.js';
+import { bitString, der, splitElements, sequence, valueStart } from '../der.js';
 import { decodeLeniently, parseEncodedBytes, parsePem, type PemBlock } from './input-pem.js';
 import { InputError } from './input-text.js';
 
@@ -244,9 +244,9 @@ function nameCurve(key: KeyObject): KeyObject {
   const name = ecCurveNamed(key.asymmetricKeyDetails?.namedCurve);
   if (!name) return key;
   const { parameters, openssl } = CURVES[name];
-  const elements = elementsOf(encoded);
+  const elements = splitElements(encoded);
   if (isPrivate) {
-    const [version, secret] = elementsOf(key.export({ format: 'der', type: 'sec1' }));
+    const [version, secret] = splitElements(key.export({ format: 'der', type: 'sec1' }));
     if (elements[1]?.includes(parameters) || !version || !secret) return key;
     const sec1 = sequence(version, secret, der(0xa0, parameters));
     return createPrivateKey({ key: sec1, format: 'der', type: 'sec1' });
@@ -254,6 +254,6 @@ function nameCurve(key: KeyObject): KeyObject {
   const [algorithm = encoded, bits = encoded] = elements;
   const point = bits.subarray(valueStart(bits, 0) + 1);
   const whole = ECDH.convertKey(point, openssl, undefined, undefined, 'uncompressed') as Buffer;
-  const named = sequence(...elementsOf(algorithm).slice(0, 1), parameters);
+  const named = sequence(...splitElements(algorithm).slice(0, 1), parameters);
   return createPublicKey({ key: sequence(named, bitString(whole)), format: 'der', type: 'spki' });
 }

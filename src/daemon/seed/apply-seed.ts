@@ -9,7 +9,7 @@ import type { Logger } from '../../core/system/log.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
 import { seedPrincipals } from '../../iam/directory/seed.js';
 import type { Kms } from '../../kms/kms.js';
-import { civilSeconds } from '../../kms/facts/records.js';
+import { simulatedSeconds } from '../../kms/facts/records.js';
 import type { SeedResult } from '../../protocol/keyspan/admin.js';
 import type { Callers } from '../callers.js';
 import type { Seed } from './seed-file.js';
@@ -17,7 +17,7 @@ import type { SeededAccounts } from './seed-accounts.js';
 import type { SeededKey } from './seed-keys.js';
 
 /** The default account and region. */
-interface Place {
+interface AccountRegion {
   readonly account: string;
   readonly region: string;
 }
@@ -29,8 +29,8 @@ export interface SeedTarget {
     | { readonly kms: Pick<Kms, 'seedKey'>; readonly callers: Pick<Callers, 'directory'> }
     | undefined;
   /** the cluster that backs KMS, if there is one */
-  readonly own: Place | undefined;
-  readonly config: Place;
+  readonly own: AccountRegion | undefined;
+  readonly config: AccountRegion;
   readonly clock: Clock;
   /** when aborted, seeding stops after the keys in progress */
   readonly signal: AbortSignal;
@@ -52,8 +52,8 @@ export const seedHandlers = (target: () => SeedTarget): Pick<AdminHandlers, 'See
 export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedResult> {
   try {
     if (seed.keys.length > 0 && !target.own) {
-      const sentence = 'The seed has keys, but this installation has no cluster of its own.';
-      throw new KeyspanError('KeyspanConfig', sentence);
+      const message = 'The seed has keys, but this installation has no cluster of its own.';
+      throw new KeyspanError('KeyspanConfig', message);
     }
     await seedAccounts(seed.accounts, target);
     const result = await seedKeys(seed.keys, target);
@@ -79,7 +79,7 @@ async function seedAccounts(
   if (Object.values(accounts).every((kind) => kind.length === 0)) return;
   if (!served) throw notReady();
   try {
-    await seedPrincipals(served.callers.directory, accounts, civilSeconds(clock));
+    await seedPrincipals(served.callers.directory, accounts, simulatedSeconds(clock));
   } catch (error) {
     throw withPath(error, 'accounts');
   }
@@ -153,6 +153,6 @@ const notReady = (): KeyspanError =>
 
 function withPath(error: unknown, at: string): unknown {
   if (!isKeyspanError(error)) return error;
-  const sentence = `The seed cannot be used: ${at}: ${error.message}`;
-  return new KeyspanError(error.code, sentence, { cause: error });
+  const message = `The seed cannot be used: ${at}: ${error.message}`;
+  return new KeyspanError(error.code, message, { cause: error });
 }

@@ -44,7 +44,7 @@ const STACK_MAX = LIMITS.input_nesting_max + 2;
  * Tokenizes YAML and stops as soon as it is nested too deeply, because the parser would spend
  * seconds on the rest.
  */
-function* tokensOf(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml.CST.Token> {
+function* tokenize(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml.CST.Token> {
   const parser = new Parser();
   for (const lexeme of new Lexer().lex(text)) {
     yield* parser.next(lexeme);
@@ -58,7 +58,7 @@ function* tokensOf(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml
 async function parseYaml(text: string): Promise<unknown> {
   const yaml = await import('yaml');
   const composer = new yaml.Composer({ logLevel: 'error', merge: true });
-  const [document, second] = composer.compose(tokensOf(text, yaml), true, text.length);
+  const [document, second] = composer.compose(tokenize(text, yaml), true, text.length);
   const wrong = document?.errors[0];
   if (wrong) {
     const [at] = wrong.pos;

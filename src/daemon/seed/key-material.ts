@@ -1,10 +1,10 @@
 import { describeMaterial, secretLengths } from '../../cluster/sessions/vault-keys.js';
 import { parseBase64, parseHex } from '../../core/bytes.js';
-import { pairSpecOf, spkiOf } from '../../core/spki.js';
+import { detectPairSpec, deriveSpki } from '../../core/spki.js';
 import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
 import { isPairSpec, type HmacSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
-import { FormError, type Form } from '../../protocol/form.js';
+import { SchemaError, type Schema } from '../../protocol/form.js';
 
 const HEX = /^(?:[0-9a-fA-F]{2})+$/;
 
@@ -12,11 +12,11 @@ const HEX = /^(?:[0-9a-fA-F]{2})+$/;
  * The schema for a key's material. It yields the format that vaults accept, which the caller wipes.
  * Errors never quote the material.
  */
-export const materialOf = (spec: VaultKeySpec): Form<Uint8Array> =>
+export const materialSchema = (spec: VaultKeySpec): Schema<Uint8Array> =>
   isPairSpec(spec) ? privateKey(spec) : secret(spec);
 
 const secret =
-  (spec: HmacSpec | 'AES_256'): Form<Uint8Array> =>
+  (spec: HmacSpec | 'AES_256'): Schema<Uint8Array> =>
   (value) => {
     // `base64` and `xxd -p` break long lines
     const given = typeof value === 'string' ? value.replaceAll(/\s/g, '') : '';
@@ -28,17 +28,17 @@ const secret =
     if (bytes && found >= min && found <= max) return bytes;
     // YAML parses a hex string without letters as a number
     const hint = typeof value === 'number' ? ', in quotes' : found ? `, but has ${found}` : '';
-    throw new FormError(`must be ${describeMaterial(spec)} in base64 or hex${hint}`);
+    throw new SchemaError(`must be ${describeMaterial(spec)} in base64 or hex${hint}`);
   };
 
 const privateKey =
-  (spec: PairSpec): Form<Uint8Array> =>
+  (spec: PairSpec): Schema<Uint8Array> =>
   (value) => {
-    const refuse = (reason: string): FormError =>
-      new FormError(`must be an unencrypted private key of spec ${spec}: ${reason}`);
+    const refuse = (reason: string): SchemaError =>
+      new SchemaError(`must be an unencrypted private key of spec ${spec}: ${reason}`);
     if (typeof value !== 'string') throw refuse('it is not a string');
     const key = explainInput(() => readPrivateKey(value), refuse);
     const pkcs8 = key.export({ format: 'der', type: 'pkcs8' });
-    if (pairSpecOf(spkiOf(pkcs8)) === spec) return pkcs8;
+    if (detectPairSpec(deriveSpki(pkcs8)) === spec) return pkcs8;
     throw refuse(`it is ${describeKey(key)}`);
   };

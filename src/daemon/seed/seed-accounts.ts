@@ -3,30 +3,30 @@ import { LIMITS } from '../../core/limits.js';
 import { isAccessKeyId, isSecretAccessKey } from '../../iam/callers/credentials.js';
 import { parseSeededPolicy } from '../../iam/policies/policy-document.js';
 import {
-  FormError,
+  SchemaError,
   int,
   list,
   mapOf,
   optional,
   orElse,
   text,
-  type Form,
-  type FormOf,
+  type Schema,
+  type Infer,
 } from '../../protocol/form.js';
-import { checked, members, policy, tags } from './seed-forms.js';
+import { checked, strictObject, policy, tags } from './seed-forms.js';
 
 /** The principals and policies of all accounts in a seed, by kind. */
 export interface SeededAccounts {
   readonly roots: readonly { readonly account: string; readonly accessKeys: AccessKeys }[];
-  readonly policies: readonly (InAccount<Omit<FormOf<typeof managedForm>, 'policy'>> & {
+  readonly policies: readonly (InAccount<Omit<Infer<typeof managedSchema>, 'policy'>> & {
     readonly text: string;
   })[];
-  readonly users: readonly InAccount<FormOf<typeof userForm>>[];
-  readonly roles: readonly InAccount<FormOf<typeof roleForm>>[];
+  readonly users: readonly InAccount<Infer<typeof userSchema>>[];
+  readonly roles: readonly InAccount<Infer<typeof roleSchema>>[];
 }
 
 type InAccount<T> = T & { readonly account: string };
-type AccessKeys = FormOf<typeof accessKeys>;
+type AccessKeys = Infer<typeof accessKeys>;
 
 const NAME = /^[\w+=,.@-]{1,128}$/;
 const PATH = /^\/(?:[!-.0-~]+\/)*$/;
@@ -38,7 +38,7 @@ const path = optional(
 );
 const arn = text({ max: 2_048 });
 const accessKeys = list(
-  members({
+  strictObject({
     id: checked(isAccessKeyId, '3 to 128 letters and digits, in quotes'),
     secret: checked(isSecretAccessKey, '1 to 128 visible characters, in quotes'),
   }),
@@ -46,9 +46,9 @@ const accessKeys = list(
 );
 
 /** Inline policies by name. */
-const inline: Form<readonly { readonly name: string; readonly text: string }[]> = (value) =>
+const inline: Schema<readonly { readonly name: string; readonly text: string }[]> = (value) =>
   Object.entries(mapOf(identityPolicy)(value)).map(([called, document]) => {
-    if (!NAME.test(called)) throw new FormError('is not a valid policy name', [called]);
+    if (!NAME.test(called)) throw new SchemaError('is not a valid policy name', [called]);
     // mapOf returns the original value, so apply the schema again to get the parsed one
     return { name: called, text: identityPolicy(document) };
   });
@@ -61,22 +61,22 @@ const withPolicies = {
   attached: optional(list(arn, { max: LIMITS.seed_attached_policies_max })),
   boundary: optional(arn),
 };
-const userForm = members({ ...withPolicies, accessKeys: optional(accessKeys) });
-const roleForm = members({
+const userSchema = strictObject({ ...withPolicies, accessKeys: optional(accessKeys) });
+const roleSchema = strictObject({
   ...withPolicies,
   trust: policy((json) => parseSeededPolicy(json, 'trust')),
   description: optional(text({ min: 0, max: 1_000 })),
   maxSessionSeconds: optional(int({ min: 3_600, max: 43_200 })),
 });
-const managedForm = members({ name, path, tags: optional(tags), policy: identityPolicy });
+const managedSchema = strictObject({ name, path, tags: optional(tags), policy: identityPolicy });
 
 const LISTED_MAX = LIMITS.seed_principals_max;
-const accountForm = members({
+const accountSchema = strictObject({
   /** the access keys of the account's root */
   accessKeys: orElse(accessKeys, []),
-  policies: orElse(list(managedForm, { max: LISTED_MAX }), []),
-  users: orElse(list(userForm, { max: LISTED_MAX }), []),
-  roles: orElse(list(roleForm, { max: LISTED_MAX }), []),
+  policies: orElse(list(managedSchema, { max: LISTED_MAX }), []),
+  users: orElse(list(userSchema, { max: LISTED_MAX }), []),
+  roles: orElse(list(roleSchema, { max: LISTED_MAX }), []),
 });
 
 /**
@@ -86,32 +86,32 @@ const accountForm = members({
 export function readAccounts(value: unknown): SeededAccounts {
   const given = mapOf((one) => one)(value);
   const accounts = Object.entries(given).map(([account, one]) => {
-    if (!isAccount(account)) throw new FormError('must be twelve digits, in quotes', [account]);
+    if (!isAccount(account)) throw new SchemaError('must be twelve digits, in quotes', [account]);
     try {
-      return { account, ...accountForm(one) };
+      return { account, ...accountSchema(one) };
     } catch (error) {
-      throw error instanceof FormError ? error.within(account) : error;
+      throw error instanceof SchemaError ? error.within(account) : error;
     }
   });
   refuseDuplicates(accounts);
   return {
-    roots: accounts.filter((one) => one.accessKeys.length > 0).map(rootOf),
+    roots: accounts.filter((one) => one.accessKeys.length > 0).map(toRoot),
     policies: accounts.flatMap(({ account, policies }) => policies.map(managedIn(account))),
     users: accounts.flatMap(({ account, users }) => users.map((one) => ({ account, ...one }))),
     roles: accounts.flatMap(({ account, roles }) => roles.map((one) => ({ account, ...one }))),
   };
 }
 
-type Account = { readonly account: string } & FormOf<typeof accountForm>;
+type Account = { readonly account: string } & Infer<typeof accountSchema>;
 
-const rootOf = ({ account, accessKeys: keys }: Account): SeededAccounts['roots'][number] => ({
+const toRoot = ({ account, accessKeys: keys }: Account): SeededAccounts['roots'][number] => ({
   account,
   accessKeys: keys,
 });
 
 const managedIn =
   (account: string) =>
-  ({ policy: json, ...rest }: FormOf<typeof managedForm>): SeededAccounts['policies'][number] => ({
+  ({ policy: json, ...rest }: Infer<typeof managedSchema>): SeededAccounts['policies'][number] => ({
     account,
     text: json,
     ...rest,
@@ -121,12 +121,12 @@ const managedIn =
 function refuseDuplicates(accounts: readonly Account[]): void {
   const seen = new Set<string>();
   const take = (id: string, where: readonly string[], what: string): void => {
-    if (seen.has(id)) throw new FormError(what, where);
+    if (seen.has(id)) throw new SchemaError(what, where);
     seen.add(id);
   };
   for (const one of accounts) {
     const { account } = one;
-    const keys = (given: FormOf<typeof accessKeys>, ...at: string[]): void =>
+    const keys = (given: Infer<typeof accessKeys>, ...at: string[]): void =>
       given.forEach(({ id }, nth) => {
         take(`key ${id}`, [account, ...at, 'accessKeys', `${nth}`, 'id'], 'is a duplicate key id');
       });

@@ -2,10 +2,10 @@ import { KeyspanError } from '../../core/errors.js';
 import { FileError, readInputBytes } from '../../core/text/input-file.js';
 import { decodeText, InputError } from '../../core/text/input-text.js';
 import { LIMITS } from '../../core/limits.js';
-import { FormError, orElse } from '../../protocol/form.js';
+import { SchemaError, orElse } from '../../protocol/form.js';
 import { parseInputYaml } from './input-yaml.js';
 import { readAccounts, type SeededAccounts } from './seed-accounts.js';
-import { members } from './seed-forms.js';
+import { strictObject } from './seed-forms.js';
 import { readKeys, type SeededKey } from './seed-keys.js';
 
 /**
@@ -17,7 +17,7 @@ export interface Seed {
   readonly keys: readonly SeededKey[];
 }
 
-const seedForm = members({
+const seedSchema = strictObject({
   accounts: orElse(readAccounts, readAccounts({})),
   keys: orElse(readKeys, []),
 });
@@ -30,8 +30,8 @@ export async function readSeed(path: string): Promise<Seed> {
   try {
     return await parseSeed(decodeText(readInputBytes(path, LIMITS.seed_file_max_bytes)));
   } catch (cause) {
-    const sentence = cause instanceof FileError ? cause.reason : (cause as Error).message;
-    throw new KeyspanError('KeyspanConfig', `The seed ${path} cannot be used: ${sentence}`, {
+    const message = cause instanceof FileError ? cause.reason : (cause as Error).message;
+    throw new KeyspanError('KeyspanConfig', `The seed ${path} cannot be used: ${message}`, {
       cause,
     });
   }
@@ -42,13 +42,13 @@ export async function parseSeed(content: string): Promise<Seed> {
   try {
     const value = (await parseInputYaml(content)) ?? {};
     if (isLocalKmsSeed(value)) throw refused(LOCAL_KMS);
-    return seedForm(sectionsOf(value));
+    return seedSchema(dropIgnoredSections(value));
   } catch (error) {
     if (error instanceof InputError) throw refused(error.message);
-    if (!(error instanceof FormError)) throw error;
+    if (!(error instanceof SchemaError)) throw error;
     const { path, what } = error;
     const hint = what === 'must be a string' ? ': numbers, true and false need quotes' : '';
-    throw refused(path.length === 0 ? `it ${what}` : `${pathOf(path)}: ${what}${hint}`);
+    throw refused(path.length === 0 ? `it ${what}` : `${formatPath(path)}: ${what}${hint}`);
   }
 }
 
@@ -65,25 +65,23 @@ function isLocalKmsSeed(value: unknown): boolean {
 }
 
 /** Removes empty sections, and fields that start with `x-`, which hold YAML anchors. */
-function sectionsOf(value: unknown): unknown {
+function dropIgnoredSections(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
-  const members = Object.entries(value);
-  return Object.fromEntries(
-    members.filter(([name, one]) => one !== null && !name.startsWith('x-')),
-  );
+  const fields = Object.entries(value);
+  return Object.fromEntries(fields.filter(([name, one]) => one !== null && !name.startsWith('x-')));
 }
 
-const refused = (sentence: string): KeyspanError => new KeyspanError('KeyspanConfig', sentence);
+const refused = (message: string): KeyspanError => new KeyspanError('KeyspanConfig', message);
 
 const INDEX = /^\d{1,5}$/;
 const NAME_MAX_CHARS = 64;
 
 /** Formats a path, for example as `keys[2].material`. */
-function pathOf(path: readonly string[]): string {
+function formatPath(path: readonly string[]): string {
   return path
-    .map((member, at) => {
-      if (at > 0 && INDEX.test(member)) return `[${member}]`;
-      const name = member.replaceAll(/[^\w:/@+=.-]/g, '?').slice(0, NAME_MAX_CHARS);
+    .map((field, at) => {
+      if (at > 0 && INDEX.test(field)) return `[${field}]`;
+      const name = field.replaceAll(/[^\w:/@+=.-]/g, '?').slice(0, NAME_MAX_CHARS);
       return at === 0 ? name : `.${name}`;
     })
     .join('');

@@ -1,7 +1,7 @@
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { parseInputJson } from '../../core/text/input-json.js';
-import { FormError, mapOf, object, text, type Form } from '../../protocol/form.js';
+import { SchemaError, mapOf, object, text, type Schema } from '../../protocol/form.js';
 
 /** Schemas that several parts of a seed share. */
 
@@ -10,25 +10,25 @@ import { FormError, mapOf, object, text, type Form } from '../../protocol/form.j
  * @param what describes a valid value, for the error message
  */
 export const checked =
-  <T extends string>(check: (value: string) => boolean, what: string): Form<T> =>
+  <T extends string>(check: (value: string) => boolean, what: string): Schema<T> =>
   (value) => {
     if (typeof value === 'string' && check(value)) return value as T;
-    throw new FormError(`must be ${what}`);
+    throw new SchemaError(`must be ${what}`);
   };
 
 /** Like `object`, but rejects unknown fields, which are usually typos. */
-export function members<M extends Record<string, Form<unknown>>>(
-  forms: M,
+export function strictObject<M extends Record<string, Schema<unknown>>>(
+  schemas: M,
 ): ReturnType<typeof object<M>> {
-  const form = object(forms);
+  const schema = object(schemas);
   return (value) => {
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
-      const foreign = Object.keys(value).find((name) => !Object.hasOwn(forms, name));
-      const known = Object.keys(forms).join(', ');
-      if (foreign !== undefined)
-        throw new FormError(`is unknown; valid fields are ${known}`, [foreign]);
+      const unknownField = Object.keys(value).find((name) => !Object.hasOwn(schemas, name));
+      const known = Object.keys(schemas).join(', ');
+      if (unknownField !== undefined)
+        throw new SchemaError(`is unknown; valid fields are ${known}`, [unknownField]);
     }
-    return form(value);
+    return schema(value);
   };
 }
 
@@ -37,11 +37,11 @@ export function members<M extends Record<string, Form<unknown>>>(
  * @param check throws if the policy is invalid
  */
 export const policy =
-  (check: (json: string) => unknown): Form<string> =>
+  (check: (json: string) => unknown): Schema<string> =>
   (value) => {
     const json = typeof value === 'string' ? value : JSON.stringify(value);
     if (typeof value === 'string') checkJson(value);
-    asForm(() => check(json));
+    withSchemaErrors(() => check(json));
     return json;
   };
 
@@ -49,29 +49,31 @@ function checkJson(json: string): void {
   try {
     parseInputJson(json);
   } catch (error) {
-    throw new FormError(`the policy is not valid JSON: ${(error as Error).message}`);
+    throw new SchemaError(`the policy is not valid JSON: ${(error as Error).message}`);
   }
 }
 
 /** Converts a service's validation errors to schema errors. */
-export function asForm<T>(read: () => T): T {
+export function withSchemaErrors<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    throw isKeyspanError(error) ? new FormError(error.message) : error;
+    throw isKeyspanError(error) ? new SchemaError(error.message) : error;
   }
 }
 
 const TAG_KEY = /^.{1,128}$/su;
 
 /** Tag values by key. */
-export const tags: Form<readonly { readonly key: string; readonly value: string }[]> = (value) => {
+export const tags: Schema<readonly { readonly key: string; readonly value: string }[]> = (
+  value,
+) => {
   const read = mapOf(text({ min: 0, max: 256 }))(value);
   const names = Object.keys(read);
   const wrong = names.find((name) => !TAG_KEY.test(name) || /^aws:/i.test(name));
-  if (wrong !== undefined) throw new FormError('is not a valid tag key', [wrong]);
+  if (wrong !== undefined) throw new SchemaError('is not a valid tag key', [wrong]);
   if (names.length > LIMITS.kms_tags_max) {
-    throw new FormError(`has more than ${LIMITS.kms_tags_max} tags`);
+    throw new SchemaError(`has more than ${LIMITS.kms_tags_max} tags`);
   }
   return Object.entries(read).map(([key, tag]) => ({ key, value: tag }));
 };

@@ -3,12 +3,12 @@ import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../core/ids.js
 import { LIMITS } from '../../core/limits.js';
 import type { VaultKeySpec } from '../../core/vault.js';
 import { parseSeededPolicy } from '../../iam/policies/policy-document.js';
-import { digestOf, type GrantTerms } from '../../kms/facts/grant-records.js';
+import { digestGrantTerms, type GrantTerms } from '../../kms/facts/grant-records.js';
 import { readTerms } from '../../kms/facts/grant-terms.js';
-import { readKeyKind, vaultKindOf } from '../../kms/facts/key-spec.js';
+import { readKeyKind, toVaultKeyKind } from '../../kms/facts/key-spec.js';
 import type { KeySeed } from '../../kms/jobs/seeding.js';
 import {
-  FormError,
+  SchemaError,
   flag,
   int,
   list,
@@ -18,12 +18,12 @@ import {
   optional,
   orElse,
   text,
-  type Form,
-  type FormOf,
+  type Schema,
+  type Infer,
 } from '../../protocol/form.js';
 import { GRANT_OPERATIONS, KEY_SPECS, KEY_USAGES } from '../../protocol/aws/kms-members.js';
-import { materialOf } from './key-material.js';
-import { asForm, checked, members, policy, tags } from './seed-forms.js';
+import { materialSchema } from './key-material.js';
+import { withSchemaErrors, checked, strictObject, policy, tags } from './seed-forms.js';
 
 /** A seeded key; account and region default to the installation's. */
 export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
@@ -33,14 +33,14 @@ export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
   };
 
 /** Passes a value through, to be validated once the key's spec is known. */
-const unread: Form<unknown> = (value) => value;
+const unread: Schema<unknown> = (value) => value;
 
 const ALIAS = /^alias\/[a-zA-Z0-9:/_-]{1,250}$/;
 const isFreeAlias = (name: string): boolean => ALIAS.test(name) && !name.startsWith('alias/aws/');
-const context: Form<ReadonlyMap<string, string>> = (value) =>
+const context: Schema<ReadonlyMap<string, string>> = (value) =>
   new Map(Object.entries(mapOf(text({ min: 0, max: 8_192 }))(value)));
 
-const grantForm = members({
+const grantSchema = strictObject({
   name: optional(text({ max: 256, pattern: /^[a-zA-Z0-9:/_-]+$/ })),
   grantee: text({ max: 256 }),
   retiring: optional(text({ max: 256 })),
@@ -50,8 +50,8 @@ const grantForm = members({
 });
 
 /** A grant, validated like the parameters of CreateGrant. */
-const grant: Form<GrantTerms> = (value) => {
-  const { name, grantee, retiring, operations, ...contexts } = grantForm(value);
+const grant: Schema<GrantTerms> = (value) => {
+  const { name, grantee, retiring, operations, ...contexts } = grantSchema(value);
   const { encryptionContextSubset: subset, encryptionContextEquals: equals } = contexts;
   const given = {
     KeyId: '',
@@ -64,12 +64,12 @@ const grant: Form<GrantTerms> = (value) => {
       ...(equals && { EncryptionContextEquals: equals }),
     },
   };
-  return asForm(() => readTerms(given));
+  return withSchemaErrors(() => readTerms(given));
 };
 
 const region = checked(isRegion, 'a region');
 
-const keyForm = members({
+const keySchema = strictObject({
   id: checked<KmsKeyId>(isKmsKeyId, 'a UUID in lower case, or mrk- and 32 hex digits'),
   account: optional(checked(isAccount, 'twelve digits, in quotes')),
   region: optional(region),
@@ -98,7 +98,7 @@ const keyForm = members({
   grants: orElse(list(grant, { max: LIMITS.store_commit_writes_max }), []),
 });
 
-const keysForm = list(keyForm, { max: LIMITS.seed_keys_max });
+const keysSchema = list(keySchema, { max: LIMITS.seed_keys_max });
 
 /**
  * Reads all materials of a key, with the current one last.
@@ -106,15 +106,17 @@ const keysForm = list(keyForm, { max: LIMITS.seed_keys_max });
  */
 function readMaterials(
   spec: VaultKeySpec,
-  { material, materials }: Pick<FormOf<typeof keyForm>, 'material' | 'materials'>,
+  { material, materials }: Pick<Infer<typeof keySchema>, 'material' | 'materials'>,
 ): Uint8Array[] {
-  const form = materialOf(spec);
+  const schema = materialSchema(spec);
   const read = object({
-    material: optional(form),
-    materials: orElse(list(form, { max: LIMITS.kms_on_demand_rotations_max }), []),
+    material: optional(schema),
+    materials: orElse(list(schema, { max: LIMITS.kms_on_demand_rotations_max }), []),
   })({ material, materials });
   if (!read.material && read.materials.length > 0) {
-    throw new FormError('is missing: `materials` lists only the previous materials', ['material']);
+    throw new SchemaError('is missing: `materials` lists only the previous materials', [
+      'material',
+    ]);
   }
   const all = read.material ? [...read.materials, read.material] : [];
   refuseDuplicates(
@@ -125,7 +127,7 @@ function readMaterials(
 }
 
 /** @throws SchemaError */
-function seededKey(key: FormOf<typeof keyForm>): SeededKey {
+function seededKey(key: Infer<typeof keySchema>): SeededKey {
   const { id, account, enabled, aliases, description, keySpec, keyUsage, ...rest } = key;
   const { rotation: rotationDays, grants, replicas } = rest;
   refuseReplicas(key);
@@ -135,20 +137,20 @@ function seededKey(key: FormOf<typeof keyForm>): SeededKey {
     ...(keyUsage !== undefined && { KeyUsage: keyUsage }),
   };
   const all = readMaterials(
-    asForm(() => vaultKindOf(readKeyKind(kind)).spec),
+    withSchemaErrors(() => toVaultKeyKind(readKeyKind(kind)).spec),
     rest,
   );
   refuseRotation(key);
   refuseDuplicates(aliases, 'aliases');
   refuseDuplicates(
-    grants.flatMap((terms) => digestOf(terms) ?? []),
+    grants.flatMap((terms) => digestGrantTerms(terms) ?? []),
     'grants',
   );
   // count the writes: the key and its due date, HSM keys and materials, aliases, and grants with
   // their names
   const writes = 2 + 2 * Math.max(1, all.length) + aliases.length + 2 * grants.length;
   if (writes > LIMITS.store_commit_writes_max) {
-    throw new FormError('has too many materials, aliases and grants for one commit');
+    throw new SchemaError('has too many materials, aliases and grants for one commit');
   }
   return {
     id,
@@ -171,22 +173,22 @@ function seededKey(key: FormOf<typeof keyForm>): SeededKey {
   };
 }
 
-function refuseReplicas({ id, region: own, replicas }: FormOf<typeof keyForm>): void {
+function refuseReplicas({ id, region: own, replicas }: Infer<typeof keySchema>): void {
   if (replicas.length > 0 && !isMultiRegionKeyId(id)) {
-    throw new FormError('is only for multi-Region keys, whose id begins with mrk-', ['replicas']);
+    throw new SchemaError('is only for multi-Region keys, whose id begins with mrk-', ['replicas']);
   }
   refuseDuplicates([...replicas, ...(own === undefined ? [] : [own])], 'replicas');
 }
 
 /** Rejects rotation settings for anything but symmetric keys, the only ones that KMS rotates. */
-function refuseRotation(key: FormOf<typeof keyForm>): void {
+function refuseRotation(key: Infer<typeof keySchema>): void {
   if ((key.keySpec ?? 'SYMMETRIC_DEFAULT') === 'SYMMETRIC_DEFAULT') return;
-  const member = (['materials', 'rotation'] as const).find((name) => key[name] !== undefined);
-  if (member) throw new FormError('is only for keys of spec SYMMETRIC_DEFAULT', [member]);
+  const field = (['materials', 'rotation'] as const).find((name) => key[name] !== undefined);
+  if (field) throw new SchemaError('is only for keys of spec SYMMETRIC_DEFAULT', [field]);
 }
 
-function refuseDuplicates(values: readonly string[], member: string): void {
-  if (new Set(values).size < values.length) throw new FormError('has a duplicate', [member]);
+function refuseDuplicates(values: readonly string[], field: string): void {
+  if (new Set(values).size < values.length) throw new SchemaError('has a duplicate', [field]);
 }
 
 /**
@@ -194,10 +196,10 @@ function refuseDuplicates(values: readonly string[], member: string): void {
  * @throws SchemaError
  */
 export function readKeys(value: unknown): SeededKey[] {
-  const keys = keysForm(value);
+  const keys = keysSchema(value);
   const taken = new Set<string>();
   const take = (name: string, what: string, ...path: readonly string[]): void => {
-    if (taken.has(name)) throw new FormError(what, path);
+    if (taken.has(name)) throw new SchemaError(what, path);
     taken.add(name);
   };
   return keys.map((key, at) => {
@@ -212,7 +214,7 @@ export function readKeys(value: unknown): SeededKey[] {
       }
       return read;
     } catch (error) {
-      throw error instanceof FormError ? error.within(String(at)) : error;
+      throw error instanceof SchemaError ? error.within(String(at)) : error;
     }
   });
 }

@@ -15,7 +15,7 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import type { KmsMemory } from '../../kms/kms.js';
 import type { SnapshotStatus } from '../../protocol/keyspan/admin.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { RETURNING_PREFIXES, StateMirror, type StateImage } from '../../store/state-image.js';
+import { RESTORED_PREFIXES, StateMirror, type StateImage } from '../../store/state-image.js';
 import type { Store } from '../../store/store.js';
 import { clustersOfKeyStores, requireKeyStores } from './key-stores.js';
 import { findChanges, restoreRecords } from './restore-records.js';
@@ -63,8 +63,8 @@ export class InstallationSnapshots implements AsyncDisposable {
   #find(id: string): TakenSnapshot {
     const found = this.#taken.get(id);
     if (found) return found;
-    const sentence = `There is no snapshot ${id}. Snapshots are lost when the daemon stops.`;
-    throw new KeyspanError('KeyspanUsage', sentence);
+    const message = `There is no snapshot ${id}. Snapshots are lost when the daemon stops.`;
+    throw new KeyspanError('KeyspanUsage', message);
   }
 
   /**
@@ -74,8 +74,8 @@ export class InstallationSnapshots implements AsyncDisposable {
   take(): Promise<SnapshotStatus> {
     return this.#turns.run(async () => {
       if (this.#taken.size >= LIMITS.snapshots_max) {
-        const sentence = `The limit of ${LIMITS.snapshots_max} snapshots has been reached.`;
-        throw new KeyspanError('KeyspanRefused', `${sentence} Delete one: keyspan snapshot delete`);
+        const message = `The limit of ${LIMITS.snapshots_max} snapshots has been reached.`;
+        throw new KeyspanError('KeyspanRefused', `${message} Delete one: keyspan snapshot delete`);
       }
       const clusters = await this.#servingClusters();
       await this.#options.kms.write();
@@ -110,9 +110,9 @@ export class InstallationSnapshots implements AsyncDisposable {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     for (const cluster of active) {
       if (!(await waitForAnyHsm(() => cluster.members, deadline))) {
-        const sentence =
+        const message =
           `No HSM of ${cluster.id} is active, ` + 'but snapshots include its users and keys.';
-        throw new KeyspanError('KeyspanRefused', sentence);
+        throw new KeyspanError('KeyspanRefused', message);
       }
       if (!cluster.isStoreBehind) continue;
       throw new KeyspanError(
@@ -141,15 +141,14 @@ export class InstallationSnapshots implements AsyncDisposable {
       keys = copies.map((copy) => copy.keys);
       if (!copies.some(({ isNew }) => isNew)) return { image, keys };
     }
-    const sentence =
-      'Requests keep creating keys. Take the snapshot again once they have finished.';
-    throw new KeyspanError('KeyspanRefused', sentence);
+    const message = 'Requests keep creating keys. Take the snapshot again once they have finished.';
+    throw new KeyspanError('KeyspanRefused', message);
   }
 
   async #read(): Promise<StateImage> {
     this.#mirror ??= StateMirror.open(this.#options.store);
     const ledgers = this.#options.clusters().map(({ id }) => KEYSPACE.ledger(id));
-    const prefixes = [...RETURNING_PREFIXES, KEYSPACE.allKmsKeyStores, ...ledgers];
+    const prefixes = [...RESTORED_PREFIXES, KEYSPACE.allKmsKeyStores, ...ledgers];
     return await (await this.#mirror).read(prefixes);
   }
 
@@ -195,12 +194,14 @@ export class InstallationSnapshots implements AsyncDisposable {
         if (!next) return restoreRecords(records, parts);
         // leave kmsuser alone, because KMS changes its password when it connects
         const unchanged = connected.has(next.id) ? [USERS.kms] : [];
-        return next.cluster.users.takeBack(next.users, unchanged, (own) => commit([...parts, own]));
+        return next.cluster.users.restoreUsers(next.users, unchanged, (own) =>
+          commit([...parts, own]),
+        );
       };
       await commit([]);
       const present = await this.#read();
       kms.settle();
-      for (const [id, restore] of keys) await restore.takeBackRecords(liveKeysIn(present, id));
+      for (const [id, restore] of keys) await restore.revertRecords(liveKeysIn(present, id));
     } finally {
       for (const restore of keys.values()) restore[Symbol.dispose]();
     }

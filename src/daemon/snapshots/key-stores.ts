@@ -1,16 +1,16 @@
 import { KeyspanError } from '../../core/errors.js';
-import { decodeFact, type Fact } from '../../kms/facts/records.js';
+import { decodeRecord, type StoredRecord } from '../../kms/facts/records.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { StateImage } from '../../store/state-image.js';
 
 /** A restore leaves custom key stores unchanged, but it needs to know about them. */
-type KeyStore = Extract<Fact, { kind: 'key-store' }>;
+type KeyStore = Extract<StoredRecord, { kind: 'key-store' }>;
 
 function keyStoresIn(image: StateImage): KeyStore[] {
   const stored = [...image.values()].filter(({ key }) => key.startsWith(KEYSPACE.allKmsKeyStores));
   return stored.flatMap((entry) => {
-    const fact = decodeFact({ ...entry, createRevision: entry.modRevision });
-    return fact.kind === 'key-store' ? [fact] : [];
+    const record = decodeRecord({ ...entry, createRevision: entry.modRevision });
+    return record.kind === 'key-store' ? [record] : [];
   });
 }
 
@@ -31,8 +31,8 @@ export function requireKeyStores(earlier: StateImage, present: StateImage): void
   for (const key of earlier.keys()) {
     const [prefix, store = ''] = key.split('/');
     if (prefix !== 'kms-key-store-key' || known.has(store)) continue;
-    const sentence =
+    const message =
       `The custom key store ${store}, which ` + 'holds keys in the snapshot, was deleted.';
-    throw new KeyspanError('KeyspanRefused', sentence);
+    throw new KeyspanError('KeyspanRefused', message);
   }
 }

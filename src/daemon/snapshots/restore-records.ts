@@ -7,8 +7,8 @@ import type { ClusterId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   differences,
-  isReturning,
-  takeBackPart,
+  isRestored,
+  revertPart,
   type EntryChange,
   type StateImage,
 } from '../../store/state-image.js';
@@ -44,10 +44,10 @@ export async function restoreRecords(
     if (await commit(what.store, await findChanges(what), others)) return;
     await pause(Math.random() * LIMITS.kms_conflict_pause_ms);
   }
-  const sentence =
+  const message =
     'Requests keep changing records that the snapshot restores. Restore it again once they ' +
     'have finished.';
-  throw new KeyspanError('KeyspanRefused', sentence);
+  throw new KeyspanError('KeyspanRefused', message);
 }
 
 /** Finds what differs now, and copies deleted keys to the HSMs again. */
@@ -59,7 +59,7 @@ export async function findChanges({ read, earlier, keys }: RecordsToRestore): Pr
     await restore.prepare(deleted);
     for (const id of [...added, ...deleted]) changed.push({ restore, id });
   }
-  return { entries: differences(earlier, present).filter(isReturning), keys: changed };
+  return { entries: differences(earlier, present).filter(isRestored), keys: changed };
 }
 
 /** @returns false if something changed in the meantime */
@@ -71,13 +71,13 @@ async function commit(
   try {
     const keyParts = keys.map(({ restore, id }) => restore.part(id));
     // too many to be the arguments of joinParts
-    const parts = [...others, ...keyParts, ...entries.map(takeBackPart)];
+    const parts = [...others, ...keyParts, ...entries.map(revertPart)];
     const compares = parts.flatMap((part) => part.compares);
     await store.commit({ compares, writes: parts.flatMap((part) => part.writes), isBulk: true });
   } catch (error) {
-    const isPassing =
+    const isConflict =
       isKeyspanError(error, 'StoreConflict') || isKeyspanError(error, 'VaultKeyMissing');
-    if (isPassing) return false;
+    if (isConflict) return false;
     throw error;
   }
   for (const { restore, id } of keys) restore.committed(id);

@@ -5,13 +5,13 @@ import { isLoopback } from '../../core/system/server.js';
 import type { Events } from '../../audit/events.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
 import { xksHandlers, type XksAction } from '../../front/operator/xks-actions.js';
-import { XksDoor } from '../../front/xks/door.js';
+import { XksServer } from '../../front/xks/door.js';
 import { XksProxy, type XksProxyOptions } from '../../front/xks/proxy.js';
 import { XksTenants } from '../../iam/xks/tenants.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { Store } from '../../store/store.js';
 import type { DaemonConfig } from '../config.js';
-import { xksTlsOf } from './tls.js';
+import { loadXksTls } from './tls.js';
 
 export interface XksEndpointOptions extends Pick<XksProxyOptions, 'log' | 'version'> {
   readonly config: DaemonConfig;
@@ -28,7 +28,9 @@ export interface XksEndpointOptions extends Pick<XksProxyOptions, 'log' | 'versi
 export class XksEndpoint implements AsyncDisposable {
   readonly #options: XksEndpointOptions;
   readonly #tenants: XksTenants;
-  #served: { readonly url: string; readonly door: XksDoor; readonly proxy: XksProxy } | undefined;
+  #served:
+    | { readonly url: string; readonly server: XksServer; readonly proxy: XksProxy }
+    | undefined;
 
   private constructor(options: XksEndpointOptions, tenants: XksTenants) {
     this.#options = options;
@@ -46,7 +48,7 @@ export class XksEndpoint implements AsyncDisposable {
 
   /** requests in progress */
   get inflight(): number {
-    return this.#served?.door.inflight ?? 0;
+    return this.#served?.server.inflight ?? 0;
   }
 
   /**
@@ -57,10 +59,10 @@ export class XksEndpoint implements AsyncDisposable {
     const { config, ...parts } = this.#options;
     const { xksPort: port, bind: host } = config;
     if (port === undefined) return;
-    const tls = await xksTlsOf(config, parts.secrets);
+    const tls = await loadXksTls(config, parts.secrets);
     const proxy = new XksProxy({ ...parts, cluster: parts.cluster(), tenants: this.#tenants });
-    const door = new XksDoor({ proxy, tls, log: parts.log });
-    this.#served = { url: await door.listen({ port, host }), door, proxy };
+    const server = new XksServer({ proxy, tls, log: parts.log });
+    this.#served = { url: await server.listen({ port, host }), server, proxy };
     if (!isLoopback(host)) {
       parts.log.warn({ bind: host }, 'the XKS proxy is reachable from other machines');
     }
@@ -73,13 +75,13 @@ export class XksEndpoint implements AsyncDisposable {
       tenants: this.#tenants,
       changed: () => this.#served?.proxy.prepare(),
       cluster,
-      civil: () => clock.civil(),
+      simulated: () => clock.simulated(),
       events,
     });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#served?.door[Symbol.asyncDispose]();
+    await this.#served?.server[Symbol.asyncDispose]();
     this.#served?.proxy[Symbol.dispose]();
     await this.#tenants[Symbol.asyncDispose]();
   }

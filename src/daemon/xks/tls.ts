@@ -20,7 +20,7 @@ type Settings = ServerNames &
  * each start, signed by the installation's CA.
  * @throws KeyspanError KeyspanConfig for an unusable file
  */
-export async function xksTlsOf(
+export async function loadXksTls(
   config: Settings,
   secrets: Pick<Secrets, 'authority'>,
 ): Promise<XksTls> {

@@ -1,6 +1,6 @@
 import { KeyspanError, type ErrorCode } from '../../core/errors.js';
 import type { Conditions } from '../../iam/policies/action-conditions.js';
-import { denialSentence } from '../../iam/policies/denial.js';
+import { formatDenial } from '../../iam/policies/denial.js';
 import {
   evaluate,
   ownPolicies,
@@ -17,12 +17,12 @@ export interface AccessParts {
   /** if absent, only account roots exist */
   readonly identities?: Identities | undefined;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
 }
 
 const UNKNOWN: Identity = { policies: [], tags: new Map() };
 
-const identityOf = ({ identities }: AccessParts, { principal }: AwsCaller): Identity =>
+const getIdentity = ({ identities }: AccessParts, { principal }: AwsCaller): Identity =>
   identities?.of(principal) ?? UNKNOWN;
 
 /** One permission that a request needs. */
@@ -42,16 +42,16 @@ export function accessRequest(
 ): AccessRequest {
   const { principal, region, origin } = caller;
   const context = (): ConditionContext => {
-    const identity = identityOf(parts, caller);
-    const facts = { principal, identity, region, origin, nowMs: parts.civil() };
-    return withConditions(new RequestContext(facts), conditions?.() ?? []);
+    const identity = getIdentity(parts, caller);
+    const attributes = { principal, identity, region, origin, nowMs: parts.simulated() };
+    return withConditions(new RequestContext(attributes), conditions?.() ?? []);
   };
   return { principal, action, resource, context };
 }
 
 /** The caller's identity-based policies and permissions boundary. */
 export function accountPolicies(parts: AccessParts, caller: AwsCaller): Policies {
-  return ownPolicies(identityOf(parts, caller));
+  return ownPolicies(getIdentity(parts, caller));
 }
 
 /**
@@ -67,5 +67,5 @@ export function authorize(
   const request = accessRequest(parts, permission, caller);
   const decision = evaluate(request, accountPolicies(parts, caller));
   if (decision.allowed) return;
-  throw new KeyspanError(denied, denialSentence(request, decision.reason));
+  throw new KeyspanError(denied, formatDenial(request, decision.reason));
 }

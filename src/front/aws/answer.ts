@@ -30,16 +30,16 @@ export const NO_RESULT: AwsAnswer = { status: 200, body: '' };
 export function resultAnswer(result: object): AwsAnswer {
   // a fast path for flat results: most blobs are top-level fields, and a replacer would be called
   // for every field
-  const members: Record<string, unknown> = {};
+  const fields: Record<string, unknown> = {};
   let isPlain = true;
   // eslint-disable-next-line guard-for-in -- as fast as can be: answers are plain objects
   for (const name in result) {
     const value: unknown = (result as Record<string, unknown>)[name];
     const isBlob = value instanceof Uint8Array;
-    members[name] = isBlob ? formatBase64(value) : value;
+    fields[name] = isBlob ? formatBase64(value) : value;
     if (typeof value === 'object' && !isBlob) isPlain = false;
   }
-  return { status: 200, body: isPlain ? JSON.stringify(members) : toJson(result) };
+  return { status: 200, body: isPlain ? JSON.stringify(fields) : toJson(result) };
 }
 
 /**
@@ -47,10 +47,10 @@ export function resultAnswer(result: object): AwsAnswer {
  * omitted.
  */
 export function errorAnswer({ code, message }: Pick<KeyspanError, 'code' | 'message'>): AwsAnswer {
-  const member = CAPITAL_MESSAGE.test(code) ? 'Message' : 'message';
+  const field = CAPITAL_MESSAGE.test(code) ? 'Message' : 'message';
   return {
     status: STATUSES[code] ?? 400,
-    body: JSON.stringify({ __type: code, ...(message !== '' && { [member]: message }) }),
+    body: JSON.stringify({ __type: code, ...(message !== '' && { [field]: message }) }),
   };
 }
 

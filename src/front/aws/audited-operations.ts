@@ -5,7 +5,7 @@ import {
 } from '../../audit/audited-service.js';
 import type { Events } from '../../audit/events.js';
 import type { Logger } from '../../core/system/log.js';
-import { userIdOf, type Identities } from '../../iam/policies/identities.js';
+import { findUserId, type Identities } from '../../iam/policies/identities.js';
 import { publicError } from './answer.js';
 import type { AwsCaller, AwsOperations } from './service.js';
 
@@ -37,7 +37,7 @@ export function auditedOperations<R extends ServiceRequest>(
     {
       publicError: (error) => publicError(error),
       isReadOnly: (action) => READ_ONLY.test(action),
-      principalId: ({ principal }) => identities && userIdOf(identities, principal),
+      principalId: ({ principal }) => identities && findUserId(identities, principal),
       ...steps,
     },
     { events, log },

@@ -13,25 +13,29 @@ import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js
 import type { Logger } from '../../core/system/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import type { AccessKeys } from '../../iam/callers/credentials.js';
-import { queryOf, readHeaders, type WireRequest } from '../../protocol/aws/canonical-request.js';
+import {
+  extractQuery,
+  readHeaders,
+  type WireRequest,
+} from '../../protocol/aws/canonical-request.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
 import { errorAnswer, loggedError, NO_RESULT, resultAnswer, type AwsAnswer } from './answer.js';
 import {
-  callerOf,
-  originOf,
+  toAwsCaller,
+  readOrigin,
   type AwsCaller,
   type AwsQueryService,
   type AwsService,
 } from './service.js';
 import { Listener, type ListenerOptions } from './listener.js';
-import { refuseOtherService, signingNameOf, type OtherRequest } from './other-services.js';
+import { refuseOtherService, readSigningName, type OtherRequest } from './other-services.js';
 import { isPublicRequest, servePublicFile } from './public-files.js';
-import type { QueryDoor } from './query-door.js';
+import type { QueryEndpoint } from './query-door.js';
 import { readBody } from './request-body.js';
 import { sendBody } from './response-body.js';
-import { allowLocalPage, refuseForeignPage } from './web-page.js';
+import { allowLocalPage, refuseRemotePage } from './web-page.js';
 
-export interface AwsDoorOptions {
+export interface AwsServerOptions {
   readonly services: readonly AwsService[];
   readonly queryServices?: readonly AwsQueryService[] | undefined;
   readonly keys: AccessKeys;
@@ -45,7 +49,7 @@ export interface AwsDoorOptions {
   readonly identity: ListenerOptions['identity'];
   /** determines the response to `GET /ping`, which load balancers and containers use */
   readonly isReady: () => boolean;
-  readonly clock: Pick<Clock, 'wire'>;
+  readonly clock: Pick<Clock, 'real'>;
   readonly events: Events;
   readonly log: Logger;
 }
@@ -67,15 +71,15 @@ const CREDENTIAL = /Credential=(\w{1,128})\/\d{8}\/([a-z0-9-]{1,64})\//;
 const TOO_LARGE = `A request must not be larger than ${LIMITS.request_size_max_bytes} bytes.`;
 
 /** The HTTP server for the AWS APIs. All services share one URL, and requests must be signed. */
-export class AwsDoor implements AsyncDisposable {
-  readonly #options: AwsDoorOptions;
+export class AwsServer implements AsyncDisposable {
+  readonly #options: AwsServerOptions;
   readonly #listener: Listener;
   readonly #turns = new TurnScheduler(LIMITS.aws_requests_per_turn_max);
   #inflight = 0;
   /** loaded on first use */
-  #queries: Promise<QueryDoor> | undefined;
+  #queries: Promise<QueryEndpoint> | undefined;
 
-  constructor(options: AwsDoorOptions) {
+  constructor(options: AwsServerOptions) {
     this.#options = options;
     const server = createServer(
       {
@@ -124,7 +128,7 @@ export class AwsDoor implements AsyncDisposable {
         response.writeHead(this.#options.isReady() ? 200 : 503).end();
         return;
       }
-      const head = headOf(request);
+      const head = readHead(request);
       if (allowLocalPage(head, response)) return;
       const isQuery = isQueryRequest(head);
       const form = isQuery ? await readBody(request, LIMITS.request_size_max_bytes) : undefined;
@@ -199,15 +203,15 @@ export class AwsDoor implements AsyncDisposable {
     form: Uint8Array | undefined,
   ): Pick<OtherRequest, 'service' | 'code'> | undefined {
     const { services, queryServices = [] } = this.#options;
-    const target = targetOf(head);
+    const target = readTarget(head);
     const prefix = target.slice(0, Math.max(target.lastIndexOf('.'), 0));
     if (services.some((one) => one.target === prefix)) return undefined;
-    const signed = signingNameOf(head.headers, head.target);
+    const signed = readSigningName(head.headers, head.target);
     // some actions of other services, such as Cognito's logins, are not signed
     const name = signed ?? TARGET_PREFIX.exec(prefix)?.[0];
     const isOwn = [...services, ...queryServices].some((one) => one.signingName === name);
     if (name === undefined || isOwn) return undefined;
-    const text = form ? `${queryOf(head.target)}&${asBuffer(form).toString('latin1')}` : '';
+    const text = form ? `${extractQuery(head.target)}&${asBuffer(form).toString('latin1')}` : '';
     const version = new URLSearchParams(text).get('Version');
     if (queryServices.some((one) => one.version === version)) return undefined;
     const code = signed ? 'UnknownOperationException' : 'MissingAuthenticationTokenException';
@@ -233,18 +237,18 @@ export class AwsDoor implements AsyncDisposable {
     body: Uint8Array | undefined,
     requestId: string,
   ): Promise<AwsAnswer> {
-    const door = await (this.#queries ??= this.#openQueries());
-    return await door.answer(request, body, {
+    const endpoint = await (this.#queries ??= this.#openQueries());
+    return await endpoint.answer(request, body, {
       requestId,
       isFull: this.#inflight > LIMITS.aws_inflight_max,
       refused: (error) => this.#refused(request, requestId, error),
     });
   }
 
-  async #openQueries(): Promise<QueryDoor> {
+  async #openQueries(): Promise<QueryEndpoint> {
     const { queryServices: services = [], keys, clock, log } = this.#options;
-    const { QueryDoor: Door } = await import('./query-door.js');
-    return new Door({ services, keys, wire: () => clock.wire(), log });
+    const { QueryEndpoint: Endpoint } = await import('./query-door.js');
+    return new Endpoint({ services, keys, real: () => clock.real(), log });
   }
 
   /**
@@ -264,20 +268,20 @@ export class AwsDoor implements AsyncDisposable {
   #read({ socket }: IncomingMessage, { head, body, isFull }: ReceivedRequest): VerifiedRequest {
     const { services, keys, clock, trustServiceHeader = false } = this.#options;
     const { method, target: url, headers: values } = head;
-    refuseForeignPage(values);
+    refuseRemotePage(values);
     if (method !== 'POST' || !isValidPath(url)) {
       throw new KeyspanError('UnknownOperationException');
     }
     if (!body) throw new KeyspanError('RequestEntityTooLargeException', TOO_LARGE);
     if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
-    const [, target, action = ''] = TARGET.exec(targetOf(head)) ?? [];
+    const [, target, action = ''] = TARGET.exec(readTarget(head)) ?? [];
     const service = services.find((one) => one.target === target);
     const { key, region } = verifySignature(
       { method, target: url, headers: values, body },
-      { keys, service: service?.signingName, nowMs: clock.wire() },
+      { keys, service: service?.signingName, nowMs: clock.real() },
     );
     if (!service) throw new KeyspanError('UnknownOperationException');
-    const caller = callerOf(key, region, originOf(socket, values, { trustServiceHeader }));
+    const caller = toAwsCaller(key, region, readOrigin(socket, values, { trustServiceHeader }));
     return { service, action, params: parseJson(body), caller };
   }
 
@@ -285,7 +289,7 @@ export class AwsDoor implements AsyncDisposable {
     const code = isKeyspanError(error) ? error.code : 'InternalFailure';
     const message = isKeyspanError(error) ? error.message : undefined;
     const peer = request.socket.remoteAddress;
-    const claimed = this.#claimOf(request);
+    const claimed = this.#readClaims(request);
     const call = claimed && { ...claimed, requestId, message };
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
   }
@@ -293,8 +297,8 @@ export class AwsDoor implements AsyncDisposable {
   /**
    * Extracts what an unverified request claims to be, or undefined if it names no known service.
    */
-  #claimOf(request: IncomingMessage): Omit<RefusedCall, 'requestId'> | undefined {
-    const [, target, action = ''] = TARGET.exec(targetOf(headOf(request))) ?? [];
+  #readClaims(request: IncomingMessage): Omit<RefusedCall, 'requestId'> | undefined {
+    const [, target, action = ''] = TARGET.exec(readTarget(readHead(request))) ?? [];
     const service = this.#options.services.find((one) => one.target === target);
     if (!service) return undefined;
     const { authorization = '', 'user-agent': userAgent } = request.headers;
@@ -314,7 +318,7 @@ interface ReceivedRequest {
   readonly isFull: boolean;
 }
 
-const headOf = ({ method = '', url: target = '', rawHeaders }: IncomingMessage): RequestHead => ({
+const readHead = ({ method = '', url: target = '', rawHeaders }: IncomingMessage): RequestHead => ({
   method,
   target,
   headers: readHeaders(rawHeaders),
@@ -324,11 +328,11 @@ const headOf = ({ method = '', url: target = '', rawHeaders }: IncomingMessage):
  * Reads `X-Amz-Target` from the header or, for presigned requests, from the query. A repeated
  * header yields a value that matches no action.
  */
-function targetOf({ headers, target: url }: RequestHead): string {
+function readTarget({ headers, target: url }: RequestHead): string {
   const targets = headers.get('x-amz-target');
   if (targets) return targets.length === 1 ? (targets[0] ?? '') : targets.join(', ');
   if (url === '/') return '';
-  const query = new URLSearchParams(queryOf(url));
+  const query = new URLSearchParams(extractQuery(url));
   return query.get('X-Amz-Target') ?? query.get('x-amz-target') ?? '';
 }
 
@@ -342,7 +346,7 @@ const isValidPath = (url: string): boolean =>
  */
 function isQueryRequest(head: RequestHead): boolean {
   const { method, target: url, headers } = head;
-  if (!isRootPath(url) || targetOf(head) !== '') return false;
+  if (!isRootPath(url) || readTarget(head) !== '') return false;
   if (/[?&]Action=/.test(url)) return method === 'GET' || method === 'POST';
   const [type = ''] = headers.get('content-type') ?? [];
   return method === 'POST' && type.startsWith('application/x-www-form-urlencoded');

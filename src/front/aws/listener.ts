@@ -4,7 +4,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import { closeHttp, isEverywhere, listen } from '../../core/system/server.js';
+import { closeHttp, isWildcardAddress, listen } from '../../core/system/server.js';
 
 /** A TLS key and certificate in PEM. */
 export interface ServerIdentity {
@@ -57,7 +57,7 @@ export class Listener implements AsyncDisposable {
   }): Promise<number> {
     const { server } = this.#options;
     const { port, address = LOCAL } = at;
-    const first = isEverywhere(address) ? address : LOCAL;
+    const first = isWildcardAddress(address) ? address : LOCAL;
     await listenOn(server, { port, host: first });
     const { port: used } = server.address() as AddressInfo;
     if (address === first) return used;
@@ -95,7 +95,7 @@ export class Listener implements AsyncDisposable {
       socket.pause();
       socket.unshift(chunk);
       if (chunk[0] === HANDSHAKE) {
-        void this.#shakeHands(socket);
+        void this.#startTls(socket);
         return;
       }
       this.#others.delete(socket);
@@ -104,7 +104,7 @@ export class Listener implements AsyncDisposable {
     });
   }
 
-  async #shakeHands(socket: Socket): Promise<void> {
+  async #startTls(socket: Socket): Promise<void> {
     try {
       this.#tls ??= this.#openTls();
       (await this.#tls).emit('connection', socket);
@@ -134,7 +134,7 @@ async function listenOn(server: Server, at: { port: number; host: string }): Pro
   try {
     await listen(server, at);
   } catch (cause) {
-    const sentence = `Cannot listen on port ${at.port} of ${at.host}.`;
-    throw new KeyspanError('KeyspanConfig', sentence, { cause });
+    const message = `Cannot listen on port ${at.port} of ${at.host}.`;
+    throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }

@@ -9,7 +9,7 @@ import { toXml } from '../../protocol/aws/query.js';
  */
 
 export interface OtherRequest {
-  /** as `signingNameOf` finds it, or else from `X-Amz-Target` */
+  /** as `readSigningName` finds it, or else from `X-Amz-Target` */
   readonly service: string;
   readonly headers: HeaderValues;
   /** the request has the shape of the Query protocol */
@@ -31,7 +31,7 @@ const S3 = /^s3(?:express|-object-lambda|-outposts)?$/;
 const REST_XML: ReadonlySet<string> = new Set(['cloudfront', 'route53']);
 
 /** The service that a request's signature names. The signature is not verified. */
-export function signingNameOf(headers: HeaderValues, url: string): string | undefined {
+export function readSigningName(headers: HeaderValues, url: string): string | undefined {
   const [authorization = url] = headers.get('authorization') ?? [];
   return SCOPE.exec(authorization)?.[1];
 }

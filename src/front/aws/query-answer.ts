@@ -41,8 +41,8 @@ export interface ResponseContext {
 /** Encodes a result as XML. An action without a result returns only the request id. */
 export function queryResult(result: QueryResult, answering: ResponseContext): QueryAnswer {
   const { action, namespace, requestId } = answering;
-  const members = Object.keys(result).length === 0 ? {} : { [`${action}Result`]: result };
-  const content = toXml({ ...members, ResponseMetadata: { RequestId: requestId } });
+  const fields = Object.keys(result).length === 0 ? {} : { [`${action}Result`]: result };
+  const content = toXml({ ...fields, ResponseMetadata: { RequestId: requestId } });
   const name = `${action}Response`;
   return { status: 200, body: `<${name} xmlns="${namespace}">${content}</${name}>` };
 }

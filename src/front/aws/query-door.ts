@@ -4,21 +4,21 @@ import { deadlineIn, within } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import { queryOf, readHeaders } from '../../protocol/aws/canonical-request.js';
+import { extractQuery, readHeaders } from '../../protocol/aws/canonical-request.js';
 import type { AccessKeys } from '../../iam/callers/credentials.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
 import { readQuery, type QueryParameters } from '../../protocol/aws/query.js';
 import { loggedError } from './answer.js';
-import { callerOf, originOf, type AwsCaller, type AwsQueryService } from './service.js';
+import { toAwsCaller, readOrigin, type AwsCaller, type AwsQueryService } from './service.js';
 import { queryError, queryResult, type QueryAnswer } from './query-answer.js';
 import type { QueryResult } from './query-service.js';
-import { refuseForeignPage } from './web-page.js';
+import { refuseRemotePage } from './web-page.js';
 
-export interface QueryDoorOptions {
+export interface QueryEndpointOptions {
   readonly services: readonly AwsQueryService[];
   readonly keys: AccessKeys;
   /** real time in milliseconds since 1970 */
-  readonly wire: () => number;
+  readonly real: () => number;
   readonly log: Logger;
 }
 
@@ -33,10 +33,10 @@ interface VerifiedRequest {
 const NO_NAMESPACE = 'https://iam.amazonaws.com/doc/2010-05-08/';
 
 /** Serves AWS's Query protocol, where the `Version` parameter selects the service. */
-export class QueryDoor {
-  readonly #options: QueryDoorOptions;
+export class QueryEndpoint {
+  readonly #options: QueryEndpointOptions;
 
-  constructor(options: QueryDoorOptions) {
+  constructor(options: QueryEndpointOptions) {
     this.#options = options;
   }
 
@@ -84,27 +84,27 @@ export class QueryDoor {
 
   /** Verifies the signature before anything else, so that unauthenticated callers learn nothing. */
   #read(request: IncomingMessage, body: Uint8Array): VerifiedRequest {
-    const { services, keys, wire } = this.#options;
+    const { services, keys, real } = this.#options;
     const { method = '', url = '', rawHeaders, socket } = request;
     const headers = readHeaders(rawHeaders);
-    refuseForeignPage(headers);
-    const parameters = readQuery(queryOf(url), body);
+    refuseRemotePage(headers);
+    const parameters = readQuery(extractQuery(url), body);
     const version = parameters.get('Version');
     const service = services.find((one) => one.version === version);
     const { key, region } = verifySignature(
       { method, target: url, headers, body },
-      { keys, service: service?.signingName, nowMs: wire() },
+      { keys, service: service?.signingName, nowMs: real() },
     );
     const action = parameters.get('Action') ?? '';
     if (!service) {
-      const sentence = `Could not find operation ${action.slice(0, 128)} for this version`;
-      throw new KeyspanError('UnknownOperationException', sentence);
+      const message = `Could not find operation ${action.slice(0, 128)} for this version`;
+      throw new KeyspanError('UnknownOperationException', message);
     }
     return {
       service,
       action,
       parameters,
-      caller: callerOf(key, region, originOf(socket, headers)),
+      caller: toAwsCaller(key, region, readOrigin(socket, headers)),
     };
   }
 }

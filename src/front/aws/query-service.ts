@@ -1,9 +1,9 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Identities } from '../../iam/policies/identities.js';
-import { parseStructure, planOf } from '../../protocol/aws/parser.js';
-import { queryMembers, type QueryParameters, type XmlValue } from '../../protocol/aws/query.js';
-import type { Members, ParamsOf } from '../../protocol/aws/shapes.js';
+import { parseStructure, getPlan } from '../../protocol/aws/parser.js';
+import { queryFields, type QueryParameters, type XmlValue } from '../../protocol/aws/query.js';
+import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
 import { authorize, type Permission } from './account-access.js';
 import { auditedOperations, type AuditOptions, type OperationSteps } from './audited-operations.js';
 import type { AwsCaller, AwsOperations } from './service.js';
@@ -13,7 +13,7 @@ export type QueryResult = Readonly<Record<string, XmlValue>>;
 
 /** An action of a Query protocol service. */
 export interface QueryAction<P = unknown> {
-  readonly members: Members;
+  readonly fields: Fields;
   /** whether the action authorizes its callers itself */
   readonly isOpen?: boolean | undefined;
   readonly run: (params: P, caller: AwsCaller) => QueryResult | Promise<QueryResult>;
@@ -21,15 +21,15 @@ export interface QueryAction<P = unknown> {
 export type QueryActions = Readonly<Record<string, QueryAction>>;
 
 /** Applies ParamsOf to each field table in a union. */
-type ParamsOfEach<M> = M extends Members ? ParamsOf<M> : never;
+type ParamsOfEach<M> = M extends Fields ? ParamsOf<M> : never;
 
 /** Defines an action whose `run` parameters are typed from its fields. */
-export function action<M extends Members>(
-  members: M,
-  parts: Omit<QueryAction<ParamsOfEach<M>>, 'members'>,
+export function action<M extends Fields>(
+  fields: M,
+  parts: Omit<QueryAction<ParamsOfEach<M>>, 'fields'>,
 ): QueryAction {
   // the cast is safe, because `run` only gets parameters that were parsed with these fields
-  return { members, ...parts } as unknown as QueryAction;
+  return { members: fields, ...parts } as unknown as QueryAction;
 }
 
 export interface QueryServiceOptions extends AuditOptions {
@@ -47,7 +47,7 @@ export interface QueryServiceOptions extends AuditOptions {
   ) => readonly [Permission, ...Permission[]];
   readonly identities: Identities;
   /** simulated time in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
   /** @throws KeyspanError for a caller that may not use the service at all */
   readonly admit?: ((caller: AwsCaller) => void) | undefined;
 }
@@ -72,12 +72,12 @@ export function queryService(options: QueryServiceOptions): AwsOperations {
     parse: ({ action: name, caller }, parameters) => {
       const found = find(name);
       if (!found) {
-        const sentence = `Could not find operation ${name.slice(0, 128)}`;
-        throw new KeyspanError('UnknownOperationException', sentence);
+        const message = `Could not find operation ${name.slice(0, 128)}`;
+        throw new KeyspanError('UnknownOperationException', message);
       }
       admit?.(caller);
-      const given = queryMembers(found.members, parameters as QueryParameters);
-      const params = parseStructure(planOf(found.members), given, 'json', { isQuoting });
+      const given = queryFields(found.fields, parameters as QueryParameters);
+      const params = parseStructure(getPlan(found.fields), given, 'json', { isQuoting });
       const permissions = access(name, params, caller);
       const [{ resource }] = permissions;
       return {

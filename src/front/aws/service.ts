@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { CredentialFacts } from '../../audit/api-call.js';
+import type { CredentialAttributes } from '../../audit/api-call.js';
 import type { Call } from '../../core/call.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
 import type { AccessKey } from '../../iam/callers/credentials.js';
@@ -13,10 +13,10 @@ export interface AwsCaller {
   readonly region: string;
   readonly origin: RequestOrigin;
   /** for the audit log */
-  readonly credentials?: CredentialFacts | undefined;
+  readonly credentials?: CredentialAttributes | undefined;
 }
 
-export function callerOf(
+export function toAwsCaller(
   { id: accessKeyId, principal }: AccessKey,
   region: string,
   origin: RequestOrigin,
@@ -78,17 +78,17 @@ const MAPPED = '::ffff:';
  * Returns the client's IP address. An IPv6 socket reports an IPv4 address as `::ffff:10.0.0.1`,
  * which would not match any policy.
  */
-const addressOf = ({ remoteAddress: address }: Socket): string | undefined =>
+const getSourceIp = ({ remoteAddress: address }: Socket): string | undefined =>
   address?.startsWith(MAPPED) ? address.slice(MAPPED.length) : address;
 
-export function originOf(
+export function readOrigin(
   socket: Socket,
   headers: HeaderValues,
   { trustServiceHeader = false }: { readonly trustServiceHeader?: boolean } = {},
 ): RequestOrigin {
   const [userAgent] = headers.get('user-agent') ?? [];
   // an object literal is faster than a spread, and this runs for every request
-  const direct = { sourceIp: addressOf(socket), isSecure: isSecure(socket), userAgent };
+  const direct = { sourceIp: getSourceIp(socket), isSecure: isSecure(socket), userAgent };
   if (!trustServiceHeader) return direct;
   const claimed = (name: keyof typeof ORIGIN_HEADERS): string | undefined => {
     const values = headers.get(ORIGIN_HEADERS[name]);

@@ -13,16 +13,16 @@ const LOCAL = /^https?:\/\/(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\]
 const PREFLIGHT_MAX_AGE = '172800';
 
 /** @throws AccessDeniedException for a page served from another machine */
-export function refuseForeignPage(headers: HeaderValues): void {
+export function refuseRemotePage(headers: HeaderValues): void {
   const [origin] = headers.get('origin') ?? [];
   // images and links send no `Origin`, but can send a GET
-  const isForeign =
+  const isRemote =
     origin === undefined
       ? headers.get('sec-fetch-site')?.includes('cross-site') === true
       : !LOCAL.test(origin);
-  if (!isForeign) return;
-  const sentence = 'Only web pages served from this machine may call Keyspan.';
-  throw new KeyspanError('AccessDeniedException', sentence);
+  if (!isRemote) return;
+  const message = 'Only web pages served from this machine may call Keyspan.';
+  throw new KeyspanError('AccessDeniedException', message);
 }
 
 /**

@@ -1,6 +1,6 @@
 import {
-  conditionsOf,
-  type ActionFacts,
+  getActionConditions,
+  type ActionAttributes,
   type Conditions,
   type Tag,
 } from '../../iam/policies/action-conditions.js';
@@ -13,7 +13,7 @@ import { isOwnResource } from './tags.js';
 import { lastPart } from '../../core/arn.js';
 
 /** The fields of CloudHSM requests that authorization reads. */
-interface AccessMembers {
+interface AccessFields {
   readonly BackupId?: string;
   readonly ClusterId?: string;
   readonly DestinationRegion?: string;
@@ -24,25 +24,25 @@ interface AccessMembers {
   readonly TagList?: readonly { readonly Key: string; readonly Value: string }[];
 }
 
-const membersOf = (params: object): AccessMembers => params;
+const asAccessFields = (params: object): AccessFields => params;
 
 /** The ARN of the resource that a request names, or `*`. */
-export function resourceOf(params: object, caller: AwsCaller): string {
-  const { ClusterId, BackupId, ResourceId, ResourceArn } = membersOf(params);
-  return arnOf(ResourceArn ?? ClusterId ?? BackupId ?? ResourceId, caller);
+export function getResourceArn(params: object, caller: AwsCaller): string {
+  const { ClusterId, BackupId, ResourceId, ResourceArn } = asAccessFields(params);
+  return toArn(ResourceArn ?? ClusterId ?? BackupId ?? ResourceId, caller);
 }
 
 /**
  * Like `getResourceArn`, except that creating a cluster from a backup needs permission for the
  * backup.
  */
-const authorizedResource = (named: AccessMembers, caller: AwsCaller): string =>
+const authorizedResource = (named: AccessFields, caller: AwsCaller): string =>
   named.SourceBackupId === undefined
-    ? resourceOf(named, caller)
-    : arnOf(named.SourceBackupId, caller);
+    ? getResourceArn(named, caller)
+    : toArn(named.SourceBackupId, caller);
 
 /** @param name an id or an ARN */
-function arnOf(name: string | undefined, { principal, region }: AwsCaller): string {
+function toArn(name: string | undefined, { principal, region }: AwsCaller): string {
   if (name === undefined || name.startsWith('arn:')) return name ?? '*';
   const kind = name.slice(0, name.indexOf('-'));
   return `arn:${principal.partition}:cloudhsm:${region}:${principal.account}:${kind}/${name}`;
@@ -58,20 +58,24 @@ export async function authorizeRequest(
   caller: AwsCaller,
 ): Promise<void> {
   const access = CLOUDHSM_ACCESS[action];
-  const named = membersOf(params);
+  const named = asAccessFields(params);
   const resource = access.resource === undefined ? '*' : authorizedResource(named, caller);
   const requestTags = named.TagList?.map(({ Key: key, Value: value }) => ({ key, value }));
-  const facts = {
+  const attributes = {
     resourceTags: await ownTags(parts, resource, caller),
     requestTags,
     untagged: named.TagKeyList,
   };
-  const check = (permission: CloudHsmAction, arn: string, conditionFacts: ActionFacts): void => {
-    const conditions = (): Conditions => conditionsOf(access, conditionFacts);
+  const check = (
+    permission: CloudHsmAction,
+    arn: string,
+    conditionAttributes: ActionAttributes,
+  ): void => {
+    const conditions = (): Conditions => getActionConditions(access, conditionAttributes);
     const needed = { action: `cloudhsm:${permission}`, resource: arn, conditions };
     authorize(parts, needed, caller, 'CloudHsmAccessDeniedException');
   };
-  check(action, resource, facts);
+  check(action, resource, attributes);
   // creating a resource with tags also requires permission to tag it
   if (access.tagging === undefined || requestTags === undefined) return;
   check(access.tagging, newResourceArn(named, caller), { requestTags });
@@ -92,7 +96,7 @@ async function ownTags(
 
 /** The ARN pattern of a resource that is being created and has no id yet. */
 function newResourceArn(
-  { DestinationRegion }: AccessMembers,
+  { DestinationRegion }: AccessFields,
   { principal, region }: AwsCaller,
 ): string {
   const kind = DestinationRegion === undefined ? 'cluster' : 'backup';

@@ -3,7 +3,7 @@ import {
   describeBackup,
   newestFirst,
   shownBackupState,
-  type BackupPlace,
+  type BackupSortKey,
   type BackupRecord,
 } from '../../cluster/backups/backup-record.js';
 import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
@@ -25,7 +25,7 @@ import {
   invalidRequest,
   isOwn,
   notFound,
-  placeOf,
+  parsePageToken,
   type CloudHsmParts,
   type Operation,
 } from './operation.js';
@@ -51,11 +51,11 @@ export const ownBackups = (parts: CloudHsmParts, caller: AwsCaller): BackupRecor
  * them only through a resource share, which only AWS RAM can create.
  */
 export const describeBackups: Operation<'DescribeBackups'> = async (parts, params, caller) => {
-  const nowMs = parts.civil();
+  const nowMs = parts.simulated();
   const isWanted = readFilters(params.Filters, FILTERS);
   const sign = params.SortAscending === true ? -1 : 1;
-  const order = (a: BackupPlace, b: BackupPlace): number => sign * newestFirst(a, b);
-  const after = placeOf(params.NextToken, parseBackupPlace);
+  const order = (a: BackupSortKey, b: BackupSortKey): number => sign * newestFirst(a, b);
+  const after = parsePageToken(params.NextToken, parseBackupSortKey);
   const listed = params.Shared === true ? [] : ownBackups(parts, caller);
   const selected = listed
     .filter((record) => isWanted(record, nowMs))
@@ -63,11 +63,13 @@ export const describeBackups: Operation<'DescribeBackups'> = async (parts, param
     .toSorted(order);
   const { MaxResults = PER_PAGE } = params;
   const { items, next } = firstPage(selected, MaxResults, (last) => `${last.createdMs} ${last.id}`);
-  const Backups = await Promise.all(items.map((record) => backupMembers(parts, record, caller)));
+  const Backups = await Promise.all(
+    items.map((record) => describeBackupWithTags(parts, record, caller)),
+  );
   return { Backups, ...(next !== undefined && { NextToken: next }) };
 };
 
-function parseBackupPlace(last: string): BackupPlace | undefined {
+function parseBackupSortKey(last: string): BackupSortKey | undefined {
   const match = /^(\d{1,16}) (backup-\w+)$/.exec(last);
   return match ? { createdMs: Number(match[1]), id: match[2] as BackupRecord['id'] } : undefined;
 }
@@ -79,7 +81,7 @@ export const copyBackupToRegion: Operation<'CopyBackupToRegion'> = async (
   caller,
 ) => {
   const given = params.TagList && readTags(params.TagList);
-  const record = backupOf(parts, params.BackupId, caller);
+  const record = requireBackup(parts, params.BackupId, caller);
   const copy = await parts.backups.copy(record, params.DestinationRegion);
   const tags = given ?? (await parts.tags.of(record.id));
   if (tags.length > 0) await parts.tags.add(copy.id, tags);
@@ -103,9 +105,9 @@ const backupOperation =
     params: P,
     caller: AwsCaller,
   ): Promise<{ readonly Backup: CloudHsmBackup }> => {
-    const record = backupOf(parts, params.BackupId, caller);
+    const record = requireBackup(parts, params.BackupId, caller);
     const changed = await change(parts.backups, record, params);
-    return { Backup: await backupMembers(parts, changed, caller) };
+    return { Backup: await describeBackupWithTags(parts, changed, caller) };
   };
 
 export const deleteBackup = backupOperation((backups, record) => backups.delete(record));
@@ -125,7 +127,7 @@ export const putResourcePolicy: Operation<'PutResourcePolicy'> = async (parts, p
 };
 
 export const getResourcePolicy: Operation<'GetResourcePolicy'> = async (parts, params, caller) => ({
-  Policy: policyOf(backupByArn(parts, params.ResourceArn, caller)),
+  Policy: requirePolicy(backupByArn(parts, params.ResourceArn, caller)),
 });
 
 export const deleteResourcePolicy: Operation<'DeleteResourcePolicy'> = async (
@@ -134,7 +136,7 @@ export const deleteResourcePolicy: Operation<'DeleteResourcePolicy'> = async (
   caller,
 ) => {
   const record = backupByArn(parts, params.ResourceArn, caller);
-  const Policy = policyOf(record);
+  const Policy = requirePolicy(record);
   await parts.backups.setPolicy(record, null);
   return { ResourceArn: params.ResourceArn, Policy };
 };
@@ -178,7 +180,7 @@ function readPolicy(policy: string, read: typeof parsePolicy): PolicyDocument {
   }
 }
 
-function policyOf({ id, policy }: BackupRecord): string {
+function requirePolicy({ id, policy }: BackupRecord): string {
   if (policy !== null) return policy;
   throw notFound(`Backup '${id}' has no resource policy.`);
 }
@@ -187,7 +189,7 @@ function policyOf({ id, policy }: BackupRecord): string {
  * Finds one of the caller's backups.
  * @throws CloudHsmResourceNotFoundException if it does not exist or belongs to someone else
  */
-function backupOf(parts: CloudHsmParts, id: string, caller: AwsCaller): BackupRecord {
+function requireBackup(parts: CloudHsmParts, id: string, caller: AwsCaller): BackupRecord {
   const record = ownBackups(parts, caller).find((one) => one.id === id);
   if (record) return record;
   throw backupNotFound(id);
@@ -205,18 +207,18 @@ function backupByArn(
   const id = /:backup\/(backup-\w+)$/.exec(arn ?? '')?.[1];
   if (arn === undefined || id === undefined)
     throw invalidRequest('ResourceArn is not the ARN of a backup.');
-  const record = backupOf(parts, id, caller);
+  const record = requireBackup(parts, id, caller);
   if (backupArn(record, caller.principal.partition) === arn) return record;
   throw backupNotFound(arn);
 }
 
-async function backupMembers(
+async function describeBackupWithTags(
   parts: CloudHsmParts,
   record: BackupRecord,
   { principal }: AwsCaller,
 ): Promise<CloudHsmBackup> {
   const tags = await parts.tags.of(record.id);
-  return describeBackup(record, tags, parts.civil(), principal.partition);
+  return describeBackup(record, tags, parts.simulated(), principal.partition);
 }
 
 const backupNotFound = (name: string): KeyspanError =>

@@ -9,7 +9,7 @@ import {
 import { publicError } from '../aws/answer.js';
 import { auditedOperations, type AuditOptions } from '../aws/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../aws/service.js';
-import { authorizeRequest, resourceOf } from './access.js';
+import { authorizeRequest, getResourceArn } from './access.js';
 import {
   copyBackupToRegion,
   deleteBackup,
@@ -67,7 +67,7 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
       isKnown: isCloudHsmAction,
       parse: ({ action, caller }, given) => {
         const parsed = parseCloudHsmRequest(action, given);
-        const resource = resourceOf(parsed.params, caller);
+        const resource = getResourceArn(parsed.params, caller);
         const named = resource === '*' ? undefined : resource;
         return { parsed, params: parsed.params, resource: named, caller };
       },

@@ -4,7 +4,7 @@ import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
 import { firstPage } from '../../protocol/aws/pages.js';
 import type { AwsCaller } from '../aws/service.js';
 import { readFilters, type FilterTable } from './filters.js';
-import { isOwn, placeOf, type CloudHsmParts, type Operation } from './operation.js';
+import { isOwn, parsePageToken, type CloudHsmParts, type Operation } from './operation.js';
 
 /**
  * The filters of DescribeClusters (CloudHSM V2 API), each with the value that it matches against.
@@ -25,18 +25,20 @@ export const ownClusters = (parts: CloudHsmParts, caller: AwsCaller): ClusterVie
 
 export const describeClusters: Operation<'DescribeClusters'> = async (parts, params, caller) => {
   const { Filters, MaxResults = PER_PAGE, NextToken } = params;
-  const nowMs = parts.civil();
+  const nowMs = parts.simulated();
   const isWanted = readFilters(Filters, FILTERS);
-  const after = placeOf(NextToken, (id) => id) ?? '';
+  const after = parsePageToken(NextToken, (id) => id) ?? '';
   const selected = ownClusters(parts, caller)
     .filter((view) => isWanted(view, nowMs))
     .filter(({ record }) => record.id > after);
   const { items, next } = firstPage(selected, MaxResults, ({ record }) => record.id);
-  const Clusters = await Promise.all(items.map((view) => clusterMembers(parts, view, nowMs)));
+  const Clusters = await Promise.all(
+    items.map((view) => describeClusterWithTags(parts, view, nowMs)),
+  );
   return { Clusters, ...(next !== undefined && { NextToken: next }) };
 };
 
-export async function clusterMembers(
+export async function describeClusterWithTags(
   { tags }: CloudHsmParts,
   view: ClusterView,
   nowMs: number,

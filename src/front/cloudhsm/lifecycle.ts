@@ -1,13 +1,13 @@
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Member } from '../../cluster/records/member.js';
-import { viewOf } from '../../cluster/clusters.js';
-import { messageOf, shownState } from '../../cluster/records/cluster-states.js';
-import { AS_ASKED, describeHsm } from '../../cluster/records/description.js';
+import { toClusterView } from '../../cluster/clusters.js';
+import { getStateMessage, shownState } from '../../cluster/records/cluster-states.js';
+import { JUST_REQUESTED, describeHsm } from '../../cluster/records/description.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
 import type { AwsCaller } from '../aws/service.js';
 import { sourceBackup } from './backups.js';
-import { clusterMembers } from './clusters.js';
+import { describeClusterWithTags } from './clusters.js';
 import { readTags } from './request-tags.js';
 import {
   invalidRequest,
@@ -37,7 +37,7 @@ export const createCluster: Operation<'CreateCluster'> = async (parts, params, c
     networkType: params.NetworkType ?? 'IPV4',
   });
   if (tags) await parts.tags.add(cluster.id, tags);
-  return { Cluster: await clusterMembers(parts, viewOf(cluster), AS_ASKED) };
+  return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED) };
 };
 
 /**
@@ -60,22 +60,22 @@ const clusterOperation =
 export const createHsm = clusterOperation(
   async ({ control }, cluster, params: CloudHsmParams<'CreateHsm'>) => {
     const { id } = await control.createHsm(cluster, params.AvailabilityZone, params.IpAddress);
-    const view = viewOf(cluster);
+    const view = toClusterView(cluster);
     const member = view.members.find(({ record }) => record.id === id);
     if (!member) throw new KeyspanError('CloudHsmServiceException', `HSM '${id}' was deleted.`);
-    return { Hsm: describeHsm(view.record, member, AS_ASKED) };
+    return { Hsm: describeHsm(view.record, member, JUST_REQUESTED) };
   },
 );
 
 export const deleteHsm = clusterOperation(
   async ({ control }, cluster, params: CloudHsmParams<'DeleteHsm'>) => {
-    const member = memberOf(cluster, params);
+    const member = requireMember(cluster, params);
     await control.deleteHsm(cluster, member);
     return { HsmId: member.id };
   },
 );
 
-function memberOf(cluster: RunningCluster, params: CloudHsmParams<'DeleteHsm'>): Member {
+function requireMember(cluster: RunningCluster, params: CloudHsmParams<'DeleteHsm'>): Member {
   const { HsmId, EniId, EniIp } = params;
   const given = [HsmId, EniId, EniIp].filter((value) => value !== undefined);
   if (given.length !== 1) {
@@ -90,7 +90,7 @@ function memberOf(cluster: RunningCluster, params: CloudHsmParams<'DeleteHsm'>):
 
 export const deleteCluster = clusterOperation(async (parts, cluster) => {
   await parts.control.delete(cluster);
-  return { Cluster: await clusterMembers(parts, viewOf(cluster), AS_ASKED) };
+  return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED) };
 });
 
 export const modifyCluster = clusterOperation(
@@ -102,8 +102,8 @@ export const modifyCluster = clusterOperation(
     }
     if (HsmType !== undefined) await parts.control.changeType(cluster, HsmType);
     if (days !== undefined) await parts.control.setRetention(cluster, days);
-    const nowMs = HsmType === undefined ? parts.civil() : AS_ASKED;
-    return { Cluster: await clusterMembers(parts, viewOf(cluster), nowMs) };
+    const nowMs = HsmType === undefined ? parts.simulated() : JUST_REQUESTED;
+    return { Cluster: await describeClusterWithTags(parts, toClusterView(cluster), nowMs) };
   },
 );
 
@@ -111,8 +111,8 @@ export const initializeCluster = clusterOperation(
   async ({ control }, cluster, params: CloudHsmParams<'InitializeCluster'>) => {
     const { SignedCert: signedCert, TrustAnchor: trustAnchor } = params;
     await control.initialize(cluster, { signedCert, trustAnchor });
-    const State = shownState(cluster.record, AS_ASKED);
-    return { State, StateMessage: messageOf(State) };
+    const State = shownState(cluster.record, JUST_REQUESTED);
+    return { State, StateMessage: getStateMessage(State) };
   },
 );
 

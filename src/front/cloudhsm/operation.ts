@@ -38,24 +38,24 @@ export const isOwn = (
   caller: AwsCaller,
 ): boolean => account === caller.principal.account && region === caller.region;
 
-export const invalidRequest = (sentence: string): KeyspanError =>
-  new KeyspanError('CloudHsmInvalidRequestException', sentence);
+export const invalidRequest = (message: string): KeyspanError =>
+  new KeyspanError('CloudHsmInvalidRequestException', message);
 
-export const notFound = (sentence: string): KeyspanError =>
-  new KeyspanError('CloudHsmResourceNotFoundException', sentence);
+export const notFound = (message: string): KeyspanError =>
+  new KeyspanError('CloudHsmResourceNotFoundException', message);
 
 /**
  * Parses the position at which a page starts, or returns undefined for the first page.
  * @param read parses the contents of the token
  * @throws CloudHsmInvalidRequestException for an invalid token
  */
-export function placeOf<T>(
+export function parsePageToken<T>(
   token: string | undefined,
   read: (last: string) => T | undefined,
 ): T | undefined {
   if (token === undefined) return undefined;
   const last = readToken(token);
-  const place = last === undefined ? undefined : read(last);
-  if (place === undefined) throw invalidRequest('The NextToken is not valid.');
-  return place;
+  const position = last === undefined ? undefined : read(last);
+  if (position === undefined) throw invalidRequest('The NextToken is not valid.');
+  return position;
 }

@@ -8,8 +8,8 @@ import type { CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
  */
 export function readTags(given: CloudHsmParams<'TagResource'>['TagList']): ResourceTag[] {
   const tags = given.map(({ Key: key, Value: value }) => ({ key, value }));
-  const refused = (sentence: string): KeyspanError =>
-    new KeyspanError('CloudHsmTagException', sentence);
+  const refused = (message: string): KeyspanError =>
+    new KeyspanError('CloudHsmTagException', message);
   if (new Set(tags.map(({ key }) => key)).size < tags.length) {
     throw refused('Duplicate tag key.');
   }

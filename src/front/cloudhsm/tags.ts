@@ -3,7 +3,7 @@ import type { AwsCaller } from '../aws/service.js';
 import { ownBackups } from './backups.js';
 import { ownClusters } from './clusters.js';
 import { readTags } from './request-tags.js';
-import { notFound, placeOf, type CloudHsmParts, type Operation } from './operation.js';
+import { notFound, parsePageToken, type CloudHsmParts, type Operation } from './operation.js';
 
 const PER_PAGE = 100;
 
@@ -13,7 +13,7 @@ export const listTags: Operation<'ListTags'> = async (parts, params, caller) => 
   requireResource(parts, ResourceId, caller);
   // the token holds the number of tags already returned, because a tag key may be too long for a
   // token
-  const shown = placeOf(NextToken, parsePosition) ?? 0;
+  const shown = parsePageToken(NextToken, parsePosition) ?? 0;
   const rest = (await parts.tags.of(ResourceId)).slice(shown);
   const { items, next } = firstPage(rest, MaxResults, () => String(shown + MaxResults));
   const TagList = items.map(({ key: Key, value: Value }) => ({ Key, Value }));

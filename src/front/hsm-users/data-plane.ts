@@ -6,7 +6,7 @@ import { KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.
 import { newRequestId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Principal } from '../../iam/principal.js';
-import { FormError } from '../../protocol/form.js';
+import { SchemaError } from '../../protocol/form.js';
 import {
   HSM_SESSION_ACTIONS,
   isClusterAction,
@@ -119,7 +119,7 @@ export class DataPlane {
       const { cluster: own } = caller;
       const read = readParams(action, isUnnamed ? { ...params, cluster: own } : params);
       const { cluster = own } = read as { cluster?: string };
-      const owner = ownerOf(caller.principal, cluster);
+      const owner = toLoginOwner(caller.principal, cluster);
       const result = await this.#perform({ action, params: read, call }, owner);
       this.#audit({ action, params, caller, begin });
       return result;
@@ -132,8 +132,8 @@ export class DataPlane {
   }
 
   /** The HSM user of a login, as `cluster/user`; undefined for an unknown login. */
-  userOf(login: unknown): string | undefined {
-    return typeof login === 'string' ? this.#sessions.userOf(login) : undefined;
+  getUser(login: unknown): string | undefined {
+    return typeof login === 'string' ? this.#sessions.getUser(login) : undefined;
   }
 
   /** Not async, because this runs thousands of times per second for signing. */
@@ -195,7 +195,7 @@ function clientError(error: unknown): unknown {
   return new KeyspanError('ValidationException', error.message, { cause: error });
 }
 
-const ownerOf = (principal: Principal, cluster: string): LoginOwner => ({
+const toLoginOwner = (principal: Principal, cluster: string): LoginOwner => ({
   name: principal.arn,
   quotaGroup: cluster,
   logins_max: LIMITS.cluster_logins_max,
@@ -205,7 +205,7 @@ function readParams<A extends HsmSessionAction>(action: A, params: unknown): Hsm
   try {
     return HSM_SESSION_ACTIONS[action](params) as HsmSessionParams<A>;
   } catch (error) {
-    if (!(error instanceof FormError)) throw error;
+    if (!(error instanceof SchemaError)) throw error;
     throw new KeyspanError('ValidationException', `${action}: ${error.message}`);
   }
 }

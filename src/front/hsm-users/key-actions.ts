@@ -1,7 +1,7 @@
 import { parseHex } from '../../core/bytes.js';
 import { copyOutcome, type Call } from '../../core/call.js';
 import { deadlineIn } from '../../core/deadline.js';
-import { pemOf } from '../../core/der.js';
+import { encodePem } from '../../core/der.js';
 import { readPublicKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -71,7 +71,7 @@ function readTemplate(name: string, value: boolean | string): FlagTemplate {
   const refused = new KeyspanError('HsmAttributeRefused', cannotSetMessage(name, value));
   let mask = 0;
   let flags = 0;
-  for (const [flag, is] of Object.entries(parseMembers(value, refused))) {
+  for (const [flag, is] of Object.entries(parseFields(value, refused))) {
     if (!isFlagName(flag) || typeof is !== 'boolean') throw refused;
     mask = withFlag(mask, flag, true);
     flags = withFlag(flags, flag, is);
@@ -79,7 +79,7 @@ function readTemplate(name: string, value: boolean | string): FlagTemplate {
   return { mask, flags };
 }
 
-function parseMembers(value: boolean | string, refused: KeyspanError): object {
+function parseFields(value: boolean | string, refused: KeyspanError): object {
   try {
     const read: unknown = JSON.parse(String(value));
     if (typeof read === 'object' && read !== null && !Array.isArray(read)) return read;
@@ -104,22 +104,22 @@ function newKeyAttributes(key: {
     else if (name === 'id') named.id = idBytes(String(value));
     else if (name === 'wrap-template') named.wrapTemplate = readTemplate(name, value);
     else if (name === 'unwrap-template') named.unwrapTemplate = readTemplate(name, value);
-    else throw new KeyspanError('HsmAttributeRefused', refusalSentence(name, value));
+    else throw new KeyspanError('HsmAttributeRefused', refusalMessage(name, value));
   }
   return named;
 }
 
-const refusalSentence = (name: string, value: unknown): string =>
+const refusalMessage = (name: string, value: unknown): string =>
   isAttributeName(name) ? cannotSetMessage(name, value) : `Unknown attribute ${name}`;
 
 /** Builds the record change that sets one attribute. */
-function changeOf(name: string, value: boolean | string): RecordChange {
+function toRecordChange(name: string, value: boolean | string): RecordChange {
   if (isFlagName(name)) return { set: { name, value: flagValue(name, value) } };
   if (name === 'label') return { label: String(value) };
   if (name === 'id') return { id: idBytes(String(value)) };
   if (name === 'wrap-template') return { wrapTemplate: readTemplate(name, value) };
   if (name === 'unwrap-template') return { unwrapTemplate: readTemplate(name, value) };
-  throw new KeyspanError('HsmAttributeRefused', refusalSentence(name, value));
+  throw new KeyspanError('HsmAttributeRefused', refusalMessage(name, value));
 }
 
 /** The actions of crypto-users on keys. */
@@ -159,7 +159,7 @@ function lookups({ sessions }: UserContext): Pick<KeyActions, 'KeyFind' | 'KeyPu
       const { cluster, session } = sessions.use(token);
       const { spki } = await cluster.keys.describe(session, key);
       if (!spki) throw new KeyspanError('HsmUsageRefused', 'the key has no public half');
-      return { pem: pemOf('PUBLIC KEY', spki) };
+      return { pem: encodePem('PUBLIC KEY', spki) };
     },
   };
 }
@@ -305,7 +305,7 @@ function attributeChanges(context: UserContext): ChangeActions {
       const { name, value, approval, key } = params;
       const { cluster, session } = sessions.use(params.session);
       if (name !== 'token') {
-        const asked = { change: changeOf(name, value), approval };
+        const asked = { change: toRecordChange(name, value), approval };
         return await change('key set-attribute', params, asked, call);
       }
       if (!flagValue(name, value)) {

@@ -95,7 +95,7 @@ export class LoginSessions {
   }
 
   /** The HSM user of a login, as `cluster/user`. */
-  userOf(token: string): string | undefined {
+  getUser(token: string): string | undefined {
     const login = this.#logins.get(token);
     return login && `${login.cluster.id}/${login.session.username}`;
   }
@@ -117,9 +117,9 @@ export class LoginSessions {
   }
 
   /** Counts the logins in a quota group, including pending ones. */
-  #count(place: string): number {
-    let count = this.#pending.get(place) ?? 0;
-    for (const { owner } of this.#logins.values()) if (owner?.quotaGroup === place) count += 1;
+  #count(group: string): number {
+    let count = this.#pending.get(group) ?? 0;
+    for (const { owner } of this.#logins.values()) if (owner?.quotaGroup === group) count += 1;
     return count;
   }
 

@@ -42,7 +42,7 @@ export function quorumActions(context: UserContext): QuorumActions {
 }
 
 function approvals({
-  clusterOf,
+  findCluster,
   sessions,
   events,
 }: UserContext): Pick<
@@ -61,11 +61,11 @@ function approvals({
   return {
     QuorumList: async ({ cluster, session }) => {
       if (session !== undefined) sessions.use(session);
-      return { tokens: await listTokens(clusterOf(cluster).members) };
+      return { tokens: await listTokens(findCluster(cluster).members) };
     },
     QuorumListValues: async ({ cluster, session }) => {
       if (session !== undefined) sessions.use(session);
-      return await quorumValues(clusterOf(cluster).members);
+      return await quorumValues(findCluster(cluster).members);
     },
     QuorumGenerate: ({ session, service, key: reference }, call) =>
       auditedAction(`quorum generate ${service}`, session, async (login) => {
@@ -87,15 +87,15 @@ function approvals({
 }
 
 function factors({
-  clusterOf,
+  findCluster,
   sessions,
   secrets,
   events,
 }: UserContext): Pick<QuorumActions, 'UserMfaTokens' | 'UserChangeMfa' | 'UserChangeQuorum'> {
-  const change = userChange({ sessions, events, clusterOf });
+  const change = userChange({ sessions, events, findCluster });
   return {
     UserMfaTokens: async ({ cluster: id, username, role }) => {
-      const cluster = clusterOf(id);
+      const cluster = findCluster(id);
       await new ClusterUsers({ cluster, secrets }).expect(username, role);
       return { tokens: await mfaTokens(cluster.members, username) };
     },
@@ -123,7 +123,7 @@ function transfers({
   sessions,
   secrets,
   events,
-  clusterOf,
+  findCluster,
 }: UserContext): Pick<QuorumActions, 'UserReplicate'> {
   return {
     UserReplicate: async ({ session, destination: other, username, role }) => {
@@ -132,7 +132,7 @@ function transfers({
       const target = `${source.cluster.id} ${destination.cluster.id} ${name}`;
       return await audited({ events }, { action: 'user replicate', target }, async () => {
         for (const { cluster } of [source, destination]) refuseKmsUser(cluster, username);
-        const cluster: RunningCluster = clusterOf(destination.cluster.id);
+        const cluster: RunningCluster = findCluster(destination.cluster.id);
         const user = { username, role };
         return { user: await replicateUser(source, destination, user, { cluster, secrets }) };
       });

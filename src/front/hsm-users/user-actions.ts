@@ -21,8 +21,8 @@ type UserActions = Pick<
 
 /** The actions on HSM users, including those that need no login. */
 export function userActions(options: UserContext): UserActions {
-  const { clusterOf, secrets, activated, events, sessions } = options;
-  const usersOf = (cluster: RunningCluster): ClusterUsers =>
+  const { findCluster, secrets, activated, events, sessions } = options;
+  const getUsers = (cluster: RunningCluster): ClusterUsers =>
     new ClusterUsers({ cluster, secrets, activated });
   // concurrent activations with different passwords would make the HSMs inconsistent
   const activations = new TaskQueue({
@@ -33,18 +33,18 @@ export function userActions(options: UserContext): UserActions {
   return {
     HsmInfo: async ({ cluster, session }) => {
       if (session !== undefined) sessions.use(session);
-      return { hsms: await usersOf(clusterOf(cluster)).hsmInfo() };
+      return { hsms: await getUsers(findCluster(cluster)).hsmInfo() };
     },
     UserList: async ({ cluster, session }) => {
       if (session !== undefined) sessions.use(session);
-      return { users: await usersOf(clusterOf(cluster)).userList() };
+      return { users: await getUsers(findCluster(cluster)).userList() };
     },
     UserLogin: async ({ cluster: id, username, role, password, mfa }) => {
-      const cluster = clusterOf(id);
+      const cluster = findCluster(id);
       const user = username.toLowerCase();
       const event = { cluster: cluster.id, user, role };
       try {
-        await usersOf(cluster).expect(user, role);
+        await getUsers(cluster).expect(user, role);
         const session = await sessions.open(cluster, { username: user, password, mfa });
         events.loginEvent(event);
         return { session, username: user, role };
@@ -60,8 +60,8 @@ export function userActions(options: UserContext): UserActions {
     },
     ...userChanges(options),
     ClusterActivate: async ({ cluster: id, password }) => {
-      const cluster = clusterOf(id);
-      await activations.run(() => usersOf(cluster).activate(password));
+      const cluster = findCluster(id);
+      await activations.run(() => getUsers(cluster).activate(password));
       events.operatorEvent({ action: 'cluster activate', target: cluster.id });
       return {};
     },

@@ -27,7 +27,7 @@ export async function audited<T>(
 
 /** Runs and audits an action that changes an HSM user. */
 export const userChange =
-  ({ sessions, events, clusterOf }: AuditContext & Pick<UserContext, 'clusterOf'>) =>
+  ({ sessions, events, findCluster }: AuditContext & Pick<UserContext, 'findCluster'>) =>
   async (
     action: string,
     { session, username, role }: { readonly session: string } & CliUser,
@@ -37,7 +37,7 @@ export const userChange =
     const name = username.toLowerCase();
     const target = `${login.cluster.id} ${name}`;
     await audited({ events }, { action, target }, () => work(login));
-    const missedBy = clusterOf(login.cluster.id).users.missedBy(name);
+    const missedBy = findCluster(login.cluster.id).users.missedBy(name);
     return { username: name, role, ...(missedBy.length > 0 && { 'missed-by': missedBy }) };
   };
 

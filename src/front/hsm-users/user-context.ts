@@ -24,12 +24,12 @@ export type HsmSessionHandlers = {
 
 /** The dependencies of these actions. */
 export interface UserContext extends Pick<ClusterUsersOptions, 'activated'> {
-  readonly secrets: Pick<Secrets, 'passwordOf' | 'replacePassword'>;
+  readonly secrets: Pick<Secrets, 'getPassword' | 'replacePassword'>;
   /**
    * Finds the cluster with this id or, without an id, the installation's own.
    * @throws KeyspanError for an unknown cluster
    */
-  readonly clusterOf: (id: string | undefined) => RunningCluster;
+  readonly findCluster: (id: string | undefined) => RunningCluster;
   readonly events: Pick<Events, 'loginEvent' | 'operatorEvent'>;
   readonly sessions: LoginSessions;
 }

@@ -5,20 +5,20 @@ import {
   absent,
   putUser,
   unchanged,
-  type UserFact,
+  type StoredUser,
 } from '../../iam/directory/principal-records.js';
 import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
 import {
-  civilSeconds,
+  simulatedSeconds,
   limitExceeded,
   noSuchEntity,
-  ownerOf,
+  requireUserOrCaller,
   part,
   toDate,
   type IamParts,
 } from './facts.js';
-import { pageOf } from './pages.js';
+import { getPage } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 /** The actions on users' access keys. A request without a user name applies to the caller. */
@@ -47,10 +47,10 @@ async function createAccessKey(
   const { directory } = parts;
   const id = newAccessKeyId();
   const secret = newSecretAccessKey();
-  const createdAt = civilSeconds(parts);
-  const owner = ownerOf(parts, params, caller);
+  const createdAt = simulatedSeconds(parts);
+  const owner = requireUserOrCaller(parts, params, caller);
   await directory.change(() => {
-    const user = ownerOf(parts, params, caller);
+    const user = requireUserOrCaller(parts, params, caller);
     const max = LIMITS.iam_access_keys_per_user_max;
     if (user.accessKeys.length >= max) {
       throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${max}`);
@@ -77,9 +77,9 @@ function listAccessKeys(
   params: IamParams<'ListAccessKeys'>,
   caller: AwsCaller,
 ): QueryResult {
-  const user = ownerOf(parts, params, caller);
+  const user = requireUserOrCaller(parts, params, caller);
   const sorted = user.accessKeys.toSorted();
-  const { items, members } = pageOf(sorted, params, (id) => id);
+  const { items, fields } = getPage(sorted, params, (id) => id);
   const AccessKeyMetadata = items.flatMap((id) => {
     const key = parts.directory.keys.stored(id)?.value;
     if (!key) return [];
@@ -92,7 +92,7 @@ function listAccessKeys(
       },
     ];
   });
-  return { AccessKeyMetadata, ...members };
+  return { AccessKeyMetadata, ...fields };
 }
 
 async function updateAccessKey(
@@ -102,7 +102,7 @@ async function updateAccessKey(
 ): Promise<QueryResult> {
   const { AccessKeyId: id, Status } = params;
   await parts.directory.change(() => {
-    const { key } = ownKey(parts, ownerOf(parts, params, caller), id);
+    const { key } = ownKey(parts, requireUserOrCaller(parts, params, caller), id);
     const put = parts.directory.keys.put({ ...key.value, active: Status === 'Active' });
     return part([{ key: put.key, modRevision: key.modRevision }], put);
   });
@@ -116,7 +116,7 @@ async function deleteAccessKey(
 ): Promise<QueryResult> {
   const { AccessKeyId: id } = params;
   await parts.directory.change(() => {
-    const user = ownerOf(parts, params, caller);
+    const user = requireUserOrCaller(parts, params, caller);
     const { path } = ownKey(parts, user, id);
     const accessKeys = user.accessKeys.filter((one) => one !== id);
     return part([unchanged(user)], { op: 'delete', key: path }, putUser({ ...user, accessKeys }));
@@ -125,7 +125,7 @@ async function deleteAccessKey(
 }
 
 /** @throws NoSuchEntity if the key does not belong to this user */
-function ownKey({ directory }: IamParts, user: UserFact, id: string) {
+function ownKey({ directory }: IamParts, user: StoredUser, id: string) {
   const key = user.accessKeys.includes(id) ? directory.keys.stored(id) : undefined;
   if (!key) throw noSuchEntity(`The Access Key with id ${id} cannot be found.`);
   return { key, path: directory.keys.path(id) };

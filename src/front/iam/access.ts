@@ -1,6 +1,9 @@
-import { conditionsOf, type ActionFacts } from '../../iam/policies/action-conditions.js';
+import {
+  getActionConditions,
+  type ActionAttributes,
+} from '../../iam/policies/action-conditions.js';
 import type { Directory } from '../../iam/directory/directory.js';
-import { iamArn, type IamFact } from '../../iam/directory/principal-records.js';
+import { iamArn, type StoredIamRecord } from '../../iam/directory/principal-records.js';
 import type { Principal } from '../../iam/principal.js';
 import {
   IAM_ACCESS,
@@ -14,7 +17,7 @@ import type { Permission } from '../aws/account-access.js';
 import { lastPart } from '../../core/arn.js';
 
 /** The fields of IAM requests that authorization reads. */
-interface AccessMembers {
+interface AccessFields {
   readonly InstanceProfileName?: string;
   readonly Path?: string;
   readonly PathPrefix?: string;
@@ -31,7 +34,7 @@ interface AccessMembers {
 interface AccessResource {
   readonly arn: string;
   /** absent if the resource does not exist or belongs to another account */
-  readonly fact?: IamFact | undefined;
+  readonly record?: StoredIamRecord | undefined;
 }
 
 /** Lists the permissions that an IAM request needs, according to the action table. */
@@ -41,14 +44,14 @@ export function iamAccess(
   params: object,
   { principal }: AwsCaller,
 ): readonly [Permission, ...Permission[]] {
-  const named: AccessMembers = params;
+  const named: AccessFields = params;
   const permissionFor = (permission: IamPermission, about?: AccessResource): Permission => {
     const access = IAM_ACCESS[permission];
-    const subject = about ?? resourceOf(directory, access, named, principal);
+    const subject = about ?? resolveResource(directory, access, named, principal);
     return {
       action: `iam:${permission}`,
       resource: subject.arn,
-      conditions: () => conditionsOf(access, factsOf(subject, named, principal)),
+      conditions: () => getActionConditions(access, collectAttributes(subject, named, principal)),
     };
   };
   const { tagging, also, isNew } = IAM_ACCESS[action];
@@ -56,17 +59,17 @@ export function iamAccess(
   // creating a resource with tags also requires permission to tag it
   if (isNew && tagging && named.Tags && named.Tags.length > 0) {
     needed.push(
-      permissionFor(tagging, resourceOf(directory, IAM_ACCESS[action], named, principal)),
+      permissionFor(tagging, resolveResource(directory, IAM_ACCESS[action], named, principal)),
     );
   }
   if (also) needed.push(permissionFor(also));
   return needed;
 }
 
-function resourceOf(
+function resolveResource(
   directory: Directory,
   { resource, isList, isNew }: ActionAccess,
-  named: AccessMembers,
+  named: AccessFields,
   principal: Principal,
 ): AccessResource {
   const { account } = principal;
@@ -81,34 +84,34 @@ function resourceOf(
   }
   if (isList) return { arn: `arn:aws:iam::${account}:${resource}${named.PathPrefix ?? '/'}` };
   if (resource === 'policy' && named.PolicyArn !== undefined) {
-    const fact = directory.managed(named.PolicyArn);
-    return { arn: named.PolicyArn, fact: fact?.account === account ? fact : undefined };
+    const record = directory.managed(named.PolicyArn);
+    return { arn: named.PolicyArn, record: record?.account === account ? record : undefined };
   }
-  const name = nameOf(resource, named);
+  const name = getResourceName(resource, named);
   if (name === undefined) return callerAsResource(directory, principal);
   if (isNew) return { arn: iamArn(resource, { account, path: named.Path ?? '/', name }) };
-  const fact = factNamed(directory, resource, account, name);
-  return { arn: fact?.arn ?? iamArn(resource, { account, path: '/', name }), fact };
+  const record = findRecord(directory, resource, account, name);
+  return { arn: record?.arn ?? iamArn(resource, { account, path: '/', name }), record };
 }
 
 /** A request without a user name applies to the caller. */
 function callerAsResource(directory: Directory, { type, arn, account }: Principal): AccessResource {
   const name = lastPart(arn);
-  return { arn, fact: type === 'User' ? directory.user(account, name) : undefined };
+  return { arn, record: type === 'User' ? directory.user(account, name) : undefined };
 }
 
-function nameOf(kind: IamFact['kind'], named: AccessMembers): string | undefined {
+function getResourceName(kind: StoredIamRecord['kind'], named: AccessFields): string | undefined {
   if (kind === 'user') return named.UserName;
   if (kind === 'role') return named.RoleName;
   return kind === 'policy' ? named.PolicyName : named.InstanceProfileName;
 }
 
-function factNamed(
+function findRecord(
   directory: Directory,
-  kind: IamFact['kind'],
+  kind: StoredIamRecord['kind'],
   account: string,
   name: string,
-): IamFact | undefined {
+): StoredIamRecord | undefined {
   if (kind === 'user') return directory.user(account, name);
   if (kind === 'role') return directory.role(account, name);
   return kind === 'policy'
@@ -119,18 +122,18 @@ function factNamed(
 /** Roles are only ever passed to EC2 (IAM API, AddRoleToInstanceProfile). */
 const EC2 = 'ec2.amazonaws.com';
 
-function factsOf(
-  { fact }: AccessResource,
-  named: AccessMembers,
+function collectAttributes(
+  { record }: AccessResource,
+  named: AccessFields,
   { account }: Principal,
-): ActionFacts {
+): ActionAttributes {
   const { PermissionsBoundary, PolicyArn, TagKeys, Tags } = named;
   return {
-    resourceTags: fact?.tags,
+    resourceTags: record?.tags,
     requestTags: Tags?.map(({ Key, Value }) => ({ key: Key, value: Value })),
     untagged: TagKeys,
     // the new boundary, or else the current one
-    boundary: PermissionsBoundary ?? (fact && 'boundary' in fact ? fact.boundary : undefined),
+    boundary: PermissionsBoundary ?? (record && 'boundary' in record ? record.boundary : undefined),
     policyArn: PolicyArn,
     passedTo: { service: EC2, resource: `arn:aws:ec2:*:${account}:instance/*` },
   };

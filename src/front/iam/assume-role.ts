@@ -1,8 +1,12 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
-import { conditionsOf, type Conditions, type Tag } from '../../iam/policies/action-conditions.js';
-import { denialSentence } from '../../iam/policies/denial.js';
+import {
+  getActionConditions,
+  type Conditions,
+  type Tag,
+} from '../../iam/policies/action-conditions.js';
+import { formatDenial } from '../../iam/policies/denial.js';
 import {
   evaluate,
   ownPolicies,
@@ -11,7 +15,7 @@ import {
 } from '../../iam/policies/evaluate.js';
 import { cachedPolicy, parsePolicy } from '../../iam/policies/policy-document.js';
 import type { ConditionContext } from '../../iam/policies/policy-variables.js';
-import type { RoleFact } from '../../iam/directory/principal-records.js';
+import type { StoredRole } from '../../iam/directory/principal-records.js';
 import { parsePrincipal, readPrincipal, type Session } from '../../iam/principal.js';
 import { RequestContext, withConditions } from '../../iam/policies/request-context.js';
 import { ASSUME_ROLE_ACCESS } from '../../iam/policies/service-authorization.js';
@@ -41,7 +45,7 @@ export async function assumeRole(
 ): Promise<QueryResult> {
   const { RoleArn, RoleSessionName, DurationSeconds = HOUR_SECONDS } = params;
   refuseMfa(params);
-  const attributes = attributesOf(params, caller.principal.session);
+  const attributes = computeSessionAttributes(params, caller.principal.session);
   const role = authorized(parts, params, caller, { role: roleAt(parts, RoleArn), attributes });
   checkDuration(DurationSeconds, role, caller);
   const policyArns = sessionPolicies(parts, params, role);
@@ -82,7 +86,7 @@ interface SessionAttributes {
  * and "Monitor and control actions taken with assumed roles".
  * @throws InvalidParameterValue, ValidationException
  */
-function attributesOf(
+function computeSessionAttributes(
   { Tags = [], TransitiveTagKeys = [], ...params }: Params,
   session?: Session,
 ): SessionAttributes {
@@ -103,7 +107,7 @@ function attributesOf(
   if (tags.length > LIMITS.iam_tags_max) throw new KeyspanError('PackedPolicyTooLarge');
   const isPassedOn = ({ key }: Tag): boolean => passedOn.includes(key.toLowerCase());
   const transitive = [...inherited, ...given.filter(isPassedOn)].map(({ key }) => key);
-  return { tags, transitive, sourceIdentity: sourceIdentityOf(params, session) };
+  return { tags, transitive, sourceIdentity: resolveSourceIdentity(params, session) };
 }
 
 const lowerCase = (keys: readonly string[]): string[] => keys.map((key) => key.toLowerCase());
@@ -115,28 +119,28 @@ function transitiveTags({ tags, transitive = [] }: Partial<Session> = {}): Tag[]
   });
 }
 
-function sourceIdentityOf(
+function resolveSourceIdentity(
   { SourceIdentity: given }: Pick<Params, 'SourceIdentity'>,
   session: Session | undefined,
 ): string | undefined {
   const set = session?.sourceIdentity;
   if (set === undefined || given === undefined || set === given) return set ?? given;
-  const sentence = 'The source identity is already set for this assume role session';
-  throw new KeyspanError('ValidationException', sentence);
+  const message = 'The source identity is already set for this assume role session';
+  throw new KeyspanError('ValidationException', message);
 }
 
 /** Rejects any MFA code, because Keyspan has no MFA devices. */
 export function refuseMfa({ SerialNumber, TokenCode }: StsParams<'GetSessionToken'>): void {
   if (SerialNumber === undefined && TokenCode === undefined) return;
-  const sentence = 'MultiFactorAuthentication failed with invalid MFA one time pass code. ';
-  throw new KeyspanError('AccessDeniedException', sentence);
+  const message = 'MultiFactorAuthentication failed with invalid MFA one time pass code. ';
+  throw new KeyspanError('AccessDeniedException', message);
 }
 
 /**
  * Finds the role whose ARN, including the path, is exactly this one.
  * @throws ValidationException if it is not a role ARN
  */
-function roleAt({ directory }: IamParts, arn: string): RoleFact | undefined {
+function roleAt({ directory }: IamParts, arn: string): StoredRole | undefined {
   const principal = readPrincipal(arn);
   if (principal?.type !== 'Role') {
     throw new KeyspanError('ValidationException', `${arn.slice(0, 256)} is invalid`);
@@ -147,7 +151,7 @@ function roleAt({ directory }: IamParts, arn: string): RoleFact | undefined {
 
 /** The requested role, if it exists, and the attributes of the new session. */
 interface SessionRequest {
-  readonly role: RoleFact | undefined;
+  readonly role: StoredRole | undefined;
   readonly attributes: SessionAttributes;
 }
 
@@ -162,7 +166,7 @@ function authorized(
   params: Params,
   caller: AwsCaller,
   wanted: SessionRequest,
-): RoleFact {
+): StoredRole {
   const { principal, region, origin } = caller;
   if (principal.type === 'Account' && !parts.rootMayAssume) {
     throw new KeyspanError('AccessDeniedException', 'Roles may not be assumed by root accounts.');
@@ -170,8 +174,8 @@ function authorized(
   const identity = parts.directory.of(principal);
   const { role, attributes } = wanted;
   const context = (): ConditionContext => {
-    const facts = { principal, identity, region, origin, nowMs: parts.civil() };
-    return withConditions(new RequestContext(facts), conditionsFor(params, wanted));
+    const requestAttributes = { principal, identity, region, origin, nowMs: parts.simulated() };
+    return withConditions(new RequestContext(requestAttributes), conditionsFor(params, wanted));
   };
   // inherited tags need the same permissions as tags in the request
   const actions = ['sts:AssumeRole'];
@@ -181,12 +185,15 @@ function authorized(
   const denied = (action: string, reason: DenyReason): KeyspanError =>
     new KeyspanError(
       'AccessDeniedException',
-      denialSentence({ principal, action, resource }, reason),
+      formatDenial({ principal, action, resource }, reason),
     );
   if (!role) throw denied('sts:AssumeRole', 'no resource-based policy');
   for (const action of actions) {
     const request = { principal, action, resource, context };
-    const decision = evaluate(request, { ...ownPolicies(identity), resource: trustOf(role) });
+    const decision = evaluate(request, {
+      ...ownPolicies(identity),
+      resource: getTrustPolicy(role),
+    });
     if (!decision.allowed) throw denied(action, decision.reason);
   }
   return role;
@@ -196,7 +203,7 @@ const conditionsFor = (
   { ExternalId, RoleSessionName }: Params,
   { role, attributes }: SessionRequest,
 ): Conditions =>
-  conditionsOf(ASSUME_ROLE_ACCESS, {
+  getActionConditions(ASSUME_ROLE_ACCESS, {
     resourceTags: role?.tags,
     requestTags: attributes.tags,
     externalId: ExternalId,
@@ -205,22 +212,22 @@ const conditionsFor = (
     transitiveTagKeys: attributes.transitive,
   });
 
-const trustOf = ({ trust, account }: RoleFact): Policies['resource'] => ({
+const getTrustPolicy = ({ trust, account }: StoredRole): Policies['resource'] => ({
   document: cachedPolicy(trust, 'trust'),
   account,
 });
 
 /** @throws ValidationException */
-function checkDuration(seconds: number, role: RoleFact, { principal }: AwsCaller): void {
+function checkDuration(seconds: number, role: StoredRole, { principal }: AwsCaller): void {
   const isChained = principal.type === 'AssumedRole';
-  const sentence =
+  const message =
     isChained && seconds > HOUR_SECONDS
       ? 'The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by ' +
         'role chaining'
       : seconds > role.maxSessionSeconds
         ? 'The requested DurationSeconds exceeds the MaxSessionDuration set for this role.'
         : undefined;
-  if (sentence !== undefined) throw new KeyspanError('ValidationException', sentence);
+  if (message !== undefined) throw new KeyspanError('ValidationException', message);
 }
 
 /**
@@ -228,7 +235,7 @@ function checkDuration(seconds: number, role: RoleFact, { principal }: AwsCaller
  * @returns the ARNs of the managed policies
  * @throws ValidationException, NoSuchEntity, MalformedPolicyDocumentException
  */
-function sessionPolicies(parts: StsParts, params: Params, role: RoleFact): string[] {
+function sessionPolicies(parts: StsParts, params: Params, role: StoredRole): string[] {
   const arns = (params.PolicyArns ?? []).flatMap(({ arn }) => (arn === undefined ? [] : [arn]));
   const max = LIMITS.iam_attached_policies_max;
   if (arns.length > max) {

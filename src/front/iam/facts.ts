@@ -8,11 +8,11 @@ import { parsePolicy, type PolicyDocument } from '../../iam/policies/policy-docu
 import {
   putManaged,
   unchanged,
-  type ManagedFact,
-  type PrincipalFact,
-  type ProfileFact,
-  type RoleFact,
-  type UserFact,
+  type StoredPolicy,
+  type StoredPrincipal,
+  type StoredProfile,
+  type StoredRole,
+  type StoredUser,
 } from '../../iam/directory/principal-records.js';
 import type { RequestTags } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
@@ -21,7 +21,7 @@ import type { AwsCaller } from '../aws/service.js';
 export interface IamParts {
   readonly directory: Directory;
   /** simulated time in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
 }
 
 /** Users and roles share most of their actions. */
@@ -32,7 +32,8 @@ export type PrincipalParams = { readonly UserName: string } | { readonly RoleNam
 export const principalName = (params: PrincipalParams): string =>
   'UserName' in params ? params.UserName : params.RoleName;
 
-export const civilSeconds = ({ civil }: IamParts): number => Math.floor(civil() / 1_000);
+export const simulatedSeconds = ({ simulated }: IamParts): number =>
+  Math.floor(simulated() / 1_000);
 export const toDate = (seconds: number): Date => new Date(seconds * 1_000);
 
 /** URL-encodes a policy (RFC 3986), as IAM does in responses. */
@@ -42,15 +43,15 @@ export const encodePolicy = (text: string): string =>
     (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`,
   );
 
-export const noSuchEntity = (sentence: string): KeyspanError =>
-  new KeyspanError('NoSuchEntity', sentence);
-export const deleteConflict = (sentence: string): KeyspanError =>
-  new KeyspanError('DeleteConflict', sentence);
-export const limitExceeded = (sentence: string): KeyspanError =>
-  new KeyspanError('LimitExceededException', sentence);
+export const noSuchEntity = (message: string): KeyspanError =>
+  new KeyspanError('NoSuchEntity', message);
+export const deleteConflict = (message: string): KeyspanError =>
+  new KeyspanError('DeleteConflict', message);
+export const limitExceeded = (message: string): KeyspanError =>
+  new KeyspanError('LimitExceededException', message);
 
 /** @throws NoSuchEntity */
-export function userOf({ directory }: IamParts, account: string, name: string): UserFact {
+export function requireUser({ directory }: IamParts, account: string, name: string): StoredUser {
   const user = directory.user(account, name);
   if (user) return user;
   throw noSuchEntity(`The user with name ${name} cannot be found.`);
@@ -60,34 +61,34 @@ export function userOf({ directory }: IamParts, account: string, name: string): 
  * Finds the named user, or else the caller.
  * @throws NoSuchEntity; ValidationException if no user is named and the caller is not a user
  */
-export function ownerOf(
+export function requireUserOrCaller(
   parts: IamParts,
   { UserName }: { UserName?: string },
   { principal }: AwsCaller,
-): UserFact {
-  if (UserName !== undefined) return userOf(parts, principal.account, UserName);
+): StoredUser {
+  if (UserName !== undefined) return requireUser(parts, principal.account, UserName);
   if (principal.type === 'User') {
-    return userOf(parts, principal.account, lastPart(principal.arn));
+    return requireUser(parts, principal.account, lastPart(principal.arn));
   }
-  const sentence = 'Must specify userName when calling with non-User credentials';
-  throw new KeyspanError('ValidationException', sentence);
+  const message = 'Must specify userName when calling with non-User credentials';
+  throw new KeyspanError('ValidationException', message);
 }
 
 /** @throws NoSuchEntity */
-export function roleOf({ directory }: IamParts, account: string, name: string): RoleFact {
+export function requireRole({ directory }: IamParts, account: string, name: string): StoredRole {
   const role = directory.role(account, name);
   if (role) return role;
   throw noSuchEntity(`The role with name ${name} cannot be found.`);
 }
 
 /** @throws NoSuchEntity */
-export function principalOf(
+export function requirePrincipal(
   parts: IamParts,
   kind: PrincipalKind,
   account: string,
   name: string,
-): PrincipalFact {
-  return kind === 'user' ? userOf(parts, account, name) : roleOf(parts, account, name);
+): StoredPrincipal {
+  return kind === 'user' ? requireUser(parts, account, name) : requireRole(parts, account, name);
 }
 
 /**
@@ -109,10 +110,10 @@ export function requirePolicy({ directory }: IamParts, account: string, arn: str
  * Finds the users and roles that a managed policy is attached to, and those that use it as their
  * boundary.
  */
-export function usesOf(
+export function findPolicyUses(
   { directory }: IamParts,
-  { account, arn }: Pick<ManagedFact, 'account' | 'arn'>,
-): { readonly attachedTo: PrincipalFact[]; readonly bounds: PrincipalFact[] } {
+  { account, arn }: Pick<StoredPolicy, 'account' | 'arn'>,
+): { readonly attachedTo: StoredPrincipal[]; readonly bounds: StoredPrincipal[] } {
   const all = [...directory.users(account), ...directory.roles(account)];
   return {
     attachedTo: all.filter(({ attached }) => attached.includes(arn)),
@@ -121,8 +122,10 @@ export function usesOf(
 }
 
 /** The instance profiles that contain a given role. */
-export const profilesWith = ({ directory }: IamParts, { account, name }: RoleFact): ProfileFact[] =>
-  directory.profiles(account).filter(({ role }) => role === name);
+export const profilesWith = (
+  { directory }: IamParts,
+  { account, name }: StoredRole,
+): StoredProfile[] => directory.profiles(account).filter(({ role }) => role === name);
 
 export const part = (compares: Compare[], ...writes: Write[]): CommitPart => ({ compares, writes });
 
@@ -137,10 +140,10 @@ export function checkPolicy(text: string): PolicyDocument {
   const policy = parsePolicy(text, 'identity');
   // unlike resource policies, these allow only alphanumeric statement ids
   if (policy.statements.every(({ sid = '' }) => /^[0-9A-Za-z]*$/.test(sid))) return policy;
-  const sentence =
+  const message =
     'Statement IDs (SID) must be alpha-numeric. Check that your input satisfies the regular ' +
     'expression [0-9A-Za-z]*';
-  throw new KeyspanError('MalformedPolicyDocumentException', sentence);
+  throw new KeyspanError('MalformedPolicyDocumentException', message);
 }
 
 const POLICY_ARN = /^arn:aws[a-z-]*:iam::(?:\d{12}|aws):policy\/[!-~]*$/;

@@ -30,7 +30,7 @@ export const iamService = (parts: IamParts, options: AuditOptions): AwsOperation
     actions: iamActions(parts),
     access: (name, params, caller) => iamAccess(parts, name as IamAction, params, caller),
     identities: parts.directory,
-    civil: parts.civil,
+    simulated: parts.simulated,
     admit: refuseSessionToken,
   });
 

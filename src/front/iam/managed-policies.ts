@@ -9,15 +9,15 @@ import {
   iamArn,
   putManaged,
   unchanged,
-  type ManagedFact,
+  type StoredPolicy,
   type ManagedRecord,
-  type PrincipalFact,
+  type StoredPrincipal,
 } from '../../iam/directory/principal-records.js';
 import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
 import {
   checkPolicy,
-  civilSeconds,
+  simulatedSeconds,
   deleteConflict,
   encodePolicy,
   limitExceeded,
@@ -28,11 +28,11 @@ import {
   requirePolicyArn,
   describeTags,
   toDate,
-  usesOf,
+  findPolicyUses,
   withoutTags,
   type IamParts,
 } from './facts.js';
-import { pageOf, sortedByName, tagPage } from './pages.js';
+import { getPage, sortedByName, tagPage } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 type Version = ManagedRecord['versions'][number];
@@ -63,9 +63,9 @@ export function managedActions(parts: IamParts): QueryActions {
     }),
     ListPolicyVersions: action(IAM_REQUESTS.ListPolicyVersions, {
       run: (params, caller) => {
-        const versions = managedOf(parts, params, caller).versions.toReversed();
-        const { items, members } = pageOf(versions, {}, ({ id }) => id);
-        return { Versions: items.map(describeVersion), ...members };
+        const versions = requireManagedPolicy(parts, params, caller).versions.toReversed();
+        const { items, fields } = getPage(versions, {}, ({ id }) => id);
+        return { Versions: items.map(describeVersion), ...fields };
       },
     }),
     CreatePolicyVersion: action(IAM_REQUESTS.CreatePolicyVersion, {
@@ -78,7 +78,7 @@ export function managedActions(parts: IamParts): QueryActions {
     SetDefaultPolicyVersion: action(IAM_REQUESTS.SetDefaultPolicyVersion, {
       run: (params, caller) =>
         changeVersions(parts, params, caller, (policy) => {
-          const { id } = versionOf(policy, params.VersionId);
+          const { id } = requireVersion(policy, params.VersionId);
           return withDefaultVersion(policy.versions, id);
         }),
     }),
@@ -99,7 +99,7 @@ function usageActions(parts: IamParts): QueryActions {
         })),
     }),
     ListPolicyTags: action(IAM_REQUESTS.ListPolicyTags, {
-      run: (params, caller) => tagPage(managedOf(parts, params, caller).tags, params),
+      run: (params, caller) => tagPage(requireManagedPolicy(parts, params, caller).tags, params),
     }),
     ListEntitiesForPolicy: action(IAM_REQUESTS.ListEntitiesForPolicy, {
       run: (params, caller) => listEntities(parts, params, caller),
@@ -111,18 +111,18 @@ function usageActions(parts: IamParts): QueryActions {
  * Finds a managed policy in the caller's account.
  * @throws NoSuchEntity
  */
-function managedOf(
+function requireManagedPolicy(
   { directory }: IamParts,
   { PolicyArn }: PolicyParams,
   { principal }: AwsCaller,
-): ManagedFact {
+): StoredPolicy {
   requirePolicyArn(PolicyArn);
   const policy = directory.managed(PolicyArn);
   if (policy?.account === principal.account) return policy;
   throw noSuchEntity(`Policy ${PolicyArn} was not found.`);
 }
 
-function versionOf({ versions }: ManagedFact, id: string): Version {
+function requireVersion({ versions }: StoredPolicy, id: string): Version {
   const version = versions.find((one) => one.id === id);
   if (version) return version;
   throw noSuchEntity(`Policy version ${id} was not found.`);
@@ -144,8 +144,8 @@ function describePolicy(parts: IamParts, policy: ManagedRecord): QueryResult {
   };
 }
 
-function countUses(parts: IamParts, of: Pick<ManagedFact, 'account' | 'arn'>): QueryResult {
-  const { attachedTo, bounds } = usesOf(parts, of);
+function countUses(parts: IamParts, of: Pick<StoredPolicy, 'account' | 'arn'>): QueryResult {
+  const { attachedTo, bounds } = findPolicyUses(parts, of);
   return { AttachmentCount: attachedTo.length, PermissionsBoundaryUsageCount: bounds.length };
 }
 
@@ -192,7 +192,7 @@ async function createPolicy(
     Tags = [],
   } = params;
   checkManagedPolicy(text);
-  const createdAt = civilSeconds(parts);
+  const createdAt = simulatedSeconds(parts);
   const record: ManagedRecord = {
     id: newPolicyId(),
     account,
@@ -207,8 +207,8 @@ async function createPolicy(
   };
   await directory.change(() => {
     if (directory.managedNamed(account, name)) {
-      const sentence = `A policy called ${name} already exists. Duplicate names are not allowed.`;
-      throw new KeyspanError('EntityAlreadyExists', sentence);
+      const message = `A policy called ${name} already exists. Duplicate names are not allowed.`;
+      throw new KeyspanError('EntityAlreadyExists', message);
     }
     if (directory.policies(account).length >= LIMITS.iam_policies_max) {
       throw limitExceeded(`Cannot exceed quota for PoliciesPerAccount: ${LIMITS.iam_policies_max}`);
@@ -224,7 +224,7 @@ function getPolicy(parts: IamParts, arn: string, caller: AwsCaller): QueryResult
   if (awsManagedPolicy(arn) !== undefined) {
     return { Policy: describeAwsManaged(parts, arn, caller.principal.account) };
   }
-  const policy = managedOf(parts, { PolicyArn: arn }, caller);
+  const policy = requireManagedPolicy(parts, { PolicyArn: arn }, caller);
   const { description: Description, tags } = policy;
   return {
     Policy: {
@@ -244,7 +244,7 @@ function getPolicyVersion(
   const text = VersionId === 'v1' ? awsManagedPolicy(PolicyArn) : undefined;
   const version: Version =
     text === undefined
-      ? versionOf(managedOf(parts, params, caller), VersionId)
+      ? requireVersion(requireManagedPolicy(parts, params, caller), VersionId)
       : { id: VersionId, text, createdAt: 0, isDefault: true };
   return { PolicyVersion: { ...describeVersion(version), Document: encodePolicy(version.text) } };
 }
@@ -263,15 +263,17 @@ function listPolicies(
   const all = Scope === 'Local' ? own : [...own, ...AWS_MANAGED_POLICIES];
   const wanted = all
     .filter((arn) => arn.slice(arn.indexOf('/')).startsWith(PathPrefix))
-    .filter((arn) => !OnlyAttached || usesOf(parts, { account, arn }).attachedTo.length > 0);
+    .filter(
+      (arn) => !OnlyAttached || findPolicyUses(parts, { account, arn }).attachedTo.length > 0,
+    );
   // an account's policy may have the same name as an AWS managed one
-  const nameOf = (arn: string): string => `${lastPart(arn)} ${arn}`;
-  const { items, members } = pageOf(sortedByName(wanted, nameOf), params, nameOf);
+  const getSortName = (arn: string): string => `${lastPart(arn)} ${arn}`;
+  const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
   const described = items.map((arn) => {
     const policy = parts.directory.managed(arn);
     return policy ? describePolicy(parts, policy) : describeAwsManaged(parts, arn, account);
   });
-  return { Policies: described, ...members };
+  return { Policies: described, ...fields };
 }
 
 async function deletePolicy(
@@ -280,17 +282,17 @@ async function deletePolicy(
   caller: AwsCaller,
 ): Promise<QueryResult> {
   await parts.directory.change(() => {
-    const policy = managedOf(parts, params, caller);
-    const { attachedTo, bounds } = usesOf(parts, policy);
+    const policy = requireManagedPolicy(parts, params, caller);
+    const { attachedTo, bounds } = findPolicyUses(parts, policy);
     if (attachedTo.length > 0 || bounds.length > 0) {
       throw deleteConflict('Cannot delete a policy attached to entities.');
     }
     if (policy.versions.length > 1) {
-      const sentence =
+      const message =
         'This policy has more than one version. ' +
         "Before you delete a policy, you must delete the policy's versions. " +
         'The default version is deleted with the policy.';
-      throw deleteConflict(sentence);
+      throw deleteConflict(message);
     }
     return part([unchanged(policy)], { op: 'delete', key: policy.key });
   });
@@ -304,7 +306,7 @@ async function createPolicyVersion(
 ): Promise<QueryResult> {
   const { PolicyDocument: text, SetAsDefault: isDefault = false } = params;
   checkManagedPolicy(text);
-  const createdAt = civilSeconds(parts);
+  const createdAt = simulatedSeconds(parts);
   let created: Version | undefined;
   await changeVersions(parts, params, caller, (policy) => {
     const max = LIMITS.iam_policy_versions_max;
@@ -327,7 +329,7 @@ const deletePolicyVersion = (
   caller: AwsCaller,
 ): Promise<QueryResult> =>
   changeVersions(parts, params, caller, (policy) => {
-    const { id, isDefault } = versionOf(policy, params.VersionId);
+    const { id, isDefault } = requireVersion(policy, params.VersionId);
     if (isDefault) throw deleteConflict('Cannot delete the default version of a policy.');
     return policy.versions.filter((one) => one.id !== id);
   });
@@ -339,23 +341,23 @@ const changeVersions = (
   parts: IamParts,
   params: PolicyParams,
   caller: AwsCaller,
-  to: (policy: ManagedFact) => readonly Version[],
+  to: (policy: StoredPolicy) => readonly Version[],
 ): Promise<QueryResult> =>
   changePolicy(parts, params, caller, (policy) => {
     const versions = to(policy);
     const isAdded = versions.length > policy.versions.length;
     const nextVersion = policy.nextVersion + (isAdded ? 1 : 0);
-    return { versions, nextVersion, updatedAt: civilSeconds(parts) };
+    return { versions, nextVersion, updatedAt: simulatedSeconds(parts) };
   });
 
 async function changePolicy(
   parts: IamParts,
   params: PolicyParams,
   caller: AwsCaller,
-  to: (policy: ManagedFact) => Partial<ManagedRecord>,
+  to: (policy: StoredPolicy) => Partial<ManagedRecord>,
 ): Promise<QueryResult> {
   await parts.directory.change(() => {
-    const policy = managedOf(parts, params, caller);
+    const policy = requireManagedPolicy(parts, params, caller);
     return part([unchanged(policy)], putManaged({ ...policy, ...to(policy) }));
   });
   return {};
@@ -372,21 +374,21 @@ function listEntities(
 ): QueryResult {
   const { PolicyArn: arn, EntityFilter, PathPrefix = '/', PolicyUsageFilter } = params;
   const { account } = caller.principal;
-  if (awsManagedPolicy(arn) === undefined) managedOf(parts, params, caller);
-  const { attachedTo, bounds } = usesOf(parts, { account, arn });
+  if (awsManagedPolicy(arn) === undefined) requireManagedPolicy(parts, params, caller);
+  const { attachedTo, bounds } = findPolicyUses(parts, { account, arn });
   const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
   const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
   const wanted = [...new Set([...holders, ...bounded])]
     .filter(({ path }) => path.startsWith(PathPrefix))
     .filter(({ kind }) => EntityFilter === undefined || EntityFilter.toLowerCase() === kind);
-  const nameOf = ({ kind, name }: PrincipalFact): string => `${kind}/${name}`;
-  const { items, members } = pageOf(sortedByName(wanted, nameOf), params, nameOf);
+  const getSortName = ({ kind, name }: StoredPrincipal): string => `${kind}/${name}`;
+  const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
   const users = items.filter(({ kind }) => kind === 'user');
   const roles = items.filter(({ kind }) => kind === 'role');
   return {
     PolicyGroups: [],
     PolicyUsers: users.map(({ name, id }) => ({ UserName: name, UserId: id })),
     PolicyRoles: roles.map(({ name, id }) => ({ RoleName: name, RoleId: id })),
-    ...members,
+    ...fields,
   };
 }

@@ -15,27 +15,27 @@ const DEFAULT_ITEMS = 100;
  * it stays valid when the list changes.
  * @throws ValidationException for an invalid marker
  */
-export function pageOf<T>(
+export function getPage<T>(
   all: readonly T[],
   { Marker, MaxItems = DEFAULT_ITEMS }: PageParams,
-  nameOf: (item: T) => string,
-): { readonly items: readonly T[]; readonly members: QueryResult } {
+  getName: (item: T) => string,
+): { readonly items: readonly T[]; readonly fields: QueryResult } {
   const after = Marker === undefined ? undefined : readToken(Marker);
   if (Marker !== undefined && after === undefined) {
     throw new KeyspanError('ValidationException', 'Invalid Marker.');
   }
-  const rest = after === undefined ? all : all.filter((item) => sortKey(nameOf(item)) > after);
-  const { items, next } = firstPage(rest, MaxItems, (last) => sortKey(nameOf(last)));
+  const rest = after === undefined ? all : all.filter((item) => sortKey(getName(item)) > after);
+  const { items, next } = firstPage(rest, MaxItems, (last) => sortKey(getName(last)));
   const isLast = next === undefined;
-  return { items, members: isLast ? { IsTruncated: false } : { IsTruncated: true, Marker: next } };
+  return { items, fields: isLast ? { IsTruncated: false } : { IsTruncated: true, Marker: next } };
 }
 
 /** One page of the users, roles or instance profiles under `PathPrefix`. */
 export const pageUnderPath = <T extends { readonly name: string; readonly path: string }>(
   all: readonly T[],
   { PathPrefix = '/', ...page }: PageParams & { readonly PathPrefix?: string },
-): ReturnType<typeof pageOf<T>> =>
-  pageOf(
+): ReturnType<typeof getPage<T>> =>
+  getPage(
     all.filter(({ path }) => path.startsWith(PathPrefix)),
     page,
     ({ name }) => name,
@@ -45,8 +45,8 @@ export const pageUnderPath = <T extends { readonly name: string; readonly path: 
 const sortKey = (name: string): string => name.toLowerCase();
 
 /** Sorts a list for `getPage`. */
-export const sortedByName = <T>(all: readonly T[], nameOf: (item: T) => string): T[] =>
-  all.toSorted((a, b) => (sortKey(nameOf(a)) < sortKey(nameOf(b)) ? -1 : 1));
+export const sortedByName = <T>(all: readonly T[], getName: (item: T) => string): T[] =>
+  all.toSorted((a, b) => (sortKey(getName(a)) < sortKey(getName(b)) ? -1 : 1));
 
 /** One page of tags, sorted by key. */
 export function tagPage(
@@ -54,6 +54,6 @@ export function tagPage(
   params: PageParams,
 ): QueryResult {
   const sorted = sortedByName(tags, ({ key }) => key);
-  const { items, members } = pageOf(sorted, params, ({ key }) => key);
-  return { Tags: describeTags(items), ...members };
+  const { items, fields } = getPage(sorted, params, ({ key }) => key);
+  return { Tags: describeTags(items), ...fields };
 }

@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import {
   putPrincipal,
   unchanged,
-  type PrincipalFact,
+  type StoredPrincipal,
 } from '../../iam/directory/principal-records.js';
 import { IAM_REQUESTS } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
@@ -17,24 +17,24 @@ import {
   noSuchEntity,
   part,
   policyLength,
-  principalOf,
+  requirePrincipal,
   type IamParts,
   type PrincipalParams,
   type PrincipalKind,
   withoutTags,
 } from './facts.js';
-import { pageOf, sortedByName, tagPage } from './pages.js';
+import { getPage, sortedByName, tagPage } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 /** Reads and changes the user or role that a request names. */
 interface PrincipalAccess {
   readonly kind: PrincipalKind;
-  readonly fact: (params: PrincipalParams, caller: AwsCaller) => PrincipalFact;
+  readonly find: (params: PrincipalParams, caller: AwsCaller) => StoredPrincipal;
   /** changes the user or role in one commit, which is retried after a conflict */
   readonly change: (
     params: PrincipalParams,
     caller: AwsCaller,
-    to: (fact: PrincipalFact) => CommitPart,
+    to: (find: StoredPrincipal) => CommitPart,
   ) => Promise<QueryResult>;
 }
 
@@ -55,24 +55,24 @@ export function policyActions(parts: IamParts): QueryActions {
 }
 
 function principalAccess(parts: IamParts, kind: PrincipalKind): PrincipalAccess {
-  const fact = (params: PrincipalParams, { principal }: AwsCaller): PrincipalFact =>
-    principalOf(parts, kind, principal.account, principalName(params));
+  const find = (params: PrincipalParams, { principal }: AwsCaller): StoredPrincipal =>
+    requirePrincipal(parts, kind, principal.account, principalName(params));
   return {
     kind,
-    fact,
+    find,
     change: async (params, caller, to) => {
-      await parts.directory.change(() => to(fact(params, caller)));
+      await parts.directory.change(() => to(find(params, caller)));
       return {};
     },
   };
 }
 
 /** The UserName or RoleName field of a result. */
-const nameMember = ({ kind, name }: PrincipalFact): QueryResult =>
+const nameField = ({ kind, name }: StoredPrincipal): QueryResult =>
   kind === 'user' ? { UserName: name } : { RoleName: name };
 
 function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): QueryActions {
-  const { kind, fact, change } = principals;
+  const { kind, find, change } = principals;
   const missing = (name: string) =>
     noSuchEntity(`The ${kind} policy with name ${name} cannot be found.`);
   return {
@@ -90,18 +90,18 @@ function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): Que
     }),
     [`Get${title}Policy`]: action(IAM_REQUESTS[`Get${title}Policy`], {
       run: (params, caller) => {
-        const found = fact(params, caller);
+        const found = find(params, caller);
         const policy = found.policies.find(({ name }) => name === params.PolicyName);
         if (!policy) throw missing(params.PolicyName);
         const { name, text } = policy;
-        return { ...nameMember(found), PolicyName: name, PolicyDocument: encodePolicy(text) };
+        return { ...nameField(found), PolicyName: name, PolicyDocument: encodePolicy(text) };
       },
     }),
     [`List${title}Policies`]: action(IAM_REQUESTS[`List${title}Policies`], {
       run: (params, caller) => {
-        const { policies } = fact(params, caller);
-        const { items, members } = pageOf(policies, params, ({ name }) => name);
-        return { PolicyNames: items.map(({ name }) => name), ...members };
+        const { policies } = find(params, caller);
+        const { items, fields } = getPage(policies, params, ({ name }) => name);
+        return { PolicyNames: items.map(({ name }) => name), ...fields };
       },
     }),
     [`Delete${title}Policy`]: action(IAM_REQUESTS[`Delete${title}Policy`], {
@@ -117,7 +117,7 @@ function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): Que
 
 /** @throws LimitExceededException */
 function checkInlineSize(
-  { kind, name }: PrincipalFact,
+  { kind, name }: StoredPrincipal,
   policies: readonly { readonly text: string }[],
 ): void {
   const max =
@@ -132,7 +132,7 @@ function attachActions(
   principals: PrincipalAccess,
   title: 'User' | 'Role',
 ): QueryActions {
-  const { fact, change } = principals;
+  const { find, change } = principals;
   return {
     [`Attach${title}Policy`]: action(IAM_REQUESTS[`Attach${title}Policy`], {
       run: (params, caller) =>
@@ -166,18 +166,18 @@ function attachActions(
     [`ListAttached${title}Policies`]: action(IAM_REQUESTS[`ListAttached${title}Policies`], {
       run: (params, caller) => {
         const { PathPrefix = '/' } = params;
-        const all = fact(params, caller).attached.map((arn) => {
+        const all = find(params, caller).attached.map((arn) => {
           const [, path = '/', name = arn] = /:policy(\/(?:.*\/)?)([^/]+)$/.exec(arn) ?? [];
           return { arn, path, name };
         });
         const wanted = all.filter(({ path }) => path.startsWith(PathPrefix));
         const sorted = sortedByName(wanted, ({ arn }) => arn);
-        const { items, members } = pageOf(sorted, params, ({ arn }) => arn);
+        const { items, fields } = getPage(sorted, params, ({ arn }) => arn);
         const AttachedPolicies = items.map(({ name, arn }) => ({
           PolicyName: name,
           PolicyArn: arn,
         }));
-        return { AttachedPolicies, ...members };
+        return { AttachedPolicies, ...fields };
       },
     }),
   };
@@ -213,7 +213,7 @@ function boundaryActions(
   };
 }
 
-function tagActions({ fact, change }: PrincipalAccess, title: 'User' | 'Role'): QueryActions {
+function tagActions({ find, change }: PrincipalAccess, title: 'User' | 'Role'): QueryActions {
   return {
     [`Tag${title}`]: action(IAM_REQUESTS[`Tag${title}`], {
       run: (params, caller) =>
@@ -230,7 +230,7 @@ function tagActions({ fact, change }: PrincipalAccess, title: 'User' | 'Role'): 
         }),
     }),
     [`List${title}Tags`]: action(IAM_REQUESTS[`List${title}Tags`], {
-      run: (params, caller) => tagPage(fact(params, caller).tags, params),
+      run: (params, caller) => tagPage(find(params, caller).tags, params),
     }),
   };
 }

@@ -8,20 +8,20 @@ import {
   putProfile,
   putRole,
   unchanged,
-  type ProfileFact,
+  type StoredProfile,
   type ProfileRecord,
 } from '../../iam/directory/principal-records.js';
 import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
 import {
-  civilSeconds,
+  simulatedSeconds,
   deleteConflict,
   limitExceeded,
   mergeTags,
   noSuchEntity,
   part,
   profilesWith,
-  roleOf,
+  requireRole,
   describeTags,
   toDate,
   withoutTags,
@@ -46,7 +46,7 @@ export function profileActions(parts: IamParts): QueryActions {
     }),
     GetInstanceProfile: action(IAM_REQUESTS.GetInstanceProfile, {
       run: (params, caller) => ({
-        InstanceProfile: describeProfile(parts, profileOf(parts, params, caller)),
+        InstanceProfile: describeProfile(parts, requireProfile(parts, params, caller)),
       }),
     }),
     AddRoleToInstanceProfile: action(IAM_REQUESTS.AddRoleToInstanceProfile, {
@@ -55,7 +55,7 @@ export function profileActions(parts: IamParts): QueryActions {
     RemoveRoleFromInstanceProfile: action(IAM_REQUESTS.RemoveRoleFromInstanceProfile, {
       run: (params, caller) =>
         changeProfile(parts, params, caller, ({ role }) => {
-          const { name } = roleOf(parts, caller.principal.account, params.RoleName);
+          const { name } = requireRole(parts, caller.principal.account, params.RoleName);
           if (role === name) return { role: undefined };
           const { InstanceProfileName: profile } = params;
           throw noSuchEntity(`Role ${name} in Instance Profile ${profile} cannot be found.`);
@@ -78,18 +78,18 @@ export function profileActions(parts: IamParts): QueryActions {
         })),
     }),
     ListInstanceProfileTags: action(IAM_REQUESTS.ListInstanceProfileTags, {
-      run: (params, caller) => tagPage(profileOf(parts, params, caller).tags, params),
+      run: (params, caller) => tagPage(requireProfile(parts, params, caller).tags, params),
     }),
   };
 }
 
 function profileLists(parts: IamParts): QueryActions {
   const pageOfProfiles = (
-    found: readonly ProfileFact[],
+    found: readonly StoredProfile[],
     params: IamParams<'ListInstanceProfiles'>,
   ): QueryResult => {
-    const { items, members } = pageUnderPath(found, params);
-    return { InstanceProfiles: items.map((one) => describeProfile(parts, one)), ...members };
+    const { items, fields } = pageUnderPath(found, params);
+    return { InstanceProfiles: items.map((one) => describeProfile(parts, one)), ...fields };
   };
   return {
     ListInstanceProfiles: action(IAM_REQUESTS.ListInstanceProfiles, {
@@ -99,7 +99,7 @@ function profileLists(parts: IamParts): QueryActions {
     ListInstanceProfilesForRole: action(IAM_REQUESTS.ListInstanceProfilesForRole, {
       run: (params, { principal }) =>
         pageOfProfiles(
-          profilesWith(parts, roleOf(parts, principal.account, params.RoleName)),
+          profilesWith(parts, requireRole(parts, principal.account, params.RoleName)),
           params,
         ),
     }),
@@ -107,11 +107,11 @@ function profileLists(parts: IamParts): QueryActions {
 }
 
 /** @throws NoSuchEntity */
-function profileOf(
+function requireProfile(
   { directory }: IamParts,
   { InstanceProfileName: name }: ProfileParams,
   { principal }: AwsCaller,
-): ProfileFact {
+): StoredProfile {
   const profile = directory.profile(principal.account, name);
   if (profile) return profile;
   throw noSuchEntity(`Instance Profile ${name} cannot be found.`);
@@ -138,13 +138,13 @@ async function createProfile(
   { principal: { account } }: AwsCaller,
 ): Promise<QueryResult> {
   const { directory } = parts;
-  const createdAt = civilSeconds(parts);
+  const createdAt = simulatedSeconds(parts);
   const tags = mergeTags([], Tags);
   const record = { id: newInstanceProfileId(), account, name, path, createdAt, tags };
   await directory.change(() => {
     if (directory.profile(account, name)) {
-      const sentence = `Instance Profile ${name} already exists.`;
-      throw new KeyspanError('EntityAlreadyExists', sentence);
+      const message = `Instance Profile ${name} already exists.`;
+      throw new KeyspanError('EntityAlreadyExists', message);
     }
     const max = LIMITS.iam_instance_profiles_max;
     if (directory.profiles(account).length >= max) {
@@ -166,8 +166,8 @@ async function addRole(
   caller: AwsCaller,
 ): Promise<QueryResult> {
   await parts.directory.change((): CommitPart => {
-    const profile = profileOf(parts, params, caller);
-    const role = roleOf(parts, caller.principal.account, params.RoleName);
+    const profile = requireProfile(parts, params, caller);
+    const role = requireRole(parts, caller.principal.account, params.RoleName);
     if (profile.role !== undefined) {
       throw limitExceeded('Cannot exceed quota for InstanceSessionsPerInstanceProfile: 1');
     }
@@ -181,10 +181,10 @@ async function changeProfile(
   parts: IamParts,
   params: ProfileParams,
   caller: AwsCaller,
-  to: (profile: ProfileFact) => Partial<ProfileRecord>,
+  to: (profile: StoredProfile) => Partial<ProfileRecord>,
 ): Promise<QueryResult> {
   await parts.directory.change(() => {
-    const profile = profileOf(parts, params, caller);
+    const profile = requireProfile(parts, params, caller);
     return part([unchanged(profile)], putProfile({ ...profile, ...to(profile) }));
   });
   return {};
@@ -196,10 +196,10 @@ async function deleteProfile(
   caller: AwsCaller,
 ): Promise<QueryResult> {
   await parts.directory.change(() => {
-    const profile = profileOf(parts, params, caller);
+    const profile = requireProfile(parts, params, caller);
     if (profile.role !== undefined) {
-      const sentence = 'Cannot delete entity, must remove roles from instance profile first.';
-      throw deleteConflict(sentence);
+      const message = 'Cannot delete entity, must remove roles from instance profile first.';
+      throw deleteConflict(message);
     }
     return part([unchanged(profile)], { op: 'delete', key: profile.key });
   });

@@ -7,14 +7,14 @@ import {
   iamArn,
   putRole,
   unchanged,
-  type RoleFact,
+  type StoredRole,
   type RoleRecord,
 } from '../../iam/directory/principal-records.js';
 import { malformed, parsePolicy } from '../../iam/policies/policy-document.js';
 import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
 import {
-  civilSeconds,
+  simulatedSeconds,
   deleteConflict,
   encodePolicy,
   limitExceeded,
@@ -23,7 +23,7 @@ import {
   part,
   policyLength,
   profilesWith,
-  roleOf,
+  requireRole,
   describeTags,
   toDate,
   type IamParts,
@@ -65,7 +65,7 @@ export function roleActions(parts: IamParts): QueryActions {
     }),
     GetRole: action(IAM_REQUESTS.GetRole, {
       run: ({ RoleName }, { principal }) => ({
-        Role: describeRoleFully(roleOf(parts, principal.account, RoleName)),
+        Role: describeRoleFully(requireRole(parts, principal.account, RoleName)),
       }),
     }),
     DeleteRole: action(IAM_REQUESTS.DeleteRole, {
@@ -73,8 +73,8 @@ export function roleActions(parts: IamParts): QueryActions {
     }),
     ListRoles: action(IAM_REQUESTS.ListRoles, {
       run: (params, { principal }) => {
-        const { items, members } = pageUnderPath(parts.directory.roles(principal.account), params);
-        return { Roles: items.map(describeRole), ...members };
+        const { items, fields } = pageUnderPath(parts.directory.roles(principal.account), params);
+        return { Roles: items.map(describeRole), ...fields };
       },
     }),
     UpdateAssumeRolePolicy: action(IAM_REQUESTS.UpdateAssumeRolePolicy, {
@@ -97,7 +97,7 @@ export function roleActions(parts: IamParts): QueryActions {
     UpdateRoleDescription: action(IAM_REQUESTS.UpdateRoleDescription, {
       run: async ({ RoleName, Description: description }, { principal: { account } }) => {
         await changeRole(parts, account, RoleName, { description });
-        return { Role: describeRole(roleOf(parts, account, RoleName)) };
+        return { Role: describeRole(requireRole(parts, account, RoleName)) };
       },
     }),
   };
@@ -138,7 +138,7 @@ async function changeRole(
   change: Partial<RoleRecord>,
 ): Promise<void> {
   await parts.directory.change(() => {
-    const role = roleOf(parts, account, name);
+    const role = requireRole(parts, account, name);
     return part([unchanged(role)], putRole({ ...role, ...change }));
   });
 }
@@ -156,7 +156,7 @@ async function createRole(
     account,
     name,
     path: params.Path ?? '/',
-    createdAt: civilSeconds(parts),
+    createdAt: simulatedSeconds(parts),
     tags: mergeTags([], params.Tags ?? []),
     policies: [],
     attached: [],
@@ -186,7 +186,7 @@ async function deleteRole(
   { principal }: AwsCaller,
 ): Promise<QueryResult> {
   await parts.directory.change(() => {
-    const role: RoleFact = roleOf(parts, principal.account, RoleName);
+    const role: StoredRole = requireRole(parts, principal.account, RoleName);
     const must = 'Cannot delete entity, must';
     if (role.policies.length > 0) throw deleteConflict(`${must} delete policies first.`);
     if (role.attached.length > 0) throw deleteConflict(`${must} detach all policies first.`);

@@ -23,7 +23,7 @@ export const stsService = (parts: StsParts, options: AuditOptions): AwsOperation
       { action: `sts:${name}`, resource: roleIn(params) ?? '*', conditions: () => [] },
     ],
     identities: parts.directory,
-    civil: parts.civil,
+    simulated: parts.simulated,
   });
 
 const roleIn = ({ RoleArn }: { readonly RoleArn?: string }): string | undefined => RoleArn;
@@ -62,10 +62,10 @@ function getSessionToken(
   { principal }: AwsCaller,
 ): QueryResult {
   refuseMfa(params);
-  const of = parts.directory.idOf(principal);
+  const of = parts.directory.findId(principal);
   if (principal.session || principal.type === 'AssumedRole' || of === undefined) {
-    const sentence = 'Cannot call GetSessionToken with session credentials';
-    throw new KeyspanError('AccessDeniedException', sentence);
+    const message = 'Cannot call GetSessionToken with session credentials';
+    throw new KeyspanError('AccessDeniedException', message);
   }
   // sessions of an account root last at most an hour (AWS STS API, GetSessionToken)
   const isRoot = principal.type === 'Account';

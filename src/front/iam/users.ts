@@ -8,30 +8,30 @@ import {
   iamArn,
   putUser,
   unchanged,
-  type UserFact,
+  type StoredUser,
 } from '../../iam/directory/principal-records.js';
 import { parsePrincipal } from '../../iam/principal.js';
 import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
 import {
-  civilSeconds,
+  simulatedSeconds,
   deleteConflict,
   limitExceeded,
   requirePolicy,
   mergeTags,
   noSuchEntity,
-  ownerOf,
+  requireUserOrCaller,
   part,
   describeTags,
   toDate,
-  userOf,
+  requireUser,
   type IamParts,
 } from './facts.js';
 import { pageUnderPath } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 /** Builds the API's User object (IAM API, User). */
-const describeUser = (user: UserFact): QueryResult => ({
+const describeUser = (user: StoredUser): QueryResult => ({
   Path: user.path,
   UserName: user.name,
   UserId: user.id,
@@ -46,15 +46,15 @@ export const describeBoundary = (arn: string | undefined): QueryResult | undefin
     : { PermissionsBoundaryType: 'PermissionsBoundaryPolicy', PermissionsBoundaryArn: arn };
 
 export function userActions(parts: IamParts): QueryActions {
-  const always = (members: QueryResult) => {
+  const always = (fields: QueryResult) => {
     return ({ UserName }: { UserName: string }, { principal }: AwsCaller): QueryResult => {
-      userOf(parts, principal.account, UserName);
-      return members;
+      requireUser(parts, principal.account, UserName);
+      return fields;
     };
   };
   /** Console passwords are not supported. */
   const noLogin = (params: { UserName?: string }, caller: AwsCaller): never => {
-    const { name } = ownerOf(parts, params, caller);
+    const { name } = requireUserOrCaller(parts, params, caller);
     throw noSuchEntity(`Login Profile for User ${name} cannot be found.`);
   };
   return {
@@ -69,8 +69,8 @@ export function userActions(parts: IamParts): QueryActions {
     }),
     ListUsers: action(IAM_REQUESTS.ListUsers, {
       run: (params, { principal }) => {
-        const { items, members } = pageUnderPath(parts.directory.users(principal.account), params);
-        return { Users: items.map(describeUser), ...members };
+        const { items, fields } = pageUnderPath(parts.directory.users(principal.account), params);
+        return { Users: items.map(describeUser), ...fields };
       },
     }),
     ListGroupsForUser: action(IAM_REQUESTS.ListGroupsForUser, {
@@ -91,15 +91,15 @@ export function userActions(parts: IamParts): QueryActions {
  */
 function credentialLists(parts: IamParts): QueryActions {
   const empty = (
-    members:
+    fields:
       | typeof IAM_REQUESTS.ListMFADevices
       | typeof IAM_REQUESTS.ListSSHPublicKeys
       | typeof IAM_REQUESTS.ListServiceSpecificCredentials,
     result: QueryResult,
   ) =>
-    action(members, {
+    action(fields, {
       run: ({ UserName }, { principal }) => {
-        if (UserName !== undefined) userOf(parts, principal.account, UserName);
+        if (UserName !== undefined) requireUser(parts, principal.account, UserName);
         return result;
       },
     });
@@ -136,7 +136,7 @@ async function createUser(
     account,
     name,
     path,
-    createdAt: civilSeconds(parts),
+    createdAt: simulatedSeconds(parts),
     tags: mergeTags([], Tags),
     policies: [],
     attached: [],
@@ -178,10 +178,10 @@ function getUser(
     return { User: { Path: '/', UserId: account, Arn: arn, CreateDate: toDate(0) } };
   }
   if (UserName === undefined && type !== 'User') {
-    const sentence = 'Must specify userName when calling with non-User credentials';
-    throw new KeyspanError('ValidationException', sentence);
+    const message = 'Must specify userName when calling with non-User credentials';
+    throw new KeyspanError('ValidationException', message);
   }
-  const user = userOf(parts, account, UserName ?? lastPart(arn));
+  const user = requireUser(parts, account, UserName ?? lastPart(arn));
   const tags = user.tags.length > 0 ? { Tags: describeTags(user.tags) } : {};
   return { User: { ...describeUser(user), ...tags } };
 }
@@ -192,7 +192,7 @@ async function deleteUser(
   { principal }: AwsCaller,
 ): Promise<QueryResult> {
   await parts.directory.change(() => {
-    const user = userOf(parts, principal.account, UserName);
+    const user = requireUser(parts, principal.account, UserName);
     const must = 'Cannot delete entity, must';
     if (user.accessKeys.length > 0) throw deleteConflict(`${must} delete access keys first.`);
     if (user.policies.length > 0) throw deleteConflict(`${must} delete policies first.`);
@@ -212,7 +212,7 @@ async function updateUser(
 ): Promise<QueryResult> {
   const { directory } = parts;
   await directory.change(() => {
-    const user = userOf(parts, account, UserName);
+    const user = requireUser(parts, account, UserName);
     const record = { ...user, name, path: NewPath ?? user.path };
     const put = putUser(record);
     const changes = [part([unchanged(user)], put)];

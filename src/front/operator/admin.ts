@@ -11,10 +11,10 @@ import {
   type AdminResults,
 } from '../../protocol/keyspan/admin.js';
 import { encodeMessage } from '../../protocol/keyspan/client-frames.js';
-import { FormError, type FormOf } from '../../protocol/form.js';
+import { SchemaError, type Infer } from '../../protocol/form.js';
 import { isMetricsRequest, serveMetrics } from './metrics.js';
 
-type Params<A extends AdminAction> = FormOf<(typeof ADMIN_ACTIONS)[A]>;
+type Params<A extends AdminAction> = Infer<(typeof ADMIN_ACTIONS)[A]>;
 
 /** The operator's actions. */
 export type AdminHandlers = {
@@ -24,7 +24,7 @@ export type AdminHandlers = {
 const isAction = (name: string): name is AdminAction => Object.hasOwn(ADMIN_ACTIONS, name);
 
 /** The operator's API server: HTTP on a unix socket that only the daemon's user can open. */
-export class AdminDoor {
+export class AdminServer {
   readonly #handlers: AdminHandlers;
   readonly #log: Logger;
   readonly #metrics: Metrics;
@@ -81,7 +81,7 @@ function readParams(name: AdminAction, value: unknown): unknown {
   try {
     return ADMIN_ACTIONS[name](value);
   } catch (error) {
-    if (!(error instanceof FormError)) throw error;
+    if (!(error instanceof SchemaError)) throw error;
     throw new KeyspanError('ValidationException', `${name}: ${error.message}`);
   }
 }

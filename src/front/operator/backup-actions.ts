@@ -10,7 +10,7 @@ export interface BackupActionsOptions {
   readonly backups: BackupRequests;
   readonly events: Events;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
   /** the default account and region of an imported backup */
   readonly account: string;
   readonly region: string;
@@ -20,30 +20,30 @@ export interface BackupActionsOptions {
 export function backupHandlers(
   options: BackupActionsOptions,
 ): Pick<AdminHandlers, 'BackupList' | 'BackupExport' | 'BackupImport'> {
-  const { backups, events, civil } = options;
-  const statusOf = (record: BackupRecord): BackupStatus => ({
+  const { backups, events, simulated } = options;
+  const toBackupStatus = (record: BackupRecord): BackupStatus => ({
     id: record.id,
     cluster: record.cluster,
     account: record.account,
     region: record.region,
-    state: shownBackupState(record, civil()),
+    state: shownBackupState(record, simulated()),
     created: new Date(record.createdMs).toISOString(),
   });
   return {
     BackupList: async () => {
       const records = backups.present().toSorted((a, b) => a.createdMs - b.createdMs);
-      return { backups: records.map(statusOf) };
+      return { backups: records.map(toBackupStatus) };
     },
     BackupExport: async ({ id, path, passphrase }) => {
       const record = await backups.exportTo(id, absolute(path), passphrase);
       events.operatorEvent({ action: 'backup export', target: id });
-      return statusOf(record);
+      return toBackupStatus(record);
     },
     BackupImport: async ({ path, passphrase, region = options.region }) => {
       const { account } = options;
       const record = await backups.importFrom(absolute(path), passphrase, { account, region });
       events.operatorEvent({ action: 'backup import', target: record.id });
-      return statusOf(record);
+      return toBackupStatus(record);
     },
   };
 }

@@ -31,11 +31,11 @@ export function credentialHandlers(
       const callers = parts.callers();
       if (!callers) throw new KeyspanError('KeyspanRefused', 'IAM is still starting.');
       const { directory, sessions } = callers;
-      const principal = principalOf(directory, parts.account, given);
-      const of = principal && directory.idOf(principal);
+      const principal = findPrincipal(directory, parts.account, given);
+      const of = principal && directory.findId(principal);
       if (!principal || of === undefined) {
-        const sentence = `Unknown user or role ${given} (use role/NAME for a role).`;
-        throw new KeyspanError('KeyspanUsage', sentence);
+        const message = `Unknown user or role ${given} (use role/NAME for a role).`;
+        throw new KeyspanError('KeyspanUsage', message);
       }
       const session = { of, policies: [], policyArns: [], tags: new Map<string, string>() };
       const acting = actingAs(principal);
@@ -47,11 +47,15 @@ export function credentialHandlers(
   };
 }
 
-function principalOf(directory: Directory, account: string, given: string): Principal | undefined {
+function findPrincipal(
+  directory: Directory,
+  account: string,
+  given: string,
+): Principal | undefined {
   if (given.startsWith('arn:')) return readPrincipal(given);
   const [, kind, name = given] = /^(user|role)\/(.+)$/.exec(given) ?? [];
-  const fact = kind === 'role' ? directory.role(account, name) : directory.user(account, name);
-  return fact && readPrincipal(fact.arn);
+  const record = kind === 'role' ? directory.role(account, name) : directory.user(account, name);
+  return record && readPrincipal(record.arn);
 }
 
 /** Converts a role to a session of that role, because a role can only be used through a session. */

@@ -2,12 +2,12 @@ import { KeyspanError } from '../../core/errors.js';
 import type { FaultRule, ListedFault } from '../../core/fault-rules.js';
 import type { Principal } from '../../iam/principal.js';
 import { faultRule } from '../../protocol/fault.js';
-import { FormError, object, text } from '../../protocol/form.js';
+import { SchemaError, object, text } from '../../protocol/form.js';
 
 /** Fault injection (needs `up --faults`). */
 export interface FaultControl {
   /** @param target an HSM id, `next` (the next HSM to start) or `daemon` */
-  add(place: string, rule: FaultRule): Promise<number>;
+  add(target: string, rule: FaultRule): Promise<number>;
   list(): Promise<readonly (ListedFault & { readonly hsm: string })[]>;
   clear(): Promise<void>;
 }
@@ -27,8 +27,8 @@ export async function performFault(
   request: { readonly action: string; readonly params: unknown },
 ): Promise<Readonly<Record<string, unknown>>> {
   if (!control) {
-    const sentence = 'Fault injection needs `keyspan up --faults`.';
-    throw new KeyspanError('UnsupportedOperationException', sentence);
+    const message = 'Fault injection needs `keyspan up --faults`.';
+    throw new KeyspanError('UnsupportedOperationException', message);
   }
   if (principal.type !== 'Account') {
     throw new KeyspanError('AccessDeniedException', 'Only the account root can inject faults.');
@@ -44,9 +44,9 @@ async function addFault(control: FaultControl, params: unknown): Promise<{ Id: n
     const { Hsm, Rule } = addRequest(params);
     return { Id: await control.add(Hsm, Rule) };
   } catch (error) {
-    const isForm = error instanceof FormError;
+    const isSchemaError = error instanceof SchemaError;
     const isUsage = error instanceof KeyspanError && error.code === 'KeyspanUsage';
-    if (isForm || isUsage) throw new KeyspanError('ValidationException', error.message);
+    if (isSchemaError || isUsage) throw new KeyspanError('ValidationException', error.message);
     throw error;
   }
 }

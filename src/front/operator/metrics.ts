@@ -32,7 +32,7 @@ export async function serveMetrics(
 }
 
 /** Serves `http://127.0.0.1:PORT/metrics`. */
-export class MetricsDoor {
+export class MetricsServer {
   readonly #server: Server;
 
   constructor(metrics: Metrics, log: Logger) {
@@ -53,8 +53,8 @@ export class MetricsDoor {
     try {
       await listen(this.#server, { port, host: ADDRESS });
     } catch (cause) {
-      const sentence = `Cannot listen on metrics port ${port} of ${ADDRESS}.`;
-      throw new KeyspanError('KeyspanConfig', sentence, { cause });
+      const message = `Cannot listen on metrics port ${port} of ${ADDRESS}.`;
+      throw new KeyspanError('KeyspanConfig', message, { cause });
     }
     const address = this.#server.address() as AddressInfo;
     return `http://${ADDRESS}:${address.port}/metrics`;

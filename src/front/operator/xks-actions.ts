@@ -14,7 +14,7 @@ interface XksActionsOptions {
   /** @throws KeyspanError KeyspanRefused if the installation has no cluster of its own */
   readonly cluster: () => Pick<RunningCluster, 'login' | 'logout'>;
   /** simulated time, in milliseconds since 1970 */
-  readonly civil: () => number;
+  readonly simulated: () => number;
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
@@ -22,8 +22,8 @@ export type XksAction = Extract<keyof AdminHandlers, `Xks${string}`>;
 
 /** The operator's actions on the tenants of the XKS proxy. */
 export function xksHandlers(options: XksActionsOptions): Pick<AdminHandlers, XksAction> {
-  const { tenants, changed, cluster, civil, events } = options;
-  const tell = (action: string, target: string): void => {
+  const { tenants, changed, cluster, simulated, events } = options;
+  const recordChange = (action: string, target: string): void => {
     changed();
     events.operatorEvent({ action, target });
   };
@@ -33,9 +33,9 @@ export function xksHandlers(options: XksActionsOptions): Pick<AdminHandlers, Xks
       if (user) await checkLogin(cluster(), username, user.password);
       const password = user && Buffer.from(user.password);
       const terms = { uriPath: path, user: username, password, policy };
-      const { id, secret } = await tenants.create(terms, civil());
+      const { id, secret } = await tenants.create(terms, simulated());
       wipe(password);
-      tell('xks credential create', `${id} ${path}`);
+      recordChange('xks credential create', `${id} ${path}`);
       return {
         XksProxyUriPath: path,
         XksProxyAuthenticationCredential: {
@@ -44,23 +44,23 @@ export function xksHandlers(options: XksActionsOptions): Pick<AdminHandlers, Xks
         },
       };
     },
-    XksCredentialList: async () => ({ tenants: tenants.all().map(statusOf) }),
+    XksCredentialList: async () => ({ tenants: tenants.all().map(toTenantStatus) }),
     XksCredentialDelete: async ({ accessKeyId }) => {
       if (!(await tenants.delete(accessKeyId))) {
         throw new KeyspanError('KeyspanUsage', `There is no XKS credential ${accessKeyId}.`);
       }
-      tell('xks credential delete', accessKeyId);
+      recordChange('xks credential delete', accessKeyId);
       return { accessKeyId };
     },
     XksPolicySet: async ({ path, policy }) => {
       await tenants.setPolicy(path, policy);
-      tell('xks policy', path);
+      recordChange('xks policy', path);
       return { path };
     },
   };
 }
 
-const statusOf = ({
+const toTenantStatus = ({
   uriPath: path,
   user,
   policyText,

@@ -5,7 +5,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import { mechanismsOf } from '../../protocol/p11/mechanism.js';
+import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import type { Catalogs } from './catalog.js';
 import { fail } from './failure.js';
@@ -14,7 +14,7 @@ import {
   isInFips,
   MECHANISMS,
   mechanismsFor,
-  type MechanismFacts,
+  type MechanismInfo,
   type Profile,
 } from '../../protocol/p11/mechanism-table.js';
 import { P11Session } from './session.js';
@@ -53,7 +53,7 @@ export class Application {
   readonly budget = new InputBudget();
   readonly sessions = new Map<number, P11Session>();
   readonly #views = new Map<number, TokenView>();
-  #mechanisms: readonly MechanismFacts[] | undefined;
+  #mechanisms: readonly MechanismInfo[] | undefined;
   #nextSession = 1;
   isInitialized = false;
   /**
@@ -84,9 +84,10 @@ export class Application {
   }
 
   /** The HSM mechanisms that this client's protocol version can carry. */
-  get #offered(): readonly MechanismFacts[] {
+  get #offered(): readonly MechanismInfo[] {
     const { version } = this;
-    const carried = version === P11_DIALECT ? new Set(MECHANISMS.keys()) : mechanismsOf(version);
+    const carried =
+      version === P11_DIALECT ? new Set(MECHANISMS.keys()) : getStockMechanisms(version);
     return (this.#mechanisms ??= mechanismsFor(this.options.profile, carried));
   }
 
@@ -94,7 +95,7 @@ export class Application {
    * The mechanisms of a token.
    * @throws P11Failure SLOT_ID_INVALID
    */
-  mechanismsAt(slot: number): readonly MechanismFacts[] {
+  mechanismsAt(slot: number): readonly MechanismInfo[] {
     const isFips = this.slot(slot).cluster.record.mode === 'FIPS';
     return isFips ? this.#offered.filter(isInFips) : this.#offered;
   }
@@ -116,7 +117,7 @@ export class Application {
     return session;
   }
 
-  sessionsOf(slot: number): P11Session[] {
+  listSessions(slot: number): P11Session[] {
     return [...this.sessions.values()].filter((one) => one.slot === slot);
   }
 
@@ -128,15 +129,15 @@ export class Application {
     session.cancel();
     this.sessions.delete(session.handle);
     const { view } = session;
-    if (this.sessionsOf(session.slot).length === 0) return view.logout();
-    for (const object of view.ownOf(session.handle)) {
+    if (this.listSessions(session.slot).length === 0) return view.logout();
+    for (const object of view.listSessionObjects(session.handle)) {
       view.forget(object.id);
       const call = this.call();
-      const { session: line } = view;
-      line
+      const { session: clusterSession } = view;
+      clusterSession
         .run('key-drop', { keyId: object.id }, call, object.id)
         .catch(() => undefined)
-        .finally(() => line.removeSessionKey(object.id));
+        .finally(() => clusterSession.removeSessionKey(object.id));
     }
   }
 

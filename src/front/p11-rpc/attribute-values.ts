@@ -1,9 +1,9 @@
 import { asBuffer } from '../../core/bytes.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import { octetString } from '../../core/der.js';
-import { pointOf, publicKeyOf, rsaPartsOf } from '../../core/spki.js';
+import { extractPublicKeyBits, importPublicKey, extractRsaParts } from '../../core/spki.js';
 import { CURVES } from '../../core/curves.js';
-import { ckpOf } from '../../core/post-quantum.js';
+import { getCkp } from '../../core/post-quantum.js';
 import { attributeKind, type P11Attribute, type P11Value } from '../../protocol/p11/attributes.js';
 import type { KeyObject } from '../../protocol/hsm/key-frames.js';
 import { FLAGS, hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
@@ -40,14 +40,14 @@ const constant =
     value;
 
 /** Returns the raw value of an attribute that is stored verbatim. */
-function extraOf({ facts }: KnownObject, type: number): Uint8Array | undefined {
-  return facts.object.extra?.[String(type)];
+function getExtra({ info }: KnownObject, type: number): Uint8Array | undefined {
+  return info.object.extra?.[String(type)];
 }
 
 const kept =
   (type: number, otherwise: P11Value | Unreadable = EMPTY): Read =>
   (object) => {
-    const bytes = extraOf(object, type);
+    const bytes = getExtra(object, type);
     return bytes === undefined ? otherwise : decodeExtra(type, bytes);
   };
 const keep = (...types: readonly number[]): [number, Read][] =>
@@ -57,7 +57,7 @@ const keep = (...types: readonly number[]): [number, Read][] =>
 const recovers =
   (type: number, use: FlagName): Read =>
   (object) =>
-    object.has(use) && extraOf(object, type)?.[0] === 1;
+    object.has(use) && getExtra(object, type)?.[0] === 1;
 
 /** Encodes a value for `extra`: numbers are little-endian in 8 bytes, as in the client's memory. */
 export function encodeExtra(value: P11Value): Uint8Array {
@@ -79,10 +79,10 @@ function decodeExtra(type: number, bytes: Uint8Array): P11Value {
   return kind === 'ulong' ? (numbers[0] ?? UNAVAILABLE) : numbers;
 }
 
-const templateOf =
+const readTemplate =
   (name: 'wrapTemplate' | 'unwrapTemplate'): Read =>
-  ({ facts }) => {
-    const template = facts.object[name];
+  ({ info }) => {
+    const template = info.object[name];
     if (!template) return 'absent';
     const set = Object.entries(FLAGS).filter(([one]) => hasFlag(template.mask, one as FlagName));
     return set.map(([one, { cka }]): P11Attribute => ({
@@ -91,11 +91,11 @@ const templateOf =
     }));
   };
 
-const spkiOf = ({ facts }: KnownObject): Uint8Array | undefined => facts.object.public;
+const getSpki = ({ info }: KnownObject): Uint8Array | undefined => info.object.public;
 const fromSpki =
   (read: (spki: Uint8Array) => P11Value): Read =>
   (object) => {
-    const spki = spkiOf(object);
+    const spki = getSpki(object);
     return spki ? read(spki) : 'absent';
   };
 
@@ -109,23 +109,23 @@ const KEY_TYPES: Readonly<Record<KeyObject['type'], number>> = {
   'ml-kem': CKK.ML_KEM,
   none: CKK.GENERIC_SECRET,
 };
-const keyType = ({ facts }: KnownObject): number =>
-  facts.object.curve === 'ed25519' ? CKK.EC_EDWARDS : KEY_TYPES[facts.object.type];
+const keyType = ({ info }: KnownObject): number =>
+  info.object.curve === 'ed25519' ? CKK.EC_EDWARDS : KEY_TYPES[info.object.type];
 
 /** A key's secret value, which an HSM reveals only if the key is extractable and not sensitive. */
 const secretValue: Read = (object) =>
   object.has('sensitive') || !object.has('extractable') ? 'sensitive' : 'content';
 
 function modulusBits(spki: Uint8Array): number {
-  const key = publicKeyOf(spki);
+  const key = importPublicKey(spki);
   return key.asymmetricKeyDetails?.modulusLength ?? 0;
 }
 
 const COMMON: readonly [number, Read][] = [
-  [CKA.CLASS, ({ facts }) => CLASSES[facts.object.class]],
+  [CKA.CLASS, ({ info }) => CLASSES[info.object.class]],
   ...flags('token', 'private', 'modifiable', 'destroyable'),
   [CKA.COPYABLE, kept(CKA.COPYABLE, true)],
-  [CKA.LABEL, ({ facts }) => extraLabel(facts.object) ?? Buffer.from(facts.label, 'utf8')],
+  [CKA.LABEL, ({ info }) => extraLabel(info.object) ?? Buffer.from(info.label, 'utf8')],
 ];
 
 const extraLabel = ({ extra }: KeyObject): Uint8Array | undefined => extra?.[String(CKA.LABEL)];
@@ -133,7 +133,7 @@ const extraLabel = ({ extra }: KeyObject): Uint8Array | undefined => extra?.[Str
 const KEY: readonly [number, Read][] = [
   ...COMMON,
   [CKA.KEY_TYPE, keyType],
-  [CKA.ID, ({ facts }) => facts.object.id],
+  [CKA.ID, ({ info }) => info.object.id],
   ...keep(CKA.START_DATE, CKA.END_DATE),
   ...flags('derive', 'local'),
   [CKA.KEY_GEN_MECHANISM, kept(CKA.KEY_GEN_MECHANISM, UNAVAILABLE)],
@@ -141,17 +141,17 @@ const KEY: readonly [number, Read][] = [
 ];
 
 const RSA_PUBLIC: readonly [number, Read][] = [
-  [CKA.MODULUS, fromSpki((spki) => rsaPartsOf(spki).n)],
-  [CKA.PUBLIC_EXPONENT, fromSpki((spki) => rsaPartsOf(spki).e)],
+  [CKA.MODULUS, fromSpki((spki) => extractRsaParts(spki).n)],
+  [CKA.PUBLIC_EXPONENT, fromSpki((spki) => extractRsaParts(spki).e)],
 ];
 const EC_PARAMS: [number, Read] = [
   CKA.EC_PARAMS,
-  ({ facts }) => (facts.object.curve ? CURVES[facts.object.curve].parameters : 'absent'),
+  ({ info }) => (info.object.curve ? CURVES[info.object.curve].parameters : 'absent'),
 ];
 
 const PARAMETER_SET: [number, Read] = [
   CKA.PARAMETER_SET,
-  ({ facts }) => (facts.object.parameterSet ? ckpOf(facts.object.parameterSet) : 'absent'),
+  ({ info }) => (info.object.parameterSet ? getCkp(info.object.parameterSet) : 'absent'),
 ];
 
 const PUBLIC: readonly [number, Read][] = [
@@ -159,7 +159,7 @@ const PUBLIC: readonly [number, Read][] = [
   ...keep(CKA.SUBJECT),
   ...flags('encrypt', 'verify', 'wrap', 'trusted'),
   [CKA.VERIFY_RECOVER, recovers(CKA.VERIFY_RECOVER, 'verify')],
-  [CKA.WRAP_TEMPLATE, templateOf('wrapTemplate')],
+  [CKA.WRAP_TEMPLATE, readTemplate('wrapTemplate')],
   [CKA.PUBLIC_KEY_INFO, fromSpki((spki) => spki)],
 ];
 const SECRETS = ['sensitive', 'extractable', 'always-sensitive', 'never-extractable'] as const;
@@ -169,19 +169,19 @@ const PRIVATE: readonly [number, Read][] = [
   ...flags(...SECRETS, 'decrypt', 'sign', 'unwrap', 'wrap-with-trusted'),
   [CKA.SIGN_RECOVER, recovers(CKA.SIGN_RECOVER, 'sign')],
   [CKA.ALWAYS_AUTHENTICATE, constant(false)],
-  [CKA.UNWRAP_TEMPLATE, templateOf('unwrapTemplate')],
+  [CKA.UNWRAP_TEMPLATE, readTemplate('unwrapTemplate')],
   [CKA.PUBLIC_KEY_INFO, fromSpki((spki) => spki)],
 ];
 const SECRET: readonly [number, Read][] = [
   ...KEY,
   ...flags(...SECRETS, 'encrypt', 'decrypt', 'sign', 'verify', 'wrap', 'unwrap'),
   ...flags('trusted', 'wrap-with-trusted'),
-  [CKA.CHECK_VALUE, ({ facts }) => facts.object.check ?? EMPTY],
-  [CKA.WRAP_TEMPLATE, templateOf('wrapTemplate')],
-  [CKA.UNWRAP_TEMPLATE, templateOf('unwrapTemplate')],
+  [CKA.CHECK_VALUE, ({ info }) => info.object.check ?? EMPTY],
+  [CKA.WRAP_TEMPLATE, readTemplate('wrapTemplate')],
+  [CKA.UNWRAP_TEMPLATE, readTemplate('unwrapTemplate')],
   [CKA.VALUE, secretValue],
 ];
-const VALUE_LEN: [number, Read] = [CKA.VALUE_LEN, ({ facts }) => facts.object.length];
+const VALUE_LEN: [number, Read] = [CKA.VALUE_LEN, ({ info }) => info.object.length];
 const RSA_SECRETS = [
   CKA.PRIVATE_EXPONENT,
   CKA.PRIME_1,
@@ -196,7 +196,7 @@ const CERTIFICATE: readonly [number, Read][] = [
   [CKA.TRUSTED, constant(false)],
   [CKA.CERTIFICATE_CATEGORY, kept(CKA.CERTIFICATE_CATEGORY, 0)],
   [CKA.JAVA_MIDP_SECURITY_DOMAIN, kept(CKA.JAVA_MIDP_SECURITY_DOMAIN, 0)],
-  [CKA.ID, ({ facts }) => facts.object.id],
+  [CKA.ID, ({ info }) => info.object.id],
   [CKA.VALUE, () => 'content'],
   ...keep(CKA.START_DATE, CKA.END_DATE, CKA.SUBJECT, CKA.ISSUER, CKA.SERIAL_NUMBER, CKA.URL),
   ...keep(CKA.CHECK_VALUE, CKA.HASH_OF_SUBJECT_PUBLIC_KEY, CKA.HASH_OF_ISSUER_PUBLIC_KEY),
@@ -214,7 +214,7 @@ const TABLES: Readonly<Record<string, Table>> = {
   'public-key ec': new Map([
     ...PUBLIC,
     EC_PARAMS,
-    [CKA.EC_POINT, fromSpki((spki) => octetString(pointOf(spki)))],
+    [CKA.EC_POINT, fromSpki((spki) => octetString(extractPublicKeyBits(spki)))],
   ]),
   'private-key rsa': new Map([
     ...PRIVATE,
@@ -222,7 +222,11 @@ const TABLES: Readonly<Record<string, Table>> = {
     ...RSA_SECRETS.map((type): [number, Read] => [type, secretValue]),
   ]),
   'private-key ec': new Map([...PRIVATE, EC_PARAMS, [CKA.VALUE, secretValue]]),
-  'public-key ml-dsa': new Map([...PUBLIC, PARAMETER_SET, [CKA.VALUE, fromSpki(pointOf)]]),
+  'public-key ml-dsa': new Map([
+    ...PUBLIC,
+    PARAMETER_SET,
+    [CKA.VALUE, fromSpki(extractPublicKeyBits)],
+  ]),
   'private-key ml-dsa': new Map([
     ...PRIVATE,
     PARAMETER_SET,
@@ -237,31 +241,31 @@ const TABLES: Readonly<Record<string, Table>> = {
   'data none': new Map(DATA),
 };
 
-const tableOf = ({ facts }: KnownObject): Table =>
-  TABLES[`${facts.object.class} ${facts.object.type}`] ?? new Map();
+const getAttributeTable = ({ info }: KnownObject): Table =>
+  TABLES[`${info.object.class} ${info.object.type}`] ?? new Map();
 
 /**
  * Returns the value of an attribute, or the reason why it is not available here. `absent`: this
  * kind of object has no such attribute. `sensitive`: it is never revealed. `content`: it is part of
  * the object's value, which must be fetched from an HSM.
  */
-export function attributeOf(object: KnownObject, type: number): P11Value | Unreadable {
+export function getAttribute(object: KnownObject, type: number): P11Value | Unreadable {
   const known = object.values.get(type);
   if (known !== undefined) return known;
-  const read = tableOf(object).get(type);
-  const value = read ? read(object) : (vendorOf(object, type) ?? 'absent');
+  const read = getAttributeTable(object).get(type);
+  const value = read ? read(object) : (getVendorAttribute(object, type) ?? 'absent');
   object.values.set(type, value);
   return value;
 }
 
 /** CKA_VENDOR_DEFINED: applications may store custom attributes with this type or higher. */
 const VENDOR = 0x8000_0000;
-const vendorOf = (object: KnownObject, type: number): P11Value | undefined =>
-  type >= VENDOR ? extraOf(object, type) : undefined;
+const getVendorAttribute = (object: KnownObject, type: number): P11Value | undefined =>
+  type >= VENDOR ? getExtra(object, type) : undefined;
 
 /** Whether an object of this kind can have the attribute. */
-export const isAttributeOf = (object: KnownObject, type: number): boolean =>
-  tableOf(object).has(type) || type >= VENDOR;
+export const supportsAttribute = (object: KnownObject, type: number): boolean =>
+  getAttributeTable(object).has(type) || type >= VENDOR;
 
 export function sameValue(a: P11Value, b: P11Value): boolean {
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;

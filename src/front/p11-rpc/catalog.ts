@@ -7,7 +7,7 @@ import { SharedRead } from '../../core/tasks/shared-read.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import { hasFlag } from '../../protocol/hsm/objects.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
-import { attributeOf } from './attribute-values.js';
+import { getAttribute } from './attribute-values.js';
 import { KnownObject } from './known-object.js';
 
 /** Reads from the HSMs the objects that one user can see. */
@@ -17,7 +17,7 @@ export type ObjectSource = (page: PageRequest, call: Call) => Promise<ObjectPage
 const INDEXED = [CKA.LABEL, CKA.ID] as const;
 type AttributeIndex = Map<string, Set<KnownObject>>;
 
-const indexKeyOf = (value: Uint8Array): string =>
+const toIndexKey = (value: Uint8Array): string =>
   Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1');
 
 /**
@@ -65,7 +65,7 @@ export class Catalog {
   candidates(values: ReadonlyMap<number, P11Value>): Iterable<KnownObject> {
     for (const [type, index] of this.#indexes) {
       const value = values.get(type);
-      if (value instanceof Uint8Array) return index.get(indexKeyOf(value)) ?? [];
+      if (value instanceof Uint8Array) return index.get(toIndexKey(value)) ?? [];
     }
     return this.#objects.values();
   }
@@ -88,10 +88,10 @@ export class Catalog {
     for (;;) {
       const page = { limit: LIMITS.p11_object_page_max, ...(after !== undefined && { after }) };
       const { objects, more } = await source(page, call);
-      for (const facts of objects) {
-        this.#put(facts);
-        seen.add(facts.id);
-        after = facts.object.reference;
+      for (const info of objects) {
+        this.#put(info);
+        seen.add(info.id);
+        after = info.object.reference;
       }
       if (!more || objects.length === 0) break;
     }
@@ -105,24 +105,24 @@ export class Catalog {
       const part = ids.slice(at, at + limit);
       const { objects } = await source({ ids: part, limit }, call);
       const found = new Set(objects.map(({ id }) => id));
-      for (const facts of objects) this.#put(facts);
+      for (const info of objects) this.#put(info);
       for (const id of part) if (!found.has(id)) this.#drop(id);
     }
   }
 
   /** Caches an object, unless it is a session object, which belongs to one connection. */
-  #put(facts: KeyInfo): void {
-    if (!hasFlag(facts.object.flags, 'token')) return;
-    const known = this.#objects.get(facts.id);
-    if (known?.facts.revision === facts.revision) return;
-    if (known) this.#drop(facts.id);
-    const object = new KnownObject(facts);
-    this.#objects.set(facts.id, object);
-    this.#references.set(facts.object.reference, object);
+  #put(info: KeyInfo): void {
+    if (!hasFlag(info.object.flags, 'token')) return;
+    const known = this.#objects.get(info.id);
+    if (known?.info.revision === info.revision) return;
+    if (known) this.#drop(info.id);
+    const object = new KnownObject(info);
+    this.#objects.set(info.id, object);
+    this.#references.set(info.object.reference, object);
     for (const [type, index] of this.#indexes) {
-      const value = attributeOf(object, type);
+      const value = getAttribute(object, type);
       if (!(value instanceof Uint8Array)) continue;
-      const word = indexKeyOf(value);
+      const word = toIndexKey(value);
       const same = index.get(word);
       if (same) same.add(object);
       else index.set(word, new Set([object]));
@@ -133,12 +133,12 @@ export class Catalog {
     const object = this.#objects.get(id);
     if (!object) return;
     this.#objects.delete(id);
-    const { reference } = object.facts.object;
+    const { reference } = object.info.object;
     if (this.#references.get(reference) === object) this.#references.delete(reference);
     for (const [type, index] of this.#indexes) {
-      const value = attributeOf(object, type);
+      const value = getAttribute(object, type);
       if (!(value instanceof Uint8Array)) continue;
-      const word = indexKeyOf(value);
+      const word = toIndexKey(value);
       index.get(word)?.delete(object);
       if (index.get(word)?.size === 0) index.delete(word);
     }

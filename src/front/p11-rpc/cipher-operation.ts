@@ -5,7 +5,7 @@ import { fail } from './failure.js';
 import type { KnownObject } from './known-object.js';
 import type { InputBudget } from './hsm-stream.js';
 import { keyBytes } from './key-use.js';
-import { blockBytes, type MechanismFacts } from '../../protocol/p11/mechanism-table.js';
+import { blockBytes, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { FrameMechanism } from '../../protocol/p11/hsm-mechanism.js';
 import { IV_BYTES, type TokenView } from './token-view.js';
 
@@ -17,7 +17,7 @@ const CHUNK = LIMITS.p11_chunk_max_bytes - (LIMITS.p11_chunk_max_bytes % 16);
 export interface CipherOptions {
   readonly view: TokenView;
   readonly key: KnownObject;
-  readonly facts: MechanismFacts;
+  readonly info: MechanismInfo;
   readonly mechanism: FrameMechanism;
   readonly direction: 'encrypt' | 'decrypt';
   readonly budget: InputBudget;
@@ -45,7 +45,7 @@ export class CipherOperation {
 
   constructor(options: CipherOptions) {
     this.#options = options;
-    this.#block = blockBytes(options.facts);
+    this.#block = blockBytes(options.info);
     this.#iv = options.mechanism.iv;
   }
 
@@ -55,22 +55,22 @@ export class CipherOperation {
   }
 
   /** The maximum output length if `bytes` more input is processed and the operation is finished. */
-  lengthOf(bytes: number): number {
-    const { facts, key, direction } = this.#options;
+  getOutputLength(bytes: number): number {
+    const { info, key, direction } = this.#options;
     if (this.#result) return this.#result.length;
-    if (facts.family === 'rsa') return keyBytes(key);
+    if (info.family === 'rsa') return keyBytes(key);
     const all = this.#heldBytes + bytes;
-    if (facts.pieces === 'gathered') {
+    if (info.pieces === 'gathered') {
       return direction === 'encrypt' ? all + this.#overhead : Math.max(0, all - this.#overhead);
     }
-    if (!facts.unpadded) return all;
+    if (!info.unpadded) return all;
     return direction === 'encrypt' ? all - (all % this.#block) + this.#block : all;
   }
 
   /** The output length of an update with `bytes` more input. */
-  lengthOfUpdate(bytes: number): number {
-    const { facts } = this.#options;
-    if (facts.pieces === 'gathered') return 0;
+  getUpdateOutputLength(bytes: number): number {
+    const { info } = this.#options;
+    if (info.pieces === 'gathered') return 0;
     const all = this.#heldBytes + bytes;
     const back = this.#holdsBack && all % this.#block === 0 && all > 0 ? this.#block : 0;
     return all - (all % this.#block) - back;
@@ -78,8 +78,8 @@ export class CipherOperation {
 
   /** Whether the last block must be held back because it may contain the padding. */
   get #holdsBack(): boolean {
-    const { facts, direction } = this.#options;
-    return facts.unpadded !== undefined && direction === 'decrypt';
+    const { info, direction } = this.#options;
+    return info.unpadded !== undefined && direction === 'decrypt';
   }
 
   /** Processes all data in a single part. */
@@ -93,9 +93,9 @@ export class CipherOperation {
    * variant, the IV.
    */
   get #overhead(): number {
-    const { facts, mechanism } = this.#options;
-    if (facts.pieces !== 'gathered') return 0;
-    return (mechanism.tagBits ?? 0) / 8 + (facts.type === CKM.CLOUDHSM_AES_GCM ? IV_BYTES : 0);
+    const { info, mechanism } = this.#options;
+    if (info.pieces !== 'gathered') return 0;
+    return (mechanism.tagBits ?? 0) / 8 + (info.type === CKM.CLOUDHSM_AES_GCM ? IV_BYTES : 0);
   }
 
   /** The maximum input of one operation in bytes. */
@@ -109,9 +109,9 @@ export class CipherOperation {
    * have produced.
    */
   #isValidLength(bytes: number): boolean {
-    const { facts, key, direction } = this.#options;
+    const { info, key, direction } = this.#options;
     if (direction === 'encrypt') return true;
-    switch (facts.type) {
+    switch (info.type) {
       case CKM.RSA_X_509:
         return bytes <= keyBytes(key);
       case CKM.RSA_PKCS:
@@ -123,22 +123,22 @@ export class CipherOperation {
       case CKM.AES_CTR:
         return true;
       default:
-        return bytes % this.#block === 0 && (bytes > 0 || !facts.unpadded);
+        return bytes % this.#block === 0 && (bytes > 0 || !info.unpadded);
     }
   }
 
   async #whole(data: Uint8Array, call: Call): Promise<Uint8Array> {
-    const { facts, dataMax } = this.#options;
+    const { info, dataMax } = this.#options;
     if (!this.#isValidLength(data.length)) throw this.#lengthFailure();
     if (data.length <= this.#inputMax) return await this.#run(this.#options.mechanism, data, call);
-    if (facts.pieces !== 'blocks' || dataMax) throw this.#lengthFailure();
+    if (info.pieces !== 'blocks' || dataMax) throw this.#lengthFailure();
     const first = await this.update(data, call);
     return Buffer.concat([first, await this.final(call)]);
   }
 
   /** Whether the mechanism supports multi-part operations. */
   get takesPieces(): boolean {
-    return this.#options.facts.pieces !== 'never';
+    return this.#options.info.pieces !== 'never';
   }
 
   /**
@@ -148,7 +148,7 @@ export class CipherOperation {
   async update(data: Uint8Array, call: Call): Promise<Uint8Array> {
     if (!this.takesPieces) throw fail('FUNCTION_NOT_SUPPORTED');
     this.isMultiPart = true;
-    const ready = this.lengthOfUpdate(data.length);
+    const ready = this.getUpdateOutputLength(data.length);
     this.#hold(data);
     if (ready === 0) return EMPTY;
     const all = Buffer.concat(this.#held);
@@ -165,20 +165,20 @@ export class CipherOperation {
   }
 
   async #final(call: Call): Promise<Uint8Array> {
-    const { facts, mechanism, direction } = this.#options;
+    const { info, mechanism, direction } = this.#options;
     const rest = Buffer.concat(this.#held);
     this.#release();
-    if (facts.pieces === 'gathered') {
+    if (info.pieces === 'gathered') {
       if (!this.#isValidLength(rest.length)) throw this.#lengthFailure();
       return await this.#run(mechanism, rest, call);
     }
-    if (facts.unpadded) {
+    if (info.unpadded) {
       const isPadded = direction === 'decrypt' && rest.length !== this.#block;
       if (isPadded) throw fail('ENCRYPTED_DATA_LEN_RANGE');
       return await this.#run({ ...mechanism, iv: this.#iv }, rest, call);
     }
     if (rest.length === 0) return EMPTY;
-    if (facts.type !== CKM.AES_CTR) throw this.#lengthFailure();
+    if (info.type !== CKM.AES_CTR) throw this.#lengthFailure();
     return await this.#run({ ...mechanism, iv: this.#iv }, rest, call);
   }
 
@@ -195,9 +195,9 @@ export class CipherOperation {
 
   /** Processes whole blocks, in as many operations as necessary. */
   async #blocks(data: Buffer, call: Call): Promise<Uint8Array> {
-    const { mechanism, facts, direction } = this.#options;
+    const { mechanism, info, direction } = this.#options;
     // use the unpadded mechanism, because only the final operation pads
-    const { type, unpadded = type } = facts;
+    const { type, unpadded = type } = info;
     const made: Uint8Array[] = [];
     for (let at = 0; at < data.length; at += CHUNK) {
       const part = data.subarray(at, at + CHUNK);
@@ -205,7 +205,7 @@ export class CipherOperation {
       const out = await this.#run(by, part, call);
       made.push(out);
       if (type === CKM.AES_CTR) this.#count(part.length / COUNTER_BYTES);
-      if (facts.parameter === 'iv') {
+      if (info.parameter === 'iv') {
         const chained = direction === 'encrypt' ? out : part;
         this.#iv = Uint8Array.from(chained.subarray(chained.length - this.#block));
       }
@@ -225,13 +225,13 @@ export class CipherOperation {
   async #run(mechanism: FrameMechanism, data: Uint8Array, call: Call): Promise<Uint8Array> {
     const { view, key, direction } = this.#options;
     const fields = { keyId: key.id, direction, mechanism, data };
-    return (await view.line.run('p11-cipher', fields, call, key.id)).data;
+    return (await view.runner.run('p11-cipher', fields, call, key.id)).data;
   }
 
   #hold(data: Uint8Array): void {
     if (data.length === 0) return;
     if (
-      this.#options.facts.pieces === 'gathered' &&
+      this.#options.info.pieces === 'gathered' &&
       this.#heldBytes + data.length > this.#inputMax
     ) {
       throw this.#lengthFailure();

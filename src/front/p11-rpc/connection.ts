@@ -166,14 +166,14 @@ export class P11Connection {
     const { code } = frame;
     const request = readRequest(frame.body, version);
     if (version === P11_DIALECT && isQuiet(frame)) this.#quiet.add(code);
-    const session = this.#sessionOf(request);
+    const session = this.#findSession(request);
     const running = session?.tail
       ? this.#queue(session.tail, () => this.#run(code, request))
       : this.#run(code, request);
     if (running) this.#track(running, session, frame.body.length);
   }
 
-  #sessionOf({ call, args }: P11Request): P11Session | undefined {
+  #findSession({ call, args }: P11Request): P11Session | undefined {
     if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return undefined;
     const [handle] = args;
     return typeof handle === 'number' ? this.#application?.sessions.get(handle) : undefined;
@@ -223,9 +223,9 @@ export class P11Connection {
   /** Audits a call, whether it succeeds or not. */
   #audit(request: P11Request, values: Promise<unknown>): void {
     const begin = monotonic();
-    const view = this.#sessionOf(request)?.view;
+    const view = this.#findSession(request)?.view;
     const principal = view?.user === undefined ? 'nobody' : view.session.username;
-    const tell = (code?: string): void =>
+    const record = (code?: string): void =>
       this.#options.events.requestEvent({
         requestId: newRequestId(),
         door: 'pkcs11',
@@ -236,8 +236,8 @@ export class P11Connection {
         latencyMs: monotonic() - begin,
       });
     values.then(
-      () => tell(),
-      (error: unknown) => tell(ckrName(returnValue(error) ?? CKR.GENERAL_ERROR)),
+      () => record(),
+      (error: unknown) => record(ckrName(returnValue(error) ?? CKR.GENERAL_ERROR)),
     );
   }
 
@@ -253,7 +253,7 @@ export class P11Connection {
     const handler = isUnsupported || isExcluded ? undefined : HANDLERS[call];
     if (!handler) throw fail('FUNCTION_NOT_SUPPORTED');
     if (refusal !== undefined) throw new P11Failure(refusal);
-    const session = READS_OBJECTS.has(call as P11CallName) ? this.#sessionOf(request) : undefined;
+    const session = READS_OBJECTS.has(call as P11CallName) ? this.#findSession(request) : undefined;
     const refreshing = session?.view.refresh(application.call());
     if (refreshing) return refreshing.then(() => handler(application, args));
     return handler(application, args);

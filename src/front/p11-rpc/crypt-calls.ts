@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { Call } from '../../core/call.js';
 import { CKM } from '../../core/pkcs11.js';
-import type { P11Room } from '../../protocol/p11/calls.js';
+import type { P11BufferSize } from '../../protocol/p11/calls.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { Application } from './application.js';
@@ -12,7 +12,7 @@ import type { Handlers } from './handlers.js';
 import { keyFor } from './key-use.js';
 import { CKF_MECHANISM, dataMaxIn } from '../../protocol/p11/mechanism-table.js';
 import type { FrameMechanism } from '../../protocol/p11/hsm-mechanism.js';
-import { factsOf, frameMechanism, needsIv } from './parameters.js';
+import { getMechanismInfo, frameMechanism, needsIv } from './parameters.js';
 import type { Operations, P11Session } from './session.js';
 import { SignOperation } from './sign-operation.js';
 import type { TokenView } from './token-view.js';
@@ -87,12 +87,12 @@ function prepare(
   if (known instanceof CipherOperation && known.isFinished) session.end(kind);
   if (operations[kind]) throw fail('OPERATION_ACTIVE');
   const { profile } = application.options;
-  const facts = factsOf(mechanism, profile);
-  const held = keyFor(view, key, facts, kind);
-  const converted = frameMechanism(kind === 'verify' ? unhedged(mechanism) : mechanism, facts);
-  const dataMax = application.version === P11_DIALECT ? dataMaxIn(profile, facts) : undefined;
-  const given = { view, key: held, facts, budget: application.budget, dataMax };
-  view.line.wakeUp?.(held.id);
+  const info = getMechanismInfo(mechanism, profile);
+  const held = keyFor(view, key, info, kind);
+  const converted = frameMechanism(kind === 'verify' ? unhedged(mechanism) : mechanism, info);
+  const dataMax = application.version === P11_DIALECT ? dataMaxIn(profile, info) : undefined;
+  const given = { view, key: held, info, budget: application.budget, dataMax };
+  view.runner.wakeUp?.(held.id);
   const start = (by: FrameMechanism): void => {
     if (kind === 'encrypt' || kind === 'decrypt') {
       operations[kind] = new CipherOperation({ ...given, mechanism: by, direction: kind });
@@ -135,9 +135,10 @@ function wholeOperation<K extends Kind>(session: P11Session, kind: K): NonNullab
 }
 
 /** Whether a result fits into the caller's buffer. */
-const fits = (bytes: number, room: P11Room): room is number => room !== 'none' && bytes <= room;
+const fits = (bytes: number, capacity: P11BufferSize): capacity is number =>
+  capacity !== 'none' && bytes <= capacity;
 
-type Step = [number, Uint8Array | null, P11Room];
+type Step = [number, Uint8Array | null, P11BufferSize];
 /** The output, or only its length if it does not fit in the caller's buffer. */
 type Output = [Uint8Array | number];
 
@@ -149,35 +150,35 @@ function lastOutput(
   session: P11Session,
   kind: 'encrypt' | 'decrypt',
   made: Uint8Array,
-  room: P11Room,
+  capacity: P11BufferSize,
 ): Output {
-  if (!fits(made.length, room)) return [made.length];
+  if (!fits(made.length, capacity)) return [made.length];
   session.end(kind);
   return [made];
 }
 
 function cipherWhole(kind: 'encrypt' | 'decrypt') {
-  return async (application: Application, [handle, data, room]: Step): Promise<Output> => {
+  return async (application: Application, [handle, data, capacity]: Step): Promise<Output> => {
     const session = application.session(handle);
     const operation = wholeOperation(session, kind);
     const input = data ?? EMPTY;
-    const most = operation.lengthOf(input.length);
-    if (room === 'none' || (kind === 'encrypt' && room < most)) return [most];
+    const most = operation.getOutputLength(input.length);
+    if (capacity === 'none' || (kind === 'encrypt' && capacity < most)) return [most];
     const made = await step(session, kind, operation.whole(input, application.call()), false);
-    return lastOutput(session, kind, made, room);
+    return lastOutput(session, kind, made, capacity);
   };
 }
 
 function cipherUpdate(kind: 'encrypt' | 'decrypt') {
-  return async (application: Application, [handle, data, room]: Step): Promise<Output> => {
+  return async (application: Application, [handle, data, capacity]: Step): Promise<Output> => {
     const session = application.session(handle);
     const operation = session.activeOperation(kind);
     const input = data ?? EMPTY;
-    const length = operation.lengthOfUpdate(input.length);
+    const length = operation.getUpdateOutputLength(input.length);
     // protocol version 0 clients cannot distinguish NULL from an empty buffer. Applications pass an
     // empty buffer when they expect no output, so process the data
-    const isLengthQuery = room === 'none' && application.version > 0;
-    const isLengthAsked = isLengthQuery || (length > 0 && !fits(length, room));
+    const isLengthQuery = capacity === 'none' && application.version > 0;
+    const isLengthAsked = isLengthQuery || (length > 0 && !fits(length, capacity));
     if (isLengthAsked && operation.takesPieces) return [length];
     const made = await step(session, kind, operation.update(input, application.call()), false);
     return [made];
@@ -185,20 +186,23 @@ function cipherUpdate(kind: 'encrypt' | 'decrypt') {
 }
 
 function cipherFinal(kind: 'encrypt' | 'decrypt') {
-  return async (application: Application, [handle, room]: [number, P11Room]): Promise<Output> => {
+  return async (
+    application: Application,
+    [handle, capacity]: [number, P11BufferSize],
+  ): Promise<Output> => {
     const session = application.session(handle);
     const operation = session.activeOperation(kind);
-    const most = operation.lengthOf(0);
-    if (room === 'none' && most > 0) return [most];
-    if (kind === 'encrypt' && !fits(most, room) && most > 0) return [most];
+    const most = operation.getOutputLength(0);
+    if (capacity === 'none' && most > 0) return [most];
+    if (kind === 'encrypt' && !fits(most, capacity) && most > 0) return [most];
     const made = await step(session, kind, operation.final(application.call()), false);
-    if (made.length === 0 && room === 'none') {
+    if (made.length === 0 && capacity === 'none') {
       // this is either a length query or a final call with an empty buffer: protocol version 0
       // clients send both the same way, and accept an empty response to either
       operation.over();
       return [EMPTY];
     }
-    return lastOutput(session, kind, made, room);
+    return lastOutput(session, kind, made, capacity);
   };
 }
 
@@ -209,18 +213,18 @@ function cipherFinal(kind: 'encrypt' | 'decrypt') {
 async function result(
   application: Application,
   session: P11Session,
-  { kind, room, data }: { kind: 'sign' | 'digest'; room: P11Room; data?: Uint8Array },
+  { kind, capacity, data }: { kind: 'sign' | 'digest'; capacity: P11BufferSize; data?: Uint8Array },
 ): Promise<Output> {
   const operation = session.activeOperation(kind);
-  if (!fits(operation.length, room)) return [operation.length];
+  if (!fits(operation.length, capacity)) return [operation.length];
   return [await step(session, kind, operation.final(application.call(), data), true)];
 }
 
 function singlePart(kind: 'sign' | 'digest') {
-  return (application: Application, [handle, data, room]: Step): Promise<Output> => {
+  return (application: Application, [handle, data, capacity]: Step): Promise<Output> => {
     const session = application.session(handle);
     wholeOperation(session, kind);
-    return result(application, session, { kind, room, data: data ?? EMPTY });
+    return result(application, session, { kind, capacity, data: data ?? EMPTY });
   };
 }
 
@@ -237,8 +241,8 @@ function update(kind: 'sign' | 'verify' | 'digest') {
 }
 
 function final(kind: 'sign' | 'digest') {
-  return (application: Application, [handle, room]: [number, P11Room]): Promise<Output> =>
-    result(application, application.session(handle), { kind, room });
+  return (application: Application, [handle, capacity]: [number, P11BufferSize]): Promise<Output> =>
+    result(application, application.session(handle), { kind, capacity });
 }
 
 /** Calls that encrypt and decrypt. */
@@ -295,10 +299,10 @@ const DIGEST_CALLS: Handlers = {
     const session = application.session(handle);
     if (isCancel(session, 'digest', mechanism)) return [];
     if (session.operations.digest) throw fail('OPERATION_ACTIVE');
-    const facts = factsOf(mechanism, application.options.profile);
-    if ((facts.flags & CKF_MECHANISM.DIGEST) === 0) throw fail('MECHANISM_INVALID');
-    frameMechanism(mechanism, facts);
-    session.operations.digest = new DigestOperation(session.view, facts, application.budget);
+    const info = getMechanismInfo(mechanism, application.options.profile);
+    if ((info.flags & CKF_MECHANISM.DIGEST) === 0) throw fail('MECHANISM_INVALID');
+    frameMechanism(mechanism, info);
+    session.operations.digest = new DigestOperation(session.view, info, application.budget);
     return [];
   },
   C_Digest: singlePart('digest'),
@@ -308,11 +312,11 @@ const DIGEST_CALLS: Handlers = {
     const operation = session.activeOperation('digest');
     const { view } = session;
     const key = view.objectAt(at);
-    if (key?.facts.object.class !== 'secret-key') throw fail('KEY_HANDLE_INVALID');
+    if (key?.info.object.class !== 'secret-key') throw fail('KEY_HANDLE_INVALID');
     // only keys that could be revealed can be digested
     if (key.has('sensitive') || !key.has('extractable')) throw fail('KEY_INDIGESTIBLE');
     const call = application.call();
-    const { value } = await view.line.run('object-reveal', { keyId: key.id }, call, key.id);
+    const { value } = await view.runner.run('object-reveal', { keyId: key.id }, call, key.id);
     await step(session, 'digest', operation.update(value, call), false);
     return [];
   },
@@ -334,16 +338,16 @@ const OTHER_CALLS: Handlers = {
     application.session(handle);
     throw fail('RANDOM_SEED_NOT_SUPPORTED');
   },
-  C_GenerateRandom: async (application, [handle, room]) => {
+  C_GenerateRandom: async (application, [handle, capacity]) => {
     const { view } = application.session(handle);
-    const length = room === 'none' ? 0 : room;
+    const length = capacity === 'none' ? 0 : capacity;
     if (length > LIMITS.p11_random_max_bytes) throw fail('ARGUMENTS_BAD');
     if (length === 0) return [EMPTY];
     const call = application.call();
     const parts: Uint8Array[] = [];
     for (let at = 0; at < length; at += LIMITS.hsm_random_max_bytes) {
       const fields = { length: Math.min(LIMITS.hsm_random_max_bytes, length - at) };
-      parts.push((await view.line.run('random', fields, call)).data);
+      parts.push((await view.runner.run('random', fields, call)).data);
     }
     return [parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts)];
   },

@@ -3,11 +3,11 @@ import type { Call } from '../../core/call.js';
 import { LIMITS } from '../../core/limits.js';
 import { HASHES, hashNamed } from '../../core/hashes.js';
 import { muHash } from '../../core/post-quantum.js';
-import { pointOf } from '../../core/spki.js';
+import { extractPublicKeyBits } from '../../core/spki.js';
 import { fail } from './failure.js';
 import { HsmStream, inChunks, type InputBudget } from './hsm-stream.js';
 import type { KnownObject } from './known-object.js';
-import type { MechanismFacts } from '../../protocol/p11/mechanism-table.js';
+import type { MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { FrameMechanism } from '../../protocol/p11/hsm-mechanism.js';
 import type { TokenView } from './token-view.js';
 
@@ -20,12 +20,12 @@ export class DigestOperation {
   readonly length: number;
   isMultiPart = false;
 
-  constructor(view: TokenView, facts: MechanismFacts, budget: InputBudget) {
+  constructor(view: TokenView, info: MechanismInfo, budget: InputBudget) {
     this.#view = view;
-    this.#type = facts.type;
-    this.length = facts.hash === undefined ? 0 : HASHES[facts.hash].bytes;
-    const open = { purpose: 'digest', mechanism: { type: facts.type } } as const;
-    this.#stream = new HsmStream(() => view.line, open, budget);
+    this.#type = info.type;
+    this.length = info.hash === undefined ? 0 : HASHES[info.hash].bytes;
+    const open = { purpose: 'digest', mechanism: { type: info.type } } as const;
+    this.#stream = new HsmStream(() => view.runner, open, budget);
   }
 
   async update(data: Uint8Array, call: Call): Promise<void> {
@@ -39,7 +39,7 @@ export class DigestOperation {
     const whole = this.#stream.whole();
     if (whole && whole.length <= LIMITS.p11_chunk_max_bytes) {
       const fields = { type: this.#type, data: whole };
-      const { digest } = await this.#view.line.run('digest', fields, call);
+      const { digest } = await this.#view.runner.run('digest', fields, call);
       this.#stream.close();
       return digest;
     }
@@ -61,11 +61,11 @@ export class MessageRepresentative {
   /** for mechanisms that hash the message first */
   readonly #digest: Hash | undefined;
 
-  constructor({ facts }: KnownObject, { hash }: MechanismFacts, mechanism: FrameMechanism) {
-    const { public: spki } = facts.object;
+  constructor({ info }: KnownObject, { hash }: MechanismInfo, mechanism: FrameMechanism) {
+    const { public: spki } = info.object;
     if (!spki) throw fail('KEY_TYPE_INCONSISTENT');
     const named = hash ?? hashNamed(mechanism.hash);
-    this.#mu = muHash(pointOf(spki), { context: mechanism.context, hash: named });
+    this.#mu = muHash(extractPublicKeyBits(spki), { context: mechanism.context, hash: named });
     this.#digest = hash && createHash(hash);
   }
 

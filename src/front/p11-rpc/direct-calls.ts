@@ -1,21 +1,17 @@
 import { CKM } from '../../core/pkcs11.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
-import { P11_CALLS, WHOLE_CALLS } from '../../protocol/p11/calls.js';
-import {
-  dataMaxIn,
-  type MechanismFacts,
-  type Profile,
-} from '../../protocol/p11/mechanism-table.js';
+import { P11_CALLS, SINGLE_PART_CALLS } from '../../protocol/p11/calls.js';
+import { dataMaxIn, type MechanismInfo, type Profile } from '../../protocol/p11/mechanism-table.js';
 import { fail } from './failure.js';
 import { requireUser, type Handlers } from './handlers.js';
 import { keyFor } from './key-use.js';
-import { factsOf } from './parameters.js';
+import { getMechanismInfo } from './parameters.js';
 
 type Purpose = HsmFields<'direct-use'>['purpose'];
 
 /** Maps the id of an Init call to the kind of operation that it starts. */
 const PURPOSES: ReadonlyMap<number, Purpose> = new Map(
-  Object.values(WHOLE_CALLS).map(({ init, purpose }) => [P11_CALLS[init].id, purpose]),
+  Object.values(SINGLE_PART_CALLS).map(({ init, purpose }) => [P11_CALLS[init].id, purpose]),
 );
 
 /**
@@ -24,7 +20,7 @@ const PURPOSES: ReadonlyMap<number, Purpose> = new Map(
  */
 const needsDaemon = (
   purpose: Purpose,
-  { type, family }: MechanismFacts,
+  { type, family }: MechanismInfo,
   profile: Profile,
 ): boolean =>
   family === 'ml-dsa' || (profile === 'cloudhsm' && purpose === 'encrypt' && type === CKM.AES_GCM);
@@ -35,14 +31,14 @@ export const DIRECT_CALLS: Handlers = {
     const { isLocal, profile } = application.options;
     requireUser(view);
     const purpose = PURPOSES.get(init);
-    const facts = factsOf({ type, parameter: undefined }, profile);
-    if (!isLocal || !purpose || needsDaemon(purpose, facts, profile)) {
+    const info = getMechanismInfo({ type, parameter: undefined }, profile);
+    if (!isLocal || !purpose || needsDaemon(purpose, info, profile)) {
       throw fail('FUNCTION_REJECTED');
     }
-    const { id: keyId } = keyFor(view, key, facts, purpose);
+    const { id: keyId } = keyFor(view, key, info, purpose);
     const hsm = view.directHsm(keyId);
     if (hsm === undefined) throw fail('FUNCTION_REJECTED');
-    const dataMax = dataMaxIn(profile, facts);
+    const dataMax = dataMaxIn(profile, info);
     const fields = { purpose, mechanism: type, handle: key, keyId, ...(dataMax && { dataMax }) };
     const call = application.call();
     const { socket, ticket } = await view.session.runOn(hsm, 'direct-use', fields, call);

@@ -9,12 +9,12 @@ import type { P11Server, P11ServerOptions } from './server.js';
  * configured group can open, and streams from other endpoints. The server code is loaded on the
  * first connection.
  */
-export class P11Door implements AsyncDisposable {
+export class P11Endpoint implements AsyncDisposable {
   readonly #options: P11ServerOptions;
   readonly #listener: Server;
   #server: Promise<P11Server> | undefined;
   #served: P11Server | undefined;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(options: P11ServerOptions) {
     this.#options = options;
@@ -61,12 +61,12 @@ export class P11Door implements AsyncDisposable {
 
   async #load(): Promise<P11Server> {
     const { P11Server: Loaded } = await import('./server.js');
-    if (this.#isOver) throw new Error('the PKCS #11 endpoint is closed');
+    if (this.#isClosed) throw new Error('the PKCS #11 endpoint is closed');
     return (this.#served = new Loaded(this.#options));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isOver = true;
+    this.#isClosed = true;
     const closed = new Promise<void>((resolve) => this.#listener.close(() => resolve()));
     this.#served?.[Symbol.dispose]();
     await closed;

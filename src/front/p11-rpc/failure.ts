@@ -46,24 +46,24 @@ const CODES: Readonly<Record<string, keyof typeof CKR>> = {
  */
 export function returnValue(
   error: unknown,
-  own: Readonly<Record<string, keyof typeof CKR>> = {},
+  overrides: Readonly<Record<string, keyof typeof CKR>> = {},
 ): number | undefined {
   if (error instanceof P11Failure) return error.rv;
   if (!isKeyspanError(error)) return undefined;
-  const name = own[error.code] ?? CODES[error.code] ?? 'DEVICE_ERROR';
+  const name = overrides[error.code] ?? CODES[error.code] ?? 'DEVICE_ERROR';
   return CKR[name];
 }
 
 /** Maps the errors of `work` to this operation's specific return values. */
 export async function withReturnValues<T>(
-  own: Readonly<Record<string, keyof typeof CKR>>,
+  overrides: Readonly<Record<string, keyof typeof CKR>>,
   work: Promise<T>,
 ): Promise<T> {
   try {
     return await work;
   } catch (error) {
     if (!(error instanceof KeyspanError)) throw error;
-    const name = own[error.code];
+    const name = overrides[error.code];
     throw name === undefined ? error : fail(name);
   }
 }

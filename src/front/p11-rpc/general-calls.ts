@@ -24,19 +24,19 @@ const DONT_BLOCK = 1;
 /**
  * Returns the token's flags, including whether a wrong PIN was entered since the last correct one.
  */
-const flagsOf = ({ wrongPins }: Slot): number =>
+const getTokenFlags = ({ wrongPins }: Slot): number =>
   TOKEN_FLAGS |
   (wrongPins.has('user') ? CKF.USER_PIN_COUNT_LOW : 0) |
   (wrongPins.has('so') ? CKF.SO_PIN_COUNT_LOW : 0);
 
-function versionOf(application: Application): { major: number; minor: number } {
+function getLibraryVersion(application: Application): { major: number; minor: number } {
   const [major = 0, minor = 0] = application.options.version.split('.').map(Number);
   return { major, minor };
 }
 
 /** Returns the list if the caller's buffer is large enough, and otherwise its length. */
-export const listOrCount = (all: readonly number[], room: number): readonly number[] | number =>
-  room >= all.length && room > 0 ? all : all.length;
+export const listOrCount = (all: readonly number[], capacity: number): readonly number[] | number =>
+  capacity >= all.length && capacity > 0 ? all : all.length;
 
 /** Calls about the library, its slots and its tokens. */
 export const GENERAL_CALLS: Handlers = {
@@ -57,31 +57,31 @@ export const GENERAL_CALLS: Handlers = {
     MANUFACTURER,
     0,
     'Keyspan PKCS #11 bridge',
-    versionOf(application),
+    getLibraryVersion(application),
   ],
-  C_GetSlotList: ({ options }, [, room]) => [
+  C_GetSlotList: ({ options }, [, capacity]) => [
     listOrCount(
       options.slots().map(({ id }) => id),
-      room,
+      capacity,
     ),
   ],
   C_GetSlotInfo: (application, [id]) => {
     const { cluster } = application.slot(id);
-    const version = versionOf(application);
+    const version = getLibraryVersion(application);
     return [`Keyspan ${cluster.id}`, MANUFACTURER, CKF_TOKEN_PRESENT, version, version];
   },
   C_GetTokenInfo: (application, [id]) => {
     const slot = application.slot(id);
     const { cluster } = slot;
-    const sessions = application.sessionsOf(id);
-    const version = versionOf(application);
+    const sessions = application.listSessions(id);
+    const version = getLibraryVersion(application);
     const writing = sessions.filter(({ isReadWrite }) => isReadWrite).length;
     return [
       cluster.id,
       MANUFACTURER,
       'Keyspan',
       cluster.id.slice('cluster-'.length).slice(0, 16),
-      flagsOf(slot),
+      getTokenFlags(slot),
       INFINITE,
       sessions.length,
       INFINITE,
@@ -97,14 +97,14 @@ export const GENERAL_CALLS: Handlers = {
       '',
     ];
   },
-  C_GetMechanismList: (application, [id, room]) => {
+  C_GetMechanismList: (application, [id, capacity]) => {
     const types = application.mechanismsAt(id).map(({ type }) => type);
-    return [listOrCount(types, room)];
+    return [listOrCount(types, capacity)];
   },
   C_GetMechanismInfo: (application, [id, type]) => {
-    const facts = application.mechanismsAt(id).find((one) => one.type === type);
-    if (!facts) throw fail('MECHANISM_INVALID');
-    return [facts.min, facts.max, facts.flags];
+    const info = application.mechanismsAt(id).find((one) => one.type === type);
+    if (!info) throw fail('MECHANISM_INVALID');
+    return [info.min, info.max, info.flags];
   },
   C_WaitForSlotEvent: async (application, [flags]) => {
     if ((flags & DONT_BLOCK) !== 0) throw fail('NO_EVENT');

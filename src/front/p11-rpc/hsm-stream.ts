@@ -41,7 +41,7 @@ type Open = HsmFields<'stream-open'>;
  * fail over.
  */
 export class HsmStream {
-  readonly #line: () => OperationRunner;
+  readonly #runner: () => OperationRunner;
   readonly #open: Open;
   readonly #budget: InputBudget;
   /** all input so far, up to the replay limit */
@@ -53,8 +53,8 @@ export class HsmStream {
   #unsentBytes = 0;
   #at: { readonly hsm: HsmId; readonly stream: number } | undefined;
 
-  constructor(line: () => OperationRunner, open: Open, budget: InputBudget) {
-    this.#line = line;
+  constructor(runner: () => OperationRunner, open: Open, budget: InputBudget) {
+    this.#runner = runner;
     this.#open = open;
     this.#budget = budget;
   }
@@ -80,7 +80,7 @@ export class HsmStream {
       await this.#send(call);
       const { hsm, stream } = this.#at as { hsm: HsmId; stream: number };
       const fields = { stream, ...(signature && { signature }) };
-      return await this.#line().runOn(hsm, 'stream-final', fields, call);
+      return await this.#runner().runOn(hsm, 'stream-final', fields, call);
     }, call);
     this.#at = undefined;
     this.close();
@@ -96,7 +96,7 @@ export class HsmStream {
     if (!at) return;
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     const call: Call = { requestId: 'stream-close', deadline };
-    this.#line()
+    this.#runner()
       .runOn(at.hsm, 'stream-close', { stream: at.stream }, call)
       .catch(() => undefined);
   }
@@ -127,13 +127,13 @@ export class HsmStream {
     this.#unsent = [];
     this.#unsentBytes = 0;
     for (const data of inChunks(chunks)) {
-      await this.#line().runOn(hsm, 'stream-update', { stream, data }, call);
+      await this.#runner().runOn(hsm, 'stream-update', { stream, data }, call);
     }
   }
 
   async #begin(call: Call): Promise<void> {
     const { keyId } = this.#open;
-    const { stream } = await this.#line().run('stream-open', this.#open, call, keyId);
+    const { stream } = await this.#runner().run('stream-open', this.#open, call, keyId);
     if (call.servedBy === undefined) throw fail('DEVICE_ERROR');
     this.#at = { hsm: call.servedBy, stream };
   }

@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { CKA, CKK, CKM } from '../../core/pkcs11.js';
 import { hashOfMgf, hashNamed } from '../../core/hashes.js';
-import { ckpOf } from '../../core/post-quantum.js';
+import { getCkp } from '../../core/post-quantum.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import { updatedParameter, type P11Mechanism } from '../../protocol/p11/mechanism.js';
 import {
@@ -21,21 +21,21 @@ import type { KnownObject } from './known-object.js';
 import { keyBytes, keyFor } from './key-use.js';
 import {
   CKF_MECHANISM,
-  type MechanismFacts,
+  type MechanismInfo,
   type Profile,
 } from '../../protocol/p11/mechanism-table.js';
-import { handlesOf, CREATION_ERRORS } from './object-calls.js';
-import { derivation, factsOf, frameMechanism, needsIv } from './parameters.js';
+import { registerObjects, CREATION_ERRORS } from './object-calls.js';
+import { derivation, getMechanismInfo, frameMechanism, needsIv } from './parameters.js';
 import type { P11Session } from './session.js';
 import {
   CLASS_NUMBERS,
   Template,
-  curveOf,
+  parseCurve,
   isSecretLength,
   isToken,
-  mlDsaSetOf,
+  readMlDsaSet,
   newObjectAttributes,
-  secretTypeOf,
+  readSecretType,
 } from './template.js';
 import { IV_BYTES } from './token-view.js';
 
@@ -49,12 +49,12 @@ function generationMechanism(
   { options }: Application,
   mechanism: P11Mechanism | null,
   flag: number,
-): MechanismFacts {
+): MechanismInfo {
   if (!mechanism) throw fail('ARGUMENTS_BAD');
-  const facts = factsOf(mechanism, options.profile);
-  if ((facts.flags & flag) === 0) throw fail('MECHANISM_INVALID');
-  if (facts.parameter === 'none') frameMechanism(mechanism, facts);
-  return facts;
+  const info = getMechanismInfo(mechanism, options.profile);
+  if ((info.flags & flag) === 0) throw fail('MECHANISM_INVALID');
+  if (info.parameter === 'none') frameMechanism(mechanism, info);
+  return info;
 }
 
 /** Records the mechanism that generated a key. */
@@ -77,7 +77,7 @@ const requireKind = (template: Template, kind: ObjectClass, keyType: number): vo
 };
 
 const SECRET_TYPES: Readonly<
-  Record<number, { type: ReturnType<typeof secretTypeOf>; number: number }>
+  Record<number, { type: ReturnType<typeof readSecretType>; number: number }>
 > = {
   [CKM.AES_KEY_GEN]: { type: 'aes', number: CKK.AES },
   [CKM.DES3_KEY_GEN]: { type: 'des3', number: CKK.DES3 },
@@ -87,11 +87,11 @@ const SECRET_TYPES: Readonly<
 /** Calls that create, wrap, unwrap and derive keys. */
 export const KEY_CALLS: Handlers = {
   C_GenerateKey: async (application, [handle, mechanism, attributes]) => {
-    const facts = generationMechanism(application, mechanism, CKF_MECHANISM.GENERATE);
+    const info = generationMechanism(application, mechanism, CKF_MECHANISM.GENERATE);
     const template = new Template(attributes);
     const onToken = isToken(template);
     const session = creationSession(application, handle, onToken);
-    const { type, number } = SECRET_TYPES[facts.type] as (typeof SECRET_TYPES)[number];
+    const { type, number } = SECRET_TYPES[info.type] as (typeof SECRET_TYPES)[number];
     requireKind(template, 'secret-key', number);
     const length = template.number(CKA.VALUE_LEN) ?? (type === 'des3' ? DES3_BYTES : undefined);
     if (length === undefined) throw fail('TEMPLATE_INCOMPLETE');
@@ -100,37 +100,37 @@ export const KEY_CALLS: Handlers = {
     const { profile } = application.options;
     const named = newObjectAttributes(template, { class: 'secret-key', type, consumed, profile });
     const call = application.call();
-    const { session: line, cluster } = session.view;
+    const { session: clusterSession, cluster } = session.view;
     const asked = { spec: { type, length }, isSession: !onToken } as const;
-    const what = { key: withMechanism(named, facts.type), fields: asked };
-    const made = cluster.objects.create(line, 'key-generate', what, call);
+    const what = { key: withMechanism(named, info.type), fields: asked };
+    const made = cluster.objects.create(clusterSession, 'key-generate', what, call);
     const id = await withReturnValues(CREATION_ERRORS, made);
-    return [(await handlesOf(session, [id], { isToken: onToken }, call))[0] as number];
+    return [(await registerObjects(session, [id], { isToken: onToken }, call))[0] as number];
   },
   C_GenerateKeyPair: async (application, [handle, mechanism, open, secret]) => {
-    const facts = generationMechanism(application, mechanism, CKF_MECHANISM.GENERATE_KEY_PAIR);
+    const info = generationMechanism(application, mechanism, CKF_MECHANISM.GENERATE_KEY_PAIR);
     const halves = { publicKey: new Template(open), privateKey: new Template(secret) };
-    return await generatePair(application, handle, facts, halves);
+    return await generatePair(application, handle, info, halves);
   },
-  C_WrapKey: async (application, [handle, mechanism, wrapping, at, room]) => {
+  C_WrapKey: async (application, [handle, mechanism, wrapping, at, capacity]) => {
     if (!mechanism) throw fail('ARGUMENTS_BAD');
     const session = application.session(handle);
     const { view } = session;
     requireUser(view);
-    const facts = factsOf(mechanism, application.options.profile);
-    const by = keyFor(view, wrapping, facts, 'wrap');
+    const info = getMechanismInfo(mechanism, application.options.profile);
+    const by = keyFor(view, wrapping, info, 'wrap');
     const payload = view.objectAt(at);
     if (!payload?.isKey) throw fail('KEY_HANDLE_INVALID');
-    if (payload.facts.object.class === 'public-key') throw fail('KEY_NOT_WRAPPABLE');
+    if (payload.info.object.class === 'public-key') throw fail('KEY_NOT_WRAPPABLE');
     if (!payload.has('extractable')) throw fail('KEY_UNEXTRACTABLE');
     const call = application.call();
-    const given = wrapMechanism(mechanism, facts);
+    const given = wrapMechanism(mechanism, info);
     const isOwnIv = given.name === 'aes-gcm' && needsIv(application, given, true);
     const how = isOwnIv ? { ...given, iv: undefined } : given;
     const fields = { payloadId: payload.id, wrappingId: by.id, mechanism: how };
-    const leaving = view.line.run('key-wrap', fields, call, payload.id, by.id);
-    const { data, iv } = await withReturnValues(WRAP_TERMS, leaving);
-    if (room === 'none' || room < data.length) return [data.length];
+    const leaving = view.runner.run('key-wrap', fields, call, payload.id, by.id);
+    const { data, iv } = await withReturnValues(WRAP_ERRORS, leaving);
+    if (capacity === 'none' || capacity < data.length) return [data.length];
     return isOwnIv && iv ? [data, iv] : [data];
   },
   C_UnwrapKey: async (application, [handle, mechanism, unwrapping, wrapped, attributes]) => {
@@ -138,15 +138,15 @@ export const KEY_CALLS: Handlers = {
     const template = new Template(attributes);
     const onToken = isToken(template);
     const session = creationSession(application, handle, onToken);
-    const facts = factsOf(mechanism, application.options.profile);
-    const by = keyFor(session.view, unwrapping, facts, 'unwrap');
+    const info = getMechanismInfo(mechanism, application.options.profile);
+    const by = keyFor(session.view, unwrapping, info, 'unwrap');
     const { kind, as } = unwrapKind(template);
     const consumed = new Set<number>([CKA.VALUE_LEN]);
     const { profile } = application.options;
     const named = newObjectAttributes(template, { ...as, consumed, profile });
     const call = application.call();
-    const { session: line, cluster } = session.view;
-    const how = wrapMechanism(mechanism, facts);
+    const { session: clusterSession, cluster } = session.view;
+    const how = wrapMechanism(mechanism, info);
     if (how.name === 'aes-gcm') needsIv(application, how, false);
     if (!hasWrappedLength(wrapped.length, by, how)) throw fail('WRAPPED_KEY_LEN_RANGE');
     const length = as.class === 'secret-key' ? template.number(CKA.VALUE_LEN) : undefined;
@@ -158,7 +158,12 @@ export const KEY_CALLS: Handlers = {
       ...(length && { length }),
       isSession: !onToken,
     };
-    const made = cluster.objects.create(line, 'key-unwrap', { key: named, fields: asked }, call);
+    const made = cluster.objects.create(
+      clusterSession,
+      'key-unwrap',
+      { key: named, fields: asked },
+      call,
+    );
     const id = await withReturnValues(
       {
         ...CREATION_ERRORS,
@@ -167,7 +172,7 @@ export const KEY_CALLS: Handlers = {
       },
       made,
     );
-    return [(await handlesOf(session, [id], { isToken: onToken }, call))[0] as number];
+    return [(await registerObjects(session, [id], { isToken: onToken }, call))[0] as number];
   },
   C_DeriveKey: async (application, [handle, mechanism, base, attributes]) => [
     await derive(application, handle, { mechanism, base, template: new Template(attributes) }),
@@ -201,36 +206,38 @@ const PUBLIC_PARTS = new Set<number>([
 async function generatePair(
   application: Application,
   handle: number,
-  facts: MechanismFacts,
+  info: MechanismInfo,
   halves: PairTemplates,
 ): Promise<[number, number]> {
   const { publicKey: open, privateKey: secret } = halves;
   const onToken = { open: isToken(open), secret: isToken(secret) };
   const session = creationSession(application, handle, onToken.open || onToken.secret);
-  const { type, number } = PAIR_TYPES[facts.type] as { type: KeyType; number: number };
+  const { type, number } = PAIR_TYPES[info.type] as { type: KeyType; number: number };
   requireKind(open, 'public-key', number);
   requireKind(secret, 'private-key', number);
-  const spec = pairSpec(halves, facts);
+  const spec = pairSpec(halves, info);
   const as = { type, consumed: PUBLIC_PARTS, profile: application.options.profile };
   const publicKey = newObjectAttributes(open, { ...as, class: 'public-key' });
   const privateKey = newObjectAttributes(secret, { ...as, class: 'private-key' });
   const call = application.call(LIMITS.key_generation_timeout_ms);
-  const { session: line, cluster } = session.view;
+  const { session: clusterSession, cluster } = session.view;
   const named = {
-    publicKey: withMechanism(publicKey, facts.type),
-    privateKey: withMechanism(privateKey, facts.type),
+    publicKey: withMechanism(publicKey, info.type),
+    privateKey: withMechanism(privateKey, info.type),
   };
   // if only one half is a token object, generate both as session objects and then copy that half to
   // the token
   const isSession = !(onToken.open && onToken.secret);
-  const made = cluster.objects.generatePair(line, named, { spec, isSession }, call);
+  const made = cluster.objects.generatePair(clusterSession, named, { spec, isSession }, call);
   const ids = await withReturnValues(CREATION_ERRORS, made);
   const place = async (id: HsmKeyId, half: Named, token: boolean): Promise<number> => {
     const asked = { fromId: id, isSession: false, isKey: true };
     const isElsewhere = token && isSession;
-    const there = isElsewhere ? await cluster.objects.copyObject(line, half, asked, call) : id;
-    if (isElsewhere) await cluster.objects.delete(line, id, call);
-    return (await handlesOf(session, [there], { isToken: token }, call))[0] as number;
+    const there = isElsewhere
+      ? await cluster.objects.copyObject(clusterSession, half, asked, call)
+      : id;
+    if (isElsewhere) await cluster.objects.delete(clusterSession, id, call);
+    return (await registerObjects(session, [there], { isToken: token }, call))[0] as number;
   };
   const first = await place(ids.publicKey, named.publicKey, onToken.open);
   return [first, await place(ids.privateKey, named.privateKey, onToken.secret)];
@@ -238,12 +245,12 @@ async function generatePair(
 
 type PairSpec = HsmFields<'key-pair-generate'>['spec'];
 
-function pairSpec({ publicKey, privateKey }: PairTemplates, facts: MechanismFacts): PairSpec {
-  if (facts.family === 'rsa') return rsaSpec(publicKey);
-  if (facts.family !== 'ml-dsa') return ecSpec(publicKey, facts);
-  const parameterSet = mlDsaSetOf(publicKey);
+function pairSpec({ publicKey, privateKey }: PairTemplates, info: MechanismInfo): PairSpec {
+  if (info.family === 'rsa') return rsaSpec(publicKey);
+  if (info.family !== 'ml-dsa') return ecSpec(publicKey, info);
+  const parameterSet = readMlDsaSet(publicKey);
   // the private key's template need not repeat the parameter set, but it must match if it does
-  privateKey.requireValue(CKA.PARAMETER_SET, ckpOf(parameterSet));
+  privateKey.requireValue(CKA.PARAMETER_SET, getCkp(parameterSet));
   return { type: 'ml-dsa', parameterSet };
 }
 
@@ -261,14 +268,14 @@ function rsaSpec(template: Template): PairSpec {
   return { type: 'rsa', bits, exponent };
 }
 
-function ecSpec(template: Template, facts: MechanismFacts): PairSpec {
-  const curve = curveOf(template.requireBytes(CKA.EC_PARAMS));
+function ecSpec(template: Template, info: MechanismInfo): PairSpec {
+  const curve = parseCurve(template.requireBytes(CKA.EC_PARAMS));
   // CloudHSM's applications generate Ed25519 keys with CKM_EC_KEY_PAIR_GEN
-  if (facts.family === 'edwards' && curve !== 'ed25519') throw fail('CURVE_NOT_SUPPORTED');
+  if (info.family === 'edwards' && curve !== 'ed25519') throw fail('CURVE_NOT_SUPPORTED');
   return { type: 'ec', curve };
 }
 
-const WRAP_TERMS = {
+const WRAP_ERRORS = {
   // a part of the parameter is too long
   HsmBadFrame: 'MECHANISM_PARAM_INVALID',
   HsmUsageRefused: 'KEY_NOT_WRAPPABLE',
@@ -305,10 +312,10 @@ function hasWrappedLength(
 }
 
 /** Converts a wrapping mechanism to the name and parameters that the HSM expects. */
-function wrapMechanism(mechanism: P11Mechanism, facts: MechanismFacts): WrapMechanism {
-  const { wraps: name } = facts;
+function wrapMechanism(mechanism: P11Mechanism, info: MechanismInfo): WrapMechanism {
+  const { wraps: name } = info;
   if (!name) throw fail('MECHANISM_INVALID');
-  const { hash, mgf, iv, aad, tagBits, label } = frameMechanism(mechanism, facts);
+  const { hash, mgf, iv, aad, tagBits, label } = frameMechanism(mechanism, info);
   const { parameter } = mechanism;
   return {
     name,
@@ -340,7 +347,7 @@ function unwrapKind(template: Template): {
   }
   if (given === undefined) throw fail('TEMPLATE_INCOMPLETE');
   if (given !== CLASS_NUMBERS['secret-key']) throw fail('TEMPLATE_INCONSISTENT');
-  const type = secretTypeOf(template);
+  const type = readSecretType(template);
   return { kind: type, as: { class: 'secret-key', type } };
 }
 
@@ -352,7 +359,7 @@ interface Derived {
   readonly length: number | undefined;
 }
 
-const DERIVE_TERMS = {
+const DERIVE_ERRORS = {
   ...CREATION_ERRORS,
   HsmDataInvalid: 'MECHANISM_PARAM_INVALID',
   // a part of the parameter is too long
@@ -361,7 +368,7 @@ const DERIVE_TERMS = {
 
 const CONSUMED: ReadonlySet<number> = new Set([CKA.VALUE_LEN]);
 
-function derivedBy({ type: by }: MechanismFacts, template: Template, profile: Profile): Derived {
+function derivedBy({ type: by }: MechanismInfo, template: Template, profile: Profile): Derived {
   const length = template.number(CKA.VALUE_LEN) || undefined;
   if (length !== undefined && length > SECRET_LENGTH_MAX) throw fail('KEY_SIZE_RANGE');
   const common = { consumed: CONSUMED, profile };
@@ -373,7 +380,7 @@ function derivedBy({ type: by }: MechanismFacts, template: Template, profile: Pr
     return { type: 'data', named: { ...named, given }, length };
   }
   template.requireValue(CKA.CLASS, CLASS_NUMBERS['secret-key']);
-  const type = secretTypeOf(template);
+  const type = readSecretType(template);
   if (type === 'des3') throw fail('ATTRIBUTE_VALUE_INVALID');
   if (length !== undefined && !isSecretLength(type, length)) throw fail('KEY_SIZE_RANGE');
   const named = newObjectAttributes(template, { ...common, class: 'secret-key', type });
@@ -388,20 +395,20 @@ async function derive(
   const { mechanism, base, template } = asked;
   if (!mechanism) throw fail('ARGUMENTS_BAD');
   const { profile } = application.options;
-  const facts = factsOf(mechanism, profile);
+  const info = getMechanismInfo(mechanism, profile);
   const onToken = isToken(template);
   const session = creationSession(application, handle, onToken);
   const { view } = session;
-  const key = keyFor(view, base, facts, 'derive');
+  const key = keyFor(view, base, info, 'derive');
   const { parameter } = mechanism;
-  if (parameter?.kind !== facts.parameter) throw fail('MECHANISM_PARAM_INVALID');
-  const { type, named, length } = derivedBy(facts, template, profile);
-  const by = derivation(parameter, { view, key, facts, length, profile });
+  if (parameter?.kind !== info.parameter) throw fail('MECHANISM_PARAM_INVALID');
+  const { type, named, length } = derivedBy(info, template, profile);
+  const by = derivation(parameter, { view, key, mechanismInfo: info, length, profile });
   const call = application.call();
   const fields = { baseId: key.id, type, ...(length && { length }), ...by, isSession: !onToken };
   const purpose = type === 'data' ? OBJECT_PURPOSE : undefined;
   const what = { key: named, fields, purpose };
   const made = view.cluster.objects.create(view.session, 'p11-derive', what, call);
-  const id = await withReturnValues(DERIVE_TERMS, made);
-  return (await handlesOf(session, [id], { isToken: onToken }, call))[0] as number;
+  const id = await withReturnValues(DERIVE_ERRORS, made);
+  return (await registerObjects(session, [id], { isToken: onToken }, call))[0] as number;
 }

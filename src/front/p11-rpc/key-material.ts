@@ -17,10 +17,10 @@ import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';
 import { fail } from './failure.js';
 import {
-  curveOf,
+  parseCurve,
   isSecretLength,
-  mlDsaSetOf,
-  secretTypeOf,
+  readMlDsaSet,
+  readSecretType,
   type Consumed,
   type Template,
 } from './template.js';
@@ -70,7 +70,7 @@ function read(template: Template, kind: ObjectClass): ImportedObject {
 }
 
 function secretKey(template: Template): ImportedObject {
-  const type = secretTypeOf(template);
+  const type = readSecretType(template);
   const value = template.requireBytes(CKA.VALUE);
   template.requireValue(CKA.VALUE_LEN, value.length);
   if (!isSecretLength(type, value.length)) throw fail('ATTRIBUTE_VALUE_INVALID');
@@ -119,7 +119,7 @@ const PUBLIC_KEYS: Readonly<Record<PairType, (template: Template) => Buffer>> = 
 };
 
 function mlDsaPublic(template: Template): Buffer {
-  const set = mlDsaSetOf(template);
+  const set = readMlDsaSet(template);
   const spki = setSpki(set, template.requireBytes(CKA.VALUE));
   if (setOfSpki(spki) !== set) throw fail('ATTRIBUTE_VALUE_INVALID');
   return spki;
@@ -145,7 +145,7 @@ function exported(make: () => Buffer): Buffer {
 }
 
 function ecPublic(template: Template): Buffer {
-  const curve = curveOf(template.requireBytes(CKA.EC_PARAMS));
+  const curve = parseCurve(template.requireBytes(CKA.EC_PARAMS));
   const point = rawPoint(template.requireBytes(CKA.EC_POINT));
   const prefix = curve === 'ed25519' ? ED25519_ALGORITHM : ecAlgorithm(curve);
   const spki = sequence(prefix, bitString(point));
@@ -201,7 +201,7 @@ const PRIVATE_KEYS: Readonly<Record<PairType, (template: Template) => Buffer>> =
  * are given, the HSM checks that they match.
  */
 function mlDsaPrivate(template: Template): Buffer {
-  const set = mlDsaSetOf(template);
+  const set = readMlDsaSet(template);
   const seed = template.requireBytes(CKA.SEED);
   const expanded = template.bytes(CKA.VALUE);
   if (seed.length !== seedBytes(set)) throw fail('ATTRIBUTE_VALUE_INVALID');
@@ -243,7 +243,7 @@ const VERSION_1 = Buffer.from('020101', 'hex');
 
 /** Needs only the private value, because OpenSSL computes the public point. */
 function ecPrivate(template: Template): Buffer {
-  const curve = curveOf(template.requireBytes(CKA.EC_PARAMS));
+  const curve = parseCurve(template.requireBytes(CKA.EC_PARAMS));
   const value = template.requireBytes(CKA.VALUE);
   const isEdwards = curve === 'ed25519';
   const algorithm = isEdwards ? ED25519_ALGORITHM : ecAlgorithm(curve);
@@ -257,7 +257,10 @@ function ecPrivate(template: Template): Buffer {
 }
 
 /** Splits a key value that an HSM revealed into its sensitive attributes. */
-export function secretsOf(type: KeyType, value: Uint8Array): ReadonlyMap<number, Uint8Array> {
+export function splitSecretAttributes(
+  type: KeyType,
+  value: Uint8Array,
+): ReadonlyMap<number, Uint8Array> {
   if (type === 'ml-dsa') {
     const { seed, expanded } = keysOfPkcs8(value) ?? {};
     return new Map(

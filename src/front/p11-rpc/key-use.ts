@@ -1,10 +1,10 @@
 import { CKA } from '../../core/pkcs11.js';
 import { CURVES } from '../../core/curves.js';
 import type { FlagName } from '../../protocol/hsm/objects.js';
-import { attributeOf } from './attribute-values.js';
+import { getAttribute } from './attribute-values.js';
 import { fail } from './failure.js';
 import type { KnownObject } from './known-object.js';
-import { CKF_MECHANISM, type MechanismFacts } from '../../protocol/p11/mechanism-table.js';
+import { CKF_MECHANISM, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { TokenView } from './token-view.js';
 
 /** The mechanism flag and the object classes that each use of a key requires. */
@@ -21,14 +21,14 @@ const USES = {
 export type KeyUse = keyof typeof USES;
 
 /** C_WrapKey and C_UnwrapKey have separate return values for unsuitable keys. */
-const WORDS = {
+const WRAPPING_KEY_ERRORS = {
   wrap: { handle: 'WRAPPING_KEY_HANDLE_INVALID', type: 'WRAPPING_KEY_TYPE_INCONSISTENT' },
   unwrap: { handle: 'UNWRAPPING_KEY_HANDLE_INVALID', type: 'UNWRAPPING_KEY_TYPE_INCONSISTENT' },
 } as const;
 
-const isOfFamily = ({ family }: KnownObject, facts: MechanismFacts): boolean =>
-  family === facts.family ||
-  (facts.family === 'secret' && (family === 'aes' || family === 'generic-secret'));
+const isOfFamily = ({ family }: KnownObject, info: MechanismInfo): boolean =>
+  family === info.family ||
+  (info.family === 'secret' && (family === 'aes' || family === 'generic-secret'));
 
 /**
  * Finds the key for a handle and checks that the mechanism can use it. The HSM checks this again,
@@ -39,29 +39,29 @@ const isOfFamily = ({ family }: KnownObject, facts: MechanismFacts): boolean =>
 export function keyFor(
   view: TokenView,
   handle: number,
-  facts: MechanismFacts,
+  info: MechanismInfo,
   use: KeyUse,
 ): KnownObject {
   const { flag, classes } = USES[use];
-  const words = use === 'wrap' || use === 'unwrap' ? WORDS[use] : undefined;
+  const errors = use === 'wrap' || use === 'unwrap' ? WRAPPING_KEY_ERRORS[use] : undefined;
   const key = view.objectAt(handle);
-  if (!key?.isKey) throw fail(words?.handle ?? 'KEY_HANDLE_INVALID');
-  if ((facts.flags & flag) === 0) throw fail('MECHANISM_INVALID');
+  if (!key?.isKey) throw fail(errors?.handle ?? 'KEY_HANDLE_INVALID');
+  if ((info.flags & flag) === 0) throw fail('MECHANISM_INVALID');
   const kinds: readonly string[] = classes;
-  if (!isOfFamily(key, facts) || !kinds.includes(key.facts.object.class)) {
-    throw fail(words?.type ?? 'KEY_TYPE_INCONSISTENT');
+  if (!isOfFamily(key, info) || !kinds.includes(key.info.object.class)) {
+    throw fail(errors?.type ?? 'KEY_TYPE_INCONSISTENT');
   }
   if (!key.has(use)) throw fail('KEY_FUNCTION_NOT_PERMITTED');
-  const allowed = attributeOf(key, CKA.ALLOWED_MECHANISMS) as readonly number[];
-  if (allowed.length > 0 && !allowed.includes(facts.type)) throw fail('MECHANISM_INVALID');
+  const allowed = getAttribute(key, CKA.ALLOWED_MECHANISMS) as readonly number[];
+  if (allowed.length > 0 && !allowed.includes(info.type)) throw fail('MECHANISM_INVALID');
   return key;
 }
 
 /** Length in bytes of an RSA modulus, of one coordinate of a curve, or of a secret. */
 export function keyBytes(key: KnownObject): number {
-  const { type, curve, length } = key.facts.object;
+  const { type, curve, length } = key.info.object;
   if (type === 'ec') return curve ? CURVES[curve].bytes : 0;
   if (type !== 'rsa') return length;
-  const modulus = attributeOf(key, CKA.MODULUS);
+  const modulus = getAttribute(key, CKA.MODULUS);
   return modulus instanceof Uint8Array ? modulus.length : length;
 }

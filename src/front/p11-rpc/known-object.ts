@@ -9,7 +9,7 @@ export type Unreadable = 'absent' | 'sensitive' | 'content';
 
 /** The daemon's cached view of an object in the cluster. */
 export class KnownObject {
-  readonly facts: KeyInfo;
+  readonly info: KeyInfo;
   /** the owning session's handle for a session object; 0 for a token object */
   readonly session: number;
   /** cached attributes */
@@ -17,26 +17,26 @@ export class KnownObject {
   /** the attributes within the value of a certificate or data object, once it has been read */
   content: ReadonlyMap<number, Uint8Array> | undefined;
 
-  constructor(facts: KeyInfo, session = 0) {
-    this.facts = facts;
+  constructor(info: KeyInfo, session = 0) {
+    this.info = info;
     this.session = session;
   }
 
   get id(): HsmKeyId {
-    return this.facts.id;
+    return this.info.id;
   }
 
   get isKey(): boolean {
-    const { class: kind } = this.facts.object;
+    const { class: kind } = this.info.object;
     return kind === 'secret-key' || kind === 'private-key' || kind === 'public-key';
   }
 
   has(flag: FlagName): boolean {
-    return hasFlag(this.facts.object.flags, flag);
+    return hasFlag(this.info.object.flags, flag);
   }
 
   get family(): KeyFamily {
-    const { type, curve } = this.facts.object;
+    const { type, curve } = this.info.object;
     if (type === 'ec') return curve === 'ed25519' ? 'edwards' : 'ec';
     // no PKCS #11 mechanism here uses ML-KEM keys
     if (type === 'ml-kem') return 'none';

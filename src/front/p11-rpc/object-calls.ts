@@ -6,19 +6,19 @@ import {
   attributeKind,
   attributeLength,
   type P11Attribute,
-  type P11AttributeRoom,
+  type P11AttributeBuffer,
   type P11Value,
 } from '../../protocol/p11/attributes.js';
 import { FLAGS, FLAG_NAMES, maySetFlag, type KeyType } from '../../protocol/hsm/objects.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
-import { attributeOf, encodeExtra, isAttributeOf, sameValue } from './attribute-values.js';
+import { getAttribute, encodeExtra, supportsAttribute, sameValue } from './attribute-values.js';
 import { fail, withReturnValues } from './failure.js';
 import { requireUser, requireWritable, type Handlers } from './handlers.js';
 import { KnownObject } from './known-object.js';
-import { importedObject, secretsOf } from './key-material.js';
+import { importedObject, splitSecretAttributes } from './key-material.js';
 import {
   Template,
-  classOf,
+  readObjectClass,
   flagNamed,
   flagTemplate,
   isExtra,
@@ -63,7 +63,7 @@ function writableObject(session: P11Session, handle: number): KnownObject {
 }
 
 /** Makes new objects visible and returns their handles. */
-export async function handlesOf(
+export async function registerObjects(
   session: P11Session,
   ids: readonly KnownObject['id'][],
   as: { readonly isToken: boolean },
@@ -76,12 +76,12 @@ export async function handlesOf(
   } else {
     for (const id of ids) {
       const { objects } = await view.objects({ ids: [id], limit: 1 }, call);
-      const [facts] = objects;
-      if (!facts) throw fail('DEVICE_ERROR');
-      view.keep(new KnownObject(facts, session.handle));
+      const [info] = objects;
+      if (!info) throw fail('DEVICE_ERROR');
+      view.keep(new KnownObject(info, session.handle));
     }
   }
-  return ids.map((id) => view.handleOf(id));
+  return ids.map((id) => view.getHandle(id));
 }
 
 /** Calls that manage objects. */
@@ -90,7 +90,7 @@ export const OBJECT_CALLS: Handlers = {
     const session = application.session(handle);
     const { view } = session;
     const template = new Template(attributes);
-    const kind = classOf(template);
+    const kind = readObjectClass(template);
     const onToken = isToken(template);
     requireWritable(session, onToken);
     requireUser(view);
@@ -102,13 +102,13 @@ export const OBJECT_CALLS: Handlers = {
     const asked = { content, isSession: !onToken };
     const making = objects.createObject(view.session, named, asked, call);
     const id = await withReturnValues(CREATION_ERRORS, making);
-    return [(await handlesOf(session, [id], { isToken: onToken }, call))[0] as number];
+    return [(await registerObjects(session, [id], { isToken: onToken }, call))[0] as number];
   },
   C_CopyObject: async (application, [handle, at, attributes]) => {
     const session = application.session(handle);
     const { view } = session;
     const object = objectAt(view, at);
-    if (attributeOf(object, CKA.COPYABLE) === false) throw fail('ACTION_PROHIBITED');
+    if (getAttribute(object, CKA.COPYABLE) === false) throw fail('ACTION_PROHIBITED');
     const template = new Template(attributes);
     const onToken = template.flag(CKA.TOKEN) ?? object.has('token');
     requireWritable(session, onToken);
@@ -121,7 +121,7 @@ export const OBJECT_CALLS: Handlers = {
       { ...CREATION_ERRORS, HsmRoleRefused: 'ACTION_PROHIBITED' },
       making,
     );
-    return [(await handlesOf(session, [id], { isToken: onToken }, call))[0] as number];
+    return [(await registerObjects(session, [id], { isToken: onToken }, call))[0] as number];
   },
   C_DestroyObject: async (application, [handle, at]) => {
     const session = application.session(handle);
@@ -136,18 +136,18 @@ export const OBJECT_CALLS: Handlers = {
     return [];
   },
   C_GetObjectSize: (application, [handle, at]) => {
-    const { facts } = objectAt(application.session(handle).view, at);
-    return [facts.object.length + (facts.object.public?.length ?? 0) + facts.label.length + 512];
+    const { info } = objectAt(application.session(handle).view, at);
+    return [info.object.length + (info.object.public?.length ?? 0) + info.label.length + 512];
   },
-  C_GetAttributeValue: (application, [handle, at, rooms]) => {
+  C_GetAttributeValue: (application, [handle, at, buffers]) => {
     const { view } = application.session(handle);
     const object = objectAt(view, at);
     // an empty response would fail an assertion in p11-kit's client and crash the application
-    if (rooms.length === 0) throw fail('ARGUMENTS_BAD');
-    const needsContent = rooms.some(({ type }) => attributeOf(object, type) === 'content');
-    if (!needsContent) return answer(object, rooms, { version: application.version });
-    return contentOf(view, object, application.call()).then((content) =>
-      answer(object, rooms, { version: application.version, content }),
+    if (buffers.length === 0) throw fail('ARGUMENTS_BAD');
+    const needsContent = buffers.some(({ type }) => getAttribute(object, type) === 'content');
+    if (!needsContent) return answer(object, buffers, { version: application.version });
+    return readContent(view, object, application.call()).then((content) =>
+      answer(object, buffers, { version: application.version, content }),
     );
   },
   C_SetAttributeValue: async (application, [handle, at, attributes]) => {
@@ -155,14 +155,14 @@ export const OBJECT_CALLS: Handlers = {
     const { view } = session;
     const object = writableObject(session, at);
     if (!object.has('modifiable')) throw fail('ACTION_PROHIBITED');
-    const changes = changesOf(object, new Template(attributes));
+    const changes = toRecordChanges(object, new Template(attributes));
     const call = application.call();
     for (const change of changes) {
       const changing = view.cluster.objects.change(view.session, object.id, { change }, call);
       await withReturnValues(CHANGE_ERRORS, changing);
     }
     if (object.session === 0) view.changed(object.id);
-    else await handlesOf(session, [object.id], { isToken: false }, call);
+    else await registerObjects(session, [object.id], { isToken: false }, call);
     return [];
   },
   C_FindObjectsInit: (application, [handle, attributes]) => {
@@ -175,7 +175,7 @@ export const OBJECT_CALLS: Handlers = {
     );
     const { found, undecided } = view.find(values);
     const begin = (all: readonly KnownObject[]): [] => {
-      operations.find = { handles: all.map(({ id }) => view.handleOf(id)), at: 0 };
+      operations.find = { handles: all.map(({ id }) => view.getHandle(id)), at: 0 };
       return [];
     };
     if (undecided.length === 0) return begin(found);
@@ -183,14 +183,14 @@ export const OBJECT_CALLS: Handlers = {
       begin([...found, ...more]),
     );
   },
-  C_FindObjects: (application, [handle, room]) => {
+  C_FindObjects: (application, [handle, capacity]) => {
     const session = application.session(handle);
     const find = session.activeOperation('find');
     // a request for 0 handles is a count query only in Keyspan's dialect, because p11-kit's client
     // also sends it when its caller's buffer is empty
-    const counts = room === 0 && application.version === P11_DIALECT;
+    const counts = capacity === 0 && application.version === P11_DIALECT;
     if (counts) return [find.handles.length - find.at];
-    const handles = find.handles.slice(find.at, find.at + room);
+    const handles = find.handles.slice(find.at, find.at + capacity);
     find.at += handles.length;
     return [handles];
   },
@@ -203,7 +203,7 @@ export const OBJECT_CALLS: Handlers = {
 };
 
 /** Reads the value of an object from an HSM and splits it into attributes. */
-async function contentOf(
+async function readContent(
   view: TokenView,
   object: KnownObject,
   call: Call,
@@ -211,11 +211,13 @@ async function contentOf(
   const known = object.content;
   if (known) return known;
   const fields = { keyId: object.id };
-  const revealed = view.line.run('object-reveal', fields, call, object.id);
+  const revealed = view.runner.run('object-reveal', fields, call, object.id);
   const { value } = await withReturnValues({ HsmUsageRefused: 'ATTRIBUTE_SENSITIVE' }, revealed);
-  const { class: kind, type } = object.facts.object;
+  const { class: kind, type } = object.info.object;
   const isKey = kind === 'private-key' || kind === 'secret-key';
-  const content = isKey ? secretsOf(type as KeyType, value) : new Map([[CKA.VALUE, value]]);
+  const content = isKey
+    ? splitSecretAttributes(type as KeyType, value)
+    : new Map([[CKA.VALUE, value]]);
   // cache only certificates and data objects; a key's content is secret and may change
   if (!isKey) object.content = content;
   return content;
@@ -224,7 +226,7 @@ async function contentOf(
 /** Builds the result and return value of C_GetAttributeValue. */
 function answer(
   object: KnownObject,
-  rooms: readonly P11AttributeRoom[],
+  buffers: readonly P11AttributeBuffer[],
   how: {
     readonly version: P11Version;
     readonly content?: ReadonlyMap<number, Uint8Array> | undefined;
@@ -232,10 +234,10 @@ function answer(
 ): [P11Attribute[], number] {
   const { version, content } = how;
   let rv: number = CKR.OK;
-  const attributes = rooms.map(({ type, room }): P11Attribute => {
+  const attributes = buffers.map(({ type, capacity }): P11Attribute => {
     // protocol version 0 clients crash if they receive a template
     const isCarried = version > 0 || attributeKind(type) !== 'templates';
-    const read = isCarried ? attributeOf(object, type) : 'absent';
+    const read = isCarried ? getAttribute(object, type) : 'absent';
     const value = read === 'content' ? (content?.get(type) ?? 'absent') : read;
     if (value === 'sensitive' || value === 'absent' || value === undefined) {
       rv = value === 'sensitive' ? CKR.ATTRIBUTE_SENSITIVE : CKR.ATTRIBUTE_TYPE_INVALID;
@@ -243,8 +245,8 @@ function answer(
     }
     const filled = asWire(type, value);
     const length = attributeLength(filled);
-    if (room === 0) return { type, value: null, length };
-    if (room >= length) return { type, value: filled };
+    if (capacity === 0) return { type, value: null, length };
+    if (capacity >= length) return { type, value: filled };
     rv = CKR.BUFFER_TOO_SMALL;
     return { type, value: undefined };
   });
@@ -266,10 +268,10 @@ async function filterByContent(
 ): Promise<KnownObject[]> {
   const verdicts = await Promise.all(
     objects.map(async (object) => {
-      const content = await contentOf(view, object, call);
+      const content = await readContent(view, object, call);
       return [...values].every(
         ([type, wanted]) =>
-          attributeOf(object, type) !== 'content' || sameValue(content.get(type), wanted),
+          getAttribute(object, type) !== 'content' || sameValue(content.get(type), wanted),
       );
     }),
   );
@@ -281,17 +283,17 @@ function copyNamed(
   object: KnownObject,
   template: Template,
 ): ReturnType<typeof newObjectAttributes> {
-  const { class: kind, type, extra, id } = object.facts.object;
+  const { class: kind, type, extra, id } = object.info.object;
   for (const one of template.types) {
-    if (!isAttributeOf(object, one)) throw fail('ATTRIBUTE_TYPE_INVALID');
-    if (NOT_OF_A_COPY.has(one)) throw fail('ATTRIBUTE_READ_ONLY');
+    if (!supportsAttribute(object, one)) throw fail('ATTRIBUTE_TYPE_INVALID');
+    if (FIXED_ON_COPY.has(one)) throw fail('ATTRIBUTE_READ_ONLY');
   }
   const as = { class: kind, type, consumed: new Set<number>(), profile: 'pkcs11' } as const;
   const changed = newObjectAttributes(template, as);
-  const label = template.has(CKA.LABEL) ? changed.label : object.facts.label;
+  const label = template.has(CKA.LABEL) ? changed.label : object.info.label;
   // flags that the template omits are copied from the original
   const given: Record<string, boolean> = {};
-  for (const flag of FLAGS_OF_A_COPY) {
+  for (const flag of FLAGS_SETTABLE_ON_COPY) {
     const value = template.flag(FLAGS[flag].cka);
     if (value !== undefined) given[flag] = value;
   }
@@ -311,24 +313,25 @@ const COMPUTED: ReadonlySet<string> = new Set([
   'never-extractable',
   'trusted',
 ]);
-const FLAGS_OF_A_COPY = FLAG_NAMES.filter((name) => !COMPUTED.has(name));
+const FLAGS_SETTABLE_ON_COPY = FLAG_NAMES.filter((name) => !COMPUTED.has(name));
 /** Attributes that a copy cannot change. */
-const NOT_OF_A_COPY: ReadonlySet<number> = new Set([CKA.CLASS, CKA.KEY_TYPE, CKA.VALUE]);
+const FIXED_ON_COPY: ReadonlySet<number> = new Set([CKA.CLASS, CKA.KEY_TYPE, CKA.VALUE]);
 
 /**
  * Converts the template of C_SetAttributeValue to record changes.
  * @throws P11Failure for attributes that cannot be changed this way
  */
-function changesOf(object: KnownObject, template: Template): RecordChange[] {
+function toRecordChanges(object: KnownObject, template: Template): RecordChange[] {
   const changes: RecordChange[] = [];
   const extra: Record<string, Uint8Array> = {};
   for (const type of template.types) {
     const flag = flagNamed(type);
-    if (!isAttributeOf(object, type) && type < 0x8000_0000) throw fail('ATTRIBUTE_TYPE_INVALID');
+    if (!supportsAttribute(object, type) && type < 0x8000_0000)
+      throw fail('ATTRIBUTE_TYPE_INVALID');
     if (flag !== undefined) {
       const value = template.flag(type) ?? false;
       if (value === object.has(flag)) continue;
-      const { class: kind, flags } = object.facts.object;
+      const { class: kind, flags } = object.info.object;
       if (!maySetFlag({ class: kind, flags }, flag, value, 'owner')) {
         throw fail('ATTRIBUTE_READ_ONLY');
       }

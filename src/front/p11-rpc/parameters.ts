@@ -5,14 +5,14 @@ import {
   CKF_MECHANISM,
   MECHANISMS,
   isInProfile,
-  type MechanismFacts,
+  type MechanismInfo,
   type Profile,
 } from '../../protocol/p11/mechanism-table.js';
 import type { KdfInput, P11Mechanism, P11Parameter } from '../../protocol/p11/mechanism.js';
 import {
   hsmMechanism,
   isBlank,
-  knownFacts,
+  findMechanismInfo,
   macBytes,
   type FrameMechanism,
 } from '../../protocol/p11/hsm-mechanism.js';
@@ -26,23 +26,28 @@ import { IV_BYTES, type TokenView } from './token-view.js';
  * Looks up the info for a mechanism and its parameter.
  * @throws P11Failure MECHANISM_INVALID if the mechanism is unknown or not in the profile
  */
-export function factsOf(mechanism: P11Mechanism, profile: Profile): MechanismFacts {
-  const facts = isInProfile(profile, mechanism.type) ? knownFacts(mechanism) : undefined;
-  if (!facts) throw fail('MECHANISM_INVALID');
-  return facts;
+export function getMechanismInfo(mechanism: P11Mechanism, profile: Profile): MechanismInfo {
+  const mechanismInfo = isInProfile(profile, mechanism.type)
+    ? findMechanismInfo(mechanism)
+    : undefined;
+  if (!mechanismInfo) throw fail('MECHANISM_INVALID');
+  return mechanismInfo;
 }
 
 /**
  * Converts a mechanism to the HSM's format.
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
-export function frameMechanism(mechanism: P11Mechanism, facts: MechanismFacts): FrameMechanism {
-  const converted = hsmMechanism(mechanism, facts);
+export function frameMechanism(
+  mechanism: P11Mechanism,
+  mechanismInfo: MechanismInfo,
+): FrameMechanism {
+  const converted = hsmMechanism(mechanism, mechanismInfo);
   if (!converted) throw fail('MECHANISM_PARAM_INVALID');
   return converted;
 }
 
-interface ClientFacts {
+interface ClientInfo {
   readonly version: P11Version;
   readonly options: { readonly profile: Profile };
 }
@@ -54,12 +59,12 @@ interface ClientFacts {
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
 export function needsIv(
-  { version, options }: ClientFacts,
+  { version, options }: ClientInfo,
   { iv }: Pick<FrameMechanism, 'iv'>,
-  seals: boolean,
+  encrypts: boolean,
 ): boolean {
   if (!iv) throw fail('MECHANISM_PARAM_INVALID');
-  if (!seals) return false;
+  if (!encrypts) return false;
   const isOwn = version === P11_DIALECT;
   const isMissing = isBlank(iv);
   const isRefused = isMissing
@@ -73,7 +78,7 @@ export function needsIv(
 interface DerivationNeeds {
   readonly view: TokenView;
   readonly key: KnownObject;
-  readonly facts: MechanismFacts;
+  readonly mechanismInfo: MechanismInfo;
   readonly length: number | undefined;
   readonly profile: Profile;
 }
@@ -109,14 +114,14 @@ export function derivation(parameter: P11Parameter, of: DerivationNeeds): Deriva
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
 function prfBytes(prf: number, { key }: DerivationNeeds): number {
-  const facts = MECHANISMS.get(prf);
+  const mechanismInfo = MECHANISMS.get(prf);
   const isMac =
-    facts?.parameter === 'none' &&
-    (facts.family === 'aes' || facts.family === 'generic-secret') &&
-    (facts.flags & CKF_MECHANISM.SIGN) !== 0;
+    mechanismInfo?.parameter === 'none' &&
+    (mechanismInfo.family === 'aes' || mechanismInfo.family === 'generic-secret') &&
+    (mechanismInfo.flags & CKF_MECHANISM.SIGN) !== 0;
   if (!isMac) throw fail('MECHANISM_PARAM_INVALID');
-  if (facts.family === 'aes' && key.family !== 'aes') throw fail('KEY_TYPE_INCONSISTENT');
-  return macBytes(facts);
+  if (mechanismInfo.family === 'aes' && key.family !== 'aes') throw fail('KEY_TYPE_INCONSISTENT');
+  return macBytes(mechanismInfo);
 }
 
 const COUNTER_BITS = [8, 16, 24, 32] as const;
@@ -170,7 +175,7 @@ const SALT = { NULL: 1, DATA: 2, KEY: 4 } as const;
 
 function hkdf(
   parameter: Extract<P11Parameter, { kind: 'hkdf' }>,
-  { view, facts, length }: DerivationNeeds,
+  { view, mechanismInfo, length }: DerivationNeeds,
 ): NonNullable<Derivation['hkdf']> {
   const { extracts, expands, hash, saltType, salt, saltKey, info } = parameter;
   const name = hashNamed(hash);
@@ -182,7 +187,7 @@ function hkdf(
   const common = { hash, steps, ...(info && { info }) } as const;
   if (!extracts || saltType === SALT.NULL) return common;
   if (saltType === SALT.KEY) {
-    return { ...common, saltId: keyFor(view, saltKey, facts, 'derive').id };
+    return { ...common, saltId: keyFor(view, saltKey, mechanismInfo, 'derive').id };
   }
   if (saltType !== SALT.DATA || !salt) throw fail('MECHANISM_PARAM_INVALID');
   return { ...common, salt };

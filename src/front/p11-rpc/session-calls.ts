@@ -83,7 +83,7 @@ export const SESSION_CALLS: Handlers = {
   },
   C_CloseAllSessions: (application, [id]) => {
     application.slot(id);
-    for (const session of application.sessionsOf(id)) application.close(session);
+    for (const session of application.listSessions(id)) application.close(session);
     return [];
   },
   C_GetSessionInfo: (application, [handle]) => {
@@ -107,7 +107,7 @@ export const SESSION_CALLS: Handlers = {
   C_Logout: (application, [handle]) => {
     const { view, slot } = application.session(handle);
     if (!view.user) throw fail('USER_NOT_LOGGED_IN');
-    for (const session of application.sessionsOf(slot)) session.cancel();
+    for (const session of application.listSessions(slot)) session.cancel();
     view.logout();
     return [];
   },
@@ -147,7 +147,7 @@ async function logIn(
   const user: P11User = userType === CKU.SO ? 'so' : 'user';
   if (view.user === user) throw fail('USER_ALREADY_LOGGED_IN');
   if (view.user) throw fail('USER_ANOTHER_ALREADY_LOGGED_IN');
-  const reading = application.sessionsOf(session.slot).some(({ isReadWrite }) => !isReadWrite);
+  const reading = application.listSessions(session.slot).some(({ isReadWrite }) => !isReadWrite);
   if (user === 'so' && reading) throw fail('SESSION_READ_ONLY_EXISTS');
   const { wrongPins } = application.slot(session.slot);
   try {

@@ -11,7 +11,7 @@ import { keyBytes } from './key-use.js';
 import {
   MECHANISMS,
   type KeyFamily,
-  type MechanismFacts,
+  type MechanismInfo,
 } from '../../protocol/p11/mechanism-table.js';
 import { macBytes, type FrameMechanism } from '../../protocol/p11/hsm-mechanism.js';
 import type { TokenView } from './token-view.js';
@@ -19,7 +19,7 @@ import type { TokenView } from './token-view.js';
 interface SignOptions {
   readonly view: TokenView;
   readonly key: KnownObject;
-  readonly facts: MechanismFacts;
+  readonly info: MechanismInfo;
   readonly mechanism: FrameMechanism;
   readonly purpose: 'sign' | 'verify';
   readonly budget: InputBudget;
@@ -48,25 +48,25 @@ export class SignOperation {
 
   /** length of the signature in bytes */
   get length(): number {
-    const { facts, key, mechanism } = this.#options;
-    const { parameterSet: set } = key.facts.object;
+    const { info, key, mechanism } = this.#options;
+    const { parameterSet: set } = key.info.object;
     if (isMlDsa(set)) return signatureBytes(set);
-    if (facts.family === 'rsa') return keyBytes(key);
-    if (facts.family === 'ec' || facts.family === 'edwards') return 2 * keyBytes(key);
-    return mechanism.macLength ?? macBytes(facts);
+    if (info.family === 'rsa') return keyBytes(key);
+    if (info.family === 'ec' || info.family === 'edwards') return 2 * keyBytes(key);
+    return mechanism.macLength ?? macBytes(info);
   }
 
   /** @throws P11Failure FUNCTION_NOT_SUPPORTED for a single-part mechanism */
   async update(data: Uint8Array, call: Call): Promise<void> {
-    const { facts } = this.#options;
-    if (facts.pieces !== 'hashed') throw fail('FUNCTION_NOT_SUPPORTED');
+    const { info } = this.#options;
+    if (info.pieces !== 'hashed') throw fail('FUNCTION_NOT_SUPPORTED');
     this.isMultiPart = true;
     this.#count(data);
-    if (MACS.has(facts.family)) {
+    if (MACS.has(info.family)) {
       return await this.#macStream().push(data, call);
     }
-    if (facts.family === 'ml-dsa') return this.#muOf().update(data);
-    await this.#digestOf().update(data, call);
+    if (info.family === 'ml-dsa') return this.#getMu().update(data);
+    await this.#getDigest().update(data, call);
   }
 
   /** Signs `data` or, without it, the input of the earlier updates. */
@@ -82,7 +82,7 @@ export class SignOperation {
     }
     const { mechanism, data: digest } = await this.#digested(call);
     const fields = { keyId: key.id, mechanism, data: digest };
-    return (await view.line.run('p11-sign', fields, call, key.id)).signature;
+    return (await view.runner.run('p11-sign', fields, call, key.id)).signature;
   }
 
   /** Verifies the signature over `data` or, without it, over the input of the earlier updates. */
@@ -98,7 +98,7 @@ export class SignOperation {
     }
     const { mechanism, data: digest } = await this.#digested(call);
     const fields = { keyId: key.id, mechanism, data: digest, signature };
-    return (await view.line.run('p11-verify', fields, call, key.id)).valid;
+    return (await view.runner.run('p11-verify', fields, call, key.id)).valid;
   }
 
   close(): void {
@@ -116,17 +116,17 @@ export class SignOperation {
 
   /** Whether the data must go through updates because it cannot be sent to an HSM as it is. */
   #needsUpdates({ length }: Uint8Array): boolean {
-    return length > LIMITS.p11_chunk_max_bytes || this.#options.facts.family === 'ml-dsa';
+    return length > LIMITS.p11_chunk_max_bytes || this.#options.info.family === 'ml-dsa';
   }
 
   async #updateAll(data: Uint8Array, call: Call): Promise<void> {
-    const { facts, mechanism } = this.#options;
-    if (facts.type === CKM.HASH_ML_DSA) {
+    const { info, mechanism } = this.#options;
+    if (info.type === CKM.HASH_ML_DSA) {
       const hash = hashNamed(mechanism.hash);
       if (!hash || data.length !== HASHES[hash].bytes) throw fail('DATA_LEN_RANGE');
-      return this.#muOf().update(data);
+      return this.#getMu().update(data);
     }
-    if (facts.pieces !== 'hashed') throw fail('DATA_LEN_RANGE');
+    if (info.pieces !== 'hashed') throw fail('DATA_LEN_RANGE');
     for (const chunk of inChunks([data])) await this.update(chunk, call);
   }
 
@@ -155,7 +155,7 @@ export class SignOperation {
     signature: Uint8Array = new Uint8Array(0),
   ): Promise<unknown> {
     const { view, key, mechanism } = this.#options;
-    const { line } = view;
+    const { runner: line } = view;
     if (operation === 'p11-sign') {
       return line.run(operation, { keyId: key.id, mechanism, data }, call, key.id);
     }
@@ -165,36 +165,36 @@ export class SignOperation {
   #macStream(): HsmStream {
     const { view, key, mechanism, purpose, budget } = this.#options;
     const open = { purpose, mechanism, keyId: key.id };
-    return (this.#mac ??= new HsmStream(() => view.line, open, budget));
+    return (this.#mac ??= new HsmStream(() => view.runner, open, budget));
   }
 
-  #muOf(): MessageRepresentative {
-    const { key, facts, mechanism } = this.#options;
-    return (this.#mu ??= new MessageRepresentative(key, facts, mechanism));
+  #getMu(): MessageRepresentative {
+    const { key, info, mechanism } = this.#options;
+    return (this.#mu ??= new MessageRepresentative(key, info, mechanism));
   }
 
-  #digestOf(): DigestOperation {
-    const { view, facts, budget } = this.#options;
-    const { digest: type } = HASHES[facts.hash ?? 'sha256'];
-    const digest = MECHANISMS.get(type) as MechanismFacts;
+  #getDigest(): DigestOperation {
+    const { view, info, budget } = this.#options;
+    const { digest: type } = HASHES[info.hash ?? 'sha256'];
+    const digest = MECHANISMS.get(type) as MechanismInfo;
     return (this.#digest ??= new DigestOperation(view, digest, budget));
   }
 
   /** Returns the digest, and the mechanism that signs a precomputed digest. */
   async #digested(call: Call): Promise<{ mechanism: FrameMechanism; data: Uint8Array }> {
-    const { facts, mechanism } = this.#options;
-    if (facts.family === 'ml-dsa') {
+    const { info, mechanism } = this.#options;
+    if (info.family === 'ml-dsa') {
       const { deterministic } = mechanism;
-      return { mechanism: { type: CKM.ML_DSA, deterministic }, data: this.#muOf().final() };
+      return { mechanism: { type: CKM.ML_DSA, deterministic }, data: this.#getMu().final() };
     }
     // the input may be empty: C_SignFinal without C_SignUpdate
-    const digest = await this.#digestOf().final(call);
-    const hash = facts.hash ?? 'sha256';
-    if (facts.family === 'ec') return { mechanism: { type: CKM.ECDSA }, data: digest };
-    if (facts.family === 'edwards') {
+    const digest = await this.#getDigest().final(call);
+    const hash = info.hash ?? 'sha256';
+    if (info.family === 'ec') return { mechanism: { type: CKM.ECDSA }, data: digest };
+    if (info.family === 'edwards') {
       return { mechanism: { ...mechanism, signs: 'digest' }, data: digest };
     }
-    if (facts.parameter === 'pss') {
+    if (info.parameter === 'pss') {
       return { mechanism: { ...mechanism, type: CKM.RSA_PKCS_PSS }, data: digest };
     }
     return { mechanism: { type: CKM.RSA_PKCS }, data: digestInfo(hash, digest) };

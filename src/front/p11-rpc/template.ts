@@ -22,7 +22,7 @@ import type { Profile } from '../../protocol/p11/mechanism-table.js';
 
 /** Parses the PKCS #11 templates of new objects. */
 
-const FLAG_OF: ReadonlyMap<number, FlagName> = new Map(
+const FLAG_BY_ATTRIBUTE: ReadonlyMap<number, FlagName> = new Map(
   FLAG_NAMES.map((name) => [FLAGS[name].cka, name]),
 );
 /** Attributes that only an HSM sets. */
@@ -131,7 +131,7 @@ export class Template {
   }
 }
 
-const CLASS_OF: Readonly<Record<number, ObjectClass>> = {
+const CLASS_BY_NUMBER: Readonly<Record<number, ObjectClass>> = {
   [CKO.DATA]: 'data',
   [CKO.CERTIFICATE]: 'certificate',
   [CKO.PUBLIC_KEY]: 'public-key',
@@ -147,10 +147,10 @@ export const CLASS_NUMBERS: Readonly<Record<ObjectClass, number>> = {
 };
 
 /** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
-export function classOf(template: Template): ObjectClass {
+export function readObjectClass(template: Template): ObjectClass {
   const given = template.number(CKA.CLASS);
   if (given === undefined) throw fail('TEMPLATE_INCOMPLETE');
-  const kind = CLASS_OF[given];
+  const kind = CLASS_BY_NUMBER[given];
   if (kind === undefined) throw fail('ATTRIBUTE_VALUE_INVALID');
   return kind;
 }
@@ -159,7 +159,7 @@ export function classOf(template: Template): ObjectClass {
  * Parses CKA_EC_PARAMS into a curve.
  * @throws P11Failure CURVE_NOT_SUPPORTED
  */
-export function curveOf(parameters: Uint8Array): Curve {
+export function parseCurve(parameters: Uint8Array): Curve {
   const curve = CURVE_NAMES.find((name) => CURVES[name].parameters.equals(parameters));
   if (curve) return curve;
   // other encodings of Ed25519: its object identifier, and its name
@@ -169,7 +169,7 @@ export function curveOf(parameters: Uint8Array): Curve {
 }
 
 /** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
-export function mlDsaSetOf(template: Template): MlDsaSet {
+export function readMlDsaSet(template: Template): MlDsaSet {
   const number = template.number(CKA.PARAMETER_SET);
   if (number === undefined) throw fail('TEMPLATE_INCOMPLETE');
   const set = mlDsaOfCkp(number);
@@ -187,16 +187,16 @@ const USES: Readonly<Record<ObjectClass, readonly FlagName[]>> = {
 };
 
 /** Uses that keys of a type cannot have. */
-const NOT_FOR: Readonly<Record<string, readonly FlagName[]>> = {
+const UNSUPPORTED_USES: Readonly<Record<string, readonly FlagName[]>> = {
   ec: ['encrypt', 'decrypt', 'wrap', 'unwrap'],
   'ml-dsa': ['encrypt', 'decrypt', 'wrap', 'unwrap'],
   des3: ['wrap', 'unwrap'],
   'generic-secret': ['encrypt', 'decrypt', 'wrap', 'unwrap'],
 };
 
-function defaultsOf(kind: ObjectClass, type: KeyObject['type']): Set<FlagName> {
+function getDefaultFlags(kind: ObjectClass, type: KeyObject['type']): Set<FlagName> {
   const isSecret = kind === 'secret-key' || kind === 'private-key';
-  const never = NOT_FOR[type] ?? [];
+  const never = UNSUPPORTED_USES[type] ?? [];
   return new Set<FlagName>([
     ...USES[kind].filter((use) => !never.includes(use)),
     'modifiable',
@@ -230,7 +230,7 @@ export function newObjectAttributes(
     readonly profile: Profile;
   },
 ): UnnamedKey {
-  const flags = defaultsOf(as.class, as.type);
+  const flags = getDefaultFlags(as.class, as.type);
   const explicit: Record<string, boolean> = {};
   const extra: Record<string, Uint8Array> = {};
   const recovers: number[] = [];
@@ -239,7 +239,7 @@ export function newObjectAttributes(
   for (const type of template.types) {
     if (CREATION_ATTRIBUTES.includes(type) || as.consumed.has(type)) continue;
     if (READ_ONLY.has(type)) throw fail('ATTRIBUTE_READ_ONLY');
-    const name = FLAG_OF.get(type);
+    const name = FLAG_BY_ATTRIBUTE.get(type);
     if (name !== undefined) {
       explicit[name] = template.flag(type) ?? false;
       setFlag(flags, name, explicit[name]);
@@ -250,7 +250,7 @@ export function newObjectAttributes(
     else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
     else throw fail('ATTRIBUTE_TYPE_INVALID');
   }
-  const { label, raw } = labelOf(template);
+  const { label, raw } = readLabel(template);
   if (raw) extra[EXTRA_LABEL] = raw;
   requireExtraSize(extra);
   const id = template.bytes(CKA.ID);
@@ -299,7 +299,7 @@ export const isExtra = (type: number): boolean => EXTRAS.has(type) || type >= VE
 /**
  * Reads CKA_LABEL as UTF-8. If the label is invalid or too long, its raw bytes are stored as well.
  */
-function labelOf(template: Template): { readonly label: string; readonly raw?: Uint8Array } {
+function readLabel(template: Template): { readonly label: string; readonly raw?: Uint8Array } {
   const bytes = template.bytes(CKA.LABEL);
   if (!bytes) return { label: '' };
   return splitLabel(bytes);
@@ -314,7 +314,7 @@ export function flagTemplate(value: P11Value): FlagTemplate {
   let flags = 0;
   if (!Array.isArray(value)) throw fail('ATTRIBUTE_VALUE_INVALID');
   for (const one of value as readonly P11Attribute[]) {
-    const name = FLAG_OF.get(one.type);
+    const name = FLAG_BY_ATTRIBUTE.get(one.type);
     if (name === undefined || typeof one.value !== 'boolean') throw fail('ATTRIBUTE_VALUE_INVALID');
     mask = withFlag(mask, name, true);
     flags = withFlag(flags, name, one.value);
@@ -326,11 +326,11 @@ export const isToken = (template: Template): boolean => template.flag(CKA.TOKEN)
 
 /** Returns the flag that corresponds to an attribute type. */
 export function flagNamed(type: number): FlagName | undefined {
-  return FLAG_OF.get(type);
+  return FLAG_BY_ATTRIBUTE.get(type);
 }
 
 /** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
-export function secretTypeOf(template: Template): 'aes' | 'des3' | 'generic-secret' {
+export function readSecretType(template: Template): 'aes' | 'des3' | 'generic-secret' {
   const given = template.number(CKA.KEY_TYPE);
   if (given === undefined) throw fail('TEMPLATE_INCOMPLETE');
   if (given === CKK.AES) return 'aes';
@@ -340,7 +340,7 @@ export function secretTypeOf(template: Template): 'aes' | 'des3' | 'generic-secr
 }
 
 /** Whether a secret key of this type can have this length. */
-export function isSecretLength(type: ReturnType<typeof secretTypeOf>, bytes: number): boolean {
+export function isSecretLength(type: ReturnType<typeof readSecretType>, bytes: number): boolean {
   if (type === 'aes') return (AES_LENGTHS as readonly number[]).includes(bytes);
   return type === 'des3' ? bytes === DES3_BYTES : bytes >= 1 && bytes <= SECRET_LENGTH_MAX;
 }

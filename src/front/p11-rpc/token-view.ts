@@ -6,7 +6,7 @@ import type { Call } from '../../core/call.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { hasFlag } from '../../protocol/hsm/objects.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
-import { attributeOf, sameValue } from './attribute-values.js';
+import { getAttribute, sameValue } from './attribute-values.js';
 import type { Catalog, Catalogs } from './catalog.js';
 import { fail } from './failure.js';
 import { KnownObject } from './known-object.js';
@@ -29,30 +29,30 @@ export class TokenView {
   readonly cluster: RunningCluster;
   readonly #catalogs: Catalogs;
   readonly #public: PublicSession;
-  readonly #open: Catalog;
+  readonly #publicCatalog: Catalog;
   #login: Login | undefined;
   /** session objects */
-  readonly #own = new Map<HsmKeyId, KnownObject>();
+  readonly #sessionObjects = new Map<HsmKeyId, KnownObject>();
   readonly #handles = new Map<HsmKeyId, number>();
   readonly #ids = new Map<number, HsmKeyId>();
   #nextHandle = 1;
   /** random bytes for IVs */
   #ivs: Uint8Array = new Uint8Array(0);
-  readonly #hasLastingHandles: boolean;
+  readonly #hasStableHandles: boolean;
   static #turn = 0;
   /** the HSM that the application connects to directly, bypassing the daemon */
   #direct: HsmId | undefined;
 
   /** @param hasStableHandles if true, a handle refers to the same object in every connection */
-  constructor(cluster: RunningCluster, catalogs: Catalogs, hasLastingHandles = false) {
+  constructor(cluster: RunningCluster, catalogs: Catalogs, hasStableHandles = false) {
     this.cluster = cluster;
-    this.#hasLastingHandles = hasLastingHandles;
+    this.#hasStableHandles = hasStableHandles;
     this.#catalogs = catalogs;
     this.#public = new PublicSession(
       () => cluster.members,
       (key) => cluster.replicator.hsmsWithout(key),
     );
-    this.#open = catalogs.open(cluster.id, undefined);
+    this.#publicCatalog = catalogs.open(cluster.id, undefined);
   }
 
   get user(): P11User | undefined {
@@ -66,7 +66,7 @@ export class TokenView {
   }
 
   /** The logged-in session, or the public session if nobody is logged in. */
-  get line(): OperationRunner {
+  get runner(): OperationRunner {
     return this.#login?.session ?? this.#public;
   }
 
@@ -76,10 +76,10 @@ export class TokenView {
    * round-robin to spread the load.
    */
   directHsm(key: HsmKeyId): HsmId | undefined {
-    const able = this.session.hsmsWith(key);
-    if (this.#direct === undefined || !able.includes(this.#direct)) {
+    const holders = this.session.hsmsWith(key);
+    if (this.#direct === undefined || !holders.includes(this.#direct)) {
       TokenView.#turn += 1;
-      this.#direct = able[TokenView.#turn % able.length];
+      this.#direct = holders[TokenView.#turn % holders.length];
     }
     return this.#direct;
   }
@@ -87,7 +87,7 @@ export class TokenView {
   /** Returns a new HSM-generated IV for AES-GCM. IVs are fetched in batches. */
   async newIv(call: Call): Promise<Uint8Array> {
     if (this.#ivs.length < IV_BYTES) {
-      this.#ivs = (await this.line.run('random', { length: IVS_AHEAD * IV_BYTES }, call)).data;
+      this.#ivs = (await this.runner.run('random', { length: IVS_AHEAD * IV_BYTES }, call)).data;
     }
     const iv = this.#ivs.subarray(0, IV_BYTES);
     this.#ivs = this.#ivs.subarray(IV_BYTES);
@@ -95,7 +95,7 @@ export class TokenView {
   }
 
   get #catalog(): Catalog {
-    return this.#login?.catalog ?? this.#open;
+    return this.#login?.catalog ?? this.#publicCatalog;
   }
 
   loggedIn(user: P11User, session: ClusterSession): void {
@@ -110,7 +110,7 @@ export class TokenView {
     const login = this.#login;
     if (!login) return;
     this.#login = undefined;
-    this.#own.clear();
+    this.#sessionObjects.clear();
     this.#handles.clear();
     this.#ids.clear();
     const { user, session } = login;
@@ -146,11 +146,11 @@ export class TokenView {
 
   /** Adds or replaces a session object. */
   keep(object: KnownObject): void {
-    this.#own.set(object.id, object);
+    this.#sessionObjects.set(object.id, object);
   }
 
   forget(id: HsmKeyId): void {
-    this.#own.delete(id);
+    this.#sessionObjects.delete(id);
     const handle = this.#handles.get(id);
     if (handle === undefined) return;
     this.#handles.delete(id);
@@ -158,8 +158,8 @@ export class TokenView {
   }
 
   /** Lists the session objects of one session, or of all sessions. */
-  ownOf(session?: number): KnownObject[] {
-    const all = [...this.#own.values()];
+  listSessionObjects(session?: number): KnownObject[] {
+    const all = [...this.#sessionObjects.values()];
     return session === undefined ? all : all.filter((one) => one.session === session);
   }
 
@@ -168,10 +168,10 @@ export class TokenView {
    * derived from the object's id. They are never reused, so an old handle cannot refer to a
    * different object.
    */
-  handleOf(id: HsmKeyId): number {
+  getHandle(id: HsmKeyId): number {
     const known = this.#handles.get(id);
     if (known !== undefined) return known;
-    const lasting = this.#hasLastingHandles ? lastingHandle(id) : 0;
+    const lasting = this.#hasStableHandles ? stableHandle(id) : 0;
     const handle = lasting === 0 || this.#ids.has(lasting) ? this.#nextHandle : lasting;
     this.#nextHandle += 1;
     this.#handles.set(id, handle);
@@ -183,21 +183,21 @@ export class TokenView {
   objectAt(handle: number): KnownObject | undefined {
     const id = this.#ids.get(handle);
     if (id !== undefined) return this.object(id);
-    return this.#hasLastingHandles ? this.#rememberedAt(handle) : undefined;
+    return this.#hasStableHandles ? this.#findByStableHandle(handle) : undefined;
   }
 
   /**
    * Finds an object by a handle that the application obtained in an earlier connection or login.
    */
-  #rememberedAt(handle: number): KnownObject | undefined {
+  #findByStableHandle(handle: number): KnownObject | undefined {
     for (const object of this.#candidates(new Map())) {
-      if (lastingHandle(object.id) === handle) return this.objectAt(this.handleOf(object.id));
+      if (stableHandle(object.id) === handle) return this.objectAt(this.getHandle(object.id));
     }
     return undefined;
   }
 
   object(id: HsmKeyId): KnownObject | undefined {
-    return this.#own.get(id) ?? this.#catalog.get(id);
+    return this.#sessionObjects.get(id) ?? this.#catalog.get(id);
   }
 
   /**
@@ -217,19 +217,19 @@ export class TokenView {
 
   *#candidates(values: ReadonlyMap<number, P11Value>): Generator<KnownObject> {
     yield* this.#catalog.candidates(values);
-    yield* this.#own.values();
+    yield* this.#sessionObjects.values();
   }
 
-  static isPrivate({ facts }: KnownObject): boolean {
-    return hasFlag(facts.object.flags, 'private');
+  static isPrivate({ info }: KnownObject): boolean {
+    return hasFlag(info.object.flags, 'private');
   }
 }
 
-const LASTING_HANDLE_DIGITS = 13;
+const STABLE_HANDLE_DIGITS = 13;
 
 /** The first 52 bits of the id, as many as a number can hold. */
-const lastingHandle = (id: HsmKeyId): number =>
-  Number.parseInt(id.slice(0, LASTING_HANDLE_DIGITS), 16);
+const stableHandle = (id: HsmKeyId): number =>
+  Number.parseInt(id.slice(0, STABLE_HANDLE_DIGITS), 16);
 
 function matches(
   object: KnownObject,
@@ -237,7 +237,7 @@ function matches(
 ): 'yes' | 'no' | 'content' {
   let verdict: 'yes' | 'content' = 'yes';
   for (const [type, wanted] of values) {
-    const value = attributeOf(object, type);
+    const value = getAttribute(object, type);
     if (value === 'content') verdict = 'content';
     else if (typeof value === 'string' || !sameValue(value, wanted)) return 'no';
   }

@@ -8,7 +8,7 @@ import {
 } from '../../protocol/keyspan/client-frames.js';
 import { ResumableStream, type Carrier } from '../../protocol/keyspan/resumable-stream.js';
 
-interface Known {
+interface StreamEntry {
   readonly stream: ResumableStream;
   /** the only principal that may resume it */
   readonly principal: string;
@@ -21,7 +21,7 @@ interface Known {
  * so that its client can resume it through another ENI of the cluster.
  */
 export class ApplicationStreams implements Disposable {
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, StreamEntry>();
   readonly #opened: (stream: ResumableStream) => void;
 
   /** @param opened called with each new stream, to handle the application's calls */
@@ -50,11 +50,11 @@ export class ApplicationStreams implements Disposable {
     for (const { stream } of this.#known.values()) stream.destroy();
   }
 
-  #open(id: string, principal: string): Known {
+  #open(id: string, principal: string): StreamEntry {
     const wait = (): NodeJS.Timeout =>
       setTimeout(() => stream.destroy(), LIMITS.p11_resume_timeout_ms).unref();
     const stream = new ResumableStream(() => (known.timer = wait()));
-    const known: Known = { stream, principal, timer: wait() };
+    const known: StreamEntry = { stream, principal, timer: wait() };
     this.#known.set(id, known);
     stream.once('close', () => {
       clearTimeout(known.timer);

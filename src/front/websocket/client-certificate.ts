@@ -8,7 +8,7 @@ const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
  * could check this too, but Node would first load the public root certificates, which takes 30 ms.
  * @param now real time, in milliseconds
  */
-export function isClientOf(
+export function isValidClientCertificate(
   ca: X509Certificate,
   certificate: X509Certificate,
   now: number,

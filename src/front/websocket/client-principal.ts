@@ -18,7 +18,7 @@ export function uriNames(subjectAltName: string): string[] {
  * Returns the principal of a connection. The client certificate must be signed by the client CA and
  * have exactly one URI, the principal's ARN.
  */
-export function principalOf(socket: TLSSocket): Principal | undefined {
+export function readClientPrincipal(socket: TLSSocket): Principal | undefined {
   const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;
   const names = uriNames(certificate?.subjectAltName ?? '');
   return names.length === 1 ? readPrincipal(names[0] ?? '') : undefined;

@@ -38,14 +38,14 @@ import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.j
 import type { Idempotency } from './idempotency.js';
 import type { SignatureVerification } from './signed-upgrade.js';
 
-export interface WebSocketDoorOptions {
+export interface WebSocketEndpointOptions {
   readonly kms: Kms;
   /**
    * verifies signed upgrades from clients without a certificate; if absent, a certificate is
    * required
    */
   readonly callers?: SignatureVerification | undefined;
-  readonly dataPlane: Pick<DataPlane, 'perform' | 'userOf'>;
+  readonly dataPlane: Pick<DataPlane, 'perform' | 'getUser'>;
   /** the cluster that the ENIs belong to */
   readonly cluster: ClusterId;
   readonly events: Events;
@@ -67,7 +67,7 @@ export interface RequestLoad {
   inflight: number;
 }
 
-export interface ConnectionOptions extends WebSocketDoorOptions {
+export interface ConnectionOptions extends WebSocketEndpointOptions {
   readonly webSocket: WebSocket;
   readonly socket: Socket;
   readonly principal: Principal;
@@ -174,8 +174,8 @@ export class Connection {
     }
     const request = accept(clientRequest, message);
     if (!request) {
-      const sentence = 'A request must have the form {"id", "action", "params", "token"?}.';
-      return this.#fail(idOf(message), new KeyspanError('SerializationException', sentence));
+      const reason = 'A request must have the form {"id", "action", "params", "token"?}.';
+      return this.#fail(readRequestId(message), new KeyspanError('SerializationException', reason));
     }
     this.#admit(request);
   }
@@ -256,7 +256,7 @@ export class Connection {
     const { dataPlane, cluster } = this.#options;
     const { action, params } = request;
     const { session: login, destination, ...rest } = params;
-    const [user, destinationUser] = [login, destination].map((one) => dataPlane.userOf(one));
+    const [user, destinationUser] = [login, destination].map((one) => dataPlane.getUser(one));
     const content = [cluster, action, rest, destinationUser];
     const of = { content, user, login: user === undefined ? undefined : String(login) };
     return this.#once(request, call, of, work);
@@ -343,7 +343,7 @@ function canonicalJson(value: unknown): string {
 const isPublic = (code: ErrorCode, action: string): boolean =>
   !isInternal(code) || (isHsmSessionAction(action) && isPublicDataPlaneCode(code));
 
-function idOf(message: unknown): number | string | null {
+function readRequestId(message: unknown): number | string | null {
   if (typeof message !== 'object' || message === null) return null;
   const { id } = message as { id?: unknown };
   if (typeof id === 'number' && Number.isInteger(id) && id >= 0) return id;

@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { HTTP_TIMEOUTS } from '../../core/system/http-limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { listen } from '../../core/system/server.js';
-import { isClientOf } from './client-certificate.js';
+import { isValidClientCertificate } from './client-certificate.js';
 
 /** The cluster's key and certificate, and the client CA, all in PEM format. */
 export interface TlsIdentity {
@@ -98,7 +98,7 @@ export class EniListener {
     socket.on('error', () => socket.destroy());
     const certificate = socket.getPeerX509Certificate();
     if (!certificate) return;
-    socket.authorized = isClientOf(this.#clientCa, certificate, Date.now());
+    socket.authorized = isValidClientCertificate(this.#clientCa, certificate, Date.now());
     if (socket.authorized) return;
     const { subject, issuer, validTo } = certificate;
     this.#options.log.info({ subject, issuer, validTo }, 'refused a client certificate');

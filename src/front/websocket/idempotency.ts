@@ -31,7 +31,7 @@ export interface CompletedRequests {
 export class Idempotency {
   readonly #now: () => number;
   readonly #completed: CompletedRequests | undefined;
-  readonly #answers = new Map<string, Entry>();
+  readonly #responses = new Map<string, Entry>();
 
   /** @param now monotonic milliseconds */
   constructor(now: () => number, completed?: CompletedRequests) {
@@ -54,30 +54,30 @@ export class Idempotency {
     const { principal, token, login = '' } = key;
     const name = JSON.stringify([principal, login, token]);
     const request = createHash('sha256').update(key.request).digest('base64');
-    const known = this.#answers.get(name);
+    const known = this.#responses.get(name);
     if (known && known.expiresMs > this.#now()) {
       if (known.request === request) return known.answer as Promise<T>;
       throw new KeyspanError('ValidationException', 'the token was used with another request');
     }
-    this.#makeRoom();
+    this.#evict();
     const answer = work(this.#completed?.of({ principal, token, request }));
     const expiresMs = this.#now() + LIMITS.idempotency_ttl_ms;
     const remembered = { request, answer, expiresMs };
-    this.#answers.set(name, remembered);
+    this.#responses.set(name, remembered);
     answer.catch(() => {
       // a newer entry may have replaced it
-      if (this.#answers.get(name) === remembered) this.#answers.delete(name);
+      if (this.#responses.get(name) === remembered) this.#responses.delete(name);
     });
     return answer;
   }
 
   /** Removes the oldest entries. The map is ordered by expiry. */
-  #makeRoom(): void {
+  #evict(): void {
     const now = this.#now();
-    for (const [name, { expiresMs }] of this.#answers) {
-      const full = this.#answers.size >= LIMITS.idempotency_entries_max;
+    for (const [name, { expiresMs }] of this.#responses) {
+      const full = this.#responses.size >= LIMITS.idempotency_entries_max;
       if (!full && expiresMs > now) return;
-      this.#answers.delete(name);
+      this.#responses.delete(name);
     }
   }
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { KeyspanError } from '../../core/errors.js';
-import { queryOf, readHeaders } from '../../protocol/aws/canonical-request.js';
+import { extractQuery, readHeaders } from '../../protocol/aws/canonical-request.js';
 import { INVALID_TOKEN, type AccessKeys } from '../../iam/callers/credentials.js';
 import type { Principal } from '../../iam/principal.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
@@ -9,7 +9,7 @@ import { verifySignature } from '../../iam/callers/sigv4.js';
 export interface SignatureVerification {
   readonly keys: AccessKeys;
   /** real time in milliseconds since 1970 */
-  readonly wire: () => number;
+  readonly real: () => number;
 }
 
 /** The signer of a WebSocket upgrade. The connection outlives the signature. */
@@ -24,7 +24,7 @@ export interface SignedCaller {
 }
 
 export const isSigned = ({ headers, url = '' }: IncomingMessage): boolean =>
-  headers.authorization !== undefined || queryOf(url).includes('X-Amz-Signature=');
+  headers.authorization !== undefined || extractQuery(url).includes('X-Amz-Signature=');
 
 /**
  * Verifies the AWS Signature Version 4 (service `kms`) in the headers or the query of an upgrade
@@ -35,18 +35,18 @@ export const isSigned = ({ headers, url = '' }: IncomingMessage): boolean =>
 export function signedCaller(
   request: IncomingMessage,
   region: string,
-  { keys, wire }: SignatureVerification,
+  { keys, real }: SignatureVerification,
 ): SignedCaller {
   const { method = '', url = '', rawHeaders } = request;
   const headers = readHeaders(rawHeaders);
   const signer = verifySignature(
     { method, target: url, headers, body: new Uint8Array() },
-    { keys, service: 'kms', nowMs: wire() },
+    { keys, service: 'kms', nowMs: real() },
   );
   const { key, token } = signer;
   if (signer.region !== region) {
-    const sentence = `Credential should be scoped to a valid region, not '${signer.region}'. `;
-    throw new KeyspanError('InvalidSignatureException', sentence);
+    const message = `Credential should be scoped to a valid region, not '${signer.region}'. `;
+    throw new KeyspanError('InvalidSignatureException', message);
   }
   const isUnregistered = keys.find(key.id, token) === undefined;
   const check = (): void => {

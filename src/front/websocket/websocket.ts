@@ -17,16 +17,16 @@ import {
   type Subprotocol,
 } from '../../protocol/keyspan/client-frames.js';
 import { ApplicationStreams } from './application-streams.js';
-import { principalOf } from './client-principal.js';
-import { Connection, type RequestLoad, type WebSocketDoorOptions } from './connection.js';
+import { readClientPrincipal } from './client-principal.js';
+import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
 import { isSigned, signedCaller } from './signed-upgrade.js';
 
 const P11_PATH = /^\/p11\/([a-z0-9-]+)\/?$/;
 const PATH = /^\/(?:v1\/([a-z0-9-]+)\/?)?(?:\?.*)?$/;
 
 /** The WebSocket endpoint: authenticates upgrade requests and creates connections. */
-export class WebSocketDoor {
-  readonly #options: WebSocketDoorOptions;
+export class WebSocketEndpoint {
+  readonly #options: WebSocketEndpointOptions;
   readonly #server: WebSocketServer;
   readonly #connections = new Set<Connection>();
   readonly #applications = new Set<WebSocket>();
@@ -37,7 +37,7 @@ export class WebSocketDoor {
   readonly #ping: NodeJS.Timeout;
   #pingedAt = monotonic();
 
-  constructor(options: WebSocketDoorOptions) {
+  constructor(options: WebSocketEndpointOptions) {
     this.#options = options;
     this.#server = new WebSocketServer({
       noServer: true,
@@ -67,9 +67,9 @@ export class WebSocketDoor {
   upgrade(hsm: HsmId, request: IncomingMessage, socket: Socket, head: Buffer): void {
     socket.on('error', () => socket.destroy());
     if (P11_PATH.test(request.url ?? '')) return this.#pkcs11(request, socket, head);
-    const region = this.#regionOf(request.url ?? '/');
+    const region = this.#parseRegion(request.url ?? '/');
     if (region === undefined) return refuse(socket, 404, 'Not Found');
-    const caller = this.#callerOf(request, socket, region);
+    const caller = this.#authenticate(request, socket, region);
     if (!caller) return refuse(socket, 401, 'Unauthorized');
     if ('error' in caller) return refuse(socket, 401, 'Unauthorized', caller.error);
     const offered = request.headers['sec-websocket-protocol'] ?? '';
@@ -82,7 +82,7 @@ export class WebSocketDoor {
         socket,
         ...caller,
         region,
-        host: hostOf(request),
+        host: readHost(request),
         hsm,
         load: this.#load,
         subprotocol: webSocket.protocol as Subprotocol,
@@ -97,12 +97,12 @@ export class WebSocketDoor {
    * Authenticates the caller by client certificate, or else by signature. `error` says why a
    * signature was rejected.
    */
-  #callerOf(
+  #authenticate(
     request: IncomingMessage,
     socket: Socket,
     region: string,
   ): { principal: Principal; check?: () => void } | { error: unknown } | undefined {
-    const principal = socket instanceof TLSSocket ? principalOf(socket) : undefined;
+    const principal = socket instanceof TLSSocket ? readClientPrincipal(socket) : undefined;
     if (principal) return { principal };
     const { callers, events } = this.#options;
     if (!callers || !isSigned(request)) return undefined;
@@ -119,7 +119,7 @@ export class WebSocketDoor {
   #pkcs11(request: IncomingMessage, socket: Socket, head: Buffer): void {
     const { pkcs11 } = this.#options;
     const region = P11_PATH.exec(request.url ?? '')?.[1] ?? '';
-    const principal = socket instanceof TLSSocket ? principalOf(socket) : undefined;
+    const principal = socket instanceof TLSSocket ? readClientPrincipal(socket) : undefined;
     if (!pkcs11 || !isRegion(region)) return refuse(socket, 404, 'Not Found');
     if (!principal) return refuse(socket, 401, 'Unauthorized');
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
@@ -150,10 +150,10 @@ export class WebSocketDoor {
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#ping);
     this.#streams[Symbol.dispose]();
-    await Promise.all([this.leave(), ...[...this.#applications].map(dismiss)]);
+    await Promise.all([this.leave(), ...[...this.#applications].map(closeApplication)]);
   }
 
-  #regionOf(url: string): string | undefined {
+  #parseRegion(url: string): string | undefined {
     const match = PATH.exec(url);
     if (!match) return undefined;
     const region = match[1] ?? this.#options.region;
@@ -190,7 +190,7 @@ function limitPongs(webSocket: WebSocket): void {
 }
 
 /** Returns the host name or address that the client used to reach this machine. */
-function hostOf({ headers }: IncomingMessage): string | undefined {
+function readHost({ headers }: IncomingMessage): string | undefined {
   const url = `wss://${headers.host ?? ''}`;
   return URL.canParse(url) ? new URL(url).hostname : undefined;
 }
@@ -198,7 +198,7 @@ function hostOf({ headers }: IncomingMessage): string | undefined {
 const isSubprotocol = (name: string): boolean => (SUBPROTOCOLS as readonly string[]).includes(name);
 
 /** Closes an application's connection, and terminates it if the client does not respond. */
-async function dismiss(webSocket: WebSocket): Promise<void> {
+async function closeApplication(webSocket: WebSocket): Promise<void> {
   const timer = setTimeout(() => webSocket.terminate(), LIMITS.close_grace_ms);
   const closed = new Promise((resolve) => webSocket.once('close', resolve));
   webSocket.close();

@@ -13,7 +13,7 @@ import { writeXksBody } from '../../protocol/xks/body.js';
 import { XKS_ERRORS } from '../../protocol/xks/errors.js';
 import { readBody } from '../aws/request-body.js';
 import { sendBody } from '../aws/response-body.js';
-import { failureOf, type XksRefusal } from './failure.js';
+import { toXksRefusal, type XksRefusal } from './failure.js';
 import type { XksProxy } from './proxy.js';
 
 /** All values are in PEM format. */
@@ -27,13 +27,13 @@ export interface XksTls {
   readonly clients?: { readonly ca: string; readonly commonName: string | undefined } | undefined;
 }
 
-export interface XksDoorOptions {
+export interface XksServerOptions {
   readonly proxy: Pick<XksProxy, 'perform' | 'isServing'>;
   readonly tls: XksTls;
   readonly log: Logger;
 }
 
-interface Answer {
+interface XksResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -42,13 +42,13 @@ interface Answer {
 const PING_PATHS: ReadonlySet<string> = new Set(['/', '/ping']);
 
 /** The XKS proxy's HTTPS server. */
-export class XksDoor implements AsyncDisposable {
-  readonly #options: XksDoorOptions;
+export class XksServer implements AsyncDisposable {
+  readonly #options: XksServerOptions;
   readonly #server: Server;
   readonly #turns = new TurnScheduler(LIMITS.aws_requests_per_turn_max);
   #inflight = 0;
 
-  constructor(options: XksDoorOptions) {
+  constructor(options: XksServerOptions) {
     this.#options = options;
     const { key, cert, clients } = options.tls;
     this.#server = createServer(
@@ -70,7 +70,7 @@ export class XksDoor implements AsyncDisposable {
     const commonName = clients?.commonName;
     if (commonName === undefined) return;
     this.#server.on('secureConnection', (socket) => {
-      if (commonNameOf(socket) !== commonName) socket.destroy();
+      if (getCommonName(socket) !== commonName) socket.destroy();
     });
   }
 
@@ -88,8 +88,8 @@ export class XksDoor implements AsyncDisposable {
     try {
       await listen(this.#server, at);
     } catch (cause) {
-      const sentence = `The XKS proxy cannot listen on port ${at.port} of ${at.host}.`;
-      throw new KeyspanError('KeyspanConfig', sentence, { cause });
+      const message = `The XKS proxy cannot listen on port ${at.port} of ${at.host}.`;
+      throw new KeyspanError('KeyspanConfig', message, { cause });
     }
     const { port } = this.#server.address() as AddressInfo;
     return originAt('https', at.host, port);
@@ -118,7 +118,7 @@ export class XksDoor implements AsyncDisposable {
     }
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<Answer> {
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<XksResponse> {
     if (request.method !== 'POST') return this.#answerWithoutBody(request, response);
     const body = await readBody(request, LIMITS.xks_body_max_bytes);
     const isFull = this.#inflight > LIMITS.xks_inflight_max;
@@ -129,7 +129,7 @@ export class XksDoor implements AsyncDisposable {
       if ('plaintext' in answer) wipe(answer.plaintext);
       return { status: 200, body: text };
     } catch (error) {
-      return errorAnswer(failureOf(error));
+      return errorResponse(toXksRefusal(error));
     } finally {
       wipe(body);
     }
@@ -139,7 +139,7 @@ export class XksDoor implements AsyncDisposable {
    * Handles methods other than POST. Load balancers check health with GET, which the XKS API does
    * not use.
    */
-  #answerWithoutBody({ method, url = '' }: IncomingMessage, response: ServerResponse): Answer {
+  #answerWithoutBody({ method, url = '' }: IncomingMessage, response: ServerResponse): XksResponse {
     const isRead = method === 'GET' || method === 'HEAD';
     if (isRead && PING_PATHS.has(url)) {
       const isServing = this.#options.proxy.isServing();
@@ -150,12 +150,12 @@ export class XksDoor implements AsyncDisposable {
   }
 }
 
-const errorAnswer = (failure: XksRefusal): Answer => {
-  const { errorName, sentence: errorMessage } = failure;
+const errorResponse = (failure: XksRefusal): XksResponse => {
+  const { errorName, publicMessage: errorMessage } = failure;
   return { status: XKS_ERRORS[errorName], body: JSON.stringify({ errorName, errorMessage }) };
 };
 
-const commonNameOf = (socket: TLSSocket): unknown => {
+const getCommonName = (socket: TLSSocket): unknown => {
   const { subject } = socket.getPeerCertificate();
   return (subject as { CN?: unknown } | undefined)?.CN;
 };

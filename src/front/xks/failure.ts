@@ -15,7 +15,7 @@ export class XksRefusal extends Error {
   /**
    * The message, reduced to what a response may contain: fewer than 512 printable ASCII characters.
    */
-  get sentence(): string {
+  get publicMessage(): string {
     return this.message.replaceAll(/[^ -~]/g, '?').slice(0, XKS_BOUNDS.message_chars);
   }
 }
@@ -26,7 +26,7 @@ const BUSY = 'The HSMs have too many requests.';
 const GONE = 'The HSMs have no such key.';
 
 /** Maps HSM errors to the XKS errors that KMS sees. Any other error becomes InternalException. */
-const MEANINGS: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, string]>>> = {
+const XKS_ERROR_BY_CODE: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, string]>>> = {
   HsmBusy: ['ThrottlingException', BUSY],
   VaultBusy: ['ThrottlingException', BUSY],
   HsmCredentialsRefused: ['InvalidStateException', BLOCKED],
@@ -55,11 +55,10 @@ const MEANINGS: Partial<Readonly<Record<ErrorCode, readonly [XksErrorName, strin
 };
 
 /** Converts any error to an XKS error. */
-export function failureOf(error: unknown): XksRefusal {
+export function toXksRefusal(error: unknown): XksRefusal {
   if (error instanceof XksRefusal) return error;
-  const [name, sentence] = (isKeyspanError(error) ? MEANINGS[error.code] : undefined) ?? [
-    'InternalException',
-    'The request could not be processed.',
-  ];
-  return new XksRefusal(name, sentence, { cause: error });
+  const [name, publicMessage] = (isKeyspanError(error)
+    ? XKS_ERROR_BY_CODE[error.code]
+    : undefined) ?? ['InternalException', 'The request could not be processed.'];
+  return new XksRefusal(name, publicMessage, { cause: error });
 }

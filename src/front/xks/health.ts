@@ -11,9 +11,9 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { CKM } from '../../core/pkcs11.js';
 import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
-import type { XksAnswers } from '../../protocol/xks/answers.js';
+import type { XksResponses } from '../../protocol/xks/answers.js';
 
-type Health = XksAnswers['GetHealthStatus'];
+type Health = XksResponses['GetHealthStatus'];
 type HsmHealth = Health['ekmFleetDetails'][number]['healthStatus'];
 
 interface Result {
@@ -63,7 +63,7 @@ export class HealthCheck {
       this.#members().map(async (member) => ({
         id: member.id,
         model: 'SoftHSM2',
-        healthStatus: await this.#healthOf(session, member),
+        healthStatus: await this.#checkMember(session, member),
       })),
     );
     const [best, worst] = [rows.filter(isUsable), rows.filter((row) => !isUsable(row))];
@@ -77,7 +77,7 @@ export class HealthCheck {
     };
   }
 
-  async #healthOf(session: ClusterSession, member: Member): Promise<HsmHealth> {
+  async #checkMember(session: ClusterSession, member: Member): Promise<HsmHealth> {
     if (!member.channel) return 'UNAVAILABLE';
     const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.xks_health_timeout_ms) };
     try {

@@ -2,11 +2,11 @@ import { equalConstantTime, parseHex, wipe } from '../../core/bytes.js';
 import type { Call } from '../../core/call.js';
 import { LIMITS } from '../../core/limits.js';
 import { hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
-import type { XksAnswers } from '../../protocol/xks/answers.js';
+import type { XksResponses } from '../../protocol/xks/answers.js';
 import { boundData, integrityValue } from '../../protocol/xks/integrity.js';
 import type { XksRequests } from '../../protocol/xks/requests.js';
 import type { KnownObject } from '../p11-rpc/known-object.js';
-import { referenceOf } from './tenant-keys.js';
+import { getKeyReference } from './tenant-keys.js';
 import { XksRefusal } from './failure.js';
 import type { KeyUser } from './key-user.js';
 
@@ -24,7 +24,7 @@ export interface KeyRequest<Operation extends keyof XksRequests> extends NamedKe
 
 const AES_256_BYTES = 32;
 const TAG_BYTES = 16;
-const VECTOR_BYTES = 12;
+const IV_BYTES = 12;
 /** The flags that allow a key's uses, in the order that the XKS specification lists them. */
 const USES: readonly FlagName[] = ['encrypt', 'decrypt', 'wrap', 'unwrap', 'sign', 'verify'];
 
@@ -32,26 +32,26 @@ const USES: readonly FlagName[] = ['encrypt', 'decrypt', 'wrap', 'unwrap', 'sign
 const METADATA_VERSION = 1;
 const METADATA_BYTES = 9;
 
-const metadataOf = (key: KnownObject): Uint8Array =>
-  Buffer.concat([Buffer.of(METADATA_VERSION), parseHex(referenceOf(key).slice(2))]);
+const encodeMetadata = (key: KnownObject): Uint8Array =>
+  Buffer.concat([Buffer.of(METADATA_VERSION), parseHex(getKeyReference(key).slice(2))]);
 
 /** @throws XksRefusal KeyNotFoundException */
-async function keysNamed({ user, keyId, call }: NamedKey): Promise<readonly KnownObject[]> {
+async function findKeys({ user, keyId, call }: NamedKey): Promise<readonly KnownObject[]> {
   const found = await user.keysNamed(keyId, call);
   if (found.length > 0) return found;
   const whose = 'The crypto-user of this path has no AES key';
-  const sentence = `${whose} with the label or reference ${keyId}.`;
-  throw new XksRefusal('KeyNotFoundException', sentence);
+  const message = `${whose} with the label or reference ${keyId}.`;
+  throw new XksRefusal('KeyNotFoundException', message);
 }
 
 /** The newest key with this id. */
 async function newestKey(request: NamedKey): Promise<KnownObject> {
-  return (await keysNamed(request))[0] as KnownObject;
+  return (await findKeys(request))[0] as KnownObject;
 }
 
 /** @throws XksRefusal InvalidKeyUsageException */
-function requireAes256({ facts }: KnownObject): void {
-  if (facts.object.length === AES_256_BYTES) return;
+function requireAes256({ info }: KnownObject): void {
+  if (info.object.length === AES_256_BYTES) return;
   throw new XksRefusal('InvalidKeyUsageException', 'The key is not an AES-256 key.');
 }
 
@@ -60,14 +60,14 @@ function requireSize(what: string, data: Uint8Array | undefined): void {
   // leave space for the metadata, which is also part of the additional data sent to the HSM
   const max = LIMITS.hsm_data_max_bytes - 64;
   if ((data?.length ?? 0) <= max) return;
-  const sentence = `${what} is longer than ${max} bytes.`;
-  throw new XksRefusal('UnsupportedOperationException', sentence);
+  const message = `${what} is longer than ${max} bytes.`;
+  throw new XksRefusal('UnsupportedOperationException', message);
 }
 
 export async function getKeyMetadata(
   request: KeyRequest<'GetKeyMetadata'>,
-): Promise<XksAnswers['GetKeyMetadata']> {
-  const { object } = (await newestKey(request)).facts;
+): Promise<XksResponses['GetKeyMetadata']> {
+  const { object } = (await newestKey(request)).info;
   return {
     keySpec: `AES_${object.length * 8}`,
     keyUsage: USES.filter((use) => hasFlag(object.flags, use)).map((use) => use.toUpperCase()),
@@ -75,47 +75,47 @@ export async function getKeyMetadata(
   };
 }
 
-export async function encrypt(asked: KeyRequest<'Encrypt'>): Promise<XksAnswers['Encrypt']> {
-  const { user, request, call } = asked;
+export async function encrypt(keyRequest: KeyRequest<'Encrypt'>): Promise<XksResponses['Encrypt']> {
+  const { user, request, call } = keyRequest;
   const { plaintext, additionalAuthenticatedData } = request;
   try {
     requireSize('The plaintext', plaintext);
     requireSize('The additional data', additionalAuthenticatedData);
-    const key = await newestKey(asked);
+    const key = await newestKey(keyRequest);
     requireAes256(key);
-    const ciphertextMetadata = metadataOf(key);
+    const ciphertextMetadata = encodeMetadata(key);
     const aad = boundData({ additionalAuthenticatedData, ciphertextMetadata });
     const fields = { keyId: key.id, aad, data: plaintext };
     const { iv, data } = await user.run('encrypt', fields, call, key.id);
-    const made = {
+    const encrypted = {
       ciphertext: data.subarray(0, -TAG_BYTES),
       initializationVector: iv,
       authenticationTag: data.subarray(-TAG_BYTES),
       ciphertextMetadata,
     };
-    if (request.ciphertextDataIntegrityValueAlgorithm === undefined) return made;
+    if (request.ciphertextDataIntegrityValueAlgorithm === undefined) return encrypted;
     // computed before the test decryption, so that the test covers exactly what is returned
-    const value = integrityValue({ additionalAuthenticatedData, ...made });
+    const value = integrityValue({ additionalAuthenticatedData, ...encrypted });
     const opened = await user.run('decrypt', { keyId: key.id, iv, aad, data }, call, key.id);
     const isSame = equalConstantTime(opened.data, plaintext);
     wipe(opened.data);
     if (!isSame) throw new Error('a new ciphertext did not decrypt to its plaintext');
-    return { ...made, ciphertextDataIntegrityValue: value };
+    return { ...encrypted, ciphertextDataIntegrityValue: value };
   } finally {
     wipe(plaintext);
   }
 }
 
 /** The plaintext belongs to the caller, who wipes it. */
-export async function decrypt(asked: KeyRequest<'Decrypt'>): Promise<XksAnswers['Decrypt']> {
-  const { user, request, call } = asked;
+export async function decrypt(keyRequest: KeyRequest<'Decrypt'>): Promise<XksResponses['Decrypt']> {
+  const { user, request, call } = keyRequest;
   const { initializationVector: iv, ciphertextMetadata, additionalAuthenticatedData } = request;
   requireSize('The ciphertext', request.ciphertext);
   requireSize('The additional data', additionalAuthenticatedData);
-  const key = madeBy(await keysNamed(asked), ciphertextMetadata);
-  if (!key || iv.length !== VECTOR_BYTES) {
-    const sentence = 'This proxy did not create the ciphertext with a key of this id.';
-    throw new XksRefusal('InvalidCiphertextException', sentence);
+  const key = findKeyByMetadata(await findKeys(keyRequest), ciphertextMetadata);
+  if (!key || iv.length !== IV_BYTES) {
+    const message = 'This proxy did not create the ciphertext with a key of this id.';
+    throw new XksRefusal('InvalidCiphertextException', message);
   }
   requireAes256(key);
   const data = Buffer.concat([request.ciphertext, request.authenticationTag]);
@@ -125,10 +125,10 @@ export async function decrypt(asked: KeyRequest<'Decrypt'>): Promise<XksAnswers[
 }
 
 /** Finds the key that the ciphertext metadata refers to. */
-function madeBy(
+function findKeyByMetadata(
   keys: readonly KnownObject[],
   metadata: Uint8Array | undefined,
 ): KnownObject | undefined {
   if (metadata?.length !== METADATA_BYTES) return undefined;
-  return keys.find((key) => equalConstantTime(metadataOf(key), metadata));
+  return keys.find((key) => equalConstantTime(encodeMetadata(key), metadata));
 }

@@ -27,7 +27,7 @@ export class KeyUser implements Disposable {
   #refused: { readonly password: string; readonly error: KeyspanError } | undefined;
   /** counts changes of the user, which may make a refused password right */
   #changes = 0;
-  #isOver = false;
+  #isDisposed = false;
 
   constructor(options: KeyUserOptions) {
     this.#options = options;
@@ -55,7 +55,7 @@ export class KeyUser implements Disposable {
     const session = this.#session;
     // changing the password or deleting the user invalidates the login
     if (session?.role !== undefined) return session;
-    if (session) this.#leave(session);
+    if (session) this.#logout(session);
     this.#opening ??= this.#open().finally(() => (this.#opening = undefined));
     return await within(this.#opening, call.deadline, 'the login of the crypto-user');
   }
@@ -67,7 +67,7 @@ export class KeyUser implements Disposable {
     const changes = this.#changes;
     try {
       const session = await cluster.login(username, password);
-      if (this.#isOver) cluster.logout(session);
+      if (this.#isDisposed) cluster.logout(session);
       else this.#session = session;
       return session;
     } catch (error) {
@@ -94,20 +94,20 @@ export class KeyUser implements Disposable {
       return await work(session);
     } catch (error) {
       if (!isKeyspanError(error, 'HsmNotLoggedIn')) throw error;
-      this.#leave(session);
+      this.#logout(session);
       return await work(await this.session(call));
     }
   }
 
-  #leave(session: ClusterSession): void {
+  #logout(session: ClusterSession): void {
     if (this.#session !== session) return;
     this.#session = undefined;
     this.#options.cluster.logout(session);
   }
 
   [Symbol.dispose](): void {
-    this.#isOver = true;
-    if (this.#session) this.#leave(this.#session);
+    this.#isDisposed = true;
+    if (this.#session) this.#logout(this.#session);
     this.#unwatch();
     this.#keys[Symbol.dispose]();
   }

@@ -15,11 +15,11 @@ import { verifySignature } from '../../iam/callers/sigv4.js';
 import { isAllowedBy } from '../../iam/xks/metadata-access.js';
 import type { XksTenant, XksTenants } from '../../iam/xks/tenants.js';
 import { readHeaders } from '../../protocol/aws/canonical-request.js';
-import { FormError } from '../../protocol/form.js';
-import type { XksAnswers } from '../../protocol/xks/answers.js';
+import { SchemaError } from '../../protocol/form.js';
+import type { XksResponses } from '../../protocol/xks/answers.js';
 import { readXksPath, XKS_SERVICE, type XksTarget } from '../../protocol/xks/operations.js';
 import { XKS_REQUESTS, type XksRequests } from '../../protocol/xks/requests.js';
-import { failureOf, XksRefusal } from './failure.js';
+import { toXksRefusal, XksRefusal } from './failure.js';
 import { HealthCheck } from './health.js';
 import { decrypt, encrypt, getKeyMetadata } from './key-operations.js';
 import { KeyUser } from './key-user.js';
@@ -27,8 +27,8 @@ import { KeyUser } from './key-user.js';
 export interface XksProxyOptions {
   readonly tenants: Pick<XksTenants, 'find' | 'all'>;
   readonly cluster: RunningCluster;
-  readonly secrets: Pick<Secrets, 'passwordOf'>;
-  readonly clock: Pick<Clock, 'wire'>;
+  readonly secrets: Pick<Secrets, 'getPassword'>;
+  readonly clock: Pick<Clock, 'real'>;
   readonly events: Pick<Events, 'requestEvent' | 'refusalEvent'>;
   readonly log: Logger;
   /** Keyspan's version */
@@ -44,7 +44,7 @@ export interface ReceivedRequest {
   readonly isFull: boolean;
 }
 
-type Answer = XksAnswers[keyof XksAnswers];
+type Answer = XksResponses[keyof XksResponses];
 
 /** A request that passed signature verification and validation. */
 interface VerifiedRequest {
@@ -82,7 +82,7 @@ export class XksProxy implements Disposable {
     }
     for (const name of wanted) {
       const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) };
-      this.#served(name)
+      this.#getUser(name)
         .user.prepare(call)
         .catch((error: unknown) => {
           this.#options.log.warn(
@@ -100,20 +100,20 @@ export class XksProxy implements Disposable {
     try {
       verified = this.#verify(received);
     } catch (error) {
-      const failure = this.#logged(error);
+      const failure = this.#toLoggedRefusal(error);
       const peer = received.request.socket.remoteAddress;
       this.#options.events.refusalEvent({ door: 'xks', peer, code: failure.errorName });
       throw failure;
     }
     // KMS waits only 250 ms, but other callers may wait longer while an HSM hangs
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    const call: Call = { requestId: requestIdOf(verified), deadline };
+    const call: Call = { requestId: getRequestId(verified), deadline };
     try {
       const answer = await this.#answer(verified, call);
       this.#audit(verified, call, begin);
       return answer;
     } catch (error) {
-      const failure = this.#logged(error, call.requestId);
+      const failure = this.#toLoggedRefusal(error, call.requestId);
       this.#audit(verified, call, begin, failure);
       throw failure;
     }
@@ -131,57 +131,63 @@ export class XksProxy implements Disposable {
     const wire = { method, target: url, headers: readHeaders(rawHeaders), body };
     const { tenants: keys, clock } = this.#options;
     const { tenant } = authenticated(() =>
-      verifySignature(wire, { keys, service: XKS_SERVICE, nowMs: clock.wire() }),
+      verifySignature(wire, { keys, service: XKS_SERVICE, nowMs: clock.real() }),
     ).key;
     if (tenant.uriPath !== target.uriPath) throw invalidPath();
     return { tenant, target, params: readParams(target, parseJson(body)) };
   }
 
   async #answer({ tenant, target, params }: VerifiedRequest, call: Call): Promise<Answer> {
-    const { user, check } = this.#served(tenant.user);
+    const { user, check } = this.#getUser(tenant.user);
     if (target.operation === 'GetHealthStatus') return await check.health(await user.session(call));
     const { operation, keyId } = target;
     const { requestMetadata: metadata } = params as XksRequests['GetKeyMetadata'];
     if (tenant.policy && !isAllowedBy(tenant.policy, { operation, keyId, metadata })) {
-      const sentence = `The policy of this path does not allow xks:${operation} for this caller.`;
-      throw new XksRefusal('AccessDeniedException', sentence);
+      const message = `The policy of this path does not allow xks:${operation} for this caller.`;
+      throw new XksRefusal('AccessDeniedException', message);
     }
-    const asked = { user, keyId, call };
+    const keyRequest = { user, keyId, call };
     switch (operation) {
       case 'Encrypt':
-        return await encrypt({ ...asked, request: params as XksRequests['Encrypt'] });
+        return await encrypt({ ...keyRequest, request: params as XksRequests['Encrypt'] });
       case 'Decrypt':
-        return await decrypt({ ...asked, request: params as XksRequests['Decrypt'] });
+        return await decrypt({ ...keyRequest, request: params as XksRequests['Decrypt'] });
       case 'GetKeyMetadata':
-        return await getKeyMetadata({ ...asked, request: params as XksRequests['GetKeyMetadata'] });
+        return await getKeyMetadata({
+          ...keyRequest,
+          request: params as XksRequests['GetKeyMetadata'],
+        });
     }
   }
 
-  #served(username: string): ServedUser {
+  #getUser(username: string): ServedUser {
     const known = this.#users.get(username);
     if (known) return known;
     const { cluster, version, log } = this.#options;
-    const password = (): Promise<string> => this.#passwordOf(username);
+    const password = (): Promise<string> => this.#getPassword(username);
     const user = new KeyUser({ cluster, username, password });
-    const made = { user, check: new HealthCheck({ members: () => cluster.members, version, log }) };
-    this.#users.set(username, made);
-    return made;
+    const created = {
+      user,
+      check: new HealthCheck({ members: () => cluster.members, version, log }),
+    };
+    this.#users.set(username, created);
+    return created;
   }
 
   /** Returns the most recent password that any tenant has for this user. */
-  async #passwordOf(username: string): Promise<string> {
+  async #getPassword(username: string): Promise<string> {
     const { tenants, secrets, cluster } = this.#options;
     const given = tenants.all().find(({ user, password }) => user === username && password);
     if (given?.password) return asBuffer(given.password).toString('utf8');
-    return await secrets.passwordOf(cluster.id, username);
+    return await secrets.getPassword(cluster.id, username);
   }
 
   /**
    * Converts an error to an XKS error. Internal errors are logged, because their cause is not sent
    * to KMS.
    */
-  #logged(error: unknown, requestId?: string): XksRefusal {
-    const failure = failureOf(error);
+  #toLoggedRefusal(error: unknown, requestId?: string): XksRefusal {
+    const failure = toXksRefusal(error);
     if (failure.errorName === 'InternalException') {
       this.#options.log.error(
         { err: failure.cause ?? failure, requestId },
@@ -245,13 +251,13 @@ function readParams({ operation }: XksTarget, value: unknown): VerifiedRequest['
   try {
     return XKS_REQUESTS[operation](value);
   } catch (error) {
-    if (!(error instanceof FormError)) throw error;
+    if (!(error instanceof SchemaError)) throw error;
     throw new XksRefusal('ValidationException', `The request's ${error.message}.`);
   }
 }
 
 /** Uses the request id from KMS if it is well-formed, so that the logs of both sides match. */
-function requestIdOf({ params }: VerifiedRequest): string {
+function getRequestId({ params }: VerifiedRequest): string {
   const { kmsRequestId } = params.requestMetadata;
   return /^[\w-]{1,64}$/.test(kmsRequestId) ? kmsRequestId : newRequestId();
 }

@@ -44,10 +44,10 @@ export class TenantKeys implements Disposable {
     }
     const label = new Map([[CKA.LABEL, Buffer.from(id)]]);
     const own = [...this.#catalog.candidates(label)].filter(
-      (one) => isAesKey(one) && one.facts.owner === this.#user,
+      (one) => isAesKey(one) && one.info.owner === this.#user,
     );
     // references are assigned in ascending order
-    return own.sort((a, b) => (referenceOf(a) < referenceOf(b) ? 1 : -1));
+    return own.sort((a, b) => (getKeyReference(a) < getKeyReference(b) ? 1 : -1));
   }
 
   [Symbol.dispose](): void {
@@ -55,7 +55,7 @@ export class TenantKeys implements Disposable {
   }
 }
 
-export const referenceOf = ({ facts }: KnownObject): string => facts.object.reference;
+export const getKeyReference = ({ info }: KnownObject): string => info.object.reference;
 
-const isAesKey = ({ facts: { object } }: KnownObject): boolean =>
+const isAesKey = ({ info: { object } }: KnownObject): boolean =>
   object.class === 'secret-key' && object.type === 'aes';

@@ -18,9 +18,9 @@ import {
 import type { Session } from './authority.js';
 import { isSecretKey } from './key-authority.js';
 import {
-  digestOfRecord,
+  digestRecord,
   encodeKeyRecord,
-  versionOf,
+  getRecordVersion,
   type KeyObject,
   type KeyRecord,
   type UserRecord,
@@ -45,14 +45,14 @@ export interface ObjectTraits {
 /** Computes the flags of a new object. */
 export function flagsOfNewObject(
   attributes: NewKeyAttributes,
-  made: ObjectTraits,
+  traits: ObjectTraits,
 ): Refusal | { flags: number } {
-  const { class: of, template } = made;
+  const { class: of, template } = traits;
   // CloudHSM has rules only for keys
   const { flags, refused } =
     attributes.pkcs11 || !isKeyClass(of)
-      ? newPkcs11Flags(of, attributes.given, made)
-      : newKeyFlags(of, attributes.given, made);
+      ? newPkcs11Flags(of, attributes.given, traits)
+      : newKeyFlags(of, attributes.given, traits);
   if (refused) return refuseValue(refused.name, refused.value);
   if (!template) return { flags };
   // a template cannot set flags that only the HSM or an admin sets
@@ -85,8 +85,8 @@ export function flagsOfCopy(
   for (const [name, value] of Object.entries(given)) {
     if (!isFlagName(name) || hasFlag(flags, name) === value) continue;
     const isFree = FREE_IN_COPIES.has(name) && !(name === 'private' && isSecretKey(from));
-    const may = isFree || (name !== 'token' && maySetFlag(from, name, value, 'owner'));
-    if (!may) return refuseValue(name, value);
+    const isAllowed = isFree || (name !== 'token' && maySetFlag(from, name, value, 'owner'));
+    if (!isAllowed) return refuseValue(name, value);
     flags = withFlag(flags, name, value);
   }
   const isFixed = !hasFlag(from.flags, 'modifiable');
@@ -227,7 +227,7 @@ export function changedRecord(
       decrypt: change.usage?.decrypt ?? record.usage.decrypt,
     },
     ...(stamp > 0 && { stamp }),
-    ...(after.object && { object: after.object, version: versionOf(after.object) }),
+    ...(after.object && { object: after.object, version: getRecordVersion(after.object) }),
   };
   if (encodeKeyRecord(changed).length <= LIMITS.hsm_record_max_bytes) return { record: changed };
   return { refuse: 'HsmBusy', message: 'the key cannot be shared with any more users' };
@@ -253,6 +253,6 @@ export function checkReplacement(known: KeyRecord, record: KeyRecord): Refusal |
     equalConstantTime(known.proof, record.proof);
   if (!same) return { refuse: 'HsmBadRecord', message: 'the record belongs to a different key' };
   if (record.revision > known.revision) return undefined;
-  const again = equalConstantTime(digestOfRecord(known), digestOfRecord(record));
+  const again = equalConstantTime(digestRecord(known), digestRecord(record));
   return again ? undefined : { refuse: 'HsmRecordStale' };
 }

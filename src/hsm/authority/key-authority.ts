@@ -29,7 +29,7 @@ function kmsObject(record: KeyRecord): KeyObject {
 }
 
 /** Returns a key's object, or undefined for the cluster's own key, which is hidden from users. */
-export function objectOf(record: KeyRecord): KeyObject | undefined {
+export function getKeyObject(record: KeyRecord): KeyObject | undefined {
   if (record.object) return record.object;
   return record.kind === 'aes-256' ? kmsObject(record) : undefined;
 }
@@ -68,7 +68,7 @@ export function mayFind(session: Session, record: KeyRecord): boolean {
  * sensitive.
  */
 export function checkReveal(session: Session, record: KeyRecord): Refusal | undefined {
-  const object = objectOf(record);
+  const object = getKeyObject(record);
   if (!object || !mayFind(session, record)) return { refuse: 'HsmKeyNotFound' };
   if (!isSecretKey(object)) return undefined;
   if (session.role !== 'crypto-user') return { refuse: 'HsmRoleRefused' };
@@ -126,7 +126,7 @@ export function checkWrap(
 ): Refusal | undefined {
   const refusal = checkOwner(session, payload, 'wrap') ?? checkUse(session, wrapping, 'wrap');
   if (refusal) return refusal;
-  const [object, by] = [objectOf(payload), objectOf(wrapping)];
+  const [object, by] = [getKeyObject(payload), getKeyObject(wrapping)];
   if (!object || !by || !isSecretKey(object)) {
     return { refuse: 'HsmUsageRefused', message: 'a public key cannot be wrapped' };
   }
@@ -154,7 +154,7 @@ export function checkOwner(session: Session, record: KeyRecord, what: string): R
 export function checkDelete(session: Session, record: KeyRecord): Refusal | undefined {
   const refusal = checkOwner(session, record, 'delete');
   if (refusal) return refusal;
-  const object = objectOf(record);
+  const object = getKeyObject(record);
   if (object && hasFlag(object.flags, 'destroyable')) return undefined;
   return { refuse: 'HsmUsageRefused', message: "the key's attribute destroyable is not true" };
 }

@@ -40,7 +40,7 @@ const ONE_AT_A_TIME: ReadonlySet<QuorumService> = new Set<AdminService>([
   'cluster',
 ]);
 
-const nameOf = (token: Uint8Array): string => asBuffer(token).toString('latin1');
+const toMapKey = (token: Uint8Array): string => asBuffer(token).toString('latin1');
 
 /**
  * An HSM's quorum tokens, kept in memory only. A token is valid until it expires, its session logs
@@ -73,21 +73,21 @@ export class QuorumTokens {
         'The user already has an active token ' + `for the service ${service}. Delete it first`;
       throw new KeyspanError('HsmAlreadyExists', message);
     }
-    this.#makeRoom();
-    const token = this.#make({ service, username, session: id, key: key ?? '' });
+    this.#ensureCapacity();
+    const token = this.#create({ service, username, session: id, key: key ?? '' });
     const expiresMs = this.#now() + LIMITS.quorum_token_ttl_ms;
-    this.#issued.set(nameOf(token), { token, service, session: id, username, key, expiresMs });
+    this.#issued.set(toMapKey(token), { token, service, session: id, username, key, expiresMs });
     return token;
   }
 
-  #makeRoom(): void {
+  #ensureCapacity(): void {
     if (this.#issued.size < LIMITS.quorum_tokens_max) return;
     for (const [name, one] of this.#issued) if (this.#isExpired(one)) this.#issued.delete(name);
     if (this.#issued.size < LIMITS.quorum_tokens_max) return;
     throw new KeyspanError('HsmBusy', `an HSM holds at most ${LIMITS.quorum_tokens_max} tokens`);
   }
 
-  #make(content: {
+  #create(content: {
     service: TokenService;
     username: string;
     session: number;
@@ -111,12 +111,12 @@ export class QuorumTokens {
 
   /** Finds an unexpired token that was issued to this session. */
   find(session: Session, token: Uint8Array): IssuedToken | undefined {
-    const issued = this.#issued.get(nameOf(token));
+    const issued = this.#issued.get(toMapKey(token));
     return issued?.session === session.id && !this.#isExpired(issued) ? issued : undefined;
   }
 
   consume({ token }: IssuedToken): void {
-    this.#issued.delete(nameOf(token));
+    this.#issued.delete(toMapKey(token));
   }
 
   /** Lists the unexpired tokens. */
@@ -131,10 +131,10 @@ export class QuorumTokens {
    * Deletes tokens. `username` limits the deletion to one user, and `among` to the given tokens.
    */
   delete(username?: string, among?: readonly Uint8Array[]): void {
-    for (const name of among?.map(nameOf) ?? [...this.#issued.keys()]) {
+    for (const name of among?.map(toMapKey) ?? [...this.#issued.keys()]) {
       const issued = this.#issued.get(name);
-      const isOf = username === undefined || issued?.username === username;
-      if (isOf) this.#issued.delete(name);
+      const matchesUser = username === undefined || issued?.username === username;
+      if (matchesUser) this.#issued.delete(name);
     }
   }
 
@@ -145,7 +145,7 @@ export class QuorumTokens {
 
   /** Creates a challenge for a login with a second factor. */
   challenge(username: string): Uint8Array {
-    return this.#make({ service: 'mfa', username, session: 0, key: '' });
+    return this.#create({ service: 'mfa', username, session: 0, key: '' });
   }
 
   /** Whether `token` is a valid, unused challenge issued to this user since the HSM booted. */
@@ -153,10 +153,10 @@ export class QuorumTokens {
     const read = parseToken(token);
     if (!read || read.service !== TOKEN_SERVICES.mfa || read.username !== username) return false;
     if (!equalConstantTime(this.#mac(read.body), read.mac)) return false;
-    return this.#expiryOf(read) > this.#now() && !this.#used.has(nameOf(token));
+    return this.#getExpiry(read) > this.#now() && !this.#used.has(toMapKey(token));
   }
 
-  #expiryOf({ issuedMs }: ParsedToken): number {
+  #getExpiry({ issuedMs }: ParsedToken): number {
     return issuedMs + LIMITS.quorum_token_ttl_ms;
   }
 
@@ -169,6 +169,6 @@ export class QuorumTokens {
       for (const [name, endMs] of this.#used) if (endMs <= now) this.#used.delete(name);
     }
     if (this.#used.size >= LIMITS.mfa_tokens_used_max) throw new KeyspanError('HsmBusy');
-    this.#used.set(nameOf(token), this.#expiryOf(read));
+    this.#used.set(toMapKey(token), this.#getExpiry(read));
   }
 }

@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { PASSWORD_COST } from '../../core/system/password-cost.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import {
-  FormError,
+  SchemaError,
   accept,
   bytes,
   flag,
@@ -18,8 +18,8 @@ import {
   optional,
   text,
   tuple,
-  type Form,
-  type FormOf,
+  type Schema,
+  type Infer,
 } from '../../protocol/form.js';
 import { HSM_ROLES, RECORD_VERSION } from '../../protocol/hsm/frames.js';
 import { keyObject, type KeyObject } from '../../protocol/hsm/key-frames.js';
@@ -70,11 +70,11 @@ const keyRecord = object({
   proof: bytes({ min: 16, max: 16 }),
   object: optional(keyObject),
 });
-export type KeyRecord = FormOf<typeof keyRecord>;
+export type KeyRecord = Infer<typeof keyRecord>;
 export type { KeyObject } from '../../protocol/hsm/key-frames.js';
 
 /** Returns the lowest record version that supports all fields of this object. */
-export const versionOf = (of: KeyObject | undefined): KeyRecord['version'] => {
+export const getRecordVersion = (of: KeyObject | undefined): KeyRecord['version'] => {
   if (!of) return RECORD_VERSION;
   if (of.parameterSet || of.type === 'des3') return LATE_TYPE_RECORD_VERSION;
   return of.extra || !isKeyClass(of.class) ? PKCS11_RECORD_VERSION : OBJECT_RECORD_VERSION;
@@ -91,7 +91,7 @@ const USER_WITH_KEY_VERSION = 2;
  */
 const USER_WITH_COST_VERSION = 3;
 
-const userMembers = object({
+const userFields = object({
   version: oneOf(RECORD_VERSION, USER_WITH_KEY_VERSION, USER_WITH_COST_VERSION),
   /** lower case: names are not case-sensitive */
   username: name,
@@ -113,7 +113,7 @@ const userMembers = object({
   /** the user signs quorum approvals with `publicKey` */
   quorum: optional(oneOf(true)),
 });
-export type UserRecord = FormOf<typeof userMembers>;
+export type UserRecord = Infer<typeof userFields>;
 
 /** Adds the lowest record version that supports all of the user's fields. */
 export function withVersion(user: Omit<UserRecord, 'version'>): UserRecord {
@@ -125,12 +125,12 @@ export function withVersion(user: Omit<UserRecord, 'version'>): UserRecord {
  * A public key must be used for MFA, quorum approval or both, and each of these requires a public
  * key.
  */
-const userRecord: Form<UserRecord> = (value) => {
-  const user = userMembers(value);
-  const { version: form, publicKey, mfa = false, quorum = false } = user;
-  const isWhole = (publicKey !== undefined) === (mfa || quorum);
-  if (isWhole && form === withVersion(user).version) return user;
-  throw new FormError('has fields that do not match its version');
+const userRecord: Schema<UserRecord> = (value) => {
+  const user = userFields(value);
+  const { version: format, publicKey, mfa = false, quorum = false } = user;
+  const isConsistent = (publicKey !== undefined) === (mfa || quorum);
+  if (isConsistent && format === withVersion(user).version) return user;
+  throw new SchemaError('has fields that do not match its version');
 };
 
 /** Returns the user with this public key registered for the given purposes, or with no key. */
@@ -147,36 +147,33 @@ export function withKey(
 export const encodeKeyRecord = (record: KeyRecord): Buffer => encodeCbor(record);
 
 /** Hashes a record, independently of its encoding, to tell apart records with the same revision. */
-export function digestOfRecord(record: KeyRecord): Buffer {
-  const { version: form, id: key, revision: at, kind, owner, sharedWith, label } = record;
+export function digestRecord(record: KeyRecord): Buffer {
+  const { version: format, id: key, revision: at, kind, owner, sharedWith, label } = record;
   const { usage, stamp = null, proof } = record;
   const rights = [usage.encrypt, usage.decrypt];
-  const members = [form, key, at, kind, owner, sharedWith, label, rights, stamp, proof];
-  return record.object ? digestOfObject(members, record.object) : digestOfMembers(members);
+  const fields = [format, key, at, kind, owner, sharedWith, label, rights, stamp, proof];
+  return record.object ? digestWithObject(fields, record.object) : digestFields(fields);
 }
 
-const digestOfMembers = (members: readonly unknown[]): Buffer =>
-  createHash('sha256').update(encodeCbor(members)).digest();
+const digestFields = (fields: readonly unknown[]): Buffer =>
+  createHash('sha256').update(encodeCbor(fields)).digest();
 
 /** Fields are sorted by name, because their order may differ between encodings. */
-function digestOfObject(members: readonly unknown[], of: KeyObject): Buffer {
+function digestWithObject(fields: readonly unknown[], of: KeyObject): Buffer {
   const { extra, ...rest } = of;
-  const sorted = sortedMembers(rest);
-  return digestOfMembers([
-    ...members,
-    extra ? [...sorted, ['extra', sortedMembers(extra)]] : sorted,
-  ]);
+  const sorted = sortedFields(rest);
+  return digestFields([...fields, extra ? [...sorted, ['extra', sortedFields(extra)]] : sorted]);
 }
 
-const sortedMembers = (of: object): [string, unknown][] =>
+const sortedFields = (of: object): [string, unknown][] =>
   Object.entries(of)
     .filter(([, value]) => value !== undefined)
     .sort(([a], [b]) => (a < b ? -1 : 1));
 
 export const encodeUserRecord = (record: UserRecord): Buffer => encodeCbor(record);
 
-function decode<T>(form: Form<T>, data: Uint8Array, what: string): T {
-  const value = accept(form, decodeCbor(data, 'HsmBadRecord'));
+function decode<T>(schema: Schema<T>, data: Uint8Array, what: string): T {
+  const value = accept(schema, decodeCbor(data, 'HsmBadRecord'));
   if (value === undefined) throw new KeyspanError('HsmBadRecord', `the ${what} cannot be read`);
   return value;
 }
@@ -184,8 +181,8 @@ function decode<T>(form: Form<T>, data: Uint8Array, what: string): T {
 /** @throws KeyspanError HsmBadRecord */
 export function decodeKeyRecord(data: Uint8Array): KeyRecord {
   const record = decode(keyRecord, data, 'key record');
-  const isWhole = (record.kind === 'object') === (record.object !== undefined);
-  if (isWhole && record.version === versionOf(record.object)) return record;
+  const isConsistent = (record.kind === 'object') === (record.object !== undefined);
+  if (isConsistent && record.version === getRecordVersion(record.object)) return record;
   throw new KeyspanError('HsmBadRecord', 'the key record has no valid object');
 }
 
@@ -209,14 +206,14 @@ export interface DataObject {
   readonly body: Uint8Array;
 }
 
-const digestOf = (object: DataObject): Buffer =>
+const digestDataObject = (object: DataObject): Buffer =>
   createHash('sha256')
     .update(encodeCbor([object.id, object.revision, object.body]))
     .digest();
 
 /** Encodes the value of a data object, with a hash that detects partial writes. */
 export function packDataObject(item: DataObject): Buffer {
-  return encodeCbor([RECORD_VERSION, item.id, item.revision, item.body, digestOf(item)]);
+  return encodeCbor([RECORD_VERSION, item.id, item.revision, item.body, digestDataObject(item)]);
 }
 
 /** Returns undefined if the value was partially written or was not written by Keyspan. */
@@ -224,7 +221,7 @@ export function unpackDataObject(value: Uint8Array): DataObject | undefined {
   try {
     const [, item, at, body, digest] = decode(dataObject, value, 'data object');
     const found = { id: item, revision: at, body };
-    return equalConstantTime(digest, digestOf(found)) ? found : undefined;
+    return equalConstantTime(digest, digestDataObject(found)) ? found : undefined;
   } catch {
     return undefined;
   }

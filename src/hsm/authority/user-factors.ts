@@ -1,6 +1,6 @@
 import { constants, createHash, verify } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
-import { parsePublicKey, publicKeyOf } from '../../core/spki.js';
+import { parsePublicKey, importPublicKey } from '../../core/spki.js';
 import { describeKey } from '../../core/text/input-keys.js';
 import type { Session } from './authority.js';
 import type { IssuedToken, QuorumTokens } from './quorum-tokens.js';
@@ -30,7 +30,7 @@ export function readUserKey(der: Uint8Array): Uint8Array {
 }
 
 /** Returns a fingerprint for comparing a key across HSMs. */
-export const hashOfKey = (publicKey: Uint8Array): string =>
+export const hashPublicKey = (publicKey: Uint8Array): string =>
   createHash('sha256').update(publicKey).digest('hex');
 
 /**
@@ -43,7 +43,7 @@ export function isSignatureValid(
   signature: Uint8Array,
 ): boolean {
   try {
-    const key = publicKeyOf(publicKey);
+    const key = importPublicKey(publicKey);
     const padding = constants.RSA_PKCS1_PADDING;
     return verify('sha256', data, { key, padding }, signature);
   } catch {

@@ -6,10 +6,10 @@ import { LIMITS } from '../../core/limits.js';
 import { listenPrivately } from '../../core/system/server.js';
 import { BusyWait } from '../../core/tasks/busy-wait.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
-import { WHOLE_CALLS } from '../../protocol/p11/calls.js';
+import { SINGLE_PART_CALLS } from '../../protocol/p11/calls.js';
 import { readRequest, writeError, writeReply, type P11Request } from '../../protocol/p11/codec.js';
 import { P11FrameReader, isQuiet, type P11Frame } from '../../protocol/p11/frames.js';
-import { hsmMechanism, knownFacts } from '../../protocol/p11/hsm-mechanism.js';
+import { hsmMechanism, findMechanismInfo } from '../../protocol/p11/hsm-mechanism.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { Session } from '../authority/authority.js';
@@ -17,10 +17,10 @@ import { cipherData, signSinglePart, verifySinglePart } from '../operations/p11-
 import type { Machine } from '../state/machine.js';
 import { PermitFile } from '../supervision/permit-file.js';
 
-type WholeCall = keyof typeof WHOLE_CALLS;
+type SinglePartCall = keyof typeof SINGLE_PART_CALLS;
 
-const isWhole = (call: string | undefined): call is WholeCall =>
-  call !== undefined && Object.hasOwn(WHOLE_CALLS, call);
+const isSinglePart = (call: string | undefined): call is SinglePartCall =>
+  call !== undefined && Object.hasOwn(SINGLE_PART_CALLS, call);
 
 /**
  * Handles PKCS #11 applications that connect directly, using the same calls that Keyspan's module
@@ -56,12 +56,12 @@ export class DirectService {
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    DirectLine.serve(this.#machine, this.#permits, socket);
+    DirectConnection.serve(this.#machine, this.#permits, socket);
   }
 }
 
 /** The connection of one application. */
-class DirectLine {
+class DirectConnection {
   readonly #machine: Machine;
   readonly #permits: PermitFile;
   readonly #socket: Socket;
@@ -85,9 +85,9 @@ class DirectLine {
   }
 
   static serve(machine: Machine, permits: PermitFile, socket: Socket): void {
-    const line = new DirectLine(machine, permits, socket);
+    const connection = new DirectConnection(machine, permits, socket);
     socket.setTimeout(LIMITS.frame_hello_timeout_ms, () => socket.destroy());
-    socket.on('data', (chunk) => line.#receive(chunk));
+    socket.on('data', (chunk) => connection.#receive(chunk));
     socket.on('error', () => undefined);
   }
 
@@ -118,7 +118,7 @@ class DirectLine {
       this.#greeting = bytes;
       return Buffer.alloc(0);
     }
-    this.#login = this.#machine.directUses.sessionOf(bytes.toString('latin1', 0, length));
+    this.#login = this.#machine.directUses.findSession(bytes.toString('latin1', 0, length));
     if (this.#login === undefined) throw new Error('the ticket is not valid');
     this.#socket.setTimeout(0);
     return bytes.subarray(length);
@@ -134,7 +134,7 @@ class DirectLine {
       const init = this.#init;
       this.#init = isQuiet(frame) ? request : undefined;
       if (this.#init) continue;
-      const isRead = this.#socket.write(this.#answer(frame.code, init, request));
+      const isRead = this.#socket.write(this.#reply(frame.code, init, request));
       this.#busyWait.expect();
       return isRead && frames.length === 0;
     }
@@ -156,11 +156,11 @@ class DirectLine {
     }
   }
 
-  #answer(code: number, init: P11Request | undefined, request: P11Request): Buffer {
+  #reply(code: number, init: P11Request | undefined, request: P11Request): Buffer {
     const session = this.#machine.session(this.#login ?? 0);
     const { call } = request;
     try {
-      if (session && isWhole(call) && init?.call === WHOLE_CALLS[call].init) {
+      if (session && isSinglePart(call) && init?.call === SINGLE_PART_CALLS[call].init) {
         const step = { call, init, request, permits: this.#permits };
         const values = perform(this.#machine, session, step);
         if (values) {
@@ -176,7 +176,7 @@ class DirectLine {
 }
 
 interface Step {
-  readonly call: WholeCall;
+  readonly call: SinglePartCall;
   readonly init: P11Request;
   readonly request: P11Request;
   readonly permits: PermitFile;
@@ -186,12 +186,12 @@ interface Step {
 function perform(machine: Machine, session: Session, step: Step): [] | [Uint8Array] | undefined {
   const { call, init, request, permits } = step;
   const [, mechanism, handle] = init.args as [number, P11Mechanism | null, number];
-  const { purpose } = WHOLE_CALLS[call];
+  const { purpose } = SINGLE_PART_CALLS[call];
   if (!mechanism) return undefined;
   const named = { purpose, mechanism: mechanism.type, handle };
   const use = machine.directUses.find(session.id, named);
-  const facts = knownFacts(mechanism);
-  const converted = facts && hsmMechanism(mechanism, facts);
+  const mechanismInfo = findMechanismInfo(mechanism);
+  const converted = mechanismInfo && hsmMechanism(mechanism, mechanismInfo);
   const [, given, last] = request.args as [number, Uint8Array | null, unknown];
   const data = given ?? new Uint8Array(0);
   if (!use || !converted || data.length > (use.dataMax ?? LIMITS.p11_chunk_max_bytes)) {
@@ -203,10 +203,10 @@ function perform(machine: Machine, session: Session, step: Step): [] | [Uint8Arr
     const fields = { keyId, mechanism: converted, data, signature: last as Uint8Array };
     return verifySinglePart(machine, session, fields).valid ? [] : undefined;
   }
-  const made =
+  const output =
     purpose === 'sign'
       ? signSinglePart(machine, session, { keyId, mechanism: converted, data }).signature
       : cipherData(machine, session, { keyId, mechanism: converted, data, direction: purpose })
           .data;
-  return typeof last === 'number' && made.length <= last ? [made] : undefined;
+  return typeof last === 'number' && output.length <= last ? [output] : undefined;
 }

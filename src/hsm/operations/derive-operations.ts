@@ -18,7 +18,7 @@ import { checkOwner } from '../authority/key-authority.js';
 import { enforce } from '../authority/refusal.js';
 import { workingHandle } from '../state/held-keys.js';
 import type { Machine } from '../state/machine.js';
-import { contentOf, keyOfBytes, objectOfContent } from './object-content.js';
+import { readContent, keyFromBytes, objectFromContent } from './object-content.js';
 import { finishObject, planObject } from './object-creation.js';
 import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operations.js';
 
@@ -43,24 +43,24 @@ export function deriveKey(
 ): HsmResults['p11-derive'] {
   const { baseId, key, type } = fields;
   const base = baseKey(machine, session, baseId);
-  const derive = derivationOf(machine, session, base, fields);
+  const derive = selectDerivation(machine, session, base, fields);
   const common = fields;
   const of = type === 'data' ? 'data' : 'secret-key';
   const plan = planObject(machine, session, key, { class: of, local: false, common });
   const secret = derive();
   try {
-    const made =
+    const derived =
       type === 'data'
-        ? objectOfContent(machine, { kind: type, value: secret }, key.keyId)
-        : keyOfBytes(machine, type, secret, key.keyId);
-    return finishObject(machine, session, key, made, { plan, common });
+        ? objectFromContent(machine, { kind: type, value: secret }, key.keyId)
+        : keyFromBytes(machine, type, secret, key.keyId);
+    return finishObject(machine, session, key, derived, { plan, common });
   } finally {
     wipe(secret);
   }
 }
 
 /** @throws KeyspanError HsmMechanismInvalid if the derivation function does not support the key */
-function derivationOf(
+function selectDerivation(
   machine: Machine,
   session: Session,
   base: AuthorizedKey,
@@ -91,8 +91,8 @@ function byHkdf(
   const hash = hashNamed(type);
   if (!hash) throw new KeyspanError('HsmMechanismParamInvalid');
   const saltKey = saltId && baseKey(machine, session, saltId);
-  const saltBytes = saltKey && contentOf(machine, saltKey.held);
-  const bytes = contentOf(machine, held);
+  const saltBytes = saltKey && readContent(machine, saltKey.held);
+  const bytes = readContent(machine, held);
   try {
     return hkdf(bytes, { hash, steps, info, salt: saltBytes ?? salt }, fields.length);
   } finally {
@@ -119,7 +119,7 @@ function byCounterKdf(
   if (base.object.type === 'generic-secret' || isCmac(type))
     return run(workingHandle(machine, base.held));
   // the token computes HMACs only with generic secrets
-  const bytes = contentOf(machine, base.held);
+  const bytes = readContent(machine, base.held);
   let handle: Handle | undefined;
   try {
     handle = importSecret(token, bytes);

@@ -1,7 +1,7 @@
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isMlDsa, type MlKemSet } from '../../core/post-quantum.js';
-import { pointOf } from '../../core/spki.js';
+import { extractPublicKeyBits } from '../../core/spki.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import { decapsulate, encapsulate } from '../../token/cryptography/ml-kem.js';
 import type { Session } from '../authority/authority.js';
@@ -16,7 +16,7 @@ import { authorizeKey } from './p11-operations.js';
 const RANDOM_BYTES = 32;
 
 /** @throws KeyspanError HsmMechanismInvalid if the key is not an ML-KEM private key */
-function setOf({ class: of, parameterSet }: KeyObject): MlKemSet {
+function requireMlKemSet({ class: of, parameterSet }: KeyObject): MlKemSet {
   if (of === 'private-key' && parameterSet && !isMlDsa(parameterSet)) return parameterSet;
   throw new KeyspanError('HsmMechanismInvalid');
 }
@@ -28,11 +28,11 @@ export function encapsulateSecret(
   { keyId }: HsmFields<'key-encapsulate'>,
 ): HsmResults['key-encapsulate'] {
   const { object } = authorizeKey(machine, session, keyId, 'derive');
-  const set = setOf(object);
+  const set = requireMlKemSet(object);
   if (!object.public) throw new KeyspanError('HsmUsageRefused');
   const random = machine.token.random(RANDOM_BYTES);
   try {
-    const { secret, ciphertext } = encapsulate(set, pointOf(object.public), random);
+    const { secret, ciphertext } = encapsulate(set, extractPublicKeyBits(object.public), random);
     return { secret, data: ciphertext };
   } finally {
     wipe(random);
@@ -46,7 +46,7 @@ export function decapsulateSecret(
   { keyId, data }: HsmFields<'key-decapsulate'>,
 ): HsmResults['key-decapsulate'] {
   const { held, object } = authorizeKey(machine, session, keyId, 'derive');
-  const set = setOf(object);
+  const set = requireMlKemSet(object);
   const seed = openSealed(machine, held);
   try {
     return { secret: decapsulate({ set, seed }, data) };

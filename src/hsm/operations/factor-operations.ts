@@ -43,7 +43,7 @@ export async function changeMfa(
   if (password !== undefined) await setPassword(machine, user, { password }, changed);
   else machine.putUser(changed({ ...user, revision: user.revision + 1 }));
   // older logins used the old factor
-  machine.closeSessionsOf(user.username, session.id);
+  machine.closeUserSessions(user.username, session.id);
   return {};
 }
 

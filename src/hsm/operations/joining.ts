@@ -22,7 +22,7 @@ import { destroyObject } from '../../token/objects.js';
 import {
   findIdentity,
   hasWorkingIdentity,
-  makeIdentity,
+  createIdentity,
   signAsIdentity,
 } from '../../token/cryptography/identity.js';
 import type { Session } from '../authority/authority.js';
@@ -41,16 +41,16 @@ export function identity(machine: Machine): HsmResults['identity'] {
   const found = findIdentity(token);
   if (found && hasWorkingIdentity(token)) return { publicKey: found.publicKey };
   if (found) destroyObject(token, found.handle);
-  const { publicKey } = makeIdentity(token);
+  const { publicKey } = createIdentity(token);
   return { publicKey };
 }
 
 function storeMembership(machine: Machine, root: string, certificates: readonly string[]): void {
-  const { facts } = machine.member;
-  facts.put('masking', witnessMasking(machine.masking));
-  facts.put('root', Buffer.from(root));
-  facts.put('certificates', encodeCbor(certificates));
-  facts.put('member', encodeCbor(machine.identity.hsm));
+  const { metadata } = machine.member;
+  metadata.put('masking', witnessMasking(machine.masking));
+  metadata.put('root', Buffer.from(root));
+  metadata.put('certificates', encodeCbor(certificates));
+  metadata.put('member', encodeCbor(machine.identity.hsm));
   machine.watchFiles();
 }
 
@@ -64,12 +64,12 @@ export async function found(
   // a concurrent request may have made it a member
   if (machine.phase !== 'new') throw new KeyspanError('HsmPhase');
   // reuse the keys of an interrupted attempt, so that there is only one set
-  const made = findMaskingKeys(machine.token);
-  if (made && made.id !== fields.maskingKeyId) throw new KeyspanError('HsmPhase');
+  const existing = findMaskingKeys(machine.token);
+  if (existing && existing.id !== fields.maskingKeyId) throw new KeyspanError('HsmPhase');
   // every member has one
   identity(machine);
   machine.loadMember(
-    made ?? createMaskingKeys(machine.token, { soPin, userPin }, fields.maskingKeyId),
+    existing ?? createMaskingKeys(machine.token, { soPin, userPin }, fields.maskingKeyId),
   );
   machine.putUser(appUser);
   machine.putUser(admin);
@@ -127,7 +127,8 @@ export function rejoin(machine: Machine, fields: HsmFields<'rejoin'>): HsmResult
   if (masking?.id !== maskingKeyId) throw damaged;
   machine.loadMember(masking);
   return completeJoin(machine, fields, () => {
-    const isTrusted = wrapped !== undefined || (unverified && !machine.member.facts.get('masking'));
+    const isTrusted =
+      wrapped !== undefined || (unverified && !machine.member.metadata.get('masking'));
     if (!isTrusted && !machine.hasSoundMasking()) throw damaged;
     const table = users && openUsers(machine, users);
     if (table) machine.raiseEpoch(table.epoch);
@@ -173,7 +174,7 @@ export function handover(
   _session: Session,
   fields: HsmFields<'handover'>,
 ): HsmResults['handover'] {
-  const root = machine.member.facts.get('root');
+  const root = machine.member.metadata.get('root');
   if (!root) throw new KeyspanError('HsmPhase');
   const joiner = checkChain(fields.certificates, Buffer.from(root).toString('utf8'));
   const { cluster } = machine.identity;
@@ -193,7 +194,7 @@ export function backup(
   _session: Session,
   { certificates }: HsmFields<'backup'>,
 ): HsmResults['backup'] {
-  const root = machine.member.facts.get('root');
+  const root = machine.member.metadata.get('root');
   if (!root) throw new KeyspanError('HsmPhase');
   const { subject, publicKey } = checkChain(certificates, Buffer.from(root).toString('utf8'));
   if (!subject.split('\n').includes(`CN=${BACKUP_KEY_NAME}`)) {

@@ -24,10 +24,10 @@ import { newClusterKey, newEllipticClusterKey } from '../state/cluster-key.js';
 import { findHeld } from '../state/held-keys.js';
 import { isSealed, type SealedKey } from '../state/sealed-keys.js';
 import type { Keyring } from '../state/keyring.js';
-import { noteOf, type KeyNote } from '../state/manifest.js';
+import { toKeyNote, type KeyNote } from '../state/manifest.js';
 import type { Machine } from '../state/machine.js';
 import { mask, openSecret, sealSecret, unmask } from '../state/masking.js';
-import { proofOfSecret } from '../state/proofs.js';
+import { proveSecret } from '../state/proofs.js';
 import { decodeKeyRecord, type KeyRecord } from '../authority/records.js';
 
 const NOTHING = new Uint8Array(0);
@@ -106,7 +106,7 @@ async function generateClusterKey(
   if (session.role !== 'appliance-user') throw new KeyspanError('HsmRoleRefused');
   const secret = fields.elliptic ? newEllipticClusterKey() : await rsaClusterKey(machine);
   try {
-    const proof = proofOfSecret(secret, fields.keyId);
+    const proof = proveSecret(secret, fields.keyId);
     const blob = sealSecret(machine.masking, secret, fields.keyId);
     return { masked: mask(machine.masking, newRecord(session, fields, proof), blob), proof };
   } finally {
@@ -116,9 +116,9 @@ async function generateClusterKey(
 
 /** Returns the pregenerated key the first time, and generates a new one otherwise. */
 async function rsaClusterKey(machine: Machine): Promise<Buffer> {
-  const made = machine.clusterKey ?? newClusterKey();
+  const pending = machine.clusterKey ?? newClusterKey();
   machine.clusterKey = undefined;
-  return await made;
+  return await pending;
 }
 
 /** Writes a masked key to this token. Idempotent; a different key with the same id is refused. */
@@ -141,12 +141,14 @@ export async function insert(
   }
   if (isSealed(record)) return insertSealed(machine, record, object.blob);
   const work = install(machine, fields.masked, deadline);
-  const settled = work.then(keyNotes, keyNotes).finally(() => machine.installing.delete(record.id));
+  const settled = work
+    .then(ignoreOutcome, ignoreOutcome)
+    .finally(() => machine.installing.delete(record.id));
   machine.installing.set(record.id, settled);
   return await work;
 }
 
-const keyNotes = (): void => undefined;
+const ignoreOutcome = (): void => undefined;
 
 async function install(
   machine: Machine,
@@ -173,20 +175,20 @@ function confirmExisting(
 }
 
 function insertSealed(machine: Machine, record: KeyRecord, blob: Uint8Array): HsmResults['insert'] {
-  const proof = proofOfSealed(machine, { record, blob });
+  const proof = proveSealedKey(machine, { record, blob });
   if (!equalConstantTime(proof, record.proof)) throw new KeyspanError('HsmKeyUnproven');
   machine.member.secrets.put(record, blob);
   return { keyId: record.id, revision: record.revision, proof: record.proof };
 }
 
 /** A public key is stored in its record, so its proof covers only those public bytes. */
-function proofOfSealed(machine: Machine, { record, blob }: SealedKey): Buffer {
+function proveSealedKey(machine: Machine, { record, blob }: SealedKey): Buffer {
   const { object, id } = record;
-  if (object?.class === 'public-key') return proofOfSecret(object.public ?? NOTHING, id);
-  if (object?.class === 'data' && blob.length === 0) return proofOfSecret(blob, id);
+  if (object?.class === 'public-key') return proveSecret(object.public ?? NOTHING, id);
+  if (object?.class === 'data' && blob.length === 0) return proveSecret(blob, id);
   const secret = openSecret(machine.masking, blob, id);
   try {
-    return proofOfSecret(secret, id);
+    return proveSecret(secret, id);
   } finally {
     wipe(secret);
   }
@@ -296,7 +298,7 @@ export function find(
 function inventoryItem(keyring: Keyring, id: HsmKeyId): InventoryItem[] {
   const entry = keyring.get(id);
   if (!entry) return [];
-  const found = noteOf(entry.record);
+  const found = toKeyNote(entry.record);
   return [{ id, ...found, proof: keyring.prove(entry) ? found.proof : NOTHING }];
 }
 
@@ -312,7 +314,7 @@ function pack(notes: readonly NotedKey[]): PackedItems {
 }
 
 /** The manifest's notes about these keys. */
-const notesOf = (keyring: Keyring, ids: readonly HsmKeyId[]): NotedKey[] =>
+const findNotes = (keyring: Keyring, ids: readonly HsmKeyId[]): NotedKey[] =>
   ids.flatMap((id) => {
     const note = keyring.noted(id);
     return note ? [[id, note] as const] : [];
@@ -326,16 +328,19 @@ export function inventory(
 ): HsmResults['inventory'] {
   const { keyring, secrets } = machine.member;
   const page = keyring.page(fields.after, fields.limit);
-  const noted = fields.recorded ? notesOf(keyring, page.ids) : [];
+  const noted = fields.recorded ? findNotes(keyring, page.ids) : [];
   const known = new Set(noted.map(([id]) => id));
   const items = page.ids.flatMap((id) => (known.has(id) ? [] : inventoryItem(keyring, id)));
   for (const [id, note] of noted) if (note.digest.length > 0) items.push({ id, ...note });
   const first = noted.filter(hasFirstRecord);
   if (fields.after === '') {
-    const shelved = [...secrets.keys()].map(({ record }): NotedKey => [record.id, noteOf(record)]);
+    const sealedNotes = [...secrets.keys()].map(({ record }): NotedKey => [
+      record.id,
+      toKeyNote(record),
+    ]);
     // sealed keys are all on one page, so large numbers must be packed to fit into a frame
-    const isMany = shelved.length > LIMITS.hsm_inventory_page_max;
-    for (const one of shelved) {
+    const isMany = sealedNotes.length > LIMITS.hsm_inventory_page_max;
+    for (const one of sealedNotes) {
       if (isMany && hasFirstRecord(one)) first.push(one);
       else items.push({ id: one[0], ...one[1] });
     }
@@ -367,16 +372,18 @@ export function storeSeen(
   _session: Session,
   fields: HsmFields<'store-seen'>,
 ): HsmResults['store-seen'] {
-  const { facts, keyring } = machine.member;
-  const noted = readStoreFact(facts.get('store'));
+  const { metadata, keyring } = machine.member;
+  const noted = decodeStoreWatermark(metadata.get('store'));
   const { note } = fields;
-  const isNews = note && (note.store !== noted?.store || note.stamp > noted.stamp);
-  if (isNews) facts.put('store', encodeCbor([note.store, note.stamp]));
-  const { store, stamp } = (isNews ? note : noted) ?? { store: null, stamp: 0 };
-  return { store, stamp, recordStamp: keyring.newestStamp() };
+  const isNewer = note && (note.store !== noted?.store || note.stamp > noted.stamp);
+  if (isNewer) metadata.put('store', encodeCbor([note.store, note.stamp]));
+  const { store, stamp } = (isNewer ? note : noted) ?? { store: null, stamp: 0 };
+  return { store, stamp, recordStamp: keyring.newestWatermark() };
 }
 
-function readStoreFact(body: Uint8Array | undefined): { store: string; stamp: number } | undefined {
+function decodeStoreWatermark(
+  body: Uint8Array | undefined,
+): { store: string; stamp: number } | undefined {
   if (!body) return undefined;
   const [store, stamp] = decodeCbor(body, 'HsmBadRecord') as [string, number];
   return { store, stamp };

@@ -1,10 +1,10 @@
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeySummary, HsmKeyFilter, KeyInfo } from '../../protocol/hsm/key-frames.js';
-import { attributesOf } from '../../protocol/hsm/key-description.js';
+import { describeAttributes } from '../../protocol/hsm/key-description.js';
 import { restoreLabel } from '../../protocol/hsm/labels.js';
 import { isFlagName, isKeyClass, withFlag } from '../../protocol/hsm/objects.js';
 import type { Session } from '../authority/authority.js';
-import { maySee, objectOf } from '../authority/key-authority.js';
+import { maySee, getKeyObject } from '../authority/key-authority.js';
 import type { Machine } from '../state/machine.js';
 import type { KeyObject, KeyRecord } from '../authority/records.js';
 
@@ -20,7 +20,7 @@ type Test = (found: FoundKey) => boolean;
  * Converts a filter value to a string. Values of other types get a placeholder that matches no
  * attribute.
  */
-function textOf(value: unknown): string {
+function stringifyFilterValue(value: unknown): string {
   if (typeof value === 'string') return value;
   const isPlain = typeof value === 'boolean' || typeof value === 'number';
   return isPlain ? String(value) : 'of another type';
@@ -34,7 +34,7 @@ export function compileFilter({ reference, attributes }: HsmKeyFilter): Test {
   let mask = 0;
   let flags = 0;
   for (const [name, value] of Object.entries(attributes)) {
-    const text = textOf(value);
+    const text = stringifyFilterValue(value);
     if (isFlagName(name) && (text === 'true' || text === 'false')) {
       mask = withFlag(mask, name, true);
       flags = withFlag(flags, name, text === 'true');
@@ -47,7 +47,7 @@ export function compileFilter({ reference, attributes }: HsmKeyFilter): Test {
   if (mask !== 0) tests.push(({ object }) => (object.flags & mask) === flags);
   if (others.length > 0) {
     tests.push(({ record, object }) => {
-      const described = attributesOf(object, record.label);
+      const described = describeAttributes(object, record.label);
       return others.every(([name, text]) => String(described[name] ?? '').toLowerCase() === text);
     });
   }
@@ -81,7 +81,7 @@ export function findKeys(
     if (record.object && !isKeyClass(record.object.class)) return;
     // checked early, because building the object of a KMS key takes time
     if (!record.object && !maySee(session, record)) return;
-    const object = objectOf(record);
+    const object = getKeyObject(record);
     if (object && matches({ record, object }) && maySee(session, record)) {
       matched.push({ record, object });
     }
@@ -92,20 +92,20 @@ export function findKeys(
   // when listing, an admin sees only references and labels
   const isList = session.role === 'admin' && filter.reference === undefined;
   return {
-    keys: !verbose || isList ? page.map(summaryOf) : page.map(keyInfoOf),
+    keys: !verbose || isList ? page.map(summarizeKey) : page.map(toKeyInfo),
     total: matched.length,
     more: rest.length > page.length,
   };
 }
 
-const summaryOf = ({ record, object }: FoundKey): KeySummary => ({
+const summarizeKey = ({ record, object }: FoundKey): KeySummary => ({
   id: record.id,
   reference: object.reference,
   label: restoreLabel(record.label, object),
 });
 
 /** A key as shown to users who may see it. */
-export function keyInfoOf({ record, object }: FoundKey): KeyInfo {
+export function toKeyInfo({ record, object }: FoundKey): KeyInfo {
   const { id, owner, sharedWith, label, revision } = record;
   return { id, owner, sharedWith, label: restoreLabel(label, object), revision, object };
 }

@@ -2,13 +2,13 @@ import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import { wrapKey } from '../../token/keys/wrapping.js';
-import { checkOwner, checkTransfer, objectOf } from '../authority/key-authority.js';
+import { checkOwner, checkTransfer, getKeyObject } from '../authority/key-authority.js';
 import type { Session } from '../authority/authority.js';
 import { enforce } from '../authority/refusal.js';
 import { heldKey } from '../state/held-keys.js';
 import type { Machine } from '../state/machine.js';
 import { mask, unmask } from '../state/masking.js';
-import { digestOfRecord, type KeyRecord } from '../authority/records.js';
+import { digestRecord, type KeyRecord } from '../authority/records.js';
 import { requireKeyApproval } from './key-approval.js';
 import { copyContent } from './object-content.js';
 
@@ -75,8 +75,8 @@ export function checkAcceptable(
   }
   const existing = findSameKey(machine, record);
   if (!existing) return { isHere: false };
-  const same = digestOfRecord(withFirstRevision(existing));
-  if (existing.id === record.id && equalConstantTime(same, digestOfRecord(record))) {
+  const same = digestRecord(withFirstRevision(existing));
+  if (existing.id === record.id && equalConstantTime(same, digestRecord(record))) {
     return { isHere: true };
   }
   throw new KeyspanError('HsmAlreadyExists', 'another key has this reference');
@@ -89,10 +89,10 @@ function findSameKey(machine: Machine, record: KeyRecord): KeyRecord | undefined
   if (same) return same;
   const reference = record.object?.reference;
   let found: KeyRecord | undefined;
-  const look = (other: KeyRecord): void => {
-    if (objectOf(other)?.reference === reference) found = other;
+  const visit = (other: KeyRecord): void => {
+    if (getKeyObject(other)?.reference === reference) found = other;
   };
-  keyring.records(look);
-  for (const { record: other } of secrets.keys()) look(other);
+  keyring.records(visit);
+  for (const { record: other } of secrets.keys()) visit(other);
   return found;
 }

@@ -11,7 +11,7 @@ import {
   type MlDsaKeys,
   type ParameterSet,
 } from '../../core/post-quantum.js';
-import { publicKeyOf, spkiOf } from '../../core/spki.js';
+import { importPublicKey, deriveSpki } from '../../core/spki.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import {
   AES_LENGTHS,
@@ -21,7 +21,7 @@ import {
   type KeyType,
 } from '../../protocol/hsm/objects.js';
 import { mlDsaExpandedKey } from '../../token/cryptography/ml-dsa.js';
-import { ed25519Pkcs8, pkcs8OfSeed, privateKeyKind } from '../../token/keys/key-import.js';
+import { ed25519Pkcs8, pkcs8FromSeed, privateKeyKind } from '../../token/keys/key-import.js';
 import { exportKeyBytes, importKey } from '../../token/keys/key-transport.js';
 import type { Handle } from '../../token/token.js';
 import { wrapKey } from '../../token/keys/wrapping.js';
@@ -31,7 +31,7 @@ import { sealSecret } from '../state/masking.js';
 import { checkFips } from '../authority/key-authority.js';
 import { enforce } from '../authority/refusal.js';
 import {
-  checkOf,
+  computePublicCheckValue,
   des3Key,
   publicKey,
   sealedKey,
@@ -39,7 +39,7 @@ import {
   wrapNewKey,
   type NewObject,
 } from './object-creation.js';
-import { kindOf, proofOfSecret, proveCopy } from '../state/proofs.js';
+import { getKeyKind, proveSecret, proveCopy } from '../state/proofs.js';
 import type { KeyRecord } from '../authority/records.js';
 
 /** Converts bytes to keys, certificates and data objects, and back. */
@@ -52,10 +52,10 @@ const NOTHING = new Uint8Array(0);
  * PKCS #8, public keys SubjectPublicKeyInfo.
  * @throws KeyspanError HsmUsageRefused for a key without bytes
  */
-export function contentOf(machine: Machine, held: HeldKey): Buffer {
+export function readContent(machine: Machine, held: HeldKey): Buffer {
   const { object } = held.record;
   if (object?.class === 'public-key') return Buffer.from(object.public ?? NOTHING);
-  const kind = kindOf(held.record);
+  const kind = getKeyKind(held.record);
   if (!kind) return sealedBytes(machine, held);
   const { token, masking } = machine.masking;
   return exportKeyBytes(token, masking.wrap, workingHandle(machine, held), kind);
@@ -66,7 +66,7 @@ function sealedBytes(machine: Machine, held: HeldKey): Buffer {
   const { curve, parameterSet } = held.record.object ?? {};
   if (curve !== 'ed25519' && !parameterSet) return bytes;
   try {
-    return parameterSet ? pkcs8OfSeed(parameterSet, bytes) : ed25519Pkcs8(bytes);
+    return parameterSet ? pkcs8FromSeed(parameterSet, bytes) : ed25519Pkcs8(bytes);
   } finally {
     wipe(bytes);
   }
@@ -79,7 +79,7 @@ export function copyContent(
   as: KeyRecord,
 ): Pick<NewObject, 'blob' | 'proof' | 'kind'> {
   const { token, masking } = machine.masking;
-  const kind = kindOf(as);
+  const kind = getKeyKind(as);
   if (kind) {
     const handle = wrappableHandle(machine, held);
     const proof = proveCopy(token, handle, as);
@@ -87,7 +87,7 @@ export function copyContent(
   }
   const { object, id } = as;
   if (object?.class === 'public-key') {
-    return { blob: NOTHING, proof: proofOfSecret(object.public ?? NOTHING, id) };
+    return { blob: NOTHING, proof: proveSecret(object.public ?? NOTHING, id) };
   }
   const secret = openSealed(machine, held);
   try {
@@ -111,14 +111,14 @@ const sealed = (
   id: string,
 ): Pick<NewObject, 'blob' | 'proof'> => ({
   blob: bytes.length === 0 ? NOTHING : sealSecret(machine.masking, bytes, id),
-  proof: proofOfSecret(bytes, id),
+  proof: proveSecret(bytes, id),
 });
 
 /**
  * Creates an object from given bytes.
  * @throws KeyspanError HsmDataInvalid, HsmAttributeRefused
  */
-export function objectOfContent(
+export function objectFromContent(
   machine: Machine,
   { kind, type, value }: Content,
   keyId: string,
@@ -128,9 +128,9 @@ export function objectOfContent(
     const read = readPublic(value);
     return publicKey(read.spki, { ...read, keyId });
   }
-  if (kind === 'private-key') return privateKeyOfBytes(machine, value, keyId);
+  if (kind === 'private-key') return privateKeyFromBytes(machine, value, keyId);
   if (!type) throw new KeyspanError('HsmAttributeRefused', 'A secret key must have a key type');
-  return keyOfBytes(machine, type, value, keyId);
+  return keyFromBytes(machine, type, value, keyId);
 }
 
 function nonKeyObject(
@@ -144,7 +144,7 @@ function nonKeyObject(
     throw new KeyspanError('HsmDataInvalid', 'the certificate is empty');
   }
   const common = { class: kind, type: 'none', length: value.length } as const;
-  const check = isCertificate ? { check: checkOf(value) } : {};
+  const check = isCertificate ? { check: computePublicCheckValue(value) } : {};
   return { ...common, ...sealed(machine, value, keyId), ...check };
 }
 
@@ -152,16 +152,16 @@ function nonKeyObject(
 type BytesKind = HsmFields<'key-unwrap'>['kind'];
 
 /** @throws KeyspanError HsmDataInvalid when the bytes are not a key of this kind */
-export function keyOfBytes(
+export function keyFromBytes(
   machine: Machine,
   kind: BytesKind,
   bytes: Uint8Array,
   keyId: string,
 ): NewObject {
-  if (kind === 'rsa-private') return privateKeyOfBytes(machine, bytes, keyId, 'rsa');
-  if (kind === 'ec-private') return privateKeyOfBytes(machine, bytes, keyId, 'ec');
+  if (kind === 'rsa-private') return privateKeyFromBytes(machine, bytes, keyId, 'rsa');
+  if (kind === 'ec-private') return privateKeyFromBytes(machine, bytes, keyId, 'ec');
   if (kind === 'ml-dsa-private') {
-    const seeded = seedOf(bytes);
+    const seeded = extractSeed(bytes);
     if (isMlDsa(seeded?.set)) return seedKey(machine, seeded, keyId);
     throw new KeyspanError('HsmDataInvalid', 'the data is not an ML-DSA seed');
   }
@@ -189,14 +189,14 @@ export function keyOfBytes(
  * expanded key without its seed.
  * @throws KeyspanError HsmDataInvalid if the expanded key does not match the seed
  */
-function seedOf(pkcs8: Uint8Array): ReturnType<typeof seedOfPkcs8> {
+function extractSeed(pkcs8: Uint8Array): ReturnType<typeof seedOfPkcs8> {
   const keys = keysOfPkcs8(pkcs8);
   if (!keys) return seedOfPkcs8(pkcs8);
-  if (isExpandedOfSeed(keys)) return keys;
+  if (expandedKeyMatchesSeed(keys)) return keys;
   throw new KeyspanError('HsmDataInvalid', 'the private key does not match its seed');
 }
 
-function isExpandedOfSeed({ set, seed, expanded }: MlDsaKeys): boolean {
+function expandedKeyMatchesSeed({ set, seed, expanded }: MlDsaKeys): boolean {
   const own = mlDsaExpandedKey(set, seed);
   try {
     return equalConstantTime(own, expanded);
@@ -206,13 +206,13 @@ function isExpandedOfSeed({ set, seed, expanded }: MlDsaKeys): boolean {
 }
 
 /** @param type the required type; default: any */
-function privateKeyOfBytes(
+function privateKeyFromBytes(
   machine: Machine,
   bytes: Uint8Array,
   keyId: string,
   type?: 'rsa' | 'ec',
 ): NewObject {
-  const seeded = type ? undefined : seedOf(bytes);
+  const seeded = type ? undefined : extractSeed(bytes);
   if (seeded) return seedKey(machine, seeded, keyId);
   const found = privateKeyKind(bytes);
   if (type && found.type !== type) {
@@ -227,7 +227,7 @@ function privateKeyOfBytes(
       wipe(seed);
     }
   }
-  const spki = spkiOf(bytes);
+  const spki = deriveSpki(bytes);
   const handle = importKey(machine.token, found, bytes);
   try {
     return wrapNewKey(machine, handle, { kind: found, keyId, spki });
@@ -260,7 +260,7 @@ export function readPublic(der: Uint8Array): {
 
 function parsePublic(der: Uint8Array): CryptoKey {
   try {
-    return publicKeyOf(der);
+    return importPublicKey(der);
   } catch (cause) {
     throw new KeyspanError('HsmDataInvalid', 'the public key cannot be read', { cause });
   }

@@ -6,12 +6,12 @@ import { LIMITS } from '../../core/limits.js';
 import type { Curve } from '../../core/curves.js';
 import { CKM } from '../../core/pkcs11.js';
 import { seedBytes, typeOfSet, type ParameterSet } from '../../core/post-quantum.js';
-import { rsaPartsOf } from '../../core/spki.js';
+import { extractRsaParts } from '../../core/spki.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { NewKeyAttributes, CreatedKey } from '../../protocol/hsm/key-frames.js';
 import type { ObjectClass, ObjectType } from '../../protocol/hsm/objects.js';
 import { AES_LENGTHS, DES3_BYTES, RSA_BITS } from '../../protocol/hsm/objects.js';
-import { ed25519FromSeed, importDes3, spkiOfSeed } from '../../token/keys/key-import.js';
+import { ed25519FromSeed, importDes3, spkiFromSeed } from '../../token/keys/key-import.js';
 import { generateAes, generateEc } from '../../token/keys/key-generation.js';
 import { destroyObject } from '../../token/objects.js';
 import { checkValue, proveHandle } from '../../token/keys/key-proof.js';
@@ -30,10 +30,10 @@ import { checkFips } from '../authority/key-authority.js';
 import { enforce, granted } from '../authority/refusal.js';
 import type { Machine } from '../state/machine.js';
 import { mask, sealSecret } from '../state/masking.js';
-import { proofOfSecret } from '../state/proofs.js';
+import { proveSecret } from '../state/proofs.js';
 import {
   encodeKeyRecord,
-  versionOf,
+  getRecordVersion,
   type KeyObject,
   type KeyRecord,
 } from '../authority/records.js';
@@ -86,15 +86,15 @@ export function planObject(
 ): ObjectPlan {
   if (machine.hasKey(attributes.keyId)) throw new KeyspanError('HsmAlreadyExists');
   const { class: of, local, template, common } = as;
-  const made = { class: of, local, token: common.isSession !== true, template };
-  const { flags } = granted(flagsOfNewObject(attributes, made));
+  const traits = { class: of, local, token: common.isSession !== true, template };
+  const { flags } = granted(flagsOfNewObject(attributes, traits));
   enforce(checkExtraAttributes(attributes.extra));
   const { sharedWith } = granted(checkShares(session.username, common.share, machine.users));
   enforce(checkKeyQuorum(common.quorum, 1 + sharedWith.length));
   return { flags, sharedWith };
 }
 
-function recordOf(
+function buildRecord(
   session: Session,
   attributes: NewKeyAttributes,
   key: NewObject,
@@ -119,7 +119,7 @@ function recordOf(
     ...mergeExtra(undefined, attributes.extra),
   };
   const record: KeyRecord = {
-    version: versionOf(object),
+    version: getRecordVersion(object),
     id: attributes.keyId,
     revision: 1,
     kind: 'object',
@@ -143,7 +143,7 @@ export function finishObject(
   key: NewObject,
   as: { readonly plan: ObjectPlan; readonly common: CreationOptions },
 ): CreatedKey {
-  const record = recordOf(session, attributes, key, as);
+  const record = buildRecord(session, attributes, key, as);
   const { proof, blob, spki } = key;
   const created = { proof, ...(spki && { public: spki }) };
   if (!as.common.isSession) return { masked: mask(machine.masking, record, blob), ...created };
@@ -170,14 +170,22 @@ export function wrapNewKey(
   try {
     const proof = proveHandle(token, handle, kind, { keyId, spki });
     const blob = wrapKey(token, masking.wrap, handle);
-    const check = spki ? checkOf(spki) : checkValue(token, handle);
-    return { ...namesOf(kind), length: lengthOf(kind, blob), kind, blob, proof, spki, check };
+    const check = spki ? computePublicCheckValue(spki) : checkValue(token, handle);
+    return {
+      ...describeKind(kind),
+      length: getKeyLength(kind, blob),
+      kind,
+      blob,
+      proof,
+      spki,
+      check,
+    };
   } finally {
     destroyObject(token, handle);
   }
 }
 
-const namesOf = (kind: KeyKind): Pick<NewObject, 'class' | 'type' | 'curve'> => ({
+const describeKind = (kind: KeyKind): Pick<NewObject, 'class' | 'type' | 'curve'> => ({
   class: kind.class,
   type: kind.type,
   ...('curve' in kind && { curve: kind.curve }),
@@ -186,11 +194,11 @@ const namesOf = (kind: KeyKind): Pick<NewObject, 'class' | 'type' | 'curve'> => 
 /** The semiblock that AES-KWP adds (RFC 5649). */
 const KWP_BYTES = 8;
 
-const lengthOf = (kind: KeyKind, blob: Uint8Array): number =>
+const getKeyLength = (kind: KeyKind, blob: Uint8Array): number =>
   'lengthBytes' in kind ? kind.lengthBytes : blob.length - KWP_BYTES;
 
 /** Computes CKA_CHECK_VALUE of a key pair or a certificate from its public bytes. */
-export const checkOf = (bytes: Uint8Array): Buffer =>
+export const computePublicCheckValue = (bytes: Uint8Array): Buffer =>
   createHash('sha1').update(bytes).digest().subarray(0, 3);
 
 /** Creates a key that is stored as a sealed secret. The caller wipes the secret. */
@@ -203,11 +211,11 @@ export function sealedKey(
   const rest = {
     length: secret.length,
     blob: sealSecret(machine.masking, secret, keyId),
-    proof: proofOfSecret(secret, keyId),
+    proof: proveSecret(secret, keyId),
   };
   if (!seed) return { class: 'secret-key', type: 'generic-secret', check: undefined, ...rest };
   const { spki } = ed25519FromSeed(secret);
-  const check = checkOf(spki);
+  const check = computePublicCheckValue(spki);
   return { class: 'private-key', type: 'ec', curve: 'ed25519', spki, check, ...rest };
 }
 
@@ -233,13 +241,13 @@ export function seedKey(
   { set, seed }: { readonly set: ParameterSet; readonly seed: Uint8Array },
   keyId: string,
 ): NewObject {
-  const spki = spkiOfSeed(set, seed);
+  const spki = spkiFromSeed(set, seed);
   const names = { class: 'private-key', type: typeOfSet(set), parameterSet: set } as const;
   return {
     ...sealedKey(machine, seed, { keyId, seed: false }),
     ...names,
     spki,
-    check: checkOf(spki),
+    check: computePublicCheckValue(spki),
   };
 }
 
@@ -254,11 +262,11 @@ export function publicKey(
     type,
     curve,
     parameterSet,
-    length: type === 'rsa' ? rsaPartsOf(spki).n.length : spki.length,
+    length: type === 'rsa' ? extractRsaParts(spki).n.length : spki.length,
     blob: new Uint8Array(0),
-    proof: proofOfSecret(spki, keyId),
+    proof: proveSecret(spki, keyId),
     spki,
-    check: checkOf(spki),
+    check: computePublicCheckValue(spki),
   };
 }
 
@@ -312,8 +320,8 @@ function setParity(key: Uint8Array): void {
   }
 }
 
-const invalidSpec = (sentence: string): KeyspanError =>
-  new KeyspanError('HsmAttributeRefused', sentence);
+const invalidSpec = (message: string): KeyspanError =>
+  new KeyspanError('HsmAttributeRefused', message);
 
 /** the public exponent of new RSA keys */
 export const PUBLIC_EXPONENT = 65_537;
@@ -334,8 +342,16 @@ export async function generatePrivate(
     if (exponent % 2 === 0) throw invalidSpec('An RSA public exponent must be odd');
     const { blob, spki, proof } = await machine.generateRsa({ bits, exponent, keyId }, deadline);
     const kind = { class: 'private-key', type: 'rsa' } as const;
-    const length = lengthOf(kind, blob);
-    return { ...namesOf(kind), length, kind, blob, proof, spki, check: checkOf(spki) };
+    const length = getKeyLength(kind, blob);
+    return {
+      ...describeKind(kind),
+      length,
+      kind,
+      blob,
+      proof,
+      spki,
+      check: computePublicCheckValue(spki),
+    };
   }
   const { type, curve, parameterSet: set } = spec;
   if (type !== 'ec') {

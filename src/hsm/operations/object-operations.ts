@@ -10,7 +10,7 @@ import { heldKey } from '../state/held-keys.js';
 import { requireKeyApproval } from './key-approval.js';
 import type { Machine } from '../state/machine.js';
 import { mask } from '../state/masking.js';
-import { contentOf, copyContent, objectOfContent, readPublic } from './object-content.js';
+import { readContent, copyContent, objectFromContent, readPublic } from './object-content.js';
 import {
   finishObject,
   generatePrivate,
@@ -48,23 +48,27 @@ export async function generatePair(
 ): Promise<HsmResults['key-pair-generate']> {
   const common: CreationOptions = fields;
   const origin = { local: true, common };
-  const { privateKey, publicKey: publicMaking, spec } = fields;
+  const { privateKey, publicKey: publicAttributes, spec } = fields;
   enforce(checkFips(machine.fips, spec.curve ?? spec.type));
   const secretPlan = planObject(machine, session, privateKey, { class: 'private-key', ...origin });
   // approvals and shares apply only to the private key
   const { quorum: _, share: __, ...open } = common;
   const publicOrigin = { class: 'public-key', local: true, common: open } as const;
-  const publicPlan = publicMaking && planObject(machine, session, publicMaking, publicOrigin);
-  const made = await generatePrivate(machine, fields, deadlineIn(timeoutMs));
-  const { spki } = made;
+  const publicPlan =
+    publicAttributes && planObject(machine, session, publicAttributes, publicOrigin);
+  const newObject = await generatePrivate(machine, fields, deadlineIn(timeoutMs));
+  const { spki } = newObject;
   if (!spki) throw new KeyspanError('HsmDeviceError');
-  const secret = finishObject(machine, session, privateKey, made, { plan: secretPlan, common });
+  const secret = finishObject(machine, session, privateKey, newObject, {
+    plan: secretPlan,
+    common,
+  });
   if (!publicPlan) return { privateKey: secret };
-  const publicHalf = publicKey(spki, { ...made, keyId: publicMaking.keyId });
+  const publicHalf = publicKey(spki, { ...newObject, keyId: publicAttributes.keyId });
   const as = { plan: publicPlan, common: open };
   return {
     privateKey: secret,
-    publicKey: finishObject(machine, session, publicMaking, publicHalf, as),
+    publicKey: finishObject(machine, session, publicAttributes, publicHalf, as),
   };
 }
 
@@ -119,8 +123,8 @@ export function createObject(
   const { key, content } = fields;
   const common: CreationOptions = { isSession: fields.isSession, stamp: fields.stamp };
   const plan = planObject(machine, session, key, { class: content.kind, local: false, common });
-  const made = objectOfContent(machine, content, key.keyId);
-  return finishObject(machine, session, key, made, { plan, common });
+  const newObject = objectFromContent(machine, content, key.keyId);
+  return finishObject(machine, session, key, newObject, { plan, common });
 }
 
 /** Copies an object. The copy belongs to the caller and is not shared. */
@@ -147,11 +151,17 @@ export function copyObject(
     ...(wrapTemplate && { wrapTemplate }),
     ...(unwrapTemplate && { unwrapTemplate }),
   };
-  const making = { id, ...templates, ...key, ...extra };
+  const copyAttributes = { id, ...templates, ...key, ...extra };
   const material = copyContent(machine, held, { ...record, id: key.keyId });
   const plan = { flags: copied.flags, sharedWith: [] };
   const common: CreationOptions = { isSession, stamp };
-  return finishObject(machine, session, making, { ...object, spki, ...material }, { plan, common });
+  return finishObject(
+    machine,
+    session,
+    copyAttributes,
+    { ...object, spki, ...material },
+    { plan, common },
+  );
 }
 
 /** The bytes of an object, if the caller may read them. */
@@ -164,7 +174,7 @@ export function revealObject(
   const { record } = held;
   enforce(checkReveal(session, record));
   requireKeyApproval(machine, session, record, { service: 'key-management', approval: undefined });
-  return { value: contentOf(machine, held) };
+  return { value: readContent(machine, held) };
 }
 
 /**

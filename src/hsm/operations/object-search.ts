@@ -3,9 +3,9 @@ import type { HsmKeyId } from '../../core/ids.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Session } from '../authority/authority.js';
-import { mayFind, objectOf } from '../authority/key-authority.js';
+import { mayFind, getKeyObject } from '../authority/key-authority.js';
 import { findHeld } from '../state/held-keys.js';
-import { forEachRecord, keyInfoOf, type FoundKey } from './key-search.js';
+import { forEachRecord, toKeyInfo, type FoundKey } from './key-search.js';
 import type { Machine } from '../state/machine.js';
 import type { KeyRecord } from '../authority/records.js';
 
@@ -22,13 +22,13 @@ export function findObjects(
   const visit = (record: KeyRecord): void => {
     // checked first because it is cheap and may exclude thousands of other users' keys
     if (!mayFind(session, record)) return;
-    const object = objectOf(record);
+    const object = getKeyObject(record);
     if (object && object.reference > after) found.push({ record, object });
   };
   if (ids) visitByIds(machine, session, ids, visit);
   else forEachRecord(machine, session, visit);
   found.sort((a, b) => (a.object.reference < b.object.reference ? -1 : 1));
-  const objects = pageOf(found, limit);
+  const objects = takePage(found, limit);
   return { objects, more: objects.length < found.length };
 }
 
@@ -45,13 +45,13 @@ function visitByIds(
 }
 
 /** Takes as many objects as fit into one response, but at least one. */
-function pageOf(found: readonly FoundKey[], limit: number): KeyInfo[] {
+function takePage(found: readonly FoundKey[], limit: number): KeyInfo[] {
   const page: KeyInfo[] = [];
   let size = 0;
   for (const one of found) {
-    size += sizeOf(one);
+    size += estimateSize(one);
     if (page.length === limit || (page.length > 0 && size > LIMITS.p11_page_max_bytes)) break;
-    page.push(keyInfoOf(one));
+    page.push(toKeyInfo(one));
   }
   return page;
 }
@@ -60,7 +60,7 @@ function pageOf(found: readonly FoundKey[], limit: number): KeyInfo[] {
 const FIXED_BYTES = 512;
 
 /** Returns an upper bound on the encoded size of an object. */
-function sizeOf({
+function estimateSize({
   record: { label, sharedWith },
   object: { id, extra = {}, public: spki },
 }: FoundKey): number {

@@ -10,7 +10,7 @@ import {
   rsaEncryptData,
   type RsaPadding,
 } from '../../token/cryptography/rsa-cipher.js';
-import { beginDigest, digestOf } from '../../token/cryptography/digest.js';
+import { beginDigest, computeDigest } from '../../token/cryptography/digest.js';
 import { beginMac } from '../../token/cryptography/mac.js';
 import { sign, verify } from '../../token/cryptography/signature.js';
 import { signatureKind } from '../../token/cryptography/signature-mechanism.js';
@@ -19,14 +19,14 @@ import {
   checkFips,
   checkPublicHalf,
   checkUse,
-  objectOf,
+  getKeyObject,
   type KeyUse,
 } from '../authority/key-authority.js';
 import { enforce } from '../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../state/held-keys.js';
 import { requireKeyApproval } from './key-approval.js';
 import type { Machine } from '../state/machine.js';
-import { signWithSeed, verifyOfSeed, type SeedSignatureInput } from './seed-signature.js';
+import { signWithSeed, verifySeedSignature, type SeedSignatureInput } from './seed-signature.js';
 import { inputFor, isMechanismFor } from './sign-mechanism.js';
 import type { KeyObject } from '../authority/records.js';
 
@@ -49,7 +49,7 @@ export function authorizeKey(
   const held = heldKey(machine, session, keyId);
   const { record } = held;
   enforce(checkUse(session, record, use));
-  const object = objectOf(record);
+  const object = getKeyObject(record);
   if (!object) throw new KeyspanError('HsmKeyNotFound');
   if (object.class !== 'public-key') {
     requireKeyApproval(machine, session, record, { service: 'key-usage', approval: undefined });
@@ -154,13 +154,13 @@ export function verifySinglePart(
   if (of === 'public-key') {
     if (!spki) throw new KeyspanError('HsmUsageRefused', 'the key has no public half');
     const seeded = seedInput(mechanism, data);
-    if (seeded) return { valid: verifyOfSeed(object, spki, { ...seeded, signature }) };
+    if (seeded) return { valid: verifySeedSignature(object, spki, { ...seeded, signature }) };
     return { valid: verify(machine.token, spki, inputFor(object, mechanism, data), signature) };
   }
   if (of !== 'secret-key') throw new KeyspanError('HsmUsageRefused');
   const input = inputFor(object, mechanism, data);
-  const made = sign(machine.token, workingHandle(machine, held), input);
-  return { valid: equalConstantTime(made, signature) };
+  const expected = sign(machine.token, workingHandle(machine, held), input);
+  return { valid: equalConstantTime(expected, signature) };
 }
 
 /** A single-part digest. */
@@ -169,7 +169,7 @@ export function digestData(
   _session: Session,
   { type, data }: HsmFields<'digest'>,
 ): HsmResults['digest'] {
-  return { digest: digestOf(type, data) };
+  return { digest: computeDigest(type, data) };
 }
 
 /** Starts a multi-part digest or MAC. */

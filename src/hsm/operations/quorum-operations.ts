@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { isHsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import type { Session } from '../authority/authority.js';
-import { maySee, objectOf } from '../authority/key-authority.js';
+import { maySee, getKeyObject } from '../authority/key-authority.js';
 import { findHeld } from '../state/held-keys.js';
 import { splitTokens } from '../../protocol/hsm/token.js';
 import type { Machine } from '../state/machine.js';
@@ -27,7 +27,7 @@ export function setValue(
 }
 
 /** The services for which a role may have tokens. */
-const SERVICES_OF: Readonly<Partial<Record<HsmRole, ReadonlySet<string>>>> = {
+const SERVICES_BY_ROLE: Readonly<Partial<Record<HsmRole, ReadonlySet<string>>>> = {
   admin: new Set(['user', 'quorum', 'cluster', 'registration']),
   'crypto-user': new Set(['registration', 'key-usage', 'key-management']),
 };
@@ -37,13 +37,13 @@ export function createToken(
   session: Session,
   { service, key }: HsmFields<'token-create'>,
 ): HsmResults['token-create'] {
-  if (!SERVICES_OF[session.role]?.has(service)) {
+  if (!SERVICES_BY_ROLE[session.role]?.has(service)) {
     const message =
       `a user with the role ${session.role} cannot ` + `get a token for the service ${service}`;
     throw new KeyspanError('HsmRoleRefused', message);
   }
-  const isOfKeys = service === 'key-usage' || service === 'key-management';
-  if (isOfKeys !== (key !== undefined)) {
+  const isKeyService = service === 'key-usage' || service === 'key-management';
+  if (isKeyService !== (key !== undefined)) {
     throw new KeyspanError(
       'HsmBadFrame',
       'key-usage and key-management tokens require a key, and other tokens must not have one',
@@ -65,15 +65,15 @@ export function listTokens(machine: Machine): HsmResults['token-list'] {
     username,
     service,
     expiresInMs,
-    ...(key !== undefined && { key: referenceOf(machine, key) }),
+    ...(key !== undefined && { key: findKeyReference(machine, key) }),
   }));
   return { tokens, values: quorumValues(machine) };
 }
 
 /** A key's reference, or its id if the key no longer exists. */
-function referenceOf(machine: Machine, key: string): string {
+function findKeyReference(machine: Machine, key: string): string {
   const held = isHsmKeyId(key) ? findHeld(machine, undefined, key) : undefined;
-  return (held && objectOf(held.record)?.reference) ?? key;
+  return (held && getKeyObject(held.record)?.reference) ?? key;
 }
 
 /** Deletes the caller's tokens. Admins may delete those of all users. */

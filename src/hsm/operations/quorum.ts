@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmRole } from '../../protocol/hsm/frames.js';
 import type { AdminService } from '../../protocol/hsm/session.js';
-import { hsmIdOfToken, splitTokens } from '../../protocol/hsm/token.js';
+import { readTokenHsmId, splitTokens } from '../../protocol/hsm/token.js';
 import { auditApprovals } from '../state/command-audit.js';
 import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
@@ -74,7 +74,7 @@ function findOwnToken(
   data: Uint8Array,
 ): IssuedToken {
   const { hsm } = machine.identity;
-  const own = splitTokens(data)?.filter((token) => hsmIdOfToken(token) === hsm);
+  const own = splitTokens(data)?.filter((token) => readTokenHsmId(token) === hsm);
   // a signature may approve only one operation on each HSM
   if (!own || own.length > 1) throw refused();
   const [token] = own;

@@ -9,7 +9,7 @@ import { updateRecord, heldKey } from '../state/held-keys.js';
 import type { Machine } from '../state/machine.js';
 import { mask, maskRecord, unmask, unmaskRecord } from '../state/masking.js';
 import { requireKeyApproval } from './key-approval.js';
-import { digestOfRecord, type KeyRecord } from '../authority/records.js';
+import { digestRecord, type KeyRecord } from '../authority/records.js';
 
 /**
  * The first of two steps that change a key's record: one HSM authorizes the change and
@@ -47,7 +47,7 @@ export async function applyRecord(
   checkDeadline(deadline);
   const held = heldKey(machine, undefined, record.id);
   enforce(checkReplacement(held.record, record));
-  const digest = digestOfRecord(record);
+  const digest = digestRecord(record);
   if (record.revision > held.record.revision) updateRecord(machine, held, record);
   return { revision: record.revision, digest };
 }
@@ -83,5 +83,5 @@ export function renewKey(
 const authenticated = (machine: Machine, record: KeyRecord): AuthenticatedRecord => ({
   masked: maskRecord(machine.masking, record),
   revision: record.revision,
-  digest: digestOfRecord(record),
+  digest: digestRecord(record),
 });

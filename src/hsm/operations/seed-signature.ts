@@ -1,7 +1,7 @@
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isMlDsa } from '../../core/post-quantum.js';
-import { pointOf } from '../../core/spki.js';
+import { extractPublicKeyBits } from '../../core/spki.js';
 import {
   signEd25519Variant,
   verifyEd25519Variant,
@@ -52,12 +52,12 @@ export function signWithSeed(machine: Machine, held: HeldKey, input: SeedSignatu
 }
 
 /** @throws KeyspanError HsmDataInvalid, HsmMechanismInvalid */
-export function verifyOfSeed(
+export function verifySeedSignature(
   { parameterSet: set }: KeyObject,
   spki: Uint8Array,
   input: SeedSignatureInput & { readonly signature: Uint8Array },
 ): boolean {
-  const publicKey = pointOf(spki);
+  const publicKey = extractPublicKeyBits(spki);
   if (isMlDsa(set)) return verifyMlDsa({ set, publicKey }, input);
   if (!input.variant) throw noMechanism();
   return verifyEd25519Variant(publicKey, input, input.variant);

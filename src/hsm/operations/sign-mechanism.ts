@@ -16,10 +16,12 @@ import type { KeyObject } from '../authority/records.js';
 /** Maps CloudHSM's names and PKCS #11's numbers to the token's signature mechanisms. */
 type AnyMechanism = HsmFields<'key-sign'>['mechanism'];
 /** Mechanisms that the token does not support, so this process computes them. */
-type OwnName = 'ed25519ph' | 'ml-dsa';
-type NamedMechanism = AnyMechanism & { readonly name: Exclude<AnyMechanism['name'], OwnName> };
+type SoftwareMechanismName = 'ed25519ph' | 'ml-dsa';
+type NamedMechanism = AnyMechanism & {
+  readonly name: Exclude<AnyMechanism['name'], SoftwareMechanismName>;
+};
 
-export const isOfToken = (named: AnyMechanism): named is NamedMechanism =>
+export const isTokenMechanism = (named: AnyMechanism): named is NamedMechanism =>
   named.name !== 'ed25519ph' && named.name !== 'ml-dsa';
 
 /** For each kind of signature, a test of whether a key supports it. */
@@ -61,7 +63,7 @@ export const inputFor = (
   });
 
 /** The CKM_ number of a named mechanism, for data or for a digest. */
-function typeOf({ name, hash = 'sha256' }: NamedMechanism, digested: boolean): number {
+function toMechanismType({ name, hash = 'sha256' }: NamedMechanism, digested: boolean): number {
   const { rsaPkcs, rsaPss, ecdsa } = HASHES[hash];
   switch (name) {
     case 'rsa-pkcs':
@@ -76,7 +78,7 @@ function typeOf({ name, hash = 'sha256' }: NamedMechanism, digested: boolean): n
 }
 
 function toPkcs11(named: NamedMechanism, digested: boolean): SignatureMechanism {
-  const type = typeOf(named, digested);
+  const type = toMechanismType(named, digested);
   const { name, hash = 'sha256', mgf = hash, saltLength } = named;
   if (name !== 'rsa-pkcs-pss') return { type };
   const { bytes, digest } = HASHES[hash];
@@ -84,7 +86,7 @@ function toPkcs11(named: NamedMechanism, digested: boolean): SignatureMechanism 
 }
 
 function isKeyFor(named: AnyMechanism, object: KeyObject): boolean {
-  if (isOfToken(named)) return isMechanismFor(typeOf(named, false), object);
+  if (isTokenMechanism(named)) return isMechanismFor(toMechanismType(named, false), object);
   return named.name === 'ml-dsa' ? isMlDsa(object.parameterSet) : object.curve === 'ed25519';
 }
 

@@ -2,13 +2,13 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import { sign, verify } from '../../token/cryptography/signature.js';
 import type { Session } from '../authority/authority.js';
-import { checkPublicHalf, checkUse, objectOf } from '../authority/key-authority.js';
+import { checkPublicHalf, checkUse, getKeyObject } from '../authority/key-authority.js';
 import { enforce } from '../authority/refusal.js';
 import { heldKey, workingHandle } from '../state/held-keys.js';
 import type { Machine } from '../state/machine.js';
 import { requireKeyApproval } from './key-approval.js';
-import { signWithSeed, verifyOfSeed, type SeedSignatureInput } from './seed-signature.js';
-import { checkKey, isOfToken, namedInput } from './sign-mechanism.js';
+import { signWithSeed, verifySeedSignature, type SeedSignatureInput } from './seed-signature.js';
+import { checkKey, isTokenMechanism, namedInput } from './sign-mechanism.js';
 
 /** Builds the input for ML-DSA and Ed25519ph. */
 const seedInput = ({
@@ -30,9 +30,9 @@ export function signData(
   const held = heldKey(machine, session, fields.keyId);
   const { record } = held;
   enforce(checkUse(session, record, 'sign'));
-  const object = objectOf(record);
+  const object = getKeyObject(record);
   checkKey(mechanism, object);
-  const input = isOfToken(mechanism) ? namedInput(object, mechanism, fields) : undefined;
+  const input = isTokenMechanism(mechanism) ? namedInput(object, mechanism, fields) : undefined;
   requireKeyApproval(machine, session, record, { service: 'key-usage', approval });
   if (input) return { signature: sign(machine.token, workingHandle(machine, held), input) };
   return { signature: signWithSeed(machine, held, seedInput(fields)) };
@@ -47,12 +47,12 @@ export function verifyData(
   const { mechanism, signature, half } = fields;
   const { record } = heldKey(machine, session, fields.keyId);
   enforce((half ? checkPublicHalf : checkUse)(session, record, 'verify'));
-  const object = objectOf(record);
+  const object = getKeyObject(record);
   checkKey(mechanism, object);
   const { public: spki } = object;
   if (!spki) throw new KeyspanError('HsmUsageRefused', 'the key has no public key');
-  if (!isOfToken(mechanism)) {
-    return { valid: verifyOfSeed(object, spki, { ...seedInput(fields), signature }) };
+  if (!isTokenMechanism(mechanism)) {
+    return { valid: verifySeedSignature(object, spki, { ...seedInput(fields), signature }) };
   }
   const input = namedInput(object, mechanism, fields);
   return { valid: verify(machine.token, spki, input, signature) };

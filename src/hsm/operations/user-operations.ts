@@ -14,7 +14,7 @@ import type { Machine } from '../state/machine.js';
 import { requireApproval } from './quorum.js';
 import { noteDeletion } from './user-table.js';
 import { withKey, withVersion, type UserRecord } from '../authority/records.js';
-import { isFactorValid, hashOfKey } from '../authority/user-factors.js';
+import { isFactorValid, hashPublicKey } from '../authority/user-factors.js';
 import { granted, enforce } from '../authority/refusal.js';
 
 /**
@@ -37,10 +37,10 @@ export function login(
 ): Promise<HsmResults['login']> {
   const name = fields.username.toLowerCase();
   const deadline = deadlineIn(timeoutMs);
-  return machine.logins.run(name, () => logInNext(machine, fields, deadline));
+  return machine.logins.run(name, () => performLogin(machine, fields, deadline));
 }
 
-async function logInNext(
+async function performLogin(
   machine: Machine,
   fields: HsmFields<'login'>,
   deadline: Deadline,
@@ -131,7 +131,7 @@ export async function activate(
     requireActive(machine, session);
     return now;
   });
-  machine.closeSessionsOf(user.username);
+  machine.closeUserSessions(user.username);
   return {};
 }
 
@@ -143,7 +143,7 @@ export function listUsers(machine: Machine): HsmResults['user-list'] {
       locked,
       ...(mfa && { mfa }),
       ...(quorum && { quorum }),
-      ...(publicKey && { keyHash: hashOfKey(publicKey) }),
+      ...(publicKey && { keyHash: hashPublicKey(publicKey) }),
     }),
   );
   return { users };
@@ -210,6 +210,6 @@ export async function changePassword(
       quorum: now.quorum === true && !deregisterQuorum,
     });
   });
-  machine.closeSessionsOf(user.username, session.id);
+  machine.closeUserSessions(user.username, session.id);
   return {};
 }

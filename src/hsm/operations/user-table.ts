@@ -17,7 +17,7 @@ import {
   encodeUsers,
   type UserRecord,
 } from '../authority/records.js';
-import { isSame } from './user-transfer.js';
+import { isSameUser } from './user-transfer.js';
 
 /**
  * All users of an HSM. The table is sealed with mask-seal and sent to HSMs that join or have missed
@@ -34,14 +34,14 @@ export interface UserTable {
 type Sealed = [users: Uint8Array, epoch: number, quorum?: Uint8Array, stamp?: number];
 
 /** The name of the record that holds the watermark of the last change. */
-const FACT = 'users';
+const WATERMARK_RECORD = 'users';
 /** The record with the names of the users that were deleted since that change. */
 const DELETED = 'deleted-users';
 
-const nameOf = ({ identity }: Machine): string => `users of ${identity.cluster}`;
+const sealingContext = ({ identity }: Machine): string => `users of ${identity.cluster}`;
 
-function stampOf({ member }: Machine): number {
-  const body = member.facts.get(FACT);
+function readWatermark({ member }: Machine): number {
+  const body = member.metadata.get(WATERMARK_RECORD);
   const stamp = body ? decodeCbor(body, 'HsmBadRecord') : 0;
   return typeof stamp === 'number' ? stamp : 0;
 }
@@ -59,12 +59,12 @@ function seal(
   ...stamp: [number?]
 ): Buffer {
   const sealed: Sealed = [encodeUsers(users), machine.epoch, quorum, ...stamp];
-  return sealSecret(machine.masking, encodeCbor(sealed), nameOf(machine));
+  return sealSecret(machine.masking, encodeCbor(sealed), sealingContext(machine));
 }
 
 /** @throws KeyspanError HsmDataInvalid, HsmBadRecord */
 export function openUsers(machine: Machine, sealed: Uint8Array): UserTable {
-  const opened = openSecret(machine.masking, sealed, nameOf(machine));
+  const opened = openSecret(machine.masking, sealed, sealingContext(machine));
   const [users, epoch, quorum, stamp = 0] = decodeCbor(opened, 'HsmBadRecord') as Sealed;
   return { users: decodeUsers(users), epoch, quorum, stamp };
 }
@@ -86,30 +86,30 @@ export function replaceUsers(machine: Machine, table: UserTable, by?: Session): 
     const known = machine.user(username);
     if (known && encodeUserRecord(known).equals(encodeUserRecord(user))) continue;
     machine.putUser(user);
-    if (known && isSame(known, user)) continue;
-    if (known) machine.closeSessionsOf(username, by?.id);
+    if (known && isSameUser(known, user)) continue;
+    if (known) machine.closeUserSessions(username, by?.id);
     changes.push({ username, role, what: known ? 'changed' : 'created' });
   }
   replaceQuorumValues(machine, table.quorum);
-  storeStamp(machine, table.stamp);
+  storeWatermark(machine, table.stamp);
   return changes;
 }
 
-function storeStamp({ member: { facts } }: Machine, stamp: number): void {
-  if (stamp > 0) facts.put(FACT, encodeCbor(stamp));
-  else facts.delete(FACT);
-  facts.delete(DELETED);
+function storeWatermark({ member: { metadata } }: Machine, stamp: number): void {
+  if (stamp > 0) metadata.put(WATERMARK_RECORD, encodeCbor(stamp));
+  else metadata.delete(WATERMARK_RECORD);
+  metadata.delete(DELETED);
 }
 
 function deletedUsers({ member }: Machine): string[] {
-  const body = member.facts.get(DELETED);
+  const body = member.metadata.get(DELETED);
   return body ? (decodeCbor(body, 'HsmBadRecord') as string[]) : [];
 }
 
 /** Keeps a repair from taking a deleted user for lost while the store lacks the deletion. */
 export function noteDeletion(machine: Machine, username: string): void {
   const names = [...deletedUsers(machine).filter((name) => name !== username), username];
-  machine.member.facts.put(DELETED, encodeCbor(names.slice(-LIMITS.hsm_users_max)));
+  machine.member.metadata.put(DELETED, encodeCbor(names.slice(-LIMITS.hsm_users_max)));
 }
 
 /** The table's users, except that those with these names come from `other`. */
@@ -149,7 +149,7 @@ export function restoreUsers(
   // saves loading the masking keys at the start
   if (recorded && machine.isFromManifest) return NOTHING_LOST;
   const table = openUsers(machine, sealed);
-  const known = stampOf(machine);
+  const known = readWatermark(machine);
   if (stamp !== undefined && known > table.stamp) return { ...NOTHING_LOST, isNewer: true };
   if (stamp !== undefined && known < stamp) {
     // `users-apply` brings all users. If only the stamp was lost, missed changes must stay missed
@@ -174,10 +174,10 @@ export function applyUsers(
   session: Session,
   { stamp, below, sealed }: HsmFields<'users-apply'>,
 ): HsmResults['users-apply'] {
-  const known = stampOf(machine);
+  const known = readWatermark(machine);
   if (known >= Math.min(stamp, below)) return { isTaken: false, changes: [] };
   if (!sealed) {
-    storeStamp(machine, stamp);
+    storeWatermark(machine, stamp);
     return { isTaken: false, changes: [] };
   }
   const table = openUsers(machine, sealed);

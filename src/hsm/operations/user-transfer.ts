@@ -12,7 +12,8 @@ import { decodeUserRecord, encodeUserRecord, type UserRecord } from '../authorit
  * Copies a user to a cluster of the same family, whose HSMs have the same masking keys. The record
  * is sealed with mask-seal, bound to this purpose.
  */
-const nameOf = ({ identity }: Machine): string => `a user for a relative of ${identity.cluster}`;
+const sealingContext = ({ identity }: Machine): string =>
+  `a user for a relative of ${identity.cluster}`;
 
 const unknownUser = (): KeyspanError =>
   new KeyspanError('HsmUserNotFound', 'Specified user does not exist');
@@ -24,7 +25,7 @@ export function extractUser(
 ): HsmResults['user-extract'] {
   const user = machine.user(username);
   if (user?.role !== role) throw unknownUser();
-  return { sealed: sealSecret(machine.masking, encodeUserRecord(user), nameOf(machine)) };
+  return { sealed: sealSecret(machine.masking, encodeUserRecord(user), sealingContext(machine)) };
 }
 
 /** Creates the copied user. Idempotent. */
@@ -33,11 +34,11 @@ export function insertUser(
   session: Session,
   { sealed, approval }: HsmFields<'user-insert'>,
 ): HsmResults['user-insert'] {
-  const user = decodeUserRecord(openSecret(machine.masking, sealed, nameOf(machine)));
+  const user = decodeUserRecord(openSecret(machine.masking, sealed, sealingContext(machine)));
   const { username, role } = user;
   if (role !== 'admin' && role !== 'crypto-user') throw unknownUser();
   const known = machine.user(username);
-  if (known && isSame(known, user)) return { username, role };
+  if (known && isSameUser(known, user)) return { username, role };
   if (known) {
     const message = 'The destination cluster has a different user with this name';
     throw new KeyspanError('HsmAlreadyExists', message);
@@ -49,7 +50,7 @@ export function insertUser(
 }
 
 /** Compares name, role, password and keys. Per-HSM state, such as failed logins, is ignored. */
-export function isSame(one: UserRecord, other: UserRecord): boolean {
+export function isSameUser(one: UserRecord, other: UserRecord): boolean {
   const [a, b] = [one, other].map(
     ({ username, role, salt, hash, random = false, publicKey = null, mfa, quorum }) =>
       encodeCbor([username, role, salt, hash, random, publicKey, mfa === true, quorum === true]),

@@ -9,12 +9,12 @@ import {
   type WrappingKey,
 } from '../../token/keys/key-wrap.js';
 import type { Session } from '../authority/authority.js';
-import { checkFips, checkUse, checkWrap, objectOf } from '../authority/key-authority.js';
+import { checkFips, checkUse, checkWrap, getKeyObject } from '../authority/key-authority.js';
 import { enforce } from '../authority/refusal.js';
 import { heldKey, workingHandle, type HeldKey } from '../state/held-keys.js';
 import { requireKeyApproval } from './key-approval.js';
 import type { Machine } from '../state/machine.js';
-import { contentOf, keyOfBytes } from './object-content.js';
+import { readContent, keyFromBytes } from './object-content.js';
 import { finishObject, planObject, type CreationOptions } from './object-creation.js';
 
 type RequestedMechanism = HsmFields<'key-wrap'>['mechanism'];
@@ -41,11 +41,11 @@ async function withWrappingKey<T>(
   mechanism: WrapMechanism,
   work: (key: WrappingKey) => T,
 ): Promise<T> {
-  const object = objectOf(held.record);
+  const object = getKeyObject(held.record);
   const isRsa = mechanism.name.startsWith('rsa-');
   if (object?.type !== (isRsa ? 'rsa' : 'aes')) {
-    const sentence = `the wrapping key does not support the mechanism ${mechanism.name}`;
-    throw new KeyspanError('HsmUsageRefused', sentence);
+    const message = `the wrapping key does not support the mechanism ${mechanism.name}`;
+    throw new KeyspanError('HsmUsageRefused', message);
   }
   if (isRsa) {
     const spki = object.public;
@@ -53,7 +53,7 @@ async function withWrappingKey<T>(
     const isPublic = object.class === 'public-key';
     return work({ spki, ...(!isPublic && { handle: workingHandle(machine, held) }) });
   }
-  const bytes = contentOf(machine, held);
+  const bytes = readContent(machine, held);
   try {
     return await work({ handle: workingHandle(machine, held), bytes });
   } finally {
@@ -81,7 +81,7 @@ export async function wrap(
     service,
     approval: fields.wrappingApproval,
   });
-  const bytes = contentOf(machine, payload);
+  const bytes = readContent(machine, payload);
   try {
     return await withWrappingKey(machine, wrapping, mechanism, (key) =>
       wrapPayload(machine.token, key, mechanism, bytes),
@@ -124,8 +124,8 @@ export async function unwrap(
         'the unwrapped key does not have the requested length',
       );
     }
-    const made = keyOfBytes(machine, kind, bytes, key.keyId);
-    const created = finishObject(machine, session, key, made, { plan, common });
+    const unwrapped = keyFromBytes(machine, kind, bytes, key.keyId);
+    const created = finishObject(machine, session, key, unwrapped, { plan, common });
     if (!fields.macOf || isPrivate) return created;
     return { ...created, mac: createHmac('sha256', bytes).update(fields.macOf).digest() };
   } finally {

@@ -85,7 +85,7 @@ export class HsmAuditLog {
     const usecs = this.#now() * 1_000;
     for (const event of events) {
       if (this.#isEnded) return;
-      this.#take({ usecs, event });
+      this.#enqueue({ usecs, event });
       this.#isEnded = event.opcode === 'END_MARKER_OPCODE';
     }
   }
@@ -96,7 +96,7 @@ export class HsmAuditLog {
     this.#closeFile();
   }
 
-  #take(entry: Waiting): void {
+  #enqueue(entry: Waiting): void {
     if (this.#waiting.length > 0) this.#drain();
     const kept = this.#waiting.length;
     // once an entry is lost, later ones cannot be queued, because the numbering must stay in order

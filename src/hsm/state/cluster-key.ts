@@ -18,8 +18,8 @@ export const newEllipticClusterKey = (): Buffer =>
  * it. Takes a few hundred milliseconds, in another thread.
  */
 export function newClusterKey(): Promise<Buffer> {
-  const made = generate('rsa', { modulusLength: MODULUS_BITS }).then(encode);
+  const pending = generate('rsa', { modulusLength: MODULUS_BITS }).then(encode);
   // the caller still gets the error
-  made.catch(() => undefined);
-  return made;
+  pending.catch(() => undefined);
+  return pending;
 }

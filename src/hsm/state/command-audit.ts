@@ -1,7 +1,7 @@
 import { KeyspanError, isErrorCode, type ErrorCode } from '../../core/errors.js';
 import { accept } from '../../protocol/form.js';
 import {
-  USER_TYPE_OF,
+  USER_TYPE_BY_ROLE,
   auditResponse,
   type CommandType,
   type Opcode,
@@ -75,8 +75,8 @@ const RULES: Rules = {
       user: { name: username, role: result?.role ?? machine.user(username)?.role },
     },
   ],
-  logout: ({ session }) => [{ opcode: 'CN_LOGOUT', ...ofSession(session) }],
-  activate: ({ session }) => [{ opcode: 'CN_CHANGE_PSWD', ...ofSession(session) }],
+  logout: ({ session }) => [{ opcode: 'CN_LOGOUT', ...sessionUser(session) }],
+  activate: ({ session }) => [{ opcode: 'CN_CHANGE_PSWD', ...sessionUser(session) }],
   'user-create': ({ fields: { username, role } }) => [
     {
       opcode: creationOpcode(role),
@@ -93,7 +93,7 @@ const RULES: Rules = {
   'user-change-mfa': ({ fields: { username, role } }) => [
     { opcode: 'CN_CHANGE_PSWD', user: { name: username, role } },
   ],
-  'user-change-quorum': ({ session }) => [{ opcode: 'CN_CHANGE_PSWD', ...ofSession(session) }],
+  'user-change-quorum': ({ session }) => [{ opcode: 'CN_CHANGE_PSWD', ...sessionUser(session) }],
   'user-extract': ({ fields: { username, role } }) => [
     { opcode: 'CN_EXTRACT_MASKED_OBJECT_USER', user: { name: username, role } },
   ],
@@ -114,9 +114,9 @@ const RULES: Rules = {
       const role = machine.user(name)?.role;
       return role ? { opcode: creationOpcode(role), user: { name, role } } : [];
     }),
-  'token-create': ({ session }) => [{ opcode: 'CN_GET_TOKEN', ...ofSession(session) }],
-  'token-delete': ({ session }) => [{ opcode: 'CN_DELETE_TOKEN', ...ofSession(session) }],
-  'quorum-set': ({ session }) => [{ opcode: 'CN_SET_M_VALUE', ...ofSession(session) }],
+  'token-create': ({ session }) => [{ opcode: 'CN_GET_TOKEN', ...sessionUser(session) }],
+  'token-delete': ({ session }) => [{ opcode: 'CN_DELETE_TOKEN', ...sessionUser(session) }],
+  'quorum-set': ({ session }) => [{ opcode: 'CN_SET_M_VALUE', ...sessionUser(session) }],
   generate: ({ fields: { kind, keyId: key } }) => [
     { opcode: kind === 'cluster-key' ? 'CN_GENERATE_KEY_PAIR' : 'CN_GENERATE_KEY', key },
   ],
@@ -125,9 +125,11 @@ const RULES: Rules = {
   extract: ({ fields }) => [{ opcode: 'CN_EXTRACT_MASKED_OBJECT_USER', key: fields.keyId }],
   destroy: ({ fields }) => [{ opcode: 'CN_TOMBSTONE_OBJECT', key: fields.keyId }],
   discard: ({ fields }) => [{ opcode: 'CN_TOMBSTONE_OBJECT', key: fields.keyId }],
-  'record-prepare': ({ fields: { change, keyId: key } }) => [{ opcode: opcodeOf(change), key }],
+  'record-prepare': ({ fields: { change, keyId: key } }) => [
+    { opcode: opcodeForChange(change), key },
+  ],
   'record-apply': ({ fields, result }) => [
-    { opcode: 'CN_MODIFY_OBJECT', key: result && keyOfRecord(fields.masked) },
+    { opcode: 'CN_MODIFY_OBJECT', key: result && readRecordKeyId(fields.masked) },
   ],
   'key-generate': ({ fields }) => [{ opcode: 'CN_GENERATE_KEY', key: fields.key.keyId }],
   'key-pair-generate': ({ fields }) => [
@@ -156,21 +158,21 @@ const creationOpcode = (role: HsmRole): Opcode =>
   role === 'admin' ? 'CN_CREATE_CO' : 'CN_CREATE_USER';
 const USER_OPCODES = { changed: 'CN_CHANGE_PSWD', deleted: 'CN_DELETE_USER' } as const;
 
-const ofSession = (session: Session | undefined): Pick<AuditItem, 'user'> =>
+const sessionUser = (session: Session | undefined): Pick<AuditItem, 'user'> =>
   session ? { user: { name: session.username, role: session.role } } : {};
 
-const opcodeOf = ({ share, unshare }: RecordChange): Opcode =>
+const opcodeForChange = ({ share, unshare }: RecordChange): Opcode =>
   share || unshare ? 'CN_SHARE_OBJECT' : 'CN_MODIFY_OBJECT';
 
 /** Reads the key id from a record that was already authenticated. */
-const keyOfRecord = (masked: Uint8Array): string =>
+const readRecordKeyId = (masked: Uint8Array): string =>
   decodeKeyRecord(decodeMaskedRecordBody(splitMasked(masked).body).record).id;
 
-function eventOf(item: AuditItem, session: number, response: string): AuditEvent {
+function toAuditEvent(item: AuditItem, session: number, response: string): AuditEvent {
   const { opcode, commandType = 'CN_MGMT_CMD', user, key } = item;
   const rest = { commandType, opcode, session, response };
   if (user) {
-    const userType = user.role && USER_TYPE_OF[user.role];
+    const userType = user.role && USER_TYPE_BY_ROLE[user.role];
     const named = { userName: user.name, ...(userType && { userType }) };
     return { ...rest, logType: 'MGMT_USER_DETAILS_LOG', ...named };
   }
@@ -206,12 +208,13 @@ export function audited(operation: HsmOperation, handler: Handler): Handler {
     const succeeded = (result: unknown): unknown => {
       const handle = session?.id ?? sessionIn(result);
       const item = rule({ machine, session, fields, result });
-      if (item.length > 0) audit.write(item.map((one) => eventOf(one, handle, auditResponse())));
+      if (item.length > 0)
+        audit.write(item.map((one) => toAuditEvent(one, handle, auditResponse())));
       return result;
     };
     const failed = (error: unknown): never => {
       const [item] = rule({ machine, session, fields, result: undefined });
-      if (item) audit.write([eventOf(item, session?.id ?? 0, responseTo(item, error))]);
+      if (item) audit.write([toAuditEvent(item, session?.id ?? 0, responseTo(item, error))]);
       throw error;
     };
     let result: unknown;
@@ -235,12 +238,12 @@ function sessionIn(result: unknown): number {
  * client does not.
  */
 function responseTo({ opcode, user }: AuditItem, error: unknown): string {
-  const code = codeOf(error);
+  const code = getErrorCode(error);
   const unknown = opcode === 'CN_LOGIN' && user?.role === undefined;
   return auditResponse(unknown && code === 'HsmCredentialsRefused' ? 'HsmUserNotFound' : code);
 }
 
-const codeOf = (error: unknown): ErrorCode =>
+const getErrorCode = (error: unknown): ErrorCode =>
   error instanceof KeyspanError && isErrorCode(error.code) ? error.code : 'HsmDeviceError';
 
 /** Logs a refused management command, unless its fields are invalid. */
@@ -260,7 +263,7 @@ export function auditRefusal(
   const fields = accept<unknown>(HSM_OPERATIONS[operation].fields, command.fields);
   if (fields === undefined) return;
   const [item] = rule({ machine, session, fields, result: undefined });
-  if (item) machine.audit.write([eventOf(item, session?.id ?? 0, auditResponse(code))]);
+  if (item) machine.audit.write([toAuditEvent(item, session?.id ?? 0, auditResponse(code))]);
 }
 
 /** Logs the users who approved the next command of this session. */
@@ -273,11 +276,11 @@ export function auditApprovals(
     opcode: 'CN_APPROVE_TOKEN',
     user: { name, role },
   }));
-  machine.audit?.write(item.map((one) => eventOf(one, session.id, auditResponse())));
+  machine.audit?.write(item.map((one) => toAuditEvent(one, session.id, auditResponse())));
 }
 
 /** Logs the end of a session whose connection closed without a logout. */
 export function auditClosedSession(machine: Machine, session: Session): void {
-  const item: AuditItem = { opcode: 'CN_CLOSE_SESSION', ...ofSession(session) };
-  machine.audit?.write([eventOf(item, session.id, auditResponse())]);
+  const item: AuditItem = { opcode: 'CN_CLOSE_SESSION', ...sessionUser(session) };
+  machine.audit?.write([toAuditEvent(item, session.id, auditResponse())]);
 }

@@ -47,8 +47,8 @@ export class DataObjectStore {
    */
   static load(token: Token, application: string, source: KnownObjects = {}): DataObjectStore {
     const store = new DataObjectStore(token, application);
-    const { fromManifest: promised, fromToken: found } = source;
-    if (promised) store.#fromManifest = new Map(promised.map((item) => [item.id, item]));
+    const { fromManifest: manifestItems, fromToken: found } = source;
+    if (manifestItems) store.#fromManifest = new Map(manifestItems.map((item) => [item.id, item]));
     else store.#read(found);
     return store;
   }

@@ -12,11 +12,11 @@ export type HsmLog = Record<
  * log nothing.
  * @param bindings fields added to every line
  */
-export function deferredLog(path: string, members: object = {}): HsmLog {
+export function deferredLog(path: string, bindings: object = {}): HsmLog {
   let opening: Promise<Logger> | undefined;
   const open = async (): Promise<Logger> => {
     const { openLog } = await import('../../core/system/log.js');
-    return openLog({ name: 'hsm', path, fd: openSync(path, 'a', 0o600) }).child(members);
+    return openLog({ name: 'hsm', path, fd: openSync(path, 'a', 0o600) }).child(bindings);
   };
   const at = (level: keyof HsmLog) => (fields: object, text: string) => {
     opening ??= open();

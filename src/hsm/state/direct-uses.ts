@@ -7,9 +7,9 @@ import type { HsmFields } from '../../protocol/hsm/frames.js';
 export type DirectUse = HsmFields<'direct-use'>;
 
 /** The fields that identify a permitted use in the application's calls. */
-type Named = Pick<DirectUse, 'purpose' | 'mechanism' | 'handle'>;
+type UseId = Pick<DirectUse, 'purpose' | 'mechanism' | 'handle'>;
 
-const nameOf = ({ purpose, mechanism, handle }: Named): string =>
+const toMapKey = ({ purpose, mechanism, handle }: UseId): string =>
   `${purpose} ${mechanism} ${handle}`;
 
 /** The permitted uses of one session. */
@@ -38,7 +38,7 @@ export class DirectUses {
     const { uses } = permit;
     const [oldest = ''] = uses.keys();
     if (uses.size >= LIMITS.direct_uses_max) uses.delete(oldest);
-    uses.set(nameOf(use), use);
+    uses.set(toMapKey(use), use);
     return permit.ticket;
   }
 
@@ -51,12 +51,12 @@ export class DirectUses {
   }
 
   /** Returns the session that a ticket belongs to, or undefined once the session has closed. */
-  sessionOf(ticket: string): number | undefined {
+  findSession(ticket: string): number | undefined {
     return this.#byTicket.get(ticket)?.session;
   }
 
-  find(session: number, named: Named): DirectUse | undefined {
-    return this.#bySession.get(session)?.uses.get(nameOf(named));
+  find(session: number, named: UseId): DirectUse | undefined {
+    return this.#bySession.get(session)?.uses.get(toMapKey(named));
   }
 
   /** Revokes all uses of a key. */

@@ -9,7 +9,7 @@ import { CkrFailure, tokenError } from '../../token/ckr.js';
  * `--faults`.
  * @throws KeyspanError as if the token had returned the rule's CKR_ code
  */
-export async function strike(
+export async function injectFault(
   faults: FaultRules,
   operation: string,
   when: FaultRule['when'],
@@ -19,7 +19,7 @@ export async function strike(
     case 'delay':
       return await pause(action.ms);
     case 'error':
-      throw tokenError(new CkrFailure(numberOf(action.ckr), operation), operation);
+      throw tokenError(new CkrFailure(parseCkrName(action.ckr), operation), operation);
     case 'drop':
       return await new Promise<never>(() => undefined);
     case 'crash':
@@ -27,7 +27,7 @@ export async function strike(
   }
 }
 
-function numberOf(name: string): number {
+function parseCkrName(name: string): number {
   const number = (CKR as Readonly<Record<string, number>>)[name.replace(/^CKR_/, '')];
   if (number === undefined) throw new KeyspanError('HsmBadFrame', `unknown return value ${name}`);
   return number;

@@ -17,7 +17,7 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-interface Answer {
+interface WorkerReply {
   readonly id: number;
   readonly result?: Result;
   readonly code?: string;
@@ -51,7 +51,7 @@ class TokenThread {
     return this.#worker;
   }
 
-  ask(work: object, deadline: Deadline): Promise<Result> {
+  request(work: object, deadline: Deadline): Promise<Result> {
     if (this.#waiting.size >= LIMITS.channel_inflight_max) {
       return Promise.reject(new KeyspanError('HsmBusy'));
     }
@@ -69,7 +69,7 @@ class TokenThread {
     const options = { workerData: this.#settings, resourceLimits: HSM_THREAD_LIMITS };
     const worker = startThread('dist/hsm/install-worker.cjs', options);
     worker.unref();
-    worker.on('message', (answer: Answer) => this.#settle(answer));
+    worker.on('message', (reply: WorkerReply) => this.#settle(reply));
     // the PKCS #11 module may be in any state after the thread crashes, so let the process exit and
     // be restarted
     worker.on('error', (error) => {
@@ -78,14 +78,14 @@ class TokenThread {
     return worker;
   }
 
-  #settle(answer: Answer): void {
+  #settle(reply: WorkerReply): void {
     this.isReady = true;
-    const waiting = this.#waiting.get(answer.id);
-    this.#waiting.delete(answer.id);
+    const waiting = this.#waiting.get(reply.id);
+    this.#waiting.delete(reply.id);
     if (!waiting) return;
-    if (answer.result) return waiting.resolve(answer.result);
-    const code = isErrorCode(answer.code) ? answer.code : 'HsmDeviceError';
-    waiting.reject(new KeyspanError(code, answer.text));
+    if (reply.result) return waiting.resolve(reply.result);
+    const code = isErrorCode(reply.code) ? reply.code : 'HsmDeviceError';
+    waiting.reject(new KeyspanError(code, reply.text));
   }
 }
 
@@ -93,7 +93,7 @@ class TokenThread {
  * Starting a thread takes more than ten times as long as writing a key. So the thread is started
  * only after this many keys, and the main thread writes keys until it is ready.
  */
-const OWN_COPIES = 16;
+const WRITES_BEFORE_THREAD = 16;
 
 /**
  * Runs slow work outside the main thread. Writing a key takes milliseconds and generating an RSA
@@ -101,25 +101,25 @@ const OWN_COPIES = 16;
  */
 export class Installer {
   readonly #writing: TokenThread;
-  readonly #making: TokenThread;
+  readonly #generating: TokenThread;
   readonly #masking: () => MaskingContext;
   #written = 0;
 
   constructor(settings: Settings, masking: () => MaskingContext) {
     this.#writing = new TokenThread(settings);
-    this.#making = new TokenThread(settings);
+    this.#generating = new TokenThread(settings);
     this.#masking = masking;
   }
 
   readonly install: Install = async (masked, deadline) => {
     this.#written += 1;
-    if (this.#written === OWN_COPIES) this.#writing.start();
+    if (this.#written === WRITES_BEFORE_THREAD) this.#writing.start();
     if (!this.#writing.isReady) return writeCopy(this.#masking(), masked);
     // copied, because the frame's memory is reused and a view would transfer the whole chunk
     const work = { masked: Uint8Array.from(masked) };
-    return (await this.#writing.ask(work, deadline)) as Installed;
+    return (await this.#writing.request(work, deadline)) as Installed;
   };
 
   readonly generateRsa: GenerateRsa = async (make, deadline) =>
-    (await this.#making.ask({ make }, deadline)) as WrappedRsa;
+    (await this.#generating.request({ make }, deadline)) as WrappedRsa;
 }

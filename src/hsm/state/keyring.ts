@@ -12,8 +12,8 @@ import {
 import type { Handle, Token } from '../../token/token.js';
 import { workingCopy } from '../../token/keys/wrapping.js';
 import { DataObjectStore } from './data-object-store.js';
-import { noteOf, type KeyNote, type KeyNotes, type Manifest } from './manifest.js';
-import { kindOf, proveCopy } from './proofs.js';
+import { toKeyNote, type KeyNote, type KeyNotes, type Manifest } from './manifest.js';
+import { getKeyKind, proveCopy } from './proofs.js';
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from '../authority/records.js';
 import { UnlistedKeys } from './unlisted-keys.js';
 
@@ -88,9 +88,9 @@ export class Keyring {
     const { manifest, found, random = Math.random } = options;
     this.#token = token;
     this.#random = random;
-    const promised = manifest && (manifest.dataObjects[CHANGED_RECORDS] ?? []);
+    const manifestRecords = manifest && (manifest.dataObjects[CHANGED_RECORDS] ?? []);
     this.#records = DataObjectStore.load(token, CHANGED_RECORDS, {
-      fromManifest: promised,
+      fromManifest: manifestRecords,
       fromToken: found,
     });
     if (manifest) this.#unlisted = new UnlistedKeys(token, manifest);
@@ -183,8 +183,8 @@ export class Keyring {
     if (this.#unreadable > 0 || entries.some(([, { proof }]) => proof === 'failed'))
       return undefined;
     return {
-      keys: new Map(entries.map(([id, { record }]) => [id, noteOf(record)])),
-      stamp: this.newestStamp(),
+      keys: new Map(entries.map(([id, { record }]) => [id, toKeyNote(record)])),
+      stamp: this.newestWatermark(),
       dataObjects: { [CHANGED_RECORDS]: this.#records.entries() },
     };
   }
@@ -228,7 +228,7 @@ export class Keyring {
   withhold(id: HsmKeyId): void {
     const entry = this.get(id);
     if (!entry) return;
-    this.#cool(entry);
+    this.#evictCopy(entry);
     this.#entries.delete(id);
     this.#sorted = undefined;
     this.#withheld.set(id, entry);
@@ -254,7 +254,7 @@ export class Keyring {
   }
 
   /** The highest watermark among the records. */
-  newestStamp(): number {
+  newestWatermark(): number {
     let newest = this.#unlisted?.stamp ?? 0;
     for (const { record } of this.#entries.values()) newest = Math.max(newest, record.stamp ?? 0);
     return newest;
@@ -277,7 +277,7 @@ export class Keyring {
 
   /** Verifies a copy's proof, unless that was already done. Returns whether the copy is valid. */
   prove(entry: KeyEntry): boolean {
-    if (entry.proof === 'due') entry.proof = this.#proves(entry) ? 'good' : 'failed';
+    if (entry.proof === 'due') entry.proof = this.#passesProof(entry) ? 'good' : 'failed';
     return entry.proof === 'good';
   }
 
@@ -285,7 +285,7 @@ export class Keyring {
    * Computes and compares the proof. A process killed while writing can leave objects that load but
    * do not work.
    */
-  #proves({ handle, record }: KeyEntry): boolean {
+  #passesProof({ handle, record }: KeyEntry): boolean {
     try {
       return equalConstantTime(proveCopy(this.#token, handle, record), record.proof);
     } catch (error) {
@@ -312,13 +312,13 @@ export class Keyring {
   working(entry: KeyEntry): Handle {
     if (entry.proof !== 'good' && !this.prove(entry)) throw new KeyspanError('HsmKeyUnproven');
     entry.isUsed = true;
-    return entry.hot ?? this.#warm(entry);
+    return entry.hot ?? this.#cacheCopy(entry);
   }
 
-  #warm(entry: KeyEntry): Handle {
+  #cacheCopy(entry: KeyEntry): Handle {
     if (this.#hot.length >= LIMITS.hsm_hot_keys_max) {
       if (this.#random() * MISSES_PER_COPY >= 1) return entry.handle;
-      this.#cool(this.#leastUsed());
+      this.#evictCopy(this.#leastUsed());
     }
     entry.hot = this.#copy(entry);
     entry.place = this.#hot.length;
@@ -327,7 +327,7 @@ export class Keyring {
   }
 
   #copy({ handle, record }: KeyEntry): Handle {
-    const kind = kindOf(record);
+    const kind = getKeyKind(record);
     if (!this.#maskWrap || !kind) return copyToSession(this.#token, handle);
     return workingCopy(this.#token, this.#maskWrap, handle, kind);
   }
@@ -337,7 +337,7 @@ export class Keyring {
    * existing ones.
    */
   useMaskWrap(maskWrap: Handle): void {
-    for (let last = this.#hot.at(-1); last; last = this.#hot.at(-1)) this.#cool(last);
+    for (let last = this.#hot.at(-1); last; last = this.#hot.at(-1)) this.#evictCopy(last);
     this.#maskWrap = maskWrap;
   }
 
@@ -354,7 +354,7 @@ export class Keyring {
     }
   }
 
-  #cool(entry: KeyEntry): void {
+  #evictCopy(entry: KeyEntry): void {
     if (entry.hot === undefined) return;
     destroyObject(this.#token, entry.hot);
     entry.hot = undefined;

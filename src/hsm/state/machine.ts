@@ -42,7 +42,7 @@ export interface Identity {
 interface Member {
   readonly keyring: Keyring;
   readonly users: DataObjectStore;
-  readonly facts: DataObjectStore;
+  readonly metadata: DataObjectStore;
   /** keys that are stored as data objects on the token */
   readonly secrets: SealedKeys;
 }
@@ -55,7 +55,7 @@ const APPLICATIONS = {
 } as const;
 
 /** The records that every member has (`storeMembership`). */
-const MEMBER_FACTS = ['masking', 'root', 'certificates', 'member'];
+const MEMBER_METADATA = ['masking', 'root', 'certificates', 'member'];
 const MASKING_KEYS = 'masking keys';
 /** three masking keys and the identity */
 const OWN_KEYS = 4;
@@ -191,19 +191,19 @@ export class Machine {
    * @throws KeyspanError HsmPhase, HsmDeviceError when they are damaged
    */
   get masking(): MaskingContext {
-    const { facts } = this.member;
-    if (this.#masking) return this.#contextOf(this.#masking);
+    const { metadata } = this.member;
+    if (this.#masking) return this.#createMaskingContext(this.#masking);
     const masking = findMaskingKeys(this.token);
     if (!masking) throw new KeyspanError('HsmDeviceError', 'the masking keys are missing');
-    const context = this.#contextOf(masking);
-    const witness = facts.get('masking');
+    const context = this.#createMaskingContext(masking);
+    const witness = metadata.get('masking');
     if (witness) verifyMasking(context, witness);
     this.#masking = masking;
     this.member.keyring.useMaskWrap(masking.wrap);
     return context;
   }
 
-  #contextOf(masking: MaskingKeys): MaskingContext {
+  #createMaskingContext(masking: MaskingKeys): MaskingContext {
     return { token: this.token, masking, cluster: this.identity.cluster };
   }
 
@@ -225,7 +225,7 @@ export class Machine {
     const masking = manifest ? undefined : unlessDamaged(() => findMaskingKeys(this.token));
     if (!masking && !manifest) return [MASKING_KEYS];
     this.loadMember(masking, manifest);
-    const lacking = MEMBER_FACTS.filter((name) => !this.member.facts.get(name));
+    const lacking = MEMBER_METADATA.filter((name) => !this.member.metadata.get(name));
     if (!this.hasApplianceUser) lacking.push('appliance user');
     if (manifest) return lacking;
     if (!this.hasSoundMasking()) lacking.push(MASKING_KEYS);
@@ -244,7 +244,7 @@ export class Machine {
 
   /** Tests the masking keys against their witness. */
   hasSoundMasking(): boolean {
-    const witness = this.member.facts.get('masking');
+    const witness = this.member.metadata.get('masking');
     if (!witness) return false;
     const test = (): true => {
       verifyMasking(this.masking, witness);
@@ -262,8 +262,8 @@ export class Machine {
 
   /** Describes the damage to the token since it was loaded. A restart repairs it. */
   findDamage(): string[] {
-    const { facts, users, secrets, keyring } = this.member;
-    const objects = OWN_KEYS + facts.size + users.size + secrets.size + keyring.objectCount;
+    const { metadata, users, secrets, keyring } = this.member;
+    const objects = OWN_KEYS + metadata.size + users.size + secrets.size + keyring.objectCount;
     const damage = this.#files?.findDamage(objects) ?? [];
     if (damage.length > 0 || this.hasSoundMasking()) return damage;
     return ['the masking keys are damaged'];
@@ -272,32 +272,36 @@ export class Machine {
   /** Loads a member's state. The membership becomes permanent only with `storeMembership`. */
   loadMember(masking: MaskingKeys | undefined, manifest?: Manifest): void {
     const found = manifest ? undefined : listAllData(this.token);
-    const storeOf = (name: keyof typeof APPLICATIONS): DataObjectStore =>
+    const loadStore = (name: keyof typeof APPLICATIONS): DataObjectStore =>
       DataObjectStore.load(this.token, APPLICATIONS[name], {
         fromManifest: manifest && (manifest.dataObjects[name] ?? []),
         fromToken: found,
       });
-    const [facts, users, secrets] = [storeOf('facts'), storeOf('users'), storeOf('secrets')];
+    const [metadata, users, secrets] = [
+      loadStore('facts'),
+      loadStore('users'),
+      loadStore('secrets'),
+    ];
     const keyring = Keyring.load(this.token, { manifest, found });
     if (masking) keyring.useMaskWrap(masking.wrap);
-    this.#member = { facts, users, keyring, secrets: new SealedKeys(secrets) };
+    this.#member = { metadata, users, keyring, secrets: new SealedKeys(secrets) };
     this.#masking = masking;
     this.#users = new Map();
     for (const { body } of users.entries()) {
       const user = decodeUserRecord(body);
       this.#users.set(user.username, user);
     }
-    this.#epoch = readEpoch(facts);
+    this.#epoch = readEpoch(metadata);
   }
 
   /** The token's content, for a manifest. Undefined if it has errors or was not read completely. */
   notes(): Omit<Manifest, 'fingerprint'> | undefined {
     const notes = this.#member?.keyring.notes();
     if (!this.#member || !notes) return undefined;
-    const { facts, users, secrets } = this.#member;
+    const { metadata, users, secrets } = this.#member;
     const dataObjects = {
       ...notes.dataObjects,
-      facts: facts.entries(),
+      facts: metadata.entries(),
       users: users.entries(),
       secrets: secrets.entries(),
     };
@@ -329,13 +333,13 @@ export class Machine {
   deleteUser(name: string): void {
     this.member.users.delete(name);
     this.#users.delete(name);
-    this.closeSessionsOf(name);
+    this.closeUserSessions(name);
   }
 
   /** Stores a newer epoch on the token, before any operation of that epoch. */
   raiseEpoch(epoch: number): void {
     if (epoch <= this.#epoch || !this.#member) return;
-    this.#member.facts.put('epoch', encodeCbor(epoch));
+    this.#member.metadata.put('epoch', encodeCbor(epoch));
     this.#epoch = epoch;
   }
 
@@ -366,7 +370,7 @@ export class Machine {
   }
 
   /** Closes a user's existing sessions after the role or password has changed. */
-  closeSessionsOf(name: string, except?: number): void {
+  closeUserSessions(name: string, except?: number): void {
     for (const session of this.#sessions.values()) {
       if (session.username === name && session.id !== except) this.closeSession(session.id);
     }
@@ -392,8 +396,8 @@ function unlessDamaged<T>(read: () => T): T | undefined {
   }
 }
 
-function readEpoch(facts: DataObjectStore): number {
-  const body = facts.get('epoch');
+function readEpoch(metadata: DataObjectStore): number {
+  const body = metadata.get('epoch');
   const epoch = body ? decodeCbor(body, 'HsmBadRecord') : 0;
   return typeof epoch === 'number' ? epoch : 0;
 }

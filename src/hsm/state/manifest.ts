@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { asBuffer } from '../../core/bytes.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
-import { digestOfRecord, type DataObject, type KeyRecord } from '../authority/records.js';
+import { digestRecord, type DataObject, type KeyRecord } from '../authority/records.js';
 
 /** What is known about a key on the token without reading its object. */
 export interface KeyNote {
@@ -18,9 +18,9 @@ export interface KeyNote {
 const NO_DIGEST = new Uint8Array(0);
 
 /** Builds the note for a key from its record. */
-export function noteOf(record: KeyRecord): KeyNote {
+export function toKeyNote(record: KeyRecord): KeyNote {
   const { revision, proof } = record;
-  return { revision, proof, digest: revision > 1 ? digestOfRecord(record) : NO_DIGEST };
+  return { revision, proof, digest: revision > 1 ? digestRecord(record) : NO_DIGEST };
 }
 
 /**
@@ -58,9 +58,9 @@ const PROOF_BYTES = 16;
 const IV_BYTES = 12;
 const TAG_BYTES = 16;
 
-const keyOf = ({ userPin, hsm }: ManifestLocation): Uint8Array =>
+const deriveManifestKey = ({ userPin, hsm }: ManifestLocation): Uint8Array =>
   new Uint8Array(hkdfSync('sha256', userPin, hsm, PURPOSE, 32));
-const aadOf = ({ hsm }: ManifestLocation): Buffer => Buffer.from(`${PURPOSE} ${hsm}`);
+const buildAad = ({ hsm }: ManifestLocation): Buffer => Buffer.from(`${PURPOSE} ${hsm}`);
 
 type Body = [
   fingerprint: string,
@@ -91,7 +91,9 @@ export function writeManifest(location: ManifestLocation, manifest: Manifest): v
     ]),
   ];
   const iv = randomBytes(IV_BYTES);
-  const cipher = createCipheriv('aes-256-gcm', keyOf(location), iv).setAAD(aadOf(location));
+  const cipher = createCipheriv('aes-256-gcm', deriveManifestKey(location), iv).setAAD(
+    buildAad(location),
+  );
   const sealed = [cipher.update(encodeCbor(body)), cipher.final()];
   const file = Buffer.concat([Buffer.of(VERSION), iv, cipher.getAuthTag(), ...sealed]);
   const path = join(location.directory, FILE);
@@ -117,8 +119,8 @@ function open(location: ManifestLocation, file: Buffer): Buffer {
   const iv = file.subarray(1, 1 + IV_BYTES);
   const tag = file.subarray(1 + IV_BYTES, 1 + IV_BYTES + TAG_BYTES);
   const options = { authTagLength: TAG_BYTES };
-  const decipher = createDecipheriv('aes-256-gcm', keyOf(location), iv, options);
-  decipher.setAAD(aadOf(location)).setAuthTag(tag);
+  const decipher = createDecipheriv('aes-256-gcm', deriveManifestKey(location), iv, options);
+  decipher.setAAD(buildAad(location)).setAuthTag(tag);
   const sealed = file.subarray(1 + IV_BYTES + TAG_BYTES);
   return Buffer.concat([decipher.update(sealed), decipher.final()]);
 }

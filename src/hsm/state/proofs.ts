@@ -8,7 +8,7 @@ import type { KeyRecord } from '../authority/records.js';
 const PROOF_BYTES = 16;
 
 /** The proof of a sealed secret or a public key. */
-export const proofOfSecret = (secret: Uint8Array, keyId: string): Buffer =>
+export const proveSecret = (secret: Uint8Array, keyId: string): Buffer =>
   createHash('sha256')
     .update(`keyspan proof v1\0${keyId}\0`)
     .update(secret)
@@ -19,7 +19,10 @@ export const proofOfSecret = (secret: Uint8Array, keyId: string): Buffer =>
  * Returns the kind of token object for a key, or undefined if the key is not stored as a key
  * object.
  */
-export function kindOf({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): KeyKind | undefined {
+export function getKeyKind({
+  kind,
+  object,
+}: Pick<KeyRecord, 'kind' | 'object'>): KeyKind | undefined {
   if (kind === 'aes-256') return { class: 'secret-key', type: 'aes', lengthBytes: 32 };
   if (!object || object.class === 'public-key') return undefined;
   const { type, curve, length } = object;
@@ -36,7 +39,7 @@ export function kindOf({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): Ke
  * @throws KeyspanError HsmKeyUnproven, or the token's error for a damaged object
  */
 export function proveCopy(token: Token, handle: Handle, record: KeyRecord): Buffer {
-  const kind = record.object && kindOf(record);
+  const kind = record.object && getKeyKind(record);
   if (!kind) return proveKey(token, handle, record.id);
   return proveHandle(token, handle, kind, { keyId: record.id, spki: record.object?.public });
 }

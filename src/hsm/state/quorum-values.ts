@@ -9,15 +9,15 @@ import type { Machine } from './machine.js';
 
 /** The number of admins who must approve operations of each service, stored on the token. */
 const VERSION = 1;
-const FACT = 'quorum';
+const QUORUM_RECORD = 'quorum';
 const DEFAULTS: HsmQuorumValues = { user: 1, quorum: 1, cluster: 1 };
 
 const value = int({ min: 1, max: LIMITS.quorum_approvals_max });
-const fact = tuple(oneOf(VERSION), value, value, value);
+const storedValues = tuple(oneOf(VERSION), value, value, value);
 
 /** @throws KeyspanError HsmBadRecord */
 function decodeValues(body: Uint8Array): HsmQuorumValues {
-  const read = accept(fact, decodeCbor(body, 'HsmBadRecord'));
+  const read = accept(storedValues, decodeCbor(body, 'HsmBadRecord'));
   if (!read) throw new KeyspanError('HsmBadRecord', 'the quorum values cannot be read');
   const [, user, quorum, cluster] = read;
   return { user, quorum, cluster };
@@ -25,7 +25,7 @@ function decodeValues(body: Uint8Array): HsmQuorumValues {
 
 /** Reads the quorum values. A value of 1 means that no other admin needs to approve. */
 export function quorumValues(machine: Machine): HsmQuorumValues {
-  const body = machine.member.facts.get(FACT);
+  const body = machine.member.metadata.get(QUORUM_RECORD);
   return body ? decodeValues(body) : DEFAULTS;
 }
 
@@ -34,12 +34,12 @@ export function quorumValues(machine: Machine): HsmQuorumValues {
  * @returns whether it had lost values other than the defaults
  */
 export function restoreQuorumValues(
-  { member: { facts } }: Machine,
+  { member: { metadata } }: Machine,
   body: Uint8Array | undefined,
   { dryRun }: { dryRun: boolean },
 ): boolean {
-  if (!body || facts.get(FACT)) return false;
-  if (!dryRun) facts.put(FACT, body);
+  if (!body || metadata.get(QUORUM_RECORD)) return false;
+  if (!dryRun) metadata.put(QUORUM_RECORD, body);
   return !asBuffer(body).equals(encodeQuorumValues(DEFAULTS));
 }
 
@@ -47,17 +47,17 @@ export function restoreQuorumValues(
 export const encodeQuorumValues = ({ user, quorum, cluster }: HsmQuorumValues): Uint8Array =>
   encodeCbor([VERSION, user, quorum, cluster]);
 
-export function putQuorumValues({ member: { facts } }: Machine, values: HsmQuorumValues): void {
-  facts.put(FACT, encodeQuorumValues(values));
+export function putQuorumValues({ member: { metadata } }: Machine, values: HsmQuorumValues): void {
+  metadata.put(QUORUM_RECORD, encodeQuorumValues(values));
 }
 
 /** @param body undefined for an old backup that has no quorum values */
-export function replaceQuorumValues({ member: { facts } }: Machine, body?: Uint8Array): void {
-  if (!body) return facts.delete(FACT);
+export function replaceQuorumValues({ member: { metadata } }: Machine, body?: Uint8Array): void {
+  if (!body) return metadata.delete(QUORUM_RECORD);
   decodeValues(body);
-  const present = facts.get(FACT);
+  const present = metadata.get(QUORUM_RECORD);
   // skip an unchanged value, because each write to the token takes milliseconds
-  if (!present || !asBuffer(present).equals(body)) facts.put(FACT, body);
+  if (!present || !asBuffer(present).equals(body)) metadata.put(QUORUM_RECORD, body);
 }
 
 /** Returns the reason why a value cannot be set, or undefined if it can. */

@@ -32,8 +32,8 @@ export class SessionKeys {
   add(key: SessionKey): void {
     if (this.#keys.size >= LIMITS.session_keys_max) {
       if (key.handle) destroyObject(this.#token, key.handle);
-      const sentence = `an HSM holds at most ${LIMITS.session_keys_max} session keys`;
-      throw new KeyspanError('HsmBusy', sentence);
+      const message = `an HSM holds at most ${LIMITS.session_keys_max} session keys`;
+      throw new KeyspanError('HsmBusy', message);
     }
     this.#keys.set(key.record.id, key);
   }

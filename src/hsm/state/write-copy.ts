@@ -6,7 +6,7 @@ import type { Handle, Token } from '../../token/token.js';
 import type { KeyRecord } from '../authority/records.js';
 import type { Installed } from './machine.js';
 import { unmask, type MaskingContext } from './masking.js';
-import { kindOf, proveCopy } from './proofs.js';
+import { getKeyKind, proveCopy } from './proofs.js';
 
 /**
  * Unwraps a masked key onto the token and verifies the copy's proof, which takes milliseconds. A
@@ -15,7 +15,7 @@ import { kindOf, proveCopy } from './proofs.js';
 export function writeCopy(context: MaskingContext, masked: Uint8Array): Installed {
   const { token } = context;
   const { object, record } = unmask(context, masked);
-  const kind = kindOf(record);
+  const kind = getKeyKind(record);
   if (!kind)
     throw new KeyspanError(
       'HsmBadRecord',

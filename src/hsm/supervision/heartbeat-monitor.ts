@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import {
-  causeOf,
+  classifySilence,
   isInCall,
   judge,
   NO_SILENCE,
@@ -38,7 +38,7 @@ const RECENT_MS = LIMITS.heartbeat_interval_ms / 2;
  */
 export class HeartbeatMonitor {
   #lastBeat: number;
-  #lastLook: number;
+  #lastCheck: number;
   #silence: Silence = NO_SILENCE;
   #stuckMs = 0;
   #isHeard = false;
@@ -46,7 +46,7 @@ export class HeartbeatMonitor {
   #isLate = false;
 
   constructor(now: number) {
-    this.#lastBeat = this.#lastLook = now;
+    this.#lastBeat = this.#lastCheck = now;
   }
 
   /**
@@ -92,8 +92,8 @@ export class HeartbeatMonitor {
    * @returns the new verdict, if it got worse
    */
   check(now: number, environment: Environment): Verdict | undefined {
-    const sinceLook = Math.min(now - this.#lastLook, CHECK_MAX_MS);
-    this.#lastLook = now;
+    const sinceCheck = Math.min(now - this.#lastCheck, CHECK_MAX_MS);
+    this.#lastCheck = now;
     const isWell = this.#verdict === 'well';
     const isSilent = isWell && this.silentMs(now) > RECENT_MS;
     const processState = isSilent ? environment.processState() : undefined;
@@ -102,10 +102,10 @@ export class HeartbeatMonitor {
     if (!isWell) return undefined;
     const { hasOther } = environment;
     const silentMs = this.silentMs(now);
-    const cause = causeOf({ processState, hasOther });
-    const spentMs = Math.min(sinceLook, silentMs);
+    const cause = classifySilence({ processState, hasOther });
+    const spentMs = Math.min(sinceCheck, silentMs);
     this.#silence = { ...this.#silence, [cause]: this.#silence[cause] + spentMs };
-    this.#stuckMs += sinceLook;
+    this.#stuckMs += sinceCheck;
     const isHeard = this.#isHeard;
     this.#verdict = judge({ silence: this.#silence, isHeard, stuckMs: this.#stuckMs, hasOther });
     return this.#verdict === 'well' ? undefined : this.#verdict;

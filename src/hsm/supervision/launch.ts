@@ -17,7 +17,7 @@ import {
   oneOf,
   optional,
   text,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 
 /**
@@ -51,13 +51,13 @@ export const launch = object({
   soPin: base64,
   userPin: base64,
 });
-export type Launch = FormOf<typeof launch>;
+export type Launch = Infer<typeof launch>;
 
 /**
  * Returns the path of the socket for PKCS #11 applications, which is next to the HSM's socket for
  * the daemon.
  */
-export const applicationSocketOf = (socket: string): string => socket.replace(/sock$/, 'app');
+export const getApplicationSocket = (socket: string): string => socket.replace(/sock$/, 'app');
 
 /**
  * The line that an HSM process writes to standard output: either that it is listening, or why it
@@ -65,7 +65,7 @@ export const applicationSocketOf = (socket: string): string => socket.replace(/s
  */
 export const listening = object({ listening: oneOf(true), serial: text({ max: 64 }) });
 export const failed = object({ failed: text({ max: 64 }), message: text({ min: 0, max: 4_096 }) });
-export type Launched = FormOf<typeof listening> | FormOf<typeof failed>;
+export type Launched = Infer<typeof listening> | Infer<typeof failed>;
 
 /** The file descriptor for heartbeats in the HSM process. */
 export const HEARTBEAT_FD = 3;

@@ -41,10 +41,10 @@ export type LifeEvent =
   /** `isStarved`: the start is slow because the machine is busy */
   | { readonly type: 'timer'; readonly isStarved?: boolean };
 
-type Plain = 'spawn' | 'kill' | 'terminate' | 'sigstop' | 'sigcont' | 'isolate' | 'prepare';
+type SimpleEffect = 'spawn' | 'kill' | 'terminate' | 'sigstop' | 'sigcont' | 'isolate' | 'prepare';
 
 /** Any change of phase also clears the timer. */
-export type Effect = { readonly do: Plain } | { readonly do: 'timer'; readonly ms: number };
+export type Effect = { readonly do: SimpleEffect } | { readonly do: 'timer'; readonly ms: number };
 
 type Step = readonly [Life, readonly Effect[]];
 
@@ -55,7 +55,7 @@ export const newLife = (intent: Intent): Life => ({
   served: false,
 });
 
-const effects = (...list: Plain[]): Effect[] => list.map((name) => ({ do: name }));
+const effects = (...list: SimpleEffect[]): Effect[] => list.map((name) => ({ do: name }));
 
 /** The delay before the next start: exponential backoff with a cap. */
 export function backoffMs(failures: number): number {
@@ -173,7 +173,7 @@ function timer(life: Life, isStarved: boolean): Step {
 const killAgain = (life: Life, ms: number): Step => [life, [{ do: 'kill' }, { do: 'timer', ms }]];
 
 /** The state that users see. */
-export function stateOf(life: Life, joined: boolean): HsmState {
+export function toHsmState(life: Life, joined: boolean): HsmState {
   if (life.intent === 'kill') return 'KILLED';
   if (life.phase === 'active') return 'ACTIVE';
   if (life.intent === 'pause') return life.phase === 'hung' ? 'PAUSED' : 'STOPPED';

@@ -37,7 +37,7 @@ function start(): ChildProcess {
 
 /** Starts processes in advance. */
 export function warm(count: number): void {
-  for (let made = 0; made < count; made += 1) {
+  for (let started = 0; started < count; started += 1) {
     const child = start();
     // `takeProcess` ignores processes that failed to start
     child.once('error', () => undefined);

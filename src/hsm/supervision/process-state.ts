@@ -11,12 +11,12 @@ const USER_TIME = 11;
 const SYSTEM_TIME = 12;
 
 /** Whether this system exposes process states. */
-export const TELLS_STATES = existsSync('/proc/self/task');
+export const HAS_PROCESS_STATES = existsSync('/proc/self/task');
 
 /**
  * Reads the fields that follow the command name, which is in parentheses and may contain spaces.
  */
-function fieldsOf(path: string): string[] {
+function readStatFields(path: string): string[] {
   const text = readFileSync(path, 'utf8');
   return text.slice(text.lastIndexOf(')') + 2).split(' ');
 }
@@ -34,10 +34,10 @@ const cpuMsIn = (fields: readonly string[]): number =>
   (Number(fields[USER_TIME]) + Number(fields[SYSTEM_TIME])) * TICK_MS;
 
 /** The current state of a process's threads. */
-export function processStateOf(pid: number): ProcessState {
+export function readProcessState(pid: number): ProcessState {
   const folder = `/proc/${pid}/task`;
   try {
-    return stateIn(readdirSync(folder).map((id) => fieldsOf(`${folder}/${id}/stat`)));
+    return stateIn(readdirSync(folder).map((id) => readStatFields(`${folder}/${id}/stat`)));
   } catch {
     // also happens when a thread has just exited; the next check gets the real state
     return undefined;
@@ -51,10 +51,10 @@ export function processStateOf(pid: number): ProcessState {
 export class ProcessObserver {
   #cpuMs = 0;
 
-  stateOf(pid: number): ProcessState {
-    if (!TELLS_STATES) return undefined;
+  sample(pid: number): ProcessState {
+    if (!HAS_PROCESS_STATES) return undefined;
     try {
-      const fields = fieldsOf(`/proc/${pid}/stat`);
+      const fields = readStatFields(`/proc/${pid}/stat`);
       const cpuMs = cpuMsIn(fields);
       const hasRun = cpuMs > this.#cpuMs;
       this.#cpuMs = cpuMs;
@@ -79,9 +79,9 @@ export function waitedMs(): number {
 }
 
 /** The processor time of a process, in milliseconds. */
-export function cpuMsOf(pid: number): number | undefined {
+export function readCpuMs(pid: number): number | undefined {
   try {
-    return cpuMsIn(fieldsOf(`/proc/${pid}/stat`));
+    return cpuMsIn(readStatFields(`/proc/${pid}/stat`));
   } catch {
     return undefined;
   }

@@ -14,7 +14,7 @@ import { takeProcess } from './process-pool.js';
 import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monitor.js';
 import { checkRegularly } from './regular-checks.js';
 import { isStarved } from './silence.js';
-import { cpuMsOf, processStateOf, ProcessObserver } from './process-state.js';
+import { readCpuMs, readProcessState, ProcessObserver } from './process-state.js';
 
 export interface ProcessEvents {
   /** the process is listening, or reported why it cannot start */
@@ -51,14 +51,14 @@ export class HsmProcess {
       get hasOther() {
         return hasOther();
       },
-      processState: () => (this.pid === undefined ? undefined : observer.stateOf(this.pid)),
+      processState: () => (this.pid === undefined ? undefined : observer.sample(this.pid)),
     };
     this.#directory = launch.directory;
     this.#events = events;
     mkdirSync(launch.directory, { recursive: true, mode: 0o700 });
     this.#child = takeProcess();
     try {
-      this.#remember();
+      this.#writePidFile();
     } catch (error) {
       // without the pid file, the next daemon could not find a leftover process
       this.#child.once('error', () => undefined).kill('SIGKILL');
@@ -66,7 +66,7 @@ export class HsmProcess {
     }
     this.#exit = new Promise((resolve) => this.#child.once('exit', () => resolve()));
     this.#child.once('error', ({ message }) => this.#ended(message));
-    this.#child.once('exit', (code, signal) => this.#ended(endOf(code, signal)));
+    this.#child.once('exit', (code, signal) => this.#ended(describeExit(code, signal)));
     this.#listen();
     const stdin = this.#child.stdin as Writable;
     stdin.on('error', () => undefined);
@@ -91,7 +91,7 @@ export class HsmProcess {
     this.signal('SIGTERM');
     const last = deadline + LIMITS.hsm_stop_busy_max_ms - LIMITS.hsm_stop_timeout_ms;
     const isBusy = (): boolean =>
-      !hasPassed(last) && this.pid !== undefined && processStateOf(this.pid) === 'waiting';
+      !hasPassed(last) && this.pid !== undefined && readProcessState(this.pid) === 'waiting';
     while (this.pid !== undefined && (!hasPassed(deadline) || isBusy())) {
       await Promise.race([this.#exit, pause(20)]);
     }
@@ -118,7 +118,7 @@ export class HsmProcess {
   get isStarved(): boolean {
     const { pid } = this;
     return (
-      pid !== undefined && isStarved({ processState: processStateOf(pid), cpuMs: cpuMsOf(pid) })
+      pid !== undefined && isStarved({ processState: readProcessState(pid), cpuMs: readCpuMs(pid) })
     );
   }
 
@@ -129,7 +129,7 @@ export class HsmProcess {
     this.#endWatch ??= checkRegularly(() => this.#checkHeartbeat());
   }
 
-  #remember(): void {
+  #writePidFile(): void {
     const { pid } = this.#child;
     if (pid === undefined) return;
     const line = JSON.stringify(identify(pid));
@@ -174,7 +174,7 @@ export class HsmProcess {
 }
 
 /** Describes an unexpected exit. */
-function endOf(code: number | null, signal: string | null): string | undefined {
+function describeExit(code: number | null, signal: string | null): string | undefined {
   if (signal !== null) return `its process was killed by ${signal}`;
   return code === 0 ? undefined : `its process exited with code ${code}`;
 }
@@ -215,7 +215,7 @@ function killQuietly(pid: number): void {
  * @returns whether there was such a process
  * @throws KeyspanError HsmDeviceError if it cannot be killed
  */
-export async function endLeftover(directory: string): Promise<boolean> {
+export async function killLeftover(directory: string): Promise<boolean> {
   const file = join(directory, HSM_PID_FILE);
   const left = readIdentity(file);
   const found = left !== undefined && left.pid > 1 && isRunning(left);

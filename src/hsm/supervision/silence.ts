@@ -40,7 +40,7 @@ export type SilenceCause =
   /** the machine is busy, and no HSM runs */
   | 'machine';
 
-export function causeOf({ processState, hasOther }: Observation): SilenceCause {
+export function classifySilence({ processState, hasOther }: Observation): SilenceCause {
   if (processState === 'waiting') return hasOther ? 'starved' : 'machine';
   return hasOther ? 'own' : 'common';
 }

@@ -7,7 +7,7 @@ import type { HsmState } from '../../protocol/keyspan/admin.js';
 import { Channel } from './channel.js';
 import {
   newLife,
-  stateOf,
+  toHsmState,
   step,
   type Effect,
   type Intent,
@@ -15,7 +15,7 @@ import {
   type LifeEvent,
 } from './lifecycle.js';
 import type { Launch, Launched } from './launch.js';
-import { HsmProcess, endLeftover } from './process.js';
+import { HsmProcess, killLeftover } from './process.js';
 
 export interface SupervisorOptions {
   readonly id: HsmId;
@@ -35,7 +35,7 @@ export interface SupervisorOptions {
 }
 
 /** A silence of at least this length is shown to users. */
-const SILENCE_TOLD_MS = 1_000;
+const SILENCE_SHOWN_MS = 1_000;
 
 /** Keeps an HSM's process in the state that the operator wants. */
 export class Supervisor {
@@ -72,7 +72,7 @@ export class Supervisor {
   }
 
   get state(): HsmState {
-    return stateOf(this.#life, this.#options.joined());
+    return toHsmState(this.#life, this.#options.joined());
   }
 
   get intent(): Intent {
@@ -108,7 +108,7 @@ export class Supervisor {
 
   #silence(): string | undefined {
     const silentMs = this.#process?.silentMs ?? 0;
-    if (silentMs < SILENCE_TOLD_MS) return undefined;
+    if (silentMs < SILENCE_SHOWN_MS) return undefined;
     return `no sign of life for ${Math.floor(silentMs / 1_000)} s`;
   }
 
@@ -222,7 +222,7 @@ export class Supervisor {
   async #spawn(): Promise<void> {
     try {
       const launch = await this.#options.launch();
-      if (await endLeftover(launch.directory)) {
+      if (await killLeftover(launch.directory)) {
         this.#log.warn('a leftover process of an earlier daemon was killed');
       }
       if (this.#disposed) return;

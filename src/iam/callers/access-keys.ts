@@ -5,7 +5,7 @@ import type { CommitPart, Put } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';
-import { Snapshot } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/snapshot.js';
 import type { Store } from '../../store/store.js';
 import {
   decodeAccessKey,
@@ -33,18 +33,18 @@ export const KNOWN_ACCESS_KEY: AccessKeyPair = { accessKeyId: 'test', secretAcce
 export class StoredAccessKeys implements AsyncDisposable {
   readonly #store: Store;
   readonly #sealer: Sealer;
-  readonly #snapshot: Snapshot<StoredAccessKey>;
+  readonly #cache: WatchCache<StoredAccessKey>;
   readonly #root: string;
 
   private constructor(parts: {
     store: Store;
     sealer: Sealer;
-    snapshot: Snapshot<StoredAccessKey>;
+    snapshot: WatchCache<StoredAccessKey>;
     account: string;
   }) {
     this.#store = parts.store;
     this.#sealer = parts.sealer;
-    this.#snapshot = parts.snapshot;
+    this.#cache = parts.snapshot;
     this.#root = rootArn(parts.account);
   }
 
@@ -59,10 +59,10 @@ export class StoredAccessKeys implements AsyncDisposable {
     configured?: AccessKeyPair | undefined;
   }): Promise<StoredAccessKeys> {
     const { store, sealer, account, configured } = options;
-    const snapshot = await Snapshot.open(store, KEYSPACE.accessKeys, ({ key, value }) =>
+    const cache = await WatchCache.open(store, KEYSPACE.accessKeys, ({ key, value }) =>
       decodeAccessKey(key.slice(KEYSPACE.accessKeys.length), sealer.open(value, key)),
     );
-    const keys = new StoredAccessKeys({ store, sealer, snapshot, account });
+    const keys = new StoredAccessKeys({ store, sealer, snapshot: cache, account });
     await keys.#ensureRoot(configured);
     return keys;
   }
@@ -73,7 +73,7 @@ export class StoredAccessKeys implements AsyncDisposable {
    * stale, since a revoked key must not work
    */
   find(id: string): AccessKey | undefined {
-    const key = this.#snapshot.get(KEYSPACE.accessKey(id))?.value;
+    const key = this.#cache.get(KEYSPACE.accessKey(id))?.value;
     if (key?.active === false) throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);
     return key;
   }
@@ -85,7 +85,7 @@ export class StoredAccessKeys implements AsyncDisposable {
   stored(
     id: string,
   ): { readonly value: StoredAccessKey; readonly modRevision: number } | undefined {
-    return this.#snapshot.get(KEYSPACE.accessKey(id));
+    return this.#cache.get(KEYSPACE.accessKey(id));
   }
 
   path(id: string): string {
@@ -100,24 +100,24 @@ export class StoredAccessKeys implements AsyncDisposable {
 
   /** Waits until reads include a commit. */
   async reached(revision: number): Promise<void> {
-    await this.#snapshot.waitFor(revision);
+    await this.#cache.waitFor(revision);
   }
 
   /** The account root's access key. */
   root(): AccessKeyPair {
     const [key] = this.#rootKeys();
     assert(key !== undefined, 'the root has an access key');
-    return pairOf(key.value);
+    return toKeyPair(key.value);
   }
 
   #rootKeys(): { key: string; value: AccessKey; modRevision: number }[] {
-    return this.#snapshot.entries().filter(({ value }) => value.principal.arn === this.#root);
+    return this.#cache.entries().filter(({ value }) => value.principal.arn === this.#root);
   }
 
   async #ensureRoot(configured: AccessKeyPair | undefined): Promise<void> {
     const present = this.#rootKeys();
     const [first] = present;
-    if (first && (!configured || isSame(pairOf(first.value), configured))) return;
+    if (first && (!configured || isSame(toKeyPair(first.value), configured))) return;
     const { accessKeyId: id, secretAccessKey } = configured ?? KNOWN_ACCESS_KEY;
     const key = KEYSPACE.accessKey(id);
     const secret = Buffer.from(secretAccessKey, 'utf8');
@@ -125,7 +125,7 @@ export class StoredAccessKeys implements AsyncDisposable {
     const part: CommitPart = {
       compares: [
         ...present.filter((one) => one.key !== key),
-        { key, modRevision: this.#snapshot.get(key)?.modRevision ?? null },
+        { key, modRevision: this.#cache.get(key)?.modRevision ?? null },
       ].map(({ key: name, modRevision }) => ({ key: name, modRevision })),
       writes: [
         ...present
@@ -134,15 +134,15 @@ export class StoredAccessKeys implements AsyncDisposable {
         this.put({ id, secret, principal, active: true, createdAt: 0 }),
       ],
     };
-    await this.#snapshot.waitFor(await this.#store.commit(part));
+    await this.#cache.waitFor(await this.#store.commit(part));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#snapshot[Symbol.asyncDispose]();
+    await this.#cache[Symbol.asyncDispose]();
   }
 }
 
-const pairOf = ({ id, secret }: AccessKey): AccessKeyPair => ({
+const toKeyPair = ({ id, secret }: AccessKey): AccessKeyPair => ({
   accessKeyId: id,
   secretAccessKey: asBuffer(secret).toString('utf8'),
 });

@@ -49,9 +49,9 @@ export class PermissiveKeys extends CallerKeys {
     if (known) return known;
     const account = isAccount(id) ? id : this.#account;
     const principal = parsePrincipal(rootArn(account));
-    const made = { id, secret: new Uint8Array(), principal };
+    const created = { id, secret: new Uint8Array(), principal };
     if (this.#unknownKeys.size >= LIMITS.unknown_access_keys_max) this.#unknownKeys.clear();
-    this.#unknownKeys.set(id, made);
-    return made;
+    this.#unknownKeys.set(id, created);
+    return created;
   }
 }

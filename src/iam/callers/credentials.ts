@@ -65,12 +65,12 @@ export function encodeAccessKey(key: StoredAccessKey): Uint8Array {
 
 /** @throws StoreCorrupt */
 export function decodeAccessKey(id: string, value: Uint8Array): StoredAccessKey {
-  const members = decodeCborItem(value) as Record<string, unknown>;
-  const { v, principal: arn, secret, active = v === 1, createdAt = 0 } = members;
+  const fields = decodeCborItem(value) as Record<string, unknown>;
+  const { v, principal: arn, secret, active = v === 1, createdAt = 0 } = fields;
   const principal = typeof arn === 'string' ? readPrincipal(arn) : undefined;
   const known = v === 1 || v === VERSION;
-  const formed = typeof active === 'boolean' && typeof createdAt === 'number';
-  if (!known || !formed || !principal || !(secret instanceof Uint8Array)) {
+  const isValid = typeof active === 'boolean' && typeof createdAt === 'number';
+  if (!known || !isValid || !principal || !(secret instanceof Uint8Array)) {
     throw new KeyspanError('StoreCorrupt', `The access key ${id} cannot be read.`);
   }
   return { id, secret, principal, active, createdAt };
@@ -90,10 +90,10 @@ export function signerFor(key: SigningKey, scope: Scope): ScopeSigner {
   const known = signers.get(key) ?? new Map<string, ScopeSigner>();
   signers.set(key, known);
   const text = writeScope(scope);
-  let made = known.get(text);
-  if (made) return made;
-  made = { text, mac: new HmacSha256(deriveSigningKey(key.secret, scope)) };
+  let signer = known.get(text);
+  if (signer) return signer;
+  signer = { text, mac: new HmacSha256(deriveSigningKey(key.secret, scope)) };
   if (known.size >= LIMITS.signing_keys_max) known.clear();
-  known.set(text, made);
-  return made;
+  known.set(text, signer);
+  return signer;
 }

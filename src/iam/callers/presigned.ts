@@ -28,9 +28,9 @@ export function readPresigned(query: string): Presigned | undefined {
   const pieces = query.split('&').filter((piece) => piece !== '');
   const parameters = new Map<string, string>();
   for (const piece of pieces) {
-    const { name, value } = pairOf(piece);
-    const isTwice = name.startsWith('X-Amz-') && parameters.has(name);
-    if (isTwice) throw incomplete(`The parameter ${name} must appear only once.`);
+    const { name, value } = parseParameter(piece);
+    const isDuplicate = name.startsWith('X-Amz-') && parameters.has(name);
+    if (isDuplicate) throw incomplete(`The parameter ${name} must appear only once.`);
     parameters.set(name, value);
   }
   const algorithm = parameters.get('X-Amz-Algorithm');
@@ -41,8 +41,8 @@ export function readPresigned(query: string): Presigned | undefined {
   }
   const missing = NEEDED.filter((name) => !parameters.get(name));
   if (missing.length > 0) {
-    const sentences = missing.map((name) => `AWS query-string parameters must include '${name}'.`);
-    throw incomplete(sentences.join(' '));
+    const messages = missing.map((name) => `AWS query-string parameters must include '${name}'.`);
+    throw incomplete(messages.join(' '));
   }
   return {
     credential: parameters.get('X-Amz-Credential') ?? '',
@@ -51,7 +51,7 @@ export function readPresigned(query: string): Presigned | undefined {
     date: parameters.get('X-Amz-Date') ?? '',
     token: parameters.get('X-Amz-Security-Token'),
     expiresSeconds: readExpires(parameters.get('X-Amz-Expires')),
-    query: pieces.filter((piece) => pairOf(piece).name !== 'X-Amz-Signature').join('&'),
+    query: pieces.filter((piece) => parseParameter(piece).name !== 'X-Amz-Signature').join('&'),
     parameters,
   };
 }
@@ -83,11 +83,11 @@ function readExpires(text: string | undefined): number | undefined {
   throw incomplete(`X-Amz-Expires must be less than a week (in seconds); i.e., ${bound}`);
 }
 
-function pairOf(piece: string): { name: string; value: string } {
+function parseParameter(piece: string): { name: string; value: string } {
   const at = piece.indexOf('=');
   const [name, value] = at < 0 ? [piece, ''] : [piece.slice(0, at), piece.slice(at + 1)];
   return { name: percentDecode(name), value: percentDecode(value) };
 }
 
-export const incomplete = (sentence: string): KeyspanError =>
-  new KeyspanError('IncompleteSignatureException', sentence);
+export const incomplete = (message: string): KeyspanError =>
+  new KeyspanError('IncompleteSignatureException', message);

@@ -12,7 +12,7 @@ import {
   optional,
   text,
   tuple,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { AccessKey } from './credentials.js';
@@ -36,7 +36,7 @@ const tagKey = text({ max: 128 });
  * The content of a session token before encryption. It holds the whole session, so that nothing has
  * to be stored.
  */
-const contentForm = object({
+const contentSchema = object({
   v: oneOf(...VERSIONS),
   principal: name,
   of: name,
@@ -50,7 +50,7 @@ const contentForm = object({
   transitive: optional(list(tagKey, { max: LIMITS.iam_tags_max })),
   sourceIdentity: optional(name),
 });
-type Content = FormOf<typeof contentForm>;
+type Content = Infer<typeof contentSchema>;
 
 type SessionPrincipal = Principal & { readonly session: Session };
 
@@ -63,9 +63,9 @@ interface KnownSession {
 export interface SessionsOptions {
   readonly sealer: Sealer;
   /** real time in milliseconds since 1970 */
-  readonly wire: () => number;
+  readonly real: () => number;
   /** returns the current id of a principal, if it exists */
-  readonly idOf: (principal: Principal) => string | undefined;
+  readonly findId: (principal: Principal) => string | undefined;
 }
 
 /**
@@ -92,7 +92,7 @@ export class Sessions {
     durationSeconds: number;
   }): SessionCredentials {
     const { principal, session, durationSeconds } = options;
-    const issuedAtMs = this.#options.wire();
+    const issuedAtMs = this.#options.real();
     const accessKeyId = newSessionKeyId();
     const secretAccessKey = newSecretAccessKey();
     const expiresAtMs = issuedAtMs + durationSeconds * 1_000;
@@ -128,13 +128,13 @@ export class Sessions {
     const session = known?.token === token ? known : this.#open(id, token);
     if (!session) return undefined;
     const { key, expiresAtMs } = session;
-    if (this.#options.wire() >= expiresAtMs) {
+    if (this.#options.real() >= expiresAtMs) {
       this.#known.delete(id);
-      const sentence = 'The security token included in the request is expired';
-      throw new KeyspanError('ExpiredTokenException', sentence);
+      const message = 'The security token included in the request is expired';
+      throw new KeyspanError('ExpiredTokenException', message);
     }
     // a deleted principal's sessions stay invalid, even if a new principal has the same name
-    return this.#options.idOf(key.principal) === key.principal.session.of ? key : undefined;
+    return this.#options.findId(key.principal) === key.principal.session.of ? key : undefined;
   }
 
   /**
@@ -144,8 +144,8 @@ export class Sessions {
    */
   asCaller(principal: Principal): Principal {
     if (principal.type !== 'AssumedRole' && principal.type !== 'Role') return principal;
-    const now = this.#options.wire();
-    const of = this.#options.idOf(principal) ?? '';
+    const now = this.#options.real();
+    const of = this.#options.findId(principal) ?? '';
     const known = this.#latest.get(principal.arn);
     if (known && known.expiresAtMs > now && known.principal.session.of === of) {
       return known.principal;
@@ -187,7 +187,7 @@ export class Sessions {
     if (sealed.toString('base64') !== token) return undefined;
     try {
       const plain = this.#options.sealer.open(sealed, sealedAs(id));
-      return accept(contentForm, decodeCborItem(plain));
+      return accept(contentSchema, decodeCborItem(plain));
     } catch (error) {
       if (isKeyspanError(error, 'StoreCorrupt')) return undefined;
       throw error;

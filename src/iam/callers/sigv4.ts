@@ -7,7 +7,7 @@ import { Memo } from '../../core/memo.js';
 import {
   SIGNED_HEADERS,
   canonicalRequest,
-  queryOf,
+  extractQuery,
   type HeaderValues,
   type WireRequest,
 } from '../../protocol/aws/canonical-request.js';
@@ -41,8 +41,8 @@ const MISMATCH =
   'Check your AWS Secret Access Key and signing method. ' +
   'Consult the service documentation for details.';
 
-const invalid = (sentence: string): KeyspanError =>
-  new KeyspanError('InvalidSignatureException', sentence);
+const invalid = (message: string): KeyspanError =>
+  new KeyspanError('InvalidSignatureException', message);
 
 /** The parameters of a signature, not yet verified. */
 interface Claim {
@@ -90,7 +90,7 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   }
   checkScope(claim, service ?? claim.scope.service);
   const unverified = unverifiedKey(claim, keys);
-  if (unverified) return signerOf(claim, unverified);
+  if (unverified) return toSigner(claim, unverified);
   checkSignedHeaders(claim, headers);
   checkTime(claim, nowMs);
   const key = keys.find(claim.accessKeyId, claim.token);
@@ -100,10 +100,10 @@ export function verifySignature<Key extends SigningKey = AccessKey>(
   const signature = mac.hex(stringToSign(canonical, claim.date, scope));
   const expected = Buffer.from(signature, 'latin1');
   if (!equalConstantTime(expected, Buffer.from(claim.signature, 'latin1'))) throw invalid(MISMATCH);
-  return signerOf(claim, key);
+  return toSigner(claim, key);
 }
 
-const signerOf = <Key extends SigningKey>({ scope, token }: Claim, key: Key): Signer<Key> => ({
+const toSigner = <Key extends SigningKey>({ scope, token }: Claim, key: Key): Signer<Key> => ({
   key,
   region: scope.region,
   token,
@@ -122,7 +122,7 @@ function unverifiedKey<Key extends SigningKey>(
 function readClaim({ target, headers, body }: WireRequest): Claim | undefined {
   const authorizations = headers.get('authorization');
   if (!authorizations) {
-    const presigned = readPresigned(queryOf(target));
+    const presigned = readPresigned(extractQuery(target));
     if (!presigned) return undefined;
     const { credential, date, ...claim } = presigned;
     const payload = unsignedPayload(presigned.parameters, headers, body);
@@ -138,9 +138,9 @@ function readClaim({ target, headers, body }: WireRequest): Claim | undefined {
   const [date] = headers.get('x-amz-date') ?? [];
   if (usual && date !== undefined && headers.get('x-amz-date')?.length === 1) {
     const [, credential = '', signedHeaders = '', signature = ''] = usual;
-    return claimOf({ credential, signedHeaders, signature }, date, headers);
+    return buildClaim({ credential, signedHeaders, signature }, date, headers);
   }
-  return claimOf(...readUnusual(authorizations.join(', '), headers), headers);
+  return buildClaim(...readUnusual(authorizations.join(', '), headers), headers);
 }
 
 /** The usual header format. A header that matches it needs no further syntax checks. */
@@ -153,7 +153,7 @@ interface Parameters {
   readonly signature: string;
 }
 
-const claimOf = (
+const buildClaim = (
   { credential, signedHeaders, signature }: Parameters,
   date: string,
   headers: HeaderValues,
@@ -249,8 +249,9 @@ const DATES = new Memo(readDate, LIMITS.signing_cache_max);
 /** Like AWS, reports all problems of a scope at once, each message followed by a space. */
 function checkScope({ scope, terminator, date }: Claim, service: string): void {
   const day = date.slice(0, 8);
-  const isGood = scope.service === service && terminator === SCOPE_TERMINATOR && scope.date === day;
-  if (isGood && isRegion(scope.region)) return;
+  const isValid =
+    scope.service === service && terminator === SCOPE_TERMINATOR && scope.date === day;
+  if (isValid && isRegion(scope.region)) return;
   const wrong: string[] = [];
   if (!isRegion(scope.region)) {
     wrong.push(`Credential should be scoped to a valid region, not '${scope.region}'. `);
@@ -289,13 +290,13 @@ function checkSignedHeaders({ signedHeaders }: Claim, headers: HeaderValues): vo
 function checkTime({ date, dateMs: signedMs, presigned }: Claim, nowMs: number): void {
   const skew = LIMITS.signature_skew_max_ms;
   const seconds = presigned?.expiresSeconds;
-  const goodMs = seconds === undefined ? skew : seconds * 1_000;
-  if (signedMs >= nowMs - goodMs && signedMs <= nowMs + skew) return;
+  const validMs = seconds === undefined ? skew : seconds * 1_000;
+  if (signedMs >= nowMs - validMs && signedMs <= nowMs + skew) return;
   const minutes = skew / 60_000;
   const now = basicDate(nowMs);
-  if (signedMs < nowMs - goodMs) {
-    const good = seconds === undefined ? `${minutes} min.` : `${seconds} sec.`;
-    const bound = `${basicDate(nowMs - goodMs)} (${now} - ${good})`;
+  if (signedMs < nowMs - validMs) {
+    const validity = seconds === undefined ? `${minutes} min.` : `${seconds} sec.`;
+    const bound = `${basicDate(nowMs - validMs)} (${now} - ${validity})`;
     throw invalid(`Signature expired: ${date} is now earlier than ${bound}`);
   }
   const bound = `${basicDate(nowMs + skew)} (${now} + ${minutes} min.)`;

@@ -5,20 +5,20 @@ import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { Quotas } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { Snapshot } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/snapshot.js';
 import type { Store } from '../../store/store.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
 import type { Identities, Identity } from '../policies/identities.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 import {
-  decodeIamFact,
-  type IamFact,
-  type ManagedFact,
-  type PrincipalFact,
-  type ProfileFact,
-  type RoleFact,
-  type UserFact,
+  decodeIamRecord,
+  type StoredIamRecord,
+  type StoredPolicy,
+  type StoredPrincipal,
+  type StoredProfile,
+  type StoredRole,
+  type StoredUser,
 } from './principal-records.js';
 import type { Principal } from '../principal.js';
 
@@ -30,9 +30,14 @@ interface CachedPrincipal {
   readonly identity: Identity;
 }
 
-type FactOf<K extends IamFact['kind']> = Extract<IamFact, { readonly kind: K }>;
-const isOfKind = <K extends IamFact['kind']>(fact: IamFact, kind: K): fact is FactOf<K> =>
-  fact.kind === kind;
+type RecordOfKind<K extends StoredIamRecord['kind']> = Extract<
+  StoredIamRecord,
+  { readonly kind: K }
+>;
+const isOfKind = <K extends StoredIamRecord['kind']>(
+  record: StoredIamRecord,
+  kind: K,
+): record is RecordOfKind<K> => record.kind === kind;
 
 const NOBODY: Identity = { policies: [], tags: new Map() };
 const DENY_ALL = JSON.stringify({
@@ -47,7 +52,7 @@ const DENY_ALL = JSON.stringify({
 export class Directory implements Identities, AsyncDisposable {
   readonly keys: StoredAccessKeys;
   readonly #store: Store;
-  readonly #snapshot: Snapshot<IamFact>;
+  readonly #cache: WatchCache<StoredIamRecord>;
   /**
    * quota checks depend on the current counts, which other daemons must not change in the meantime
    */
@@ -61,12 +66,12 @@ export class Directory implements Identities, AsyncDisposable {
   private constructor(parts: {
     keys: StoredAccessKeys;
     store: Store;
-    snapshot: Snapshot<IamFact>;
+    snapshot: WatchCache<StoredIamRecord>;
     changes: { count: number };
   }) {
     this.keys = parts.keys;
     this.#store = parts.store;
-    this.#snapshot = parts.snapshot;
+    this.#cache = parts.snapshot;
     this.#changes = parts.changes;
     const reached = (revision: number): Promise<void> => this.#reached(revision);
     this.#quotas = new Quotas(this.#store, KEYSPACE.iamQuotas, reached);
@@ -75,12 +80,12 @@ export class Directory implements Identities, AsyncDisposable {
   /** @throws StoreClosed, StoreFailed */
   static async open(store: Store, keys: StoredAccessKeys): Promise<Directory> {
     const changes = { count: 0 };
-    const snapshot = await Snapshot.open(store, KEYSPACE.iam, decodeIamFact, {
+    const cache = await WatchCache.open(store, KEYSPACE.iam, decodeIamRecord, {
       onChange: () => {
         changes.count += 1;
       },
     });
-    return new Directory({ keys, store, snapshot, changes });
+    return new Directory({ keys, store, snapshot: cache, changes });
   }
 
   /**
@@ -94,50 +99,50 @@ export class Directory implements Identities, AsyncDisposable {
    * Returns a user's id, the id of a session's role, or a root's account id.
    * @throws the same error as `of`
    */
-  idOf(principal: Principal): string | undefined {
+  findId(principal: Principal): string | undefined {
     return this.#lookUp(principal).id;
   }
 
-  user(account: string, name: string): UserFact | undefined {
-    return this.#fact(KEYSPACE.iamUser(account, name), 'user');
+  user(account: string, name: string): StoredUser | undefined {
+    return this.#record(KEYSPACE.iamUser(account, name), 'user');
   }
 
-  role(account: string, name: string): RoleFact | undefined {
-    return this.#fact(KEYSPACE.iamRole(account, name), 'role');
+  role(account: string, name: string): StoredRole | undefined {
+    return this.#record(KEYSPACE.iamRole(account, name), 'role');
   }
 
   /** Finds a managed policy by its ARN, including the path. */
-  managed(arn: string): ManagedFact | undefined {
+  managed(arn: string): StoredPolicy | undefined {
     const parsed = parseArn(arn);
     if (parsed?.service !== 'iam' || !parsed.resource.startsWith('policy/')) return undefined;
     const name = lastPart(parsed.resource);
-    const fact = this.managedNamed(parsed.account, name);
-    return fact?.arn === arn ? fact : undefined;
+    const record = this.managedNamed(parsed.account, name);
+    return record?.arn === arn ? record : undefined;
   }
 
-  managedNamed(account: string, name: string): ManagedFact | undefined {
-    return this.#fact(KEYSPACE.iamPolicy(account, name), 'policy');
+  managedNamed(account: string, name: string): StoredPolicy | undefined {
+    return this.#record(KEYSPACE.iamPolicy(account, name), 'policy');
   }
 
   /** Sorted by lower-case name. */
-  users(account: string): UserFact[] {
-    return this.#facts(KEYSPACE.iamUsers(account), 'user');
+  users(account: string): StoredUser[] {
+    return this.#records(KEYSPACE.iamUsers(account), 'user');
   }
 
-  roles(account: string): RoleFact[] {
-    return this.#facts(KEYSPACE.iamRoles(account), 'role');
+  roles(account: string): StoredRole[] {
+    return this.#records(KEYSPACE.iamRoles(account), 'role');
   }
 
-  policies(account: string): ManagedFact[] {
-    return this.#facts(KEYSPACE.iamPolicies(account), 'policy');
+  policies(account: string): StoredPolicy[] {
+    return this.#records(KEYSPACE.iamPolicies(account), 'policy');
   }
 
-  profile(account: string, name: string): ProfileFact | undefined {
-    return this.#fact(KEYSPACE.iamProfile(account, name), 'instance-profile');
+  profile(account: string, name: string): StoredProfile | undefined {
+    return this.#record(KEYSPACE.iamProfile(account, name), 'instance-profile');
   }
 
-  profiles(account: string): ProfileFact[] {
-    return this.#facts(KEYSPACE.iamProfiles(account), 'instance-profile');
+  profiles(account: string): StoredProfile[] {
+    return this.#records(KEYSPACE.iamProfiles(account), 'instance-profile');
   }
 
   /**
@@ -155,7 +160,7 @@ export class Directory implements Identities, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#turn;
-    await this.#snapshot[Symbol.asyncDispose]();
+    await this.#cache[Symbol.asyncDispose]();
   }
 
   async #change(decide: () => CommitPart): Promise<void> {
@@ -177,22 +182,22 @@ export class Directory implements Identities, AsyncDisposable {
   }
 
   async #reached(revision: number): Promise<void> {
-    await Promise.all([this.#snapshot.waitFor(revision), this.keys.reached(revision)]);
+    await Promise.all([this.#cache.waitFor(revision), this.keys.reached(revision)]);
   }
 
-  #fact<K extends IamFact['kind']>(key: string, kind: K): FactOf<K> | undefined {
-    const fact = this.#snapshot.get(key)?.value;
-    return fact && isOfKind(fact, kind) ? fact : undefined;
+  #record<K extends StoredIamRecord['kind']>(key: string, kind: K): RecordOfKind<K> | undefined {
+    const record = this.#cache.get(key)?.value;
+    return record && isOfKind(record, kind) ? record : undefined;
   }
 
-  #facts<K extends IamFact['kind']>(prefix: string, kind: K): FactOf<K>[] {
-    const facts = this.#snapshot.entries(prefix).map(({ value }) => value);
-    return facts.filter((fact) => isOfKind(fact, kind));
+  #records<K extends StoredIamRecord['kind']>(prefix: string, kind: K): RecordOfKind<K>[] {
+    const records = this.#cache.entries(prefix).map(({ value }) => value);
+    return records.filter((record) => isOfKind(record, kind));
   }
 
   #lookUp(principal: Principal): CachedPrincipal {
     // throws if the cache may be stale, even when the result is already known
-    this.#snapshot.readRevision();
+    this.#cache.readRevision();
     const known = this.#known.get(principal);
     if (known?.generation === this.#changes.count) return known;
     const computed = this.#compute(principal);
@@ -206,28 +211,29 @@ export class Directory implements Identities, AsyncDisposable {
       const { account: id } = principal;
       return { generation, id, identity: { ...NOBODY, userId: id } };
     }
-    const fact = this.#factOf(principal);
-    if (!fact) return { generation, id: undefined, identity: NOBODY };
+    const record = this.#findPrincipal(principal);
+    if (!record) return { generation, id: undefined, identity: NOBODY };
     const { session, type, arn } = principal;
-    const userId = type === 'AssumedRole' ? `${fact.id}:${lastPart(arn)}` : fact.id;
+    const userId = type === 'AssumedRole' ? `${record.id}:${lastPart(arn)}` : record.id;
     const identity: Identity = {
-      arn: fact.arn,
-      names: type === 'AssumedRole' ? [arn, fact.arn] : [arn],
+      arn: record.arn,
+      names: type === 'AssumedRole' ? [arn, record.arn] : [arn],
       userId,
-      policies: [...fact.documents(), ...fact.attached.flatMap((one) => this.#attached(one))],
-      boundary: fact.boundary === undefined ? undefined : this.#restrictingPolicy(fact.boundary),
+      policies: [...record.documents(), ...record.attached.flatMap((one) => this.#attached(one))],
+      boundary:
+        record.boundary === undefined ? undefined : this.#restrictingPolicy(record.boundary),
       session: session && this.#sessionPolicies(session),
-      tags: tagsOf(fact, session),
+      tags: mergeTags(record, session),
     };
-    return { generation, id: fact.id, identity };
+    return { generation, id: record.id, identity };
   }
 
   /** Finds a user or role by its full ARN, or a session's role by name. */
-  #factOf({ type, arn, account, names }: Principal): PrincipalFact | undefined {
+  #findPrincipal({ type, arn, account, names }: Principal): StoredPrincipal | undefined {
     if (type === 'AssumedRole') return this.role(account, lastPart(names.at(-1) ?? ''));
     const name = lastPart(arn);
-    const fact = type === 'User' ? this.user(account, name) : this.role(account, name);
-    return fact?.arn === arn ? fact : undefined;
+    const record = type === 'User' ? this.user(account, name) : this.role(account, name);
+    return record?.arn === arn ? record : undefined;
   }
 
   #attached(arn: string): readonly PolicyDocument[] {
@@ -248,7 +254,7 @@ export class Directory implements Identities, AsyncDisposable {
 }
 
 /** Session tags override the role's tags of the same key (case-insensitively). */
-function tagsOf({ tags }: PrincipalFact, session: Principal['session']): Identity['tags'] {
+function mergeTags({ tags }: StoredPrincipal, session: Principal['session']): Identity['tags'] {
   const given = session?.tags ?? new Map<string, string>();
   const names = new Set([...given.keys()].map((key) => key.toLowerCase()));
   const own = tags.filter(({ key }) => !names.has(key.toLowerCase()));

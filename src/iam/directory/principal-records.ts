@@ -11,7 +11,7 @@ import {
   oneOf,
   optional,
   text,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
@@ -53,19 +53,19 @@ const withPolicies = {
   /** the ARN of its permissions boundary */
   boundary: optional(arn),
 };
-const userForm = object({
+const userSchema = object({
   ...withPolicies,
   /** ids, oldest first; the keys are stored separately and encrypted */
   accessKeys: list(word, { max: 1_000 }),
 });
-const roleForm = object({
+const roleSchema = object({
   ...withPolicies,
   /** its trust policy */
   trust: content,
   description: optional(content),
   maxSessionSeconds: int({ min: 1 }),
 });
-const managedForm = object({
+const managedSchema = object({
   ...common,
   updatedAt: number,
   description: optional(content),
@@ -77,16 +77,16 @@ const managedForm = object({
   nextVersion: int({ min: 1 }),
 });
 /** Instance profiles have no effect without EC2 instances, but tools create them. */
-const profileForm = object({
+const profileSchema = object({
   ...common,
   /** the name of its role */
   role: optional(word),
 });
 
-export type UserRecord = Omit<FormOf<typeof userForm>, 'v'>;
-export type RoleRecord = Omit<FormOf<typeof roleForm>, 'v'>;
-export type ManagedRecord = Omit<FormOf<typeof managedForm>, 'v'>;
-export type ProfileRecord = Omit<FormOf<typeof profileForm>, 'v'>;
+export type UserRecord = Omit<Infer<typeof userSchema>, 'v'>;
+export type RoleRecord = Omit<Infer<typeof roleSchema>, 'v'>;
+export type ManagedRecord = Omit<Infer<typeof managedSchema>, 'v'>;
+export type ProfileRecord = Omit<Infer<typeof profileSchema>, 'v'>;
 
 /** A record's store key and revision, and the values derived from the record. */
 interface StoredRecord {
@@ -96,34 +96,34 @@ interface StoredRecord {
   /** its own policies, parsed on first use */
   readonly documents: () => readonly PolicyDocument[];
 }
-export type UserFact = UserRecord & StoredRecord & { readonly kind: 'user' };
-export type RoleFact = RoleRecord & StoredRecord & { readonly kind: 'role' };
-export type ManagedFact = ManagedRecord & StoredRecord & { readonly kind: 'policy' };
-export type PrincipalFact = UserFact | RoleFact;
-export type ProfileFact = ProfileRecord & StoredRecord & { readonly kind: 'instance-profile' };
-export type IamFact = PrincipalFact | ManagedFact | ProfileFact;
+export type StoredUser = UserRecord & StoredRecord & { readonly kind: 'user' };
+export type StoredRole = RoleRecord & StoredRecord & { readonly kind: 'role' };
+export type StoredPolicy = ManagedRecord & StoredRecord & { readonly kind: 'policy' };
+export type StoredPrincipal = StoredUser | StoredRole;
+export type StoredProfile = ProfileRecord & StoredRecord & { readonly kind: 'instance-profile' };
+export type StoredIamRecord = StoredPrincipal | StoredPolicy | StoredProfile;
 
 export const iamArn = (
-  kind: IamFact['kind'],
+  kind: StoredIamRecord['kind'],
   { account: owner, path, name }: { account: string; path: string; name: string },
 ): string => `arn:aws:iam::${owner}:${kind}${path}${name}`;
 
 /** @throws StoreCorrupt */
-export function decodeIamFact(entry: Entry): IamFact {
+export function decodeIamRecord(entry: Entry): StoredIamRecord {
   const [, kind] = entry.key.split('/');
   if (kind === 'user') {
-    const record = decodeValue(entry.value, userForm);
+    const record = decodeValue(entry.value, userSchema);
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
   }
   if (kind === 'role') {
-    const record = decodeValue(entry.value, roleForm);
+    const record = decodeValue(entry.value, roleSchema);
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
   }
   if (kind === 'instance-profile') {
-    const record = decodeValue(entry.value, profileForm);
+    const record = decodeValue(entry.value, profileSchema);
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), []) };
   }
-  const record = decodeValue(entry.value, managedForm);
+  const record = decodeValue(entry.value, managedSchema);
   const current = [defaultVersion(record).text];
   return { ...record, kind: 'policy', ...storedRecord(entry, iamArn('policy', record), current) };
 }
@@ -145,26 +145,26 @@ export function defaultVersion({ versions }: ManagedRecord): ManagedRecord['vers
 }
 
 /** Requires that a record is unchanged since it was read. */
-export const unchanged = ({ key, modRevision }: IamFact): Compare => ({ key, modRevision });
+export const unchanged = ({ key, modRevision }: StoredIamRecord): Compare => ({ key, modRevision });
 
 /** Requires that no record with this name exists. */
 export const absent = ({ key }: Put): Compare => ({ key, modRevision: null });
 
-type Place = Pick<UserRecord, 'account' | 'name'>;
+type RecordName = Pick<UserRecord, 'account' | 'name'>;
 
 /**
  * Creates the write function for one kind of record. Only `fields` are stored, because parsed
  * records have additional ones.
  */
 const putter =
-  <T extends Place>(
-    keyOf: (account: string, name: string) => string,
-    members: readonly (keyof T)[],
+  <T extends RecordName>(
+    toStoreKey: (account: string, name: string) => string,
+    fields: readonly (keyof T)[],
   ) =>
   (record: T): Put => ({
     op: 'put',
-    key: keyOf(record.account, record.name),
-    value: encodeValue(VERSION, membersOf(record, members)),
+    key: toStoreKey(record.account, record.name),
+    value: encodeValue(VERSION, pickFields(record, fields)),
   });
 
 const COMMON = ['id', 'account', 'name', 'path', 'createdAt', 'tags'] as const;
@@ -190,12 +190,14 @@ export const putProfile = putter<ProfileRecord>(KEYSPACE.iamProfile, [...COMMON,
 export type PrincipalChange = Partial<
   Pick<UserRecord, 'policies' | 'attached' | 'boundary' | 'tags'>
 >;
-export const putPrincipal = (fact: PrincipalFact, change: PrincipalChange): Put =>
-  fact.kind === 'user' ? putUser({ ...fact, ...change }) : putRole({ ...fact, ...change });
+export const putPrincipal = (principal: StoredPrincipal, change: PrincipalChange): Put =>
+  principal.kind === 'user'
+    ? putUser({ ...principal, ...change })
+    : putRole({ ...principal, ...change });
 
 /** Omits fields that are not part of the stored record. */
-function membersOf<T extends object>(record: T, names: readonly (keyof T)[]): Partial<T> {
-  const members: Partial<T> = {};
-  for (const name of names) if (record[name] !== undefined) members[name] = record[name];
-  return members;
+function pickFields<T extends object>(record: T, names: readonly (keyof T)[]): Partial<T> {
+  const fields: Partial<T> = {};
+  for (const name of names) if (record[name] !== undefined) fields[name] = record[name];
+  return fields;
 }

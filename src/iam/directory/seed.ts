@@ -95,9 +95,9 @@ export async function seedPrincipals(
   createdAt: number,
 ): Promise<void> {
   const { roots = [], policies = [], users = [], roles = [] } = seed;
-  const made = new Set(policies.map((one) => iamArn('policy', nameAndPath(one))));
-  for (const one of users) requirePolicies(directory, made, `user ${one.name}`, one);
-  for (const one of roles) requirePolicies(directory, made, `role ${one.name}`, one);
+  const seededArns = new Set(policies.map((one) => iamArn('policy', nameAndPath(one))));
+  for (const one of users) requirePolicies(directory, seededArns, `user ${one.name}`, one);
+  for (const one of roles) requirePolicies(directory, seededArns, `role ${one.name}`, one);
   const steps = [
     ...roots.flatMap(({ account, accessKeys }) =>
       accessKeys.map((key) => () => keyStep(directory, rootArn(account), { ...key, createdAt })),
@@ -121,20 +121,20 @@ export async function seedPrincipals(
 /** Requires that all attached policies exist: a missing one would silently deny everything. */
 function requirePolicies(
   directory: Directory,
-  made: ReadonlySet<string>,
+  seededArns: ReadonlySet<string>,
   whose: string,
   { account, attached = [], boundary }: SeededPrincipal,
 ): void {
   const exists = (arn: string): boolean =>
-    made.has(arn) ||
+    seededArns.has(arn) ||
     awsManagedPolicy(arn) !== undefined ||
     directory.managed(arn)?.account === account;
   const absent = [...attached, ...(boundary === undefined ? [] : [boundary])].find(
     (arn) => !exists(arn),
   );
   if (absent === undefined) return;
-  const sentence = `${whose}: Policy ${absent} does not exist or is not attachable.`;
-  throw new KeyspanError('NoSuchEntity', sentence);
+  const message = `${whose}: Policy ${absent} does not exist or is not attachable.`;
+  throw new KeyspanError('NoSuchEntity', message);
 }
 
 /** Joins as many steps as fit into one commit. */
@@ -175,7 +175,7 @@ function managedStep(directory: Directory, given: SeededManaged, createdAt: numb
     versions: [{ id: 'v1', text, createdAt, isDefault: true }],
     nextVersion: 2,
   };
-  return stepOf(putManaged(record), present?.modRevision);
+  return putStep(putManaged(record), present?.modRevision);
 }
 
 function userStep(directory: Directory, given: SeededUser, createdAt: number): Step {
@@ -191,7 +191,7 @@ function userStep(directory: Directory, given: SeededUser, createdAt: number): S
   const keys = accessKeys.map((key) => keyStep(directory, arn, { ...key, createdAt }));
   const put = putUser(record);
   const exists = present !== undefined && sameBytes(putUser(present), put);
-  const own = exists ? NONE : stepOf(put, present?.modRevision);
+  const own = exists ? NONE : putStep(put, present?.modRevision);
   return {
     compares: [...own.compares, ...keys.flatMap((one) => one.compares)],
     writes: [...own.writes, ...keys.flatMap((one) => one.writes)],
@@ -204,8 +204,8 @@ function keyStep(
   { id, secret, createdAt }: SeededKey & { readonly createdAt: number },
 ): Step {
   if (!isAccessKeyId(id) || !isSecretAccessKey(secret)) {
-    const sentence = `The access key ${id} has an invalid id or secret.`;
-    throw new KeyspanError('ValidationException', sentence);
+    const message = `The access key ${id} has an invalid id or secret.`;
+    throw new KeyspanError('ValidationException', message);
   }
   const principal = parsePrincipal(arn);
   const present = keys.stored(id);
@@ -218,7 +218,7 @@ function keyStep(
   const bytes = Buffer.from(secret, 'utf8');
   if (present && bytes.equals(present.value.secret)) return NONE;
   const put = keys.put({ id, secret: bytes, principal, active: true, createdAt });
-  return stepOf(put, present?.modRevision);
+  return putStep(put, present?.modRevision);
 }
 
 function roleStep(directory: Directory, given: SeededRole, createdAt: number): Step {
@@ -235,7 +235,7 @@ function roleStep(directory: Directory, given: SeededRole, createdAt: number): S
   };
   const put = putRole(record);
   if (present && sameBytes(putRole(present), put)) return NONE;
-  return stepOf(put, present?.modRevision);
+  return putStep(put, present?.modRevision);
 }
 
 function principalRecord(given: SeededPrincipal) {
@@ -250,7 +250,7 @@ function principalRecord(given: SeededPrincipal) {
   };
 }
 
-const stepOf = (put: Write & { op: 'put' }, modRevision: number | undefined): Step => ({
+const putStep = (put: Write & { op: 'put' }, modRevision: number | undefined): Step => ({
   compares: [{ key: put.key, modRevision: modRevision ?? null }],
   writes: [put],
 });

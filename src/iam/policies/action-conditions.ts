@@ -9,7 +9,7 @@ export interface Tag {
 export type Conditions = readonly (readonly [string, readonly string[]])[];
 
 /** The attributes of a request that action-specific condition keys refer to. */
-export interface ActionFacts {
+export interface ActionAttributes {
   /** tags of the resource */
   readonly resourceTags?: readonly Tag[] | undefined;
   /** tags in the request */
@@ -26,9 +26,9 @@ export interface ActionFacts {
   readonly transitiveTagKeys?: readonly string[] | undefined;
 }
 
-const VALUES: Readonly<Record<ConditionKey, (facts: ActionFacts) => Conditions>> = {
-  'aws:RequestTag': ({ requestTags }) => ofTags('aws:requesttag/', requestTags),
-  'aws:ResourceTag': ({ resourceTags }) => ofTags('aws:resourcetag/', resourceTags),
+const VALUES: Readonly<Record<ConditionKey, (attributes: ActionAttributes) => Conditions>> = {
+  'aws:RequestTag': ({ requestTags }) => tagConditions('aws:requesttag/', requestTags),
+  'aws:ResourceTag': ({ resourceTags }) => tagConditions('aws:resourcetag/', resourceTags),
   'aws:TagKeys': ({ requestTags, untagged }) =>
     some('aws:tagkeys', untagged ?? requestTags?.map(({ key }) => key)),
   'iam:AssociatedResourceArn': ({ passedTo }) =>
@@ -36,7 +36,7 @@ const VALUES: Readonly<Record<ConditionKey, (facts: ActionFacts) => Conditions>>
   'iam:PassedToService': ({ passedTo }) => one('iam:passedtoservice', passedTo?.service),
   'iam:PermissionsBoundary': ({ boundary }) => one('iam:permissionsboundary', boundary),
   'iam:PolicyARN': ({ policyArn }) => one('iam:policyarn', policyArn),
-  'iam:ResourceTag': ({ resourceTags }) => ofTags('iam:resourcetag/', resourceTags),
+  'iam:ResourceTag': ({ resourceTags }) => tagConditions('iam:resourcetag/', resourceTags),
   'sts:ExternalId': ({ externalId }) => one('sts:externalid', externalId),
   'sts:RoleSessionName': ({ roleSessionName }) => one('sts:rolesessionname', roleSessionName),
   'sts:SourceIdentity': ({ sourceIdentity }) => one('sts:sourceidentity', sourceIdentity),
@@ -45,12 +45,14 @@ const VALUES: Readonly<Record<ConditionKey, (facts: ActionFacts) => Conditions>>
 };
 
 /** The condition keys of an action, with their values in the request. */
-export const conditionsOf = ({ keys }: ActionAccess, facts: ActionFacts): Conditions =>
-  keys.flatMap((key) => VALUES[key](facts));
+export const getActionConditions = (
+  { keys }: ActionAccess,
+  attributes: ActionAttributes,
+): Conditions => keys.flatMap((key) => VALUES[key](attributes));
 
 const one = (key: string, value: string | undefined): Conditions =>
   value === undefined ? [] : [[key, [value]]];
 const some = (key: string, values: readonly string[] = []): Conditions =>
   values.length === 0 ? [] : [[key, values]];
-const ofTags = (prefix: string, tags: readonly Tag[] = []): Conditions =>
+const tagConditions = (prefix: string, tags: readonly Tag[] = []): Conditions =>
   tags.map(({ key, value }) => [prefix + key.toLowerCase(), [value]]);

@@ -1,6 +1,11 @@
 import { equalConstantTime, parseBase64 } from '../../core/bytes.js';
 import { isInRange, readIpRange } from './ip-range.js';
-import { readTemplate, resolve, textOf, type ConditionContext } from './policy-variables.js';
+import {
+  readTemplate,
+  resolve,
+  patternToString,
+  type ConditionContext,
+} from './policy-variables.js';
 import { matchesPattern, matchesArn, type Pattern } from './wildcard.js';
 
 /**
@@ -58,15 +63,18 @@ function typed<T>(
   };
 }
 
-const text = { wildcards: false, prepare: textOf };
-const lowerCaseText = { ...text, prepare: (wanted: Pattern) => textOf(wanted).toLowerCase() };
+const text = { wildcards: false, prepare: patternToString };
+const lowerCaseText = {
+  ...text,
+  prepare: (wanted: Pattern) => patternToString(wanted).toLowerCase(),
+};
 const pattern = { wildcards: true, prepare: (wanted: Pattern) => wanted };
 const string = templated(text, (wanted, given) => wanted === given);
 const anyCase = templated(lowerCaseText, (wanted, given) => wanted === given.toLowerCase());
 const like = templated(pattern, matchesPattern);
 const arn = templated(pattern, matchesArn);
 const bool = templated(
-  { wildcards: false, prepare: (wanted: Pattern) => readBool(textOf(wanted)) },
+  { wildcards: false, prepare: (wanted: Pattern) => readBool(patternToString(wanted)) },
   (wanted, given) => readBool(given) === wanted,
 );
 const binary = typed(parseBase64, equalConstantTime);

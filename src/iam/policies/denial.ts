@@ -11,17 +11,17 @@ export interface Denial extends DeniedAction {
 }
 
 /** AWS's access denied message (IAM user guide, "Access denied errors"). */
-export const denialSentence = (denial: Denial, reason: DenyReason): string =>
-  refusalSentence(denial, `on resource: ${denial.resource}`, reason);
+export const formatDenial = (denial: Denial, reason: DenyReason): string =>
+  formatRefusal(denial, `on resource: ${denial.resource}`, reason);
 
 /**
  * Like `formatDenial`, for a resource that is not identified by its ARN, or not mentioned at all.
  */
-export const refusalSentence = (denial: DeniedAction, on: string, reason: DenyReason): string =>
+export const formatRefusal = (denial: DeniedAction, on: string, reason: DenyReason): string =>
   [opening(denial), on, because(reason, denial.action)].filter((part) => part !== '').join(' ');
 
 /** The message that does not reveal to other accounts whether a resource exists. */
-export const undisclosedSentence = (denial: DeniedAction, on = 'on this resource'): string =>
+export const formatUndisclosedDenial = (denial: DeniedAction, on = 'on this resource'): string =>
   `${opening(denial)} ${on} because the resource does not exist in this Region, no ` +
   'resource-based policies allow access, or a resource-based policy explicitly denies access';
 

@@ -40,7 +40,10 @@ export interface Policies {
 }
 
 /** Describes the caller for matching against statements. */
-export const subjectOf = (principal: Principal, { names, boundary }: Policies): PolicySubject => ({
+export const toPolicySubject = (
+  principal: Principal,
+  { names, boundary }: Policies,
+): PolicySubject => ({
   principal,
   isKnown: names !== undefined,
   names: names ?? principal.names,
@@ -146,7 +149,7 @@ function limited({ boundary, session }: Policies, findings: PolicyMatches): Deci
   return ALLOWED;
 }
 
-export function documentsOf(policies: Policies, type: PolicyType): readonly PolicyDocument[] {
+export function getDocuments(policies: Policies, type: PolicyType): readonly PolicyDocument[] {
   switch (type) {
     case 'resource-based policy':
       return policies.resource ? [policies.resource.document] : NONE;
@@ -168,9 +171,9 @@ function lowerCase(action: string): string {
   const known = lowerCased.get(action);
   if (known !== undefined) return known;
   if (lowerCased.size >= LIMITS.policy_action_names_max) lowerCased.clear();
-  const made = action.toLowerCase();
-  lowerCased.set(action, made);
-  return made;
+  const lower = action.toLowerCase();
+  lowerCased.set(action, lower);
+  return lower;
 }
 
 /** Searches the policies' indexes, only as far as needed. */
@@ -182,13 +185,13 @@ class IndexedMatches implements PolicyMatches {
   readonly #action: string;
   /** ARNs by which statements can name the caller */
   readonly #names: readonly string[];
-  #made: ConditionContext | undefined;
+  #lower: ConditionContext | undefined;
 
   constructor(request: AccessRequest, policies: Policies) {
     const { principal } = request;
     this.#request = request;
     this.#policies = policies;
-    this.#subject = subjectOf(principal, policies);
+    this.#subject = toPolicySubject(principal, policies);
     this.#action = lowerCase(request.action);
     this.#names = [...this.#subject.names, principal.root];
   }
@@ -219,7 +222,7 @@ class IndexedMatches implements PolicyMatches {
   ): boolean {
     let found = false;
     const { resource } = this.#request;
-    for (const { index } of documentsOf(this.#policies, type)) {
+    for (const { index } of getDocuments(this.#policies, type)) {
       index.of(this.#action)[effect].each(this.#names, resource, (statement) => {
         const naming = matchLevel(statement, this.#subject);
         found = naming !== 'none' && this.#applies(statement) && isEnough(naming);
@@ -236,5 +239,5 @@ class IndexedMatches implements PolicyMatches {
     return true;
   }
 
-  readonly #context = (): ConditionContext => (this.#made ??= this.#request.context());
+  readonly #context = (): ConditionContext => (this.#lower ??= this.#request.context());
 }

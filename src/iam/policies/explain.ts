@@ -2,9 +2,9 @@ import type { ExplainedPart, ExplainedStatement } from '../../protocol/aws/polic
 import { holds } from './condition.js';
 import {
   decide,
-  documentsOf,
+  getDocuments,
   POLICY_TYPES,
-  subjectOf,
+  toPolicySubject,
   type AccessRequest,
   type Decision,
   type PolicyMatches,
@@ -44,10 +44,10 @@ interface EvaluatedStatement {
  * and which of its parts match. Pure.
  */
 export function explain(request: AccessRequest, policies: Policies): Explanation {
-  const subject = subjectOf(request.principal, policies);
+  const subject = toPolicySubject(request.principal, policies);
   const context = request.context();
   const documents = POLICY_TYPES.flatMap((type) =>
-    documentsOf(policies, type).map(({ statements }) => ({
+    getDocuments(policies, type).map(({ statements }) => ({
       type,
       evaluated: statements.map((statement, at) => {
         const explained = explainStatement(statement, at + 1, { request, subject, context });
@@ -56,7 +56,7 @@ export function explain(request: AccessRequest, policies: Policies): Explanation
       }),
     })),
   );
-  const findings = matchesOf(documents.flatMap(({ evaluated }) => evaluated));
+  const findings = summarizeMatches(documents.flatMap(({ evaluated }) => evaluated));
   return {
     policies: documents.map(({ type, evaluated }) => ({
       type,
@@ -66,7 +66,7 @@ export function explain(request: AccessRequest, policies: Policies): Explanation
   };
 }
 
-function matchesOf(evaluated: readonly EvaluatedStatement[]): PolicyMatches {
+function summarizeMatches(evaluated: readonly EvaluatedStatement[]): PolicyMatches {
   const applying = evaluated.filter(({ explained }) => explained.applies);
   const allowing = applying.filter(({ effect }) => effect === 'Allow');
   return {

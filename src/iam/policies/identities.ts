@@ -31,7 +31,7 @@ export const principalArn = (principal: Principal, identity: Identity): string =
  * Returns a principal's unique id, if known. Never throws, because audit records must always be
  * written.
  */
-export function userIdOf(identities: Identities, principal: Principal): string | undefined {
+export function findUserId(identities: Identities, principal: Principal): string | undefined {
   try {
     return identities.of(principal).userId;
   } catch {

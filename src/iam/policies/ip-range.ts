@@ -34,10 +34,10 @@ function addressBytes(text: string): number[] | undefined {
   // dual-stack sockets report IPv4 addresses in this form
   const plain = text.replace(MAPPED, '');
   if (isIPv4(plain)) return plain.split('.').map(Number);
-  return isIPv6(plain) ? wideBytes(plain) : undefined;
+  return isIPv6(plain) ? ipv6Bytes(plain) : undefined;
 }
 
-function wideBytes(text: string): number[] {
+function ipv6Bytes(text: string): number[] {
   const address = text.replace(/%.*$/, '').replace(/[\d.]+$/, (tail) => {
     if (!tail.includes('.')) return tail;
     const [a = 0, b = 0, c = 0, d = 0] = tail.split('.').map(Number);

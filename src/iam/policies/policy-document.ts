@@ -22,8 +22,8 @@ export interface PolicyDocument {
 type Json = Readonly<Record<string, unknown>>;
 
 const VERSIONS: readonly string[] = ['2012-10-17', '2008-10-17'];
-const DOCUMENT_MEMBERS = new Set(['Version', 'Id', 'Statement']);
-const STATEMENT_MEMBERS = new Set(
+const DOCUMENT_FIELDS = new Set(['Version', 'Id', 'Statement']);
+const STATEMENT_FIELDS = new Set(
   'Sid Effect Principal NotPrincipal Action NotAction Resource NotResource Condition'.split(' '),
 );
 const ACTION = /^(\*|[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+)$/;
@@ -42,7 +42,7 @@ export function parsePolicy(text: string, kind: PolicyKind): PolicyDocument {
   for (const { resources } of document.statements) {
     const isAll = !resources.negated && resources.texts.every((one) => one === '*');
     if (kind === 'key' && !isAll) throw malformed(OTHER_RESOURCE);
-    if (resources.texts.some(hasOpenService)) throw malformed(OPEN_SERVICE);
+    if (resources.texts.some(hasWildcardService)) throw malformed(OPEN_SERVICE);
   }
   return document;
 }
@@ -56,7 +56,7 @@ const OTHER_RESOURCE = 'The only valid value of the Resource element in a key po
 const OPEN_SERVICE = 'Resource vendor must be fully qualified and cannot contain regexes.';
 
 /** Whether an ARN has a wildcard in its service part. */
-const hasOpenService = (text: string): boolean =>
+const hasWildcardService = (text: string): boolean =>
   text !== '*' && !/^[^*?]+$/.test(text.split(':')[2] ?? '');
 
 /**
@@ -65,7 +65,7 @@ const hasOpenService = (text: string): boolean =>
  */
 export function parseSeededPolicy(text: string, kind: PolicyKind): PolicyDocument {
   const document = readPolicy(text, kind);
-  if (repeatsMember(text)) throw malformed(SYNTAX);
+  if (hasDuplicateField(text)) throw malformed(SYNTAX);
   validateDocument(document, kind);
   return document;
 }
@@ -78,16 +78,16 @@ const TOKENS = /("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g;
  * the last one and silently drop a condition.
  * @param json well-formed JSON
  */
-function repeatsMember(json: string): boolean {
+function hasDuplicateField(json: string): boolean {
   const objects: Set<string>[] = [];
   for (const [token, text, colon] of json.matchAll(TOKENS)) {
     if (token === '{') objects.push(new Set());
     else if (token === '}') objects.pop();
     if (text === undefined || colon === undefined) continue;
-    const members = objects.at(-1);
+    const fields = objects.at(-1);
     const name = JSON.parse(text) as string;
-    if (members?.has(name)) return true;
-    members?.add(name);
+    if (fields?.has(name)) return true;
+    fields?.add(name);
   }
   return false;
 }
@@ -104,7 +104,7 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
     throw malformed(SYNTAX);
   }
   const document = object(json, 'The policy');
-  onlyMembers(document, DOCUMENT_MEMBERS);
+  requireKnownFields(document, DOCUMENT_FIELDS);
   const version = document['Version'] ?? '2008-10-17';
   if (typeof version !== 'string' || !VERSIONS.includes(version)) {
     throw malformed(`The policy's Version must be ${VERSIONS.join(' or ')}.`);
@@ -182,7 +182,7 @@ interface PolicyContext {
 
 function readStatement(given: unknown, { kind, version }: PolicyContext): Statement {
   const statement = object(given, 'A statement');
-  onlyMembers(statement, STATEMENT_MEMBERS);
+  requireKnownFields(statement, STATEMENT_FIELDS);
   const sid = statement['Sid'] === undefined ? undefined : string(statement['Sid'], 'Sid');
   const effect = statement['Effect'];
   if (effect !== 'Allow' && effect !== 'Deny') {
@@ -200,31 +200,31 @@ function readStatement(given: unknown, { kind, version }: PolicyContext): Statem
 }
 
 /** Reads an element that also has a `Not` variant. Exactly one of the two must be present. */
-function eitherForm(
+function readNegatable(
   statement: Json,
-  member: 'Action' | 'Resource' | 'Principal',
+  field: 'Action' | 'Resource' | 'Principal',
   kind: PolicyKind,
 ): { given: unknown; negated: boolean } {
-  const plain = statement[member];
-  const negative = statement[`Not${member}`];
+  const plain = statement[field];
+  const negative = statement[`Not${field}`];
   if (plain === undefined && negative === undefined && kind === 'identity') {
-    throw malformed(`Policy statement must contain ${member.toLowerCase()}s.`);
+    throw malformed(`Policy statement must contain ${field.toLowerCase()}s.`);
   }
   if ((plain === undefined) === (negative === undefined)) {
-    throw malformed(`A statement must have either ${member} or Not${member}.`);
+    throw malformed(`A statement must have either ${field} or Not${field}.`);
   }
   return { given: plain ?? negative, negated: plain === undefined };
 }
 
 function readActions(statement: Json, kind: PolicyKind): PatternMatch {
-  const { given, negated } = eitherForm(statement, 'Action', kind);
+  const { given, negated } = readNegatable(statement, 'Action', kind);
   const texts = strings(given, 'Action');
   if (kind === 'identity' && texts.some((text) => text.split(':').length > 2)) {
     throw malformed('Actions/Condition can contain only one colon.');
   }
-  if (!texts.every((text) => ACTION.test(text))) throw invalidMember('Action');
+  if (!texts.every((text) => ACTION.test(text))) throw invalidField('Action');
   const patterns = texts.map((text) => text.toLowerCase());
-  return matchOf(texts, patterns, { negated, variables: false });
+  return buildPatternMatch(texts, patterns, { negated, variables: false });
 }
 
 function readResources(
@@ -234,15 +234,15 @@ function readResources(
   if (kind === 'trust') {
     // the resource of a trust policy is its role
     if (statement['Resource'] === undefined && statement['NotResource'] === undefined) {
-      return matchOf(['*'], ['*'], { negated: false, variables });
+      return buildPatternMatch(['*'], ['*'], { negated: false, variables });
     }
     throw malformed('Has prohibited field Resource.');
   }
-  const { given, negated } = eitherForm(statement, 'Resource', kind);
+  const { given, negated } = readNegatable(statement, 'Resource', kind);
   const texts = strings(given, 'Resource');
   const wrong = texts.find((text) => !RESOURCE.test(text));
   if (wrong !== undefined) throw malformed(`Resource ${wrong} must be in ARN format or "*".`);
-  return matchOf(texts, texts.map(completeArn), { negated, variables });
+  return buildPatternMatch(texts, texts.map(completeArn), { negated, variables });
 }
 
 /** Missing parts of an ARN match anything (IAM JSON policy elements: Resource). */
@@ -251,7 +251,7 @@ function completeArn(text: string): string {
   return text === '*' || missing <= 0 ? text : text + ':*'.repeat(missing);
 }
 
-function matchOf(
+function buildPatternMatch(
   texts: readonly string[],
   patterns: readonly string[],
   { negated, variables }: { readonly negated: boolean; readonly variables: boolean },
@@ -281,7 +281,7 @@ function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | und
     if (statement['Principal'] === undefined && statement['NotPrincipal'] === undefined) return;
     throw malformed('Policy document should not specify a principal.');
   }
-  const { given, negated } = eitherForm(statement, 'Principal', kind);
+  const { given, negated } = readNegatable(statement, 'Principal', kind);
   if (negated && kind === 'trust') throw malformed('Has prohibited field NotPrincipal.');
   if (negated && statement['Effect'] === 'Allow') {
     throw malformed('NotPrincipal must be used with the effect Deny.');
@@ -336,18 +336,18 @@ function readConditions(given: unknown, variables: boolean): Condition[] {
   );
 }
 
-function strings(given: unknown, member: string): string[] {
+function strings(given: unknown, field: string): string[] {
   const list: readonly unknown[] = Array.isArray(given) ? given : [given];
-  if (list.length === 0) throw malformed(`A statement has an empty ${member}.`);
-  return list.map((one) => string(one, member));
+  if (list.length === 0) throw malformed(`A statement has an empty ${field}.`);
+  return list.map((one) => string(one, field));
 }
 
 /** Accepts Booleans and numbers without quotes, as IAM does. */
-function string(given: unknown, member: string): string {
+function string(given: unknown, field: string): string {
   if (typeof given === 'string') return given;
   const bare = typeof given === 'boolean' || typeof given === 'number';
-  if (bare && member === 'Condition') return String(given);
-  throw invalidMember(member);
+  if (bare && field === 'Condition') return String(given);
+  throw invalidField(field);
 }
 
 function object(given: unknown, what: string): Json {
@@ -357,15 +357,15 @@ function object(given: unknown, what: string): Json {
   return given as Json;
 }
 
-function onlyMembers(given: Json, known: ReadonlySet<string>): void {
+function requireKnownFields(given: Json, known: ReadonlySet<string>): void {
   for (const name of Object.keys(given)) {
     if (!known.has(name)) throw malformed(`The policy has an unknown field: ${name}.`);
   }
 }
 
-export const malformed = (sentence: string): KeyspanError =>
-  new KeyspanError('MalformedPolicyDocumentException', sentence);
-const invalidMember = (member: string): KeyspanError =>
-  malformed(`A statement has an invalid ${member}.`);
+export const malformed = (message: string): KeyspanError =>
+  new KeyspanError('MalformedPolicyDocumentException', message);
+const invalidField = (field: string): KeyspanError =>
+  malformed(`A statement has an invalid ${field}.`);
 export const invalidPrincipals = (): KeyspanError =>
   malformed('Policy contains a statement with one or more invalid principals.');

@@ -12,7 +12,7 @@ class Candidates {
 
   constructor(statements: readonly Statement[]) {
     for (const statement of statements) {
-      const names = namesOf(statement);
+      const names = listPrincipalArns(statement);
       if (!names) this.#others.push(statement);
       for (const name of names ?? []) {
         const known = this.#byName.get(name);
@@ -34,10 +34,10 @@ class Candidates {
       }
     }
     if (this.#others.length === 0) return;
-    for (const statement of this.#about(resource)) if (!visit(statement)) return;
+    for (const statement of this.#forResource(resource)) if (!visit(statement)) return;
   }
 
-  #about(resource: string): readonly Statement[] {
+  #forResource(resource: string): readonly Statement[] {
     const known = this.#byResource.get(resource);
     if (known) return known;
     const found = this.#others.filter(
@@ -51,7 +51,7 @@ class Candidates {
 
 const NONE: readonly Statement[] = [];
 
-function namesOf({ principals }: Statement): readonly string[] | undefined {
+function listPrincipalArns({ principals }: Statement): readonly string[] | undefined {
   if (!principals || principals.negated || principals.everyone) return undefined;
   return [...new Set([...principals.arns, ...principals.pathless, ...principals.roots])];
 }
@@ -75,11 +75,11 @@ export class PolicyIndex {
   of(action: string): Selection {
     const known = this.#selections.get(action);
     if (known) return known;
-    const met = this.#statements.filter(({ actions }) =>
+    const matching = this.#statements.filter(({ actions }) =>
       matchesElement(actions, action, noVariables),
     );
     const of = (effect: Statement['effect']): Candidates =>
-      new Candidates(met.filter((statement) => statement.effect === effect));
+      new Candidates(matching.filter((statement) => statement.effect === effect));
     const selection = { Allow: of('Allow'), Deny: of('Deny') };
     if (this.#selections.size >= LIMITS.policy_actions_max) this.#selections.clear();
     this.#selections.set(action, selection);

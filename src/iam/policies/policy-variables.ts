@@ -102,4 +102,4 @@ export function resolve(template: Template, context: ConditionContext): Pattern 
 }
 
 /** Converts a pattern without wildcards back to a string. */
-export const textOf = (pattern: Pattern): string => String.fromCharCode(...pattern);
+export const patternToString = (pattern: Pattern): string => String.fromCharCode(...pattern);

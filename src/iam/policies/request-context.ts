@@ -5,7 +5,7 @@ import type { RequestOrigin } from '../request-origin.js';
 import { lastPart } from '../../core/arn.js';
 
 /** The properties of a request that are common to all services. */
-export interface RequestFacts {
+export interface RequestAttributes {
   readonly principal: Principal;
   readonly identity: Identity;
   readonly region: string;
@@ -20,7 +20,7 @@ type Value = string | readonly string[] | undefined;
  * The global condition keys about the caller, the connection and the time (IAM user guide), in
  * lower case.
  */
-const KEYS: ReadonlyMap<string, (caller: RequestFacts) => Value> = new Map([
+const KEYS: ReadonlyMap<string, (caller: RequestAttributes) => Value> = new Map([
   ['aws:principalaccount', ({ principal }) => principal.account],
   ['aws:principalarn', ({ principal, identity }) => principalArn(principal, identity)],
   // roles are only used through sessions
@@ -51,9 +51,9 @@ const PRINCIPAL_TAG = 'aws:principaltag/';
 
 /** The global condition values of a request, computed on demand. */
 export class RequestContext implements ConditionContext {
-  readonly #caller: RequestFacts;
+  readonly #caller: RequestAttributes;
 
-  constructor(caller: RequestFacts) {
+  constructor(caller: RequestAttributes) {
     this.#caller = caller;
   }
 
@@ -99,12 +99,12 @@ function calledVia(origin: RequestOrigin | undefined): Value {
 }
 
 /** Whether the request has temporary credentials, which services always use. */
-const isTemporary = ({ principal, origin }: RequestFacts): boolean =>
+const isTemporary = ({ principal, origin }: RequestAttributes): boolean =>
   principal.session !== undefined ||
   principal.type === 'AssumedRole' ||
   origin?.viaService !== undefined;
 
-function userId({ principal, identity }: RequestFacts): Value {
+function userId({ principal, identity }: RequestAttributes): Value {
   return principal.type === 'Account' ? principal.account : identity.userId;
 }
 

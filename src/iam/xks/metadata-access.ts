@@ -50,12 +50,12 @@ export function isAllowedBy(
   const context = (): ConditionContext => ({
     get: (name) => {
       if (name === 'xks:externalkeyid') return [keyId];
-      const member = CONDITIONS.get(name);
-      const value = member && metadata[member];
+      const field = CONDITIONS.get(name);
+      const value = field && metadata[field];
       return value === undefined ? undefined : [value];
     },
   });
   const resource = metadata.kmsKeyArn ?? '*';
-  const asked = { principal: ANYBODY, action: `xks:${operation}`, resource, context };
-  return evaluate(asked, { identity: [], session: [policy] }).allowed;
+  const accessRequest = { principal: ANYBODY, action: `xks:${operation}`, resource, context };
+  return evaluate(accessRequest, { identity: [], session: [policy] }).allowed;
 }

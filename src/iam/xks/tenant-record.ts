@@ -7,7 +7,7 @@ import {
   oneOf,
   optional,
   text,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 
@@ -33,8 +33,8 @@ const record = object({
   credentials: list(credential, { min: 1, max: LIMITS.xks_credentials_max }),
 });
 
-export type TenantCredential = FormOf<typeof credential>;
-export type TenantRecord = Omit<FormOf<typeof record>, 'v'>;
+export type TenantCredential = Infer<typeof credential>;
+export type TenantRecord = Omit<Infer<typeof record>, 'v'>;
 
 export const encodeTenant = (tenant: TenantRecord): Uint8Array => encodeValue(VERSION, tenant);
 

@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';
-import { Snapshot } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/snapshot.js';
 import type { Store } from '../../store/store.js';
 import type { AccessKeys, SigningKey } from '../callers/credentials.js';
 import {
@@ -53,23 +53,23 @@ type ChangeTenant = (present: TenantRecord | undefined) => TenantRecord | undefi
 export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   readonly #store: Store;
   readonly #sealer: Sealer;
-  readonly #snapshot: Snapshot<XksTenant>;
+  readonly #cache: WatchCache<XksTenant>;
   readonly #changes = new KeyedMutex();
   /** the credentials by id, as of one revision of the cache */
   #keys: ReadonlyMap<string, XksKey> = new Map();
   #revision = -1;
 
-  private constructor(store: Store, sealer: Sealer, snapshot: Snapshot<XksTenant>) {
+  private constructor(store: Store, sealer: Sealer, cache: WatchCache<XksTenant>) {
     this.#store = store;
     this.#sealer = sealer;
-    this.#snapshot = snapshot;
+    this.#cache = cache;
   }
 
   static async open(store: Store, sealer: Sealer): Promise<XksTenants> {
-    const snapshot = await Snapshot.open(store, KEYSPACE.xksTenants, ({ key, value }) =>
-      tenantOf(key, decodeTenant(sealer.open(value, key))),
+    const cache = await WatchCache.open(store, KEYSPACE.xksTenants, ({ key, value }) =>
+      toTenant(key, decodeTenant(sealer.open(value, key))),
     );
-    return new XksTenants(store, sealer, snapshot);
+    return new XksTenants(store, sealer, cache);
   }
 
   /**
@@ -77,7 +77,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
    * @throws the same error as `find`
    */
   all(): readonly XksTenant[] {
-    return this.#snapshot.entries().map(({ value }) => value);
+    return this.#cache.entries().map(({ value }) => value);
   }
 
   /**
@@ -85,7 +85,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
    * @throws KeyspanError while the cache may be stale, since a deleted credential must not work
    */
   find(id: string): XksKey | undefined {
-    const revision = this.#snapshot.readRevision();
+    const revision = this.#cache.readRevision();
     if (revision !== this.#revision) {
       this.#keys = this.#index();
       this.#revision = revision;
@@ -113,13 +113,13 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
     const { uriPath, user, password, policy } = terms;
     if (policy !== undefined) parsePolicy(policy, 'identity');
     const secret = Buffer.from(randomBytes(32).toString('base64'));
-    const made = { id: newXksAccessKeyId(), secret, createdAt: nowMs };
+    const credential = { id: newXksAccessKeyId(), secret, createdAt: nowMs };
     await this.#change(uriPath, (present) => {
       if (present && present.user !== user) {
-        const sentence = `The path ${uriPath} belongs to the user ${present.user}.`;
-        throw new KeyspanError('KeyspanRefused', sentence);
+        const message = `The path ${uriPath} belongs to the user ${present.user}.`;
+        throw new KeyspanError('KeyspanRefused', message);
       }
-      const credentials = [...(present?.credentials ?? []), made];
+      const credentials = [...(present?.credentials ?? []), credential];
       if (credentials.length > LIMITS.xks_credentials_max)
         throw new KeyspanError('KeyspanRefused', FULL);
       return {
@@ -130,7 +130,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
         credentials,
       };
     });
-    return made;
+    return credential;
   }
 
   /**
@@ -177,20 +177,20 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
     const compares = [{ key, modRevision: entry?.modRevision ?? null }];
     if (!changed) {
       const revision = await this.#store.commit({ compares, writes: [{ op: 'delete', key }] });
-      return await this.#snapshot.waitFor(revision);
+      return await this.#cache.waitFor(revision);
     }
     const plain = encodeTenant(changed);
     try {
       const value = this.#sealer.seal(plain, key);
       const revision = await this.#store.commit({ compares, writes: [{ op: 'put', key, value }] });
-      await this.#snapshot.waitFor(revision);
+      await this.#cache.waitFor(revision);
     } finally {
       wipe(plain);
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#snapshot[Symbol.asyncDispose]();
+    await this.#cache[Symbol.asyncDispose]();
   }
 }
 
@@ -198,7 +198,7 @@ const FULL =
   `A path can have at most ${LIMITS.xks_credentials_max} credentials. Delete the one that AWS ` +
   'KMS no longer uses.';
 
-function tenantOf(key: string, { policy: policyText, ...others }: TenantRecord): XksTenant {
+function toTenant(key: string, { policy: policyText, ...others }: TenantRecord): XksTenant {
   const uriPath = key.slice(KEYSPACE.xksTenants.length - 1);
   if (policyText === undefined) return { ...others, uriPath };
   return { ...others, uriPath, policyText, policy: parseSeededPolicy(policyText, 'identity') };

@@ -2,7 +2,7 @@ import { listed, RequestContext, tagValues } from '../../iam/policies/request-co
 import type { ConditionContext } from '../../iam/policies/policy-variables.js';
 import type { EncryptionContext } from '../facts/ciphertext.js';
 import type { GrantTerms } from '../facts/grant-records.js';
-import { isReplica, type KeyFact, type Tag } from '../facts/records.js';
+import { isReplica, type StoredKey, type Tag } from '../facts/records.js';
 import type { KmsCaller, KmsContext } from '../facts/request.js';
 
 /** What a request contributes to policy conditions, besides action and key. */
@@ -34,7 +34,7 @@ export interface Access {
   readonly caller: KmsCaller;
   /** as in `kms:Encrypt` */
   readonly action: string;
-  readonly key: KeyFact | undefined;
+  readonly key: StoredKey | undefined;
   readonly details: AccessDetails;
 }
 
@@ -88,20 +88,20 @@ export class AccessContext implements ConditionContext {
   get(key: string): readonly string[] | undefined {
     const known = this.#known.get(key);
     if (known || this.#known.has(key)) return known;
-    const made = this.#make(key);
-    this.#known.set(key, made);
-    return made;
+    const computed = this.#compute(key);
+    this.#known.set(key, computed);
+    return computed;
   }
 
-  #make(key: string): readonly string[] | undefined {
-    const { details, key: fact } = this.#access;
+  #compute(key: string): readonly string[] | undefined {
+    const { details, key: storedKey } = this.#access;
     const specific = details.keys && (this.#specific ??= lowerCase(details.keys())).get(key);
     if (specific) return specific;
     if (key.startsWith(ENCRYPTION_CONTEXT)) {
       return tagValues(details.encryptionContext ?? [], key.slice(ENCRYPTION_CONTEXT.length));
     }
     if (key.startsWith(RESOURCE_TAG)) {
-      return tagValues(pairs(fact?.tags), key.slice(RESOURCE_TAG.length));
+      return tagValues(pairs(storedKey?.tags), key.slice(RESOURCE_TAG.length));
     }
     if (key.startsWith(REQUEST_TAG)) {
       return tagValues(pairs(details.requestTags), key.slice(REQUEST_TAG.length));
@@ -115,7 +115,7 @@ export class AccessContext implements ConditionContext {
 function globalContext({ kms, caller }: Access): RequestContext {
   const { principal, region, origin } = caller;
   const identity = kms.identities.of(principal);
-  return new RequestContext({ principal, identity, region, origin, nowMs: kms.clock.civil() });
+  return new RequestContext({ principal, identity, region, origin, nowMs: kms.clock.simulated() });
 }
 
 function lowerCase(
@@ -138,7 +138,7 @@ function multiRegionKeyType({ key }: Access): Value {
 }
 
 function resourceAliases({ kms, key }: Access): Value {
-  return key && nonEmpty(kms.facts.aliasesOf(key).map(({ name }) => name));
+  return key && nonEmpty(kms.records.findAliases(key).map(({ name }) => name));
 }
 
 function isForAwsResource({ caller, action }: Access): Value {

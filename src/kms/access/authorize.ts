@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { denialSentence, refusalSentence, undisclosedSentence } from '../../iam/policies/denial.js';
+import { formatDenial, formatRefusal, formatUndisclosedDenial } from '../../iam/policies/denial.js';
 import {
   evaluate,
   isWithinLimits,
@@ -13,7 +13,7 @@ import type { KmsAction } from '../../protocol/aws/kms.js';
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { grantAllows, readTokens, type IdentityVerdict } from './grant-access.js';
-import type { KeyFact } from '../facts/records.js';
+import type { StoredKey } from '../facts/records.js';
 import type { KmsContext, KmsRequest } from '../facts/request.js';
 
 /** A permission on a resource, to be decided. */
@@ -51,7 +51,7 @@ function endSimulation(permission: string, questions: readonly AccessCheck[]): v
 export function authorizeKey<A extends KmsAction>(
   kms: KmsContext,
   request: KmsRequest<A>,
-  key: KeyFact,
+  key: StoredKey,
   details: AccessDetails = NO_DETAILS,
 ): void {
   request.resource ??= key.arn;
@@ -60,7 +60,7 @@ export function authorizeKey<A extends KmsAction>(
   const access = { kms, caller: request.caller, action, key, details };
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource: key.arn }]);
   const tokens = readTokens(kms, request);
-  const decision = evaluate(requestOf(access, key.arn), policiesOn(access));
+  const decision = evaluate(toAccessRequest(access, key.arn), policiesOn(access));
   if (decision.allowed || isGranted(access, decision, tokens)) return;
   requireAllowed(decision, access, key.arn);
 }
@@ -73,8 +73,8 @@ export function findAuthorized<A extends KmsAction>(
   kms: KmsContext,
   request: KmsRequest<A> & { readonly params: { readonly KeyId: string } },
   details?: AccessDetails,
-): KeyFact {
-  const key = findKeyById(kms.facts, request, request.params.KeyId);
+): StoredKey {
+  const key = findKeyById(kms.records, request, request.params.KeyId);
   authorizeKey(kms, request, key, details);
   return key;
 }
@@ -94,7 +94,7 @@ export function authorizeAccount<A extends KmsAction>(
   const { caller } = request;
   const access = { kms, caller, action: permissionName(request.action), key: undefined, details };
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource }]);
-  const decision = evaluate(requestOf(access, resource), policiesOn(access));
+  const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
   requireAllowed(decision, access, resource);
 }
 
@@ -107,14 +107,18 @@ export function authorizeAlias(
   kms: KmsContext,
   request: KmsRequest<'CreateAlias' | 'UpdateAlias' | 'DeleteAlias'>,
   alias: string,
-  keys: readonly KeyFact[],
+  keys: readonly StoredKey[],
 ): void {
   const questions = aliasChecks(kms, request, alias, keys);
   if (request.simulated) return endSimulation(request.simulated, questions);
   request.resource ??= alias;
   for (const { access, resource } of questions) {
     if (access.key) request.key = resource;
-    requireAllowed(evaluate(requestOf(access, resource), policiesOn(access)), access, resource);
+    requireAllowed(
+      evaluate(toAccessRequest(access, resource), policiesOn(access)),
+      access,
+      resource,
+    );
   }
 }
 
@@ -123,9 +127,9 @@ export function aliasChecks(
   kms: KmsContext,
   { caller, action }: Pick<KmsRequest, 'caller' | 'action'>,
   alias: string | undefined,
-  keys: readonly KeyFact[],
+  keys: readonly StoredKey[],
 ): AccessCheck[] {
-  const question = (resource: string, key?: KeyFact): AccessCheck => ({
+  const question = (resource: string, key?: StoredKey): AccessCheck => ({
     access: { kms, caller, action: permissionName(action), key, details: NO_DETAILS },
     resource,
   });
@@ -146,10 +150,10 @@ export function authorizeTags(
 ): void {
   const action = permissionName('TagResource');
   const access = { kms, caller, action, key: undefined, details };
-  const decision = evaluate(requestOf(access, arn), policiesOn(access));
+  const decision = evaluate(toAccessRequest(access, arn), policiesOn(access));
   if (decision.allowed) return;
-  const sentence = refusalSentence({ principal: caller.principal, action }, '', decision.reason);
-  throw new KeyspanError('AccessDeniedException', sentence);
+  const message = formatRefusal({ principal: caller.principal, action }, '', decision.reason);
+  throw new KeyspanError('AccessDeniedException', message);
 }
 
 const NO_DETAILS: AccessDetails = {};
@@ -160,9 +164,9 @@ const permissions = new Map<string, string>();
 function permissionName(action: string): string {
   const known = permissions.get(action);
   if (known !== undefined) return known;
-  const made = PREFIX + action;
-  permissions.set(action, made);
-  return made;
+  const name = PREFIX + action;
+  permissions.set(action, name);
+  return name;
 }
 
 /**
@@ -170,7 +174,7 @@ function permissionName(action: string): string {
  * @param tokens the store paths of the grants whose tokens are in the request
  */
 export function isGranted(
-  access: Access & { readonly key: KeyFact },
+  access: Access & { readonly key: StoredKey },
   decision: Decision,
   tokens?: ReadonlySet<string>,
 ): boolean {
@@ -183,19 +187,19 @@ export function isGranted(
     encryptionContext: details.encryptionContext,
     terms: details.grant,
     tokens,
-    isDelegated: () => evaluate(requestOf(access, key.arn), callerPolicies(access)).allowed,
-    isWithinLimits: () => isWithinLimits(requestOf(access, key.arn), callerPolicies(access)),
+    isDelegated: () => evaluate(toAccessRequest(access, key.arn), callerPolicies(access)).allowed,
+    isWithinLimits: () => isWithinLimits(toAccessRequest(access, key.arn), callerPolicies(access)),
   });
 }
 
 /** The verdict of the caller's own policies alone. */
-export function identityVerdict(access: Access & { readonly key: KeyFact }): IdentityVerdict {
-  const decision = evaluate(requestOf(access, access.key.arn), callerPolicies(access));
+export function identityVerdict(access: Access & { readonly key: StoredKey }): IdentityVerdict {
+  const decision = evaluate(toAccessRequest(access, access.key.arn), callerPolicies(access));
   if (decision.allowed) return 'allowed';
   return decision.reason.startsWith('explicit deny') ? 'denied' : 'not allowed';
 }
 
-export function requestOf(access: Access, resource: string): AccessRequest {
+export function toAccessRequest(access: Access, resource: string): AccessRequest {
   const { caller, action } = access;
   return {
     principal: caller.principal,
@@ -226,12 +230,12 @@ function denialMessage(access: Access, resource: string, reason: DenyReason): st
   const { caller, action, key, details } = access;
   const { principal } = caller;
   if (!key || key.account === principal.account) {
-    return denialSentence({ principal, action, resource }, reason);
+    return formatDenial({ principal, action, resource }, reason);
   }
   const denial = { principal, action };
   const on = details.isOfCiphertext ? OF_CIPHERTEXT : undefined;
-  if (reason.endsWith('resource-based policy')) return undisclosedSentence(denial, on);
-  return refusalSentence(denial, on ?? `on resource: ${resource}`, reason);
+  if (reason.endsWith('resource-based policy')) return formatUndisclosedDenial(denial, on);
+  return formatRefusal(denial, on ?? `on resource: ${resource}`, reason);
 }
 
 /** How AWS refers to a key that is identified only by the ciphertext. */

@@ -1,13 +1,13 @@
 import { isAccount, parseArn, rootArn } from '../../core/arn.js';
 import { assert } from '../../core/assert.js';
 import { isKmsKeyId } from '../../core/ids.js';
-import { denialSentence } from '../../iam/policies/denial.js';
+import { formatDenial } from '../../iam/policies/denial.js';
 import { explain, type Explanation } from '../../iam/policies/explain.js';
 import { parsePrincipal } from '../../iam/principal.js';
 import { isKmsAction } from '../../protocol/aws/kms.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import type { Access } from './access-context.js';
-import { isGranted, policiesOn, requestOf, type AccessCheck } from './authorize.js';
+import { isGranted, policiesOn, toAccessRequest, type AccessCheck } from './authorize.js';
 import { simulatedChecks, type Operations } from './simulation.js';
 import { findKey, worksAcrossAccounts, type FoundKey } from '../keys/key-lookup.js';
 import { invalid } from '../facts/key-spec.js';
@@ -39,11 +39,15 @@ export async function explainAccess(
 function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
   const { caller, action, key } = access;
   const { principal } = caller;
-  const request = requestOf(access, resource);
+  const request = toAccessRequest(access, resource);
   const explanation = explain(request, policiesOn(access));
   const { decision, policies } = explanation;
   const result = { principal: principal.arn, action, resource, policies };
-  if (key && key.account !== principal.account && !worksAcrossAccounts(nameOf(action))) {
+  if (
+    key &&
+    key.account !== principal.account &&
+    !worksAcrossAccounts(stripServicePrefix(action))
+  ) {
     const reason = `${action} is only allowed within the key's account, regardless of policies`;
     return { ...result, allowed: false, reason };
   }
@@ -51,18 +55,18 @@ function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
     return { ...result, allowed: true, reason: `a grant on ${resource} allows ${action}` };
   }
   const reason = decision.allowed
-    ? permissionSentence(access, resource, explanation)
-    : denialSentence(request, decision.reason);
+    ? formatPermission(access, resource, explanation)
+    : formatDenial(request, decision.reason);
   return { ...result, allowed: decision.allowed, reason };
 }
 
-const nameOf = (action: string): string => action.slice('kms:'.length);
+const stripServicePrefix = (action: string): string => action.slice('kms:'.length);
 /** Permissions that apply to no key (AWS KMS permissions, "Resources"). */
 const WITHOUT_KEY = /^(CreateKey|GenerateRandom|List(Aliases|Keys|RetirableGrants)|.*KeyStores?)$/;
 
 /** @throws ValidationException for permissions that policies alone do not decide */
 function requireExplainable({ action, key }: PolicyQuestion): void {
-  const name = nameOf(action);
+  const name = stripServicePrefix(action);
   const isKnown = isKmsAction(name) ? name !== 'ReEncrypt' : /^ReEncrypt(From|To)$/.test(name);
   if (!isKnown) throw invalid(`Unknown permission ${action}.`);
   if (name === 'RetireGrant') {
@@ -74,14 +78,14 @@ function requireExplainable({ action, key }: PolicyQuestion): void {
 
 /** Finds a key as the caller names it, or by id or ARN in any account. */
 function findAnyKey(kms: KmsContext, caller: KmsCaller, given: string): FoundKey {
-  const account = isKmsKeyId(given) ? kms.facts.accountOfKey(given) : parseArn(given)?.account;
+  const account = isKmsKeyId(given) ? kms.records.findKeyAccount(given) : parseArn(given)?.account;
   const isAccountKnown = account !== undefined && isAccount(account);
   const principal = isAccountKnown ? parsePrincipal(rootArn(account)) : caller.principal;
   const owner = { principal, region: caller.region };
-  return findKey(kms.facts, { caller: owner, action: 'DescribeKey' }, given);
+  return findKey(kms.records, { caller: owner, action: 'DescribeKey' }, given);
 }
 
-function permissionSentence(
+function formatPermission(
   { caller, action, key }: Access,
   resource: string,
   { policies }: Explanation,

@@ -6,15 +6,15 @@ import {
   meetsConstraints,
   type ConstrainedRequest,
 } from '../facts/grant-constraints.js';
-import type { GrantFact, GrantTerms } from '../facts/grant-records.js';
+import type { StoredGrant, GrantTerms } from '../facts/grant-records.js';
 import { comparablePrincipal } from '../facts/grant-terms.js';
-import type { KeyFact } from '../facts/records.js';
+import type { StoredKey } from '../facts/records.js';
 import type { KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
 
 /** An operation that a grant may allow. */
 export interface GrantCheck {
   readonly caller: KmsCaller;
-  readonly key: KeyFact;
+  readonly key: StoredKey;
   /** the operation's name in grants */
   readonly operation: string;
   readonly encryptionContext?: ConstrainedRequest['encryptionContext'];
@@ -33,13 +33,13 @@ export interface GrantCheck {
 /** Whether a grant allows the operation. An explicit deny must already have been ruled out. */
 export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
   const { caller, key, operation, encryptionContext, tokens } = question;
-  const { grants } = kms.facts;
+  const { grants } = kms.records;
   if (!grants.hasGrants(key)) return false;
   const { principal } = caller;
   const { names } = kms.identities.of(principal);
   const sourceArn = caller.origin?.sourceArn;
   const request = comparableRequest({ operation, encryptionContext, sourceArn });
-  const allows = (grant: GrantFact): boolean =>
+  const allows = (grant: StoredGrant): boolean =>
     meetsConstraints(grant.constraints, request) &&
     isInEffect(kms, grant, tokens) &&
     (operation !== 'CreateGrant' ||
@@ -66,18 +66,18 @@ export function grantAllows(kms: KmsContext, question: GrantCheck): boolean {
  */
 function isInEffect(
   { clock, grantDelayMs }: KmsContext,
-  { path, createdAt, endedAt }: GrantFact,
+  { path, createdAt, endedAt }: StoredGrant,
   tokens: ReadonlySet<string> | undefined,
 ): boolean {
   if (grantDelayMs === 0) return endedAt === undefined;
-  const now = clock.civil();
+  const now = clock.simulated();
   if (endedAt !== undefined && now >= endedAt * 1_000 + grantDelayMs) return false;
   return tokens?.has(path) === true || now >= createdAt * 1_000 + grantDelayMs;
 }
 
 /** Whether the revocation or retirement of a grant has taken effect. */
-export const hasEnded = ({ clock, grantDelayMs }: KmsContext, { endedAt }: GrantFact): boolean =>
-  endedAt !== undefined && clock.civil() >= endedAt * 1_000 + grantDelayMs;
+export const hasEnded = ({ clock, grantDelayMs }: KmsContext, { endedAt }: StoredGrant): boolean =>
+  endedAt !== undefined && clock.simulated() >= endedAt * 1_000 + grantDelayMs;
 
 /**
  * Returns the store paths of the grants whose tokens are in the request. The grants may no longer
@@ -113,7 +113,7 @@ export type IdentityVerdict = 'allowed' | 'not allowed' | 'denied';
 export function requireRetirable(
   kms: Pick<KmsContext, 'identities'>,
   caller: KmsCaller,
-  grant: GrantFact,
+  grant: StoredGrant,
   verdict: IdentityVerdict,
 ): void {
   const { principal } = caller;
@@ -127,14 +127,14 @@ export function requireRetirable(
     verdict === 'denied'
       ? 'with an explicit deny in an identity-based policy'
       : 'because no grant allows the kms:RetireGrant action';
-  const sentence = `${who} on resource: ${grant.keyArn} ${why}`;
-  throw new KeyspanError('AccessDeniedException', sentence);
+  const message = `${who} on resource: ${grant.keyArn} ${why}`;
+  throw new KeyspanError('AccessDeniedException', message);
 }
 
 /**
  * Whether the principal belongs to the account of the key, of the grant's issuer, or of its
  * retiring principal.
  */
-function isInvolvedAccount({ account, root }: Principal, grant: GrantFact): boolean {
+function isInvolvedAccount({ account, root }: Principal, grant: StoredGrant): boolean {
   return account === grant.account || root === grant.issuer || root === grant.retiring;
 }

@@ -33,8 +33,8 @@ export async function simulatedChecks(
   operations: Operations,
   inquiry: Simulation,
 ): Promise<AccessCheck[]> {
-  const origin = originOf(inquiry);
-  const checks = await authorizationOf(kms, operations, inquiry);
+  const origin = buildOrigin(inquiry);
+  const checks = await runToAuthorization(kms, operations, inquiry);
   return checks.map(({ access, resource }) => ({
     access: {
       ...access,
@@ -45,7 +45,7 @@ export async function simulatedChecks(
   }));
 }
 
-async function authorizationOf(
+async function runToAuthorization(
   kms: KmsContext,
   operations: Operations,
   { question, caller, found }: Simulation,
@@ -64,19 +64,19 @@ async function authorizationOf(
     const access = { kms, caller, action: question.action, key: found?.key, details };
     return [{ access, resource: found?.key.arn ?? '*' }];
   }
-  const ask = async (keyId: string | undefined): Promise<readonly AccessCheck[]> => {
-    const request = requestOf({ question, caller, found }, action, keyId);
+  const simulate = async (keyId: string | undefined): Promise<readonly AccessCheck[]> => {
+    const request = buildSimulatedRequest({ question, caller, found }, action, keyId);
     const outcome: unknown = await operation(kms, request).catch((error: unknown) => error);
     if (outcome instanceof SimulationResult) return outcome.questions;
     assert(outcome instanceof Error, 'an operation authorizes its request before it does anything');
     throw outcome;
   };
-  if (found?.alias === undefined) return ask(found?.key.arn);
+  if (found?.alias === undefined) return simulate(found?.key.arn);
   try {
-    return await ask(question.key);
+    return await simulate(question.key);
   } catch (error) {
     // for an action that accepts no alias, the key itself is used
-    if (isKeyspanError(error, 'NotFoundException')) return ask(found.key.arn);
+    if (isKeyspanError(error, 'NotFoundException')) return simulate(found.key.arn);
     throw error;
   }
 }
@@ -90,13 +90,13 @@ const isAliasAction = (
  * Builds a request with all parameters that actions read before they authorize. It comes from the
  * root of the key's account, so that the key is found. ReEncrypt uses the same key twice.
  */
-function requestOf(
+function buildSimulatedRequest(
   { question, caller, found }: Simulation,
   action: KmsAction,
   keyId: string | undefined,
 ): KmsRequest {
   const context = new Map(Object.entries(question.encryptionContext));
-  const given = (key: string): string | undefined => valuesOf(question, key)?.[0];
+  const given = (key: string): string | undefined => getConditionValues(question, key)?.[0];
   const isSubset = given('kms:GrantConstraintType') === 'EncryptionContextSubset';
   const { arn } = caller.principal;
   // each action reads only its own parameters
@@ -116,7 +116,7 @@ function requestOf(
     GranteePrincipal: given('kms:GranteePrincipal') ?? arn,
     RetiringPrincipal:
       given('kms:RetiringPrincipal') ?? (action === 'CreateGrant' ? undefined : arn),
-    Operations: valuesOf(question, 'kms:GrantOperations') ?? ['DescribeKey'],
+    Operations: getConditionValues(question, 'kms:GrantOperations') ?? ['DescribeKey'],
     Constraints: {
       [isSubset ? 'EncryptionContextSubset' : 'EncryptionContextEquals']: context,
       SourceArn: given('kms:GrantConstraintSourceArn'),
@@ -145,7 +145,7 @@ const OPTIONAL_IN_QUESTIONS: ReadonlySet<string> = new Set([
  */
 function withConditions(details: AccessDetails, question: PolicyQuestion): AccessDetails {
   const { keys, grant } = details;
-  const isOpen = valuesOf(question, 'kms:GrantOperations') === undefined;
+  const isOpen = getConditionValues(question, 'kms:GrantOperations') === undefined;
   const isGiven = ([name, [first]]: readonly [string, readonly string[]]): boolean =>
     first !== undefined && !OPTIONAL_IN_QUESTIONS.has(name);
   return {
@@ -159,14 +159,19 @@ function withConditions(details: AccessDetails, question: PolicyQuestion): Acces
  * Applies the operator's origin conditions to the request itself, because other condition keys
  * depend on the origin.
  */
-function originOf({ question, caller }: Simulation): KmsCaller['origin'] {
-  const [viaService] = valuesOf(question, 'kms:ViaService') ?? [caller.origin?.viaService];
-  const [sourceArn] = valuesOf(question, 'aws:SourceArn') ?? [caller.origin?.sourceArn];
-  const [sourceVpc] = valuesOf(question, 'aws:SourceVpc') ?? [caller.origin?.sourceVpc];
+function buildOrigin({ question, caller }: Simulation): KmsCaller['origin'] {
+  const [viaService] = getConditionValues(question, 'kms:ViaService') ?? [
+    caller.origin?.viaService,
+  ];
+  const [sourceArn] = getConditionValues(question, 'aws:SourceArn') ?? [caller.origin?.sourceArn];
+  const [sourceVpc] = getConditionValues(question, 'aws:SourceVpc') ?? [caller.origin?.sourceVpc];
   return { ...caller.origin, viaService, sourceArn, sourceVpc };
 }
 
-function valuesOf({ conditions }: PolicyQuestion, key: string): readonly string[] | undefined {
+function getConditionValues(
+  { conditions }: PolicyQuestion,
+  key: string,
+): readonly string[] | undefined {
   const wanted = key.toLowerCase();
   return Object.entries(conditions).find(([name]) => name.toLowerCase() === wanted)?.[1];
 }

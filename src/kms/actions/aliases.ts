@@ -11,9 +11,14 @@ import { aliasNotFound, findKeyById } from '../keys/key-lookup.js';
 import { invalid, isSameType } from '../facts/key-spec.js';
 import type { PageRequest } from '../facts/facts.js';
 import { listedAliases, type ListedAlias } from './managed-keys.js';
-import { pageMembers, readMarker } from '../keys/pages.js';
-import { civilSeconds, encodeAlias, type AliasFact, type KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import { paginate, readMarker } from '../keys/pages.js';
+import {
+  simulatedSeconds,
+  encodeAlias,
+  type StoredAlias,
+  type StoredKey,
+} from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 
 const LIST_LIMIT = 50;
 const PREFIX = 'alias/';
@@ -43,20 +48,23 @@ function requireNoColon(name: string): void {
  * Finds the target of an alias. It must be a key, not another alias, in the caller's account and
  * region.
  */
-function findTarget(kms: KmsContext, request: KmsRequest<'CreateAlias' | 'UpdateAlias'>): KeyFact {
+function findTarget(
+  kms: KmsContext,
+  request: KmsRequest<'CreateAlias' | 'UpdateAlias'>,
+): StoredKey {
   const { principal } = request.caller;
   const given = request.params.TargetKeyId;
   if (/^(arn:.*:)?alias\//.test(given)) throw invalid('Aliases must refer to keys. Not aliases');
   if ((parseArn(given)?.account ?? principal.account) !== principal.account) {
     throw new KeyspanError('NotFoundException', `Key '${given}' does not exist`);
   }
-  return findKeyById(kms.facts, request, given);
+  return findKeyById(kms.records, request, given);
 }
 
 export async function createAlias(
   kms: KmsContext,
   request: KmsRequest<'CreateAlias'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { caller } = request;
   const { account } = caller.principal;
   const name = request.params.AliasName;
@@ -66,14 +74,14 @@ export async function createAlias(
   const arn = aliasArn(caller.region, account, name);
   authorizeAlias(kms, request, arn, [key]);
   requireState(key, request.action);
-  if (kms.facts.alias(account, caller.region, name)) {
-    const sentence = `An alias with the name ${arn} already exists`;
-    throw new KeyspanError('AlreadyExistsException', sentence);
+  if (kms.records.alias(account, caller.region, name)) {
+    const message = `An alias with the name ${arn} already exists`;
+    throw new KeyspanError('AlreadyExistsException', message);
   }
   const part = joinParts(putAlias(kms, key, name), keyUnchanged(key));
   const path = KEYSPACE.kmsAlias(account, caller.region, name);
-  await kms.facts.quotas.add(aliasQuota(kms, key, path), (turn) =>
-    kms.facts.change(request.call, joinParts(part, turn)),
+  await kms.records.quotas.add(aliasQuota(kms, key, path), (turn) =>
+    kms.records.change(request.call, joinParts(part, turn)),
   );
   return {};
 }
@@ -81,11 +89,11 @@ export async function createAlias(
 /** The part of a commit that creates an alias. */
 export function putAlias(
   kms: KmsContext,
-  key: Pick<KeyFact, 'account' | 'region' | 'id'>,
+  key: Pick<StoredKey, 'account' | 'region' | 'id'>,
   name: string,
 ): CommitPart {
   const path = KEYSPACE.kmsAlias(key.account, key.region, name);
-  const now = civilSeconds(kms.clock);
+  const now = simulatedSeconds(kms.clock);
   const value = encodeAlias({ name, target: key.id, createdAt: now, updatedAt: now });
   return {
     compares: [{ key: path, modRevision: null }],
@@ -94,26 +102,29 @@ export function putAlias(
 }
 
 /** The quota of aliases per key. */
-function aliasQuota({ facts }: KmsContext, key: KeyFact, path: string): QuotaItem {
+function aliasQuota({ records }: KmsContext, key: StoredKey, path: string): QuotaItem {
   const max = LIMITS.kms_aliases_per_key_max;
   return {
     kind: `aliases of ${key.path}`,
     path,
     max,
-    count: () => facts.aliasesOf(key).length,
-    isCounted: (one) => facts.aliasesOf(key).some((alias) => alias.path === one),
+    count: () => records.findAliases(key).length,
+    isCounted: (one) => records.findAliases(key).some((alias) => alias.path === one),
     exceeded: () => {
-      const sentence = `A KMS key can have at most ${max} aliases: ${key.arn}`;
-      return new KeyspanError('LimitExceededException', sentence);
+      const message = `A KMS key can have at most ${max} aliases: ${key.arn}`;
+      return new KeyspanError('LimitExceededException', message);
     },
   };
 }
 
-function findAlias(kms: KmsContext, request: KmsRequest<'UpdateAlias' | 'DeleteAlias'>): AliasFact {
+function findAlias(
+  kms: KmsContext,
+  request: KmsRequest<'UpdateAlias' | 'DeleteAlias'>,
+): StoredAlias {
   const { principal, region } = request.caller;
   const name = request.params.AliasName;
   checkAliasName(name);
-  const alias = kms.facts.alias(principal.account, region, name);
+  const alias = kms.records.alias(principal.account, region, name);
   if (alias) return alias;
   throw aliasNotFound(aliasArn(region, principal.account, name));
 }
@@ -121,9 +132,9 @@ function findAlias(kms: KmsContext, request: KmsRequest<'UpdateAlias' | 'DeleteA
 export async function updateAlias(
   kms: KmsContext,
   request: KmsRequest<'UpdateAlias'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const alias = findAlias(kms, request);
-  const former = kms.facts.targetOf(alias);
+  const former = kms.records.findAliasTarget(alias);
   const key = findTarget(kms, request);
   authorizeAlias(kms, request, alias.arn, former ? [former, key] : [key]);
   requireState(key, request.action);
@@ -131,27 +142,27 @@ export async function updateAlias(
     throw invalid(`Alias ${alias.arn} and key ${key.arn} must have the same type and usage.`);
   }
   const { name, createdAt } = alias;
-  const updatedAt = civilSeconds(kms.clock);
+  const updatedAt = simulatedSeconds(kms.clock);
   const value = encodeAlias({ name, target: key.id, createdAt, updatedAt });
   const part: CommitPart = {
     compares: [{ key: alias.path, modRevision: alias.modRevision }],
     writes: [{ op: 'put', key: alias.path, value }],
   };
   const change = (turn: CommitPart): Promise<void> =>
-    kms.facts.change(request.call, joinParts(part, keyUnchanged(key), turn));
+    kms.records.change(request.call, joinParts(part, keyUnchanged(key), turn));
   if (former?.id === key.id) await change({ compares: [], writes: [] });
-  else await kms.facts.quotas.add(aliasQuota(kms, key, alias.path), change);
+  else await kms.records.quotas.add(aliasQuota(kms, key, alias.path), change);
   return {};
 }
 
 export async function deleteAlias(
   kms: KmsContext,
   request: KmsRequest<'DeleteAlias'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const alias = findAlias(kms, request);
-  const key = kms.facts.targetOf(alias);
+  const key = kms.records.findAliasTarget(alias);
   authorizeAlias(kms, request, alias.arn, key ? [key] : []);
-  await kms.facts.change(request.call, {
+  await kms.records.change(request.call, {
     compares: [{ key: alias.path, modRevision: alias.modRevision }],
     writes: [{ op: 'delete', key: alias.path }],
   });
@@ -161,34 +172,34 @@ export async function deleteAlias(
 export async function listAliases(
   kms: KmsContext,
   request: KmsRequest<'ListAliases'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { caller } = request;
   const { KeyId, Limit = LIST_LIMIT, Marker } = request.params;
-  const key = KeyId === undefined ? undefined : findKeyById(kms.facts, request, KeyId);
+  const key = KeyId === undefined ? undefined : findKeyById(kms.records, request, KeyId);
   authorizeAccount(kms, request);
   const after = readMarker(Marker);
   const page = { after, limit: Limit + 1 };
   const { account } = caller.principal;
   const found = key
-    ? aliasesOf(kms, key, page)
+    ? listKeyAliases(kms, key, page)
     : listedAliases(kms, { account, region: caller.region }, page);
-  const { items, members } = pageMembers(found, Limit, (alias) => alias.name);
-  return { Aliases: items.map(entryOf), ...members };
+  const { items, fields } = paginate(found, Limit, (alias) => alias.name);
+  return { Aliases: items.map(toListEntry), ...fields };
 }
 
-const aliasesOf = (kms: KmsContext, key: KeyFact, { after }: PageRequest): ListedAlias[] =>
-  kms.facts
-    .aliasesOf(key)
+const listKeyAliases = (kms: KmsContext, key: StoredKey, { after }: PageRequest): ListedAlias[] =>
+  kms.records
+    .findAliases(key)
     .filter(({ name }) => after === undefined || name > after)
-    .map((fact) => ({ name: fact.name, arn: fact.arn, fact }));
+    .map((record) => ({ name: record.name, arn: record.arn, record }));
 
 /** KMS API, AliasListEntry */
-const entryOf = ({ name, arn, fact }: ListedAlias): Answer => ({
+const toListEntry = ({ name, arn, record }: ListedAlias): KmsResponse => ({
   AliasName: name,
   AliasArn: arn,
-  ...(fact && {
-    TargetKeyId: fact.target,
-    CreationDate: fact.createdAt,
-    LastUpdatedDate: fact.updatedAt,
+  ...(record && {
+    TargetKeyId: record.target,
+    CreationDate: record.createdAt,
+    LastUpdatedDate: record.updatedAt,
   }),
 });

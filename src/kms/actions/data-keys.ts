@@ -5,14 +5,14 @@ import { formatCiphertext } from '../facts/ciphertext.js';
 import { dryRun } from './dry-run.js';
 import { requireOrigin, requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
-import { invalid, unsupported, vaultKindOf } from '../facts/key-spec.js';
-import { pairsOf } from '../keys/encryption.js';
-import { additionalData, currentMaterial, vaultOf, type HeldMaterial } from '../keys/materials.js';
-import type { KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import { invalid, unsupported, toVaultKeyKind } from '../facts/key-spec.js';
+import { requirePairVault } from '../keys/encryption.js';
+import { additionalData, currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
+import type { StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import {
-  recipientOf,
-  secretMember,
+  verifyRecipient,
+  secretField,
   withRecipient,
   type Conditions,
   type Recipient,
@@ -23,12 +23,12 @@ const LENGTHS = { AES_128: 16, AES_256: 32 } as const;
 export async function generateDataKey(
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKey'>,
-): Promise<Answer> {
-  const made = await makeDataKey(kms, request, { withPlaintext: true });
-  const { key, material, dataKey, recipient } = made;
+): Promise<KmsResponse> {
+  const generated = await createDataKey(kms, request, { withPlaintext: true });
+  const { key, material, dataKey, recipient } = generated;
   return {
     CiphertextBlob: formatCiphertext(material.header, dataKey),
-    ...secretMember(recipient, 'Plaintext', dataKey.plaintext),
+    ...secretField(recipient, 'Plaintext', dataKey.plaintext),
     KeyId: key.arn,
     ...(!recipient && { KeyMaterialId: material.id }),
   };
@@ -37,9 +37,9 @@ export async function generateDataKey(
 export async function generateDataKeyWithoutPlaintext(
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKeyWithoutPlaintext'>,
-): Promise<Answer> {
-  const made = await makeDataKey(kms, request, { withPlaintext: false });
-  const { key, material, dataKey } = made;
+): Promise<KmsResponse> {
+  const generated = await createDataKey(kms, request, { withPlaintext: false });
+  const { key, material, dataKey } = generated;
   return {
     CiphertextBlob: formatCiphertext(material.header, dataKey),
     KeyId: key.arn,
@@ -50,62 +50,67 @@ export async function generateDataKeyWithoutPlaintext(
 export async function generateDataKeyPair(
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKeyPair'>,
-): Promise<Answer> {
-  const made = await makeDataKeyPair(kms, request, { withPlaintext: true });
-  const { pair, members, recipient } = made;
-  return { ...members, ...secretMember(recipient, 'PrivateKeyPlaintext', pair.plaintext) };
+): Promise<KmsResponse> {
+  const generated = await createDataKeyPair(kms, request, { withPlaintext: true });
+  const { pair, members: fields, recipient } = generated;
+  return { ...fields, ...secretField(recipient, 'PrivateKeyPlaintext', pair.plaintext) };
 }
 
 export const generateDataKeyPairWithoutPlaintext = async (
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKeyPairWithoutPlaintext'>,
-): Promise<Answer> => (await makeDataKeyPair(kms, request, { withPlaintext: false })).members;
+): Promise<KmsResponse> =>
+  (await createDataKeyPair(kms, request, { withPlaintext: false })).members;
 
-async function makeDataKeyPair(
+async function createDataKeyPair(
   kms: KmsContext,
   request: KmsRequest<'GenerateDataKeyPair' | 'GenerateDataKeyPairWithoutPlaintext'>,
   { withPlaintext }: { readonly withPlaintext: boolean },
-): Promise<{ pair: DataKeyPair; members: Answer; recipient: Recipient | undefined }> {
+): Promise<{ pair: DataKeyPair; members: KmsResponse; recipient: Recipient | undefined }> {
   const { params, call } = request;
   const { KeyPairSpec } = params;
   const conditions: Conditions = [['kms:DataKeyPairSpec', [KeyPairSpec]]];
   const { key, material, aad, recipient } = dataKeySource(kms, request, conditions);
   requireOrigin(key, 'AWS_KMS', 'EXTERNAL');
-  const { spec } = vaultKindOf({ spec: KeyPairSpec, usage: 'SIGN_VERIFY' });
+  const { spec } = toVaultKeyKind({ spec: KeyPairSpec, usage: 'SIGN_VERIFY' });
   if (!isPairSpec(spec)) throw unsupported(`KeyPairSpec ${KeyPairSpec}`);
   const input = { spec, aad, withPlaintext };
-  const pair = await pairsOf(vaultOf(kms, material)).dataKeyPair(material.hsmKey, input, call);
+  const pair = await requirePairVault(getVault(kms, material)).dataKeyPair(
+    material.hsmKey,
+    input,
+    call,
+  );
   if (params.DryRun) throw dryRun(pair.plaintext);
   request.used = key;
-  const members = {
+  const fields = {
     PrivateKeyCiphertextBlob: formatCiphertext(material.header, pair),
     PublicKey: pair.publicKey,
     KeyId: key.arn,
     KeyPairSpec,
     KeyMaterialId: material.id,
   };
-  return { pair, members, recipient };
+  return { pair, members: fields, recipient };
 }
 
 type DataKeyAction = 'GenerateDataKey' | 'GenerateDataKeyWithoutPlaintext';
 
-interface MadeDataKey {
-  readonly key: KeyFact;
+interface GeneratedDataKey {
+  readonly key: StoredKey;
   readonly material: HeldMaterial;
   readonly dataKey: DataKey;
   readonly recipient: Recipient | undefined;
 }
 
-async function makeDataKey(
+async function createDataKey(
   kms: KmsContext,
   request: KmsRequest<DataKeyAction>,
   { withPlaintext }: { readonly withPlaintext: boolean },
-): Promise<MadeDataKey> {
+): Promise<GeneratedDataKey> {
   const { params, call } = request;
   const length = dataKeyLength(params);
   const { key, material, aad, recipient } = dataKeySource(kms, request, []);
   const input = { length, aad, withPlaintext };
-  const dataKey = await vaultOf(kms, material).dataKey(material.hsmKey, input, call);
+  const dataKey = await getVault(kms, material).dataKey(material.hsmKey, input, call);
   if (params.DryRun) throw dryRun(dataKey.plaintext);
   request.used = key;
   return { key, material, dataKey, recipient };
@@ -118,12 +123,12 @@ function dataKeySource(
     DataKeyAction | 'GenerateDataKeyPair' | 'GenerateDataKeyPairWithoutPlaintext'
   >,
   conditions: Conditions,
-): Omit<MadeDataKey, 'dataKey'> & { readonly aad: Uint8Array } {
+): Omit<GeneratedDataKey, 'dataKey'> & { readonly aad: Uint8Array } {
   const { params, action } = request;
-  const { key, alias } = findKey(kms.facts, request, params.KeyId);
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
   const encryptionContext = params.EncryptionContext;
   const encryptionAlgorithm = 'SYMMETRIC_DEFAULT';
-  const recipient = recipientOf(kms, request);
+  const recipient = verifyRecipient(kms, request);
   const keys = withRecipient(recipient, conditions);
   const details = { alias, encryptionContext, encryptionAlgorithm };
   authorizeKey(kms, request, key, keys.length > 0 ? { ...details, keys: () => keys } : details);

@@ -5,8 +5,8 @@ import { changeKeyPart } from '../facts/due-keys.js';
 import { requireState } from '../keys/key.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { daysAfter } from '../keys/rotation-schedule.js';
-import { civilSecondsAfter, type KeyFact, type KeyRecord } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import { simulatedSecondsAfter, type StoredKey, type KeyRecord } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 
 /**
  * From the returned date on, requests no longer find the key, and a job then removes it. A primary
@@ -15,23 +15,23 @@ import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
 export async function scheduleKeyDeletion(
   kms: KmsContext,
   request: KmsRequest<'ScheduleKeyDeletion'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const days = pendingWindow(request.params.PendingWindowInDays);
-  const key = findKeyById(kms.facts, request, request.params.KeyId);
+  const key = findKeyById(kms.records, request, request.params.KeyId);
   const window = ['kms:ScheduleKeyDeletionPendingWindowInDays', [String(days)]] as const;
   const idle = await kms.usage.idleTime(key);
   authorizeKey(kms, request, key, { keys: () => [window, idle] });
   requireState(key, request.action);
-  const pending = pendingDeletion(key, civilSecondsAfter(days, kms.clock), days);
+  const pending = pendingDeletion(key, simulatedSecondsAfter(days, kms.clock), days);
   const { state, deletionDate } = pending;
-  const answer = {
+  const response = {
     KeyId: key.arn,
     ...(state === 'PendingDeletion' && { DeletionDate: deletionDate }),
     KeyState: state,
     PendingWindowInDays: days,
   };
-  await kms.facts.change(request.call, changeKeyPart(key, { ...key, ...pending }), answer);
-  return answer;
+  await kms.records.change(request.call, changeKeyPart(key, { ...key, ...pending }), response);
+  return response;
 }
 
 type PendingDeletion = Required<Pick<KeyRecord, 'deletionDate'>> &
@@ -39,7 +39,7 @@ type PendingDeletion = Required<Pick<KeyRecord, 'deletionDate'>> &
 
 /** @param pendingWindowDays the waiting period, which begins after the last replica's deletion */
 function pendingDeletion(
-  { replicaRegions = [] }: Pick<KeyFact, 'replicaRegions'>,
+  { replicaRegions = [] }: Pick<StoredKey, 'replicaRegions'>,
   deletionDate: number,
   pendingWindowDays: number,
 ): PendingDeletion {
@@ -70,8 +70,8 @@ export function withoutReplica(
 function pendingWindow(days: number = LIMITS.kms_deletion_window_max_days): number {
   const { kms_deletion_window_min_days: min, kms_deletion_window_max_days: max } = LIMITS;
   if (days >= min && days <= max) return days;
-  const sentence = `PendingWindowInDays must be between ${min} and ${max}`;
-  throw new KeyspanError('ValidationException', sentence);
+  const message = `PendingWindowInDays must be between ${min} and ${max}`;
+  throw new KeyspanError('ValidationException', message);
 }
 
 /**
@@ -81,13 +81,13 @@ function pendingWindow(days: number = LIMITS.kms_deletion_window_max_days): numb
 export async function cancelKeyDeletion(
   kms: KmsContext,
   request: KmsRequest<'CancelKeyDeletion'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const key = findAuthorized(kms, request);
   requireState(key, request.action);
   const isUsable = key.origin !== 'EXTERNAL' || key.imported?.isComplete === true;
   const state = isUsable ? 'Disabled' : 'PendingImport';
   const to = { ...key, state, deletionDate: undefined, pendingWindowDays: undefined } as const;
-  const answer = { KeyId: key.arn };
-  await kms.facts.change(request.call, changeKeyPart(key, to), answer);
-  return answer;
+  const response = { KeyId: key.arn };
+  await kms.records.change(request.call, changeKeyPart(key, to), response);
+  return response;
 }

@@ -1,17 +1,17 @@
 import { KeyspanError } from '../../core/errors.js';
 import { canEncapsulate, type KemVault } from '../../core/vault.js';
 import { authorizeKey } from '../access/authorize.js';
-import type { KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
-import { currentMaterial, vaultOf, type HeldMaterial } from '../keys/materials.js';
+import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
 
 export async function encapsulate(
   kms: KmsContext,
   request: KmsRequest<'Encapsulate'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { key, material, vault } = kemKey(kms, request);
   const { secret, ciphertext } = await vault.encapsulate(material.hsmKey, request.call);
   if (request.params.DryRun) throw dryRun(secret);
@@ -28,7 +28,7 @@ export async function encapsulate(
 export async function decapsulate(
   kms: KmsContext,
   request: KmsRequest<'Decapsulate'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { key, material, vault } = kemKey(kms, request);
   const { SharedSecretCiphertextBlob, EncapsulationAlgorithm } = request.params;
   const { hsmKey } = material;
@@ -39,7 +39,7 @@ export async function decapsulate(
 }
 
 interface KemKey {
-  readonly key: KeyFact;
+  readonly key: StoredKey;
   readonly material: HeldMaterial;
   readonly vault: KemVault;
 }
@@ -47,12 +47,12 @@ interface KemKey {
 function kemKey(kms: KmsContext, request: KmsRequest<'Encapsulate' | 'Decapsulate'>): KemKey {
   const { params, action } = request;
   const { EncapsulationAlgorithm: algorithm } = params;
-  const { key, alias } = findKey(kms.facts, request, params.KeyId);
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
   const keys = (): [string, string[]][] => [['kms:EncapsulationAlgorithm', [algorithm]]];
   authorizeKey(kms, request, key, { alias, keys });
   requireUse(key, action, 'ENCAPSULATE_DECAPSULATE', algorithm);
   const material = currentMaterial(kms, key);
-  const vault = vaultOf(kms, material);
+  const vault = getVault(kms, material);
   if (!canEncapsulate(vault)) throw new KeyspanError('VaultUnsupported');
   return { key, material, vault };
 }

@@ -1,32 +1,42 @@
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { undisclosedSentence } from '../../iam/policies/denial.js';
-import { missingMember, validationError } from '../../protocol/aws/parser.js';
+import { formatUndisclosedDenial } from '../../iam/policies/denial.js';
+import { missingField, validationError } from '../../protocol/aws/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
 import { parseCiphertext, type ParsedCiphertext } from '../facts/ciphertext.js';
 import { wasConvertedToText } from '../facts/ciphertext-fault.js';
 import { requireState, requireUse } from '../keys/key.js';
 import { findKey, type FoundKey, type LookupContext } from '../keys/key-lookup.js';
 import { invalid, isSymmetric } from '../facts/key-spec.js';
-import { move, open, openSource, requireRoom, seal, sealTarget } from '../keys/encryption.js';
-import type { KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import {
+  reencryptData,
+  open,
+  openSource,
+  requirePlaintextFits,
+  seal,
+  sealTarget,
+} from '../keys/encryption.js';
+import type { StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { invalidCiphertext } from '../facts/vault-errors.js';
-import { recipientOf, secretMember } from '../recipients/recipient.js';
+import { verifyRecipient, secretField } from '../recipients/recipient.js';
 import { dryRun } from './dry-run.js';
 
 /** Wipes the request's plaintext afterwards. */
-export async function encrypt(kms: KmsContext, request: KmsRequest<'Encrypt'>): Promise<Answer> {
+export async function encrypt(
+  kms: KmsContext,
+  request: KmsRequest<'Encrypt'>,
+): Promise<KmsResponse> {
   const { params, call } = request;
   try {
-    const { key, alias } = findKey(kms.facts, request, params.KeyId);
+    const { key, alias } = findKey(kms.records, request, params.KeyId);
     const encryptionContext = params.EncryptionContext;
     const encryptionAlgorithm = params.EncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
     authorizeKey(kms, request, key, { alias, encryptionContext, encryptionAlgorithm });
     requireUse(key, 'Encrypt', 'ENCRYPT_DECRYPT', encryptionAlgorithm);
     const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
     const target = sealTarget(kms, key, method);
-    requireRoom(target, params.Plaintext.length);
+    requirePlaintextFits(target, params.Plaintext.length);
     const blob = await seal(target, params.Plaintext, call);
     if (params.DryRun) throw dryRun();
     request.used = key;
@@ -40,19 +50,22 @@ export async function encrypt(kms: KmsContext, request: KmsRequest<'Encrypt'>): 
   }
 }
 
-export async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): Promise<Answer> {
+export async function decrypt(
+  kms: KmsContext,
+  request: KmsRequest<'Decrypt'>,
+): Promise<KmsResponse> {
   const { params, call } = request;
   const source = findSource(kms, request, {
     permission: 'Decrypt',
     blob: params.CiphertextBlob,
     keyId: params.KeyId,
-    keyMember: 'keyId',
+    keyField: 'keyId',
     ignored: ignoresCiphertext(params),
   });
   const { key, alias, isOfCiphertext } = source;
   const encryptionContext = params.EncryptionContext;
   const encryptionAlgorithm = params.EncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
-  const recipient = recipientOf(kms, request);
+  const recipient = verifyRecipient(kms, request);
   const details = { alias, encryptionContext, encryptionAlgorithm, isOfCiphertext };
   authorizeKey(kms, request, key, recipient ? { ...details, keys: () => recipient.keys } : details);
   requireSourceKey(source, 'Decrypt', encryptionAlgorithm);
@@ -64,7 +77,7 @@ export async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): 
   request.used = key;
   return {
     KeyId: key.arn,
-    ...secretMember(recipient, 'Plaintext', plaintext),
+    ...secretField(recipient, 'Plaintext', plaintext),
     EncryptionAlgorithm: encryptionAlgorithm,
     ...(isSymmetric(key) && !recipient && { KeyMaterialId: opened.material.id }),
   };
@@ -73,18 +86,18 @@ export async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): 
 export async function reEncrypt(
   kms: KmsContext,
   request: KmsRequest<'ReEncrypt'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { params, caller, call } = request;
   const source = findSource(kms, request, {
     permission: 'ReEncryptFrom',
     blob: params.CiphertextBlob,
     keyId: params.SourceKeyId,
-    keyMember: 'sourceKeyId',
+    keyField: 'sourceKeyId',
     ignored: ignoresCiphertext(params),
   });
   const from = source.key;
-  const seeker = { caller, action: 'ReEncryptTo' };
-  const { key: to, alias } = findKey(kms.facts, seeker, params.DestinationKeyId);
+  const lookup = { caller, action: 'ReEncryptTo' };
+  const { key: to, alias } = findKey(kms.records, lookup, params.DestinationKeyId);
   const reEncryptOnSameKey = from.arn === to.arn;
   const fromAlgorithm = params.SourceEncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
   const toAlgorithm = params.DestinationEncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
@@ -114,8 +127,9 @@ export async function reEncrypt(
   });
   // for a key in an external key store, only the proxy knows the length of the plaintext
   const isExternal = from.origin === 'EXTERNAL_KEY_STORE';
-  if (source.ciphertext && !isExternal) requireRoom(target, source.ciphertext.ciphertext.length);
-  const blob = await move(opened, target, call);
+  if (source.ciphertext && !isExternal)
+    requirePlaintextFits(target, source.ciphertext.ciphertext.length);
+  const blob = await reencryptData(opened, target, call);
   if (params.DryRun) throw dryRun();
   request.used = to;
   request.usedSource = from;
@@ -169,51 +183,51 @@ function findSource(
     readonly permission: string;
     readonly blob: Uint8Array | undefined;
     readonly keyId: string | undefined;
-    readonly keyMember: string;
+    readonly keyField: string;
     readonly ignored: boolean;
   },
 ): CiphertextSource {
   const { blob, keyId, ignored } = given;
-  if (!ignored && !blob) throw validationError([missingMember('ciphertextBlob')]);
-  if (ignored && keyId === undefined) throw validationError([missingMember(given.keyMember)]);
+  if (!ignored && !blob) throw validationError([missingField('ciphertextBlob')]);
+  if (ignored && keyId === undefined) throw validationError([missingField(given.keyField)]);
   const ciphertext = blob && !ignored ? parseCiphertext(blob) : undefined;
-  const seeker = { caller, action: given.permission };
+  const lookup = { caller, action: given.permission };
   const common = { blob, ciphertext, ignored };
   if (keyId !== undefined) {
-    const key = ciphertext?.keyId === keyId ? otherAccountsKey(kms, seeker, ciphertext) : undefined;
+    const key = ciphertext?.keyId === keyId ? otherAccountsKey(kms, lookup, ciphertext) : undefined;
     if (key) return { key, ...common, isOfCiphertext: true };
-    return { ...findKey(kms.facts, seeker, keyId), ...common, isOfCiphertext: false };
+    return { ...findKey(kms.records, lookup, keyId), ...common, isOfCiphertext: false };
   }
   if (!blob || !ciphertext) throw invalidCiphertext();
-  const key = keyOf(kms, seeker, ciphertext);
+  const key = findCiphertextKey(kms, lookup, ciphertext);
   if (key) return { key, ...common, isOfCiphertext: true };
-  throw wasConvertedToText(blob) ? invalidCiphertext() : unknownSource(seeker);
+  throw wasConvertedToText(blob) ? invalidCiphertext() : unknownSource(lookup);
 }
 
-function keyOf(
+function findCiphertextKey(
   kms: KmsContext,
   { caller }: LookupContext,
   { keyId }: ParsedCiphertext,
-): KeyFact | undefined {
-  const account = kms.facts.accountOfKey(keyId);
-  return account === undefined ? undefined : kms.facts.key(account, caller.region, keyId);
+): StoredKey | undefined {
+  const account = kms.records.findKeyAccount(keyId);
+  return account === undefined ? undefined : kms.records.key(account, caller.region, keyId);
 }
 
 /** A bare key id refers to the caller's account, unless the ciphertext names the same key. */
 function otherAccountsKey(
   kms: KmsContext,
-  seeker: LookupContext,
+  lookup: LookupContext,
   ciphertext: ParsedCiphertext,
-): KeyFact | undefined {
-  const key = keyOf(kms, seeker, ciphertext);
-  return key?.account === seeker.caller.principal.account ? undefined : key;
+): StoredKey | undefined {
+  const key = findCiphertextKey(kms, lookup, ciphertext);
+  return key?.account === lookup.caller.principal.account ? undefined : key;
 }
 
 /** Does not reveal whether the key was deleted, is elsewhere or never existed. */
 function unknownSource({ caller, action }: LookupContext): KeyspanError {
   const refused = { principal: caller.principal, action: `kms:${action}` };
-  const sentence = undisclosedSentence(refused, OF_CIPHERTEXT);
-  return new KeyspanError('AccessDeniedException', sentence);
+  const message = formatUndisclosedDenial(refused, OF_CIPHERTEXT);
+  return new KeyspanError('AccessDeniedException', message);
 }
 
 /** Whether the request only checks permissions, without a ciphertext (DryRunModifiers). */

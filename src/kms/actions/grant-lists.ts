@@ -1,20 +1,20 @@
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
-import type { GrantFact } from '../facts/grant-records.js';
+import type { StoredGrant } from '../facts/grant-records.js';
 import { readGrantPrincipal } from '../facts/grant-terms.js';
 import { findGrant } from './grants.js';
 import { invalid } from '../facts/key-spec.js';
-import { pageMembers, readMarker } from '../keys/pages.js';
-import type { KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import { paginate, readMarker } from '../keys/pages.js';
+import type { StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 
 const LIST_LIMIT = 50;
 
 export async function listGrants(
   kms: KmsContext,
   request: KmsRequest<'ListGrants'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { GrantId, Limit = LIST_LIMIT, Marker } = request.params;
   const { GranteePrincipal, GranteeServicePrincipal } = request.params;
   const key = findAuthorized(kms, request);
@@ -26,23 +26,23 @@ export async function listGrants(
   const after = readMarker(Marker);
   const found =
     GrantId === undefined
-      ? grantsOf(kms, key, { grantee, after, limit: Limit + 1 })
+      ? findKeyGrants(kms, key, { grantee, after, limit: Limit + 1 })
       : grantById(kms, key, GrantId).filter((grant) => isGrantee(kms, grant, grantee));
-  const { items, members } = pageMembers(found, Limit, (grant) => grant.id);
-  return { Grants: items.map(entryOf), ...members };
+  const { items, fields } = paginate(found, Limit, (grant) => grant.id);
+  return { Grants: items.map(toListEntry), ...fields };
 }
 
 /** @throws InvalidGrantIdException */
-function grantById(kms: KmsContext, key: KeyFact, id: string): GrantFact[] {
+function grantById(kms: KmsContext, key: StoredKey, id: string): StoredGrant[] {
   const grant = findGrant(kms, key, id);
   if (grant) return [grant];
   throw new KeyspanError('InvalidGrantIdException', `Invalid grant ID '${id}'`);
 }
 
-function isGrantee(kms: KmsContext, grant: GrantFact, grantee: string | undefined): boolean {
+function isGrantee(kms: KmsContext, grant: StoredGrant, grantee: string | undefined): boolean {
   if (grantee === undefined) return true;
   const key = { account: grant.account, region: grant.region, id: grant.key };
-  return kms.facts.grants.pathsOfGrantee(key, grantee).includes(grant.path);
+  return kms.records.grants.pathsOfGrantee(key, grantee).includes(grant.path);
 }
 
 interface GrantFilter {
@@ -52,12 +52,12 @@ interface GrantFilter {
 }
 
 /** Lists a key's grants that have not been revoked or retired, sorted by id. */
-function grantsOf(
+function findKeyGrants(
   kms: KmsContext,
-  key: KeyFact,
+  key: StoredKey,
   { grantee, after, limit }: GrantFilter,
-): GrantFact[] {
-  const { grants } = kms.facts;
+): StoredGrant[] {
+  const { grants } = kms.records;
   if (grantee !== undefined) {
     return firstMatching(
       kms,
@@ -66,7 +66,7 @@ function grantsOf(
       (grant) => after === undefined || grant.id > after,
     );
   }
-  const found: GrantFact[] = [];
+  const found: StoredGrant[] = [];
   for (let from = after; found.length < limit;) {
     const page = grants.page(key, { after: from, limit });
     found.push(...page.filter((grant) => grant.endedAt === undefined));
@@ -81,12 +81,12 @@ function firstMatching(
   kms: KmsContext,
   paths: readonly string[],
   limit: number,
-  fits: (grant: GrantFact) => boolean,
-): GrantFact[] {
-  const found: GrantFact[] = [];
+  fits: (grant: StoredGrant) => boolean,
+): StoredGrant[] {
+  const found: StoredGrant[] = [];
   for (const path of paths) {
     if (found.length === limit) break;
-    const grant = kms.facts.grants.at(path);
+    const grant = kms.records.grants.at(path);
     if (grant && grant.endedAt === undefined && fits(grant)) found.push(grant);
   }
   return found;
@@ -96,7 +96,7 @@ function firstMatching(
 export async function listRetirableGrants(
   kms: KmsContext,
   request: KmsRequest<'ListRetirableGrants'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { caller, params } = request;
   const { RetiringPrincipal, RetiringServicePrincipal, Limit = LIST_LIMIT, Marker } = params;
   if ((RetiringPrincipal === undefined) === (RetiringServicePrincipal === undefined)) {
@@ -106,27 +106,27 @@ export async function listRetirableGrants(
   const principal = readGrantPrincipal(RetiringPrincipal);
   authorizeAccount(kms, request, principal);
   if (parseArn(principal)?.account !== caller.principal.account) {
-    const sentence = `The retiring principal is not in your account: ${principal}`;
-    throw new KeyspanError('InvalidArnException', sentence);
+    const message = `The retiring principal is not in your account: ${principal}`;
+    throw new KeyspanError('InvalidArnException', message);
   }
   const after = readMarker(Marker);
-  const paths = kms.facts.grants
+  const paths = kms.records.grants
     .pathsOfRetiring(principal)
     .filter((path) => after === undefined || path > after);
-  const here = (grant: GrantFact): boolean => grant.region === caller.region;
+  const here = (grant: StoredGrant): boolean => grant.region === caller.region;
   const found = firstMatching(kms, paths, Limit + 1, here);
-  const { items, members } = pageMembers(found, Limit, (grant) => grant.path);
-  return { Grants: items.map(entryOf), ...members };
+  const { items, fields } = paginate(found, Limit, (grant) => grant.path);
+  return { Grants: items.map(toListEntry), ...fields };
 }
 
-const servicesOnly = (member: string): KeyspanError =>
+const servicesOnly = (field: string): KeyspanError =>
   new KeyspanError(
     'AccessDeniedException',
-    `The ${member} filter is only usable by callers in a service principal.`,
+    `The ${field} filter is only usable by callers in a service principal.`,
   );
 
 /** KMS API, GrantListEntry */
-function entryOf(grant: GrantFact): Answer {
+function toListEntry(grant: StoredGrant): KmsResponse {
   const { equals, subset, sourceArn } = grant.constraints;
   const isConstrained = (equals ?? subset ?? sourceArn) !== undefined;
   const grantee = grant.grantee ?? grant.granteeService;

@@ -11,16 +11,16 @@ import { dryRun } from './dry-run.js';
 import { hasEnded, requireRetirable } from '../access/grant-access.js';
 import {
   addGrant,
-  digestOf,
+  digestGrantTerms,
   endGrant,
   removeGrant,
-  type GrantFact,
+  type StoredGrant,
   type GrantTerms,
 } from '../facts/grant-records.js';
 import {
   conditionKeys,
   constraintType,
-  contextOfTerms,
+  getConstraintContext,
   readTerms,
   requireGrantable,
 } from '../facts/grant-terms.js';
@@ -28,18 +28,18 @@ import { requireState } from '../keys/key.js';
 import { keyUnchanged } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../facts/key-spec.js';
-import { civilSeconds, type KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import { simulatedSeconds, type StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 
 /** Returns the existing grant if one has the same name and terms. */
 export async function createGrant(
   kms: KmsContext,
   request: KmsRequest<'CreateGrant'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { caller, params, call } = request;
   const terms = readTerms(params);
-  const key = findKeyById(kms.facts, request, params.KeyId);
-  const encryptionContext = contextOfTerms(terms);
+  const key = findKeyById(kms.records, request, params.KeyId);
+  const encryptionContext = getConstraintContext(terms);
   const keys = (): ReturnType<typeof conditionKeys> => conditionKeys(terms);
   authorizeKey(kms, request, key, { encryptionContext, keys, grant: terms });
   requireState(key, request.action);
@@ -50,42 +50,46 @@ export async function createGrant(
   const counted = grantQuota(kms, key, path);
   if (!known) requireQuota(counted);
   if (params.DryRun) throw dryRun();
-  if (known) return grantAnswer(kms, known.path);
-  const createdAt = civilSeconds(kms.clock);
+  if (known) return grantResponse(kms, known.path);
+  const createdAt = simulatedSeconds(kms.clock);
   const grant = { ...terms, id, key: key.id, issuer: caller.principal.root, createdAt };
   const part = joinParts(addGrant(key, grant), ...endedGrantRemovals(kms, key), keyUnchanged(key));
-  await kms.facts.quotas.add(counted, (turn) =>
-    kms.facts.change(call, joinParts(part, turn), { path }),
+  await kms.records.quotas.add(counted, (turn) =>
+    kms.records.change(call, joinParts(part, turn), { path }),
   );
-  return grantAnswer(kms, path);
+  return grantResponse(kms, path);
 }
 
 /** @param path store path of the grant */
-export const grantAnswer = (
+export const grantResponse = (
   { grantTokens }: Pick<KmsContext, 'grantTokens'>,
   path: string,
-): Answer => ({
+): KmsResponse => ({
   GrantId: lastPart(path),
   GrantToken: grantTokens.issue(path),
 });
 
-function findDuplicate(kms: KmsContext, key: KeyFact, terms: GrantTerms): GrantFact | undefined {
-  const digest = digestOf(terms);
-  return digest === undefined ? undefined : kms.facts.grants.ofDigest(key, digest);
+function findDuplicate(
+  kms: KmsContext,
+  key: StoredKey,
+  terms: GrantTerms,
+): StoredGrant | undefined {
+  const digest = digestGrantTerms(terms);
+  return digest === undefined ? undefined : kms.records.grants.findByDigest(key, digest);
 }
 
 /** The quota of grants per key. */
-function grantQuota({ facts }: KmsContext, key: KeyFact, path: string): QuotaItem {
+function grantQuota({ records }: KmsContext, key: StoredKey, path: string): QuotaItem {
   const max = LIMITS.kms_grants_per_key_max;
   return {
     kind: `grants of ${key.path}`,
     path,
     max,
-    count: () => facts.grants.count(key),
-    isCounted: (one) => facts.grants.at(one) !== undefined,
+    count: () => records.grants.count(key),
+    isCounted: (one) => records.grants.at(one) !== undefined,
     exceeded: () => {
-      const sentence = `A KMS key can have at most ${max} grants: ${key.arn}`;
-      return new KeyspanError('LimitExceededException', sentence);
+      const message = `A KMS key can have at most ${max} grants: ${key.arn}`;
+      return new KeyspanError('LimitExceededException', message);
     },
   };
 }
@@ -94,9 +98,9 @@ function grantQuota({ facts }: KmsContext, key: KeyFact, path: string): QuotaIte
  * Deletes grants whose revocation or retirement has taken effect. A few are deleted with each
  * change to the key's grants.
  */
-function endedGrantRemovals(kms: KmsContext, key: KeyFact, except?: GrantFact): CommitPart[] {
+function endedGrantRemovals(kms: KmsContext, key: StoredKey, except?: StoredGrant): CommitPart[] {
   const parts: CommitPart[] = [];
-  for (const grant of kms.facts.grants.ended(key)) {
+  for (const grant of kms.records.grants.ended(key)) {
     if (parts.length === LIMITS.kms_ended_grants_max) break;
     if (grant !== except && hasEnded(kms, grant)) parts.push(removeGrant(grant));
   }
@@ -106,7 +110,7 @@ function endedGrantRemovals(kms: KmsContext, key: KeyFact, except?: GrantFact): 
 export async function revokeGrant(
   kms: KmsContext,
   request: KmsRequest<'RevokeGrant'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { GrantId, DryRun } = request.params;
   const key = findAuthorized(kms, request);
   const grant = findGrant(kms, key, GrantId);
@@ -118,13 +122,13 @@ export async function revokeGrant(
 export async function retireGrant(
   kms: KmsContext,
   request: KmsRequest<'RetireGrant'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { caller, params } = request;
   const grant = findRetirable(kms, request);
   request.resource = grant.keyArn;
-  const key = kms.facts.key(grant.account, grant.region, grant.key);
+  const key = kms.records.key(grant.account, grant.region, grant.key);
   if (!key) throw grantNotFound(grant.id);
-  const encryptionContext = contextOfTerms(grant);
+  const encryptionContext = getConstraintContext(grant);
   const details = { encryptionContext, keys: () => constraintType(grant) };
   const verdict = identityVerdict({ kms, caller, action: 'kms:RetireGrant', key, details });
   requireRetirable(kms, caller, grant, verdict);
@@ -133,14 +137,14 @@ export async function retireGrant(
 }
 
 /** Finds a grant by its token, or by its key and id. */
-function findRetirable(kms: KmsContext, request: KmsRequest<'RetireGrant'>): GrantFact {
+function findRetirable(kms: KmsContext, request: KmsRequest<'RetireGrant'>): StoredGrant {
   const { GrantToken, KeyId, GrantId } = request.params;
   if (GrantToken !== undefined) {
     if (KeyId !== undefined || GrantId !== undefined) {
       throw invalid('You must specify either a grant token or a key ID and a grant ID.');
     }
     const path = kms.grantTokens.read(GrantToken);
-    const grant = kms.facts.grants.at(path);
+    const grant = kms.records.grants.at(path);
     if (grant && grant.endedAt === undefined && grant.region === request.caller.region)
       return grant;
     throw grantNotFound(lastPart(path));
@@ -148,16 +152,16 @@ function findRetirable(kms: KmsContext, request: KmsRequest<'RetireGrant'>): Gra
   if (KeyId === undefined || GrantId === undefined) {
     throw invalid('You must specify either a grant token or a key ID and a grant ID.');
   }
-  const key = findKeyById(kms.facts, request, KeyId);
+  const key = findKeyById(kms.records, request, KeyId);
   const grant = findGrant(kms, key, GrantId);
   if (!grant) throw grantNotFound(GrantId);
   return grant;
 }
 
 /** Finds a grant that has not been revoked or retired. */
-export function findGrant(kms: KmsContext, key: KeyFact, id: string): GrantFact | undefined {
+export function findGrant(kms: KmsContext, key: StoredKey, id: string): StoredGrant | undefined {
   const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id as GrantId);
-  const grant = kms.facts.grants.at(path);
+  const grant = kms.records.grants.at(path);
   return grant?.endedAt === undefined ? grant : undefined;
 }
 
@@ -167,12 +171,12 @@ const grantNotFound = (id: string): KeyspanError =>
 async function endOrRemoveGrant(
   kms: KmsContext,
   { call }: { readonly call: Call },
-  key: KeyFact,
-  grant: GrantFact,
-): Promise<Answer> {
+  key: StoredKey,
+  grant: StoredGrant,
+): Promise<KmsResponse> {
   const part =
-    kms.grantDelayMs === 0 ? removeGrant(grant) : endGrant(grant, civilSeconds(kms.clock));
-  await kms.facts.change(call, joinParts(part, ...endedGrantRemovals(kms, key, grant)));
+    kms.grantDelayMs === 0 ? removeGrant(grant) : endGrant(grant, simulatedSeconds(kms.clock));
+  await kms.records.change(call, joinParts(part, ...endedGrantRemovals(kms, key, grant)));
   return {};
 }
 
@@ -180,10 +184,10 @@ async function endOrRemoveGrant(
  * The parts of a commit that delete the grants of a removed key, each with one compare and at most
  * two writes.
  */
-export function* grantRemovals(kms: KmsContext, key: KeyFact): Iterable<CommitPart> {
+export function* grantRemovals(kms: KmsContext, key: StoredKey): Iterable<CommitPart> {
   const limit = LIMITS.store_commit_writes_max;
   for (let after: string | undefined; ;) {
-    const page = kms.facts.grants.page(key, { after, limit });
+    const page = kms.records.grants.page(key, { after, limit });
     for (const grant of page) yield removeGrant(grant);
     if (page.length < limit) return;
     after = page.at(-1)?.id;

@@ -8,15 +8,15 @@ import type { KmsParams } from '../../protocol/aws/kms.js';
 import { findAuthorized } from '../access/authorize.js';
 import { ExplainedError } from '../facts/explained-error.js';
 import type { ImportTerms } from '../facts/import-tokens.js';
-import { invalid, isSymmetric, unsupported, vaultKindOf } from '../facts/key-spec.js';
+import { invalid, isSymmetric, unsupported, toVaultKeyKind } from '../facts/key-spec.js';
 import {
-  civilSeconds,
-  civilSecondsAfter,
+  simulatedSeconds,
+  simulatedSecondsAfter,
   isReplica,
-  type KeyFact,
+  type StoredKey,
   type MaterialRecord,
 } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import {
   changeMaterialPart,
   destroyMaterialPart,
@@ -44,7 +44,7 @@ const isSupported = (algorithm: string): algorithm is Supported =>
 export async function getParametersForImport(
   kms: KmsContext,
   request: KmsRequest<'GetParametersForImport'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { WrappingAlgorithm: algorithm, WrappingKeySpec: spec } = request.params;
   const key = findAuthorized(kms, request, {
     keys: () => [
@@ -56,10 +56,10 @@ export async function getParametersForImport(
   requireState(key, request.action);
   if (!isSupported(algorithm)) throw unsupported(`WrappingAlgorithm ${algorithm}`);
   if (spec === 'SM2') throw unsupported('WrappingKeySpec SM2');
-  requireRoomFor(key, algorithm, spec);
+  requireWrappable(key, algorithm, spec);
   const vault = kms.vaults.own(key.region);
   const { hsmKey, publicKey } = await currentWrappingKey(kms, vault, spec, request.call);
-  const validTo = civilSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
+  const validTo = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
   const token = { key: key.path, vault: vault.id, wrappingKey: hsmKey, spec, algorithm, validTo };
   return {
     KeyId: key.arn,
@@ -74,7 +74,7 @@ export async function getParametersForImport(
  * either (API reference).
  * @throws ValidationException
  */
-function requireRoomFor({ spec }: KeyFact, algorithm: Supported, wrapping: RsaSpec): void {
+function requireWrappable({ spec }: StoredKey, algorithm: Supported, wrapping: RsaSpec): void {
   if (MECHANISMS[algorithm].name === 'rsa-aes') return;
   const isTooLong =
     spec.startsWith('RSA_') || (spec === 'ECC_NIST_P521' && wrapping === 'RSA_2048');
@@ -89,37 +89,37 @@ function requireRoomFor({ spec }: KeyFact, algorithm: Supported, wrapping: RsaSp
 export async function importKeyMaterial(
   kms: KmsContext,
   request: KmsRequest<'ImportKeyMaterial'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { params, call } = request;
   const key = findImportable(kms, request);
   const validTo = readValidTo(kms, params);
-  const terms = kms.importTokens.read(params.ImportToken, key, civilSeconds(kms.clock));
+  const terms = kms.importTokens.read(params.ImportToken, key, simulatedSeconds(kms.clock));
   const unwrapped = await unwrap(kms, request, key, terms);
   const id = unwrappedMaterialId(key.id, unwrapped);
   // keep an existing HSM key, because requests in flight may be using it
-  const isThere = isHeld(kms.facts.material(key, id));
-  if (isThere) unwrapped.abandon();
-  const answer = { KeyId: key.arn, ...(isSymmetric(key) && { KeyMaterialId: id }) };
-  await commitPrepared(kms, call, isThere ? [] : [unwrapped], () => {
+  const isPresent = isHeld(kms.records.material(key, id));
+  if (isPresent) unwrapped.abandon();
+  const response = { KeyId: key.arn, ...(isSymmetric(key) && { KeyMaterialId: id }) };
+  await commitPrepared(kms, call, isPresent ? [] : [unwrapped], () => {
     // the key may have changed while the HSMs were working
     const now = findImportable(kms, request);
-    const known = kms.facts.material(now, id);
-    if (isHeld(known) !== isThere) throw new KeyspanError('StoreConflict');
+    const known = kms.records.material(now, id);
+    if (isHeld(known) !== isPresent) throw new KeyspanError('StoreConflict');
     requireExpected(kms, now, id, params);
     const { publicKey } = unwrapped;
     const held = known?.hsmKey ? known : { vault: terms.vault, hsmKey: unwrapped.id, publicKey };
-    const createdAt = known?.createdAt ?? civilSeconds(kms.clock);
-    const imported = importedMembers(now, known, params, validTo);
+    const createdAt = known?.createdAt ?? simulatedSeconds(kms.clock);
+    const imported = buildImportedFields(now, known, params, validTo);
     const to = { ...known, ...held, id, key: now.id, createdAt, imported };
     const changes = now.currentMaterial ? {} : { currentMaterial: id };
     return joinParts(
       changeMaterialPart(kms, now, { id, to }, changes),
-      rememberPart(known ? [] : relatedKeys(kms.facts, now), [to]),
-      completionPart(call, answer),
+      rememberPart(known ? [] : relatedKeys(kms.records, now), [to]),
+      completionPart(call, response),
     );
   });
   await kms.step?.('import.done');
-  return answer;
+  return response;
 }
 
 type ImportParams = KmsParams<'ImportKeyMaterial'>;
@@ -140,12 +140,13 @@ function readValidTo(
     throw invalid(`A validTo date must be set if the ExpirationModel is ${ExpirationModel}`);
   }
   const days = LIMITS.kms_material_validity_max_days;
-  const isInRange = ValidTo > civilSeconds(clock) && ValidTo <= civilSecondsAfter(days, clock);
+  const isInRange =
+    ValidTo > simulatedSeconds(clock) && ValidTo <= simulatedSecondsAfter(days, clock);
   if (isInRange) return ValidTo;
   throw invalid(`The validTo date must be in the future, and at most ${days} days ahead`);
 }
 
-function findImportable(kms: KmsContext, request: KmsRequest<'ImportKeyMaterial'>): KeyFact {
+function findImportable(kms: KmsContext, request: KmsRequest<'ImportKeyMaterial'>): StoredKey {
   const { ExpirationModel, ValidTo } = request.params;
   const key = findAuthorized(kms, request, {
     // unlike most condition keys, these are absent if the parameter is omitted
@@ -161,20 +162,20 @@ function findImportable(kms: KmsContext, request: KmsRequest<'ImportKeyMaterial'
 }
 
 /** Only symmetric encryption keys can have several materials. */
-function requireMaterialParams(key: KeyFact, params: ImportParams): void {
+function requireMaterialParams(key: StoredKey, params: ImportParams): void {
   const { ImportType, KeyMaterialDescription, KeyMaterialId } = params;
   const given = Object.entries({ ImportType, KeyMaterialDescription, KeyMaterialId });
-  const [member] = given.find(([, value]) => value !== undefined) ?? [];
-  if (!isSymmetric(key) && member !== undefined) throw unsupportedMember(member, key);
+  const [field] = given.find(([, value]) => value !== undefined) ?? [];
+  if (!isSymmetric(key) && field !== undefined) throw unsupportedField(field, key);
   if (ImportType === 'NEW_KEY_MATERIAL' && KeyMaterialId !== undefined) {
     throw invalid('You cannot specify a KeyMaterialId with ImportType NEW_KEY_MATERIAL.');
   }
 }
 
-const unsupportedMember = (member: string, { spec }: KeyFact): KeyspanError =>
+const unsupportedField = (field: string, { spec }: StoredKey): KeyspanError =>
   new KeyspanError(
     'UnsupportedOperationException',
-    `${member} is not supported for key spec ${spec}.`,
+    `${field} is not supported for key spec ${spec}.`,
   );
 
 /**
@@ -184,15 +185,15 @@ const unsupportedMember = (member: string, { spec }: KeyFact): KeyspanError =>
 async function unwrap(
   kms: KmsContext,
   { params, call }: KmsRequest<'ImportKeyMaterial'>,
-  key: KeyFact,
+  key: StoredKey,
   { vault: id, wrappingKey, spec, algorithm }: ImportTerms,
 ): Promise<UnwrappedKey> {
   const data = params.EncryptedKeyMaterial;
   if (!isSupported(algorithm)) throw unsupported(`WrappingAlgorithm ${algorithm}`);
   const mechanism = MECHANISMS[algorithm];
   const size = MODULUS_BYTES[spec];
-  const isWhole = mechanism.name === 'rsa-oaep' ? data.length === size : data.length > size;
-  if (!isWhole) {
+  const hasValidLength = mechanism.name === 'rsa-oaep' ? data.length === size : data.length > size;
+  if (!hasValidLength) {
     const reason = `${data.length} bytes cannot be the result of ${algorithm} under an ${spec} key`;
     throw new ExplainedError('ValidationException', reason, 'Invalid encrypted key size.');
   }
@@ -200,7 +201,7 @@ async function unwrap(
   if (!canUnwrap(vault)) throw new KeyspanError('VaultUnsupported');
   const wrapped = { wrappingKey, mechanism, data, label: materialLabel(key.id) };
   try {
-    return await vault.unwrapKey(vaultKindOf(key), wrapped, call);
+    return await vault.unwrapKey(toVaultKeyKind(key), wrapped, call);
   } catch (error) {
     if (isKeyspanError(error, 'VaultDataInvalid')) {
       throw new ExplainedError('InvalidCiphertextException', error.message);
@@ -217,12 +218,12 @@ async function unwrap(
  * @throws IncorrectKeyMaterialException, KMSInvalidStateException
  */
 function requireExpected(
-  { facts }: KmsContext,
-  key: KeyFact,
+  { records }: KmsContext,
+  key: StoredKey,
   id: MaterialId,
   { ImportType, KeyMaterialId = id }: ImportParams,
 ): void {
-  const isKnown = facts.material(key, id) !== undefined;
+  const isKnown = records.material(key, id) !== undefined;
   const type = ImportType ?? (key.currentMaterial ? 'EXISTING_KEY_MATERIAL' : 'NEW_KEY_MATERIAL');
   const isNew = type === 'NEW_KEY_MATERIAL';
   if (isKnown && isNew) throw incorrectMaterial('the material is not new to this key');
@@ -231,7 +232,7 @@ function requireExpected(
   if (!isKnown && isReplica(key)) {
     throw incorrectMaterial('new material must be imported into the primary key first');
   }
-  const pending = facts.materials(key).find(({ imported }) => imported?.isPending);
+  const pending = records.materials(key).find(({ imported }) => imported?.isPending);
   if (isKnown || !pending) return;
   throw new KeyspanError(
     'KMSInvalidStateException',
@@ -244,8 +245,8 @@ const incorrectMaterial = (reason: string): KeyspanError =>
   new ExplainedError('IncorrectKeyMaterialException', reason, ERRORS.IncorrectKeyMaterialException);
 
 /** Builds the `imported` field of a material's record. */
-function importedMembers(
-  key: KeyFact,
+function buildImportedFields(
+  key: StoredKey,
   known: MaterialRecord | undefined,
   { KeyMaterialDescription }: ImportParams,
   validTo: number | undefined,
@@ -263,21 +264,21 @@ function importedMembers(
 export async function deleteImportedKeyMaterial(
   kms: KmsContext,
   request: KmsRequest<'DeleteImportedKeyMaterial'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { params, call } = request;
   const key = findAuthorized(kms, request);
   requireOrigin(key, 'EXTERNAL');
   const given = params.KeyMaterialId as MaterialId | undefined;
-  if (given && !isSymmetric(key)) throw unsupportedMember('KeyMaterialId', key);
+  if (given && !isSymmetric(key)) throw unsupportedField('KeyMaterialId', key);
   const id = given ?? key.currentMaterial;
-  const material = id && kms.facts.material(key, id);
+  const material = id && kms.records.material(key, id);
   if (given && !material) {
-    const sentence = `Key material '${given}' does not exist in ${key.arn}`;
-    throw new KeyspanError('NotFoundException', sentence);
+    const message = `Key material '${given}' does not exist in ${key.arn}`;
+    throw new KeyspanError('NotFoundException', message);
   }
-  const answer = { KeyId: key.arn, ...(id && isSymmetric(key) && { KeyMaterialId: id }) };
+  const response = { KeyId: key.arn, ...(id && isSymmetric(key) && { KeyMaterialId: id }) };
   // a no-op, as in AWS
-  if (!material?.hsmKey) return answer;
-  await kms.facts.change(call, await destroyMaterialPart(kms, key, material), answer);
-  return answer;
+  if (!material?.hsmKey) return response;
+  await kms.records.change(call, await destroyMaterialPart(kms, key, material), response);
+  return response;
 }

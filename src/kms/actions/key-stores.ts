@@ -2,14 +2,14 @@ import { equalConstantTime, wipe } from '../../core/bytes.js';
 import { joinParts } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newKeyStoreId } from '../../core/ids.js';
-import type { KeyStoreCheck, KeyStorePlace } from '../../core/key-stores/connector.js';
+import type { KeyStoreCheck, KeyStoreLocation } from '../../core/key-stores/connector.js';
 import { LIMITS } from '../../core/limits.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { QuotaItem } from '../../store/quotas.js';
 import { authorizeAccount } from '../access/authorize.js';
 import { invalid } from '../facts/key-spec.js';
-import { civilSeconds } from '../facts/records.js';
-import type { Answer, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
+import { simulatedSeconds } from '../facts/records.js';
+import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
 import { pageByName } from '../keys/pages.js';
 import {
   changeKeyStorePart,
@@ -17,10 +17,10 @@ import {
   createKeyStorePart,
   deleteKeyStorePart,
   isSamePlace,
-  type KeyStoreFact,
+  type StoredKeyStore,
 } from '../facts/key-store-records.js';
 import { findKeyStore, requireConnection, unknownKeyStore } from '../stores/key-store-lookup.js';
-import { changedPlace, readPlace, type GivenPlace } from '../stores/key-store-params.js';
+import { changedLocation, readLocation, type GivenLocation } from '../stores/key-store-params.js';
 
 const LIST_LIMIT = 100;
 
@@ -28,11 +28,11 @@ const LIST_LIMIT = 100;
 export async function createCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'CreateCustomKeyStore'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   authorizeAccount(kms, request);
-  const given = readPlace(request.params);
+  const given = readLocation(request.params);
   try {
-    return await kms.connections.inTurn(() => create(kms, request, given));
+    return await kms.connections.runExclusive(() => create(kms, request, given));
   } finally {
     wipe(given.secret);
   }
@@ -41,37 +41,43 @@ export async function createCustomKeyStore(
 async function create(
   kms: KmsContext,
   { params, caller, call }: KmsRequest<'CreateCustomKeyStore'>,
-  { place, secret }: GivenPlace,
-): Promise<Answer> {
-  const { facts, connections } = kms;
+  { place, secret }: GivenLocation,
+): Promise<KmsResponse> {
+  const { records, connections } = kms;
   const { CustomKeyStoreName: name } = params;
   const { account } = caller.principal;
   const { region } = caller;
-  const same = storesOf(kms, caller).find((store) => store.name === name);
+  const same = listKeyStores(kms, caller).find((store) => store.name === name);
   if (same && isRepeated(kms, same, { place, secret })) return { CustomKeyStoreId: same.id };
   if (same) throw nameInUse(name);
   const id = newKeyStoreId();
   const path = KEYSPACE.kmsKeyStore(account, region, id);
   await check(kms, { id, account, region, place, secret, step: 'create' });
   const secrets = [connections.seal(secret, { path })];
-  const createdAt = civilSeconds(kms.clock);
+  const createdAt = simulatedSeconds(kms.clock);
   const connection = 'DISCONNECTED';
   const store = { id, account, region, name, place, createdAt, connection, secrets } as const;
-  const answer = { CustomKeyStoreId: id };
-  await facts.quotas.add(storeQuota(kms, caller, path), (turn) =>
-    facts.change(call, joinParts(createKeyStorePart(store, path), turn), answer),
+  const response = { CustomKeyStoreId: id };
+  await records.quotas.add(storeQuota(kms, caller, path), (turn) =>
+    records.change(call, joinParts(createKeyStorePart(store, path), turn), response),
   );
   await kms.step?.('key-store.created');
-  return answer;
+  return response;
 }
 
-const storesOf = ({ facts }: KmsContext, { principal, region }: KmsCaller): KeyStoreFact[] =>
-  facts.keyStores({ account: principal.account, region });
+const listKeyStores = (
+  { records }: KmsContext,
+  { principal, region }: KmsCaller,
+): StoredKeyStore[] => records.keyStores({ account: principal.account, region });
 
 /** Whether a request exactly matches an existing, disconnected store. */
-function isRepeated(kms: KmsContext, store: KeyStoreFact, { place, secret }: GivenPlace): boolean {
-  if (connectionState(store, kms.clock.civil()) !== 'DISCONNECTED') return false;
-  const known = kms.connections.secretsOf(store);
+function isRepeated(
+  kms: KmsContext,
+  store: StoredKeyStore,
+  { place, secret }: GivenLocation,
+): boolean {
+  if (connectionState(store, kms.clock.simulated()) !== 'DISCONNECTED') return false;
+  const known = kms.connections.decryptSecrets(store);
   try {
     const [current] = known;
     const isSame = current !== undefined && equalConstantTime(current, secret);
@@ -90,7 +96,7 @@ const nameInUse = (name: string): KeyspanError =>
 /** @throws what the connector throws, UnsupportedOperationException */
 async function check(kms: KmsContext, store: Omit<KeyStoreCheck, 'others'>): Promise<void> {
   const { type } = store.place;
-  const others = kms.facts
+  const others = kms.records
     .keyStores()
     .filter((other) => other.id !== store.id && other.place.type === type);
   await kms.connections.connector(type).check({ ...store, others });
@@ -103,11 +109,11 @@ function storeQuota(kms: KmsContext, caller: KmsCaller, path: string): QuotaItem
     kind: `key stores of ${caller.principal.account} in ${caller.region}`,
     path,
     max,
-    count: () => storesOf(kms, caller).length,
-    isCounted: (one) => storesOf(kms, caller).some((store) => store.path === one),
+    count: () => listKeyStores(kms, caller).length,
+    isCounted: (one) => listKeyStores(kms, caller).some((store) => store.path === one),
     exceeded: () => {
-      const sentence = `An account can have at most ${max} custom key stores in a region.`;
-      return new KeyspanError('LimitExceededException', sentence);
+      const message = `An account can have at most ${max} custom key stores in a region.`;
+      return new KeyspanError('LimitExceededException', message);
     },
   };
 }
@@ -116,23 +122,24 @@ function storeQuota(kms: KmsContext, caller: KmsCaller, path: string): QuotaItem
 export async function describeCustomKeyStores(
   kms: KmsContext,
   request: KmsRequest<'DescribeCustomKeyStores'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { caller, params } = request;
   authorizeAccount(kms, request);
   const { CustomKeyStoreId: id, CustomKeyStoreName: name, Limit = LIST_LIMIT, Marker } = params;
   if (id !== undefined && name !== undefined) {
     throw invalid('You can specify CustomKeyStoreId or CustomKeyStoreName, but not both.');
   }
-  const all = id === undefined ? storesOf(kms, caller) : [findKeyStore(kms.facts, caller, id)];
+  const all =
+    id === undefined ? listKeyStores(kms, caller) : [findKeyStore(kms.records, caller, id)];
   const found = all.filter((store) => name === undefined || store.name === name);
   if (name !== undefined && found.length === 0) throw unknownKeyStore(name);
-  const { items, members } = pageByName(found, { Limit, Marker }, (store) => store.id);
-  const nowMs = kms.clock.civil();
-  return { CustomKeyStores: items.map((store) => describe(store, nowMs)), ...members };
+  const { items, fields } = pageByName(found, { Limit, Marker }, (store) => store.id);
+  const nowMs = kms.clock.simulated();
+  return { CustomKeyStores: items.map((store) => describe(store, nowMs)), ...fields };
 }
 
 /** KMS API, CustomKeyStoresListEntry */
-function describe(store: KeyStoreFact, nowMs: number): Answer {
+function describe(store: StoredKeyStore, nowMs: number): KmsResponse {
   const { id, name, createdAt, failure, place } = store;
   return {
     CustomKeyStoreId: id,
@@ -141,11 +148,11 @@ function describe(store: KeyStoreFact, nowMs: number): Answer {
     ...(failure && { ConnectionErrorCode: failure }),
     CreationDate: createdAt,
     CustomKeyStoreType: place.type,
-    ...placeMembers(place),
+    ...locationFields(place),
   };
 }
 
-function placeMembers(place: KeyStorePlace): Answer {
+function locationFields(place: KeyStoreLocation): KmsResponse {
   if (place.type === 'AWS_CLOUDHSM') {
     return { CloudHsmClusterId: place.cluster, TrustAnchorCertificate: place.trustAnchor };
   }
@@ -165,22 +172,24 @@ function placeMembers(place: KeyStorePlace): Answer {
 export async function updateCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'UpdateCustomKeyStore'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   authorizeAccount(kms, request);
-  return await kms.connections.inTurn(() => update(kms, request));
+  return await kms.connections.runExclusive(() => update(kms, request));
 }
 
 async function update(
   kms: KmsContext,
   { caller, params, call }: KmsRequest<'UpdateCustomKeyStore'>,
-): Promise<Answer> {
-  const store = findKeyStore(kms.facts, caller, params.CustomKeyStoreId);
-  const { place, secret, isLight } = changedPlace(store.place, params);
-  const known = kms.connections.secretsOf(store);
+): Promise<KmsResponse> {
+  const store = findKeyStore(kms.records, caller, params.CustomKeyStoreId);
+  const { place, secret, isLight } = changedLocation(store.place, params);
+  const known = kms.connections.decryptSecrets(store);
   try {
     requireConnection(kms, store, 'DISCONNECTED', ...(isLight ? ['CONNECTED' as const] : []));
     const { NewCustomKeyStoreName: name = store.name } = params;
-    const isTaken = storesOf(kms, caller).some((one) => one.name === name && one.id !== store.id);
+    const isTaken = listKeyStores(kms, caller).some(
+      (one) => one.name === name && one.id !== store.id,
+    );
     if (isTaken) throw nameInUse(name);
     const now = secret ?? known[0] ?? new Uint8Array();
     const isMoved = secret !== undefined || !isSamePlace(store.place, place);
@@ -188,8 +197,8 @@ async function update(
     if (isMoved) await check(kms, { ...store, place, secret: now, step: 'update', former });
     const secrets = secret ? [kms.connections.seal(secret, store)] : store.secrets;
     const changes = { name, place, secrets };
-    const turn = await kms.facts.quotas.guard();
-    await kms.facts.change(call, joinParts(changeKeyStorePart(store, changes), turn));
+    const turn = await kms.records.quotas.guard();
+    await kms.records.change(call, joinParts(changeKeyStorePart(store, changes), turn));
     if (isMoved && store.connection === 'CONNECTED') kms.connections.renew(store);
     return {};
   } finally {
@@ -201,20 +210,20 @@ async function update(
 export async function connectCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'ConnectCustomKeyStore'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   authorizeAccount(kms, request);
-  const { connections, facts } = kms;
-  const store = findKeyStore(facts, request.caller, request.params.CustomKeyStoreId);
+  const { connections, records } = kms;
+  const store = findKeyStore(records, request.caller, request.params.CustomKeyStoreId);
   requireConnection(kms, store, 'DISCONNECTED', 'CONNECTING', 'CONNECTED');
   if (store.connection === 'CONNECTING' || store.connection === 'CONNECTED') return {};
-  const known = connections.secretsOf(store);
+  const known = connections.decryptSecrets(store);
   try {
     await check(kms, { ...store, secret: known[0] ?? new Uint8Array(), step: 'connect' });
   } finally {
     wipe(...known);
   }
   const connecting = { connection: 'CONNECTING', dueMs: connections.dueMs('connect') } as const;
-  await facts.change(request.call, changeKeyStorePart(store, connecting));
+  await records.change(request.call, changeKeyStorePart(store, connecting));
   await kms.step?.('key-store.connecting');
   connections.begin(store.id, store);
   return {};
@@ -223,17 +232,17 @@ export async function connectCustomKeyStore(
 export async function disconnectCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'DisconnectCustomKeyStore'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   authorizeAccount(kms, request);
-  const { connections, facts } = kms;
-  const store = findKeyStore(facts, request.caller, request.params.CustomKeyStoreId);
+  const { connections, records } = kms;
+  const store = findKeyStore(records, request.caller, request.params.CustomKeyStoreId);
   requireConnection(kms, store, 'CONNECTED', 'CONNECTING', 'FAILED');
   const disconnecting = {
     connection: 'DISCONNECTING',
     dueMs: connections.dueMs('disconnect'),
     failure: undefined,
   } as const;
-  await facts.change(request.call, changeKeyStorePart(store, disconnecting));
+  await records.change(request.call, changeKeyStorePart(store, disconnecting));
   await kms.step?.('key-store.disconnected');
   connections.end(store);
   return {};
@@ -242,16 +251,16 @@ export async function disconnectCustomKeyStore(
 export async function deleteCustomKeyStore(
   kms: KmsContext,
   request: KmsRequest<'DeleteCustomKeyStore'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   authorizeAccount(kms, request);
-  const store = findKeyStore(kms.facts, request.caller, request.params.CustomKeyStoreId);
+  const store = findKeyStore(kms.records, request.caller, request.params.CustomKeyStoreId);
   requireConnection(kms, store, 'DISCONNECTED');
   // only a connected store can get new keys, and the commit requires the store to be unchanged
-  if (await kms.facts.hasKeysIn(store.id)) {
-    const sentence = `The custom key store ${store.id} contains KMS keys.`;
-    throw new KeyspanError('CustomKeyStoreHasCMKsException', sentence);
+  if (await kms.records.hasKeysIn(store.id)) {
+    const message = `The custom key store ${store.id} contains KMS keys.`;
+    throw new KeyspanError('CustomKeyStoreHasCMKsException', message);
   }
-  await kms.facts.change(request.call, deleteKeyStorePart(store));
+  await kms.records.change(request.call, deleteKeyStorePart(store));
   await kms.step?.('key-store.deleted');
   return {};
 }

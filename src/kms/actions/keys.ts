@@ -22,24 +22,24 @@ import {
 import { requireQuota, type QuotaItem } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { createKeyPart } from '../facts/due-keys.js';
-import type { Facts } from '../facts/facts.js';
+import type { RecordCache } from '../facts/facts.js';
 import { requireState } from '../keys/key.js';
-import { algorithmMembers, readKeyKind } from '../facts/key-spec.js';
+import { algorithmFields, readKeyKind } from '../facts/key-spec.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKey, findKeyById } from '../keys/key-lookup.js';
 import { addMaterial, commitPrepared, NOTHING } from '../keys/materials.js';
-import { pageMembers, readMarker } from '../keys/pages.js';
-import { replicaRegionsOf } from '../keys/related-keys.js';
+import { paginate, readMarker } from '../keys/pages.js';
+import { listReplicaRegions } from '../keys/related-keys.js';
 import { keyStoreUnchanged } from '../facts/key-store-records.js';
 import {
   findKeyStore,
-  keyStoreMembers,
+  keyStoreFields,
   requireConnection,
   unknownKeyStore,
 } from '../stores/key-store-lookup.js';
 import { bypassCondition, checkPolicy, defaultPolicy } from './policies.js';
-import { civilSeconds, isReplica, type KeyRecord } from '../facts/records.js';
-import type { Answer, KmsContext } from '../facts/request.js';
+import { simulatedSeconds, isReplica, type KeyRecord } from '../facts/records.js';
+import type { KmsResponse, KmsContext } from '../facts/request.js';
 import type { KmsRequest } from '../facts/request.js';
 import { readTags, requestTags } from './tags.js';
 
@@ -48,7 +48,7 @@ const LIST_LIMIT = 100;
 export async function createKey(
   kms: KmsContext,
   request: KmsRequest<'CreateKey'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const id = request.params.MultiRegion ? newMultiRegionKeyId() : newKmsKeyId();
   const key = newKey(kms, request, id);
   const inKeyStore = requireKeyStore(kms, request);
@@ -58,11 +58,11 @@ export async function createKey(
     created = { ...key, currentMaterial: material.id };
     const { id, createdAt } = key;
     const kept = { id, createdAt, material: material.id };
-    const made = joinParts(createKeyPart(created), inKeyStore);
-    return { part: joinParts(made, completionPart(request.call, kept)) };
+    const creation = joinParts(createKeyPart(created), inKeyStore);
+    return { part: joinParts(creation, completionPart(request.call, kept)) };
   };
-  await addMaterial(kms, request, key, complete, keyQuota(kms.facts, key));
-  return { KeyMetadata: created && withKeyStore(kms, created, metadataOf(created)) };
+  await addMaterial(kms, request, key, complete, keyQuota(kms.records, key));
+  return { KeyMetadata: created && withKeyStore(kms, created, toKeyMetadata(created)) };
 }
 
 /**
@@ -73,11 +73,11 @@ export async function createKey(
  */
 function requireKeyStore(kms: KmsContext, { caller, params }: KmsRequest<'CreateKey'>): CommitPart {
   if (params.CustomKeyStoreId === undefined) return NOTHING;
-  const store = findKeyStore(kms.facts, caller, params.CustomKeyStoreId);
+  const store = findKeyStore(kms.records, caller, params.CustomKeyStoreId);
   if (store.place.type !== params.Origin) {
     const { id, place } = store;
-    const sentence = `${id} is of type ${place.type}, not valid with Origin ${params.Origin}.`;
-    throw new KeyspanError('UnsupportedOperationException', sentence);
+    const message = `${id} is of type ${place.type}, not valid with Origin ${params.Origin}.`;
+    throw new KeyspanError('UnsupportedOperationException', message);
   }
   requireConnection(kms, store, 'CONNECTED');
   return keyStoreUnchanged(store);
@@ -85,21 +85,21 @@ function requireKeyStore(kms: KmsContext, { caller, params }: KmsRequest<'Create
 
 /** Adds the custom key store fields to KeyMetadata. */
 export const withKeyStore = (
-  { facts }: Pick<KmsContext, 'facts'>,
+  { records }: Pick<KmsContext, 'records'>,
   key: KeyRecord,
-  metadata: Answer,
-): Answer => ({ ...metadata, ...keyStoreMembers(facts, key) });
+  metadata: KmsResponse,
+): KmsResponse => ({ ...metadata, ...keyStoreFields(records, key) });
 
 /** Creates a key without material, which its owner will import. */
 async function createEmptyKey(
   kms: KmsContext,
   { call }: KmsRequest<'CreateKey'>,
   key: KeyRecord,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const kept = completionPart(call, { id: key.id, createdAt: key.createdAt });
   const complete = (turn: CommitPart): CommitPart => joinParts(createKeyPart(key), kept, turn);
-  await commitPrepared(kms, call, [], complete, keyQuota(kms.facts, key));
-  return { KeyMetadata: metadataOf(key) };
+  await commitPrepared(kms, call, [], complete, keyQuota(kms.records, key));
+  return { KeyMetadata: toKeyMetadata(key) };
 }
 
 interface NewKeyOptions {
@@ -125,14 +125,14 @@ export function newKey(
   const details = newKeyDetails(params, options);
   authorizeAccount(kms, request, '*', details);
   if (params.Tags && params.Tags.length > 0) authorizeTags(kms, request, arn, details);
-  const key = requestedKey(request, { id, createdAt: civilSeconds(kms.clock) });
+  const key = requestedKey(request, { id, createdAt: simulatedSeconds(kms.clock) });
   checkPolicy(kms, key.policy, caller, {
     details: { keys: () => keyKindConditions(params, options) },
     keyArn: arn,
     bypassLockoutCheck: params.BypassPolicyLockoutSafetyCheck,
     isSeeded,
   });
-  requireQuota(keyQuota(kms.facts, key));
+  requireQuota(keyQuota(kms.records, key));
   request.resource = arn;
   const isShared = key.multiRegion && key.origin === 'AWS_KMS';
   return isShared ? { ...key, sharedVault: kms.vaults.own(caller.region).id } : key;
@@ -198,7 +198,7 @@ function keyKindConditions(
 
 /** The quota of keys per account and region. */
 export function keyQuota(
-  facts: Facts,
+  records: RecordCache,
   key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
 ): QuotaItem {
   const { account, region, id } = key;
@@ -207,11 +207,11 @@ export function keyQuota(
     kind: `keys of ${account} in ${region}`,
     path: KEYSPACE.kmsKey(account, region, id),
     max,
-    count: () => facts.keyCount(account, region),
-    isCounted: (path) => facts.hasKey(path),
+    count: () => records.keyCount(account, region),
+    isCounted: (path) => records.hasKey(path),
     exceeded: () => {
-      const sentence = `An account can have at most ${max} KMS keys in a region.`;
-      return new KeyspanError('LimitExceededException', sentence);
+      const message = `An account can have at most ${max} KMS keys in a region.`;
+      return new KeyspanError('LimitExceededException', message);
     },
   };
 }
@@ -226,7 +226,7 @@ type ShownKey = Omit<KeyRecord, 'state'> & {
  * Builds the KeyMetadata of the KMS API.
  * @param replicaRegions the replica regions of a multi-Region key
  */
-export function metadataOf(key: ShownKey, replicaRegions: readonly string[] = []): Answer {
+export function toKeyMetadata(key: ShownKey, replicaRegions: readonly string[] = []): KmsResponse {
   const { transition: state = key.state, imported, currentMaterial } = key;
   const isInKeyStore = key.origin !== 'AWS_KMS' && key.origin !== 'EXTERNAL';
   const showsMaterial = key.spec === 'SYMMETRIC_DEFAULT' && state !== 'Creating' && !isInKeyStore;
@@ -243,11 +243,13 @@ export function metadataOf(key: ShownKey, replicaRegions: readonly string[] = []
     KeyManager: key.manager ?? 'CUSTOMER',
     CustomerMasterKeySpec: key.spec,
     KeySpec: key.spec,
-    ...algorithmMembers(key),
+    ...algorithmFields(key),
     MultiRegion: key.multiRegion,
-    ...(key.multiRegion && { MultiRegionConfiguration: regionsOf(key, replicaRegions) }),
+    ...(key.multiRegion && {
+      MultiRegionConfiguration: toMultiRegionConfiguration(key, replicaRegions),
+    }),
     ...(showsMaterial && currentMaterial && { CurrentKeyMaterialId: currentMaterial }),
-    ...(imported?.isComplete && expirationMembers(imported)),
+    ...(imported?.isComplete && expirationFields(imported)),
     ...(state === 'PendingDeletion' && { DeletionDate: key.deletionDate }),
     ...(state === 'PendingReplicaDeletion' && {
       PendingDeletionWindowInDays: key.pendingWindowDays,
@@ -256,8 +258,8 @@ export function metadataOf(key: ShownKey, replicaRegions: readonly string[] = []
 }
 
 /** KMS API, MultiRegionConfiguration */
-function regionsOf(key: ShownKey, replicaRegions: readonly string[]): Answer {
-  const keyIn = (region: string): Answer => ({
+function toMultiRegionConfiguration(key: ShownKey, replicaRegions: readonly string[]): KmsResponse {
+  const keyIn = (region: string): KmsResponse => ({
     Arn: keyArn(region, key.account, key.id),
     Region: region,
   });
@@ -271,7 +273,11 @@ function regionsOf(key: ShownKey, replicaRegions: readonly string[]): Answer {
 /**
  * The fields of KeyMetadata, and of a rotation entry, that say whether imported material expires.
  */
-export const expirationMembers = ({ validTo }: { readonly validTo?: number | undefined }): Answer =>
+export const expirationFields = ({
+  validTo,
+}: {
+  readonly validTo?: number | undefined;
+}): KmsResponse =>
   validTo === undefined
     ? { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' }
     : { ExpirationModel: 'KEY_MATERIAL_EXPIRES', ValidTo: validTo };
@@ -279,10 +285,10 @@ export const expirationMembers = ({ validTo }: { readonly validTo?: number | und
 export async function describeKey(
   kms: KmsContext,
   request: KmsRequest<'DescribeKey'>,
-): Promise<Answer> {
-  const { key, alias } = findKey(kms.facts, request, request.params.KeyId);
+): Promise<KmsResponse> {
+  const { key, alias } = findKey(kms.records, request, request.params.KeyId);
   authorizeKey(kms, request, key, { alias });
-  const metadata = metadataOf(key, replicaRegionsOf(kms.facts, key));
+  const metadata = toKeyMetadata(key, listReplicaRegions(kms.records, key));
   return { KeyMetadata: withKeyStore(kms, key, metadata) };
 }
 
@@ -290,7 +296,7 @@ export async function describeKey(
 export async function getKeyLastUsage(
   kms: KmsContext,
   request: KmsRequest<'GetKeyLastUsage'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const key = findAuthorized(kms, request);
   const last = await kms.usage.lastUse(key);
   return {
@@ -309,28 +315,35 @@ export async function getKeyLastUsage(
 }
 
 /** Lists the caller's own keys. AWS RAM, which shares keys of other accounts, is not supported. */
-export async function listKeys(kms: KmsContext, request: KmsRequest<'ListKeys'>): Promise<Answer> {
+export async function listKeys(
+  kms: KmsContext,
+  request: KmsRequest<'ListKeys'>,
+): Promise<KmsResponse> {
   const { principal, region } = request.caller;
   const { Limit = LIST_LIMIT, Marker, ResourceOwners = ['SELF'] } = request.params;
   authorizeAccount(kms, request);
   const page = { after: readMarker(Marker), limit: Limit + 1 };
   const hasOwn = ResourceOwners.includes('SELF');
-  const found = hasOwn ? kms.facts.keys(principal.account, region, page) : [];
-  const { items, members } = pageMembers(found, Limit, (key) => key.id);
-  return { Keys: items.map((key) => ({ KeyId: key.id, KeyArn: key.arn })), ...members };
+  const found = hasOwn ? kms.records.keys(principal.account, region, page) : [];
+  const { items, fields } = paginate(found, Limit, (key) => key.id);
+  return { Keys: items.map((key) => ({ KeyId: key.id, KeyArn: key.arn })), ...fields };
 }
 
-export const enableKey = (kms: KmsContext, request: KmsRequest<'EnableKey'>): Promise<Answer> =>
-  switchState(kms, request, 'Enabled');
-export const disableKey = (kms: KmsContext, request: KmsRequest<'DisableKey'>): Promise<Answer> =>
-  switchState(kms, request, 'Disabled');
+export const enableKey = (
+  kms: KmsContext,
+  request: KmsRequest<'EnableKey'>,
+): Promise<KmsResponse> => switchState(kms, request, 'Enabled');
+export const disableKey = (
+  kms: KmsContext,
+  request: KmsRequest<'DisableKey'>,
+): Promise<KmsResponse> => switchState(kms, request, 'Disabled');
 
 async function switchState(
   kms: KmsContext,
   request: KmsRequest<'EnableKey' | 'DisableKey'>,
   state: KeyRecord['state'],
-): Promise<Answer> {
-  const key = findKeyById(kms.facts, request, request.params.KeyId);
+): Promise<KmsResponse> {
+  const key = findKeyById(kms.records, request, request.params.KeyId);
   const idle = state === 'Disabled' ? [await kms.usage.idleTime(key)] : [];
   authorizeKey(kms, request, key, { keys: () => idle });
   requireState(key, request.action);
@@ -341,7 +354,7 @@ async function switchState(
 export async function updateKeyDescription(
   kms: KmsContext,
   request: KmsRequest<'UpdateKeyDescription'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { Description } = request.params;
   const key = findAuthorized(kms, request);
   requireState(key, request.action);

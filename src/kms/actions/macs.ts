@@ -3,11 +3,11 @@ import type { HashName } from '../../core/hashes.js';
 import { canMac, type MacInput, type MacVault } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
-import type { KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
-import { currentMaterial, vaultOf, type HeldMaterial } from '../keys/materials.js';
+import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
 
 const HASHES: Readonly<Record<KmsParams<'GenerateMac'>['MacAlgorithm'], HashName>> = {
@@ -20,7 +20,7 @@ const HASHES: Readonly<Record<KmsParams<'GenerateMac'>['MacAlgorithm'], HashName
 export async function generateMac(
   kms: KmsContext,
   request: KmsRequest<'GenerateMac'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { key, material, vault, input } = macKey(kms, request);
   const { params, call } = request;
   const mac = await vault.mac(material.hsmKey, input, call);
@@ -32,7 +32,7 @@ export async function generateMac(
 export async function verifyMac(
   kms: KmsContext,
   request: KmsRequest<'VerifyMac'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { key, material, vault, input } = macKey(kms, request);
   const { params, call } = request;
   const isValid = await vault.verifyMac(material.hsmKey, { ...input, mac: params.Mac }, call);
@@ -44,7 +44,7 @@ export async function verifyMac(
 }
 
 interface MacKey {
-  readonly key: KeyFact;
+  readonly key: StoredKey;
   readonly material: HeldMaterial;
   readonly vault: MacVault;
   readonly input: MacInput;
@@ -53,11 +53,11 @@ interface MacKey {
 function macKey(kms: KmsContext, request: KmsRequest<'GenerateMac' | 'VerifyMac'>): MacKey {
   const { params, action } = request;
   const { MacAlgorithm, Message: data } = params;
-  const { key, alias } = findKey(kms.facts, request, params.KeyId);
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
   authorizeKey(kms, request, key, { alias, keys: () => [['kms:MacAlgorithm', [MacAlgorithm]]] });
   requireUse(key, action, 'GENERATE_VERIFY_MAC', MacAlgorithm);
   const material = currentMaterial(kms, key);
-  const vault = vaultOf(kms, material);
+  const vault = getVault(kms, material);
   if (!canMac(vault)) throw new KeyspanError('VaultUnsupported');
   return { key, material, vault, input: { hash: HASHES[MacAlgorithm], data } };
 }

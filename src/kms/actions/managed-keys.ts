@@ -6,13 +6,18 @@ import { LIMITS } from '../../core/limits.js';
 import { evaluate } from '../../iam/policies/evaluate.js';
 import { cachedPolicy } from '../../iam/policies/policy-document.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { policiesOn, requestOf } from '../access/authorize.js';
+import { policiesOn, toAccessRequest } from '../access/authorize.js';
 import type { PageRequest } from '../facts/facts.js';
 import { formatPolicy } from '../facts/policy-text.js';
 import { addMaterial } from '../keys/materials.js';
 import { createKeyPart } from '../facts/due-keys.js';
-import { civilSeconds, encodeAlias, type AliasFact, type KeyRecord } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import {
+  simulatedSeconds,
+  encodeAlias,
+  type StoredAlias,
+  type KeyRecord,
+} from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { enabledAt } from '../keys/rotation-schedule.js';
 
 /**
@@ -62,8 +67,8 @@ const BY_ALIAS = new Map(SERVICES.map((one) => [PREFIX + one.name, one]));
  * An alias for ListAliases. Without `record`, its key has not been created yet, so it has no
  * TargetKeyId.
  */
-export interface ListedAlias extends Pick<AliasFact, 'name' | 'arn'> {
-  readonly fact?: AliasFact;
+export interface ListedAlias extends Pick<StoredAlias, 'name' | 'arn'> {
+  readonly record?: StoredAlias;
 }
 
 /**
@@ -75,13 +80,13 @@ export function listedAliases(
   page: PageRequest,
 ): ListedAlias[] {
   const { account, region } = place;
-  const own = kms.facts.aliases(account, region, page);
-  const listed = own.map((fact): ListedAlias => ({ name: fact.name, arn: fact.arn, fact }));
+  const own = kms.records.aliases(account, region, page);
+  const listed = own.map((record): ListedAlias => ({ name: record.name, arn: record.arn, record }));
   const last = own.length < page.limit ? undefined : own.at(-1)?.name;
   for (const name of BY_ALIAS.keys()) {
     const isBefore = page.after !== undefined && name <= page.after;
-    const isBehind = last !== undefined && name > last;
-    if (isBefore || isBehind || kms.facts.alias(account, region, name)) continue;
+    const isAfter = last !== undefined && name > last;
+    if (isBefore || isAfter || kms.records.alias(account, region, name)) continue;
     listed.push({ name, arn: aliasArn(region, account, name) });
   }
   return listed.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, page.limit);
@@ -97,11 +102,11 @@ export const mayNeedManagedKey = ({ action, caller }: KmsRequest): boolean =>
  * @throws the vault's errors
  */
 export async function createManagedKeys(kms: KmsContext, request: KmsRequest): Promise<void> {
-  const params: Answer = request.params;
-  for (const member of ['KeyId', 'SourceKeyId', 'DestinationKeyId']) {
-    const given = params[member];
+  const params: KmsResponse = request.params;
+  for (const field of ['KeyId', 'SourceKeyId', 'DestinationKeyId']) {
+    const given = params[field];
     if (typeof given !== 'string' || !given.includes(PREFIX)) continue;
-    const name = aliasOf(request, given);
+    const name = parseAliasName(request, given);
     const service = name === undefined ? undefined : BY_ALIAS.get(name);
     if (!service || !isForService(request, service)) continue;
     if (mayUse(kms, request, service)) await createManagedKey(kms, request, service);
@@ -109,7 +114,7 @@ export async function createManagedKeys(kms: KmsContext, request: KmsRequest): P
 }
 
 /** Extracts the alias name from a key reference in the caller's account and region. */
-function aliasOf({ caller }: KmsRequest, given: string): string | undefined {
+function parseAliasName({ caller }: KmsRequest, given: string): string | undefined {
   if (given.startsWith(PREFIX)) return given;
   const arn = parseArn(given);
   const { account } = caller.principal;
@@ -129,10 +134,10 @@ function mayUse(kms: KmsContext, { action, caller }: KmsRequest, service: Manage
   if (action !== 'DescribeKey') return true;
   const { account } = caller.principal;
   const { region } = caller;
-  const document = cachedPolicy(policyOf({ account, region, service }), 'key');
+  const document = cachedPolicy(buildPolicy({ account, region, service }), 'key');
   const permission = 'kms:DescribeKey';
   const access = { kms, caller, action: permission, key: undefined, details: {} };
-  const request = requestOf(access, keyArn(region, account, newKmsKeyId()));
+  const request = toAccessRequest(access, keyArn(region, account, newKmsKeyId()));
   return evaluate(request, { ...policiesOn(access), resource: { document, account } }).allowed;
 }
 
@@ -144,14 +149,14 @@ async function createManagedKey(
 ): Promise<void> {
   const { principal, region } = request.caller;
   for (let attempt = 1; ; attempt += 1) {
-    if (kms.facts.alias(principal.account, region, PREFIX + service.name)) return;
+    if (kms.records.alias(principal.account, region, PREFIX + service.name)) return;
     try {
       await commitKey(kms, request, service);
       return;
     } catch (error) {
       const isConflict = isKeyspanError(error, 'StoreConflict');
       if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
-      await kms.facts.catchUp(request.call.deadline);
+      await kms.records.catchUp(request.call.deadline);
     }
   }
 }
@@ -162,7 +167,11 @@ async function commitKey(
   service: ManagedService,
 ): Promise<void> {
   const { caller } = request;
-  const key = recordOf(kms, { account: caller.principal.account, region: caller.region, service });
+  const key = buildKeyRecord(kms, {
+    account: caller.principal.account,
+    region: caller.region,
+    service,
+  });
   const { account, region, createdAt } = key;
   const name = PREFIX + service.name;
   const aliasPath = KEYSPACE.kmsAlias(account, region, name);
@@ -175,7 +184,7 @@ async function commitKey(
   }));
 }
 
-function recordOf(
+function buildKeyRecord(
   kms: KmsContext,
   place: {
     readonly account: string;
@@ -184,7 +193,7 @@ function recordOf(
   },
 ): KeyRecord {
   const { account, region, service } = place;
-  const createdAt = civilSeconds(kms.clock);
+  const createdAt = simulatedSeconds(kms.clock);
   return {
     id: newKmsKeyId(),
     account,
@@ -195,7 +204,7 @@ function recordOf(
     origin: 'AWS_KMS',
     state: 'Enabled',
     createdAt,
-    policy: policyOf(place),
+    policy: buildPolicy(place),
     multiRegion: false,
     onDemandRotations: 0,
     tags: [],
@@ -205,7 +214,7 @@ function recordOf(
 }
 
 /** The policy of AWS managed keys (developer guide, AWS managed keys). */
-function policyOf(place: {
+function buildPolicy(place: {
   readonly account: string;
   readonly region: string;
   readonly service: ManagedService;

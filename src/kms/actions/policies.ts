@@ -16,8 +16,8 @@ import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../facts/key-spec.js';
 import { pageByName } from '../keys/pages.js';
 import { formatPolicy } from '../facts/policy-text.js';
-import type { KeyFact } from '../facts/records.js';
-import type { Answer, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
 
 /** The only supported key policy name. */
 const POLICY_NAME = 'default';
@@ -52,7 +52,7 @@ export function checkPolicy(
   caller: KmsCaller,
   options: {
     /** the existing key; for a new key, pass `details` instead */
-    readonly key?: KeyFact;
+    readonly key?: StoredKey;
     readonly details?: AccessDetails;
     readonly keyArn: string;
     readonly bypassLockoutCheck: boolean | undefined;
@@ -60,8 +60,8 @@ export function checkPolicy(
   },
 ): void {
   if (Buffer.byteLength(text) > LIMITS.kms_policy_max_bytes) {
-    const sentence = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
-    throw new KeyspanError('LimitExceededException', sentence);
+    const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
+    throw new KeyspanError('LimitExceededException', message);
   }
   const document = (options.isSeeded ? parseSeededPolicy : parsePolicy)(text, 'key');
   if (kms.checksPrincipals && !options.isSeeded) requirePrincipals(kms, document);
@@ -104,7 +104,7 @@ function requirePrincipals({ identities }: KmsContext, { statements }: PolicyDoc
 export async function getKeyPolicy(
   kms: KmsContext,
   request: KmsRequest<'GetKeyPolicy'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { PolicyName = POLICY_NAME } = request.params;
   const key = findAuthorized(kms, request, { keys: () => [policyNameCondition(PolicyName)] });
   requirePolicyName(PolicyName);
@@ -124,9 +124,9 @@ export const bypassCondition = (
 export async function putKeyPolicy(
   kms: KmsContext,
   request: KmsRequest<'PutKeyPolicy'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { caller, params } = request;
-  const key = findKeyById(kms.facts, request, params.KeyId);
+  const key = findKeyById(kms.records, request, params.KeyId);
   const bypassLockoutCheck = params.BypassPolicyLockoutSafetyCheck;
   authorizeKey(kms, request, key, {
     keys: () => [...bypassCondition(bypassLockoutCheck), policyNameCondition(params.PolicyName)],
@@ -145,11 +145,11 @@ export async function putKeyPolicy(
 export async function listKeyPolicies(
   kms: KmsContext,
   request: KmsRequest<'ListKeyPolicies'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { Limit = LIST_LIMIT, Marker } = request.params;
   findAuthorized(kms, request);
-  const { items, members } = pageByName([POLICY_NAME], { Limit, Marker }, (name) => name);
-  return { PolicyNames: items, ...members };
+  const { items, fields } = pageByName([POLICY_NAME], { Limit, Marker }, (name) => name);
+  return { PolicyNames: items, ...fields };
 }
 
 /** The condition key for the policy's name. */

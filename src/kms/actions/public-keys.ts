@@ -1,28 +1,28 @@
 import { KeyspanError } from '../../core/errors.js';
-import { pairSpecOf, pointOf } from '../../core/spki.js';
+import { detectPairSpec, extractPublicKeyBits } from '../../core/spki.js';
 import { authorizeKey } from '../access/authorize.js';
 import { ExplainedError } from '../facts/explained-error.js';
-import { algorithmMembers } from '../facts/key-spec.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
-import { pairsOf } from '../keys/encryption.js';
+import { algorithmFields } from '../facts/key-spec.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import { requirePairVault } from '../keys/encryption.js';
 import { requireState, requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
-import { currentMaterial, vaultOf } from '../keys/materials.js';
-import { recipientOf, secretMember, withRecipient } from '../recipients/recipient.js';
+import { currentMaterial, getVault } from '../keys/materials.js';
+import { verifyRecipient, secretField, withRecipient } from '../recipients/recipient.js';
 import { dryRun } from './dry-run.js';
 
 /** Works even if no HSM is in service, because the public key is in the key's record. */
 export async function getPublicKey(
   kms: KmsContext,
   request: KmsRequest<'GetPublicKey'>,
-): Promise<Answer> {
-  const { key, alias } = findKey(kms.facts, request, request.params.KeyId);
+): Promise<KmsResponse> {
+  const { key, alias } = findKey(kms.records, request, request.params.KeyId);
   authorizeKey(kms, request, key, { alias });
   requireState(key, request.action);
   const { publicKey } = currentMaterial(kms, key);
   if (!publicKey) {
-    const sentence = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
-    throw new KeyspanError('UnsupportedOperationException', sentence);
+    const message = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
+    throw new KeyspanError('UnsupportedOperationException', message);
   }
   return {
     KeyId: key.arn,
@@ -30,7 +30,7 @@ export async function getPublicKey(
     CustomerMasterKeySpec: key.spec,
     KeySpec: key.spec,
     KeyUsage: key.usage,
-    ...algorithmMembers(key),
+    ...algorithmFields(key),
   };
 }
 
@@ -38,26 +38,26 @@ export async function getPublicKey(
 export async function deriveSharedSecret(
   kms: KmsContext,
   request: KmsRequest<'DeriveSharedSecret'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { params, call, action } = request;
   const { KeyAgreementAlgorithm: algorithm } = params;
-  const { key, alias } = findKey(kms.facts, request, params.KeyId);
-  const recipient = recipientOf(kms, request);
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
+  const recipient = verifyRecipient(kms, request);
   const condition = ['kms:KeyAgreementAlgorithm', [algorithm]] as const;
   authorizeKey(kms, request, key, { alias, keys: () => withRecipient(recipient, [condition]) });
   requireUse(key, action, 'KEY_AGREEMENT', algorithm);
-  if (pairSpecOf(params.PublicKey) !== key.spec) {
+  if (detectPairSpec(params.PublicKey) !== key.spec) {
     const reason = `PublicKey is not a SubjectPublicKeyInfo of spec ${key.spec} in DER`;
     throw new ExplainedError('ValidationException', reason);
   }
   const material = currentMaterial(kms, key);
-  const vault = pairsOf(vaultOf(kms, material));
-  const secret = await vault.agree(material.hsmKey, pointOf(params.PublicKey), call);
+  const vault = requirePairVault(getVault(kms, material));
+  const secret = await vault.agree(material.hsmKey, extractPublicKeyBits(params.PublicKey), call);
   if (params.DryRun) throw dryRun(secret);
   request.used = key;
   return {
     KeyId: key.arn,
-    ...secretMember(recipient, 'SharedSecret', secret),
+    ...secretField(recipient, 'SharedSecret', secret),
     KeyAgreementAlgorithm: algorithm,
     KeyOrigin: key.origin,
   };

@@ -3,11 +3,11 @@ import type { CompletionResult } from '../../core/completion.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { isKmsKeyId, isMaterialId } from '../../core/ids.js';
 import { assert } from '../../core/assert.js';
-import { grantAnswer } from './grants.js';
+import { grantResponse } from './grants.js';
 import { findKey } from '../keys/key-lookup.js';
-import { metadataOf, requestedKey, withKeyStore } from './keys.js';
+import { toKeyMetadata, requestedKey, withKeyStore } from './keys.js';
 import { repeatedReplication } from './replication.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 
 /**
  * Replays the result of a completed request whose response was lost. Most results are stored; long
@@ -17,10 +17,10 @@ export async function repeatResult(
   kms: KmsContext,
   request: KmsRequest,
   kept: CompletionResult,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   // the cache must include the request's changes, even if the first attempt timed out waiting for
   // them
-  await kms.facts.catchUp(request.call.deadline);
+  await kms.records.catchUp(request.call.deadline);
   if (request.action === 'CreateKey') {
     return createdKey(kms, request as KmsRequest<'CreateKey'>, kept);
   }
@@ -28,16 +28,16 @@ export async function repeatResult(
     return repeatedReplication(request as KmsRequest<'ReplicateKey'>, kept);
   }
   recordResource(kms, request);
-  if (request.action === 'CreateGrant') return grantAnswer(kms, String(kept['path']));
+  if (request.action === 'CreateGrant') return grantResponse(kms, String(kept['path']));
   return { ...kept };
 }
 
 /** Sets the request's key for the audit record, unless the key was deleted. */
-function recordResource({ facts }: KmsContext, request: KmsRequest): void {
+function recordResource({ records }: KmsContext, request: KmsRequest): void {
   const { KeyId: given } = request.params as { readonly KeyId?: string };
   if (given === undefined) return;
   try {
-    request.resource = findKey(facts, request, given).key.arn;
+    request.resource = findKey(records, request, given).key.arn;
   } catch (error) {
     if (!isKeyspanError(error)) throw error;
   }
@@ -47,12 +47,12 @@ function createdKey(
   kms: KmsContext,
   request: KmsRequest<'CreateKey'>,
   { id, material, createdAt }: CompletionResult,
-): Answer {
+): KmsResponse {
   const [key, currentMaterial] = [String(id), String(material)];
   assert(isKmsKeyId(key), 'the stored result has a key id');
-  const made = requestedKey(request, { id: key, createdAt: Number(createdAt) });
-  request.resource = keyArn(made.region, made.account, key);
+  const record = requestedKey(request, { id: key, createdAt: Number(createdAt) });
+  request.resource = keyArn(record.region, record.account, key);
   // a key that is pending import has no material
-  if (!isMaterialId(currentMaterial)) return { KeyMetadata: metadataOf(made) };
-  return { KeyMetadata: withKeyStore(kms, made, metadataOf({ ...made, currentMaterial })) };
+  if (!isMaterialId(currentMaterial)) return { KeyMetadata: toKeyMetadata(record) };
+  return { KeyMetadata: withKeyStore(kms, record, toKeyMetadata({ ...record, currentMaterial })) };
 }

@@ -7,13 +7,13 @@ import { LIMITS } from '../../core/limits.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { changeKeyPart, createKeyPart } from '../facts/due-keys.js';
 import { invalid } from '../facts/key-spec.js';
-import { isReplica, type KeyFact, type KeyRecord } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import { isReplica, type StoredKey, type KeyRecord } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { requireState } from '../keys/key.js';
 import { commitPrepared } from '../keys/materials.js';
-import { relatedKeys, replicaOf, replicaRegionsOf } from '../keys/related-keys.js';
+import { relatedKeys, buildReplica, listReplicaRegions } from '../keys/related-keys.js';
 import { replicaMaterials } from '../keys/replica-materials.js';
-import { keyQuota, metadataOf, newKey, requestedKey } from './keys.js';
+import { keyQuota, toKeyMetadata, newKey, requestedKey } from './keys.js';
 
 /**
  * Creates a key with the same id and materials in another region. As in AWS, the response shows it
@@ -22,24 +22,24 @@ import { keyQuota, metadataOf, newKey, requestedKey } from './keys.js';
 export async function replicateKey(
   kms: KmsContext,
   request: KmsRequest<'ReplicateKey'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { params, call } = request;
   const { ReplicaRegion: region } = params;
   const primary = findAuthorized(kms, request, { keys: () => [['kms:ReplicaRegion', [region]]] });
   requirePrimary(primary);
   requireState(primary, request.action);
-  requireRoom(kms, primary, region);
-  const creation = creationOf(request, primary);
+  requireReplicaSlot(kms, primary, region);
+  const creation = toCreateKeyRequest(request, primary);
   const own = newKey(kms, creation, primary.id, { isReplica: true });
-  const shown = [...replicaRegionsOf(kms.facts, primary), region].sort();
+  const shown = [...listReplicaRegions(kms.records, primary), region].sort();
   const replica = await addReplica(kms, call, primary, own, ({ id, createdAt }) => {
     const { spec, usage, origin, region: from } = primary;
     const kept = { id, spec, usage, origin, createdAt, from, regions: shown.join(' ') };
     return completionPart(call, kept);
   });
-  const answer = replicationAnswer(replica, shown);
-  request.related = { request: creation, answer: { KeyMetadata: answer['ReplicaKeyMetadata'] } };
-  return answer;
+  const response = replicationResponse(replica, shown);
+  request.related = { request: creation, answer: { KeyMetadata: response['ReplicaKeyMetadata'] } };
+  return response;
 }
 
 /**
@@ -52,11 +52,11 @@ export async function replicateKey(
 export async function addReplica(
   kms: KmsContext,
   call: Call,
-  primary: KeyFact,
+  primary: StoredKey,
   own: KeyRecord,
   complete: (replica: KeyRecord) => CommitPart,
 ): Promise<KeyRecord> {
-  const replica = replicaOf(primary, own);
+  const replica = buildReplica(primary, own);
   const replicaRegions = [...(primary.replicaRegions ?? []), replica.region].sort();
   const { prepared, part } = await replicaMaterials(kms, primary, replica, call);
   await kms.step?.('replication.prepared');
@@ -67,7 +67,7 @@ export async function addReplica(
     complete(replica),
   ];
   const commit = (turn: CommitPart): CommitPart => joinParts(...parts, turn);
-  await commitPrepared(kms, call, prepared, commit, keyQuota(kms.facts, replica));
+  await commitPrepared(kms, call, prepared, commit, keyQuota(kms.records, replica));
   await kms.step?.('replication.committed');
   return replica;
 }
@@ -76,23 +76,26 @@ export async function addReplica(
 export function repeatedReplication(
   request: KmsRequest<'ReplicateKey'>,
   kept: CompletionResult,
-): Answer {
+): KmsResponse {
   const { id, spec, usage, origin, createdAt, from, regions } = kept as unknown as KeyRecord & {
     readonly from: string;
     readonly regions: string;
   };
   const { account } = request.caller.principal;
   request.resource = keyArn(from, account, id);
-  const made = requestedKey(creationOf(request, { spec, usage, origin }), { id, createdAt });
-  return replicationAnswer({ ...made, primaryRegion: from }, regions.split(' '));
+  const record = requestedKey(toCreateKeyRequest(request, { spec, usage, origin }), {
+    id,
+    createdAt,
+  });
+  return replicationResponse({ ...record, primaryRegion: from }, regions.split(' '));
 }
 
-function replicationAnswer(
+function replicationResponse(
   replica: Omit<KeyRecord, 'currentMaterial'>,
   regions: readonly string[],
-): Answer {
+): KmsResponse {
   return {
-    ReplicaKeyMetadata: metadataOf({ ...replica, state: 'Creating' }, regions),
+    ReplicaKeyMetadata: toKeyMetadata({ ...replica, state: 'Creating' }, regions),
     ReplicaPolicy: replica.policy,
     ...(replica.tags.length > 0 && {
       ReplicaTags: replica.tags.map(({ key, value }) => ({ TagKey: key, TagValue: value })),
@@ -104,7 +107,7 @@ function replicationAnswer(
  * Builds the CreateKey request in the replica's region, which needs its own permission and audit
  * record.
  */
-function creationOf(
+function toCreateKeyRequest(
   request: KmsRequest<'ReplicateKey'>,
   { spec, usage, origin }: Pick<KeyRecord, 'spec' | 'usage' | 'origin'>,
 ): KmsRequest<'CreateKey'> {
@@ -120,15 +123,15 @@ function creationOf(
 }
 
 /** @throws UnsupportedOperationException */
-function requirePrimary(key: KeyFact): void {
+function requirePrimary(key: StoredKey): void {
   if (key.multiRegion && !isReplica(key)) return;
   const what = key.multiRegion ? 'multi-region primary key' : 'multi-region key';
   throw new KeyspanError('UnsupportedOperationException', `${key.arn} is not a ${what}.`);
 }
 
 /** @throws AlreadyExistsException, LimitExceededException */
-function requireRoom({ facts }: KmsContext, primary: KeyFact, region: string): void {
-  if (facts.storedKey(primary.account, region, primary.id)) {
+function requireReplicaSlot({ records }: KmsContext, primary: StoredKey, region: string): void {
+  if (records.storedKey(primary.account, region, primary.id)) {
     throw new KeyspanError(
       'AlreadyExistsException',
       'You can create only one replica of each primary key in each AWS Region.',
@@ -136,15 +139,15 @@ function requireRoom({ facts }: KmsContext, primary: KeyFact, region: string): v
   }
   const { kms_replicas_max: max } = LIMITS;
   if ((primary.replicaRegions ?? []).length < max) return;
-  const sentence = `A multi-Region key can have at most ${max} replicas: ${primary.arn}`;
-  throw new KeyspanError('LimitExceededException', sentence);
+  const message = `A multi-Region key can have at most ${max} replicas: ${primary.arn}`;
+  throw new KeyspanError('LimitExceededException', message);
 }
 
 /** Makes a replica the primary key, and the primary key a replica, in one commit. */
 export async function updatePrimaryRegion(
   kms: KmsContext,
   request: KmsRequest<'UpdatePrimaryRegion'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { action, params, caller, call } = request;
   const { PrimaryRegion: region } = params;
   const details = { keys: (): [string, string[]][] => [['kms:PrimaryRegion', [region]]] };
@@ -152,19 +155,19 @@ export async function updatePrimaryRegion(
   requirePrimary(primary);
   requireState(primary, action);
   const next =
-    region === primary.region ? undefined : kms.facts.key(primary.account, region, primary.id);
+    region === primary.region ? undefined : kms.records.key(primary.account, region, primary.id);
   if (!next) {
     throw invalid(`${primary.id} does not have a replica key in the specified Region.`);
   }
-  const there = {
+  const replicaRequest = {
     ...request,
     params: { ...params, KeyId: next.arn },
     caller: { ...caller, region },
     resource: undefined,
   };
-  authorizeKey(kms, there, next, details);
+  authorizeKey(kms, replicaRequest, next, details);
   requireState(next, action);
-  const all = [primary, ...relatedKeys(kms.facts, primary)];
+  const all = [primary, ...relatedKeys(kms.records, primary)];
   const replicaRegions = all
     .map((one) => one.region)
     .filter((one) => one !== region)
@@ -177,8 +180,8 @@ export async function updatePrimaryRegion(
     }),
   );
   await kms.step?.('primary.prepared');
-  await kms.facts.change(call, joinParts(...parts));
+  await kms.records.change(call, joinParts(...parts));
   await kms.step?.('primary.committed');
-  request.related = { request: there, answer: {} };
+  request.related = { request: replicaRequest, answer: {} };
   return {};
 }

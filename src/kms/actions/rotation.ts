@@ -12,20 +12,20 @@ import { isSymmetric } from '../facts/key-spec.js';
 import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
 import { addMaterial } from '../keys/materials.js';
-import { pageMembers, readMarker } from '../keys/pages.js';
+import { paginate, readMarker } from '../keys/pages.js';
 import { changeWithReplicas, relatedKeys } from '../keys/related-keys.js';
 import {
-  civilSeconds,
+  simulatedSeconds,
   isPendingDeletion,
   isReplica,
-  type KeyFact,
-  type MaterialFact,
-  type SharedMembers,
+  type StoredKey,
+  type StoredMaterial,
+  type SharedFields,
 } from '../facts/records.js';
 import { findAuthorized } from '../access/authorize.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { enabledAt, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
-import { expirationMembers } from './keys.js';
+import { expirationFields } from './keys.js';
 
 const LIST_LIMIT = 100;
 const DEFAULT_PERIOD_DAYS = 365;
@@ -34,7 +34,7 @@ const DEFAULT_PERIOD_DAYS = 365;
 export async function rotateKeyOnDemand(
   kms: KmsContext,
   request: KmsRequest<'RotateKeyOnDemand'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const key = findRotatable(kms, request);
   if (key.origin === 'EXTERNAL') return await rotateToImported(kms, request, key);
   await rotate(kms, request, key, 'ON_DEMAND', () => {
@@ -46,10 +46,10 @@ export async function rotateKeyOnDemand(
 }
 
 /** Whether a material was imported into a key and all related keys. */
-function isImported({ facts, clock }: KmsContext, key: KeyFact, id: MaterialId): boolean {
-  const now = civilSeconds(clock);
-  return [key, ...relatedKeys(facts, key)].every((one) => {
-    const material = facts.material(one, id);
+function isImported({ records, clock }: KmsContext, key: StoredKey, id: MaterialId): boolean {
+  const now = simulatedSeconds(clock);
+  return [key, ...relatedKeys(records, key)].every((one) => {
+    const material = records.material(one, id);
     return material !== undefined && isUsable(material, now);
   });
 }
@@ -58,28 +58,28 @@ function isImported({ facts, clock }: KmsContext, key: KeyFact, id: MaterialId):
 async function rotateToImported(
   kms: KmsContext,
   { call }: KmsRequest<'RotateKeyOnDemand'>,
-  key: KeyFact,
-): Promise<Answer> {
-  const now = civilSeconds(kms.clock);
-  const next = kms.facts
+  key: StoredKey,
+): Promise<KmsResponse> {
+  const now = simulatedSeconds(kms.clock);
+  const next = kms.records
     .materials(key)
     .find((material) => material.imported?.isPending && isImported(kms, key, material.id));
   if (!next) {
-    const sentence = `No available key material pending rotation for the key: ${key.arn}.`;
-    throw new KeyspanError('KMSInvalidStateException', sentence);
+    const message = `No available key material pending rotation for the key: ${key.arn}.`;
+    throw new KeyspanError('KMSInvalidStateException', message);
   }
   const changes = { currentMaterial: next.id, onDemandRotations: key.onDemandRotations + 1 };
-  const parts = [key, ...relatedKeys(kms.facts, key)].map((one) => {
-    const material = kms.facts.material(one, next.id);
+  const parts = [key, ...relatedKeys(kms.records, key)].map((one) => {
+    const material = kms.records.material(one, next.id);
     assert(material, 'related keys have the same materials');
     const { isPending: _, ...imported } = material.imported ?? {};
     const to = { ...material, imported, rotation: { date: now, type: 'ON_DEMAND' } } as const;
     return changeMaterialPart(kms, one, { id: next.id, to }, changes);
   });
-  const answer = { KeyId: key.arn };
-  await kms.facts.change(call, joinParts(...parts), answer);
+  const response = { KeyId: key.arn };
+  await kms.records.change(call, joinParts(...parts), response);
   auditRotation(kms, key, 'ON_DEMAND', [key.currentMaterial, next.id]);
-  return answer;
+  return response;
 }
 
 /**
@@ -91,18 +91,18 @@ async function rotateToImported(
 async function rotate(
   kms: KmsContext,
   request: Pick<KmsRequest, 'call'>,
-  key: KeyFact,
+  key: StoredKey,
   type: 'AUTOMATIC' | 'ON_DEMAND',
-  change: () => { readonly now: KeyFact; readonly changes: Partial<SharedMembers> },
+  change: () => { readonly now: StoredKey; readonly changes: Partial<SharedFields> },
 ): Promise<void> {
   let materials: readonly [MaterialId?, MaterialId?] = [];
   await addMaterial(kms, request, key, ({ id }) => {
     const { now, changes } = change();
     materials = [now.currentMaterial, id];
     return {
-      rotation: { date: civilSeconds(kms.clock), type },
+      rotation: { date: simulatedSeconds(kms.clock), type },
       part: joinParts(
-        changeWithReplicas(kms.facts, now, { ...changes, currentMaterial: id }),
+        changeWithReplicas(kms.records, now, { ...changes, currentMaterial: id }),
         completionPart(request.call, { KeyId: key.arn }),
       ),
     };
@@ -112,7 +112,7 @@ async function rotate(
 
 function auditRotation(
   { events }: KmsContext,
-  key: KeyFact,
+  key: StoredKey,
   type: 'AUTOMATIC' | 'ON_DEMAND',
   [previous, current]: readonly [MaterialId?, MaterialId?],
 ): void {
@@ -126,7 +126,7 @@ function auditRotation(
   events.serviceEvent({ action: 'RotateKey', key, details });
 }
 
-function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>): KeyFact {
+function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>): StoredKey {
   const key = findAuthorized(kms, request);
   requireState(key, request.action);
   if (!isSymmetric(key)) {
@@ -144,10 +144,10 @@ function findRotatable(kms: KmsContext, request: KmsRequest<'RotateKeyOnDemand'>
 }
 
 /** @throws UnsupportedOperationException */
-function requireAutomaticRotation(key: KeyFact): void {
+function requireAutomaticRotation(key: StoredKey): void {
   if (!isSymmetric(key)) {
-    const sentence = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
-    throw new KeyspanError('UnsupportedOperationException', sentence);
+    const message = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
+    throw new KeyspanError('UnsupportedOperationException', message);
   }
   requireOrigin(key, 'AWS_KMS');
 }
@@ -156,19 +156,19 @@ function requireAutomaticRotation(key: KeyFact): void {
  * Rotation is a shared property of multi-Region keys.
  * @throws UnsupportedOperationException
  */
-function refuseReplica(key: KeyFact, action: string): void {
+function refuseReplica(key: StoredKey, action: string): void {
   if (!isReplica(key)) return;
-  const sentence = `${key.arn} is a multi-region replica key which is not valid for ${action}.`;
-  throw new KeyspanError('UnsupportedOperationException', sentence);
+  const message = `${key.arn} is a multi-region replica key which is not valid for ${action}.`;
+  throw new KeyspanError('UnsupportedOperationException', message);
 }
 
 /** The period starts now, even if rotation was enabled before. */
 export async function enableKeyRotation(
   kms: KmsContext,
   request: KmsRequest<'EnableKeyRotation'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { RotationPeriodInDays = DEFAULT_PERIOD_DAYS } = request.params;
-  const rotation = enabledAt(civilSeconds(kms.clock), RotationPeriodInDays);
+  const rotation = enabledAt(simulatedSeconds(kms.clock), RotationPeriodInDays);
   const period = ['kms:RotationPeriodInDays', [String(RotationPeriodInDays)]] as const;
   return changeRotation(kms, request, rotation, { keys: () => [period] });
 }
@@ -176,20 +176,20 @@ export async function enableKeyRotation(
 export const disableKeyRotation = (
   kms: KmsContext,
   request: KmsRequest<'DisableKeyRotation'>,
-): Promise<Answer> => changeRotation(kms, request, undefined);
+): Promise<KmsResponse> => changeRotation(kms, request, undefined);
 
 async function changeRotation(
   kms: KmsContext,
   request: KmsRequest<'EnableKeyRotation' | 'DisableKeyRotation'>,
   rotation: Rotation | undefined,
   details?: AccessDetails,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const key = findAuthorized(kms, request, details);
   requireAutomaticRotation(key);
   refuseReplica(key, request.action);
   requireState(key, request.action);
   if (!rotation && !key.rotation) return {};
-  await kms.facts.change(request.call, changeWithReplicas(kms.facts, key, { rotation }));
+  await kms.records.change(request.call, changeWithReplicas(kms.records, key, { rotation }));
   return {};
 }
 
@@ -200,7 +200,7 @@ async function changeRotation(
 export async function getKeyRotationStatus(
   kms: KmsContext,
   request: KmsRequest<'GetKeyRotationStatus'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const key = findAuthorized(kms, request);
   // an imported key has a status while it has material that can be rotated on demand
   const isRotatableImport =
@@ -222,8 +222,8 @@ export async function getKeyRotationStatus(
  * @throws the errors of the vault and the store; StoreConflict if the key changed in the meantime
  */
 export async function rotateDueKey(kms: KmsContext, due: DueKey, call: Call): Promise<void> {
-  const find = (): KeyFact | undefined => {
-    const key = kms.facts.key(due.account, due.region, due.id);
+  const find = (): StoredKey | undefined => {
+    const key = kms.records.key(due.account, due.region, due.id);
     return key && duePath(key) === due.path ? key : undefined;
   };
   const key = find();
@@ -231,39 +231,39 @@ export async function rotateDueKey(kms: KmsContext, due: DueKey, call: Call): Pr
   await rotate(kms, { call }, key, 'AUTOMATIC', () => {
     const now = find();
     if (!now?.rotation) throw new KeyspanError('StoreConflict');
-    return { now, changes: { rotation: rotatedAt(civilSeconds(kms.clock), now.rotation) } };
+    return { now, changes: { rotation: rotatedAt(simulatedSeconds(kms.clock), now.rotation) } };
   });
 }
 
 export async function listKeyRotations(
   kms: KmsContext,
   request: KmsRequest<'ListKeyRotations'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { IncludeKeyMaterial, Limit = LIST_LIMIT, Marker } = request.params;
   const key = findAuthorized(kms, request);
   const after = readMarker(Marker);
-  const all = kms.facts.materials(key);
+  const all = kms.records.materials(key);
   const begin = after === undefined ? 0 : all.findIndex((material) => material.id === after) + 1;
   if (after !== undefined && begin === 0) throw new KeyspanError('InvalidMarkerException');
   const includesFirst = IncludeKeyMaterial === 'ALL_KEY_MATERIAL';
   const found = all.slice(begin).filter((material) => includesFirst || material.rotation);
-  const { items, members } = pageMembers(found, Limit, (material) => material.id);
-  return { Rotations: items.map((material) => entryOf(kms, key, material)), ...members };
+  const { items, fields } = paginate(found, Limit, (material) => material.id);
+  return { Rotations: items.map((material) => toListEntry(kms, key, material)), ...fields };
 }
 
 /** KMS API, RotationsListEntry. A key's first material has no rotation. */
-function entryOf(kms: KmsContext, key: KeyFact, material: MaterialFact): Answer {
+function toListEntry(kms: KmsContext, key: StoredKey, material: StoredMaterial): KmsResponse {
   const { rotation, imported } = material;
   return {
     KeyId: key.arn,
     KeyMaterialId: material.id,
     KeyMaterialState: materialState(kms, key, material),
-    ...(imported && isSymmetric(key) && importMembers(material, civilSeconds(kms.clock))),
+    ...(imported && isSymmetric(key) && importFields(material, simulatedSeconds(kms.clock))),
     ...(rotation && { RotationDate: rotation.date, RotationType: rotation.type }),
   };
 }
 
-function materialState(kms: KmsContext, key: KeyFact, { id, imported }: MaterialFact): string {
+function materialState(kms: KmsContext, key: StoredKey, { id, imported }: StoredMaterial): string {
   if (imported?.isPending) {
     const isEverywhere = !key.multiRegion || isImported(kms, key, id);
     return isEverywhere ? 'PENDING_ROTATION' : 'PENDING_MULTI_REGION_IMPORT_AND_ROTATION';
@@ -271,12 +271,12 @@ function materialState(kms: KmsContext, key: KeyFact, { id, imported }: Material
   return id === key.currentMaterial ? 'CURRENT' : 'NON_CURRENT';
 }
 
-function importMembers(material: MaterialFact, nowSeconds: number): Answer {
+function importFields(material: StoredMaterial, nowSeconds: number): KmsResponse {
   const { description, validTo } = material.imported ?? {};
-  const isThere = isUsable(material, nowSeconds);
+  const isPresent = isUsable(material, nowSeconds);
   return {
-    ImportState: isThere ? 'IMPORTED' : 'PENDING_IMPORT',
+    ImportState: isPresent ? 'IMPORTED' : 'PENDING_IMPORT',
     ...(description !== undefined && { KeyMaterialDescription: description }),
-    ...(isThere && expirationMembers({ validTo })),
+    ...(isPresent && expirationFields({ validTo })),
   };
 }

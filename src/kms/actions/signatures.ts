@@ -5,18 +5,18 @@ import { EC_CURVES } from '../../core/spki.js';
 import type { EcSpec, SignInput } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
-import type { KeyFact } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { signInput } from '../facts/signing.js';
-import { pairsOf } from '../keys/encryption.js';
+import { requirePairVault } from '../keys/encryption.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
-import { currentMaterial, vaultOf, type HeldMaterial } from '../keys/materials.js';
+import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
 
-export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<Answer> {
+export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<KmsResponse> {
   const { key, material, input } = signingKey(kms, request);
-  const vault = pairsOf(vaultOf(kms, material));
+  const vault = requirePairVault(getVault(kms, material));
   const signature = await vault.sign(material.hsmKey, input, request.call);
   if (request.params.DryRun) throw dryRun();
   request.used = key;
@@ -27,11 +27,11 @@ export async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promis
   };
 }
 
-export async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Promise<Answer> {
+export async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Promise<KmsResponse> {
   const { key, material, input } = signingKey(kms, request);
   const { params, call } = request;
   const signature = rawSignature(key, input, params.Signature);
-  const vault = pairsOf(vaultOf(kms, material));
+  const vault = requirePairVault(getVault(kms, material));
   const isValid = signature && (await vault.verify(material.hsmKey, { ...input, signature }, call));
   // AWS returns no message here
   if (!isValid) throw new KeyspanError('KMSInvalidSignatureException', '');
@@ -41,14 +41,14 @@ export async function verify(kms: KmsContext, request: KmsRequest<'Verify'>): Pr
 }
 
 interface SigningKey {
-  readonly key: KeyFact;
+  readonly key: StoredKey;
   readonly material: HeldMaterial;
   readonly input: SignInput;
 }
 
 function signingKey(kms: KmsContext, request: KmsRequest<'Sign' | 'Verify'>): SigningKey {
   const { params, action } = request;
-  const { key, alias } = findKey(kms.facts, request, params.KeyId);
+  const { key, alias } = findKey(kms.records, request, params.KeyId);
   authorizeKey(kms, request, key, { alias, keys: () => conditionKeys(params) });
   requireUse(key, action, 'SIGN_VERIFY', params.SigningAlgorithm);
   return { key, material: currentMaterial(kms, key), input: signInput(key, params) };
@@ -64,7 +64,7 @@ const conditionKeys = (params: KmsParams<'Sign'>): [string, string[]][] => [
  * signature, which is therefore invalid.
  */
 function rawSignature(
-  { spec }: KeyFact,
+  { spec }: StoredKey,
   { scheme }: SignInput,
   signature: Uint8Array,
 ): Uint8Array | undefined {

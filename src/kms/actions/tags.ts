@@ -5,9 +5,9 @@ import type { AccessDetails } from '../access/access-context.js';
 import { requireState } from '../keys/key.js';
 import { changeKey } from '../keys/key-change.js';
 import { pageByName } from '../keys/pages.js';
-import type { KeyFact, Tag } from '../facts/records.js';
+import type { StoredKey, Tag } from '../facts/records.js';
 import { findAuthorized } from '../access/authorize.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 
 const LIST_LIMIT = 50;
 
@@ -37,7 +37,7 @@ function findTagged(
   kms: KmsContext,
   request: KmsRequest<'TagResource' | 'UntagResource'>,
   details: AccessDetails,
-): KeyFact {
+): StoredKey {
   const key = findAuthorized(kms, request, details);
   requireState(key, request.action);
   return key;
@@ -47,7 +47,7 @@ function findTagged(
 export async function tagResource(
   kms: KmsContext,
   request: KmsRequest<'TagResource'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const key = findTagged(kms, request, { requestTags: requestTags(request.params.Tags) });
   const given = readTags(request.params.Tags);
   const named = new Set(given.map((tag) => tag.key));
@@ -61,7 +61,7 @@ export async function tagResource(
 export async function untagResource(
   kms: KmsContext,
   request: KmsRequest<'UntagResource'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { TagKeys } = request.params;
   const key = findTagged(kms, request, { keys: () => [['aws:TagKeys', TagKeys]] });
   const named = new Set(TagKeys);
@@ -75,12 +75,12 @@ export async function untagResource(
 export async function listResourceTags(
   kms: KmsContext,
   request: KmsRequest<'ListResourceTags'>,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const { Limit = LIST_LIMIT, Marker } = request.params;
   const key = findAuthorized(kms, request);
   const sorted = key.tags.toSorted((a, b) => (a.key < b.key ? -1 : 1));
-  const { items, members } = pageByName(sorted, { Limit, Marker }, (tag) => tag.key);
-  return { Tags: items.map((tag) => ({ TagKey: tag.key, TagValue: tag.value })), ...members };
+  const { items, fields } = pageByName(sorted, { Limit, Marker }, (tag) => tag.key);
+  return { Tags: items.map((tag) => ({ TagKey: tag.key, TagValue: tag.value })), ...fields };
 }
 
-const refused = (sentence: string): KeyspanError => new KeyspanError('TagException', sentence);
+const refused = (message: string): KeyspanError => new KeyspanError('TagException', message);

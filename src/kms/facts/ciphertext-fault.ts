@@ -3,7 +3,7 @@ import { asBuffer } from '../../core/bytes.js';
 import type { ErrorCode } from '../../core/errors.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { parseCiphertext, type EncryptionContext } from './ciphertext.js';
-import type { Facts } from './facts.js';
+import type { RecordCache } from './facts.js';
 import type { KmsRequest } from './request.js';
 
 /**
@@ -25,13 +25,13 @@ const FILE = 'KEYSPANENV';
 export function ciphertextFault(
   code: ErrorCode,
   request: KmsRequest,
-  facts: Pick<Facts, 'accountOfKey' | 'key'>,
+  records: Pick<RecordCache, 'findKeyAccount' | 'key'>,
 ): string | undefined {
-  const { blob, context } = sourceOf(request);
+  const { blob, context } = getDecryptionInput(request);
   if (!blob) return undefined;
   const ciphertext = parseCiphertext(blob);
   if (code === 'InvalidCiphertextException') {
-    if (!ciphertext) return foreignFault(asBuffer(blob));
+    if (!ciphertext) return diagnoseUnknownFormat(asBuffer(blob));
     if (wasConvertedToText(blob))
       return 'the ciphertext is damaged: its bytes were converted to text';
     const names = context && context.size > 0 ? [...context.keys()].join(', ') : 'none';
@@ -42,8 +42,8 @@ export function ciphertextFault(
     return `the ciphertext belongs to the key ${ciphertext.keyId}`;
   if (code !== 'AccessDeniedException') return undefined;
   const { keyId } = ciphertext;
-  const account = facts.accountOfKey(keyId);
-  const isHere = account !== undefined && facts.key(account, request.caller.region, keyId);
+  const account = records.findKeyAccount(keyId);
+  const isHere = account !== undefined && records.key(account, request.caller.region, keyId);
   return isHere ? undefined : `the ciphertext refers to an unknown key: ${keyId}`;
 }
 
@@ -53,7 +53,7 @@ interface DecryptionInput {
 }
 
 /** The ciphertext and context that a request decrypts. */
-function sourceOf({ action, params }: KmsRequest): DecryptionInput {
+function getDecryptionInput({ action, params }: KmsRequest): DecryptionInput {
   if (action === 'Decrypt') {
     const { CiphertextBlob: blob, EncryptionContext: context } = params as KmsParams<'Decrypt'>;
     return { blob, context };
@@ -63,7 +63,7 @@ function sourceOf({ action, params }: KmsRequest): DecryptionInput {
   return { blob, context: SourceEncryptionContext };
 }
 
-function foreignFault(blob: Buffer): string {
+function diagnoseUnknownFormat(blob: Buffer): string {
   const text = blob.toString('latin1');
   if (text.startsWith(FILE)) {
     return 'this is a file from `keyspan encrypt`: use `keyspan decrypt`';

@@ -16,8 +16,12 @@ import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { Sealer } from '../../store/sealed.js';
 import { unsupported } from './key-spec.js';
-import { changeKeyStorePart, type KeyStoreFact, type KeyStoreRecord } from './key-store-records.js';
-import type { Facts } from './facts.js';
+import {
+  changeKeyStorePart,
+  type StoredKeyStore,
+  type KeyStoreRecord,
+} from './key-store-records.js';
+import type { RecordCache } from './facts.js';
 
 /** Estimates of how long AWS takes, in milliseconds. They are multiplied by the time scale. */
 const STEP_TIMES_MS = { connect: 300_000, disconnect: 60_000 } as const;
@@ -36,7 +40,7 @@ export type KeyStoreStep =
   | 'key-store.deleted';
 
 export interface ConnectionsOptions {
-  readonly facts: Facts;
+  readonly records: RecordCache;
   readonly clock: Clock;
   readonly sealer: Sealer;
   readonly log: Logger;
@@ -59,7 +63,7 @@ export class Connections implements AsyncDisposable {
   readonly #options: ConnectionsOptions;
   readonly #vaults = new Map<string, Vault>();
   /** serializes connection attempts per key store, and changes across all key stores */
-  readonly #turns = new KeyedMutex();
+  readonly #mutex = new KeyedMutex();
   readonly #work = new Set<Promise<void>>();
   readonly #closing = new AbortController();
 
@@ -71,7 +75,7 @@ export class Connections implements AsyncDisposable {
    * Reconnects the key stores that were connected, and resumes those that were still connecting.
    */
   start(): void {
-    for (const store of this.#options.facts.keyStores()) {
+    for (const store of this.#options.records.keyStores()) {
       if (store.connection === 'CONNECTING') this.begin(store.id, store);
       if (store.connection === 'CONNECTED') this.#resume(store);
     }
@@ -98,17 +102,17 @@ export class Connections implements AsyncDisposable {
   }
 
   /** Runs changes that depend on other key stores one at a time. */
-  inTurn<T>(change: () => Promise<T>): Promise<T> {
-    return this.#turns.run('', change);
+  runExclusive<T>(change: () => Promise<T>): Promise<T> {
+    return this.#mutex.run('', change);
   }
 
   /** The simulated time at which a step that begins now will complete. */
   dueMs(step: keyof typeof STEP_TIMES_MS): number {
     const { clock, timeScale } = this.#options;
-    return clock.civil() + STEP_TIMES_MS[step] * timeScale;
+    return clock.simulated() + STEP_TIMES_MS[step] * timeScale;
   }
 
-  seal(secret: Uint8Array, { path }: Pick<KeyStoreFact, 'path'>): Uint8Array {
+  seal(secret: Uint8Array, { path }: Pick<StoredKeyStore, 'path'>): Uint8Array {
     return this.#options.sealer.seal(secret, path);
   }
 
@@ -116,13 +120,13 @@ export class Connections implements AsyncDisposable {
    * Decrypts a key store's secrets, the current one first. The caller wipes them.
    * @throws StoreCorrupt
    */
-  secretsOf({ secrets, path }: Pick<KeyStoreFact, 'secrets' | 'path'>): Uint8Array[] {
+  decryptSecrets({ secrets, path }: Pick<StoredKeyStore, 'secrets' | 'path'>): Uint8Array[] {
     return secrets.map((sealed) => this.#options.sealer.open(sealed, path));
   }
 
   /** Connects a store in the background. */
-  begin(id: KeyStoreId, place: Pick<KeyStoreFact, 'account' | 'region'>): void {
-    const work = this.#turns
+  begin(id: KeyStoreId, place: Pick<StoredKeyStore, 'account' | 'region'>): void {
+    const work = this.#mutex
       .run(id, () => this.#connect(id, place))
       .catch((error: unknown) => {
         this.#options.log.error(
@@ -135,22 +139,22 @@ export class Connections implements AsyncDisposable {
   }
 
   /** Closes a key store's connection, if it has one. */
-  end({ id, place }: Pick<KeyStoreFact, 'id' | 'place'>): void {
+  end({ id, place }: Pick<StoredKeyStore, 'id' | 'place'>): void {
     const vault = this.#vaults.get(id);
     this.#vaults.delete(id);
     if (vault) this.connector(place.type).disconnect(vault);
   }
 
   /** Applies changed settings to a connected key store. */
-  renew({ account, region, id }: Pick<KeyStoreFact, 'account' | 'region' | 'id'>): void {
-    const store = this.#options.facts.keyStore(account, region, id);
+  renew({ account, region, id }: Pick<StoredKeyStore, 'account' | 'region' | 'id'>): void {
+    const store = this.#options.records.keyStore(account, region, id);
     if (store?.connection !== 'CONNECTED') return;
     this.end(store);
     this.#resume(store);
   }
 
-  #resume(store: KeyStoreFact): void {
-    const secrets = this.secretsOf(store);
+  #resume(store: StoredKeyStore): void {
+    const secrets = this.decryptSecrets(store);
     try {
       const [secret = new Uint8Array()] = secrets;
       this.#vaults.set(store.id, this.connector(store.place.type).resume(store, secret));
@@ -161,9 +165,9 @@ export class Connections implements AsyncDisposable {
     }
   }
 
-  async #connect(id: KeyStoreId, place: Pick<KeyStoreFact, 'account' | 'region'>): Promise<void> {
-    const current = (): KeyStoreFact | undefined => {
-      const store = this.#options.facts.keyStore(place.account, place.region, id);
+  async #connect(id: KeyStoreId, place: Pick<StoredKeyStore, 'account' | 'region'>): Promise<void> {
+    const current = (): StoredKeyStore | undefined => {
+      const store = this.#options.records.keyStore(place.account, place.region, id);
       return store?.connection === 'CONNECTING' ? store : undefined;
     };
     if (!(await this.#waitUntilDue(current))) return;
@@ -183,8 +187,8 @@ export class Connections implements AsyncDisposable {
     }
   }
 
-  async #open(store: KeyStoreFact, current: () => KeyStoreFact | undefined): Promise<Vault> {
-    const known = this.secretsOf(store);
+  async #open(store: StoredKeyStore, current: () => StoredKeyStore | undefined): Promise<Vault> {
+    const known = this.decryptSecrets(store);
     const replace: KeyStoreSecrets['replace'] = async (secret) => {
       const sealed = this.seal(secret, store);
       const kept = ({ secrets }: KeyStoreRecord): Partial<KeyStoreRecord> => ({
@@ -205,18 +209,18 @@ export class Connections implements AsyncDisposable {
    * @returns whether it was changed
    */
   async #change(
-    current: () => KeyStoreFact | undefined,
+    current: () => StoredKeyStore | undefined,
     change: (store: KeyStoreRecord) => Partial<KeyStoreRecord>,
   ): Promise<boolean> {
-    const { facts } = this.#options;
+    const { records } = this.#options;
     for (let attempt = 1; ; attempt += 1) {
       const deadline = deadlineIn(LIMITS.request_timeout_ms);
-      await facts.catchUp(deadline);
+      await records.catchUp(deadline);
       const store = current();
       if (!store) return false;
       try {
-        const revision = await facts.commit(changeKeyStorePart(store, change(store)));
-        await facts.waitFor(revision, deadline);
+        const revision = await records.commit(changeKeyStorePart(store, change(store)));
+        await records.waitFor(revision, deadline);
         return true;
       } catch (error) {
         const isConflict = isKeyspanError(error, 'StoreConflict');
@@ -226,12 +230,12 @@ export class Connections implements AsyncDisposable {
   }
 
   /** @returns false if the daemon is stopping or the key store is no longer connecting */
-  async #waitUntilDue(current: () => KeyStoreFact | undefined): Promise<boolean> {
+  async #waitUntilDue(current: () => StoredKeyStore | undefined): Promise<boolean> {
     const { signal } = this.#closing;
     for (;;) {
       const store = current();
       if (!store || signal.aborted) return false;
-      const leftMs = (store.dueMs ?? 0) - this.#options.clock.civil();
+      const leftMs = (store.dueMs ?? 0) - this.#options.clock.simulated();
       if (leftMs <= 0 && this.#options.isStarted?.() !== false) return true;
       await pause(leftMs > 0 ? Math.min(leftMs, POLL_MS) : START_POLL_MS, signal);
     }

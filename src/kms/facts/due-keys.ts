@@ -3,11 +3,11 @@ import { isHsmKeyId, isKmsKeyId, type HsmKeyId, type KmsKeyId } from '../../core
 import type { RsaSpec } from '../../core/vault.js';
 import { object, oneOf } from '../../protocol/form.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { Snapshot } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/snapshot.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
-import { civilMs, encodeKey, isReplica, type KeyFact, type KeyRecord } from './records.js';
-import type { WrappingKey, WrappingKeyPlace } from './wrapping-key-records.js';
+import { simulatedMs, encodeKey, isReplica, type StoredKey, type KeyRecord } from './records.js';
+import type { WrappingKey, WrappingKeyLocation } from './wrapping-key-records.js';
 
 /**
  * The index of keys that are due for deletion, expiry or rotation, sorted by date. Every commit
@@ -28,7 +28,7 @@ export interface DueKey {
 }
 
 /** A wrapping key that must be destroyed. */
-export interface DueWrappingKey extends WrappingKeyPlace {
+export interface DueWrappingKey extends WrappingKeyLocation {
   readonly path: string;
   readonly atMs: number;
   readonly hsmKey: HsmKeyId;
@@ -48,7 +48,7 @@ type ScheduledKey = Pick<
  */
 export function dueAtMs(key: ScheduledKey): number | undefined {
   const dates = [scheduledAt(key), key.imported?.nextExpiry].filter((at) => at !== undefined);
-  return dates.length > 0 ? civilMs(Math.min(...dates)) : undefined;
+  return dates.length > 0 ? simulatedMs(Math.min(...dates)) : undefined;
 }
 
 function scheduledAt(key: ScheduledKey): number | undefined {
@@ -84,7 +84,7 @@ const pathInKeyStore = ({ keyStore, id }: KeyRecord): string | undefined =>
   keyStore && KEYSPACE.kmsKeyStoreKey(keyStore, id);
 
 /** The part of a commit that changes a key, if it is unchanged since it was read. */
-export function changeKeyPart(from: KeyFact, to: KeyRecord): CommitPart {
+export function changeKeyPart(from: StoredKey, to: KeyRecord): CommitPart {
   const [before, after] = [duePath(from), duePath(to)];
   const writes: Write[] = [{ op: 'put', key: from.path, value: encodeKey(to) }];
   if (before !== after) {
@@ -95,7 +95,7 @@ export function changeKeyPart(from: KeyFact, to: KeyRecord): CommitPart {
 }
 
 /** The part of a commit that deletes a key, if it is unchanged since it was read. */
-export function deleteKeyPart(key: KeyFact): CommitPart {
+export function deleteKeyPart(key: StoredKey): CommitPart {
   const usage = KEYSPACE.kmsUsage(key.account, key.region, key.id);
   return {
     compares: [{ key: key.path, modRevision: key.modRevision }],
@@ -103,11 +103,11 @@ export function deleteKeyPart(key: KeyFact): CommitPart {
   };
 }
 
-const wrappingKeyPath = (place: WrappingKeyPlace, key: WrappingKey): string =>
-  KEYSPACE.kmsDueWrappingKey(civilMs(key.endsAt), place.vault, place.spec, key.hsmKey);
+const wrappingKeyPath = (place: WrappingKeyLocation, key: WrappingKey): string =>
+  KEYSPACE.kmsDueWrappingKey(simulatedMs(key.endsAt), place.vault, place.spec, key.hsmKey);
 
 /** The part of a commit that schedules the destruction of a wrapping key. */
-export const putWrappingKeyPart = (place: WrappingKeyPlace, key: WrappingKey): CommitPart => ({
+export const putWrappingKeyPart = (place: WrappingKeyLocation, key: WrappingKey): CommitPart => ({
   compares: [],
   writes: [put(wrappingKeyPath(place, key))],
 });
@@ -120,9 +120,9 @@ export const removeDuePart = ({ path }: Due): CommitPart => ({
 
 /** A cache of the index that watches the store. */
 export class DueKeys implements AsyncDisposable {
-  readonly #entries: Snapshot<unknown>;
+  readonly #entries: WatchCache<unknown>;
 
-  private constructor(entries: Snapshot<unknown>) {
+  private constructor(entries: WatchCache<unknown>) {
     this.#entries = entries;
   }
 
@@ -132,7 +132,9 @@ export class DueKeys implements AsyncDisposable {
    */
   static async open(store: Store, changed: () => void): Promise<DueKeys> {
     const decode = ({ value }: { value: Uint8Array }): unknown => decodeValue(value, dueRecord);
-    return new DueKeys(await Snapshot.open(store, KEYSPACE.kmsDue, decode, { onChange: changed }));
+    return new DueKeys(
+      await WatchCache.open(store, KEYSPACE.kmsDue, decode, { onChange: changed }),
+    );
   }
 
   /**

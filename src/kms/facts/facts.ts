@@ -13,21 +13,21 @@ import {
 } from '../../core/ids.js';
 import { Quotas } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { Snapshot } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/snapshot.js';
 import type { Entry, Store } from '../../store/store.js';
 import type { ConsistencyDelay } from './consistency.js';
-import { GrantFacts, GrantIndex } from './grant-index.js';
-import type { KeyStoreFact } from './key-store-records.js';
+import { GrantReader, GrantIndex } from './grant-index.js';
+import type { StoredKeyStore } from './key-store-records.js';
 import {
-  decodeFact,
+  decodeRecord,
   isPendingDeletion,
   isReplica,
   keyAt,
-  materialPlace,
-  type AliasFact,
-  type Fact,
-  type KeyFact,
-  type MaterialFact,
+  materialScope,
+  type StoredAlias,
+  type StoredRecord,
+  type StoredKey,
+  type StoredMaterial,
 } from './records.js';
 
 /** One page of a sorted list. */
@@ -40,20 +40,20 @@ export interface PageRequest {
 /** A lookup result, valid for one revision of the cache. */
 interface Cached<T> {
   revision: number;
-  fact: T | undefined;
+  record: T | undefined;
 }
 
-interface KeyPlace {
+interface KeyLocation {
   readonly account: string;
   readonly region: string;
   /** the same multi-Region key in another region */
-  readonly next: KeyPlace | undefined;
+  readonly next: KeyLocation | undefined;
   readonly path: string;
-  readonly key: Cached<KeyFact>;
-  readonly material: Cached<MaterialFact>;
+  readonly key: Cached<StoredKey>;
+  readonly material: Cached<StoredMaterial>;
 }
 
-const emptyCache = <T>(): Cached<T> => ({ revision: -1, fact: undefined });
+const emptyCache = <T>(): Cached<T> => ({ revision: -1, record: undefined });
 
 /** An indexed key or alias. */
 type Indexed =
@@ -65,11 +65,11 @@ const GRANTS = 'kms/grant/';
 /**
  * Indexes for lookups that the store's key order does not support. They may contain deleted values.
  */
-class FactIndex {
-  readonly #places = new Map<KmsKeyId, KeyPlace>();
-  readonly #keysByPlace = new Map<string, Set<string>>();
+class RecordIndex {
+  readonly #locations = new Map<KmsKeyId, KeyLocation>();
+  readonly #keysByRegion = new Map<string, Set<string>>();
   readonly #aliasesByKey = new Map<string, Set<string>>();
-  readonly #facts = new Map<string, Indexed>();
+  readonly #entries = new Map<string, Indexed>();
   readonly grants = new GrantIndex();
 
   put(entry: Entry): void {
@@ -81,9 +81,9 @@ class FactIndex {
     this.remove(path);
     if (kind === 'key') {
       const place = `${account}/${region}`;
-      this.#facts.set(path, { kind, place });
+      this.#entries.set(path, { kind, place });
       this.#putKey(id as KmsKeyId, account, region, path);
-      addTo(this.#keysByPlace, place, path);
+      addTo(this.#keysByRegion, place, path);
     } else if (kind === 'alias') {
       this.#putAlias(entry);
     }
@@ -91,19 +91,19 @@ class FactIndex {
 
   #putKey(id: KmsKeyId, account: string, region: string, path: string): void {
     if (this.place(id, region)) return;
-    const next = this.#places.get(id);
-    const [key, material] = [emptyCache<KeyFact>(), emptyCache<MaterialFact>()];
+    const next = this.#locations.get(id);
+    const [key, material] = [emptyCache<StoredKey>(), emptyCache<StoredMaterial>()];
     // no object spread: every request reads these objects
-    this.#places.set(id, { account, region, path, next, key, material });
+    this.#locations.set(id, { account, region, path, next, key, material });
   }
 
   /** Indexes an alias by its target. An unreadable alias is skipped. */
   #putAlias(entry: Entry): void {
     try {
-      const fact = decodeFact(entry);
-      if (fact.kind !== 'alias') return;
-      this.#facts.set(entry.key, { kind: 'alias', targetPath: fact.targetPath });
-      addTo(this.#aliasesByKey, fact.targetPath, entry.key);
+      const record = decodeRecord(entry);
+      if (record.kind !== 'alias') return;
+      this.#entries.set(entry.key, { kind: 'alias', targetPath: record.targetPath });
+      addTo(this.#aliasesByKey, record.targetPath, entry.key);
     } catch (error) {
       if (!isKeyspanError(error)) throw error;
     }
@@ -111,16 +111,16 @@ class FactIndex {
 
   remove(path: string): void {
     if (path.startsWith(GRANTS)) return this.grants.remove(path);
-    const fact = this.#facts.get(path);
-    if (!fact) return;
-    this.#facts.delete(path);
-    if (fact.kind === 'key') this.#keysByPlace.get(fact.place)?.delete(path);
-    else removeFrom(this.#aliasesByKey, fact.targetPath, path);
+    const record = this.#entries.get(path);
+    if (!record) return;
+    this.#entries.delete(path);
+    if (record.kind === 'key') this.#keysByRegion.get(record.place)?.delete(path);
+    else removeFrom(this.#aliasesByKey, record.targetPath, path);
   }
 
   /** The location of the existing or deleted key with this id in a region. */
-  place(id: KmsKeyId, region: string): KeyPlace | undefined {
-    let place = this.#places.get(id);
+  place(id: KmsKeyId, region: string): KeyLocation | undefined {
+    let place = this.#locations.get(id);
     while (place && place.region !== region) place = place.next;
     return place;
   }
@@ -128,19 +128,19 @@ class FactIndex {
   /**
    * The account of the existing or deleted keys with this id. An id belongs to one account forever.
    */
-  accountOf(id: KmsKeyId): string | undefined {
-    return this.#places.get(id)?.account;
+  findAccount(id: KmsKeyId): string | undefined {
+    return this.#locations.get(id)?.account;
   }
 
   keyCount(account: string, region: string): number {
-    return this.#keysByPlace.get(`${account}/${region}`)?.size ?? 0;
+    return this.#keysByRegion.get(`${account}/${region}`)?.size ?? 0;
   }
 
   hasKey(path: string): boolean {
-    return this.#facts.has(path);
+    return this.#entries.has(path);
   }
 
-  aliasPaths(key: KeyFact): string[] {
+  aliasPaths(key: StoredKey): string[] {
     return [...(this.#aliasesByKey.get(key.path) ?? [])].sort();
   }
 }
@@ -161,34 +161,34 @@ function removeFrom(sets: Map<string, Set<string>>, name: string, member: string
  * KMS's records in the store. Reads are synchronous, from a cache that watches the store. Writes
  * are commits.
  */
-export class Facts implements AsyncDisposable {
+export class RecordCache implements AsyncDisposable {
   readonly #store: Store;
-  readonly #snapshot: Snapshot<Fact>;
-  readonly #index: FactIndex;
+  readonly #cache: WatchCache<StoredRecord>;
+  readonly #index: RecordIndex;
   readonly #clock: Clock;
   readonly #delay: ConsistencyDelay<Entry> | undefined;
-  readonly grants: GrantFacts;
+  readonly grants: GrantReader;
   /** limits the number of keys, aliases and grants */
   readonly quotas: Quotas;
 
   private constructor(
     store: Store,
     clock: Clock,
-    snapshot: Snapshot<Fact>,
-    index: FactIndex,
+    cache: WatchCache<StoredRecord>,
+    index: RecordIndex,
     delay: ConsistencyDelay<Entry> | undefined,
   ) {
     this.#store = store;
     this.#clock = clock;
     this.#delay = delay;
-    this.#snapshot = snapshot;
+    this.#cache = cache;
     this.#index = index;
-    this.quotas = new Quotas(store, KEYSPACE.kmsQuotas, (revision) => snapshot.waitFor(revision));
-    this.grants = new GrantFacts(
+    this.quotas = new Quotas(store, KEYSPACE.kmsQuotas, (revision) => cache.waitFor(revision));
+    this.grants = new GrantReader(
       index.grants,
-      (path) => this.#fact(path, 'grant'),
+      (path) => this.#getRecord(path, 'grant'),
       (prefix, page) =>
-        this.#page(prefix, page).flatMap((fact) => (fact.kind === 'grant' ? [fact] : [])),
+        this.#page(prefix, page).flatMap((record) => (record.kind === 'grant' ? [record] : [])),
     );
   }
 
@@ -196,10 +196,14 @@ export class Facts implements AsyncDisposable {
    * @param delay delays changes to policies and aliases
    * @throws StoreClosed, StoreFailed
    */
-  static async open(store: Store, clock: Clock, delay?: ConsistencyDelay<Entry>): Promise<Facts> {
-    const index = new FactIndex();
-    const opened: { snapshot?: Snapshot<Fact> } = {};
-    opened.snapshot = await Snapshot.open(store, KEYSPACE.kms, decodeFact, {
+  static async open(
+    store: Store,
+    clock: Clock,
+    delay?: ConsistencyDelay<Entry>,
+  ): Promise<RecordCache> {
+    const index = new RecordIndex();
+    const opened: { snapshot?: WatchCache<StoredRecord> } = {};
+    opened.snapshot = await WatchCache.open(store, KEYSPACE.kms, decodeRecord, {
       onEntry: (entry) => {
         index.put(entry);
         if (delay) recordChange(delay, entry, { isFirst: !opened.snapshot });
@@ -212,131 +216,131 @@ export class Facts implements AsyncDisposable {
         }
       },
     });
-    return new Facts(store, clock, opened.snapshot, index, delay);
+    return new RecordCache(store, clock, opened.snapshot, index, delay);
   }
 
   /** Finds a key that exists at the current simulated time. */
-  key(account: string, region: string, id: KmsKeyId): KeyFact | undefined {
+  key(account: string, region: string, id: KmsKeyId): StoredKey | undefined {
     return this.#present(this.storedKey(account, region, id));
   }
 
   /** Like `key`, but includes keys that are past their deletion date and not yet removed. */
-  storedKey(account: string, region: string, id: KmsKeyId): KeyFact | undefined {
+  storedKey(account: string, region: string, id: KmsKeyId): StoredKey | undefined {
     const place = this.#index.place(id, region);
-    const fact =
+    const record =
       place?.account === account
         ? this.#cached(place.key, place.path, 'key')
-        : this.#fact(KEYSPACE.kmsKey(account, region, id), 'key');
-    return fact && this.#delay ? inForce(fact, this.#delay) : fact;
+        : this.#getRecord(KEYSPACE.kmsKey(account, region, id), 'key');
+    return record && this.#delay ? inForce(record, this.#delay) : record;
   }
 
-  alias(account: string, region: string, name: string): AliasFact | undefined {
-    return this.#fact(KEYSPACE.kmsAlias(account, region, name), 'alias');
+  alias(account: string, region: string, name: string): StoredAlias | undefined {
+    return this.#getRecord(KEYSPACE.kmsAlias(account, region, name), 'alias');
   }
 
   /** The alias version that is in effect. */
-  effectiveAlias(account: string, region: string, name: string): AliasFact | undefined {
+  effectiveAlias(account: string, region: string, name: string): StoredAlias | undefined {
     const path = KEYSPACE.kmsAlias(account, region, name);
-    if (!this.#delay?.isPending(path)) return this.#fact(path, 'alias');
+    if (!this.#delay?.isPending(path)) return this.#getRecord(path, 'alias');
     const entry = this.#delay.inForce(path);
-    const fact = entry && decodeFact(entry);
-    return fact?.kind === 'alias' ? fact : undefined;
+    const record = entry && decodeRecord(entry);
+    return record?.kind === 'alias' ? record : undefined;
   }
 
-  targetOf(alias: AliasFact): KeyFact | undefined {
-    const fact = this.#fact(alias.targetPath, 'key');
-    return this.#present(fact && this.#delay ? inForce(fact, this.#delay) : fact);
+  findAliasTarget(alias: StoredAlias): StoredKey | undefined {
+    const record = this.#getRecord(alias.targetPath, 'key');
+    return this.#present(record && this.#delay ? inForce(record, this.#delay) : record);
   }
 
   /**
    * Returns the key as of the current simulated time. This runs for every request, so a key with no
    * deletion or expiry date costs only one comparison.
    */
-  #present(key: KeyFact | undefined): KeyFact | undefined {
+  #present(key: StoredKey | undefined): StoredKey | undefined {
     if (key === undefined || key.trueUntilMs === Infinity) return key;
-    const present = keyAt(key, this.#clock.civil());
+    const present = keyAt(key, this.#clock.simulated());
     return present?.keyStore === undefined ? present : this.#inKeyStore(present);
   }
 
   /** A key is unavailable while its key store is not connected, unless its deletion is pending. */
-  #inKeyStore(key: KeyFact): KeyFact {
-    const store = this.#fact(key.keyStorePath, 'key-store');
+  #inKeyStore(key: StoredKey): StoredKey {
+    const store = this.#getRecord(key.keyStorePath, 'key-store');
     if (store?.connection === 'CONNECTED' || isPendingDeletion(key)) return key;
     return { ...key, transition: 'Unavailable' };
   }
 
   /** A custom key store. */
-  keyStore(account: string, region: string, id: KeyStoreId): KeyStoreFact | undefined {
-    return this.#fact(KEYSPACE.kmsKeyStore(account, region, id), 'key-store');
+  keyStore(account: string, region: string, id: KeyStoreId): StoredKeyStore | undefined {
+    return this.#getRecord(KEYSPACE.kmsKeyStore(account, region, id), 'key-store');
   }
 
   /** The custom key stores of an account in a region, or all. */
-  keyStores(place?: { readonly account: string; readonly region: string }): KeyStoreFact[] {
+  keyStores(place?: { readonly account: string; readonly region: string }): StoredKeyStore[] {
     const prefix = place
       ? KEYSPACE.kmsKeyStores(place.account, place.region)
       : KEYSPACE.allKmsKeyStores;
-    return this.#snapshot
+    return this.#cache
       .entries(prefix)
       .flatMap(({ value }) => (value.kind === 'key-store' ? [value] : []));
   }
 
-  material(key: KeyFact, id: MaterialId): MaterialFact | undefined {
+  material(key: StoredKey, id: MaterialId): StoredMaterial | undefined {
     const place = id === key.currentMaterial ? this.#index.place(key.id, key.region) : undefined;
     if (place) return this.#cached(place.material, key.materialPath, 'material');
-    const path = KEYSPACE.kmsMaterial(key.account, materialPlace(key), key.id, id);
-    return this.#fact(path, 'material');
+    const path = KEYSPACE.kmsMaterial(key.account, materialScope(key), key.id, id);
+    return this.#getRecord(path, 'material');
   }
 
   /** All materials of a key, oldest first. */
-  materials(key: KeyFact): MaterialFact[] {
-    const prefix = KEYSPACE.kmsMaterials(key.account, materialPlace(key), key.id);
-    return this.#snapshot
+  materials(key: StoredKey): StoredMaterial[] {
+    const prefix = KEYSPACE.kmsMaterials(key.account, materialScope(key), key.id);
+    return this.#cache
       .entries(prefix)
       .flatMap(({ value }) => (value.kind === 'material' ? [value] : []))
       .sort((a, b) => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1));
   }
 
-  keys(account: string, region: string, page: PageRequest): KeyFact[] {
-    const keys: KeyFact[] = [];
+  keys(account: string, region: string, page: PageRequest): StoredKey[] {
+    const keys: StoredKey[] = [];
     // skips keys past their deletion date, and fills the page with later ones
     for (let { after } = page; keys.length < page.limit;) {
       const limit = page.limit - keys.length;
       const found = this.#page(KEYSPACE.kmsKeys(account, region), { after, limit });
-      for (const fact of found) {
-        if (fact.kind !== 'key') continue;
-        after = fact.id;
-        if (this.#present(fact)) keys.push(fact);
+      for (const record of found) {
+        if (record.kind !== 'key') continue;
+        after = record.id;
+        if (this.#present(record)) keys.push(record);
       }
       if (found.length < limit) break;
     }
     return keys;
   }
 
-  aliases(account: string, region: string, page: PageRequest): AliasFact[] {
-    return this.#page(KEYSPACE.kmsAliases(account, region), page).flatMap((fact) =>
-      fact.kind === 'alias' ? [fact] : [],
+  aliases(account: string, region: string, page: PageRequest): StoredAlias[] {
+    return this.#page(KEYSPACE.kmsAliases(account, region), page).flatMap((record) =>
+      record.kind === 'alias' ? [record] : [],
     );
   }
 
   /** The aliases of a key, sorted by name. */
-  aliasesOf(key: KeyFact): AliasFact[] {
+  findAliases(key: StoredKey): StoredAlias[] {
     return this.#index.aliasPaths(key).flatMap((path) => {
-      const fact = this.#snapshot.get(path)?.value;
-      return fact?.kind === 'alias' && fact.targetPath === key.path ? [fact] : [];
+      const record = this.#cache.get(path)?.value;
+      return record?.kind === 'alias' && record.targetPath === key.path ? [record] : [];
     });
   }
 
   /** The account of a key id, for ciphertexts, which do not name their account. */
-  accountOfKey(id: KmsKeyId): string | undefined {
-    return this.#index.accountOf(id);
+  findKeyAccount(id: KmsKeyId): string | undefined {
+    return this.#index.findAccount(id);
   }
 
   /**
    * Whether a key with this id exists or existed somewhere that rules out this one: in another
    * account or, unless it is a multi-Region key, in another region.
    */
-  isElsewhere({ account, region, id }: Pick<KeyFact, 'account' | 'region' | 'id'>): boolean {
-    const owner = this.#index.accountOf(id);
+  isElsewhere({ account, region, id }: Pick<StoredKey, 'account' | 'region' | 'id'>): boolean {
+    const owner = this.#index.findAccount(id);
     if (owner === undefined) return false;
     return owner !== account || !(isMultiRegionKeyId(id) || this.#index.place(id, region));
   }
@@ -381,7 +385,7 @@ export class Facts implements AsyncDisposable {
 
   /** Waits until reads include a commit. */
   async waitFor(revision: number, deadline: Deadline): Promise<void> {
-    await within(this.#snapshot.waitFor(revision), deadline, 'waiting until the change is visible');
+    await within(this.#cache.waitFor(revision), deadline, 'waiting until the change is visible');
   }
 
   /** Waits until reads include everything that is in the store now. */
@@ -391,36 +395,39 @@ export class Facts implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#snapshot[Symbol.asyncDispose]();
+    await this.#cache[Symbol.asyncDispose]();
   }
 
   /**
    * Like `#getRecord`, but memoized for one revision, because a lookup among tens of thousands of
    * paths costs more than most other steps of a request.
    */
-  #cached<K extends Fact['kind']>(
-    found: Cached<Extract<Fact, { kind: K }>>,
+  #cached<K extends StoredRecord['kind']>(
+    found: Cached<Extract<StoredRecord, { kind: K }>>,
     path: string,
     kind: K,
-  ): Extract<Fact, { kind: K }> | undefined {
-    const revision = this.#snapshot.readRevision();
+  ): Extract<StoredRecord, { kind: K }> | undefined {
+    const revision = this.#cache.readRevision();
     if (found.revision !== revision) {
-      found.fact = this.#fact(path, kind);
+      found.record = this.#getRecord(path, kind);
       found.revision = revision;
     }
-    return found.fact;
+    return found.record;
   }
 
-  #fact<K extends Fact['kind']>(path: string, kind: K): Extract<Fact, { kind: K }> | undefined {
-    const fact = this.#snapshot.get(path)?.value;
-    if (!fact) return undefined;
-    assert(fact.kind === kind, `the path belongs to a ${kind}`);
-    return fact as Extract<Fact, { kind: K }>;
+  #getRecord<K extends StoredRecord['kind']>(
+    path: string,
+    kind: K,
+  ): Extract<StoredRecord, { kind: K }> | undefined {
+    const record = this.#cache.get(path)?.value;
+    if (!record) return undefined;
+    assert(record.kind === kind, `the path belongs to a ${kind}`);
+    return record as Extract<StoredRecord, { kind: K }>;
   }
 
-  #page(prefix: string, { after, limit }: PageRequest): Fact[] {
+  #page(prefix: string, { after, limit }: PageRequest): StoredRecord[] {
     const options = after === undefined ? { limit } : { limit, after: prefix + after };
-    return this.#snapshot.entries(prefix, options).map(({ value }) => value);
+    return this.#cache.entries(prefix, options).map(({ value }) => value);
   }
 }
 
@@ -445,11 +452,11 @@ function recordChange(
  * immediately. During the delay, a new replica shows as Creating, and a key that becomes or stops
  * being the primary shows as Updating.
  */
-function inForce(key: KeyFact, delay: ConsistencyDelay<Entry>): KeyFact {
+function inForce(key: StoredKey, delay: ConsistencyDelay<Entry>): StoredKey {
   if (!delay.isPending(key.path)) return key;
   const entry = delay.inForce(key.path);
   if (!entry) return isReplica(key) ? { ...key, transition: 'Creating' } : key;
-  const former = decodeFact(entry);
+  const former = decodeRecord(entry);
   if (former.kind !== 'key') return key;
   const transition = isReplica(former) === isReplica(key) ? undefined : 'Updating';
   if (!transition && former.policy === key.policy) return key;
@@ -457,9 +464,9 @@ function inForce(key: KeyFact, delay: ConsistencyDelay<Entry>): KeyFact {
 }
 
 /** Whether a path was deleted. An unreadable entry still exists. */
-function isDeleted(snapshot: Snapshot<Fact>, path: string): boolean {
+function isDeleted(cache: WatchCache<StoredRecord>, path: string): boolean {
   try {
-    return snapshot.get(path) === undefined;
+    return cache.get(path) === undefined;
   } catch (error) {
     if (isKeyspanError(error)) return false;
     throw error;

@@ -7,11 +7,11 @@ import {
   requestIndexKeys,
   type ComparableRequest,
 } from './grant-constraints.js';
-import { decodeGrant, digestOf, type GrantFact } from './grant-records.js';
+import { decodeGrant, digestGrantTerms, type StoredGrant } from './grant-records.js';
 import { comparablePrincipal } from './grant-terms.js';
 
 /** The location of a key. */
-interface KeyPlace {
+interface KeyLocation {
   readonly account: string;
   readonly region: string;
   readonly id: KmsKeyId;
@@ -21,13 +21,13 @@ interface KeyPlace {
  * Reads the grant at a path.
  * @throws StoreCorrupt, or a store error
  */
-type Read = (path: string) => GrantFact | undefined;
+type Read = (path: string) => StoredGrant | undefined;
 
 /** Reads a page of grants under a prefix. */
 type ReadPage = (
   prefix: string,
   page: { readonly after: string | undefined; readonly limit: number },
-) => GrantFact[];
+) => StoredGrant[];
 
 /** Sets of paths by index key. Most have one path, which is stored without a set. */
 class PathIndex {
@@ -103,16 +103,16 @@ class KeyGrants {
     return this.#index;
   }
 
-  #add(grant: GrantFact): void {
-    const names = this.#namesOf(grant);
+  #add(grant: StoredGrant): void {
+    const names = this.#indexKeysFor(grant);
     for (const name of names) this.#index.add(name, grant.path);
     this.#indexed?.set(grant.path, names);
   }
 
-  #namesOf(grant: GrantFact): string[] {
+  #indexKeysFor(grant: StoredGrant): string[] {
     const { grantee: given, endedAt } = grant;
     const names: string[] = endedAt === undefined ? [] : [ENDED];
-    const digest = endedAt === undefined ? digestOf(grant) : undefined;
+    const digest = endedAt === undefined ? digestGrantTerms(grant) : undefined;
     if (digest !== undefined) names.push(byDigest(digest));
     if (given === undefined) return names;
     const grantee = comparablePrincipal(given);
@@ -138,7 +138,7 @@ class KeyGrants {
 }
 
 /** Skips unreadable grants, which allow nothing. */
-function readable(read: () => GrantFact | undefined): GrantFact | undefined {
+function readable(read: () => StoredGrant | undefined): StoredGrant | undefined {
   try {
     return read();
   } catch (error) {
@@ -147,7 +147,7 @@ function readable(read: () => GrantFact | undefined): GrantFact | undefined {
   }
 }
 
-function readAll(paths: Iterable<string>, read: Read): GrantFact[] {
+function readAll(paths: Iterable<string>, read: Read): StoredGrant[] {
   return [...paths].flatMap((path) => readable(() => read(path)) ?? []);
 }
 
@@ -179,7 +179,7 @@ export class GrantIndex {
     this.#removeFromIndex(path);
   }
 
-  of({ account, region, id }: KeyPlace): KeyGrants | undefined {
+  of({ account, region, id }: KeyLocation): KeyGrants | undefined {
     // fast path: most installations have no grants
     if (this.#keys.size === 0) return undefined;
     return this.#keys.get(KEYSPACE.kmsGrants(account, region, id));
@@ -195,7 +195,7 @@ export class GrantIndex {
     return [...this.#retirable.files.of(comparablePrincipal(principal))].sort();
   }
 
-  #indexRetirable({ retiring, path }: GrantFact): void {
+  #indexRetirable({ retiring, path }: StoredGrant): void {
     if (retiring === undefined) return;
     const principal = comparablePrincipal(retiring);
     this.#retirable?.files.add(principal, path);
@@ -211,7 +211,7 @@ export class GrantIndex {
 }
 
 /** Reads grants through the index. */
-export class GrantFacts {
+export class GrantReader {
   readonly #index: GrantIndex;
   readonly #read: Read;
   readonly #readPage: ReadPage;
@@ -223,55 +223,55 @@ export class GrantFacts {
   }
 
   /** Whether a key has grants. Called for each request that the key's policy does not allow. */
-  hasGrants(key: KeyPlace): boolean {
+  hasGrants(key: KeyLocation): boolean {
     return this.#index.of(key) !== undefined;
   }
 
   /** Finds the grant at a path, even if it was revoked or retired but not yet deleted. */
-  at(path: string): GrantFact | undefined {
+  at(path: string): StoredGrant | undefined {
     return path.startsWith('kms/grant/') ? this.#read(path) : undefined;
   }
 
   /** The number of grants that have not been revoked or retired. */
-  count(key: KeyPlace): number {
+  count(key: KeyLocation): number {
     const grants = this.#index.of(key);
     return grants ? grants.paths.size - grants.files(this.#read).size(ENDED) : 0;
   }
 
   /** Grants that may allow a request. The caller checks constraints and times. */
-  *forUse(key: KeyPlace, grantee: string, request: ComparableRequest): Iterable<GrantFact> {
+  *forUse(key: KeyLocation, grantee: string, request: ComparableRequest): Iterable<StoredGrant> {
     const files = this.#index.of(key)?.files(this.#read);
     if (!files) return;
     for (const under of requestIndexKeys(request)) {
-      yield* this.#facts(files.of(byUse(grantee, request.operation, under)));
+      yield* this.#readGrants(files.of(byUse(grantee, request.operation, under)));
     }
   }
 
   /** The grant with the same name and terms. */
-  ofDigest(key: KeyPlace, digest: string): GrantFact | undefined {
+  findByDigest(key: KeyLocation, digest: string): StoredGrant | undefined {
     const files = this.#index.of(key)?.files(this.#read);
-    for (const grant of this.#facts(files?.of(byDigest(digest)) ?? [])) {
+    for (const grant of this.#readGrants(files?.of(byDigest(digest)) ?? [])) {
       if (grant.endedAt === undefined) return grant;
     }
     return undefined;
   }
 
   /** Grants that were revoked or retired but are not deleted yet. */
-  *ended(key: KeyPlace): Iterable<GrantFact> {
+  *ended(key: KeyLocation): Iterable<StoredGrant> {
     const files = this.#index.of(key)?.files(this.#read);
-    for (const grant of this.#facts(files?.of(ENDED) ?? [])) {
+    for (const grant of this.#readGrants(files?.of(ENDED) ?? [])) {
       if (grant.endedAt !== undefined) yield grant;
     }
   }
 
   /** One page of a key's grants, sorted by id. */
-  page(key: KeyPlace, page: Parameters<ReadPage>[1]): GrantFact[] {
+  page(key: KeyLocation, page: Parameters<ReadPage>[1]): StoredGrant[] {
     if (!this.hasGrants(key)) return [];
     return this.#readPage(KEYSPACE.kmsGrants(key.account, key.region, key.id), page);
   }
 
   /** Sorted by grant id. */
-  pathsOfGrantee(key: KeyPlace, grantee: string): string[] {
+  pathsOfGrantee(key: KeyLocation, grantee: string): string[] {
     const files = this.#index.of(key)?.files(this.#read);
     return [...(files?.of(byGrantee(comparablePrincipal(grantee))) ?? [])].sort();
   }
@@ -281,7 +281,7 @@ export class GrantFacts {
     return this.#index.retirable(principal, this.#read);
   }
 
-  *#facts(paths: Iterable<string>): Iterable<GrantFact> {
+  *#readGrants(paths: Iterable<string>): Iterable<StoredGrant> {
     for (const path of paths) {
       const grant = this.#read(path);
       if (grant) yield grant;

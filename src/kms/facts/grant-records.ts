@@ -13,12 +13,12 @@ import {
   optional,
   text,
   tuple,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import { GRANT_OPERATIONS } from '../../protocol/aws/kms-members.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
-import { decodeValue, encodeValue, membersOf } from '../../store/value.js';
+import { decodeValue, encodeValue, pickFields } from '../../store/value.js';
 
 /** The stored records of grants, and their parsed versions in the cache. */
 const GRANT_VERSION = 1;
@@ -38,7 +38,7 @@ const constraints = object({
 /** simulated time in seconds since 1970 */
 const time = number;
 
-const grantMembers = {
+const grantFields = {
   v: oneOf(GRANT_VERSION),
   id: id<GrantId>(isGrantId),
   key: id<KmsKeyId>(isKmsKeyId),
@@ -60,14 +60,14 @@ const grantMembers = {
   /** when it was retired or revoked; only stored when eventual consistency is simulated */
   endedAt: optional(time),
 };
-const grantRecord = object(grantMembers);
-const GRANT_MEMBERS = Object.keys(grantMembers).filter((member) => member !== 'v');
-export type GrantRecord = Omit<FormOf<typeof grantRecord>, 'v'>;
+const grantRecord = object(grantFields);
+const GRANT_FIELDS = Object.keys(grantFields).filter((field) => field !== 'v');
+export type GrantRecord = Omit<Infer<typeof grantRecord>, 'v'>;
 
 /** What a grant allows, without its issuer and times. */
 export type GrantTerms = Omit<GrantRecord, 'id' | 'key' | 'issuer' | 'createdAt' | 'endedAt'>;
 
-export interface GrantFact extends GrantRecord {
+export interface StoredGrant extends GrantRecord {
   readonly kind: 'grant';
   readonly account: string;
   readonly region: string;
@@ -79,13 +79,13 @@ export interface GrantFact extends GrantRecord {
 
 /** Omits fields that are not part of the stored record. */
 export function encodeGrant(grant: GrantRecord): Uint8Array {
-  const record = membersOf(grant, GRANT_MEMBERS);
+  const record = pickFields(grant, GRANT_FIELDS);
   grantRecord({ v: GRANT_VERSION, ...record });
   return encodeValue(GRANT_VERSION, record);
 }
 
 /** @throws StoreCorrupt */
-export function decodeGrant(entry: Entry): GrantFact {
+export function decodeGrant(entry: Entry): StoredGrant {
   const { v: _, ...grant } = decodeValue(entry.value, grantRecord);
   const [, , account = '', region = ''] = entry.key.split('/');
   assert(isAccount(account) && isRegion(region), 'a grant path has an account and a region');
@@ -107,7 +107,7 @@ export function decodeGrant(entry: Entry): GrantFact {
  * Hashes the name and terms, which are equal for repeated requests. Undefined for a grant without a
  * name.
  */
-export function digestOf(terms: GrantTerms): string | undefined {
+export function digestGrantTerms(terms: GrantTerms): string | undefined {
   if (terms.name === undefined) return undefined;
   const { equals, subset, sourceArn } = terms.constraints;
   const sorted = (given: typeof equals): typeof equals =>
@@ -152,7 +152,7 @@ export function addGrant(at: KeyOfGrant, grant: GrantRecord): CommitPart {
 }
 
 /** The part of a commit that deletes a grant: one compare, at most two writes. */
-export function removeGrant(grant: GrantFact): CommitPart {
+export function removeGrant(grant: StoredGrant): CommitPart {
   return {
     compares: [{ key: grant.path, modRevision: grant.modRevision }],
     writes: [{ op: 'delete', key: grant.path }, ...releaseName(grant)],
@@ -163,7 +163,7 @@ export function removeGrant(grant: GrantFact): CommitPart {
  * The part of a commit that marks a grant as revoked or retired, when eventual consistency is
  * simulated.
  */
-export function endGrant(grant: GrantFact, endedAt: number): CommitPart {
+export function endGrant(grant: StoredGrant, endedAt: number): CommitPart {
   return {
     compares: [{ key: grant.path, modRevision: grant.modRevision }],
     writes: [
@@ -176,13 +176,13 @@ export function endGrant(grant: GrantFact, endedAt: number): CommitPart {
 /**
  * A revoked or retired grant has already released its name, which another grant may now be using.
  */
-function releaseName(grant: GrantFact): CommitPart['writes'] {
+function releaseName(grant: StoredGrant): CommitPart['writes'] {
   const name = grant.endedAt === undefined ? namePath(grant, grant) : undefined;
   return name === undefined ? [] : [{ op: 'delete', key: name }];
 }
 
 function namePath(at: KeyOfGrant, grant: GrantRecord): string | undefined {
-  const digest = digestOf(grant);
+  const digest = digestGrantTerms(grant);
   if (digest === undefined) return undefined;
   return KEYSPACE.kmsGrantName(at.account, at.region, grant.key, digest);
 }

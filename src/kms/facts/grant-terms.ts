@@ -10,7 +10,7 @@ import {
 import type { EncryptionContext } from './ciphertext.js';
 import type { GrantRecord, GrantTerms } from './grant-records.js';
 import { invalid } from './key-spec.js';
-import type { KeyFact } from './records.js';
+import type { StoredKey } from './records.js';
 
 type GrantParams = KmsParams<'CreateGrant'>;
 type Constraints = GrantRecord['constraints'];
@@ -83,8 +83,8 @@ export function readTerms(given: GrantParams): GrantTerms {
  */
 export function readGrantPrincipal(arn: string): string {
   if (readPrincipal(arn) || isFederatedUser(arn) || SERVICE.test(arn)) return arn;
-  const sentence = `ARN does not refer to a valid principal: ${arn}`;
-  throw new KeyspanError('InvalidArnException', sentence);
+  const message = `ARN does not refer to a valid principal: ${arn}`;
+  throw new KeyspanError('InvalidArnException', message);
 }
 
 /**
@@ -140,7 +140,7 @@ function readPairs(context: EncryptionContext = new Map()): [string, string][] {
  * @throws ValidationException
  */
 export function requireGrantable(
-  key: Pick<KeyFact, 'arn' | 'spec' | 'usage'>,
+  key: Pick<StoredKey, 'arn' | 'spec' | 'usage'>,
   { operations, constraints }: GrantTerms,
 ): void {
   const isSymmetric = key.spec === 'SYMMETRIC_DEFAULT';
@@ -157,7 +157,7 @@ export function requireGrantable(
 }
 
 /** The encryption context in a grant's constraints, for policy conditions. */
-export function contextOfTerms({ constraints }: GrantTerms): EncryptionContext | undefined {
+export function getConstraintContext({ constraints }: GrantTerms): EncryptionContext | undefined {
   const pairs = constraints.equals ?? constraints.subset;
   return pairs && new Map(pairs);
 }

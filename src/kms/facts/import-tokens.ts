@@ -1,11 +1,11 @@
 import { ERRORS, KeyspanError } from '../../core/errors.js';
 import { isHsmKeyId, type HsmKeyId } from '../../core/ids.js';
-import { id, number, object, oneOf, text, type FormOf } from '../../protocol/form.js';
+import { id, number, object, oneOf, text, type Infer } from '../../protocol/form.js';
 import { WRAPPING_ALGORITHMS } from '../../protocol/aws/kms-members.js';
 import type { Sealer } from '../../store/sealed.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import { ExplainedError } from './explained-error.js';
-import type { KeyFact } from './records.js';
+import type { StoredKey } from './records.js';
 import { SealedTokens } from './sealed-tokens.js';
 
 const VERSION = 1;
@@ -23,7 +23,7 @@ const terms = object({
 });
 
 /** The terms that GetParametersForImport set for an import into a key. */
-export type ImportTerms = Omit<FormOf<typeof terms>, 'v'>;
+export type ImportTerms = Omit<Infer<typeof terms>, 'v'>;
 
 /**
  * Import tokens. Each names the wrapping key and algorithm for one KMS key, and has an expiry time.
@@ -35,8 +35,8 @@ export class ImportTokens {
     this.#tokens = new SealedTokens(sealer, 'kms/import-token');
   }
 
-  issue(promised: ImportTerms): Uint8Array {
-    return this.#tokens.issue(encodeValue(VERSION, promised));
+  issue(importTerms: ImportTerms): Uint8Array {
+    return this.#tokens.issue(encodeValue(VERSION, importTerms));
   }
 
   /**
@@ -44,17 +44,17 @@ export class ImportTokens {
    * @throws InvalidImportTokenException if the token is invalid or for another key;
    * ExpiredImportTokenException
    */
-  read(token: Uint8Array, { path }: Pick<KeyFact, 'path'>, nowSeconds: number): ImportTerms {
+  read(token: Uint8Array, { path }: Pick<StoredKey, 'path'>, nowSeconds: number): ImportTerms {
     const content = this.#tokens.read(token);
-    const promised = content && decodeValue(content, terms);
-    if (promised?.key !== path) {
+    const importTerms = content && decodeValue(content, terms);
+    if (importTerms?.key !== path) {
       const code = 'InvalidImportTokenException';
-      const reason = promised
+      const reason = importTerms
         ? 'the import token belongs to another key'
         : 'the import token is damaged, still in base64, or from another installation';
       throw new ExplainedError(code, reason, ERRORS[code]);
     }
-    if (promised.validTo <= nowSeconds) throw new KeyspanError('ExpiredImportTokenException');
-    return promised;
+    if (importTerms.validTo <= nowSeconds) throw new KeyspanError('ExpiredImportTokenException');
+    return importTerms;
   }
 }

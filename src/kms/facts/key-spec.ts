@@ -45,7 +45,7 @@ const ALGORITHMS = {
 } as const satisfies Readonly<Record<KeySpec, Algorithms>>;
 
 /** For each usage, the KeyMetadata field that lists its algorithms. */
-const ALGORITHM_MEMBERS = {
+const ALGORITHM_FIELDS = {
   ENCRYPT_DECRYPT: 'EncryptionAlgorithms',
   SIGN_VERIFY: 'SigningAlgorithms',
   GENERATE_VERIFY_MAC: 'MacAlgorithms',
@@ -69,12 +69,12 @@ export interface KeyKind {
   readonly usage: KeyUsage;
 }
 
-const algorithmsOf = ({ spec, usage }: KeyKind): readonly string[] =>
+const getAlgorithms = ({ spec, usage }: KeyKind): readonly string[] =>
   (ALGORITHMS[spec] as Algorithms)[usage] ?? [];
 
 /** The algorithms of a key, as KeyMetadata and GetPublicKey list them. */
-export const algorithmMembers = (key: KeyKind): Readonly<Record<string, readonly string[]>> => ({
-  [ALGORITHM_MEMBERS[key.usage]]: algorithmsOf(key),
+export const algorithmFields = (key: KeyKind): Readonly<Record<string, readonly string[]>> => ({
+  [ALGORITHM_FIELDS[key.usage]]: getAlgorithms(key),
 });
 
 const PURPOSES = {
@@ -89,7 +89,7 @@ const PURPOSES = {
  * The kind of key that a vault must create for a KMS key.
  * @throws UnsupportedOperationException for a spec that Keyspan does not support
  */
-export function vaultKindOf({ spec, usage }: KeyKind): VaultKeyKind {
+export function toVaultKeyKind({ spec, usage }: KeyKind): VaultKeyKind {
   if (spec === 'SYMMETRIC_DEFAULT') return SYMMETRIC;
   if (spec === 'SM2') throw unsupported('KeySpec SM2', 'SoftHSM does not implement it');
   return { spec, purpose: PURPOSES[usage] };
@@ -114,10 +114,10 @@ export function readKeyKind(params: KmsParams<'CreateKey'>): KeyKind {
     );
   }
   const usage = params.KeyUsage ?? 'ENCRYPT_DECRYPT';
-  if (algorithmsOf({ spec, usage }).length === 0) {
+  if (getAlgorithms({ spec, usage }).length === 0) {
     throw invalid(`KeyUsage ${usage} is not compatible with KeySpec ${spec}`);
   }
-  vaultKindOf({ spec, usage });
+  toVaultKeyKind({ spec, usage });
   checkKeyStore(params, spec);
   return { spec, usage };
 }
@@ -150,7 +150,7 @@ const notInKeyStore = (what: string): KeyspanError =>
 
 /** @throws InvalidKeyUsageException when the key does not support the algorithm */
 export function requireAlgorithm(key: KeyKind, algorithm: string): void {
-  if (algorithmsOf(key).includes(algorithm)) return;
+  if (getAlgorithms(key).includes(algorithm)) return;
   throw new KeyspanError(
     'InvalidKeyUsageException',
     `Algorithm ${algorithm} is incompatible with key spec ${key.spec}.`,
@@ -159,9 +159,9 @@ export function requireAlgorithm(key: KeyKind, algorithm: string): void {
 
 /** The error for features that Keyspan does not support. */
 export const unsupported = (what: string, why?: string): KeyspanError => {
-  const sentence = `${what} is not supported by Keyspan${why ? `: ${why}` : ''}.`;
-  return new KeyspanError('UnsupportedOperationException', sentence);
+  const message = `${what} is not supported by Keyspan${why ? `: ${why}` : ''}.`;
+  return new KeyspanError('UnsupportedOperationException', message);
 };
 
-export const invalid = (sentence: string): KeyspanError =>
-  new KeyspanError('ValidationException', sentence);
+export const invalid = (message: string): KeyspanError =>
+  new KeyspanError('ValidationException', message);

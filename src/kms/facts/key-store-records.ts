@@ -4,7 +4,7 @@ import { assert } from '../../core/assert.js';
 import type { CommitPart } from '../../core/commit.js';
 import { isKeyStoreId, type KeyStoreId } from '../../core/ids.js';
 import { CONNECTION_ERRORS } from '../../core/key-stores/connection-failure.js';
-import type { KeyStore, KeyStorePlace } from '../../core/key-stores/connector.js';
+import type { KeyStore, KeyStoreLocation } from '../../core/key-stores/connector.js';
 import {
   bytes,
   id,
@@ -14,7 +14,7 @@ import {
   oneOf,
   optional,
   text,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
@@ -54,12 +54,12 @@ const record = object({
   /** encrypted; see KeyStoreSecrets */
   secrets: list(bytes({ max: 1_024 }), { min: 1, max: 2 }),
 });
-type StoredKeyStore = Omit<FormOf<typeof record>, 'v'>;
+type KeyStoreFields = Omit<Infer<typeof record>, 'v'>;
 
-export interface KeyStoreRecord extends KeyStore, Omit<StoredKeyStore, 'cloudHsm' | 'proxy'> {}
+export interface KeyStoreRecord extends KeyStore, Omit<KeyStoreFields, 'cloudHsm' | 'proxy'> {}
 export type ConnectionState = KeyStoreRecord['connection'];
 
-export interface KeyStoreFact extends KeyStoreRecord {
+export interface StoredKeyStore extends KeyStoreRecord {
   readonly kind: 'key-store';
   readonly path: string;
   readonly modRevision: number;
@@ -68,35 +68,38 @@ export interface KeyStoreFact extends KeyStoreRecord {
 /** Omits fields that are not part of the stored record. */
 export function encodeKeyStore(store: KeyStoreRecord): Uint8Array {
   const { account, region, name, createdAt, connection, dueMs, failure, secrets } = store;
-  const members = { id: store.id, account, region, name, createdAt, connection, dueMs, failure };
+  const fields = { id: store.id, account, region, name, createdAt, connection, dueMs, failure };
   const { type, ...place } = store.place;
-  const of = { [type === 'AWS_CLOUDHSM' ? 'cloudHsm' : 'proxy']: present(place) };
-  return encodeValue(VERSION, present({ ...members, ...of, secrets }));
+  const of = { [type === 'AWS_CLOUDHSM' ? 'cloudHsm' : 'proxy']: omitUndefined(place) };
+  return encodeValue(VERSION, omitUndefined({ ...fields, ...of, secrets }));
 }
 
 /** Whether two descriptions refer to the same location, ignoring undefined fields. */
-export const isSamePlace = (one: KeyStorePlace, other: KeyStorePlace): boolean =>
-  isDeepStrictEqual(present(one), present(other));
+export const isSamePlace = (one: KeyStoreLocation, other: KeyStoreLocation): boolean =>
+  isDeepStrictEqual(omitUndefined(one), omitUndefined(other));
 
 /** Drops undefined fields, so that they are not encoded. */
-const present = (members: object): object =>
-  Object.fromEntries(Object.entries(members).filter(([, value]) => value !== undefined));
+const omitUndefined = (fields: object): object =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
 /** @throws StoreCorrupt */
-export function decodeKeyStore(entry: Entry): KeyStoreFact {
+export function decodeKeyStore(entry: Entry): StoredKeyStore {
   const { v: _, cloudHsm, proxy, ...store } = decodeValue(entry.value, record);
   const path = KEYSPACE.kmsKeyStore(store.account, store.region, store.id);
   assert(path === entry.key, 'the path of a key store matches its record');
   return {
     ...store,
     kind: 'key-store',
-    place: placeOf({ cloudHsm, proxy }),
+    place: toLocation({ cloudHsm, proxy }),
     path,
     modRevision: entry.modRevision,
   };
 }
 
-function placeOf({ cloudHsm, proxy }: Pick<StoredKeyStore, 'cloudHsm' | 'proxy'>): KeyStorePlace {
+function toLocation({
+  cloudHsm,
+  proxy,
+}: Pick<KeyStoreFields, 'cloudHsm' | 'proxy'>): KeyStoreLocation {
   if (cloudHsm) return { type: 'AWS_CLOUDHSM', ...cloudHsm };
   assert(proxy, 'a key store has a cluster or a proxy');
   return { type: 'EXTERNAL_KEY_STORE', ...proxy };
@@ -120,7 +123,7 @@ export const createKeyStorePart = (store: KeyStoreRecord, path: string): CommitP
 
 /** The part of a commit that changes a key store, if it is unchanged since it was read. */
 export const changeKeyStorePart = (
-  store: KeyStoreFact,
+  store: StoredKeyStore,
   changes: Partial<KeyStoreRecord>,
 ): CommitPart => ({
   ...keyStoreUnchanged(store),
@@ -128,13 +131,13 @@ export const changeKeyStorePart = (
 });
 
 /** The part of a commit that deletes a key store, if it is unchanged since it was read. */
-export const deleteKeyStorePart = (store: KeyStoreFact): CommitPart => ({
+export const deleteKeyStorePart = (store: StoredKeyStore): CommitPart => ({
   ...keyStoreUnchanged(store),
   writes: [{ op: 'delete', key: store.path }],
 });
 
 /** The part of a commit that requires a key store to be unchanged since it was read. */
-export const keyStoreUnchanged = ({ path, modRevision }: KeyStoreFact): CommitPart => ({
+export const keyStoreUnchanged = ({ path, modRevision }: StoredKeyStore): CommitPart => ({
   compares: [{ key: path, modRevision }],
   writes: [],
 });

@@ -5,12 +5,12 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import { number, object, oneOf, text, type FormOf } from '../../protocol/form.js';
+import { number, object, oneOf, text, type Infer } from '../../protocol/form.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
-import type { Facts } from './facts.js';
-import { civilSeconds, type KeyFact, type KeyUse } from './records.js';
+import type { RecordCache } from './facts.js';
+import { simulatedSeconds, type StoredKey, type KeyUse } from './records.js';
 
 const VERSION = 1;
 const sinceRecord = object({ v: oneOf(VERSION), at: number });
@@ -25,11 +25,11 @@ const useRecord = object({
 });
 
 /** The last cryptographic operation with a key. */
-export type LastUse = Omit<FormOf<typeof useRecord>, 'v'>;
+export type LastUse = Omit<Infer<typeof useRecord>, 'v'>;
 
 export interface KeyUsageOptions {
   readonly store: Store;
-  readonly facts: Facts;
+  readonly records: RecordCache;
   readonly events: Events;
   readonly clock: Clock;
   readonly log: Logger;
@@ -65,7 +65,7 @@ export class KeyUsage implements AsyncDisposable {
    * it usually just sets fields on an existing object.
    * @param record the number of the audit record
    */
-  note(key: KeyFact, action: string, requestId: string, record: number): void {
+  note(key: StoredKey, action: string, requestId: string, record: number): void {
     const use = key.use?.isTracked ? key.use : this.#begin(key);
     use.action = action;
     use.requestId = requestId;
@@ -74,7 +74,7 @@ export class KeyUsage implements AsyncDisposable {
   }
 
   /** Starts tracking a key after its last use was stored. */
-  #begin(key: KeyFact): KeyUse {
+  #begin(key: StoredKey): KeyUse {
     // one object per key, even if a request still has an older version of the key
     const use = this.#tracked.get(key.path) ??
       key.use ?? { key, isTracked: true, action: '', requestId: '', at: 0, record: 0 };
@@ -86,19 +86,19 @@ export class KeyUsage implements AsyncDisposable {
   }
 
   /** @throws StoreCorrupt, StoreClosed, StoreFailed */
-  async lastUse({ path, account, region, id }: KeyFact): Promise<LastUse | undefined> {
+  async lastUse({ path, account, region, id }: StoredKey): Promise<LastUse | undefined> {
     const noted = this.#tracked.get(path);
-    if (noted) return this.#lastUseOf(noted);
+    if (noted) return this.#toLastUse(noted);
     const entry = await this.#options.store.get(KEYSPACE.kmsUsage(account, region, id));
     return entry && decodeValue(entry.value, useRecord);
   }
 
-  #lastUseOf({ action, requestId, at, record }: KeyUse): LastUse {
-    return { action, requestId, at, eventId: this.#options.events.eventIdOf(record) };
+  #toLastUse({ action, requestId, at, record }: KeyUse): LastUse {
+    return { action, requestId, at, eventId: this.#options.events.getEventId(record) };
   }
 
   /** When tracking of a key started, in seconds since 1970. */
-  trackedSince({ createdAt }: KeyFact): number {
+  trackedSince({ createdAt }: StoredKey): number {
     return Math.max(createdAt, this.#since);
   }
 
@@ -107,9 +107,9 @@ export class KeyUsage implements AsyncDisposable {
    * since the last use, or since tracking started.
    * @throws the errors of `lastUse`
    */
-  async idleTime(key: KeyFact): Promise<readonly [string, readonly string[]]> {
+  async idleTime(key: StoredKey): Promise<readonly [string, readonly string[]]> {
     const at = (await this.lastUse(key))?.at ?? this.trackedSince(key);
-    const days = Math.floor((civilSeconds(this.#options.clock) - at) / DAY_S);
+    const days = Math.floor((simulatedSeconds(this.#options.clock) - at) / DAY_S);
     return ['kms:TrailingDaysWithoutKeyUsage', [String(Math.max(0, days))]];
   }
 
@@ -140,10 +140,10 @@ export class KeyUsage implements AsyncDisposable {
   }
 
   async #writeAll(): Promise<void> {
-    const { facts, log, isHeld } = this.#options;
+    const { records, log, isHeld } = this.#options;
     try {
       if (this.#tracked.size > 0 && !isHeld?.()) {
-        await facts.catchUp(deadlineIn(LIMITS.request_timeout_ms));
+        await records.catchUp(deadlineIn(LIMITS.request_timeout_ms));
         const commits = inBatches([...this.#tracked.values()], LIMITS.kms_usage_writes_max);
         for (const some of inBatches(commits, LIMITS.kms_usage_commits_max)) {
           await Promise.all(some.map((uses) => this.#commit(uses)));
@@ -173,10 +173,10 @@ export class KeyUsage implements AsyncDisposable {
   /** Writes nothing for a deleted key, even if this daemon does not know of the deletion yet. */
   #part(use: KeyUse): CommitPart {
     const { account, region, id } = use.key;
-    const key = this.#options.facts.storedKey(account, region, id);
+    const key = this.#options.records.storedKey(account, region, id);
     if (!key) return { compares: [], writes: [] };
     const path = KEYSPACE.kmsUsage(account, region, id);
-    const value = encodeValue(VERSION, this.#lastUseOf(use));
+    const value = encodeValue(VERSION, this.#toLastUse(use));
     return {
       compares: [{ key: key.path, modRevision: key.modRevision }],
       writes: [{ op: 'put', key: path, value }],
@@ -203,7 +203,7 @@ export async function trackingStart(store: Store, clock: Clock): Promise<number>
   const key = KEYSPACE.kmsUsageSince;
   const entry = await store.get(key);
   if (entry) return decodeValue(entry.value, sinceRecord).at;
-  const at = civilSeconds(clock);
+  const at = simulatedSeconds(clock);
   const value = encodeValue(VERSION, { at });
   try {
     const compares = [{ key, modRevision: null }];

@@ -15,8 +15,8 @@ function format(value: Json, indent: string): string {
     return `[ ${(value as readonly Json[]).map((one) => format(one, indent)).join(', ')} ]`;
   }
   const inner = `${indent}  `;
-  const members = Object.entries(value as JsonObject).map(
+  const fields = Object.entries(value as JsonObject).map(
     ([name, one]) => `${inner}${JSON.stringify(name)} : ${format(one, inner)}`,
   );
-  return `{\n${members.join(',\n')}\n${indent}}`;
+  return `{\n${fields.join(',\n')}\n${indent}}`;
 }

@@ -15,16 +15,16 @@ import {
   oneOf,
   optional,
   text,
-  type FormOf,
+  type Infer,
 } from '../../protocol/form.js';
 import { LIMITS } from '../../core/limits.js';
 import { KEY_SPECS, KEY_USAGES, ORIGINS } from '../../protocol/aws/kms-members.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
-import { decodeValue, encodeValue, membersOf } from '../../store/value.js';
+import { decodeValue, encodeValue, pickFields } from '../../store/value.js';
 import { authenticatedData, encodeHeader } from './ciphertext.js';
-import { decodeGrant, type GrantFact } from './grant-records.js';
-import { decodeKeyStore, type KeyStoreFact } from './key-store-records.js';
+import { decodeGrant, type StoredGrant } from './grant-records.js';
+import { decodeKeyStore, type StoredKeyStore } from './key-store-records.js';
 
 /**
  * KMS's stored records, with one schema for each kind, and their parsed versions in the cache. A
@@ -53,13 +53,13 @@ const time = number;
 const content = text({ min: 0, max: LIMITS.store_value_max_bytes });
 
 /** The simulated time as an AWS timestamp: seconds since 1970, to the millisecond. */
-export const civilSeconds = (clock: Clock): number => Math.round(clock.civil()) / 1000;
+export const simulatedSeconds = (clock: Clock): number => Math.round(clock.simulated()) / 1000;
 
-export const civilSecondsAfter = (days: number, clock: Clock): number =>
-  Math.round(clock.civil() + days * 86_400_000) / 1000;
+export const simulatedSecondsAfter = (days: number, clock: Clock): number =>
+  Math.round(clock.simulated() + days * 86_400_000) / 1000;
 
 /** Converts an AWS timestamp to milliseconds. */
-export const civilMs = (seconds: number): number => Math.round(seconds * 1000);
+export const simulatedMs = (seconds: number): number => Math.round(seconds * 1000);
 
 /** A summary of a key's imported materials. Materials that are pending rotation are not counted. */
 const importedMaterials = object({
@@ -71,7 +71,7 @@ const importedMaterials = object({
   nextExpiry: optional(time),
 });
 
-const keyMembers = {
+const keyFields = {
   v: oneOf(KEY_VERSION, LARGER_KEY_VERSION, KEY_STORE_VERSION),
   id: keyId,
   account,
@@ -125,15 +125,15 @@ const keyMembers = {
     object({ periodDays: int({ min: 1, max: LIMITS.kms_rotation_period_max_days }), next: time }),
   ),
 };
-const keyRecord = object(keyMembers);
-const KEY_MEMBERS = Object.keys(keyMembers).filter((name) => name !== 'v');
+const keyRecord = object(keyFields);
+const KEY_FIELDS = Object.keys(keyFields).filter((name) => name !== 'v');
 /** a tag of a key (KMS API, Tag) */
 export interface Tag {
   readonly key: string;
   readonly value: string;
 }
 
-export type KeyRecord = Omit<FormOf<typeof keyRecord>, 'v'>;
+export type KeyRecord = Omit<Infer<typeof keyRecord>, 'v'>;
 
 const materialRecord = object({
   v: oneOf(MATERIAL_VERSION, PAIR_VERSION, IMPORTED_VERSION),
@@ -157,7 +157,7 @@ const materialRecord = object({
     }),
   ),
 });
-export type MaterialRecord = Omit<FormOf<typeof materialRecord>, 'v'>;
+export type MaterialRecord = Omit<Infer<typeof materialRecord>, 'v'>;
 
 const aliasRecord = object({
   v: oneOf(ALIAS_VERSION),
@@ -167,11 +167,11 @@ const aliasRecord = object({
   createdAt: time,
   updatedAt: time,
 });
-export type AliasRecord = Omit<FormOf<typeof aliasRecord>, 'v'>;
+export type AliasRecord = Omit<Infer<typeof aliasRecord>, 'v'>;
 
 /** The last use of a key, held in memory until it is stored; see key-usage. */
 export interface KeyUse {
-  readonly key: Pick<KeyFact, 'path' | 'account' | 'region' | 'id'>;
+  readonly key: Pick<StoredKey, 'path' | 'account' | 'region' | 'id'>;
   /** whether it still has to be stored; readers ignore it otherwise */
   isTracked: boolean;
   action: string;
@@ -183,7 +183,7 @@ export interface KeyUse {
 }
 
 /** The mutable fields that all regions of a multi-Region key share. */
-export type SharedMembers = Pick<KeyRecord, 'currentMaterial' | 'rotation' | 'onDemandRotations'>;
+export type SharedFields = Pick<KeyRecord, 'currentMaterial' | 'rotation' | 'onDemandRotations'>;
 
 /** Whether a key is the replica of a multi-Region key. */
 export const isReplica = ({
@@ -200,12 +200,12 @@ export const isPendingDeletion = ({ state }: Pick<KeyRecord, 'state'>): boolean 
  * The path segment under which a key's materials are stored: its region, or the vault that its
  * regions share.
  */
-export const materialPlace = ({
+export const materialScope = ({
   sharedVault,
   region: own,
 }: Pick<KeyRecord, 'sharedVault' | 'region'>): string => sharedVault ?? own;
 
-export interface KeyFact extends KeyRecord {
+export interface StoredKey extends KeyRecord {
   readonly kind: 'key';
   readonly arn: string;
   /** its path in the store, and the revision for conditional changes */
@@ -233,7 +233,7 @@ export interface KeyFact extends KeyRecord {
   use: KeyUse | undefined;
 }
 
-export interface MaterialFact extends MaterialRecord {
+export interface StoredMaterial extends MaterialRecord {
   readonly kind: 'material';
   /** the first bytes of every ciphertext under this material */
   readonly header: Uint8Array;
@@ -241,7 +241,7 @@ export interface MaterialFact extends MaterialRecord {
   readonly aad: Uint8Array;
 }
 
-export interface AliasFact extends AliasRecord {
+export interface StoredAlias extends AliasRecord {
   readonly kind: 'alias';
   readonly arn: string;
   readonly path: string;
@@ -250,17 +250,17 @@ export interface AliasFact extends AliasRecord {
   readonly targetPath: string;
 }
 
-export type Fact = KeyFact | MaterialFact | AliasFact | GrantFact | KeyStoreFact;
+export type StoredRecord = StoredKey | StoredMaterial | StoredAlias | StoredGrant | StoredKeyStore;
 
 /** Omits fields that are not part of the stored record. */
 export function encodeKey(key: KeyRecord): Uint8Array {
-  const version = versionOfKey(key);
-  const record = membersOf(key, KEY_MEMBERS);
+  const version = getKeyVersion(key);
+  const record = pickFields(key, KEY_FIELDS);
   keyRecord({ v: version, ...record });
   return encodeValue(version, record);
 }
 
-function versionOfKey({ origin, multiRegion, keyStore }: KeyRecord): number {
+function getKeyVersion({ origin, multiRegion, keyStore }: KeyRecord): number {
   if (keyStore !== undefined) return KEY_STORE_VERSION;
   return origin === 'EXTERNAL' || multiRegion ? LARGER_KEY_VERSION : KEY_VERSION;
 }
@@ -268,12 +268,12 @@ function versionOfKey({ origin, multiRegion, keyStore }: KeyRecord): number {
 /** Omits fields that are not part of the stored record. */
 export function encodeMaterial(material: MaterialRecord): Uint8Array {
   const { id, key, vault, hsmKey, publicKey, createdAt, rotation, imported } = material;
-  const members = { id, key, vault, hsmKey, publicKey, createdAt, rotation, imported };
-  const pairs = Object.entries(members).filter(([, value]) => value !== undefined);
-  return encodeValue(versionOf(material), Object.fromEntries(pairs));
+  const fields = { id, key, vault, hsmKey, publicKey, createdAt, rotation, imported };
+  const pairs = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return encodeValue(getMaterialVersion(material), Object.fromEntries(pairs));
 }
 
-function versionOf({ imported, publicKey }: MaterialRecord): number {
+function getMaterialVersion({ imported, publicKey }: MaterialRecord): number {
   if (imported) return IMPORTED_VERSION;
   return publicKey ? PAIR_VERSION : MATERIAL_VERSION;
 }
@@ -283,7 +283,7 @@ export const encodeAlias = (alias: AliasRecord): Uint8Array => encodeValue(ALIAS
  * Parses an entry under `kms/`.
  * @throws StoreCorrupt
  */
-export function decodeFact(entry: Entry): Fact {
+export function decodeRecord(entry: Entry): StoredRecord {
   const [, kind, account = '', region = ''] = entry.key.split('/');
   if (kind === 'key') return decodeKey(entry);
   if (kind === 'material') return decodeMaterial(entry);
@@ -301,7 +301,7 @@ export function decodeFact(entry: Entry): Fact {
   };
 }
 
-function decodeKey(entry: Entry): KeyFact {
+function decodeKey(entry: Entry): StoredKey {
   const key = decodeValue(entry.value, keyRecord);
   const path = KEYSPACE.kmsKey(key.account, key.region, key.id);
   assert(path === entry.key, 'a key path matches its record');
@@ -348,18 +348,18 @@ function decodeKey(entry: Entry): KeyFact {
 
 function goneAtMs({ state, deletionDate, isGoing }: KeyRecord): number {
   if (isGoing) return -Infinity;
-  return state === 'PendingDeletion' ? civilMs(deletionDate ?? 0) : Infinity;
+  return state === 'PendingDeletion' ? simulatedMs(deletionDate ?? 0) : Infinity;
 }
 
 const trueUntilMs = (key: KeyRecord): number =>
   key.keyStore === undefined ? Math.min(goneAtMs(key), expiresAtMs(key)) : -Infinity;
 
 const expiresAtMs = ({ imported }: KeyRecord): number =>
-  imported?.validTo === undefined ? Infinity : civilMs(imported.validTo);
+  imported?.validTo === undefined ? Infinity : simulatedMs(imported.validTo);
 
 const currentPath = (key: KeyRecord): string =>
   key.currentMaterial
-    ? KEYSPACE.kmsMaterial(key.account, materialPlace(key), key.id, key.currentMaterial)
+    ? KEYSPACE.kmsMaterial(key.account, materialScope(key), key.id, key.currentMaterial)
     : '';
 
 /**
@@ -367,7 +367,7 @@ const currentPath = (key: KeyRecord): string =>
  * its imported material has expired, the key is pending import, whether or not the HSMs have
  * destroyed the material yet.
  */
-export function keyAt(key: KeyFact, nowMs: number): KeyFact | undefined {
+export function keyAt(key: StoredKey, nowMs: number): StoredKey | undefined {
   if (nowMs < key.trueUntilMs) return key;
   if (nowMs >= key.goneAtMs) return undefined;
   if (key.keyStore !== undefined) return key;
@@ -376,7 +376,7 @@ export function keyAt(key: KeyFact, nowMs: number): KeyFact | undefined {
   return { ...key, state, imported: { isComplete: false, nextExpiry } };
 }
 
-function decodeMaterial(entry: Entry): MaterialFact {
+function decodeMaterial(entry: Entry): StoredMaterial {
   const material = decodeValue(entry.value, materialRecord);
   const { id, key } = material;
   assert(entry.key.endsWith(`/${key}/${id}`), 'a material path matches its record');

@@ -85,12 +85,12 @@ interface Bucket {
  * second's worth of requests.
  */
 export class RequestQuotas {
-  readonly #own: Readonly<Record<string, number>>;
+  readonly #overrides: Readonly<Record<string, number>>;
   readonly #monotonic: () => number;
   readonly #buckets = new Map<string, Bucket>();
 
   constructor(settings: Exclude<QuotaSettings, false>, monotonic: () => number) {
-    this.#own = settings === true ? {} : settings;
+    this.#overrides = settings === true ? {} : settings;
     this.#monotonic = monotonic;
   }
 
@@ -104,7 +104,7 @@ export class RequestQuotas {
     action: string,
     params?: unknown,
   ): void {
-    const { name, rate } = this.#quotaOf(action, (params ?? {}) as Record<string, unknown>);
+    const { name, rate } = this.#findQuota(action, (params ?? {}) as Record<string, unknown>);
     const capacity = Math.max(1, rate);
     const now = this.#monotonic();
     const bucket = this.#bucket(`${place.account}/${place.region}/${name}`, { capacity, now });
@@ -115,11 +115,11 @@ export class RequestQuotas {
     bucket.tokens -= 1;
   }
 
-  #quotaOf(
+  #findQuota(
     action: string,
     params: Readonly<Record<string, unknown>>,
   ): { readonly name: string; readonly rate: number } {
-    const own = this.#own[action];
+    const own = this.#overrides[action];
     if (own !== undefined) return { name: action, rate: own };
     if (action.startsWith('GenerateDataKeyPair')) {
       const spec = params['KeyPairSpec'];

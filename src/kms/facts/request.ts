@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-import type { CredentialFacts } from '../../audit/api-call.js';
+import type { CredentialAttributes } from '../../audit/api-call.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
 import type { Clock } from '../../core/clock.js';
@@ -9,11 +9,11 @@ import type { Principal } from '../../iam/principal.js';
 import type { RequestOrigin } from '../../iam/request-origin.js';
 import type { KmsAction, KmsParams } from '../../protocol/aws/kms.js';
 import type { Connections, KeyStoreStep } from './connections.js';
-import type { Facts } from './facts.js';
+import type { RecordCache } from './facts.js';
 import type { GrantTokens } from './grant-tokens.js';
 import type { ImportTokens } from './import-tokens.js';
 import type { KeyUsage } from './key-usage.js';
-import type { KeyFact } from './records.js';
+import type { StoredKey } from './records.js';
 import type { QuotaSettings } from './request-quotas.js';
 import type { WrappingKeyRecords } from './wrapping-key-records.js';
 
@@ -24,7 +24,7 @@ export interface KmsCaller {
   /** absent for requests that KMS makes itself */
   readonly origin?: RequestOrigin | undefined;
   /** for the audit log */
-  readonly credentials?: CredentialFacts | undefined;
+  readonly credentials?: CredentialAttributes | undefined;
 }
 
 /** AWS behaviour that is off unless configured. */
@@ -53,7 +53,7 @@ export type KmsStep =
 
 /** The dependencies of every operation. */
 export interface KmsContext {
-  readonly facts: Facts;
+  readonly records: RecordCache;
   readonly usage: KeyUsage;
   readonly vaults: VaultDirectory;
   /** the connections to custom key stores */
@@ -92,9 +92,9 @@ export interface KmsRequest<A extends KmsAction = KmsAction> {
   /** the enclave that the response is encrypted for, as shown in the audit log */
   recipient?: Readonly<Record<string, string>> | undefined;
   /** the key that performed the operation; set once the request can no longer fail */
-  used?: KeyFact | undefined;
+  used?: StoredKey | undefined;
   /** for ReEncrypt: the key that decrypted */
-  usedSource?: KeyFact | undefined;
+  usedSource?: StoredKey | undefined;
   /** what the request did in another region, which gets its own audit record */
   related?: RelatedCall | undefined;
   /**
@@ -107,11 +107,11 @@ export interface KmsRequest<A extends KmsAction = KmsAction> {
 /** A call that KMS made in another region for a request. */
 export interface RelatedCall {
   readonly request: KmsRequest;
-  readonly answer: Answer;
+  readonly answer: KmsResponse;
 }
 
 /** A response with AWS's field names. Blobs are bytes, and timestamps are seconds since 1970. */
-export type Answer = Record<string, unknown>;
+export type KmsResponse = Record<string, unknown>;
 
 /**
  * Runs one action: find the key, authorize, check state and usage, execute. Called again with the
@@ -120,4 +120,4 @@ export type Answer = Record<string, unknown>;
 export type Operation<A extends KmsAction> = (
   kms: KmsContext,
   request: KmsRequest<A>,
-) => Promise<Answer>;
+) => Promise<KmsResponse>;

@@ -3,7 +3,7 @@ import { HASHES, type HashName } from '../../core/hashes.js';
 import type { SignatureScheme, SignInput } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { invalid, unsupported } from './key-spec.js';
-import type { KeyFact } from './records.js';
+import type { StoredKey } from './records.js';
 
 type SignParams = KmsParams<'Sign'>;
 type Algorithm = SignParams['SigningAlgorithm'];
@@ -39,7 +39,7 @@ const MU_BYTES = 64;
  * wrong length
  */
 export function signInput(
-  { spec }: Pick<KeyFact, 'spec'>,
+  { spec }: Pick<StoredKey, 'spec'>,
   { Message: data, MessageType: type = 'RAW', SigningAlgorithm: algorithm }: SignParams,
 ): SignInput {
   const found = SCHEMES[algorithm];

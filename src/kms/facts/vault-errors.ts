@@ -33,42 +33,42 @@ export function toKmsError(error: unknown, place: ErrorContext): KeyspanError | 
     return new KeyspanError('KMSInternalException', INTERNAL, { cause: error });
   }
   if (!isInternal(error.code)) return error;
-  const { code, sentence } = translate(error, place);
-  return new KeyspanError(code, sentence, { cause: error });
+  const { code, message } = translate(error, place);
+  return new KeyspanError(code, message, { cause: error });
 }
 
 function translate(
   error: KeyspanError,
   { action, resource }: ErrorContext,
-): { code: ErrorCode; sentence?: string } {
+): { code: ErrorCode; message?: string } {
   switch (error.code) {
     case 'VaultUnavailable':
-      return { code: 'KeyUnavailableException', sentence: 'No HSM is active. Try again later.' };
+      return { code: 'KeyUnavailableException', message: 'No HSM is active. Try again later.' };
     case 'VaultKeyMissing':
       return {
         code: 'KMSInvalidStateException',
-        sentence: `${resource ?? 'The key'} is unavailable.`,
+        message: `${resource ?? 'The key'} is unavailable.`,
       };
     case 'VaultTimeout':
     case 'KeyspanDeadlineExceeded':
       return { code: 'DependencyTimeoutException' };
     case 'VaultBusy':
-      return { code: 'ThrottlingException', sentence: THROTTLED };
+      return { code: 'ThrottlingException', message: THROTTLED };
     case 'VaultDataInvalid':
       return DECRYPTING.has(action)
-        ? { code: 'InvalidCiphertextException', sentence: '' }
-        : { code: 'KMSInternalException', sentence: INTERNAL };
+        ? { code: 'InvalidCiphertextException', message: '' }
+        : { code: 'KMSInternalException', message: INTERNAL };
     case 'VaultUnsupported':
       return {
         code: 'UnsupportedOperationException',
-        sentence: 'The HSMs that hold the key do not support this operation.',
+        message: 'The HSMs that hold the key do not support this operation.',
       };
     case 'VaultNotDurable':
       return {
         code: 'KMSInternalException',
-        sentence: 'The key could not be stored on enough HSMs. Try again later.',
+        message: 'The key could not be stored on enough HSMs. Try again later.',
       };
     default:
-      return { code: 'KMSInternalException', sentence: INTERNAL };
+      return { code: 'KMSInternalException', message: INTERNAL };
   }
 }

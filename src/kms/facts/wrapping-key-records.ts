@@ -3,7 +3,7 @@ import { within, type Deadline } from '../../core/deadline.js';
 import { isHsmKeyId, type HsmKeyId } from '../../core/ids.js';
 import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import type { RsaSpec } from '../../core/vault.js';
-import { bytes, id, number, object, oneOf, type FormOf } from '../../protocol/form.js';
+import { bytes, id, number, object, oneOf, type Infer } from '../../protocol/form.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
@@ -19,15 +19,16 @@ const wrappingKey = object({
 });
 
 /** An RSA key pair in the HSMs, with which users encrypt the material that they import. */
-export type WrappingKey = Omit<FormOf<typeof wrappingKey>, 'v'>;
+export type WrappingKey = Omit<Infer<typeof wrappingKey>, 'v'>;
 
 /** Where a wrapping key is stored. */
-export interface WrappingKeyPlace {
+export interface WrappingKeyLocation {
   readonly vault: string;
   readonly spec: RsaSpec;
 }
 
-const pathOf = ({ vault, spec }: WrappingKeyPlace): string => KEYSPACE.kmsWrappingKey(vault, spec);
+const toStorePath = ({ vault, spec }: WrappingKeyLocation): string =>
+  KEYSPACE.kmsWrappingKey(vault, spec);
 
 /**
  * The newest wrapping key for each vault and spec. They are read directly from the store, because
@@ -35,7 +36,7 @@ const pathOf = ({ vault, spec }: WrappingKeyPlace): string => KEYSPACE.kmsWrappi
  */
 export class WrappingKeyRecords {
   readonly #store: Store;
-  readonly #turns = new KeyedMutex();
+  readonly #mutex = new KeyedMutex();
 
   constructor(store: Store) {
     this.#store = store;
@@ -43,16 +44,16 @@ export class WrappingKeyRecords {
 
   /** @returns the key and the revision of its record, which is `null` if there is no key */
   async find(
-    place: WrappingKeyPlace,
+    place: WrappingKeyLocation,
   ): Promise<{ readonly key: WrappingKey | undefined; readonly modRevision: number | null }> {
-    const entry = await this.#store.get(pathOf(place));
+    const entry = await this.#store.get(toStorePath(place));
     if (!entry) return { key: undefined, modRevision: null };
     return { key: decodeValue(entry.value, wrappingKey), modRevision: entry.modRevision };
   }
 
   /** The part of a commit that replaces a key, or removes it. */
-  part(place: WrappingKeyPlace, modRevision: number | null, key?: WrappingKey): CommitPart {
-    const path = pathOf(place);
+  part(place: WrappingKeyLocation, modRevision: number | null, key?: WrappingKey): CommitPart {
+    const path = toStorePath(place);
     return {
       compares: [{ key: path, modRevision }],
       writes: [
@@ -67,9 +68,13 @@ export class WrappingKeyRecords {
    * Runs work for the same vault and spec one at a time, so that concurrent requests create only
    * one key.
    */
-  async inTurn<T>(place: WrappingKeyPlace, deadline: Deadline, work: () => Promise<T>): Promise<T> {
+  async runExclusive<T>(
+    place: WrappingKeyLocation,
+    deadline: Deadline,
+    work: () => Promise<T>,
+  ): Promise<T> {
     return await within(
-      this.#turns.run(pathOf(place), work),
+      this.#mutex.run(toStorePath(place), work),
       deadline,
       'waiting for the wrapping key',
     );

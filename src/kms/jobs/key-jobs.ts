@@ -9,7 +9,7 @@ import type { Store } from '../../store/store.js';
 import { DueKeys, duePath, type Due, type DueKey } from '../facts/due-keys.js';
 import { removeKey } from './key-removal.js';
 import { expireMaterials } from './material-expiry.js';
-import type { KeyFact } from '../facts/records.js';
+import type { StoredKey } from '../facts/records.js';
 import type { KmsContext } from '../facts/request.js';
 import { materialVaults } from '../keys/materials.js';
 import { rotateDueKey } from '../actions/rotation.js';
@@ -50,7 +50,7 @@ export class KeyJobs implements AsyncDisposable {
   readonly #options: KeyJobsOptions;
   readonly #closing = new AbortController();
   /** Serializes the regions of one key, because each removal changes the primary key. */
-  readonly #turns = new KeyedMutex();
+  readonly #mutex = new KeyedMutex();
   #due!: DueKeys;
   #wakeUp = new AbortController();
   /** the delay after a pass with failures, which grows each time */
@@ -122,7 +122,7 @@ export class KeyJobs implements AsyncDisposable {
     try {
       for (let due = this.#take(pass); due; due = this.#take(pass)) {
         const current = due;
-        const isDone = await this.#turns.run('id' in due ? due.id : due.path, () =>
+        const isDone = await this.#mutex.run('id' in due ? due.id : due.path, () =>
           this.#process(current, pass),
         );
         if (!isDone) pass.failures += 1;
@@ -138,7 +138,7 @@ export class KeyJobs implements AsyncDisposable {
     if (this.#closing.signal.aborted) return undefined;
     const due = this.#due.next(pass.last);
     if (!due) return undefined;
-    const inMs = due.atMs - this.#options.kms.clock.civil();
+    const inMs = due.atMs - this.#options.kms.clock.simulated();
     if (inMs > 0) pass.inMs = inMs;
     else pass.last = due;
     return inMs > 0 ? undefined : due;
@@ -175,9 +175,9 @@ export class KeyJobs implements AsyncDisposable {
   }
 
   async #processKey(due: DueKey, call: Call, pass: JobPass): Promise<boolean> {
-    const { facts } = this.#options.kms;
-    await facts.catchUp(call.deadline);
-    const key = facts.storedKey(due.account, due.region, due.id);
+    const { records } = this.#options.kms;
+    await records.catchUp(call.deadline);
+    const key = records.storedKey(due.account, due.region, due.id);
     // the index may be briefly out of date
     if (!key || duePath(key) !== due.path) return true;
     if (key.goneAtMs > due.atMs && key.imported) await this.#expire(due, call);
@@ -199,7 +199,7 @@ export class KeyJobs implements AsyncDisposable {
   }
 
   /** @returns false if the rotation was skipped because its vault failed for another key */
-  async #rotate(due: DueKey, key: KeyFact, call: Call, pass: JobPass): Promise<boolean> {
+  async #rotate(due: DueKey, key: StoredKey, call: Call, pass: JobPass): Promise<boolean> {
     const { kms } = this.#options;
     const vaults = materialVaults(kms, key).join();
     const first = pass.first.get(vaults);

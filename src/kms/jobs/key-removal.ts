@@ -4,20 +4,20 @@ import { LIMITS } from '../../core/limits.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { withoutReplica } from '../actions/deletion.js';
 import { changeKeyPart, duePath, deleteKeyPart, type DueKey } from '../facts/due-keys.js';
-import type { Facts } from '../facts/facts.js';
+import type { RecordCache } from '../facts/facts.js';
 import { grantRemovals } from '../actions/grants.js';
 import {
   isReplica,
-  materialPlace,
-  type AliasFact,
-  type KeyFact,
-  type MaterialFact,
+  materialScope,
+  type StoredAlias,
+  type StoredKey,
+  type StoredMaterial,
 } from '../facts/records.js';
 import type { KmsContext } from '../facts/request.js';
 import { keyUnchanged } from '../keys/key-change.js';
-import { primaryOf, relatedKeys } from '../keys/related-keys.js';
+import { findPrimary, relatedKeys } from '../keys/related-keys.js';
 import { destroyHsmKey } from '../keys/materials.js';
-import { keyStoreMembers } from '../stores/key-store-lookup.js';
+import { keyStoreFields } from '../stores/key-store-lookup.js';
 
 /**
  * Deletes a key that is past its deletion date, along with its materials on every HSM, its aliases
@@ -30,18 +30,18 @@ import { keyStoreMembers } from '../stores/key-store-lookup.js';
  */
 export async function removeKey(kms: KmsContext, due: DueKey, call: Call): Promise<void> {
   for (let isAll = false; !isAll;) {
-    await kms.facts.catchUp(call.deadline);
-    const key = kms.facts.storedKey(due.account, due.region, due.id);
+    await kms.records.catchUp(call.deadline);
+    const key = kms.records.storedKey(due.account, due.region, due.id);
     if (!key || duePath(key) !== due.path) return;
     const additional = keyStoreData(kms, key);
-    const primary = isReplica(key) ? primaryOf(kms.facts, key) : undefined;
+    const primary = isReplica(key) ? findPrimary(kms.records, key) : undefined;
     const batch = await nextBatch(kms, key);
     ({ isAll } = batch);
     const end = isAll ? deleteKeyPart(key) : changeKeyPart(key, { ...key, isGoing: true });
     const related = primary ? [primaryPart(primary, key, { isAll })] : [];
-    const revision = await kms.facts.commit(joinParts(end, ...related, ...batch.parts));
+    const revision = await kms.records.commit(joinParts(end, ...related, ...batch.parts));
     if (isAll) kms.events.serviceEvent({ action: 'DeleteKey', key, additional });
-    await kms.facts.waitFor(revision, call.deadline);
+    await kms.records.waitFor(revision, call.deadline);
     if (isAll) kms.usage.forget(key.path);
     await kms.step?.(isAll ? 'removal.done' : 'removal.portion');
   }
@@ -51,11 +51,14 @@ export async function removeKey(kms: KmsContext, due: DueKey, call: Call): Promi
  * The CloudTrail details for a key in a custom key store. If the key store is not connected, its
  * owner has to delete the HSM key.
  */
-function keyStoreData(kms: KmsContext, key: KeyFact): Readonly<Record<string, string>> | undefined {
-  const { CustomKeyStoreId: store, CloudHsmClusterId: cluster } = keyStoreMembers(kms.facts, key);
+function keyStoreData(
+  kms: KmsContext,
+  key: StoredKey,
+): Readonly<Record<string, string>> | undefined {
+  const { CustomKeyStoreId: store, CloudHsmClusterId: cluster } = keyStoreFields(kms.records, key);
   if (typeof store !== 'string' || typeof cluster !== 'string') return undefined;
   const deletionStatus = kms.connections.isOpen(store) ? 'SUCCESS' : 'FAILURE';
-  const backingKeys = kms.facts.materials(key).map(({ hsmKey }) => ({ backingKeyId: hsmKey }));
+  const backingKeys = kms.records.materials(key).map(({ hsmKey }) => ({ backingKeyId: hsmKey }));
   const deleted = backingKeys.map((one) => ({ ...one, deletionStatus }));
   return {
     customKeyStoreId: store,
@@ -70,8 +73,8 @@ function keyStoreData(kms: KmsContext, key: KeyFact): Readonly<Record<string, st
  * materials.
  */
 const primaryPart = (
-  primary: KeyFact,
-  replica: KeyFact,
+  primary: StoredKey,
+  replica: StoredKey,
   { isAll }: { readonly isAll: boolean },
 ): CommitPart =>
   isAll ? changeKeyPart(primary, withoutReplica(primary, replica)) : keyUnchanged(primary);
@@ -79,13 +82,13 @@ const primaryPart = (
 /** As many parts as fit into one commit. */
 async function nextBatch(
   kms: KmsContext,
-  key: KeyFact,
+  key: StoredKey,
 ): Promise<{ parts: readonly CommitPart[]; isAll: boolean }> {
   const parts: CommitPart[] = [];
-  let room = LIMITS.kms_removal_writes_max;
-  for await (const part of partsOf(kms, key)) {
-    room -= Math.max(part.compares.length, part.writes.length);
-    if (room < 0) return { parts, isAll: false };
+  let capacity = LIMITS.kms_removal_writes_max;
+  for await (const part of removalParts(kms, key)) {
+    capacity -= Math.max(part.compares.length, part.writes.length);
+    if (capacity < 0) return { parts, isAll: false };
     parts.push(part);
   }
   return { parts, isAll: true };
@@ -95,29 +98,29 @@ async function nextBatch(
  * The parts that delete everything that belongs to a key. Nothing can be added to it while its
  * deletion is pending.
  */
-async function* partsOf(kms: KmsContext, key: KeyFact): AsyncGenerator<CommitPart> {
-  const place = materialPlace(key);
-  const isShared = relatedKeys(kms.facts, key).some((one) => materialPlace(one) === place);
-  for (const material of isShared ? [] : kms.facts.materials(key)) {
+async function* removalParts(kms: KmsContext, key: StoredKey): AsyncGenerator<CommitPart> {
+  const place = materialScope(key);
+  const isShared = relatedKeys(kms.records, key).some((one) => materialScope(one) === place);
+  for (const material of isShared ? [] : kms.records.materials(key)) {
     yield await materialRemoval(kms, key, material);
   }
   yield* grantRemovals(kms, key);
-  yield* aliasRemovals(kms.facts, key);
+  yield* aliasRemovals(kms.records, key);
 }
 
 async function materialRemoval(
   kms: KmsContext,
-  key: KeyFact,
-  material: MaterialFact,
+  key: StoredKey,
+  material: StoredMaterial,
 ): Promise<CommitPart> {
-  const path = KEYSPACE.kmsMaterial(key.account, materialPlace(key), key.id, material.id);
+  const path = KEYSPACE.kmsMaterial(key.account, materialScope(key), key.id, material.id);
   const gone: CommitPart = { compares: [], writes: [{ op: 'delete', key: path }] };
   return joinParts(await destroyHsmKey(kms, material), gone);
 }
 
 /** The revision check spares aliases that were moved to another key in the meantime. */
-function aliasRemovals(facts: Facts, key: KeyFact): CommitPart[] {
-  return facts.aliasesOf(key).map(({ path, modRevision }: AliasFact) => ({
+function aliasRemovals(records: RecordCache, key: StoredKey): CommitPart[] {
+  return records.findAliases(key).map(({ path, modRevision }: StoredAlias) => ({
     compares: [{ key: path, modRevision }],
     writes: [{ op: 'delete', key: path }],
   }));

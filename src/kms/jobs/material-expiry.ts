@@ -1,6 +1,6 @@
 import type { Call } from '../../core/call.js';
 import { duePath, type DueKey } from '../facts/due-keys.js';
-import { civilSeconds } from '../facts/records.js';
+import { simulatedSeconds } from '../facts/records.js';
 import type { KmsContext } from '../facts/request.js';
 import { destroyMaterialPart, isUsable } from '../keys/imported-materials.js';
 
@@ -18,14 +18,14 @@ export async function expireMaterials(
   step: () => Promise<void>,
 ): Promise<void> {
   for (;;) {
-    await kms.facts.catchUp(call.deadline);
-    const key = kms.facts.storedKey(due.account, due.region, due.id);
+    await kms.records.catchUp(call.deadline);
+    const key = kms.records.storedKey(due.account, due.region, due.id);
     if (!key || duePath(key) !== due.path) return;
-    const now = civilSeconds(kms.clock);
-    const expired = kms.facts.materials(key).find((one) => one.hsmKey && !isUsable(one, now));
+    const now = simulatedSeconds(kms.clock);
+    const expired = kms.records.materials(key).find((one) => one.hsmKey && !isUsable(one, now));
     if (!expired) return;
     const part = await destroyMaterialPart(kms, key, expired);
-    await kms.facts.waitFor(await kms.facts.commit(part), call.deadline);
+    await kms.records.waitFor(await kms.records.commit(part), call.deadline);
     const details = { keyId: key.id, keyMaterialId: expired.id };
     kms.events.serviceEvent({ action: 'DeleteExpiredKeyMaterial', key, details });
     await step();

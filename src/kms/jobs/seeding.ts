@@ -5,7 +5,7 @@ import type { Call } from '../../core/call.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newMaterialId, type GrantId, type KmsKeyId, type MaterialId } from '../../core/ids.js';
-import { spkiOf } from '../../core/spki.js';
+import { deriveSpki } from '../../core/spki.js';
 import {
   canImport,
   isPairSpec,
@@ -18,19 +18,19 @@ import { checkAliasName, putAlias } from '../actions/aliases.js';
 import { createKeyPart } from '../facts/due-keys.js';
 import { addGrant, type GrantRecord, type GrantTerms } from '../facts/grant-records.js';
 import { requireGrantable } from '../facts/grant-terms.js';
-import { readKeyKind, vaultKindOf } from '../facts/key-spec.js';
-import { keyQuota, metadataOf, newKey } from '../actions/keys.js';
+import { readKeyKind, toVaultKeyKind } from '../facts/key-spec.js';
+import { keyQuota, toKeyMetadata, newKey } from '../actions/keys.js';
 import { addReplica } from '../actions/replication.js';
 import { requireState } from '../keys/key.js';
-import { primaryOf } from '../keys/related-keys.js';
+import { findPrimary } from '../keys/related-keys.js';
 import {
   commitPrepared,
   importedMaterialId,
   importedPairId,
   putMaterial,
 } from '../keys/materials.js';
-import { civilSeconds, type KeyRecord, type MaterialRecord } from '../facts/records.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import { simulatedSeconds, type KeyRecord, type MaterialRecord } from '../facts/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { enabledAt } from '../keys/rotation-schedule.js';
 
 /** A key with fixed id and material, for test fixtures. */
@@ -65,17 +65,17 @@ export interface KeySeed {
  * @throws KeyspanConfig when the id belongs to a key with other material, or in another account or
  * region
  */
-export function isSeeded({ facts }: Pick<KmsContext, 'facts'>, seed: KeySeed): boolean {
+export function isSeeded({ records }: Pick<KmsContext, 'records'>, seed: KeySeed): boolean {
   const { id, account, region, materials } = seed;
-  if (facts.isElsewhere(seed)) {
+  if (records.isElsewhere(seed)) {
     throw seedConflict(`The key ${id} exists in another account or region.`);
   }
-  const key = facts.key(account, region, id);
-  if (!key && facts.storedKey(account, region, id)) {
+  const key = records.key(account, region, id);
+  if (!key && records.storedKey(account, region, id)) {
     throw seedConflict(`The key ${id} is being deleted.`);
   }
   if (!key) return false;
-  const known = materials.every((one) => facts.material(key, seededMaterialId(seed, one)));
+  const known = materials.every((one) => records.material(key, seededMaterialId(seed, one)));
   if (known) return true;
   throw seedConflict(
     `The key ${id} exists with other key material (${keyArn(region, account, id)}).`,
@@ -84,12 +84,11 @@ export function isSeeded({ facts }: Pick<KmsContext, 'facts'>, seed: KeySeed): b
 
 /** Derives the id of a seeded material from its bytes. */
 function seededMaterialId({ id, params }: KeySeed, material: Uint8Array): MaterialId {
-  const isPair = isPairSpec(vaultKindOf(readKeyKind(params)).spec);
-  return isPair ? importedPairId(id, spkiOf(material)) : importedMaterialId(id, material);
+  const isPair = isPairSpec(toVaultKeyKind(readKeyKind(params)).spec);
+  return isPair ? importedPairId(id, deriveSpki(material)) : importedMaterialId(id, material);
 }
 
-const seedConflict = (sentence: string): KeyspanError =>
-  new KeyspanError('KeyspanConfig', sentence);
+const seedConflict = (message: string): KeyspanError => new KeyspanError('KeyspanConfig', message);
 
 /**
  * Creates a key with everything in the seed, in one commit, as CreateKey does.
@@ -101,16 +100,21 @@ export async function seedKey(
   kms: KmsContext,
   request: KmsRequest<'CreateKey'>,
   seed: KeySeed,
-): Promise<Answer> {
+): Promise<KmsResponse> {
   const isReplica = seed.primaryRegion !== undefined;
-  const made = newKey(kms, request, seed.id, { isSeeded: true, isReplica });
+  const base = newKey(kms, request, seed.id, { isSeeded: true, isReplica });
   checkAliases(kms, seed);
-  const arn = keyArn(made.region, made.account, made.id);
-  for (const terms of seed.grants) requireGrantable({ ...made, arn }, terms);
-  if (isReplica) return await seedReplica(kms, request, seed, made);
-  const vault = kms.vaults.own(made.region);
-  const prepared = await prepareMaterials(vault, vaultKindOf(made), seed.materials, request.call);
-  const now = civilSeconds(kms.clock);
+  const arn = keyArn(base.region, base.account, base.id);
+  for (const terms of seed.grants) requireGrantable({ ...base, arn }, terms);
+  if (isReplica) return await seedReplica(kms, request, seed, base);
+  const vault = kms.vaults.own(base.region);
+  const prepared = await prepareMaterials(
+    vault,
+    toVaultKeyKind(base),
+    seed.materials,
+    request.call,
+  );
+  const now = simulatedSeconds(kms.clock);
   const materials = prepared.map(({ id: hsmKey, publicKey }, at) => {
     const createdAt = timestampAt(now, at + 1 - prepared.length);
     const stored = { vault: vault.id, hsmKey, ...(publicKey && { publicKey }), createdAt };
@@ -119,7 +123,7 @@ export async function seedKey(
   const [first, current] = [materials[0], materials.at(-1)];
   assert(first && current, 'a key has a material');
   const key: KeyRecord = {
-    ...made,
+    ...base,
     createdAt: first.createdAt,
     state: seed.isEnabled ? 'Enabled' : 'Disabled',
     currentMaterial: current.id,
@@ -129,12 +133,12 @@ export async function seedKey(
   const part = joinParts(
     createKeyPart(key),
     ...materials.map((material) => putMaterial(key, material)),
-    ...belongings(kms, key, seed),
+    ...aliasAndGrantParts(kms, key, seed),
   );
   // omit the quota's compare: a large seed would exceed the commit limit, and no other daemon seeds
   // the same home
-  await commitPrepared(kms, request.call, prepared, () => part, keyQuota(kms.facts, key));
-  return { KeyMetadata: metadataOf(key) };
+  await commitPrepared(kms, request.call, prepared, () => part, keyQuota(kms.records, key));
+  return { KeyMetadata: toKeyMetadata(key) };
 }
 
 /** Replicates a key with everything in the seed, in one commit. */
@@ -142,23 +146,27 @@ async function seedReplica(
   kms: KmsContext,
   { call }: KmsRequest<'CreateKey'>,
   seed: KeySeed,
-  made: KeyRecord,
-): Promise<Answer> {
-  const { facts } = kms;
-  const key = facts.key(seed.account, seed.primaryRegion ?? '', seed.id);
+  base: KeyRecord,
+): Promise<KmsResponse> {
+  const { records } = kms;
+  const key = records.key(seed.account, seed.primaryRegion ?? '', seed.id);
   assert(key, 'a key is seeded before its replicas');
-  const primary = facts.key(seed.account, primaryOf(facts, key).region, seed.id) ?? key;
+  const primary = records.key(seed.account, findPrimary(records, key).region, seed.id) ?? key;
   requireState(primary, 'ReplicateKey');
-  const own: KeyRecord = { ...made, state: seed.isEnabled ? 'Enabled' : 'Disabled' };
+  const own: KeyRecord = { ...base, state: seed.isEnabled ? 'Enabled' : 'Disabled' };
   const replica = await addReplica(kms, call, primary, own, (record) =>
-    joinParts(...belongings(kms, record, seed)),
+    joinParts(...aliasAndGrantParts(kms, record, seed)),
   );
   const regions = [...(primary.replicaRegions ?? []), replica.region].sort();
-  return { KeyMetadata: metadataOf(replica, regions) };
+  return { KeyMetadata: toKeyMetadata(replica, regions) };
 }
 
 /** The parts of a commit that add a key's aliases and grants. */
-const belongings = (kms: KmsContext, key: KeyRecord, seed: KeySeed): readonly CommitPart[] => [
+const aliasAndGrantParts = (
+  kms: KmsContext,
+  key: KeyRecord,
+  seed: KeySeed,
+): readonly CommitPart[] => [
   ...seed.aliases.map((name) => putAlias(kms, key, name)),
   ...seed.grants.map((terms, at) => addGrant(key, seededGrant(key, terms, at))),
 ];
@@ -168,9 +176,9 @@ const timestampAt = (now: number, at: number): number => Math.round(now * 1_000 
 
 function seededMaterial(
   seed: KeySeed,
-  made: Omit<MaterialRecord, 'id' | 'key' | 'rotation'> & { readonly at: number },
+  base: Omit<MaterialRecord, 'id' | 'key' | 'rotation'> & { readonly at: number },
 ): MaterialRecord {
-  const { at, ...rest } = made;
+  const { at, ...rest } = base;
   const { id: key, materials } = seed;
   const given = materials[at];
   const id = given ? seededMaterialId(seed, given) : newMaterialId();
@@ -187,12 +195,12 @@ function seededGrant(key: KeyRecord, terms: GrantTerms, at: number): GrantRecord
 }
 
 /** @throws the errors of CreateAlias, and KeyspanConfig */
-function checkAliases({ facts }: KmsContext, { account, region, aliases }: KeySeed): void {
+function checkAliases({ records }: KmsContext, { account, region, aliases }: KeySeed): void {
   for (const name of aliases) {
     checkAliasName(name);
-    if (!facts.alias(account, region, name)) continue;
-    const sentence = `The alias ${aliasArn(region, account, name)} already refers to another key.`;
-    throw seedConflict(sentence);
+    if (!records.alias(account, region, name)) continue;
+    const message = `The alias ${aliasArn(region, account, name)} already refers to another key.`;
+    throw seedConflict(message);
   }
 }
 

@@ -18,14 +18,14 @@ import {
   type ParsedCiphertext,
 } from '../facts/ciphertext.js';
 import { invalid, unsupported } from '../facts/key-spec.js';
-import type { KeyFact } from '../facts/records.js';
+import type { StoredKey } from '../facts/records.js';
 import type { KmsContext } from '../facts/request.js';
 import { invalidCiphertext } from '../facts/vault-errors.js';
 import {
   additionalData,
   currentMaterial,
   isHeld,
-  vaultOf,
+  getVault,
   type HeldMaterial,
 } from './materials.js';
 
@@ -37,7 +37,7 @@ export interface EncryptionMethod {
 
 /** The key material that encrypts, and how. */
 export interface SealTarget {
-  readonly key: KeyFact;
+  readonly key: StoredKey;
   readonly method: EncryptionMethod;
   readonly material: HeldMaterial;
   readonly vault: Vault;
@@ -51,13 +51,13 @@ export interface OpenSource {
   readonly step: AnyOpenStep;
 }
 
-export const pairsOf = (vault: Vault): Vault & PairVault => {
+export const requirePairVault = (vault: Vault): Vault & PairVault => {
   if (canUsePairs(vault)) return vault;
   throw new KeyspanError('VaultUnsupported');
 };
 
 /** @throws ValidationException */
-function oaepHash(key: KeyFact, { algorithm, context }: EncryptionMethod): HashName {
+function oaepHash(key: StoredKey, { algorithm, context }: EncryptionMethod): HashName {
   if (context && context.size > 0) {
     throw invalid(`An encryption context is not valid with key spec ${key.spec}.`);
   }
@@ -66,17 +66,17 @@ function oaepHash(key: KeyFact, { algorithm, context }: EncryptionMethod): HashN
   throw unsupported(`Algorithm ${algorithm}`);
 }
 
-const RSA_BYTES: Readonly<Partial<Record<KeyFact['spec'], number>>> = MODULUS_BYTES;
+const RSA_BYTES: Readonly<Partial<Record<StoredKey['spec'], number>>> = MODULUS_BYTES;
 
 /** @throws ValidationException if the data is too long for an RSA key (RFC 8017, 7.1.1) */
-export function requireRoom({ key, method }: SealTarget, length: number): void {
+export function requirePlaintextFits({ key, method }: SealTarget, length: number): void {
   const modulus = RSA_BYTES[key.spec];
   if (modulus === undefined) return;
   const max = modulus - 2 * HASHES[oaepHash(key, method)].bytes - 2;
   if (length > max) throw tooLong(key, method, max);
 }
 
-const tooLong = ({ spec }: KeyFact, { algorithm }: EncryptionMethod, max: number): KeyspanError =>
+const tooLong = ({ spec }: StoredKey, { algorithm }: EncryptionMethod, max: number): KeyspanError =>
   invalid(
     `Algorithm ${algorithm} and key spec ${spec} cannot encrypt data larger than ${max} bytes.`,
   );
@@ -85,9 +85,9 @@ const tooLong = ({ spec }: KeyFact, { algorithm }: EncryptionMethod, max: number
  * Selects the material and vault that currently encrypt for a key.
  * @throws ValidationException
  */
-export function sealTarget(kms: KmsContext, key: KeyFact, method: EncryptionMethod): SealTarget {
+export function sealTarget(kms: KmsContext, key: StoredKey, method: EncryptionMethod): SealTarget {
   const material = currentMaterial(kms, key);
-  const vault = vaultOf(kms, material);
+  const vault = getVault(kms, material);
   const { hsmKey } = material;
   if (key.spec !== 'SYMMETRIC_DEFAULT') {
     return { key, method, material, vault, step: { key: hsmKey, rsa: oaepHash(key, method) } };
@@ -106,7 +106,11 @@ export async function seal(
   call: Call,
 ): Promise<Uint8Array> {
   if ('rsa' in step) {
-    return await pairsOf(vault).rsaEncrypt(step.key, { hash: step.rsa, data: plaintext }, call);
+    return await requirePairVault(vault).rsaEncrypt(
+      step.key,
+      { hash: step.rsa, data: plaintext },
+      call,
+    );
   }
   const sealed = await vault.encrypt(step.key, { plaintext, aad: step.aad }, call);
   return formatCiphertext(material.header, sealed);
@@ -114,7 +118,7 @@ export async function seal(
 
 /** A ciphertext of a request. */
 export interface GivenCiphertext {
-  readonly key: KeyFact;
+  readonly key: StoredKey;
   readonly blob: Uint8Array | undefined;
   readonly ciphertext: ParsedCiphertext | undefined;
 }
@@ -133,17 +137,17 @@ export function openSource(
     const material = currentMaterial(kms, key);
     if (blob.length !== RSA_BYTES[key.spec]) throw invalidCiphertext();
     const rsa = { hash: oaepHash(key, method), data: blob };
-    return { material, vault: vaultOf(kms, material), step: { key: material.hsmKey, rsa } };
+    return { material, vault: getVault(kms, material), step: { key: material.hsmKey, rsa } };
   }
   if (!ciphertext) throw invalidCiphertext();
-  const material = kms.facts.material(key, ciphertext.materialId);
+  const material = kms.records.material(key, ciphertext.materialId);
   // material that has never been current cannot have encrypted anything
   if (!isHeld(material) || material.imported?.isPending) throw invalidCiphertext();
   // the ciphertext's header equals the material's, because both name the same key and material
   const aad = additionalData(material, method.context);
   const { iv, tag } = ciphertext;
   const input = { iv, ciphertext: ciphertext.ciphertext, tag, aad };
-  return { material, vault: vaultOf(kms, material), step: { key: material.hsmKey, input } };
+  return { material, vault: getVault(kms, material), step: { key: material.hsmKey, input } };
 }
 
 /**
@@ -152,16 +156,20 @@ export function openSource(
  */
 export const open = ({ vault, step }: OpenSource, call: Call): Promise<Uint8Array> =>
   'rsa' in step
-    ? pairsOf(vault).rsaDecrypt(step.key, step.rsa, call)
+    ? requirePairVault(vault).rsaDecrypt(step.key, step.rsa, call)
     : vault.decrypt(step.key, step.input, call);
 
 /** Decrypts and encrypts again. If one vault holds both keys, the plaintext stays in an HSM. */
-export async function move(from: OpenSource, to: SealTarget, call: Call): Promise<Uint8Array> {
+export async function reencryptData(
+  from: OpenSource,
+  to: SealTarget,
+  call: Call,
+): Promise<Uint8Array> {
   const { material, vault, step } = to;
   if (from.vault.id !== vault.id) {
     const plaintext = await open(from, call);
     try {
-      requireRoom(to, plaintext.length);
+      requirePlaintextFits(to, plaintext.length);
       return await seal(to, plaintext, call);
     } finally {
       wipe(plaintext);
@@ -171,13 +179,13 @@ export async function move(from: OpenSource, to: SealTarget, call: Call): Promis
     return formatCiphertext(material.header, await vault.reencrypt(from.step, step, call));
   }
   try {
-    const moved = await pairsOf(vault).reencryptAny(from.step, step, call);
-    return isSealed(moved) ? formatCiphertext(material.header, moved) : moved;
+    const reencrypted = await requirePairVault(vault).reencryptAny(from.step, step, call);
+    return isSealed(reencrypted) ? formatCiphertext(material.header, reencrypted) : reencrypted;
   } catch (error) {
     // only the HSM knows how long the data is
-    if (isKeyspanError(error, 'VaultUnsupported')) requireRoom(to, Infinity);
+    if (isKeyspanError(error, 'VaultUnsupported')) requirePlaintextFits(to, Infinity);
     throw error;
   }
 }
 
-const isSealed = (moved: Sealed | Uint8Array): moved is Sealed => 'iv' in moved;
+const isSealed = (reencrypted: Sealed | Uint8Array): reencrypted is Sealed => 'iv' in reencrypted;

@@ -3,11 +3,11 @@ import type { MaterialId } from '../../core/ids.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { changeKeyPart } from '../facts/due-keys.js';
 import {
-  civilSeconds,
+  simulatedSeconds,
   encodeMaterial,
   isPendingDeletion,
   isReplica,
-  type KeyFact,
+  type StoredKey,
   type KeyRecord,
   type MaterialRecord,
 } from '../facts/records.js';
@@ -21,17 +21,20 @@ type Imported = NonNullable<KeyRecord['imported']>;
 export const isUsable = ({ hsmKey, imported }: MaterialRecord, nowSeconds: number): boolean =>
   hsmKey !== undefined && !(imported?.validTo !== undefined && imported.validTo <= nowSeconds);
 
-const firstOf = (materials: readonly MaterialRecord[]): number | undefined => {
+const earliestExpiry = (materials: readonly MaterialRecord[]): number | undefined => {
   const dates = materials.flatMap(({ hsmKey, imported }) => (hsmKey && imported?.validTo) ?? []);
   return dates.length > 0 ? Math.min(...dates) : undefined;
 };
 
 /** Summarizes a key's imported materials for its record. Pure. */
-export function summaryOf(materials: readonly MaterialRecord[], nowSeconds: number): Imported {
+export function summarizeImports(
+  materials: readonly MaterialRecord[],
+  nowSeconds: number,
+): Imported {
   const lasting = materials.filter(({ imported }) => !imported?.isPending);
   const isComplete = lasting.every((material) => isUsable(material, nowSeconds));
-  const validTo = isComplete ? firstOf(lasting) : undefined;
-  const nextExpiry = firstOf(materials);
+  const validTo = isComplete ? earliestExpiry(lasting) : undefined;
+  const nextExpiry = earliestExpiry(materials);
   return {
     isComplete,
     ...(validTo !== undefined && { validTo }),
@@ -53,13 +56,13 @@ function stateAfter(state: KeyRecord['state'], { isComplete }: Imported): KeyRec
  * @param changes other changes to the key
  */
 export function changeMaterialPart(
-  { facts, clock }: Pick<KmsContext, 'facts' | 'clock'>,
-  key: KeyFact,
+  { records, clock }: Pick<KmsContext, 'records' | 'clock'>,
+  key: StoredKey,
   { id, to }: { readonly id: MaterialId; readonly to?: MaterialRecord | undefined },
   changes: Partial<KeyRecord> = {},
 ): CommitPart {
-  const others = facts.materials(key).filter((material) => material.id !== id);
-  const imported = summaryOf(to ? [...others, to] : others, civilSeconds(clock));
+  const others = records.materials(key).filter((material) => material.id !== id);
+  const imported = summarizeImports(to ? [...others, to] : others, simulatedSeconds(clock));
   const state = stateAfter(key.state, imported);
   const path = KEYSPACE.kmsMaterial(key.account, key.region, key.id, id);
   return joinParts(changeKeyPart(key, { ...key, ...changes, imported, state }), {
@@ -104,16 +107,16 @@ export const rememberPart = (
  * deleted in all regions.
  */
 export async function destroyMaterialPart(
-  kms: Pick<KmsContext, 'facts' | 'clock' | 'vaults'>,
-  key: KeyFact,
+  kms: Pick<KmsContext, 'records' | 'clock' | 'vaults'>,
+  key: StoredKey,
   material: MaterialRecord,
 ): Promise<CommitPart> {
   const { id } = material;
   const isForgotten = material.imported?.isPending === true && !isReplica(key);
   const to = isForgotten ? undefined : remembered(material);
   const own = changeMaterialPart(kms, key, { id, to });
-  const replicas = isForgotten ? relatedKeys(kms.facts, key) : [];
-  const theirs = replicas.map((replica) => ({ replica, copy: kms.facts.material(replica, id) }));
+  const replicas = isForgotten ? relatedKeys(kms.records, key) : [];
+  const theirs = replicas.map((replica) => ({ replica, copy: kms.records.material(replica, id) }));
   const parts = theirs.map(async ({ replica, copy }) =>
     joinParts(
       copy ? await destroyHsmKey(kms, copy) : NOTHING,

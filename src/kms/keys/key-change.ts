@@ -1,6 +1,6 @@
 import type { CommitPart } from '../../core/commit.js';
 import { changeKeyPart } from '../facts/due-keys.js';
-import type { KeyFact, KeyRecord } from '../facts/records.js';
+import type { StoredKey, KeyRecord } from '../facts/records.js';
 import type { KmsContext, KmsRequest } from '../facts/request.js';
 
 /**
@@ -10,14 +10,14 @@ import type { KmsContext, KmsRequest } from '../facts/request.js';
 export async function changeKey(
   kms: KmsContext,
   request: Pick<KmsRequest, 'call'>,
-  key: KeyFact,
+  key: StoredKey,
   changes: Partial<Omit<KeyRecord, 'id' | 'account' | 'region'>>,
 ): Promise<void> {
-  await kms.facts.change(request.call, changeKeyPart(key, { ...key, ...changes }));
+  await kms.records.change(request.call, changeKeyPart(key, { ...key, ...changes }));
 }
 
 /** The part of a commit that requires the key to be unchanged since it was read. */
-export const keyUnchanged = ({ path, modRevision }: KeyFact): CommitPart => ({
+export const keyUnchanged = ({ path, modRevision }: StoredKey): CommitPart => ({
   compares: [{ key: path, modRevision }],
   writes: [],
 });

@@ -21,12 +21,12 @@ export async function copyKeys(
   copies: readonly WantedCopy[],
   call: Call,
 ): Promise<PreparedKey[]> {
-  const made: PreparedKey[] = [];
+  const prepared: PreparedKey[] = [];
   try {
-    for (const copy of copies) made.push(await copyKey(kms, copy, call));
-    return made;
+    for (const copy of copies) prepared.push(await copyKey(kms, copy, call));
+    return prepared;
   } catch (error) {
-    for (const one of made) one.abandon();
+    for (const one of prepared) one.abandon();
     throw error;
   }
 }

@@ -1,14 +1,14 @@
 import { aliasArn, isAccount, keyArn, parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKmsKeyId, type KmsKeyId } from '../../core/ids.js';
-import { undisclosedSentence } from '../../iam/policies/denial.js';
-import type { Facts } from '../facts/facts.js';
-import type { KeyFact } from '../facts/records.js';
+import { formatUndisclosedDenial } from '../../iam/policies/denial.js';
+import type { RecordCache } from '../facts/facts.js';
+import type { StoredKey } from '../facts/records.js';
 import type { KmsCaller, KmsRequest } from '../facts/request.js';
 
 /** A key, with the alias that named it. */
 export interface FoundKey {
-  readonly key: KeyFact;
+  readonly key: StoredKey;
   readonly alias?: string;
 }
 
@@ -23,17 +23,17 @@ export interface LookupContext {
  * @throws NotFoundException with AWS's message; AccessDeniedException for an unknown key in another
  * account
  */
-export function findKey(facts: Facts, seeker: LookupContext, given: string): FoundKey {
-  const { caller } = seeker;
+export function findKey(records: RecordCache, lookup: LookupContext, given: string): FoundKey {
+  const { caller } = lookup;
   const { account: own } = caller.principal;
   // fast path: most requests name an existing key by its id
-  const key = facts.key(own, caller.region, given as KmsKeyId);
+  const key = records.key(own, caller.region, given as KmsKeyId);
   if (key) return { key };
-  if (isKmsKeyId(given)) return { key: keyById(facts, own, seeker, given) };
-  if (given.startsWith('alias/')) return keyByAlias(facts, own, caller, given);
+  if (isKmsKeyId(given)) return { key: keyById(records, own, lookup, given) };
+  if (given.startsWith('alias/')) return keyByAlias(records, own, caller, given);
   const { account, resource } = splitArn(caller, given);
-  if (resource.startsWith('alias/')) return keyByAlias(facts, account, caller, resource);
-  return { key: keyById(facts, account, seeker, resource.slice('key/'.length)) };
+  if (resource.startsWith('alias/')) return keyByAlias(records, account, caller, resource);
+  return { key: keyById(records, account, lookup, resource.slice('key/'.length)) };
 }
 
 /**
@@ -41,15 +41,15 @@ export function findKey(facts: Facts, seeker: LookupContext, given: string): Fou
  * @throws NotFoundException, AccessDeniedException
  */
 export function findKeyById(
-  facts: Facts,
+  records: RecordCache,
   request: Pick<KmsRequest, 'action' | 'caller' | 'resource'>,
   given: string,
-): KeyFact {
+): StoredKey {
   const { caller, action } = request;
-  if (isKmsKeyId(given)) return keyById(facts, caller.principal.account, request, given);
+  if (isKmsKeyId(given)) return keyById(records, caller.principal.account, request, given);
   const { account, resource } = splitArn(caller, given);
   if (!resource.startsWith('key/')) throw invalidKeyId(given);
-  const key = keyById(facts, account, request, resource.slice('key/'.length));
+  const key = keyById(records, account, request, resource.slice('key/'.length));
   if (account === caller.principal.account || worksAcrossAccounts(action)) return key;
   request.resource ??= key.arn;
   throw undisclosed(request);
@@ -71,7 +71,7 @@ export const worksAcrossAccounts = (permission: string): boolean =>
 const undisclosed = ({ caller, action }: LookupContext): KeyspanError =>
   new KeyspanError(
     'AccessDeniedException',
-    undisclosedSentence({ principal: caller.principal, action: `kms:${action}` }),
+    formatUndisclosedDenial({ principal: caller.principal, action: `kms:${action}` }),
   );
 
 function splitArn(caller: KmsCaller, given: string): { account: string; resource: string } {
@@ -84,19 +84,29 @@ function splitArn(caller: KmsCaller, given: string): { account: string; resource
   return { account: arn.account, resource: arn.resource };
 }
 
-function keyById(facts: Facts, account: string, seeker: LookupContext, id: string): KeyFact {
+function keyById(
+  records: RecordCache,
+  account: string,
+  lookup: LookupContext,
+  id: string,
+): StoredKey {
   if (!isKmsKeyId(id)) throw invalidKeyId(id);
-  const { principal, region } = seeker.caller;
-  const key = facts.key(account, region, id);
+  const { principal, region } = lookup.caller;
+  const key = records.key(account, region, id);
   if (key) return key;
-  if (account !== principal.account) throw undisclosed(seeker);
-  const sentence = `Key '${keyArn(region, account, id)}' does not exist`;
-  throw new KeyspanError('NotFoundException', sentence);
+  if (account !== principal.account) throw undisclosed(lookup);
+  const message = `Key '${keyArn(region, account, id)}' does not exist`;
+  throw new KeyspanError('NotFoundException', message);
 }
 
-function keyByAlias(facts: Facts, account: string, { region }: KmsCaller, name: string): FoundKey {
-  const alias = facts.effectiveAlias(account, region, name);
-  const key = alias && facts.targetOf(alias);
+function keyByAlias(
+  records: RecordCache,
+  account: string,
+  { region }: KmsCaller,
+  name: string,
+): FoundKey {
+  const alias = records.effectiveAlias(account, region, name);
+  const key = alias && records.findAliasTarget(alias);
   if (key) return { key, alias: name };
   throw aliasNotFound(aliasArn(region, account, name));
 }

@@ -118,8 +118,8 @@ export function requireOrigin(
   ...allowed: readonly Origin[]
 ): void {
   if (allowed.includes(origin)) return;
-  const sentence = `${arn} origin is ${origin} which is not valid for this operation.`;
-  throw new KeyspanError('UnsupportedOperationException', sentence);
+  const message = `${arn} origin is ${origin} which is not valid for this operation.`;
+  throw new KeyspanError('UnsupportedOperationException', message);
 }
 
 /**
@@ -144,6 +144,6 @@ export function requireUsage(
   action: string,
 ): void {
   if (key.usage === usage) return;
-  const sentence = `${key.arn} key usage is ${key.usage} which is not valid for ${action}.`;
-  throw new KeyspanError('InvalidKeyUsageException', sentence);
+  const message = `${key.arn} key usage is ${key.usage} which is not valid for ${action}.`;
+  throw new KeyspanError('InvalidKeyUsageException', message);
 }

@@ -14,15 +14,15 @@ import {
 import type { PreparedKey, UnwrappedKey, Vault, VaultKeyKind } from '../../core/vault.js';
 import type { QuotaItem } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { vaultKindOf } from '../facts/key-spec.js';
+import { toVaultKeyKind } from '../facts/key-spec.js';
 import { authenticatedData, type EncryptionContext } from '../facts/ciphertext.js';
 import {
-  civilSeconds,
+  simulatedSeconds,
   encodeMaterial,
-  materialPlace,
-  type KeyFact,
+  materialScope,
+  type StoredKey,
   type KeyRecord,
-  type MaterialFact,
+  type StoredMaterial,
   type MaterialRecord,
 } from '../facts/records.js';
 import type { KmsContext, KmsRequest } from '../facts/request.js';
@@ -30,15 +30,15 @@ import { copyKeys } from './key-copies.js';
 import { otherVaults } from './related-keys.js';
 
 /** A material that the HSMs hold. */
-export type HeldMaterial = MaterialFact & { readonly hsmKey: HsmKeyId };
+export type HeldMaterial = StoredMaterial & { readonly hsmKey: HsmKeyId };
 
-export const isHeld = (material: MaterialFact | undefined): material is HeldMaterial =>
+export const isHeld = (material: StoredMaterial | undefined): material is HeldMaterial =>
   material?.hsmKey !== undefined;
 
 /** Returns the material for new ciphertexts. The key's state must allow its use. */
-export function currentMaterial(kms: KmsContext, key: KeyFact): HeldMaterial {
+export function currentMaterial(kms: KmsContext, key: StoredKey): HeldMaterial {
   const { currentMaterial: id } = key;
-  const material = id && kms.facts.material(key, id);
+  const material = id && kms.records.material(key, id);
   assert(material && isHeld(material), 'a usable key has its current material');
   return material;
 }
@@ -48,14 +48,14 @@ export function currentMaterial(kms: KmsContext, key: KeyFact): HeldMaterial {
  * @throws ValidationException
  */
 export function additionalData(
-  material: MaterialFact,
+  material: StoredMaterial,
   context: EncryptionContext | undefined,
 ): Uint8Array {
   if (!context || context.size === 0) return material.aad;
   return authenticatedData(material.header, context);
 }
 
-export const vaultOf = (kms: KmsContext, material: MaterialFact): Vault =>
+export const getVault = (kms: KmsContext, material: StoredMaterial): Vault =>
   kms.vaults.byId(material.vault);
 
 /**
@@ -63,11 +63,11 @@ export const vaultOf = (kms: KmsContext, material: MaterialFact): Vault =>
  * of its replicas.
  */
 export const materialVaults = (
-  { vaults, facts }: KmsContext,
+  { vaults, records }: KmsContext,
   key: KeyRecord,
 ): [string, ...string[]] => [
   key.keyStore ?? key.sharedVault ?? vaults.own(key.region).id,
-  ...otherVaults(facts, key),
+  ...otherVaults(records, key),
 ];
 
 /**
@@ -96,7 +96,7 @@ export async function addMaterial(
       vault,
       hsmKey: first.id,
       ...(first.publicKey && { publicKey: first.publicKey }),
-      createdAt: civilSeconds(kms.clock),
+      createdAt: simulatedSeconds(kms.clock),
     };
     const { rotation, part } = complete(material);
     const stored = rotation ? { ...material, rotation } : material;
@@ -111,7 +111,7 @@ export async function addMaterial(
 
 /** An HSM key in a custom key store is labelled with the ARN of its KMS key. */
 function newKeyKind(key: KeyRecord): VaultKeyKind {
-  const kind = vaultKindOf(key);
+  const kind = toVaultKeyKind(key);
   if (key.keyStore === undefined) return kind;
   const label = keyArn(key.region, key.account, key.id);
   return { ...kind, inKeyStore: { label, xksKey: key.xksKey } };
@@ -124,22 +124,22 @@ async function prepareKeys(
   [vault, ...others]: readonly [string, ...string[]],
   call: Call,
 ): Promise<[PreparedKey, ...PreparedKey[]]> {
-  const made = await kms.vaults.byId(vault).createKey(newKeyKind(key), call);
-  const from = { vault, hsmKey: made.id };
+  const created = await kms.vaults.byId(vault).createKey(newKeyKind(key), call);
+  const from = { vault, hsmKey: created.id };
   try {
     const copies = others.map((to) => ({ from, to }));
-    return [made, ...(await copyKeys(kms, copies, call))];
+    return [created, ...(await copyKeys(kms, copies, call))];
   } catch (error) {
-    made.abandon();
+    created.abandon();
     throw error;
   }
 }
 
 /** @throws StoreConflict if a replica was created in another vault in the meantime */
-function requireVaults({ facts }: KmsContext, key: KeyRecord, others: readonly string[]): void {
+function requireVaults({ records }: KmsContext, key: KeyRecord, others: readonly string[]): void {
   // absent if the key is new, or if a restore has removed it together with its replicas
-  const now = facts.storedKey(key.account, key.region, key.id);
-  const present = now ? otherVaults(facts, now) : [];
+  const now = records.storedKey(key.account, key.region, key.id);
+  const present = now ? otherVaults(records, now) : [];
   if (present.join() !== others.join()) throw new KeyspanError('StoreConflict');
 }
 
@@ -148,7 +148,7 @@ export function putMaterial(
   key: Pick<KeyRecord, 'account' | 'region' | 'sharedVault'>,
   material: MaterialRecord,
 ): CommitPart {
-  const place = materialPlace(key);
+  const place = materialScope(key);
   const path = KEYSPACE.kmsMaterial(key.account, place, material.key, material.id);
   return {
     compares: [{ key: path, modRevision: null }],
@@ -194,13 +194,13 @@ export async function commitPrepared(
   let isLive = false;
   const commit = async (turn: CommitPart): Promise<void> => {
     const parts = prepared.map(({ part }) => part);
-    const revision = await kms.facts.commit(joinParts(...parts, complete(turn)));
+    const revision = await kms.records.commit(joinParts(...parts, complete(turn)));
     isLive = true;
     for (const one of prepared) one.committed();
-    await kms.facts.waitFor(revision, deadline);
+    await kms.records.waitFor(revision, deadline);
   };
   try {
-    await (counted ? kms.facts.quotas.add(counted, commit) : commit(NOTHING));
+    await (counted ? kms.records.quotas.add(counted, commit) : commit(NOTHING));
   } catch (error) {
     if (!isLive) for (const one of prepared) one.abandon();
     throw error;

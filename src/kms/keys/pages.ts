@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { firstPage, readToken } from '../../protocol/aws/pages.js';
-import type { Answer } from '../facts/request.js';
+import type { KmsResponse } from '../facts/request.js';
 
 /**
  * The name of the previous page's last item.
@@ -13,23 +13,23 @@ export function readMarker(marker: string | undefined): string | undefined {
 }
 
 /** Takes one page of a list, and builds the paging fields of the response. */
-export function pageMembers<T>(
+export function paginate<T>(
   found: readonly T[],
   limit: number,
-  nameOf: (item: T) => string,
-): { readonly items: readonly T[]; readonly members: Answer } {
-  const { items, next } = firstPage(found, limit, nameOf);
+  getName: (item: T) => string,
+): { readonly items: readonly T[]; readonly fields: KmsResponse } {
+  const { items, next } = firstPage(found, limit, getName);
   const isLast = next === undefined;
-  return { items, members: isLast ? { Truncated: false } : { NextMarker: next, Truncated: true } };
+  return { items, fields: isLast ? { Truncated: false } : { NextMarker: next, Truncated: true } };
 }
 
 /** The requested page of a sorted list. */
 export function pageByName<T>(
   sorted: readonly T[],
   { Limit, Marker }: { readonly Limit: number; readonly Marker?: string | undefined },
-  nameOf: (item: T) => string,
-): ReturnType<typeof pageMembers<T>> {
+  getName: (item: T) => string,
+): ReturnType<typeof paginate<T>> {
   const after = readMarker(Marker);
-  const found = sorted.filter((item) => after === undefined || nameOf(item) > after);
-  return pageMembers(found, Limit, nameOf);
+  const found = sorted.filter((item) => after === undefined || getName(item) > after);
+  return paginate(found, Limit, getName);
 }

@@ -1,16 +1,16 @@
 import { assert } from '../../core/assert.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { changeKeyPart } from '../facts/due-keys.js';
-import type { Facts } from '../facts/facts.js';
-import type { KeyFact, KeyRecord, SharedMembers } from '../facts/records.js';
+import type { RecordCache } from '../facts/facts.js';
+import type { StoredKey, KeyRecord, SharedFields } from '../facts/records.js';
 
-type KeyReader = Pick<Facts, 'key' | 'storedKey'>;
+type KeyReader = Pick<RecordCache, 'key' | 'storedKey'>;
 
 /** The primary key of a multi-Region key, which may be the key itself. */
-export function primaryOf<K extends KeyRecord>(facts: KeyReader, key: K): K | KeyFact {
+export function findPrimary<K extends KeyRecord>(records: KeyReader, key: K): K | StoredKey {
   const { primaryRegion = key.region } = key;
   const primary =
-    primaryRegion === key.region ? key : facts.storedKey(key.account, primaryRegion, key.id);
+    primaryRegion === key.region ? key : records.storedKey(key.account, primaryRegion, key.id);
   assert(primary, 'a primary key is deleted after its replicas');
   return primary;
 }
@@ -19,20 +19,20 @@ export function primaryOf<K extends KeyRecord>(facts: KeyReader, key: K): K | Ke
  * The same multi-Region key in other regions, the primary key first. Includes keys that are past
  * their deletion date and not yet removed.
  */
-export function relatedKeys(facts: KeyReader, key: KeyRecord): KeyFact[] {
-  const { region: primaryRegion, replicaRegions = [] } = primaryOf(facts, key);
+export function relatedKeys(records: KeyReader, key: KeyRecord): StoredKey[] {
+  const { region: primaryRegion, replicaRegions = [] } = findPrimary(records, key);
   const others = [primaryRegion, ...replicaRegions].filter((region) => region !== key.region);
   return others.map((region) => {
-    const related = facts.storedKey(key.account, region, key.id);
+    const related = records.storedKey(key.account, region, key.id);
     assert(related, 'a replica and its entry in the primary key were committed together');
     return related;
   });
 }
 
 /** The regions where a multi-Region key has replicas at the current simulated time, sorted. */
-export const replicaRegionsOf = (facts: KeyReader, key: KeyFact): string[] =>
-  (primaryOf(facts, key).replicaRegions ?? []).filter((region) =>
-    facts.key(key.account, region, key.id),
+export const listReplicaRegions = (records: KeyReader, key: StoredKey): string[] =>
+  (findPrimary(records, key).replicaRegions ?? []).filter((region) =>
+    records.key(key.account, region, key.id),
   );
 
 /**
@@ -41,17 +41,17 @@ export const replicaRegionsOf = (facts: KeyReader, key: KeyFact): string[] =>
  * @param key must not be a replica
  */
 export function changeWithReplicas(
-  facts: KeyReader,
-  key: KeyFact,
-  changes: Partial<SharedMembers>,
+  records: KeyReader,
+  key: StoredKey,
+  changes: Partial<SharedFields>,
 ): CommitPart {
-  const all = [key, ...relatedKeys(facts, key)];
+  const all = [key, ...relatedKeys(records, key)];
   return joinParts(...all.map((one) => changeKeyPart(one, { ...one, ...changes })));
 }
 
 /** The other vaults in which replicas keep copies of a key's shared materials, sorted. */
-export const otherVaults = (facts: KeyReader, key: KeyRecord): string[] =>
-  [...new Set(relatedKeys(facts, key).flatMap(({ sharedVault }) => sharedVault ?? []))]
+export const otherVaults = (records: KeyReader, key: KeyRecord): string[] =>
+  [...new Set(relatedKeys(records, key).flatMap(({ sharedVault }) => sharedVault ?? []))]
     .filter((vault) => vault !== key.sharedVault)
     .sort();
 
@@ -60,7 +60,7 @@ export const otherVaults = (facts: KeyReader, key: KeyRecord): string[] =>
  * imported into each replica as well.
  * @param own the record that an ordinary new key would have in the replica's region
  */
-export const replicaOf = (
+export const buildReplica = (
   primary: KeyRecord,
   own: Omit<KeyRecord, 'currentMaterial'>,
 ): KeyRecord => ({

@@ -3,7 +3,7 @@ import { joinParts, type CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { PreparedKey } from '../../core/vault.js';
-import type { KeyFact, KeyRecord } from '../facts/records.js';
+import type { StoredKey, KeyRecord } from '../facts/records.js';
 import type { KmsContext } from '../facts/request.js';
 import { rememberPart } from './imported-materials.js';
 import { copyKeys } from './key-copies.js';
@@ -25,32 +25,32 @@ export interface ReplicaMaterials {
  */
 export async function replicaMaterials(
   kms: KmsContext,
-  primary: KeyFact,
+  primary: StoredKey,
   replica: KeyRecord,
   call: Call,
 ): Promise<ReplicaMaterials> {
-  const { facts } = kms;
+  const { records } = kms;
   const { sharedVault: to, account, id } = replica;
   if (to === undefined) {
-    return { prepared: [], part: rememberPart([replica], facts.materials(primary)) };
+    return { prepared: [], part: rememberPart([replica], records.materials(primary)) };
   }
-  const sharing = [primary, ...relatedKeys(facts, primary)].find((one) => one.sharedVault === to);
+  const sharing = [primary, ...relatedKeys(records, primary)].find((one) => one.sharedVault === to);
   if (!sharing) return await copiedMaterials(kms, primary, { ...replica, sharedVault: to }, call);
-  if (!facts.key(account, sharing.region, id)) throw new KeyspanError('StoreConflict');
+  if (!records.key(account, sharing.region, id)) throw new KeyspanError('StoreConflict');
   return { prepared: [], part: keyUnchanged(sharing) };
 }
 
 async function copiedMaterials(
   kms: KmsContext,
-  primary: KeyFact,
+  primary: StoredKey,
   replica: KeyRecord & { readonly sharedVault: string },
   call: Call,
 ): Promise<ReplicaMaterials> {
-  const materials = kms.facts.materials(primary);
+  const materials = kms.records.materials(primary);
   const { kms_copied_materials_max: max } = LIMITS;
   if (materials.length > max) {
-    const sentence = `At most ${max} materials can be copied into another cluster: ${primary.arn}`;
-    throw new KeyspanError('LimitExceededException', sentence);
+    const message = `At most ${max} materials can be copied into another cluster: ${primary.arn}`;
+    throw new KeyspanError('LimitExceededException', message);
   }
   const vault = replica.sharedVault;
   const copies = materials.map((from) => ({ from, to: vault }));

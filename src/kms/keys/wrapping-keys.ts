@@ -5,7 +5,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RsaSpec, Vault } from '../../core/vault.js';
 import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../facts/due-keys.js';
-import { civilSecondsAfter } from '../facts/records.js';
+import { simulatedSecondsAfter } from '../facts/records.js';
 import type { KmsContext } from '../facts/request.js';
 import type { WrappingKey } from '../facts/wrapping-key-records.js';
 import { commitPrepared, destroyHsmKey } from './materials.js';
@@ -26,7 +26,7 @@ export async function currentWrappingKey(
   const { requestId, entry } = call;
   const deadline = deadlineIn(LIMITS.kms_wrapping_key_timeout_ms);
   const own: Call = { requestId, deadline, ...(entry && { entry }) };
-  const key = await kms.wrappingKeys.inTurn(place, call.deadline, async () => {
+  const key = await kms.wrappingKeys.runExclusive(place, call.deadline, async () => {
     for (let attempt = 1; ; attempt += 1) {
       try {
         return await findOrCreate(kms, vault, spec, own);
@@ -49,11 +49,11 @@ async function findOrCreate(
 ): Promise<WrappingKey> {
   const place = { vault: vault.id, spec };
   const { key: known, modRevision } = await kms.wrappingKeys.find(place);
-  const tokenEnd = civilSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
+  const tokenEnd = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
   if (known && tokenEnd <= known.endsAt) return known;
   const prepared = await vault.createKey({ spec, purpose: 'unwrap' }, call);
   const { id: hsmKey, publicKey } = prepared;
-  const endsAt = civilSecondsAfter(2 * LIMITS.kms_import_token_days, kms.clock);
+  const endsAt = simulatedSecondsAfter(2 * LIMITS.kms_import_token_days, kms.clock);
   const key = publicKey && { hsmKey, publicKey, endsAt };
   await commitPrepared(kms, call, [prepared], () => {
     if (!key) throw new KeyspanError('VaultUnsupported');
@@ -72,7 +72,7 @@ async function findOrCreate(
 export async function destroyWrappingKey(kms: KmsContext, due: DueWrappingKey): Promise<void> {
   const { key, modRevision } = await kms.wrappingKeys.find(due);
   const isNewest = key?.hsmKey === due.hsmKey;
-  await kms.facts.commit(
+  await kms.records.commit(
     joinParts(
       await destroyHsmKey(kms, due),
       removeDuePart(due),

@@ -1,7 +1,7 @@
 import { constants, createCipheriv, publicEncrypt, randomBytes, type KeyObject } from 'node:crypto';
 import { wipe } from '../../core/bytes.js';
 import { der, objectId, octetString, sequence } from '../../core/der.js';
-import { keyIdentifierOf } from '../../core/spki.js';
+import { computeKeyIdentifier } from '../../core/spki.js';
 
 const ENVELOPED_DATA = objectId('2a864886f70d010703');
 const DATA = objectId('2a864886f70d010701');
@@ -39,7 +39,7 @@ export function envelop(publicKey: KeyObject, plaintext: Uint8Array): Buffer {
     const wrapped = publicEncrypt({ key: publicKey, padding, oaepHash: 'sha256' }, key);
     const recipient = sequence(
       VERSION_2,
-      der(0x80, keyIdentifierOf(publicKey.export({ format: 'der', type: 'spki' }))),
+      der(0x80, computeKeyIdentifier(publicKey.export({ format: 'der', type: 'spki' }))),
       OAEP_SHA_256,
       octetString(wrapped),
     );

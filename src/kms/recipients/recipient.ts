@@ -1,7 +1,7 @@
 import { formatBase64, formatHex, wipe } from '../../core/bytes.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { invalid } from '../facts/key-spec.js';
-import type { Answer, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
 import { verifyAttestation, type AttestedEnclave } from './attestation.js';
 import { envelop } from './enveloped-data.js';
 
@@ -27,7 +27,7 @@ const PREFIX = 'kms:RecipientAttestation:';
  * Verifies the attestation document of a request. Undefined for a request without a recipient.
  * @throws ValidationException
  */
-export function recipientOf(
+export function verifyRecipient(
   kms: Pick<KmsContext, 'attestationRoots' | 'clock'>,
   request: RecipientRequest,
 ): Recipient | undefined {
@@ -44,8 +44,8 @@ export function recipientOf(
     );
   }
   try {
-    const enclave = verifyAttestation(data, roots, kms.clock.wire());
-    request.recipient = auditedMembers(enclave);
+    const enclave = verifyAttestation(data, roots, kms.clock.real());
+    request.recipient = auditedFields(enclave);
     return { ...enclave, keys: conditionKeys(enclave) };
   } catch (cause) {
     throw invalid(`The attestation document is not valid: ${(cause as Error).message}.`);
@@ -71,13 +71,13 @@ const AUDITED = {
   8: 'attestationDocumentEnclavePCR8',
 } as const;
 
-function auditedMembers({ document }: AttestedEnclave): Record<string, string> {
-  const members: Record<string, string> = { attestationDocumentModuleId: document.module_id };
+function auditedFields({ document }: AttestedEnclave): Record<string, string> {
+  const fields: Record<string, string> = { attestationDocumentModuleId: document.module_id };
   for (const [index, name] of Object.entries(AUDITED)) {
     const value = document.pcrs[index];
-    if (value) members[name] = formatBase64(value);
+    if (value) fields[name] = formatBase64(value);
   }
-  return members;
+  return fields;
 }
 
 /** Adds the recipient's condition keys to those of the action. */
@@ -90,11 +90,11 @@ const NOTHING = new Uint8Array(0);
  * Builds the response field for a secret. If there is a recipient, the field is empty, and the
  * secret is encrypted for the recipient and wiped.
  */
-export function secretMember(
+export function secretField(
   recipient: Recipient | undefined,
   name: string,
   secret: Uint8Array | undefined,
-): Answer {
+): KmsResponse {
   if (!recipient || !secret) return { [name]: secret };
   try {
     const ciphertext = envelop(recipient.publicKey, secret);

@@ -1,13 +1,13 @@
 import { KeyspanError } from '../../core/errors.js';
 import { isKeyStoreId } from '../../core/ids.js';
-import type { Facts } from '../facts/facts.js';
+import type { RecordCache } from '../facts/facts.js';
 import {
   connectionState,
   type ConnectionState,
-  type KeyStoreFact,
+  type StoredKeyStore,
 } from '../facts/key-store-records.js';
 import type { KeyRecord } from '../facts/records.js';
-import type { Answer, KmsCaller, KmsContext } from '../facts/request.js';
+import type { KmsResponse, KmsCaller, KmsContext } from '../facts/request.js';
 
 export const unknownKeyStore = (given: string): KeyspanError =>
   new KeyspanError('CustomKeyStoreNotFoundException', `There is no custom key store ${given}.`);
@@ -17,11 +17,11 @@ export const unknownKeyStore = (given: string): KeyspanError =>
  * @throws CustomKeyStoreNotFoundException
  */
 export function findKeyStore(
-  facts: Facts,
+  records: RecordCache,
   { principal, region }: KmsCaller,
   id: string,
-): KeyStoreFact {
-  const store = isKeyStoreId(id) ? facts.keyStore(principal.account, region, id) : undefined;
+): StoredKeyStore {
+  const store = isKeyStoreId(id) ? records.keyStore(principal.account, region, id) : undefined;
   if (!store) throw unknownKeyStore(id);
   return store;
 }
@@ -29,23 +29,23 @@ export function findKeyStore(
 /** @throws CustomKeyStoreInvalidStateException */
 export function requireConnection(
   { clock }: Pick<KmsContext, 'clock'>,
-  store: KeyStoreFact,
+  store: StoredKeyStore,
   ...allowed: readonly ConnectionState[]
 ): void {
-  const state = connectionState(store, clock.civil());
+  const state = connectionState(store, clock.simulated());
   if (allowed.includes(state)) return;
   const must = `It must be ${allowed.join(' or ')}.`;
-  const sentence = `The custom key store ${store.id} is ${state}. ${must}`;
-  throw new KeyspanError('CustomKeyStoreInvalidStateException', sentence);
+  const message = `The custom key store ${store.id} is ${state}. ${must}`;
+  throw new KeyspanError('CustomKeyStoreInvalidStateException', message);
 }
 
 /** The KeyMetadata fields that only keys in custom key stores have. */
-export function keyStoreMembers(
-  facts: Facts,
+export function keyStoreFields(
+  records: RecordCache,
   { account, region, keyStore, xksKey }: KeyRecord,
-): Answer {
+): KmsResponse {
   if (keyStore === undefined) return {};
-  const place = facts.keyStore(account, region, keyStore)?.place;
+  const place = records.keyStore(account, region, keyStore)?.place;
   return {
     CustomKeyStoreId: keyStore,
     ...(place?.type === 'AWS_CLOUDHSM' && { CloudHsmClusterId: place.cluster }),

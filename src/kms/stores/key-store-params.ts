@@ -1,8 +1,8 @@
 import type {
-  CloudHsmPlace,
-  KeyStorePlace,
+  CloudHsmLocation,
+  KeyStoreLocation,
   KeyStoreType,
-  ProxyPlace,
+  ProxyLocation,
 } from '../../core/key-stores/connector.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { invalid } from '../facts/key-spec.js';
@@ -11,12 +11,12 @@ type NewKeyStore = KmsParams<'CreateCustomKeyStore'>;
 type KeyStoreChange = KmsParams<'UpdateCustomKeyStore'>;
 
 /** The location and secret of a key store, as given in a request. */
-export interface GivenPlace {
-  readonly place: KeyStorePlace;
+export interface GivenLocation {
+  readonly place: KeyStoreLocation;
   readonly secret: Uint8Array;
 }
 
-const MEMBERS = {
+const FIELDS_BY_TYPE = {
   AWS_CLOUDHSM: ['CloudHsmClusterId', 'KeyStorePassword', 'TrustAnchorCertificate'],
   EXTERNAL_KEY_STORE: [
     'XksProxyAuthenticationCredential',
@@ -34,7 +34,7 @@ const otherType = (type: KeyStoreType): KeyStoreType =>
 /** @throws ValidationException for parameters that belong to the other type of key store */
 function refuseOthers(params: NewKeyStore | KeyStoreChange, type: KeyStoreType): void {
   const given: Readonly<Record<string, unknown>> = { ...params };
-  const wrong = MEMBERS[otherType(type)].find((name) => given[name] !== undefined);
+  const wrong = FIELDS_BY_TYPE[otherType(type)].find((name) => given[name] !== undefined);
   if (wrong) throw invalid(`${wrong} is not valid for a custom key store of type ${type}.`);
 }
 
@@ -45,7 +45,7 @@ function needed<T>(value: T | undefined, name: string, type: KeyStoreType): T {
 }
 
 /** @throws ValidationException when parameters are missing, or belong to another type */
-export function readPlace(params: NewKeyStore): GivenPlace {
+export function readLocation(params: NewKeyStore): GivenLocation {
   const type = params.CustomKeyStoreType ?? 'AWS_CLOUDHSM';
   refuseOthers(params, type);
   if (type === 'AWS_CLOUDHSM') {
@@ -60,7 +60,7 @@ export function readPlace(params: NewKeyStore): GivenPlace {
     credential,
     type,
   );
-  const place: ProxyPlace = {
+  const place: ProxyLocation = {
     type,
     connectivity: needed(params.XksProxyConnectivity, 'XksProxyConnectivity', type),
     endpoint: needed(params.XksProxyUriEndpoint, 'XksProxyUriEndpoint', type),
@@ -76,7 +76,7 @@ export function readPlace(params: NewKeyStore): GivenPlace {
  * @throws ValidationException unless an endpoint service is given exactly when the connectivity
  * requires one
  */
-function withService(place: ProxyPlace): ProxyPlace {
+function withService(place: ProxyLocation): ProxyLocation {
   const { type, connectivity, serviceName, serviceOwner } = place;
   if (connectivity === 'VPC_ENDPOINT_SERVICE') {
     needed(serviceName, 'XksProxyVpcEndpointServiceName', type);
@@ -87,33 +87,33 @@ function withService(place: ProxyPlace): ProxyPlace {
 }
 
 /** A key store's location after an update, and the new secret, if there is one. */
-export interface ChangedPlace {
-  readonly place: KeyStorePlace;
+export interface ChangedLocation {
+  readonly place: KeyStoreLocation;
   readonly secret: Uint8Array | undefined;
   /** whether the change is allowed while the key store is connected */
   readonly isLight: boolean;
 }
 
 /** @throws ValidationException for parameters that belong to the other type of key store */
-export function changedPlace(place: KeyStorePlace, params: KeyStoreChange): ChangedPlace {
+export function changedLocation(place: KeyStoreLocation, params: KeyStoreChange): ChangedLocation {
   refuseOthers(params, place.type);
   return place.type === 'AWS_CLOUDHSM'
     ? changedCluster(place, params)
     : changedProxy(place, params);
 }
 
-function changedCluster(place: CloudHsmPlace, params: KeyStoreChange): ChangedPlace {
+function changedCluster(place: CloudHsmLocation, params: KeyStoreChange): ChangedLocation {
   const { CloudHsmClusterId: cluster = place.cluster, KeyStorePassword: password } = params;
   const isLight = params.CloudHsmClusterId === undefined && password === undefined;
   const secret = password === undefined ? undefined : Buffer.from(password);
   return { place: { ...place, cluster }, secret, isLight };
 }
 
-function changedProxy(place: ProxyPlace, params: KeyStoreChange): ChangedPlace {
+function changedProxy(place: ProxyLocation, params: KeyStoreChange): ChangedLocation {
   const { XksProxyAuthenticationCredential: credential } = params;
   const connectivity = params.XksProxyConnectivity ?? place.connectivity;
-  const former: Partial<ProxyPlace> = connectivity === 'PUBLIC_ENDPOINT' ? {} : place;
-  const changed: ProxyPlace = {
+  const former: Partial<ProxyLocation> = connectivity === 'PUBLIC_ENDPOINT' ? {} : place;
+  const changed: ProxyLocation = {
     type: place.type,
     connectivity,
     endpoint: params.XksProxyUriEndpoint ?? place.endpoint,

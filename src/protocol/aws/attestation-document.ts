@@ -10,7 +10,7 @@ import {
   optional,
   text,
   tuple,
-  type FormOf,
+  type Infer,
 } from '../form.js';
 
 /**
@@ -21,7 +21,7 @@ import {
 const certificate = bytes({ min: 1, max: 1_024 });
 const register = bytes({ min: 32, max: 64 });
 
-const documentForm = object({
+const documentSchema = object({
   /** the enclave that requested the document */
   module_id: text({ max: 1_024 }),
   digest: oneOf('SHA384'),
@@ -38,7 +38,7 @@ const documentForm = object({
   user_data: optional(bytes({ max: 1_024 })),
   nonce: optional(bytes({ max: 1_024 })),
 });
-export type AttestationDocument = FormOf<typeof documentForm>;
+export type AttestationDocument = Infer<typeof documentSchema>;
 
 /** ES384 (RFC 9053) */
 const PROTECTED = encodeCborItem(new Map([[1, -35]]));
@@ -72,10 +72,10 @@ export function decodeAttestation(data: Uint8Array): SignedDocument {
   const untagged = data[0] === TAG ? data.subarray(1) : data;
   const [header, , payload, signature] = envelope(decodeCborItem(untagged));
   if (!PROTECTED.equals(header)) throw new Error('its signature is not ES384');
-  const members = Object.entries(decodeCborItem(payload) ?? {});
+  const fields = Object.entries(decodeCborItem(payload) ?? {});
   // enclaves send null for omitted fields
-  const given = Object.fromEntries(members.filter(([, value]) => value !== null));
-  return { document: documentForm(given), signed: toBeSigned(payload), signature };
+  const given = Object.fromEntries(fields.filter(([, value]) => value !== null));
+  return { document: documentSchema(given), signed: toBeSigned(payload), signature };
 }
 
 /** @param sign signs with ES384 and returns r and s */

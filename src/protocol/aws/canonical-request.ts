@@ -30,7 +30,7 @@ export function readHeaders(headers: readonly string[]): HeaderValues {
 }
 
 /** The undecoded query of a request target; empty if absent. */
-export function queryOf(target: string): string {
+export function extractQuery(target: string): string {
   const at = target.indexOf('?');
   return at < 0 ? '' : target.slice(at + 1);
 }
@@ -46,7 +46,7 @@ export function queryOf(target: string): string {
 export function canonicalRequest(
   request: WireRequest,
   signedHeaders: string,
-  { query = queryOf(request.target), payload }: { query?: string; payload?: string } = {},
+  { query = extractQuery(request.target), payload }: { query?: string; payload?: string } = {},
 ): string {
   const { method, target, headers, body } = request;
   const at = target.indexOf('?');

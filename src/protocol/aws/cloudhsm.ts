@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { parseStructure, planOf, type Plan } from './parser.js';
+import { parseStructure, getPlan, type Plan } from './parser.js';
 import {
   BOOLEAN,
   integer,
@@ -12,9 +12,9 @@ import {
   structure,
   TIMESTAMP,
   unanchored,
-  type ResultMembers,
+  type ResultFields,
   type ResultOf,
-  type Members,
+  type Fields,
   type ParamsOf,
 } from './shapes.js';
 
@@ -226,7 +226,7 @@ export const CLOUDHSM_REQUESTS = {
   RestoreBackup: { BackupId: required(BACKUP_ID) },
   TagResource: { ResourceId: required(RESOURCE_ID), TagList: required(TAG_LIST) },
   UntagResource: { ResourceId: required(RESOURCE_ID), TagKeyList: required(TAG_KEYS) },
-} as const satisfies Record<string, Members>;
+} as const satisfies Record<string, Fields>;
 
 export type CloudHsmAction = keyof typeof CLOUDHSM_REQUESTS;
 export type CloudHsmParams<A extends CloudHsmAction> = ParamsOf<(typeof CLOUDHSM_REQUESTS)[A]>;
@@ -258,11 +258,9 @@ export const CLOUDHSM_RESPONSES = {
   RestoreBackup: { Backup: BACKUP },
   TagResource: {},
   UntagResource: {},
-} as const satisfies Record<CloudHsmAction, Members>;
+} as const satisfies Record<CloudHsmAction, Fields>;
 
-export type CloudHsmAnswer<A extends CloudHsmAction> = ResultMembers<
-  (typeof CLOUDHSM_RESPONSES)[A]
->;
+export type CloudHsmAnswer<A extends CloudHsmAction> = ResultFields<(typeof CLOUDHSM_RESPONSES)[A]>;
 
 /** A validated request, whose params match its action. */
 export type CloudHsmRequest = {
@@ -270,7 +268,7 @@ export type CloudHsmRequest = {
 }[CloudHsmAction];
 
 const PLANS = new Map<string, Plan>(
-  Object.entries(CLOUDHSM_REQUESTS).map(([action, members]) => [action, planOf(members)]),
+  Object.entries(CLOUDHSM_REQUESTS).map(([action, fields]) => [action, getPlan(fields)]),
 );
 
 export const isCloudHsmAction = (action: string): action is CloudHsmAction => PLANS.has(action);

@@ -7,7 +7,7 @@ import {
   required,
   string,
   structure,
-  type Members,
+  type Fields,
   type ParamsOf,
 } from './shapes.js';
 
@@ -182,7 +182,7 @@ export const IAM_REQUESTS = {
   UpdateRole: { ...role, Description: ROLE_DESCRIPTION, MaxSessionDuration: SESSION_SECONDS },
   UpdateRoleDescription: { ...role, Description: required(ROLE_DESCRIPTION) },
   UpdateUser: { ...user, NewPath: PATH, NewUserName: NEW_USER },
-} as const satisfies Record<string, Members>;
+} as const satisfies Record<string, Fields>;
 
 export type IamAction = keyof typeof IAM_REQUESTS;
 export type IamParams<A extends IamAction> = ParamsOf<(typeof IAM_REQUESTS)[A]>;

@@ -11,8 +11,8 @@ import {
   string,
   structure,
   TIMESTAMP,
-  type Members,
-  type ResultMembers,
+  type Fields,
+  type ResultFields,
 } from './shapes.js';
 
 /**
@@ -169,7 +169,7 @@ const DATA_KEY_PAIR = {
 };
 const GRANTS = { Grants: required(list(GRANT)), ...PAGE };
 
-export const KMS_ANSWERS = {
+export const KMS_RESPONSES = {
   CancelKeyDeletion: ONLY_KEY,
   ConnectCustomKeyStore: NOTHING,
   CreateAlias: NOTHING,
@@ -299,6 +299,6 @@ export const KMS_ANSWERS = {
     SigningAlgorithm: SIGNING_ALGORITHM,
   },
   VerifyMac: { KeyId: KEY_ID, MacValid: required(BOOLEAN), MacAlgorithm: MAC_ALGORITHM },
-} as const satisfies Record<KmsAction, Members>;
+} as const satisfies Record<KmsAction, Fields>;
 
-export type KmsAnswer<A extends KmsAction> = ResultMembers<(typeof KMS_ANSWERS)[A]>;
+export type KmsAnswer<A extends KmsAction> = ResultFields<(typeof KMS_RESPONSES)[A]>;

@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { parseStructure, planOf, type Encoding, type Plan } from './parser.js';
+import { parseStructure, getPlan, type Encoding, type Plan } from './parser.js';
 import {
   BOOLEAN,
   list,
@@ -8,7 +8,7 @@ import {
   string,
   STRING_MAP,
   TIMESTAMP,
-  type Members,
+  type Fields,
   type ParamsOf,
 } from './shapes.js';
 import * as member from './kms-members.js';
@@ -241,7 +241,7 @@ export const KMS_ACTIONS = {
   },
   Verify: { ...SIGNATURE, Signature: required(member.CIPHERTEXT) },
   VerifyMac: { ...MAC, Mac: required(member.CIPHERTEXT) },
-} as const satisfies Record<string, Members>;
+} as const satisfies Record<string, Fields>;
 
 export type KmsAction = keyof typeof KMS_ACTIONS;
 export type KmsParams<A extends KmsAction> = ParamsOf<(typeof KMS_ACTIONS)[A]>;
@@ -302,7 +302,7 @@ const SILENT: ReadonlySet<string> = new Set<KmsAction>([
 ]);
 
 const PLANS = new Map<string, Plan>(
-  Object.entries(KMS_ACTIONS).map(([action, members]) => [action, planOf(members)]),
+  Object.entries(KMS_ACTIONS).map(([action, fields]) => [action, getPlan(fields)]),
 );
 
 /** Whether `action` changes state. Such requests run once per idempotency token. */

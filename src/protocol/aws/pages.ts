@@ -28,10 +28,10 @@ export interface Page<T> {
 export function firstPage<T>(
   rest: readonly T[],
   limit: number,
-  placeOf: (last: T) => string,
+  getPosition: (last: T) => string,
 ): Page<T> {
   if (rest.length <= limit) return { items: rest, next: undefined };
   const items = rest.slice(0, limit);
   const last = items.at(-1);
-  return { items, next: last === undefined ? undefined : formatToken(placeOf(last)) };
+  return { items, next: last === undefined ? undefined : formatToken(getPosition(last)) };
 }

@@ -5,14 +5,14 @@ import type {
   IntegerShape,
   ListShape,
   MapShape,
-  Member,
-  Members,
+  Field,
+  Fields,
   Pattern,
   Shape,
   StringShape,
   StructureShape,
 } from './shapes.js';
-import { countMembers } from '../form.js';
+import { countFields } from '../form.js';
 
 /**
  * Parses requests according to the shapes of their fields. Errors have AWS's own messages, on every
@@ -23,26 +23,26 @@ import { countMembers } from '../form.js';
 export type Encoding = 'json' | 'cbor';
 
 /** The fields of a structure, prepared for parsing, with the names that errors use for them. */
-export type Plan = readonly PlannedMember[];
-interface PlannedMember {
+export type Plan = readonly PlannedField[];
+interface PlannedField {
   readonly name: string;
   /** AWS's validation messages use lower camel case */
   readonly path: string;
-  readonly shape: Member;
+  readonly shape: Field;
 }
 
-const plans = new WeakMap<Members, Plan>();
+const plans = new WeakMap<Fields, Plan>();
 
 /** Returns the cached plan of a structure. */
-export function planOf(members: Members): Plan {
-  const known = plans.get(members);
+export function getPlan(fields: Fields): Plan {
+  const known = plans.get(fields);
   if (known) return known;
-  const plan = Object.entries(members).map(([name, shape]) => ({
+  const plan = Object.entries(fields).map(([name, shape]) => ({
     name,
     path: name.charAt(0).toLowerCase() + name.slice(1),
     shape: uniform(shape),
   }));
-  plans.set(members, plan);
+  plans.set(fields, plan);
   return plan;
 }
 
@@ -53,26 +53,26 @@ type NameOf<S> = S extends Shape ? keyof S : never;
  * Adds all missing shape properties, so that all shapes share one hidden class. This makes the
  * parser, which runs for every request, several times faster.
  */
-function uniform<S extends Member>(shape: S): S {
+function uniform<S extends Field>(shape: S): S {
   const all: {
     readonly [name in NameOf<StringShape | ListShape | MapShape | StructureShape>]?: unknown;
   } = shape;
-  const { kind, min, max, pattern: form, values, secret, key, of, members } = all;
+  const { kind, min, max, pattern: constraint, values, secret, key, of, members: fields } = all;
   const { required: isRequired } = shape;
   const item = of && uniform(of as Shape);
-  const made = {
+  const uniformShape = {
     kind,
     required: isRequired,
     min,
     max,
-    pattern: form,
+    pattern: constraint,
     values,
     secret,
     key,
     of: item,
-    members,
+    members: fields,
   };
-  return made as unknown as S;
+  return uniformShape as unknown as S;
 }
 
 interface ParserState {
@@ -98,7 +98,7 @@ export function parseStructure(
   { isQuoting = true }: { readonly isQuoting?: boolean } = {},
 ): Record<string, unknown> {
   const parsing: ParserState = { encoding, isQuoting, problems: undefined, refusal: undefined };
-  const result = readMembers(plan, source, '', parsing);
+  const result = readFields(plan, source, '', parsing);
   if (parsing.refusal !== undefined) {
     throw new KeyspanError('ValidationException', parsing.refusal);
   }
@@ -116,7 +116,7 @@ export function validationError(problems: readonly string[]): KeyspanError {
 }
 
 /** The constraint violation for a missing field. */
-export const missingMember = (path: string): string => problemAt(path, NOT_NULL, 'null');
+export const missingField = (path: string): string => problemAt(path, NOT_NULL, 'null');
 
 const NOT_NULL = 'Member must not be null';
 
@@ -124,7 +124,7 @@ const problemAt = (path: string, constraint: string, shown?: string): string =>
   `Value${shown === undefined ? '' : ` ${shown}`} at '${path}' failed to satisfy constraint: ` +
   constraint;
 
-function readMembers(
+function readFields(
   plan: Plan,
   source: unknown,
   prefix: string,
@@ -138,17 +138,17 @@ function readMembers(
   let same = 0;
   for (const { name, path, shape } of plan) {
     const value = given[name];
-    const isThere = value !== undefined && value !== null;
-    const member = isThere ? readValue(shape, value, prefix + path, parsing) : undefined;
+    const isPresent = value !== undefined && value !== null;
+    const member = isPresent ? readValue(shape, value, prefix + path, parsing) : undefined;
     read.push(member);
-    if (isThere && member === value) same += 1;
-    else if (shape.required && !isThere) addProblem(parsing, prefix + path, NOT_NULL, 'null');
+    if (isPresent && member === value) same += 1;
+    else if (shape.required && !isPresent) addProblem(parsing, prefix + path, NOT_NULL, 'null');
   }
   // fast path: a request that parsing did not change need not be copied
-  return same === countMembers(given) ? given : membersOf(plan, read);
+  return same === countFields(given) ? given : collectFields(plan, read);
 }
 
-function membersOf(plan: Plan, read: readonly unknown[]): Record<string, unknown> {
+function collectFields(plan: Plan, read: readonly unknown[]): Record<string, unknown> {
   const result: Record<string, unknown> = {};
   for (const [at, { name }] of plan.entries()) {
     if (read[at] !== undefined) result[name] = read[at];
@@ -175,7 +175,7 @@ function readValue(shape: Shape, value: unknown, path: string, parsing: ParserSt
     case 'map':
       return readMap(shape, value, path, parsing);
     case 'structure':
-      return readMembers(planOf(shape.members), value, `${path}.`, parsing);
+      return readFields(getPlan(shape.members), value, `${path}.`, parsing);
   }
 }
 
@@ -185,8 +185,8 @@ function readString(
   path: string,
   parsing: ParserState,
 ): string {
-  const text = textOf(value);
-  const broken = brokenByString(shape, text);
+  const text = requireString(value);
+  const broken = findViolations(shape, text);
   if (broken) {
     const refusal = shape.pattern?.refusal;
     if (refusal !== undefined && text !== '' && !shape.pattern?.regexp.test(text)) {
@@ -198,18 +198,18 @@ function readString(
   return text;
 }
 
-function brokenByString(shape: StringShape, text: string): string[] | undefined {
-  const { max, min, pattern: form, values } = shape;
+function findViolations(shape: StringShape, text: string): string[] | undefined {
+  const { max, min, pattern: constraint, values } = shape;
   const tooLong = max !== undefined && text.length > max;
   const tooShort = min !== undefined && text.length < min;
-  const misformed = form !== undefined && !form.regexp.test(text);
-  const foreign = values !== undefined && !values.includes(text);
-  if (!tooLong && !tooShort && !misformed && !foreign) return undefined;
+  const mismatches = constraint !== undefined && !constraint.regexp.test(text);
+  const isNotInEnum = values !== undefined && !values.includes(text);
+  if (!tooLong && !tooShort && !mismatches && !isNotInEnum) return undefined;
   const broken: string[] = [];
   if (tooLong) broken.push(lengthAtMost(max));
   if (tooShort) broken.push(lengthAtLeast(min));
-  if (misformed) broken.push(satisfiesPattern(form));
-  if (foreign) broken.push(isInSet(values));
+  if (mismatches) broken.push(satisfiesPattern(constraint));
+  if (isNotInEnum) broken.push(isInSet(values));
   return broken;
 }
 
@@ -217,13 +217,13 @@ const lengthAtMost = (max: number): string =>
   `Member must have length less than or equal to ${max}`;
 const lengthAtLeast = (min: number): string =>
   `Member must have length greater than or equal to ${min}`;
-const satisfiesPattern = (form: Pattern): string =>
-  `Member must satisfy regular expression pattern: ${form.text}`;
+const satisfiesPattern = (constraint: Pattern): string =>
+  `Member must satisfy regular expression pattern: ${constraint.text}`;
 const isInSet = (values: readonly string[]): string =>
   `Member must satisfy enum value set: [${values.join(', ')}]`;
 
 /** All constraints of a string, as AWS prints them for list items. */
-function constraintsOf(shape: StringShape): string {
+function formatConstraints(shape: StringShape): string {
   const all: string[] = [];
   if (shape.max !== undefined) all.push(lengthAtMost(shape.max));
   if (shape.min !== undefined) all.push(lengthAtLeast(shape.min));
@@ -259,7 +259,7 @@ function readBlob(
   path: string,
   parsing: ParserState,
 ): Uint8Array {
-  const bytes = bytesOf(value, parsing.encoding);
+  const bytes = requireBytes(value, parsing.encoding);
   const { max, min } = shape;
   if (max !== undefined && bytes.length > max) {
     addProblem(parsing, path, lengthAtMost(max));
@@ -270,7 +270,7 @@ function readBlob(
   return bytes;
 }
 
-function bytesOf(value: unknown, encoding: Encoding): Uint8Array {
+function requireBytes(value: unknown, encoding: Encoding): Uint8Array {
   if (typeof value === 'string') {
     const bytes = parseBase64(value);
     if (!bytes) throw new KeyspanError('SerializationException', 'Invalid base64 encoding');
@@ -302,9 +302,9 @@ function readStrings(
   path: string,
   parsing: ParserState,
 ): string[] {
-  const items = value.map(textOf);
-  if (items.some((item) => brokenByString(of, item))) {
-    const constraint = `Member must satisfy constraint: [${constraintsOf(of)}]`;
+  const items = value.map(requireString);
+  if (items.some((item) => findViolations(of, item))) {
+    const constraint = `Member must satisfy constraint: [${formatConstraints(of)}]`;
     addProblem(parsing, path, constraint, `'${shownList(items)}'`);
   }
   return items;
@@ -333,14 +333,14 @@ function readMap(
   for (const [name, item] of source) {
     const known = of
       ? readValue(of, item, `${path}.${String(name)}.member`, parsing)
-      : textOf(item);
-    result.set(textOf(name), known);
+      : requireString(item);
+    result.set(requireString(name), known);
   }
   if (max !== undefined && result.size > max) {
     addProblem(parsing, path, lengthAtMost(max), `'${shownMap(result)}'`);
   }
-  if (key && [...result.keys()].some((name) => brokenByString(key, name))) {
-    const constraints = `Map keys must satisfy constraint: [${constraintsOf(key)}]`;
+  if (key && [...result.keys()].some((name) => findViolations(key, name))) {
+    const constraints = `Map keys must satisfy constraint: [${formatConstraints(key)}]`;
     addProblem(parsing, path, constraints, `'${shownMap(result)}'`);
   }
   return result;
@@ -355,7 +355,7 @@ const shownMap = (pairs: ReadonlyMap<string, unknown>): string => {
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** Rejects lone surrogates, which UTF-8 encoding would silently replace. */
-function textOf(value: unknown): string {
+function requireString(value: unknown): string {
   if (typeof value !== 'string') throw wrongType(value, 'String');
   if (LONE_SURROGATE.test(value)) {
     throw new KeyspanError('SerializationException', 'A string is not well-formed Unicode');
@@ -364,10 +364,10 @@ function textOf(value: unknown): string {
 }
 
 function wrongType(value: unknown, wanted: string): KeyspanError {
-  return new KeyspanError('SerializationException', wrongTypeSentence(value, wanted));
+  return new KeyspanError('SerializationException', wrongTypeMessage(value, wanted));
 }
 
-function wrongTypeSentence(value: unknown, wanted: string): string {
+function wrongTypeMessage(value: unknown, wanted: string): string {
   if (value === null || value === undefined) return `A null value cannot be converted to ${wanted}`;
   if (value instanceof Uint8Array) return `A byte string cannot be converted to ${wanted}`;
   if (Array.isArray(value)) return 'Start of list found where not expected';

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { list, mapOf, object, optional, orElse, text, type FormOf } from '../form.js';
+import { list, mapOf, object, optional, orElse, text, type Infer } from '../form.js';
 
 const value = text({ min: 0, max: LIMITS.kms_context_max_bytes });
 
@@ -15,7 +15,7 @@ export const POLICY_QUESTION = object({
   /** values of condition keys, which override computed ones */
   conditions: orElse(mapOf(list(value, { min: 1, max: LIMITS.explained_values_max })), {}),
 });
-export type PolicyQuestion = FormOf<typeof POLICY_QUESTION>;
+export type PolicyQuestion = Infer<typeof POLICY_QUESTION>;
 
 /** One element of a statement that must match. */
 export interface ExplainedPart {

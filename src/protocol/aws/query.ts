@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Members, Shape } from './shapes.js';
+import type { Fields, Shape } from './shapes.js';
 
 /** AWS's Query protocol: form parameters in requests, XML in responses. */
 export type QueryParameters = ReadonlyMap<string, string>;
@@ -38,23 +38,23 @@ function utf8(body: Uint8Array): string {
  * `Tags.member.1.Key` becomes a field of the first tag.
  * @throws SerializationException for an invalid number or Boolean
  */
-export function queryMembers(
-  members: Members,
+export function queryFields(
+  fields: Fields,
   parameters: QueryParameters,
   prefix = '',
 ): Record<string, unknown> {
   const read: Record<string, unknown> = {};
-  for (const [name, shape] of Object.entries(members)) {
-    const value = valueOf(shape, parameters, prefix + name);
+  for (const [name, shape] of Object.entries(fields)) {
+    const value = readValue(shape, parameters, prefix + name);
     if (value !== undefined) read[name] = value;
   }
   return read;
 }
 
-function valueOf(shape: Shape, parameters: QueryParameters, name: string): unknown {
-  if (shape.kind === 'list') return listOf(shape.of, parameters, name);
+function readValue(shape: Shape, parameters: QueryParameters, name: string): unknown {
+  if (shape.kind === 'list') return readList(shape.of, parameters, name);
   if (shape.kind === 'structure') {
-    const found = queryMembers(shape.members, parameters, `${name}.`);
+    const found = queryFields(shape.members, parameters, `${name}.`);
     return Object.keys(found).length === 0 ? undefined : found;
   }
   const text = parameters.get(name);
@@ -71,18 +71,18 @@ function valueOf(shape: Shape, parameters: QueryParameters, name: string): unkno
 }
 
 /** An empty list is sent as its name without a value. */
-function listOf(of: Shape, parameters: QueryParameters, name: string): unknown[] | undefined {
+function readList(of: Shape, parameters: QueryParameters, name: string): unknown[] | undefined {
   const items: unknown[] = [];
   for (let at = 1; at <= LIMITS.query_parameters_max; at += 1) {
-    const item = valueOf(of, parameters, `${name}.member.${at}`);
+    const item = readValue(of, parameters, `${name}.member.${at}`);
     if (item === undefined) break;
     items.push(item);
   }
   return items.length > 0 || parameters.has(name) ? items : undefined;
 }
 
-const malformed = (sentence: string): KeyspanError =>
-  new KeyspanError('SerializationException', sentence);
+const malformed = (message: string): KeyspanError =>
+  new KeyspanError('SerializationException', message);
 const unreadable = malformed;
 
 /**
@@ -112,17 +112,17 @@ const escapeXml = (text: string): string =>
   text.replaceAll(FORBIDDEN, '\ufffd').replaceAll(/[&<>"\r]/g, (one) => ESCAPES[one] ?? one);
 
 /** Encodes the fields that are not undefined. */
-export function toXml(members: { readonly [name: string]: XmlValue }): string {
-  return Object.entries(members)
+export function toXml(fields: { readonly [name: string]: XmlValue }): string {
+  return Object.entries(fields)
     .map(([name, value]) => (value === undefined ? '' : element(name, value)))
     .join('');
 }
 
 function element(name: string, value: XmlValue): string {
-  return `<${name}>${contentOf(value)}</${name}>`;
+  return `<${name}>${encodeContent(value)}</${name}>`;
 }
 
-function contentOf(value: XmlValue): string {
+function encodeContent(value: XmlValue): string {
   if (value === undefined) return '';
   if (value instanceof Date) return `${value.toISOString().slice(0, 19)}Z`;
   if (typeof value !== 'object') return escapeXml(String(value));

@@ -62,14 +62,14 @@ export interface MapShape<S extends Shape = Shape> {
   readonly max?: number;
 }
 
-export interface StructureShape<M extends Members = Members> {
+export interface StructureShape<M extends Fields = Fields> {
   readonly kind: 'structure';
   readonly members: M;
 }
 
-export type Member = Shape & { readonly required?: true };
-export interface Members {
-  readonly [name: string]: Member;
+export type Field = Shape & { readonly required?: true };
+export interface Fields {
+  readonly [name: string]: Field;
 }
 
 /** A regular expression, and its text in AWS's messages. */
@@ -110,9 +110,9 @@ export const list = <S extends Shape>(
   of: S,
   bounds: { readonly min?: number; readonly max?: number } = {},
 ): ListShape<S> => ({ kind: 'list', of, ...bounds });
-export const structure = <M extends Members>(members: M): StructureShape<M> => ({
+export const structure = <M extends Fields>(fields: M): StructureShape<M> => ({
   kind: 'structure',
-  members,
+  members: fields,
 });
 export const required = <S extends Shape>(shape: S): S & { readonly required: true } => ({
   ...shape,
@@ -158,10 +158,10 @@ export type ResultOf<S> =
     : S extends MapShape<infer Of>
       ? Readonly<Record<string, ResultOf<Of>>>
       : S extends StructureShape<infer M>
-        ? ResultMembers<M>
+        ? ResultFields<M>
         : ValueOf<S>;
 
 /** The type of a structure for clients. */
-export type ResultMembers<M> = { readonly [K in RequiredName<M>]: ResultOf<M[K]> } & {
+export type ResultFields<M> = { readonly [K in RequiredName<M>]: ResultOf<M[K]> } & {
   readonly [K in Exclude<keyof M, RequiredName<M>>]?: ResultOf<M[K]> | undefined;
 };

@@ -5,7 +5,7 @@ import {
   required,
   string,
   structure,
-  type Members,
+  type Fields,
   type ParamsOf,
 } from './shapes.js';
 import { TAG_KEYS, TAGS } from './iam.js';
@@ -46,6 +46,6 @@ export const STS_REQUESTS = {
   },
   GetCallerIdentity: {},
   GetSessionToken: { DurationSeconds: integer({ min: 900, max: 129_600 }), ...device },
-} as const satisfies Record<string, Members>;
+} as const satisfies Record<string, Fields>;
 
 export type StsParams<A extends keyof typeof STS_REQUESTS> = ParamsOf<(typeof STS_REQUESTS)[A]>;

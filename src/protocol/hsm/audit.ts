@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { printable } from '../../core/text/printable-text.js';
-import { accept, int, object, oneOf, optional, text, type Form, type FormOf } from '../form.js';
+import { accept, int, object, oneOf, optional, text, type Schema, type Infer } from '../form.js';
 import type { HsmRole } from './frames.js';
 
 /**
@@ -68,16 +68,16 @@ const USER_TYPES = {
 } as const;
 export type UserType = keyof typeof USER_TYPES;
 
-export const USER_TYPE_OF: Readonly<Record<HsmRole, UserType>> = {
+export const USER_TYPE_BY_ROLE: Readonly<Record<HsmRole, UserType>> = {
   'crypto-user': 'CN_CRYPTO_USER',
   admin: 'CN_CRYPTO_OFFICER',
   'appliance-user': 'CN_APPLIANCE_USER',
   'unactivated-admin': 'CN_CRYPTO_PRE_OFFICER',
 };
 
-const namesOf = <T extends object>(table: T): (keyof T & string)[] =>
+const listNames = <T extends object>(table: T): (keyof T & string)[] =>
   Object.keys(table) as (keyof T & string)[];
-const nameIn = <T extends object>(table: T): Form<keyof T & string> => oneOf(...namesOf(table));
+const nameIn = <T extends object>(table: T): Schema<keyof T & string> => oneOf(...listNames(table));
 
 const counter = int({ min: 0 });
 
@@ -101,7 +101,7 @@ export const hsmAuditEntry = object({
   /** the id of the HSM key, in place of a real HSM's key handle */
   key: optional(text({ max: 64 })),
 });
-export type HsmAuditEntry = FormOf<typeof hsmAuditEntry>;
+export type HsmAuditEntry = Infer<typeof hsmAuditEntry>;
 
 /** Parses a line. Undefined when it is damaged. */
 export function readAuditLine(line: string): HsmAuditEntry | undefined {

@@ -26,8 +26,8 @@ import {
   oneOf,
   optional,
   text,
-  type Form,
-  type FormOf,
+  type Schema,
+  type Infer,
 } from '../form.js';
 import {
   QUORUM_FIELDS,
@@ -90,10 +90,10 @@ export const hello = object({
   epoch: optional(int({ min: 0 })),
   phase: optional(oneOf('new', 'member')),
 });
-export type Hello = FormOf<typeof hello>;
+export type Hello = Infer<typeof hello>;
 
 interface Operation {
-  readonly fields: Form<unknown>;
+  readonly fields: Schema<unknown>;
   /** who may call it; `anyone` needs no session */
   readonly roles: readonly HsmRole[] | 'anyone';
   readonly phase: HsmPhase;
@@ -101,7 +101,7 @@ interface Operation {
   readonly mutating: boolean;
 }
 
-const operation = <T extends Form<unknown>>(
+const operation = <T extends Schema<unknown>>(
   fields: T,
   roles: readonly HsmRole[] | 'anyone',
   options: { phase?: HsmPhase; mutating?: boolean } = {},
@@ -313,7 +313,7 @@ export const HSM_OPERATIONS = {
 } as const satisfies Record<string, Operation>;
 
 export type HsmOperation = keyof typeof HSM_OPERATIONS;
-export type HsmFields<Op extends HsmOperation> = FormOf<(typeof HSM_OPERATIONS)[Op]['fields']>;
+export type HsmFields<Op extends HsmOperation> = Infer<(typeof HSM_OPERATIONS)[Op]['fields']>;
 
 export interface WrappedMaskingKeys {
   readonly wrap: Uint8Array;

@@ -1,6 +1,6 @@
 import { formatHex } from '../../core/bytes.js';
 import { expandedKeyBytes, isMlDsa, mlDsaName } from '../../core/post-quantum.js';
-import { pointOf, rsaPartsOf } from '../../core/spki.js';
+import { extractPublicKeyBits, extractRsaParts } from '../../core/spki.js';
 import type { FlagTemplate, KeyObject } from './key-frames.js';
 import type { AttributeValue } from './session.js';
 import { FLAG_NAMES, hasFlag, type FlagName } from './objects.js';
@@ -14,7 +14,10 @@ const hex = (bytes: Uint8Array): string => `0x${formatHex(bytes)}`;
 /**
  * The attributes of a key, formatted like CloudHSM's CLI (CloudHSM User Guide, "key list"). Pure.
  */
-export function attributesOf(object: KeyObject, label: string): Record<string, AttributeValue> {
+export function describeAttributes(
+  object: KeyObject,
+  label: string,
+): Record<string, AttributeValue> {
   const { class: keyClass, type, flags, id, check } = object;
   const described: Record<string, AttributeValue> = {
     'key-type': type,
@@ -24,7 +27,7 @@ export function attributesOf(object: KeyObject, label: string): Record<string, A
     class: keyClass,
   };
   for (const name of SHOWN) described[name] = hasFlag(flags, name);
-  described['key-length-bytes'] = lengthOf(object);
+  described['key-length-bytes'] = getReportedLength(object);
   if (object.wrapTemplate) described['wrap-template'] = writeTemplate(object.wrapTemplate);
   if (object.unwrapTemplate) described['unwrap-template'] = writeTemplate(object.unwrapTemplate);
   return { ...described, ...publicPart(object) };
@@ -34,9 +37,14 @@ export function attributesOf(object: KeyObject, label: string): Record<string, A
  * For ML-DSA keys, reports the length of the standard encoding, although HSMs store only a private
  * key's seed.
  */
-function lengthOf({ class: of, length, parameterSet: set, public: spki }: KeyObject): number {
+function getReportedLength({
+  class: of,
+  length,
+  parameterSet: set,
+  public: spki,
+}: KeyObject): number {
   if (!isMlDsa(set) || !spki) return length;
-  return of === 'public-key' ? pointOf(spki).length : expandedKeyBytes(set);
+  return of === 'public-key' ? extractPublicKeyBits(spki).length : expandedKeyBytes(set);
 }
 
 /** The attributes of the public key. */
@@ -45,8 +53,8 @@ function publicPart(object: KeyObject): Record<string, AttributeValue> {
   if (!spki) return {};
   if (isMlDsa(set)) return { 'mldsa-algorithm': mlDsaName(set) };
   // CloudHSM has no ML-KEM
-  if (type !== 'rsa') return curve ? { 'ec-point': hex(pointOf(spki)), curve } : {};
-  const { n, e } = rsaPartsOf(spki);
+  if (type !== 'rsa') return curve ? { 'ec-point': hex(extractPublicKeyBits(spki)), curve } : {};
+  const { n, e } = extractRsaParts(spki);
   return {
     'public-exponent': hex(e),
     modulus: hex(n),

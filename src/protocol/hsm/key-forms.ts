@@ -1,14 +1,14 @@
 import { isHsmKeyId, isMaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { FormError, bytes, id, int, oneOf, optional, text, type Form } from '../form.js';
+import { SchemaError, bytes, id, int, oneOf, optional, text, type Schema } from '../form.js';
 import { LABEL_MAX_CHARS, isKeyReference, type KeyReference } from './objects.js';
 
 /** Schemas for the fields of keys, shared by all protocols and by records. */
 export const keyId = id(isHsmKeyId);
 export const maskingKeyId = id(isMaskingKeyId);
-export const keyReference: Form<KeyReference> = (value) => {
+export const keyReference: Schema<KeyReference> = (value) => {
   if (typeof value === 'string' && isKeyReference(value)) return value;
-  throw new FormError('must be 0x followed by 16 hex digits');
+  throw new SchemaError('must be 0x followed by 16 hex digits');
 };
 export const label = text({ min: 0, max: LABEL_MAX_CHARS });
 /** a watermark: a store revision that stays comparable after `keyspan store adopt` */

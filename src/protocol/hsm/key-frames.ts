@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { CURVE_NAMES } from '../../core/curves.js';
 import { PARAMETER_SETS } from '../../core/post-quantum.js';
 import {
-  FormError,
+  SchemaError,
   anything,
   bytes,
   flag,
@@ -12,8 +12,8 @@ import {
   object,
   oneOf,
   optional,
-  type Form,
-  type FormOf,
+  type Schema,
+  type Infer,
 } from '../form.js';
 import { data, half, keyId, label, masked, stamp, keyReference } from './key-forms.js';
 import { approval } from './quorum-frames.js';
@@ -34,7 +34,7 @@ const flags = int({ min: 0, max: FLAGS_MAX });
  * values
  */
 const template = object({ mask: flags, flags });
-export type FlagTemplate = FormOf<typeof template>;
+export type FlagTemplate = Infer<typeof template>;
 /** attributes that are stored but not interpreted, keyed by their decimal PKCS #11 number */
 const extra = optional(mapOf(bytes({ max: LIMITS.p11_extra_max_bytes })));
 const approvals = int({ min: 0, max: LIMITS.quorum_approvals_max });
@@ -65,8 +65,8 @@ export const keyObject = object({
   unwrapTemplate: optional(template),
   extra,
 });
-export type KeyObject = FormOf<typeof keyObject>;
-const changeMembers = object({
+export type KeyObject = Infer<typeof keyObject>;
+const changeFields = object({
   share: optional(userNames),
   unshare: optional(userNames),
   label: optional(label),
@@ -79,15 +79,15 @@ const changeMembers = object({
   /** replaces the attributes with the same numbers */
   extra,
 });
-export type RecordChange = FormOf<typeof changeMembers>;
+export type RecordChange = Infer<typeof changeFields>;
 /** A change to a key's record, with at least one field. */
-export const recordChange: Form<RecordChange> = (value) => {
-  const change = changeMembers(value);
-  if (Object.keys(change).length === 0) throw new FormError('must have at least one field');
+export const recordChange: Schema<RecordChange> = (value) => {
+  const change = changeFields(value);
+  if (Object.keys(change).length === 0) throw new SchemaError('must have at least one field');
   return change;
 };
 /** The attributes of a new object. CloudHSM's defaults apply to the others. */
-const newKeyMembers = {
+const newKeyFields = {
   keyId,
   reference: keyReference,
   label,
@@ -108,8 +108,8 @@ const newKeyMembers = {
   wrapTemplate: optional(template),
   unwrapTemplate: optional(template),
 };
-export const newKeyAttributes = object(newKeyMembers);
-export type NewKeyAttributes = FormOf<typeof newKeyAttributes>;
+export const newKeyAttributes = object(newKeyFields);
+export type NewKeyAttributes = Infer<typeof newKeyAttributes>;
 const common = {
   share: optional(userNames),
   quorum: optional(keyQuorum),
@@ -122,7 +122,7 @@ const keyFilter = object({
   reference: optional(keyReference),
   attributes: mapOf(anything),
 });
-export type HsmKeyFilter = FormOf<typeof keyFilter>;
+export type HsmKeyFilter = Infer<typeof keyFilter>;
 
 /** The fields of each operation. */
 export const keyFields = {

@@ -2,9 +2,9 @@ import { CURVE_NAMES } from '../../core/curves.js';
 import { HASH_NAMES } from '../../core/hashes.js';
 import { LIMITS } from '../../core/limits.js';
 import { ML_DSA_SETS, PARAMETER_SETS } from '../../core/post-quantum.js';
-import { bytes, int, object, oneOf, optional, type Form, type FormOf } from '../form.js';
+import { bytes, int, object, oneOf, optional, type Schema, type Infer } from '../form.js';
 import { RSA_BITS, SECRET_LENGTH_MAX } from './objects.js';
-import type { BytesForm } from './user-forms.js';
+import type { BytesSchema } from './user-forms.js';
 
 /** CloudHSM's names of mechanisms that sign and wrap (CloudHSM CLI, `crypto`, `key wrap`). */
 export const SIGN_MECHANISMS = [
@@ -39,9 +39,9 @@ export const signMechanism = object({
   mgf: hash,
   saltLength: optional(int({ min: 0, max: 512 })),
 });
-export type SignMechanism = FormOf<typeof signMechanism>;
+export type SignMechanism = Infer<typeof signMechanism>;
 
-const wrapParameters = (blob: BytesForm) => ({
+const wrapParameters = (blob: BytesSchema) => ({
   name: oneOf(...WRAP_MECHANISMS),
   tagBits: optional(int({ min: 32, max: 128 })),
   aad: optional(blob({ max: LIMITS.wrap_aad_max_bytes })),
@@ -50,9 +50,9 @@ const wrapParameters = (blob: BytesForm) => ({
   mgf: hash,
 });
 /** `tagBits`, `aad` and, for unwrapping, `iv` apply to GCM; `hash` and `mgf` apply to OAEP */
-export const wrapMechanismForm = (blob: BytesForm): Form<WrapMechanism> =>
+export const wrapMechanismSchema = (blob: BytesSchema): Schema<WrapMechanism> =>
   object(wrapParameters(blob));
-export type WrapMechanism = FormOf<ReturnType<typeof object<ReturnType<typeof wrapParameters>>>>;
+export type WrapMechanism = Infer<ReturnType<typeof object<ReturnType<typeof wrapParameters>>>>;
 /**
  * Adds the parameters that only PKCS #11 has: the OAEP label, and the AES key size for `rsa-aes`.
  */
@@ -67,7 +67,7 @@ export const secretSpec = object({
   type: oneOf('aes', 'generic-secret'),
   length: int({ min: 1, max: SECRET_LENGTH_MAX }),
 });
-export type SecretSpec = FormOf<typeof secretSpec>;
+export type SecretSpec = Infer<typeof secretSpec>;
 /** Adds triple DES, which only PKCS #11 can generate. */
 export const anySecretSpec = object({
   type: oneOf('aes', 'des3', 'generic-secret'),
@@ -84,11 +84,11 @@ export const pairSpec = object({
   ...pairParameters,
   parameterSet: optional(oneOf(...ML_DSA_SETS)),
 });
-export type PairSpec = FormOf<typeof pairSpec>;
+export type PairSpec = Infer<typeof pairSpec>;
 /** Adds ML-KEM, which only KMS supports. */
 export const anyPairSpec = object({
   type: oneOf('rsa', 'ec', 'ml-dsa', 'ml-kem'),
   ...pairParameters,
   parameterSet: optional(oneOf(...PARAMETER_SETS)),
 });
-export type AnyPairSpec = FormOf<typeof anyPairSpec>;
+export type AnyPairSpec = Infer<typeof anyPairSpec>;

@@ -108,7 +108,7 @@ export const hasFlag = (flags: number, name: FlagName): boolean => (flags & BITS
 export const withFlag = (flags: number, name: FlagName, value: boolean): number =>
   value ? flags | BITS[name] : flags & ~BITS[name];
 
-export const flagsOf = (...names: readonly FlagName[]): number =>
+export const combineFlags = (...names: readonly FlagName[]): number =>
   names.reduce((flags, name) => flags | BITS[name], 0);
 
 export const isFlagName = (name: string): name is FlagName => Object.hasOwn(FLAGS, name);
@@ -145,10 +145,10 @@ export const cannotSetMessage = (name: string, value: unknown): string =>
 
 /** CloudHSM's default flags for new keys. */
 export function defaultFlags(keyClass: KeyClass): number {
-  const common = flagsOf('token', 'private', 'extractable', 'modifiable', 'destroyable');
+  const common = combineFlags('token', 'private', 'extractable', 'modifiable', 'destroyable');
   if (keyClass === 'public-key') return common;
-  const secret = common | flagsOf('sensitive', 'always-sensitive');
-  return keyClass === 'secret-key' ? secret | flagsOf('sign', 'verify') : secret;
+  const secret = common | combineFlags('sensitive', 'always-sensitive');
+  return keyClass === 'secret-key' ? secret | combineFlags('sign', 'verify') : secret;
 }
 
 /** The flags of a new key. */
@@ -201,7 +201,7 @@ export function newPkcs11Flags(
   given: Readonly<Record<string, boolean>>,
   origin: { readonly local: boolean; readonly token: boolean },
 ): NewFlags {
-  let flags = isSecret(objectClass) ? flagsOf('private') : 0;
+  let flags = isSecret(objectClass) ? combineFlags('private') : 0;
   const named = Object.entries(given).filter((one): one is [FlagName, boolean] =>
     isFlagName(one[0]),
   );
@@ -239,7 +239,7 @@ function computeFlags(
 
 /** The flags that the creator of an object of this class may set, directly or by a template. */
 export const settableFlags = (objectClass: ObjectClass): number =>
-  flagsOf(
+  combineFlags(
     ...FLAG_NAMES.filter(
       (name) => !COMPUTED.has(name) && name !== 'trusted' && isAllowedFor(name, objectClass),
     ),

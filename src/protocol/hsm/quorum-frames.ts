@@ -3,11 +3,11 @@ import { TOKEN_KEY_MAX_CHARS } from './token.js';
 import { bytes, flag, int, list, object, oneOf, optional, text } from '../form.js';
 import {
   ADMIN_SERVICES,
-  tokensForm,
+  tokensSchema,
   QUORUM_SERVICES,
   publicKey,
-  signedTokenForm,
-  approvalForm,
+  signedTokenSchema,
+  approvalSchema,
   newPassword,
   role,
   username,
@@ -24,12 +24,12 @@ export const hsmPassword = newPassword({
 });
 const key = text({ max: TOKEN_KEY_MAX_CHARS, pattern: /^[0-9A-Za-z-]+$/ });
 
-const userStamp = int({ min: 1 });
+const userWatermark = int({ min: 1 });
 /** All users of an HSM, sealed with mask-seal. */
 export const sealedUsers = bytes({ min: 16, max: LIMITS.frame_size_max_bytes - 65_536 });
 
-export const approval = optional(approvalForm(bytes));
-const signedToken = signedTokenForm(bytes);
+export const approval = optional(approvalSchema(bytes));
+const signedToken = signedTokenSchema(bytes);
 export const factor = optional(signedToken);
 
 /** The fields of each operation. */
@@ -53,7 +53,7 @@ export const QUORUM_FIELDS = {
   'user-insert': object({ sealed: bytes({ min: 64, max: 8_192 }), approval }),
   /** `stamp` is the watermark: the store revision of the last change to the users */
   'users-extract': object({
-    stamp: userStamp,
+    stamp: userWatermark,
     /** users from an earlier call of this operation, to use instead of the current ones */
     earlier: optional(sealedUsers),
     /** with `earlier`: the users that keep their current state */
@@ -66,14 +66,14 @@ export const QUORUM_FIELDS = {
    * already made the change itself and only stores the watermark
    */
   'users-apply': object({
-    stamp: userStamp,
+    stamp: userWatermark,
     below: int({ min: 0 }),
     sealed: optional(sealedUsers),
   }),
   /** `key`: the key's id, for `key-usage` and `key-management` */
   'token-create': object({ service: oneOf(...QUORUM_SERVICES), key: optional(key) }),
   /** `among`: concatenated tokens; only these are deleted */
-  'token-delete': object({ scope: oneOf('user', 'all'), among: optional(tokensForm(bytes)) }),
+  'token-delete': object({ scope: oneOf('user', 'all'), among: optional(tokensSchema(bytes)) }),
   'quorum-set': object({
     service: oneOf(...ADMIN_SERVICES),
     value: int({ min: 1, max: LIMITS.quorum_approvals_max }),

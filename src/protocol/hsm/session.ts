@@ -5,10 +5,10 @@ import {
   signMechanism,
   pairSpec,
   secretSpec,
-  wrapMechanismForm,
+  wrapMechanismSchema,
 } from './mechanisms.js';
 import {
-  FormError,
+  SchemaError,
   flag,
   int,
   list,
@@ -17,16 +17,16 @@ import {
   oneOf,
   optional,
   text,
-  type Form,
-  type FormOf,
+  type Schema,
+  type Infer,
 } from '../form.js';
 import {
   keyQuorum,
   ADMIN_SERVICES,
   QUORUM_SERVICES,
   userNames,
-  approvalForm,
-  signedTokenForm,
+  approvalSchema,
+  signedTokenSchema,
   newPassword,
   username,
   role,
@@ -52,11 +52,11 @@ export type {
  */
 
 /** Bytes, or standard base64. */
-export function blob({ min = 0, max }: { min?: number; max: number }): Form<Uint8Array> {
+export function blob({ min = 0, max }: { min?: number; max: number }): Schema<Uint8Array> {
   return (value) => {
     const read = typeof value === 'string' ? parseBase64(value) : value;
     const fits = read instanceof Uint8Array && read.length >= min && read.length <= max;
-    if (!fits) throw new FormError(`must be ${min} to ${max} bytes`);
+    if (!fits) throw new SchemaError(`must be ${min} to ${max} bytes`);
     return read;
   };
 }
@@ -71,14 +71,14 @@ const chosenPassword = newPassword({
   max: LIMITS.cli_password_max_chars,
 });
 const pem = text({ max: 8_192 });
-const signedTokens = list(signedTokenForm(blob), { min: 1, max: LIMITS.hsms_per_cluster_max });
-const approved = optional(approvalForm(blob));
+const signedTokens = list(signedTokenSchema(blob), { min: 1, max: LIMITS.hsms_per_cluster_max });
+const approved = optional(approvalSchema(blob));
 
 /** `label`, `id` (hex) and templates are strings, all others are booleans */
-const attributeValue: Form<boolean | string> = (value) => {
+const attributeValue: Schema<boolean | string> = (value) => {
   if (typeof value === 'boolean') return value;
   if (typeof value === 'string' && value.length <= LIMITS.attribute_value_max_chars) return value;
-  throw new FormError('must be true, false or a string');
+  throw new SchemaError('must be true, false or a string');
 };
 const attributes = optional(mapOf(attributeValue));
 export type GivenAttributes = Readonly<Record<string, boolean | string>>;
@@ -86,7 +86,7 @@ export type GivenAttributes = Readonly<Record<string, boolean | string>>;
 const shares = optional(userNames);
 const data = blob({ min: 1, max: LIMITS.hsm_data_max_bytes });
 
-const wrapMechanism = wrapMechanismForm(blob);
+const wrapMechanism = wrapMechanismSchema(blob);
 
 const named = object({ label, attributes });
 /** the key exists on one HSM, until the session ends */
@@ -97,12 +97,12 @@ const sessionKey = optional(flag);
  */
 const availabilityCheck = optional(flag);
 
-const filterMembers = object({
+const filterFields = object({
   reference: optional(keyReference),
   attributes: optional(mapOf(attributeValue)),
 });
-export type KeyFilter = FormOf<typeof filterMembers>;
-const filter = optional(filterMembers);
+export type KeyFilter = Infer<typeof filterFields>;
+const filter = optional(filterFields);
 
 /** The actions with their parameters. */
 export const HSM_SESSION_ACTIONS = {
@@ -267,7 +267,7 @@ export const HSM_SESSION_ACTIONS = {
 } as const;
 
 export type HsmSessionAction = keyof typeof HSM_SESSION_ACTIONS;
-export type HsmSessionParams<A extends HsmSessionAction> = FormOf<(typeof HSM_SESSION_ACTIONS)[A]>;
+export type HsmSessionParams<A extends HsmSessionAction> = Infer<(typeof HSM_SESSION_ACTIONS)[A]>;
 export const isHsmSessionAction = (name: string): name is HsmSessionAction =>
   Object.hasOwn(HSM_SESSION_ACTIONS, name);
 

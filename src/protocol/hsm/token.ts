@@ -48,13 +48,13 @@ export const TOKEN_BYTES = length;
 export const TOKEN_KEY_MAX_CHARS = PARTS.key;
 export const TOKEN_NONCE_BYTES = PARTS.nonce;
 
-function partOf(token: Uint8Array, part: Part): Buffer {
+function getPart(token: Uint8Array, part: Part): Buffer {
   const { begin = 0, end = 0 } = RANGES.get(part) ?? {};
   return asBuffer(token).subarray(begin, end);
 }
 
 const textIn = (token: Uint8Array, part: Part): string =>
-  partOf(token, part).toString('latin1').replace(/\0+$/, '');
+  getPart(token, part).toString('latin1').replace(/\0+$/, '');
 
 export interface TokenContent {
   readonly service: TokenService;
@@ -76,20 +76,21 @@ export interface TokenContent {
 /** @param mac computes the MAC over the other fields */
 export function encodeToken(content: TokenContent, mac: (body: Uint8Array) => Uint8Array): Buffer {
   const token = Buffer.alloc(TOKEN_BYTES);
-  MAGIC.copy(partOf(token, 'magic'));
-  partOf(token, 'service').writeUInt8(TOKEN_SERVICES[content.service]);
+  MAGIC.copy(getPart(token, 'magic'));
+  getPart(token, 'service').writeUInt8(TOKEN_SERVICES[content.service]);
   for (const part of ['hsm', 'cluster', 'username', 'key'] as const) {
-    partOf(token, part).write(content[part], 'latin1');
+    getPart(token, part).write(content[part], 'latin1');
   }
-  partOf(token, 'session').writeBigUInt64BE(BigInt(content.session));
-  partOf(token, 'boot').write(content.boot, 'hex');
-  partOf(token, 'issued').writeDoubleBE(content.issuedMs);
-  partOf(token, 'nonce').set(content.nonce);
-  partOf(token, 'mac').set(mac(bodyOf(token)));
+  getPart(token, 'session').writeBigUInt64BE(BigInt(content.session));
+  getPart(token, 'boot').write(content.boot, 'hex');
+  getPart(token, 'issued').writeDoubleBE(content.issuedMs);
+  getPart(token, 'nonce').set(content.nonce);
+  getPart(token, 'mac').set(mac(getBody(token)));
   return token;
 }
 
-const bodyOf = (token: Uint8Array): Buffer => asBuffer(token).subarray(0, RANGES.get('mac')?.begin);
+const getBody = (token: Uint8Array): Buffer =>
+  asBuffer(token).subarray(0, RANGES.get('mac')?.begin);
 
 /** The fields of a token. Only its HSM can verify the MAC. */
 export interface ParsedToken {
@@ -102,19 +103,19 @@ export interface ParsedToken {
 }
 
 export function parseToken(token: Uint8Array): ParsedToken | undefined {
-  if (token.length !== TOKEN_BYTES || !partOf(token, 'magic').equals(MAGIC)) return undefined;
+  if (token.length !== TOKEN_BYTES || !getPart(token, 'magic').equals(MAGIC)) return undefined;
   return {
-    service: partOf(token, 'service').readUInt8(),
+    service: getPart(token, 'service').readUInt8(),
     hsm: textIn(token, 'hsm'),
     username: textIn(token, 'username'),
-    issuedMs: partOf(token, 'issued').readDoubleBE(),
-    body: bodyOf(token),
-    mac: partOf(token, 'mac'),
+    issuedMs: getPart(token, 'issued').readDoubleBE(),
+    body: getBody(token),
+    mac: getPart(token, 'mac'),
   };
 }
 
 /** The HSM id in a token. Undefined for other data. */
-export const hsmIdOfToken = (token: Uint8Array): string | undefined => parseToken(token)?.hsm;
+export const readTokenHsmId = (token: Uint8Array): string | undefined => parseToken(token)?.hsm;
 
 /** Splits concatenated tokens. Undefined for other data. */
 export function splitTokens(data: Uint8Array): Uint8Array[] | undefined {

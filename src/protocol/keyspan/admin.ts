@@ -250,7 +250,7 @@ const passphrase = text({
 const xksPath = text({ max: 128, pattern: /^(?:\/[A-Za-z0-9_-]+)*\/kms\/xks\/v1$/ });
 const xksPolicy = text({ max: LIMITS.xks_policy_max_chars });
 
-const offset = int({ min: -LIMITS.civil_offset_max_ms, max: LIMITS.civil_offset_max_ms });
+const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
 
 /** The actions, with the schemas of their requests. */
 export const ADMIN_ACTIONS = {

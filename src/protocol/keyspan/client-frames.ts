@@ -1,7 +1,7 @@
 import { formatBase64 } from '../../core/bytes.js';
 import { CborWriter, decodeCborItem, encodeCborItem } from '../../core/cbor.js';
 import type { Message } from './message-writer.js';
-import { FormError, int, object, optional, orElse, text, type FormOf } from '../form.js';
+import { SchemaError, int, object, optional, orElse, text, type Infer } from '../form.js';
 
 const requestNumber = int({ min: 0 });
 const requestName = text({ max: 64 });
@@ -37,21 +37,21 @@ export const WEBSOCKET_PORT = 2225;
 export const clientRequest = object({
   id: requestId,
   action: text({ max: 64 }),
-  params: orElse(members, {}),
+  params: orElse(anyObject, {}),
   token: optional(text({ max: 64 })),
 });
-export type ClientRequest = FormOf<typeof clientRequest>;
+export type ClientRequest = Infer<typeof clientRequest>;
 
 function requestId(value: unknown): number | string {
   if (typeof value === 'number') return requestNumber(value);
   return requestName(value);
 }
 
-function members(value: unknown): Readonly<Record<string, unknown>> {
+function anyObject(value: unknown): Readonly<Record<string, unknown>> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Readonly<Record<string, unknown>>;
   }
-  throw new FormError('must be an object');
+  throw new SchemaError('must be an object');
 }
 
 export interface ClientResult {

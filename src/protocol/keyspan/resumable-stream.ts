@@ -10,7 +10,7 @@ export interface Carrier extends Pick<EventEmitter, 'on'> {
 }
 
 /** The close code of a finished stream. After any other code, the client may resume the stream. */
-const OVER = 1000;
+const CLOSE_FINISHED = 1000;
 const END = 'end';
 /** Marks the end of the data in one direction. It counts as one byte. */
 const END_PIECE = Buffer.alloc(1);
@@ -32,7 +32,7 @@ export class ResumableStream extends Duplex {
   /** whether the peer has reported its position on this connection */
   #isOpen = false;
   /** whether the peer has destroyed its stream */
-  #isOver = false;
+  #isPeerDestroyed = false;
   /** sent but not acknowledged, so possibly lost */
   #sent: Buffer[] = [];
   #unsent: Buffer[] = [];
@@ -49,7 +49,7 @@ export class ResumableStream extends Duplex {
   #inbox: Buffer[] = [];
   #inboxBytes = 0;
   #received = 0;
-  #told = 0;
+  #reported = 0;
   #isWanted = false;
 
   /** @param broken called when a connection breaks before the stream is finished */
@@ -66,7 +66,7 @@ export class ResumableStream extends Duplex {
   /** Continues over a connection that has just been opened. */
   attach(carrier: Carrier): void {
     this.#carrier?.terminate();
-    if (this.destroyed) return carrier.close(OVER);
+    if (this.destroyed) return carrier.close(CLOSE_FINISHED);
     this.#carrier = carrier;
     this.#isOpen = false;
     const ifPresent =
@@ -78,13 +78,13 @@ export class ResumableStream extends Duplex {
     carrier.on('error', () => undefined);
     carrier.on(
       'message',
-      ifPresent((data: Buffer, isBinary: boolean) => this.#take(data, isBinary)),
+      ifPresent((data: Buffer, isBinary: boolean) => this.#handleMessage(data, isBinary)),
     );
     carrier.on(
       'close',
-      ifPresent((code: number) => this.#lose(code)),
+      ifPresent((code: number) => this.#handleClose(code)),
     );
-    this.#tell();
+    this.#reportPosition();
   }
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
@@ -109,7 +109,7 @@ export class ResumableStream extends Duplex {
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     const carrier = this.#carrier;
     this.#carrier = undefined;
-    carrier?.close(OVER);
+    carrier?.close(CLOSE_FINISHED);
     this.#sent = [];
     this.#unsent = [];
     this.#inbox = [];
@@ -117,7 +117,7 @@ export class ResumableStream extends Duplex {
   }
 
   #send(): void {
-    if (this.#isOver) {
+    if (this.#isPeerDestroyed) {
       this.#unsent = [];
       this.#finished?.();
     } else if (!this.#isOpen || !this.#carrier || !this.#sendTo(this.#carrier)) return;
@@ -138,20 +138,20 @@ export class ResumableStream extends Duplex {
     return true;
   }
 
-  #take(data: Buffer, isBinary: boolean): void {
+  #handleMessage(data: Buffer, isBinary: boolean): void {
     const text = isBinary ? undefined : data.toString('latin1');
-    if (text !== undefined && text !== END) return this.#hear(text);
+    if (text !== undefined && text !== END) return this.#handlePosition(text);
     const piece = isBinary ? data : END_PIECE;
     this.#received += piece.length;
     this.#inboxBytes += piece.length;
     this.#inbox.push(piece);
-    if (piece === END_PIECE) this.#tell();
+    if (piece === END_PIECE) this.#reportPosition();
     // a peer that respects the window exceeds it by less than one piece
     if (this.#inboxBytes >= LIMITS.p11_window_bytes + PIECE_BYTES) this.#refuse();
     else this.#deliver();
   }
 
-  #hear(text: string): void {
+  #handlePosition(text: string): void {
     const [, received, taken] = POSITION.exec(text) ?? [];
     if (received === undefined || !this.#confirm(Number(received), Number(taken))) {
       return this.#refuse();
@@ -190,18 +190,18 @@ export class ResumableStream extends Duplex {
       this.#isWanted = this.push(piece === END_PIECE ? null : piece);
     }
     const taken = this.#received - this.#inboxBytes;
-    if (taken - this.#told >= LIMITS.p11_window_bytes / 4) this.#tell();
+    if (taken - this.#reported >= LIMITS.p11_window_bytes / 4) this.#reportPosition();
   }
 
-  #tell(): void {
-    this.#told = this.#received - this.#inboxBytes;
-    this.#carrier?.send(`${this.#received} ${this.#told}`);
+  #reportPosition(): void {
+    this.#reported = this.#received - this.#inboxBytes;
+    this.#carrier?.send(`${this.#received} ${this.#reported}`);
   }
 
-  #lose(code: number): void {
+  #handleClose(code: number): void {
     this.#carrier = undefined;
-    if (code !== OVER) return this.#broken();
-    this.#isOver = true;
+    if (code !== CLOSE_FINISHED) return this.#broken();
+    this.#isPeerDestroyed = true;
     this.#send();
     if (this.readableEnded) return void this.destroy();
     this.once('end', () => this.destroy());

@@ -36,12 +36,12 @@ export interface P11Attribute {
 }
 
 /** A CK_ATTRIBUTE to be filled. */
-export interface P11AttributeRoom {
+export interface P11AttributeBuffer {
   readonly type: number;
   /** size of the caller's buffer in bytes; 0 requests the length */
-  readonly room: number;
+  readonly capacity: number;
   /** for a template: the buffers of its attributes */
-  readonly nested?: readonly P11AttributeRoom[] | undefined;
+  readonly nested?: readonly P11AttributeBuffer[] | undefined;
 }
 
 const BYTES: readonly number[] = [
@@ -137,7 +137,7 @@ interface Budget {
 }
 
 const ATTRIBUTE_MIN_BYTES = 5;
-const ROOM_BYTES = 8;
+const BUFFER_ENTRY_BYTES = 8;
 
 function countWithin(reader: P11Reader, itemBytes: number, budget: Budget, depth: number): number {
   if (depth > LIMITS.p11_template_depth_max) throw new P11WireError('templates nest too deeply');
@@ -241,7 +241,7 @@ function writeMechanisms(writer: P11Writer, types: readonly number[]): void {
  * Which attributes in a list of buffers are followed by a nested list: templates that have a
  * buffer, none (p11-kit before 0.25.4), or all templates (0.25.4 and 0.25.5, by mistake).
  */
-type Nesting = 'withRoom' | 'none' | 'all';
+type Nesting = 'withBuffer' | 'none' | 'all';
 
 /**
  * Reads the buffer sizes of an attribute list (`fA`), which is the last part of a body. Version 1
@@ -249,50 +249,50 @@ type Nesting = 'withRoom' | 'none' | 'all';
  * whole body.
  * @throws P11WireError
  */
-export function readRooms(reader: P11Reader, version: P11Version): P11AttributeRoom[] {
-  if (version === 0) return readRoomList(reader, 'none');
-  if (version !== 1) return readRoomList(reader, 'withRoom');
+export function readAttributeBuffers(reader: P11Reader, version: P11Version): P11AttributeBuffer[] {
+  if (version === 0) return readBufferList(reader, 'none');
+  if (version !== 1) return readBufferList(reader, 'withBuffer');
   const start = reader.at;
-  for (const nesting of ['withRoom', 'all', 'none'] as const) {
-    const rooms = tryRooms(reader, nesting);
-    if (rooms !== undefined) return rooms;
+  for (const nesting of ['withBuffer', 'all', 'none'] as const) {
+    const buffers = tryBufferList(reader, nesting);
+    if (buffers !== undefined) return buffers;
     reader.rewind(start);
   }
-  return readRoomList(reader, 'withRoom');
+  return readBufferList(reader, 'withBuffer');
 }
 
 /** The list, if this nesting consumes the whole body. */
-function tryRooms(reader: P11Reader, nesting: Nesting): P11AttributeRoom[] | undefined {
+function tryBufferList(reader: P11Reader, nesting: Nesting): P11AttributeBuffer[] | undefined {
   try {
-    const rooms = readRoomList(reader, nesting);
-    return reader.left === 0 ? rooms : undefined;
+    const buffers = readBufferList(reader, nesting);
+    return reader.left === 0 ? buffers : undefined;
   } catch (error) {
     if (error instanceof P11WireError) return undefined;
     throw error;
   }
 }
 
-function readRoomList(reader: P11Reader, nesting: Nesting): P11AttributeRoom[] {
-  return readRoomsWithin(reader, nesting, { left: LIMITS.p11_attributes_max }, 1);
+function readBufferList(reader: P11Reader, nesting: Nesting): P11AttributeBuffer[] {
+  return readBuffersWithin(reader, nesting, { left: LIMITS.p11_attributes_max }, 1);
 }
 
-function readRoomsWithin(
+function readBuffersWithin(
   reader: P11Reader,
   nesting: Nesting,
   budget: Budget,
   depth: number,
-): P11AttributeRoom[] {
-  const count = countWithin(reader, ROOM_BYTES, budget, depth);
-  const rooms: P11AttributeRoom[] = [];
+): P11AttributeBuffer[] {
+  const count = countWithin(reader, BUFFER_ENTRY_BYTES, budget, depth);
+  const buffers: P11AttributeBuffer[] = [];
   for (let i = 0; i < count; i += 1) {
     const type = reader.u32();
-    const room = reader.u32();
-    const follows = nesting === 'all' || (nesting === 'withRoom' && room !== 0);
+    const capacity = reader.u32();
+    const follows = nesting === 'all' || (nesting === 'withBuffer' && capacity !== 0);
     const nested =
       follows && attributeKind(type) === 'templates'
-        ? readRoomsWithin(reader, nesting, budget, depth + 1)
+        ? readBuffersWithin(reader, nesting, budget, depth + 1)
         : undefined;
-    rooms.push({ type, room, nested });
+    buffers.push({ type, capacity, nested });
   }
-  return rooms;
+  return buffers;
 }

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import type { P11Attribute, P11AttributeRoom } from './attributes.js';
+import type { P11Attribute, P11AttributeBuffer } from './attributes.js';
 import type { P11Mechanism } from './mechanism.js';
 import { P11_DIALECT, type P11Version } from './wire.js';
 
@@ -16,7 +16,7 @@ export interface P11CkVersion {
  * The size of the caller's buffer in bytes. `none`: a NULL pointer, which requests the length.
  * Before version 1, callers also send `none` for an empty buffer.
  */
-export type P11Room = number | 'none';
+export type P11BufferSize = number | 'none';
 
 /** The types of request values, by signature token. */
 interface RequestValues {
@@ -29,11 +29,11 @@ interface RequestValues {
   z: string;
   /** `null`: a NULL pointer with length 0 */
   ay: Uint8Array | null;
-  fy: P11Room;
+  fy: P11BufferSize;
   /** size of the buffer for numbers; 0 requests their count */
   fu: number;
   aA: readonly P11Attribute[];
-  fA: readonly P11AttributeRoom[];
+  fA: readonly P11AttributeBuffer[];
   /** `null`: a NULL pointer, which cancels the active operation */
   M: P11Mechanism | null;
 }
@@ -207,7 +207,7 @@ export const P11_CALLS = {
 export type P11CallName = keyof typeof P11_CALLS;
 
 /** The calls that an HSM accepts directly: single-part operations, with their Inits. */
-export const WHOLE_CALLS = {
+export const SINGLE_PART_CALLS = {
   C_Encrypt: { init: 'C_EncryptInit', purpose: 'encrypt' },
   C_Decrypt: { init: 'C_DecryptInit', purpose: 'decrypt' },
   C_Sign: { init: 'C_SignInit', purpose: 'sign' },
@@ -253,13 +253,13 @@ export interface P11Call {
   readonly request: string;
   readonly since: P11Version;
   readonly requestFields: readonly P11RequestField[];
-  readonly reply: P11ReplyForm;
+  readonly reply: P11ReplyFormat;
   /** the reply in the dialect of Keyspan's module */
-  readonly ownReply: P11ReplyForm;
+  readonly ownReply: P11ReplyFormat;
 }
 
 /** The format of a reply. */
-export interface P11ReplyForm {
+export interface P11ReplyFormat {
   readonly signature: string;
   readonly fields: readonly P11ReplyField[];
 }
@@ -267,7 +267,7 @@ export interface P11ReplyForm {
 /**
  * Parses a signature. Tokens have two letters if the first is `a` (array) or `f` (to be filled).
  */
-function fieldsOf(signature: string, sizes: readonly number[]): Field<string>[] {
+function parseSignature(signature: string, sizes: readonly number[]): Field<string>[] {
   const tokens = signature.match(/[af]?./g) ?? [];
   let texts = 0;
   return tokens.map((token) => {
@@ -282,13 +282,13 @@ const BY_NAME = new Map<P11CallName, P11Call>();
 
 for (const name of Object.keys(P11_CALLS) as P11CallName[]) {
   const { id, request, response, added, since, sizes } = P11_CALLS[name];
-  const formOf = (signature: string): P11ReplyForm => ({
+  const toReplyFormat = (signature: string): P11ReplyFormat => ({
     signature,
-    fields: fieldsOf(signature, sizes) as P11ReplyField[],
+    fields: parseSignature(signature, sizes) as P11ReplyField[],
   });
-  const reply = formOf(response);
-  const ownReply = added === '' ? reply : formOf(response + added);
-  const requestFields = fieldsOf(request, sizes) as P11RequestField[];
+  const reply = toReplyFormat(response);
+  const ownReply = added === '' ? reply : toReplyFormat(response + added);
+  const requestFields = parseSignature(request, sizes) as P11RequestField[];
   const known = { name, id, request, since, requestFields, reply, ownReply };
   BY_ID[id] = known;
   BY_NAME.set(name, known);
@@ -299,6 +299,6 @@ export function callNamed(name: P11CallName): P11Call {
 }
 
 /** The call with this number; undefined if unknown. */
-export function callOfId(id: number): P11Call | undefined {
+export function findCallById(id: number): P11Call | undefined {
   return BY_ID[id];
 }

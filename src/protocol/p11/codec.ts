@@ -1,17 +1,22 @@
 import { CKR } from '../../core/pkcs11.js';
-import { readAttributes, readRooms, writeAttributes, type P11Attribute } from './attributes.js';
+import {
+  readAttributes,
+  readAttributeBuffers,
+  writeAttributes,
+  type P11Attribute,
+} from './attributes.js';
 import {
   callNamed,
-  callOfId,
+  findCallById,
   type P11Arg,
   type P11CallName,
   type P11CkVersion,
   type P11Call,
   type P11ReplyField,
   type P11RequestField,
-  type P11ReplyForm,
+  type P11ReplyFormat,
   type P11ReplyValue,
-  type P11Room,
+  type P11BufferSize,
   type P11Values,
 } from './calls.js';
 import { isOpaque, readMechanism, type P11Mechanism } from './mechanism.js';
@@ -38,7 +43,7 @@ export interface P11Request {
 export const ERROR_ID = 0;
 
 /** An empty buffer, as distinct from NULL, from version 1 on. */
-export const EMPTY_ROOM = 0xffff_ffff;
+export const EMPTY_BUFFER = 0xffff_ffff;
 
 /**
  * Decodes a request's body. `version` is the negotiated one, on which the encoding of mechanisms
@@ -48,7 +53,7 @@ export const EMPTY_ROOM = 0xffff_ffff;
 export function readRequest(body: Buffer, version: P11Version): P11Request {
   const reader = new P11Reader(body);
   const id = reader.u32();
-  const known = callOfId(id);
+  const known = findCallById(id);
   if (known === undefined) return { call: undefined, id, args: [], refusal: undefined };
   reader.expect(known.request);
   const args: P11Arg[] = [];
@@ -70,13 +75,13 @@ function readArg(reader: P11Reader, field: P11RequestField, version: P11Version)
     case 'ay':
       return readBytesArg(reader);
     case 'fy':
-      return roomOf(reader.u32());
+      return decodeBufferSize(reader.u32());
     case 'M':
       return readMechanism(reader, version);
     case 'aA':
       return readAttributes(reader);
     case 'fA':
-      return readRooms(reader, version);
+      return readAttributeBuffers(reader, version);
     case 'fu':
       return reader.u32();
     case 'y':
@@ -95,9 +100,9 @@ function readBytesArg(reader: P11Reader): Uint8Array | null {
   return null;
 }
 
-function roomOf(given: number): P11Room {
+function decodeBufferSize(given: number): P11BufferSize {
   if (given === 0) return 'none';
-  return given === EMPTY_ROOM ? 0 : given;
+  return given === EMPTY_BUFFER ? 0 : given;
 }
 
 /** Decodes a string up to the first NUL, without trailing blanks. */
@@ -121,7 +126,7 @@ export function writeText(writer: P11Writer, text: string, size: number): void {
 /** All versions of p11-kit have the same replies. */
 export const ANY_STOCK: StockVersion = 2;
 
-export const replyOf = (known: P11Call, version: P11Version): P11ReplyForm =>
+export const getReplyFormat = (known: P11Call, version: P11Version): P11ReplyFormat =>
   version === P11_DIALECT ? known.ownReply : known.reply;
 
 /** Encodes a reply. `code` is the request's code. */
@@ -132,7 +137,7 @@ export function writeReply<N extends P11CallName>(
   version: P11Version = ANY_STOCK,
 ): Buffer {
   const known = callNamed(call);
-  const { signature, fields } = replyOf(known, version);
+  const { signature, fields } = getReplyFormat(known, version);
   const writer = new P11Writer(code);
   writer.u32(known.id);
   writer.ascii(signature);

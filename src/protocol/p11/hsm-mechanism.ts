@@ -2,7 +2,7 @@ import { HASHES, hashNamed, hashOfMgf } from '../../core/hashes.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKM } from '../../core/pkcs11.js';
 import type { HsmFields } from '../hsm/frames.js';
-import { MECHANISMS, blockBytes, type MechanismFacts } from './mechanism-table.js';
+import { MECHANISMS, blockBytes, type MechanismInfo } from './mechanism-table.js';
 import type { P11Mechanism, P11Parameter } from './mechanism.js';
 
 /** A mechanism and its parameters in the HSM's format. */
@@ -17,10 +17,10 @@ const LABEL_MAX_BYTES = 1_024;
 const GCM_TAG_BITS: ReadonlySet<number> = new Set([32, 64, 96, 104, 112, 120, 128]);
 
 /** Looks up a mechanism, taking its parameter into account. Undefined for an unknown mechanism. */
-export function knownFacts({ type, parameter }: P11Mechanism): MechanismFacts | undefined {
-  const facts = MECHANISMS.get(type);
+export function findMechanismInfo({ type, parameter }: P11Mechanism): MechanismInfo | undefined {
+  const info = MECHANISMS.get(type);
   const isPrehashed = parameter?.kind === 'eddsa' && parameter.isPrehashed;
-  return facts && isPrehashed ? { ...facts, pieces: 'hashed', hash: 'sha512' } : facts;
+  return info && isPrehashed ? { ...info, pieces: 'hashed', hash: 'sha512' } : info;
 }
 
 const OPTIONAL: ReadonlySet<string> = new Set(['none', 'eddsa', 'bytes', 'sign-context']);
@@ -28,18 +28,18 @@ const OPTIONAL: ReadonlySet<string> = new Set(['none', 'eddsa', 'bytes', 'sign-c
 /**
  * Whether the parameter may be absent. CKM_HASH_ML_DSA needs its parameter, which names the hash.
  */
-const mayLackParameter = ({ type, parameter }: MechanismFacts): boolean =>
+const mayLackParameter = ({ type, parameter }: MechanismInfo): boolean =>
   OPTIONAL.has(parameter) && type !== CKM.HASH_ML_DSA;
 
 /** Converts a mechanism to the HSM's format; undefined for an invalid parameter. */
 export function hsmMechanism(
   { type, parameter }: P11Mechanism,
-  facts: MechanismFacts,
+  info: MechanismInfo,
 ): FrameMechanism | undefined {
-  const own = { type: facts.hsmType ?? type };
-  if (mayLackParameter(facts) && (!parameter || isEmpty(parameter))) return own;
-  if (parameter?.kind !== facts.parameter) return undefined;
-  const members = membersOf(parameter, facts);
+  const own = { type: info.hsmType ?? type };
+  if (mayLackParameter(info) && (!parameter || isEmpty(parameter))) return own;
+  if (parameter?.kind !== info.parameter) return undefined;
+  const members = convertParameter(parameter, info);
   // an object spread would add 1.5 µs to every operation
   return members && Object.assign(own, members);
 }
@@ -47,30 +47,30 @@ export function hsmMechanism(
 const isEmpty = (parameter: P11Parameter): boolean =>
   parameter.kind === 'bytes' && parameter.bytes.length === 0;
 
-type Members = Omit<FrameMechanism, 'type'>;
+type Fields = Omit<FrameMechanism, 'type'>;
 
-function membersOf(parameter: P11Parameter, facts: MechanismFacts): Members | undefined {
+function convertParameter(parameter: P11Parameter, info: MechanismInfo): Fields | undefined {
   switch (parameter.kind) {
     case 'iv':
-      return parameter.iv.length === blockBytes(facts) ? { iv: parameter.iv } : undefined;
+      return parameter.iv.length === blockBytes(info) ? { iv: parameter.iv } : undefined;
     case 'ctr':
       return ctr(parameter);
     case 'gcm':
-      return gcm(parameter, facts);
+      return gcm(parameter, info);
     case 'pss':
-      return pss(parameter, facts);
+      return pss(parameter, info);
     case 'oaep':
       return oaep(parameter);
     case 'rsa-aes':
       return AES_BITS.has(parameter.aesBits) ? oaep(parameter.oaep) : undefined;
     case 'length':
-      return macLength(parameter.length, facts);
+      return macLength(parameter.length, info);
     case 'eddsa':
       return eddsa(parameter);
     case 'sign-context':
-      return signContext(parameter, facts);
+      return signContext(parameter, info);
     case 'bytes':
-      return isWrapIv(parameter.bytes, facts) ? {} : undefined;
+      return isWrapIv(parameter.bytes, info) ? {} : undefined;
     default:
       return undefined;
   }
@@ -79,14 +79,14 @@ function membersOf(parameter: P11Parameter, facts: MechanismFacts): Members | un
 /** The only IVs that applications may specify for AES key wrap (RFC 3394, RFC 5649). */
 const WRAP_IVS = { padded: Buffer.from('a65959a6', 'hex'), other: Buffer.alloc(8, 0xa6) } as const;
 
-const isWrapIv = (iv: Uint8Array, { wraps }: MechanismFacts): boolean =>
+const isWrapIv = (iv: Uint8Array, { wraps }: MechanismInfo): boolean =>
   WRAP_IVS[wraps === 'aes-zero-pad' ? 'padded' : 'other'].equals(iv);
 
 /** Ed25519 has no context, and Ed25519ctx needs one (RFC 8032, 8.3). */
 function eddsa({
   isPrehashed,
   context,
-}: Extract<P11Parameter, { kind: 'eddsa' }>): Members | undefined {
+}: Extract<P11Parameter, { kind: 'eddsa' }>): Fields | undefined {
   const hasContext = context !== null && context.length > 0;
   if (hasContext && context.length > CONTEXT_MAX_BYTES) return undefined;
   if (!isPrehashed && !hasContext) return {};
@@ -97,8 +97,8 @@ const CKH = { HEDGE_PREFERRED: 0, HEDGE_REQUIRED: 1, DETERMINISTIC_REQUIRED: 2 }
 
 function signContext(
   { hedge, context, hash }: Extract<P11Parameter, { kind: 'sign-context' }>,
-  { type }: MechanismFacts,
-): Members | undefined {
+  { type }: MechanismInfo,
+): Fields | undefined {
   const name = hashNamed(hash);
   const isHashValid = type === CKM.HASH_ML_DSA ? name && HASHES[name].mlDsa : hash === 0;
   const isHedge = (Object.values(CKH) as readonly number[]).includes(hedge);
@@ -110,15 +110,15 @@ function signContext(
   };
 }
 
-function ctr({ bits, block }: Extract<P11Parameter, { kind: 'ctr' }>): Members | undefined {
+function ctr({ bits, block }: Extract<P11Parameter, { kind: 'ctr' }>): Fields | undefined {
   const fits = bits >= 1 && bits <= 128 && block.length === AES_BLOCK_BYTES;
   return fits ? { counterBits: bits, iv: block } : undefined;
 }
 
 function gcm(
   { iv, aad, tagBits }: Extract<P11Parameter, { kind: 'gcm' }>,
-  { type }: MechanismFacts,
-): Members | undefined {
+  { type }: MechanismInfo,
+): Fields | undefined {
   if (iv.length > 128 || !GCM_TAG_BITS.has(tagBits)) return undefined;
   if (aad && aad.length > LIMITS.p11_aad_max_bytes) return undefined;
   const isInData = type === CKM.CLOUDHSM_AES_GCM;
@@ -132,10 +132,10 @@ function gcm(
 
 function pss(
   { hash, mgf, saltLength }: Extract<P11Parameter, { kind: 'pss' }>,
-  facts: MechanismFacts,
-): Members | undefined {
+  info: MechanismInfo,
+): Fields | undefined {
   const name = hashNamed(hash);
-  const fits = name !== undefined && (facts.hash === undefined || facts.hash === name);
+  const fits = name !== undefined && (info.hash === undefined || info.hash === name);
   if (!fits || !hashOfMgf(mgf) || saltLength < 0 || saltLength > 512) return undefined;
   return { hash, mgf, saltLength };
 }
@@ -145,7 +145,7 @@ function oaep({
   mgf,
   source,
   label,
-}: Omit<Extract<P11Parameter, { kind: 'oaep' }>, 'kind'>): Members | undefined {
+}: Omit<Extract<P11Parameter, { kind: 'oaep' }>, 'kind'>): Fields | undefined {
   const hasLabel = label !== null && label.length > 0;
   const isAllowed = source === CKZ_DATA_SPECIFIED && (label?.length ?? 0) <= LABEL_MAX_BYTES;
   if (hasLabel && !isAllowed) return undefined;
@@ -157,9 +157,9 @@ function oaep({
 export const isBlank = (iv: Uint8Array): boolean => iv.every((byte) => byte === 0);
 
 /** The length of a MAC in bytes. A CMAC is one block long. */
-export const macBytes = (facts: MechanismFacts): number =>
-  facts.hash === undefined ? blockBytes(facts) : HASHES[facts.hash].bytes;
+export const macBytes = (info: MechanismInfo): number =>
+  info.hash === undefined ? blockBytes(info) : HASHES[info.hash].bytes;
 
-function macLength(length: number, facts: MechanismFacts): Members | undefined {
-  return length >= 1 && length <= macBytes(facts) ? { macLength: length } : undefined;
+function macLength(length: number, info: MechanismInfo): Fields | undefined {
+  return length >= 1 && length <= macBytes(info) ? { macLength: length } : undefined;
 }

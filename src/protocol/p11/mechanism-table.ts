@@ -44,7 +44,7 @@ export type Pieces =
   /** buffered until the end, because only then can it be authenticated */
   | 'gathered';
 
-export interface MechanismFacts {
+export interface MechanismInfo {
   readonly type: number;
   readonly family: KeyFamily;
   /** bits of CKF_MECHANISM */
@@ -101,13 +101,13 @@ const SECRET_BITS = { family: 'generic-secret', min: 8, max: 6_400 } as const;
 const BASE = { family: 'secret', min: 1, max: 800 } as const;
 const NO_KEY = { family: 'none', min: 0, max: 0 } as const;
 
-type Rest = Partial<Omit<MechanismFacts, 'type' | 'family' | 'flags' | 'min' | 'max'>>;
+type Rest = Partial<Omit<MechanismInfo, 'type' | 'family' | 'flags' | 'min' | 'max'>>;
 const one = (
   type: number,
-  keys: Pick<MechanismFacts, 'family' | 'min' | 'max'>,
+  keys: Pick<MechanismInfo, 'family' | 'min' | 'max'>,
   flags: number,
   rest: Rest = {},
-): MechanismFacts => ({
+): MechanismInfo => ({
   type,
   ...keys,
   flags: flags | HW,
@@ -119,10 +119,10 @@ const one = (
 /** Creates one mechanism for each hash that supports it. */
 const hashed = (
   by: 'digest' | 'rsaPkcs' | 'rsaPss' | 'ecdsa' | 'hmac' | 'hmacGeneral' | 'mlDsa',
-  keys: Pick<MechanismFacts, 'family' | 'min' | 'max'>,
+  keys: Pick<MechanismInfo, 'family' | 'min' | 'max'>,
   flags: number,
-  parameter: MechanismFacts['parameter'] = 'none',
-): readonly MechanismFacts[] =>
+  parameter: MechanismInfo['parameter'] = 'none',
+): readonly MechanismInfo[] =>
   HASH_NAMES.flatMap((hash) => {
     const { [by]: type } = HASHES[hash];
     return type === undefined ? [] : one(type, keys, flags, { parameter, pieces: 'hashed', hash });
@@ -130,16 +130,16 @@ const hashed = (
 
 /** Creates the mechanisms that are aliases for one kind of AES key wrap. */
 const keyWrap = (
-  wraps: NonNullable<MechanismFacts['wraps']>,
+  wraps: NonNullable<MechanismInfo['wraps']>,
   ...types: readonly number[]
-): readonly MechanismFacts[] =>
+): readonly MechanismInfo[] =>
   types.map((type) => one(type, AES, WRAPS, { parameter: 'bytes', wraps }));
 
 const CBC = { pieces: 'blocks', parameter: 'iv' } as const;
 const GCM = { pieces: 'gathered', parameter: 'gcm' } as const;
 
 /** All mechanisms that applications can use. */
-const ALL: readonly MechanismFacts[] = [
+const ALL: readonly MechanismInfo[] = [
   one(CKM.RSA_PKCS_KEY_PAIR_GEN, RSA, GENERATE_KEY_PAIR),
   // the token generates primes according to FIPS 186-4, B.3.6, which has the same conditions as
   // X9.31
@@ -197,10 +197,10 @@ const ALL: readonly MechanismFacts[] = [
 ];
 
 /** The block size of a cipher or of its MAC, in bytes. */
-export const blockBytes = ({ family }: MechanismFacts): number => (family === 'des3' ? 8 : 16);
+export const blockBytes = ({ family }: MechanismInfo): number => (family === 'des3' ? 8 : 16);
 
-export const MECHANISMS: ReadonlyMap<number, MechanismFacts> = new Map(
-  ALL.map((facts) => [facts.type, facts]),
+export const MECHANISMS: ReadonlyMap<number, MechanismInfo> = new Map(
+  ALL.map((info) => [info.type, info]),
 );
 
 /**
@@ -250,7 +250,7 @@ const CLOUDHSM_DATA_MAX: ReadonlyMap<number, number> = new Map([
 /** The profile's limit on the data of one operation; undefined if the profile adds no limit. */
 export function dataMaxIn(
   profile: Profile,
-  { type, family, hash }: MechanismFacts,
+  { type, family, hash }: MechanismInfo,
 ): number | undefined {
   // data that is hashed first has no limit
   const isHashed = hash !== undefined && family !== 'generic-secret';
@@ -272,12 +272,12 @@ export const CALLS_NOT_IN_CLOUDHSM: ReadonlySet<string> = new Set([
 /**
  * Whether clusters in FIPS mode can have keys for a mechanism (src/hsm/authority/key-authority.ts).
  */
-export const isInFips = ({ family }: MechanismFacts): boolean =>
+export const isInFips = ({ family }: MechanismInfo): boolean =>
   family !== 'des3' && family !== 'edwards';
 
 /** The mechanisms of a profile that the client's protocol version supports. */
 export const mechanismsFor = (
   profile: Profile,
   carried: ReadonlySet<number>,
-): readonly MechanismFacts[] =>
+): readonly MechanismInfo[] =>
   ALL.filter(({ type }) => carried.has(type) && isInProfile(profile, type));

@@ -1,6 +1,6 @@
 import { CKM } from '../../core/pkcs11.js';
 import {
-  parameterOfCode,
+  findParameterKind,
   readParameter,
   type P11Parameter,
   type ParameterKind,
@@ -121,7 +121,7 @@ export function readMechanism(reader: P11Reader, version: P11Version): P11Mechan
   if (type === NULL_MECHANISM) return null;
   if (version === P11_DIALECT) {
     const code = reader.u8();
-    return { type, parameter: code ? readParameter(reader, parameterOfCode(code)) : undefined };
+    return { type, parameter: code ? readParameter(reader, findParameterKind(code)) : undefined };
   }
   if (type >= VENDOR_DEFINED) return { type, parameter: undefined };
   const kind = PARAMETER_KINDS.get(type);
@@ -185,6 +185,6 @@ const ALL: ReadonlySet<number> = new Set([
  * The mechanisms that p11-kit's module of this version supports. It rejects all others and removes
  * them from a token's list, so the list should not contain them.
  */
-export function mechanismsOf(version: StockVersion): ReadonlySet<number> {
+export function getStockMechanisms(version: StockVersion): ReadonlySet<number> {
   return version === 0 ? FIRST : ALL;
 }

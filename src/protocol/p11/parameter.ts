@@ -87,25 +87,25 @@ export type StockParameter =
 export type ParameterKind = P11Parameter['kind'];
 
 /** A field of a parameter: its name here, and how it is encoded. */
-export type P11Member<N extends string = string> =
+export type P11Field<N extends string = string> =
   | { readonly name: N; readonly as: 'ulong' | 'flag' | 'bytes' | 'bytesOrNull' }
   /** encoded as an index that starts at 1 */
   | { readonly name: N; readonly as: 'choice'; readonly of: readonly string[] }
-  | { readonly name: N; readonly as: 'struct'; readonly of: readonly P11Member[] }
+  | { readonly name: N; readonly as: 'struct'; readonly of: readonly P11Field[] }
   | { readonly name: N; readonly as: 'list'; readonly of: readonly P11Variant[] };
 
 /** One variant of the items in a list, identified by their `type` field. */
 export interface P11Variant {
   readonly type: string;
   readonly code: number;
-  readonly members: readonly P11Member[];
+  readonly members: readonly P11Field[];
 }
 
 /** The fields of a parameter, in the order of its C struct. */
-export interface ParameterForm<N extends string = string> {
+export interface ParameterFormat<N extends string = string> {
   /** must never change; 0 means no parameter */
   readonly code: number;
-  readonly members: readonly P11Member<N>[];
+  readonly members: readonly P11Field<N>[];
 }
 
 type NamesOf<K extends ParameterKind> = string &
@@ -133,7 +133,7 @@ const KDF_INPUTS: readonly P11Variant[] = [
 ];
 
 /** The formats of all parameters. Those that p11-kit's module sends use its encoding. */
-export const PARAMETER_FORMS: { readonly [K in ParameterKind]: ParameterForm<NamesOf<K>> } = {
+export const PARAMETER_FORMATS: { readonly [K in ParameterKind]: ParameterFormat<NamesOf<K>> } = {
   pss: { code: 1, members: [ulong('hash'), ulong('mgf'), ulong('saltLength')] },
   oaep: { code: 2, members: OAEP },
   ecdh: { code: 3, members: [ulong('kdf'), bytesOrNull('sharedData'), bytesOrNull('publicData')] },
@@ -164,8 +164,8 @@ export const PARAMETER_FORMS: { readonly [K in ParameterKind]: ParameterForm<Nam
 };
 
 const KINDS: ReadonlyMap<number, ParameterKind> = new Map(
-  (Object.keys(PARAMETER_FORMS) as ParameterKind[]).map((kind) => [
-    PARAMETER_FORMS[kind].code,
+  (Object.keys(PARAMETER_FORMATS) as ParameterKind[]).map((kind) => [
+    PARAMETER_FORMATS[kind].code,
     kind,
   ]),
 );
@@ -174,28 +174,28 @@ const KINDS: ReadonlyMap<number, ParameterKind> = new Map(
  * The kind with this code.
  * @throws P11WireError
  */
-export function parameterOfCode(code: number): ParameterKind {
+export function findParameterKind(code: number): ParameterKind {
   const kind = KINDS.get(code);
   if (kind === undefined) throw new P11WireError(`no parameter has the code ${code}`);
   return kind;
 }
 
-type Members = Record<string, unknown>;
+type Fields = Record<string, unknown>;
 
 const NOTHING = new Uint8Array(0);
 
 /** @throws P11WireError */
 export function readParameter(reader: P11Reader, kind: ParameterKind): P11Parameter {
-  return readMembers(reader, PARAMETER_FORMS[kind].members, { kind }) as unknown as P11Parameter;
+  return readFields(reader, PARAMETER_FORMATS[kind].members, { kind }) as unknown as P11Parameter;
 }
 
-function readMembers(reader: P11Reader, members: readonly P11Member[], into: Members): Members {
-  for (const member of members) into[member.name] = readMember(reader, member);
+function readFields(reader: P11Reader, members: readonly P11Field[], into: Fields): Fields {
+  for (const field of members) into[field.name] = readField(reader, field);
   return into;
 }
 
-function readMember(reader: P11Reader, member: P11Member): unknown {
-  switch (member.as) {
+function readField(reader: P11Reader, field: P11Field): unknown {
+  switch (field.as) {
     case 'ulong':
       return reader.u64();
     case 'flag':
@@ -205,15 +205,15 @@ function readMember(reader: P11Reader, member: P11Member): unknown {
     case 'bytesOrNull':
       return reader.array();
     case 'choice':
-      return oneOf(member.of, reader.u8() - 1);
+      return oneOf(field.of, reader.u8() - 1);
     case 'struct':
-      return readMembers(reader, member.of, {});
+      return readFields(reader, field.of, {});
     case 'list':
-      return readList(reader, member.of);
+      return readList(reader, field.of);
   }
 }
 
-function readList(reader: P11Reader, variants: readonly P11Variant[]): Members[] {
+function readList(reader: P11Reader, variants: readonly P11Variant[]): Fields[] {
   const count = reader.count(1);
   if (count > LIMITS.p11_attributes_max) throw new P11WireError('a parameter has too many parts');
   return Array.from({ length: count }, () => {
@@ -222,7 +222,7 @@ function readList(reader: P11Reader, variants: readonly P11Variant[]): Members[]
       variants,
       variants.findIndex((one) => one.code === code),
     );
-    return readMembers(reader, members, { type });
+    return readFields(reader, members, { type });
   });
 }
 

@@ -1,11 +1,11 @@
-import { base64, int, list, oneOf, open, optional, text, type FormOf } from '../form.js';
+import { base64, int, list, oneOf, open, optional, text, type Infer } from '../form.js';
 import { XKS_BOUNDS } from './bounds.js';
 import { DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
 const name = text({ max: 1_024 });
 
 /** An XKS proxy's JSON responses with status 200. Unknown fields are ignored. */
-export const XKS_ANSWERS = {
+export const XKS_RESPONSES = {
   GetHealthStatus: open({
     xksProxyFleetSize: int({ min: 1 }),
     xksProxyVendor: name,
@@ -39,4 +39,4 @@ export const XKS_ANSWERS = {
   Decrypt: open({ plaintext: DATA }),
 };
 
-export type XksAnswers = { [O in keyof typeof XKS_ANSWERS]: FormOf<(typeof XKS_ANSWERS)[O]> };
+export type XksResponses = { [O in keyof typeof XKS_RESPONSES]: Infer<(typeof XKS_RESPONSES)[O]> };

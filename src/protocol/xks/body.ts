@@ -2,9 +2,9 @@ import { formatBase64 } from '../../core/bytes.js';
 
 /** Encodes a request or response as JSON, with byte fields in Base64. */
 export function writeXksBody(value: object): string {
-  const members = Object.entries(value).map(([name, member]: [string, unknown]) => [
+  const fields = Object.entries(value).map(([name, field]: [string, unknown]) => [
     name,
-    member instanceof Uint8Array ? formatBase64(member) : member,
+    field instanceof Uint8Array ? formatBase64(field) : field,
   ]);
-  return JSON.stringify(Object.fromEntries(members));
+  return JSON.stringify(Object.fromEntries(fields));
 }

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { FormError, base64, type Form } from '../form.js';
+import { SchemaError, base64, type Schema } from '../form.js';
 import { XKS_BOUNDS } from './bounds.js';
 
 /**
@@ -13,8 +13,8 @@ export const METADATA = base64({ max: XKS_BOUNDS.metadata_bytes });
 export const TAG = base64({ min: XKS_BOUNDS.tag_bytes, max: XKS_BOUNDS.tag_bytes });
 
 const upTo16 = base64({ min: 12, max: 16 });
-export const VECTOR: Form<Uint8Array> = (value) => {
+export const VECTOR: Schema<Uint8Array> = (value) => {
   const vector = upTo16(value);
   if (vector.length === 12 || vector.length === 16) return vector;
-  throw new FormError('must be 12 or 16 bytes');
+  throw new SchemaError('must be 12 or 16 bytes');
 };

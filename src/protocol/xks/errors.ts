@@ -1,4 +1,4 @@
-import { accept, open, optional, text, type FormOf } from '../form.js';
+import { accept, open, optional, text, type Infer } from '../form.js';
 import { XKS_BOUNDS } from './bounds.js';
 
 /** The errors of the XKS proxy API, with their HTTP status. */
@@ -20,13 +20,13 @@ export const XKS_ERRORS = {
 export type XksErrorName = keyof typeof XKS_ERRORS;
 
 /** The body of an error response. */
-export interface XksErrorAnswer {
+export interface XksErrorResponse {
   readonly errorName: XksErrorName;
   /** printable ASCII */
   readonly errorMessage?: string | undefined;
 }
 
-const errorAnswer = open({
+const errorResponse = open({
   errorName: text({ max: 128 }),
   errorMessage: optional(
     text({ min: 0, max: XKS_BOUNDS.message_chars, pattern: /^[\u0020-\u007e]*$/ }),
@@ -36,8 +36,8 @@ const errorAnswer = open({
 const isErrorName = (name: string): name is XksErrorName => Object.hasOwn(XKS_ERRORS, name);
 
 /** @returns `undefined` if the response is malformed or names no error of this API */
-export function readXksError(value: unknown): XksErrorAnswer | undefined {
-  const answer: FormOf<typeof errorAnswer> | undefined = accept(errorAnswer, value);
-  if (!answer || !isErrorName(answer.errorName)) return undefined;
-  return { errorName: answer.errorName, errorMessage: answer.errorMessage };
+export function readXksError(value: unknown): XksErrorResponse | undefined {
+  const response: Infer<typeof errorResponse> | undefined = accept(errorResponse, value);
+  if (!response || !isErrorName(response.errorName)) return undefined;
+  return { errorName: response.errorName, errorMessage: response.errorMessage };
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 
 /** The data that accompanies a proxy's ciphertext. */
-export interface Accompanied {
+export interface AssociatedData {
   readonly additionalAuthenticatedData?: Uint8Array | undefined;
   readonly ciphertextMetadata?: Uint8Array | undefined;
 }
@@ -13,7 +13,7 @@ const NOTHING = new Uint8Array();
  * part prefixed by its length so that neither can be mistaken for the other. Without metadata, the
  * data is exactly what KMS sent.
  */
-export function boundData(parts: Accompanied): Uint8Array {
+export function boundData(parts: AssociatedData): Uint8Array {
   const { additionalAuthenticatedData: aad = NOTHING, ciphertextMetadata: metadata } = parts;
   if (!metadata) return aad;
   const length = Buffer.alloc(2);
@@ -26,7 +26,7 @@ export function boundData(parts: Accompanied): Uint8Array {
  * decryption; in the opposite order, corruption between the two steps would go unnoticed.
  */
 export function integrityValue(
-  encrypted: Accompanied & {
+  encrypted: AssociatedData & {
     readonly initializationVector: Uint8Array;
     readonly ciphertext: Uint8Array;
     readonly authenticationTag: Uint8Array;

@@ -1,4 +1,4 @@
-import { oneOf, open, optional, text, type FormOf } from '../form.js';
+import { oneOf, open, optional, text, type Infer } from '../form.js';
 import { XKS_BOUNDS } from './bounds.js';
 import { ADDITIONAL_DATA, DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
@@ -48,4 +48,4 @@ export const XKS_REQUESTS = {
   }),
 };
 
-export type XksRequests = { [O in keyof typeof XKS_REQUESTS]: FormOf<(typeof XKS_REQUESTS)[O]> };
+export type XksRequests = { [O in keyof typeof XKS_REQUESTS]: Infer<(typeof XKS_REQUESTS)[O]> };

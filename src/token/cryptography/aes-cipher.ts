@@ -25,7 +25,7 @@ export interface AesCipher {
 
 const invalidParameter = (): KeyspanError => new KeyspanError('HsmMechanismParamInvalid');
 
-function ivOf({ iv }: AesCipher): Buffer {
+function requireIv({ iv }: AesCipher): Buffer {
   if (iv?.length !== BLOCK) throw invalidParameter();
   return asBuffer(iv);
 }
@@ -36,7 +36,7 @@ function ctrParameter(cipher: AesCipher): Buffer {
   if (counterBits < 1 || counterBits > 128) throw invalidParameter();
   const count = Buffer.alloc(8);
   count.writeBigUInt64LE(BigInt(counterBits));
-  return Buffer.concat([count, ivOf(cipher)]);
+  return Buffer.concat([count, requireIv(cipher)]);
 }
 
 function gcmParameter({ iv, aad, tagBits = 128 }: AesCipher): Mechanism['parameter'] {
@@ -48,14 +48,14 @@ function gcmParameter({ iv, aad, tagBits = 128 }: AesCipher): Mechanism['paramet
   return parameter;
 }
 
-function mechanismOf(cipher: AesCipher): Mechanism {
+function toMechanism(cipher: AesCipher): Mechanism {
   const mechanism = cipher.type;
   switch (mechanism) {
     case CKM.AES_ECB:
       return { mechanism };
     case CKM.AES_CBC:
     case CKM.AES_CBC_PAD:
-      return { mechanism, parameter: ivOf(cipher) };
+      return { mechanism, parameter: requireIv(cipher) };
     case CKM.AES_CTR:
       return { mechanism, parameter: ctrParameter(cipher) };
     case CKM.AES_GCM:
@@ -84,7 +84,7 @@ export function aesEncrypt(token: Token, key: Handle, cipher: AesCipher, data: U
     const iv = token.iv();
     return Buffer.concat([iv, aesEncrypt(token, key, { ...cipher, type: CKM.AES_GCM, iv }, data)]);
   }
-  const mechanism = mechanismOf(cipher);
+  const mechanism = toMechanism(cipher);
   const isUnpadded = cipher.type === CKM.AES_ECB || cipher.type === CKM.AES_CBC;
   if (isUnpadded && !isBlockAligned(data)) throw new KeyspanError('HsmDataInvalid');
   // applications pass an all-zero IV to have the HSM generate one, so it must never be used as the
@@ -109,7 +109,7 @@ export function aesDecrypt(token: Token, key: Handle, cipher: AesCipher, data: U
     const [iv, rest] = [data.subarray(0, GCM_IV_BYTES), data.subarray(GCM_IV_BYTES)];
     return aesDecrypt(token, key, { ...cipher, type: CKM.AES_GCM, iv }, rest);
   }
-  const mechanism = mechanismOf(cipher);
+  const mechanism = toMechanism(cipher);
   const { tagBits = 128 } = cipher;
   const isCtr = cipher.type === CKM.AES_CTR;
   const isGcm = cipher.type === CKM.AES_GCM;

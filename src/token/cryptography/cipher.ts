@@ -2,7 +2,7 @@ import { assert } from '../../core/assert.js';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKR } from '../../core/pkcs11.js';
-import { ckrOf } from '../ckr.js';
+import { extractCkr } from '../ckr.js';
 import type { Mechanism } from '../cryptoki.js';
 import { aesGcm, nonNullBuffer, GCM_IV_BYTES, GCM_TAG_BYTES } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
@@ -61,7 +61,7 @@ export function decryptWith(
     );
   } catch (error) {
     output.fill(0);
-    const ckr = ckrOf(error);
+    const ckr = extractCkr(error);
     if (!isStarted || ckr === undefined || !invalidDataCodes.has(ckr)) throw error;
     throw new KeyspanError('HsmDataInvalid', undefined, { cause: error });
   }

@@ -15,7 +15,7 @@ export interface Des3Cipher {
   readonly iv?: Uint8Array | undefined;
 }
 
-function mechanismOf({ type: mechanism, iv }: Des3Cipher): Mechanism {
+function toMechanism({ type: mechanism, iv }: Des3Cipher): Mechanism {
   if (mechanism === CKM.DES3_ECB) return { mechanism };
   if (mechanism !== CKM.DES3_CBC && mechanism !== CKM.DES3_CBC_PAD) {
     throw new KeyspanError('HsmMechanismInvalid');
@@ -34,7 +34,7 @@ export function des3Encrypt(
   cipher: Des3Cipher,
   data: Uint8Array,
 ): Buffer {
-  const mechanism = mechanismOf(cipher);
+  const mechanism = toMechanism(cipher);
   const isPadded = cipher.type === CKM.DES3_CBC_PAD;
   if (!isPadded && data.length % BLOCK !== 0) throw new KeyspanError('HsmDataInvalid');
   // for empty output SoftHSM would leave the operation active in its session
@@ -52,7 +52,7 @@ export function des3Decrypt(
   cipher: Des3Cipher,
   data: Uint8Array,
 ): Buffer {
-  const mechanism = mechanismOf(cipher);
+  const mechanism = toMechanism(cipher);
   const isPadded = cipher.type === CKM.DES3_CBC_PAD;
   if (data.length % BLOCK !== 0 || (isPadded && data.length === 0)) {
     throw new KeyspanError('HsmDataInvalid');

@@ -6,7 +6,7 @@ import { hashNamed, type HashName } from '../../core/hashes.js';
  * Computes a single-part digest (FIPS 180-4).
  * @throws KeyspanError HsmMechanismInvalid
  */
-export function digestOf(type: number, data: Uint8Array): Buffer {
+export function computeDigest(type: number, data: Uint8Array): Buffer {
   return hash(digestName(type), data, 'buffer');
 }
 

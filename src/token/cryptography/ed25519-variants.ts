@@ -48,14 +48,14 @@ function clamp(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-function messageOf(data: Uint8Array, { signs }: Ed25519Variant): Uint8Array {
+function prepareMessage(data: Uint8Array, { signs }: Ed25519Variant): Uint8Array {
   if (signs === 'data') return data;
   if (signs === 'hash') return sha512(data);
   if (data.length === DIGEST_BYTES) return data;
   throw new KeyspanError('HsmDataInvalid', `the data is not a digest of ${DIGEST_BYTES} bytes`);
 }
 
-const contextOf = ({ context }: Ed25519Variant): { context?: Uint8Array } =>
+const contextOption = ({ context }: Ed25519Variant): { context?: Uint8Array } =>
   context ? { context } : {};
 
 /**
@@ -67,8 +67,8 @@ export function signEd25519Variant(
   data: Uint8Array,
   variant: Ed25519Variant,
 ): Buffer {
-  const message = messageOf(data, variant);
-  return Buffer.from(curveFor(variant).sign(message, seed, contextOf(variant)));
+  const message = prepareMessage(data, variant);
+  return Buffer.from(curveFor(variant).sign(message, seed, contextOption(variant)));
 }
 
 /** @param point the public key, 32 bytes */
@@ -77,9 +77,9 @@ export function verifyEd25519Variant(
   { data, signature }: { readonly data: Uint8Array; readonly signature: Uint8Array },
   variant: Ed25519Variant,
 ): boolean {
-  const message = messageOf(data, variant);
+  const message = prepareMessage(data, variant);
   if (signature.length !== SIGNATURE_BYTES) return false;
   // the strict rules of RFC 8032, as OpenSSL applies them to Ed25519
-  const rules = { ...contextOf(variant), zip215: false };
+  const rules = { ...contextOption(variant), zip215: false };
   return curveFor(variant).verify(signature, message, point, rules);
 }

@@ -23,7 +23,7 @@ const SCALAR_BYTES = 32;
  * Generates the HSM's identity, a P-256 key. The public key is stored in the private key's CKA_ID,
  * so that only one object has to be written, once.
  */
-export function makeIdentity(token: Token): Identity {
+export function createIdentity(token: Token): Identity {
   const pair = generateP256(token, true, [
     { type: CKA.SIGN, value: true },
     { type: CKA.LABEL, value: LABEL },

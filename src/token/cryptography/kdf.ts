@@ -13,7 +13,7 @@ function fromBlocks(
   block: (counter: number, previous: Uint8Array) => Buffer,
 ): Buffer {
   const blocks: Buffer[] = [];
-  for (let made = 0; made < length; made += blocks.at(-1)?.length ?? 0) {
+  for (let produced = 0; produced < length; produced += blocks.at(-1)?.length ?? 0) {
     blocks.push(block(blocks.length + 1, blocks.at(-1) ?? NOTHING));
   }
   const all = Buffer.concat(blocks);

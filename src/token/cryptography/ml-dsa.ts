@@ -24,10 +24,10 @@ interface MuSigner {
 
 const SIGNERS = { ML_DSA_44: 'ml_dsa44', ML_DSA_65: 'ml_dsa65', ML_DSA_87: 'ml_dsa87' } as const;
 
-const signerOf = (set: MlDsaSet): MuSigner => mlDsaModule()[SIGNERS[set]].internal;
+const getSigner = (set: MlDsaSet): MuSigner => mlDsaModule()[SIGNERS[set]].internal;
 
 /** @throws KeyspanError HsmDataInvalid */
-function muOf(publicKey: Uint8Array, { data, digested }: MlDsaInput): Buffer {
+function computeMu(publicKey: Uint8Array, { data, digested }: MlDsaInput): Buffer {
   if (!digested) return muHash(publicKey).update(data).digest();
   if (data.length === MU_BYTES) return Buffer.from(data);
   throw new KeyspanError('HsmDataInvalid', `the data is not a μ of ${MU_BYTES} bytes`);
@@ -35,14 +35,14 @@ function muOf(publicKey: Uint8Array, { data, digested }: MlDsaInput): Buffer {
 
 /** The encoded public key of a seed. */
 export function mlDsaPublicKey(set: MlDsaSet, seed: Uint8Array): Buffer {
-  const { publicKey, secretKey } = signerOf(set).keygen(seed);
+  const { publicKey, secretKey } = getSigner(set).keygen(seed);
   wipe(secretKey);
   return asBuffer(publicKey);
 }
 
 /** The expanded private key of a seed. The caller wipes it. */
 export const mlDsaExpandedKey = (set: MlDsaSet, seed: Uint8Array): Buffer =>
-  asBuffer(signerOf(set).keygen(seed).secretKey);
+  asBuffer(getSigner(set).keygen(seed).secretKey);
 
 /**
  * Signs in JavaScript. The code does not run in constant time, and numbers derived from the seed
@@ -56,10 +56,10 @@ export function signMlDsa(
   input: MlDsaInput,
   random: Uint8Array,
 ): Buffer {
-  const signer = signerOf(set);
+  const signer = getSigner(set);
   const { publicKey, secretKey } = signer.keygen(seed);
   try {
-    return asBuffer(signer.sign(secretKey, muOf(publicKey, input), random, true));
+    return asBuffer(signer.sign(secretKey, computeMu(publicKey, input), random, true));
   } finally {
     wipe(secretKey);
   }
@@ -70,5 +70,5 @@ export function verifyMlDsa(
   { set, publicKey }: { readonly set: MlDsaSet; readonly publicKey: Uint8Array },
   input: MlDsaInput & { readonly signature: Uint8Array },
 ): boolean {
-  return signerOf(set).verify(publicKey, muOf(publicKey, input), input.signature, true);
+  return getSigner(set).verify(publicKey, computeMu(publicKey, input), input.signature, true);
 }

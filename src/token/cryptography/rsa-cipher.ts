@@ -1,7 +1,7 @@
 import { constants, publicEncrypt } from 'node:crypto';
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { publicKeyOf, rsaPartsOf } from '../../core/spki.js';
+import { importPublicKey, extractRsaParts } from '../../core/spki.js';
 import { RSA_RAW } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
 import { decryptWith } from './cipher.js';
@@ -15,8 +15,8 @@ export type RsaPadding = { readonly name: 'pkcs1' | 'none' } | ({ readonly name:
  * @throws KeyspanError HsmDataInvalid when the data is too long
  */
 export function rsaEncryptData(spki: Uint8Array, padding: RsaPadding, data: Uint8Array): Buffer {
-  const { n } = rsaPartsOf(spki);
-  const key = publicKeyOf(spki);
+  const { n } = extractRsaParts(spki);
+  const key = importPublicKey(spki);
   const padded = pad(padding, data, n);
   return publicEncrypt({ key, padding: constants.RSA_NO_PADDING }, padded);
 }
@@ -52,7 +52,7 @@ export function rsaDecryptData(
   padding: RsaPadding,
   data: Uint8Array,
 ): Buffer {
-  const { n } = rsaPartsOf(key.spki);
+  const { n } = extractRsaParts(key.spki);
   if (data.length !== n.length) throw new KeyspanError('HsmDataInvalid');
   const block = rawBlock(data, n);
   const decrypted = decryptWith(token, key.handle, RSA_RAW, block, NO_CODES);

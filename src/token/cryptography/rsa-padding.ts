@@ -18,12 +18,12 @@ const NO_LABEL = new Uint8Array(0);
 /** MGF1 (RFC 8017, B.2.1). */
 function mask(seed: Uint8Array, length: number, hashName: HashName): Buffer {
   const blocks: Buffer[] = [];
-  for (let made = 0, counter = 0; made < length; counter += 1) {
+  for (let produced = 0, counter = 0; produced < length; counter += 1) {
     const count = Buffer.alloc(4);
     count.writeUInt32BE(counter);
     const block = createHash(hashName).update(seed).update(count).digest();
     blocks.push(block);
-    made += block.length;
+    produced += block.length;
   }
   return Buffer.concat(blocks).subarray(0, length);
 }

@@ -3,7 +3,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { HASHES, HASH_NAMES, hashNamed, type HashName } from '../../core/hashes.js';
 import { CKM } from '../../core/pkcs11.js';
-import { rsaPartsOf } from '../../core/spki.js';
+import { extractRsaParts } from '../../core/spki.js';
 import { PARAMS, type Mechanism } from '../cryptoki.js';
 import { rawBlock } from './rsa-cipher.js';
 
@@ -63,10 +63,10 @@ const MECHANISMS: ReadonlyMap<number, MechanismInfo> = new Map<number, Mechanism
 
 /** @throws KeyspanError HsmMechanismInvalid */
 export function signatureKind(type: number): SignatureKind {
-  return infoOf(type).kind;
+  return requireMechanismInfo(type).kind;
 }
 
-function infoOf(type: number): MechanismInfo {
+function requireMechanismInfo(type: number): MechanismInfo {
   const info = MECHANISMS.get(type);
   if (!info) throw new KeyspanError('HsmMechanismInvalid');
   return info;
@@ -114,7 +114,7 @@ export function signatureInput(
 /** The data as the token expects it: hashed or truncated where necessary. */
 function prepareData(mechanism: SignatureMechanism, data: Uint8Array, key: SigningKey): Buffer {
   const { type } = mechanism;
-  const info = infoOf(type);
+  const info = requireMechanismInfo(type);
   const prepared = info.hash ? hash(info.hash, data, 'buffer') : asBuffer(data);
   switch (info.kind) {
     case 'ecdsa':
@@ -139,7 +139,7 @@ function pssInput(
   const name = hashNamed(digestType);
   if (!name) throw invalidParameter();
   const { bytes } = HASHES[name];
-  const { n } = rsaPartsOf(spki ?? NONE);
+  const { n } = extractRsaParts(spki ?? NONE);
   // the limit of RFC 8017, 9.1.1; the token would report a general failure
   if (saltLength > n.length - bytes - 2) throw invalidParameter('the salt is too long');
   if (digest.length === bytes) return digest;
@@ -156,7 +156,7 @@ function rsaInput(type: number, data: Buffer, spki: Uint8Array | undefined): Buf
   // skip reading the modulus, the slowest step here, for data that fits any key, as every
   // DigestInfo does
   if (!isRaw && data.length <= MODULUS_MIN_BYTES - PKCS1_OVERHEAD) return data;
-  const { n } = rsaPartsOf(spki ?? NONE);
+  const { n } = extractRsaParts(spki ?? NONE);
   if (isRaw) return rawBlock(data, n);
   if (data.length <= n.length - PKCS1_OVERHEAD) return data;
   throw new KeyspanError('HsmDataInvalid', 'the data is too long');
@@ -168,7 +168,7 @@ function rsaInput(type: number, data: Buffer, spki: Uint8Array | undefined): Buf
  */
 export function tokenMechanism(mechanism: SignatureMechanism): Mechanism {
   const { type, hash: digest, mgf, saltLength = 0 } = mechanism;
-  const { kind, tokenType, hash: fixedHash } = infoOf(type);
+  const { kind, tokenType, hash: fixedHash } = requireMechanismInfo(type);
   checkMacLength(mechanism);
   if (kind === 'ecdsa') return { mechanism: CKM.ECDSA };
   if (kind !== 'pss') return { mechanism: tokenType ?? type };
@@ -182,7 +182,7 @@ export function tokenMechanism(mechanism: SignatureMechanism): Mechanism {
 
 /** Only general MACs may be truncated, and not to less than one byte. */
 function checkMacLength({ type, macLength }: SignatureMechanism): void {
-  const { kind, tokenType, macMaxBytes } = infoOf(type);
+  const { kind, tokenType, macMaxBytes } = requireMechanismInfo(type);
   const isGeneral = kind === 'mac' && tokenType !== undefined;
   if (!isGeneral && macLength === undefined) return;
   if (isGeneral && macLength && macLength <= (macMaxBytes ?? 0)) return;

@@ -2,8 +2,8 @@ import { CURVES, curveNamed } from '../../core/curves.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO, CKR } from '../../core/pkcs11.js';
 import { octetString } from '../../core/der.js';
-import { pointOf, publicKeyOf, rsaPartsOf } from '../../core/spki.js';
-import { attempt, ckrOf } from '../ckr.js';
+import { extractPublicKeyBits, importPublicKey, extractRsaParts } from '../../core/spki.js';
+import { attempt, extractCkr } from '../ckr.js';
 import type { Template } from '../cryptoki.js';
 import { nonNullBuffer } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
@@ -61,7 +61,7 @@ export function verify(
       INVALID_SIGNATURE,
     );
   } catch (error) {
-    const ckr = ckrOf(error);
+    const ckr = extractCkr(error);
     if (isStarted && ckr !== undefined && INVALID_SIGNATURE.has(ckr)) return false;
     throw error;
   } finally {
@@ -83,9 +83,9 @@ function importPublic(token: Token, spki: Uint8Array): Handle {
 }
 
 function publicAttributes(spki: Uint8Array): Template {
-  const key = publicKeyOf(spki);
+  const key = importPublicKey(spki);
   if (key.asymmetricKeyType === 'rsa') {
-    const { n, e } = rsaPartsOf(spki);
+    const { n, e } = extractRsaParts(spki);
     return [
       { type: CKA.KEY_TYPE, value: CKK.RSA },
       { type: CKA.MODULUS, value: n },
@@ -98,6 +98,6 @@ function publicAttributes(spki: Uint8Array): Template {
   return [
     { type: CKA.KEY_TYPE, value: isEdwards ? CKK.EC_EDWARDS : CKK.EC },
     { type: CKA.EC_PARAMS, value: CURVES[curve].parameters },
-    { type: CKA.EC_POINT, value: octetString(pointOf(spki)) },
+    { type: CKA.EC_POINT, value: octetString(extractPublicKeyBits(spki)) },
   ];
 }

@@ -21,11 +21,11 @@ import type {
   SlotReport,
   TokenReport,
 } from '../../core/system/module-report.js';
-import { ckrOf } from '../ckr.js';
-import type { WholeBinding } from '../cryptoki.js';
+import { extractCkr } from '../ckr.js';
+import type { FullBinding } from '../cryptoki.js';
 
 /** Reads what a PKCS #11 module shows: slots, tokens, mechanisms and objects. */
-export function readModule(cryptoki: WholeBinding, question: ShowQuestion): ModuleReport {
+export function readModule(cryptoki: FullBinding, question: ShowQuestion): ModuleReport {
   const module = new Module(cryptoki);
   initialize(module);
   try {
@@ -51,7 +51,7 @@ export function initialize(module: Pick<Module, 'initialize'>): void {
   try {
     module.initialize({ flags: CKF.OS_LOCKING_OK });
   } catch (error) {
-    const code = ckrOf(error);
+    const code = extractCkr(error);
     if (code !== CKR.CANT_LOCK && code !== CKR.ARGUMENTS_BAD) throw error;
     module.initialize();
   }
@@ -67,8 +67,8 @@ function checkChoice(slots: readonly Slot[], { pin, token }: ShowQuestion): void
     throw new KeyspanError('KeyspanUsage', `There is no token ${token}.`);
   }
   if (pin === undefined || token !== undefined || labels.length < 2) return;
-  const sentence = `The PIN belongs to one of several tokens; name it with --token: `;
-  throw new KeyspanError('KeyspanUsage', sentence + labels.join(', '));
+  const message = `The PIN belongs to one of several tokens; name it with --token: `;
+  throw new KeyspanError('KeyspanUsage', message + labels.join(', '));
 }
 
 const isUsable = (slot: Slot): boolean =>
@@ -115,7 +115,7 @@ const NAMES: ReadonlyMap<number, string> = new Map(
 
 /** Prefers our own table, which has the names from the newer standard. */
 export const mechanismName = (type: number): string =>
-  NAMES.get(type) ?? nameOf(MechanismEnum, type);
+  NAMES.get(type) ?? formatEnum(MechanismEnum, type);
 
 function readObjects(slot: Slot, pin: string | undefined): ObjectReport[] {
   const session = slot.open();
@@ -137,12 +137,12 @@ function findObjects(session: Session): ObjectReport[] {
 }
 
 function readObject(object: SessionObject): ObjectReport {
-  const kind = numberOf(object, CKA.CLASS);
+  const kind = readNumber(object, CKA.CLASS);
   const isKey = kind === undefined || (kind >= ObjectClass.PUBLIC_KEY && kind <= 4);
-  const type = isKey ? numberOf(object, CKA.KEY_TYPE) : undefined;
+  const type = isKey ? readNumber(object, CKA.KEY_TYPE) : undefined;
   return {
-    class: nameOf(ObjectClass, kind),
-    type: nameOf(KeyType, type),
+    class: formatEnum(ObjectClass, kind),
+    type: formatEnum(KeyType, type),
     label: attribute(object, CKA.LABEL)?.toString('utf8') ?? '',
     id: attribute(object, CKA.ID)?.toString('hex') ?? '',
   };
@@ -157,14 +157,14 @@ function attribute(object: SessionObject, type: number): Buffer | undefined {
   }
 }
 
-const numberOf = (object: SessionObject, type: number): number | undefined => {
+const readNumber = (object: SessionObject, type: number): number | undefined => {
   const value = attribute(object, type);
   return value?.length === 8 ? Number(value.readBigUInt64LE()) : undefined;
 };
 
 type Enumeration = Readonly<Record<string, string | number>>;
 
-const nameOf = (names: Enumeration, value: number | undefined): string =>
+const formatEnum = (names: Enumeration, value: number | undefined): string =>
   value === undefined ? '' : String(names[value] ?? `0x${value.toString(16)}`);
 
 const flagNames = (names: Enumeration, flags: number): string[] =>

@@ -1,8 +1,8 @@
 import { readFileSync, writeSync } from 'node:fs';
 import type { ModuleMessage, ModuleQuestion } from '../../core/system/module-report.js';
 import { ckrName } from '../../core/pkcs11.js';
-import { ckrOf } from '../ckr.js';
-import { loadWholeBinding, type WholeBinding } from '../cryptoki.js';
+import { extractCkr } from '../ckr.js';
+import { loadFullBinding, type FullBinding } from '../cryptoki.js';
 import { readModule } from './contents.js';
 import { probeModule } from './suitability.js';
 
@@ -13,21 +13,21 @@ import { probeModule } from './suitability.js';
 
 const MESSAGES = 3;
 
-const tell = (message: ModuleMessage): void =>
+const sendMessage = (message: ModuleMessage): void =>
   void writeSync(MESSAGES, `${JSON.stringify(message)}\n`);
 
 /** the last call that failed; cleanup calls may follow it */
 let failed = '';
 
 /** Wraps the module so that each call is reported before it is made. */
-function traced(cryptoki: WholeBinding): WholeBinding {
+function traced(cryptoki: FullBinding): FullBinding {
   let last = '';
   return new Proxy(cryptoki, {
-    get(target, name: keyof WholeBinding) {
+    get(target, name: keyof FullBinding) {
       const member: unknown = target[name];
       if (typeof member !== 'function') return member;
       return (...args: unknown[]): unknown => {
-        if (name !== last) tell({ call: (last = name) });
+        if (name !== last) sendMessage({ call: (last = name) });
         try {
           return Reflect.apply(member, target, args);
         } catch (error) {
@@ -40,19 +40,19 @@ function traced(cryptoki: WholeBinding): WholeBinding {
 }
 
 const examine = (question: ModuleQuestion): unknown => {
-  tell({ call: 'dlopen' });
-  const cryptoki = traced(loadWholeBinding(question.library));
+  sendMessage({ call: 'dlopen' });
+  const cryptoki = traced(loadFullBinding(question.library));
   return question.kind === 'show'
     ? readModule(cryptoki, question)
     : probeModule(cryptoki, question);
 };
 
 try {
-  tell({ report: examine(JSON.parse(readFileSync(0, 'utf8')) as ModuleQuestion) });
+  sendMessage({ report: examine(JSON.parse(readFileSync(0, 'utf8')) as ModuleQuestion) });
 } catch (error) {
-  const code = ckrOf(error);
+  const code = extractCkr(error);
   const { message, cause } = error as Error;
   // the loader's error is more informative than ours
   const refusal = cause instanceof Error ? `it cannot be loaded: ${cause.message}` : message;
-  tell(code === undefined ? { refusal } : { failed, returned: ckrName(code) });
+  sendMessage(code === undefined ? { refusal } : { failed, returned: ckrName(code) });
 }

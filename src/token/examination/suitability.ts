@@ -3,7 +3,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU, ckrName } from '../../core/pkcs11.js';
 import type { ProbeQuestion, ProbeReport } from '../../core/system/module-report.js';
-import { ckrOf } from '../ckr.js';
+import { extractCkr } from '../ckr.js';
 import { PARAMS, type Cryptoki, type Handle, type Template } from '../cryptoki.js';
 import { initialize } from './contents.js';
 
@@ -21,7 +21,7 @@ export function probeModule(cryptoki: Cryptoki, question: ProbeQuestion): ProbeR
   initialize({ initialize: (options) => cryptoki.C_Initialize(options) });
   try {
     const { libraryDescription, manufacturerID } = cryptoki.C_GetInfo();
-    const slot = makeToken(cryptoki, question.slot);
+    const slot = createToken(cryptoki, question.slot);
     const session = cryptoki.C_OpenSession(slot, CKF.SERIAL_SESSION | CKF.RW_SESSION);
     cryptoki.C_Login(session, CKU.USER, PIN);
     const trial = new Trial(cryptoki, session);
@@ -44,7 +44,7 @@ const missingMechanisms = (present: readonly number[], needed: readonly string[]
     .map((name) => `it lacks CKM_${name}`);
 
 /** @throws KeyspanError KeyspanRefused for a slot whose token is in use */
-function makeToken(cryptoki: Cryptoki, wanted: number | undefined): Handle {
+function createToken(cryptoki: Cryptoki, wanted: number | undefined): Handle {
   const isEmpty = (slot: Handle): boolean =>
     (cryptoki.C_GetTokenInfo(slot).flags & CKF.TOKEN_INITIALIZED) === 0;
   const slots = cryptoki.C_GetSlotList(true);
@@ -53,9 +53,9 @@ function makeToken(cryptoki: Cryptoki, wanted: number | undefined): Handle {
   );
   if (!chosen || !isEmpty(chosen)) {
     const which = wanted === undefined ? 'No slot' : `Slot ${wanted}`;
-    const sentence =
+    const message =
       `${which} has an empty token. Keyspan will ` + 'not reinitialize a token that has keys.';
-    throw new KeyspanError('KeyspanRefused', sentence);
+    throw new KeyspanError('KeyspanRefused', message);
   }
   cryptoki.C_InitToken(chosen, SO_PIN, 'keyspan-probe'.padEnd(LABEL_BYTES));
   // the token may be in another slot now
@@ -83,7 +83,7 @@ class Trial {
       check();
       return [];
     } catch (error) {
-      const code = ckrOf(error);
+      const code = extractCkr(error);
       return [`${need}: ${code === undefined ? (error as Error).message : ckrName(code)}`];
     }
   }

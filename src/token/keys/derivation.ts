@@ -67,7 +67,7 @@ const UNCOMPRESSED = 0x04;
 function uncompressedPoint({ publicData, curve }: EcdhParameters): Buffer {
   const given = asBuffer(publicData);
   const name = CURVES[curve].openssl;
-  for (const point of [given, octetsOf(given)]) {
+  for (const point of [given, unwrapOctetString(given)]) {
     try {
       const converted = ECDH.convertKey(
         point,
@@ -86,7 +86,7 @@ function uncompressedPoint({ publicData, curve }: EcdhParameters): Buffer {
 }
 
 /** The content of a DER OCTET STRING shorter than 256 bytes. Other data is returned as it is. */
-function octetsOf(der: Buffer): Buffer {
+function unwrapOctetString(der: Buffer): Buffer {
   const header = der[1] === 0x81 ? 3 : 2;
   const isString = der[0] === 0x04 && der[header - 1] === der.length - header;
   return isString ? der.subarray(header) : der;

@@ -18,7 +18,7 @@ function* objectFiles(directory: string): Generator<[path: string, stats: Stats]
  * equal, no file changed in between, because programs cannot set a file's ctime. This takes a tenth
  * of the time of reading the files.
  */
-export function fingerprintOf(directory: string): string {
+export function computeFingerprint(directory: string): string {
   const lines: string[] = [];
   for (const [path, { ino, size, mtimeMs, ctimeMs }] of objectFiles(directory)) {
     lines.push([path, ino, size, mtimeMs, ctimeMs].join('\0'));

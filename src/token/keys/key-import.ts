@@ -10,7 +10,7 @@ import {
   setSpki,
   type ParameterSet,
 } from '../../core/post-quantum.js';
-import { spkiOf } from '../../core/spki.js';
+import { deriveSpki } from '../../core/spki.js';
 import { attempt } from '../ckr.js';
 import { mlDsaExpandedKey, mlDsaPublicKey } from '../cryptography/ml-dsa.js';
 import { mlKemPublicKey } from '../cryptography/ml-kem.js';
@@ -61,21 +61,21 @@ export const ed25519Pkcs8 = (seed: Uint8Array): Buffer => Buffer.concat([ED25519
 export function ed25519FromSeed(seed: Uint8Array): { readonly spki: Buffer } {
   const pkcs8 = ed25519Pkcs8(seed);
   try {
-    return { spki: spkiOf(pkcs8) };
+    return { spki: deriveSpki(pkcs8) };
   } finally {
     pkcs8.fill(0);
   }
 }
 
 /** The public key of an ML-DSA or ML-KEM seed: SubjectPublicKeyInfo in DER. */
-export const spkiOfSeed = (set: ParameterSet, seed: Uint8Array): Buffer =>
+export const spkiFromSeed = (set: ParameterSet, seed: Uint8Array): Buffer =>
   setSpki(set, isMlDsa(set) ? mlDsaPublicKey(set, seed) : mlKemPublicKey(set, seed));
 
 /**
  * PKCS #8 of an ML-DSA or ML-KEM seed. With ML-DSA it also has the expanded key, which other tokens
  * may need. The caller wipes it.
  */
-export function pkcs8OfSeed(set: ParameterSet, seed: Uint8Array): Buffer {
+export function pkcs8FromSeed(set: ParameterSet, seed: Uint8Array): Buffer {
   if (!isMlDsa(set)) return seedPkcs8(set, seed);
   const expanded = mlDsaExpandedKey(set, seed);
   try {

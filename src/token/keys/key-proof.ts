@@ -49,10 +49,10 @@ const CHECK_BYTES = 3;
 export function checkValue(token: Token, key: Handle, ecb: Mechanism = AES_ECB): Buffer {
   const { cryptoki, sessions } = token;
   const block = Buffer.alloc(2 * BLOCK_BYTES);
-  const made = sessions.operate(
+  const encrypted = sessions.operate(
     'C_Encrypt',
     (session) => cryptoki.C_EncryptInit(session, ecb, key),
     (session) => cryptoki.C_Encrypt(session, Buffer.alloc(BLOCK_BYTES), block),
   );
-  return Buffer.from(made.subarray(0, CHECK_BYTES));
+  return Buffer.from(encrypted.subarray(0, CHECK_BYTES));
 }

@@ -20,7 +20,7 @@ interface TransportKey {
 const transportKeys = new WeakMap<Token, TransportKey>();
 const TRANSPORT_KEY_BYTES = 32;
 
-function transportKeyOf(token: Token): TransportKey {
+function getTransportKey(token: Token): TransportKey {
   const known = transportKeys.get(token);
   if (known) return known;
   const bytes = token.random(TRANSPORT_KEY_BYTES);
@@ -49,7 +49,7 @@ function transportKeyOf(token: Token): TransportKey {
  * @throws KeyspanError HsmDataInvalid when the bytes are not a key of this kind
  */
 export function importKey(token: Token, kind: KeyKind, bytes: Uint8Array): Handle {
-  const { bytes: by, handle } = transportKeyOf(token);
+  const { bytes: by, handle } = getTransportKey(token);
   const blob = wrapPadded(by, bytes);
   return unwrapInMemory(token, handle, blob, storedKey(kind, { place: 'session' }));
 }
@@ -73,7 +73,7 @@ export function openWrappedBytes(
   masked: Uint8Array,
   kind: KeyKind,
 ): Buffer {
-  const { bytes: by, handle } = transportKeyOf(token);
+  const { bytes: by, handle } = getTransportKey(token);
   const template = withoutTrustedWrapping(storedKey(kind, { place: 'session' }));
   const open = unwrapInMemory(token, maskWrap, masked, template);
   try {

@@ -8,7 +8,7 @@ import {
 import { unwrapPadded, wrapPadded } from '../../core/aes-key-wrap.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { publicKeyOf } from '../../core/spki.js';
+import { importPublicKey } from '../../core/spki.js';
 import { gcmDecrypt, gcmEncrypt } from '../cryptography/cipher.js';
 import { GCM_IV_BYTES, RSA_RAW } from '../mechanism.js';
 import {
@@ -69,17 +69,17 @@ export function wrapPayload(
       return { data: Buffer.concat([iv, data]) };
     }
     case 'aes-no-pad':
-      return { data: keyWrap(bytesOf(key), requireAligned(payload)) };
+      return { data: keyWrap(requireBytes(key), requireAligned(payload)) };
     case 'aes-pkcs5-pad': {
       const padded = padBlock(payload);
       try {
-        return { data: keyWrap(bytesOf(key), padded) };
+        return { data: keyWrap(requireBytes(key), padded) };
       } finally {
         wipe(padded);
       }
     }
     case 'aes-zero-pad':
-      return { data: wrapPadded(bytesOf(key), payload) };
+      return { data: wrapPadded(requireBytes(key), payload) };
     case 'rsa-pkcs':
       return { data: rsaEncrypt(key, (size) => padPkcs1(payload, size)) };
     case 'rsa-oaep':
@@ -107,11 +107,11 @@ export function unwrapPayload(
       return unwrapGcm(token, key, mechanism, iv, rest);
     }
     case 'aes-no-pad':
-      return keyUnwrap(bytesOf(key), data);
+      return keyUnwrap(requireBytes(key), data);
     case 'aes-pkcs5-pad':
-      return unpadBlock(keyUnwrap(bytesOf(key), data));
+      return unpadBlock(keyUnwrap(requireBytes(key), data));
     case 'aes-zero-pad':
-      return keyUnwrapPad(bytesOf(key), data);
+      return keyUnwrapPad(requireBytes(key), data);
     case 'rsa-pkcs':
       return rsaDecrypt(token, key, data, unpadPkcs1);
     case 'rsa-oaep':
@@ -138,9 +138,9 @@ function wrapGcm(
   if (!handle) throw new KeyspanError('HsmUsageRefused');
   const iv = Buffer.from(mechanism.iv ?? token.iv());
   if (iv.length !== GCM_IV_BYTES) {
-    const bytes = bytesOf(key);
+    const bytes = requireBytes(key);
     const options = { authTagLength: tagBytes(mechanism) };
-    const cipher = createCipheriv(gcmOf(bytes), bytes, iv, options);
+    const cipher = createCipheriv(gcmCipherName(bytes), bytes, iv, options);
     cipher.setAAD(mechanism.aad);
     const data = Buffer.concat([cipher.update(payload), cipher.final(), cipher.getAuthTag()]);
     return { data, iv };
@@ -149,7 +149,8 @@ function wrapGcm(
   return { data: sealed.subarray(0, sealed.length - TAG_BYTES + tagBytes(mechanism)), iv };
 }
 
-const gcmOf = (key: Uint8Array): 'aes-256-gcm' => `aes-${key.length * 8}-gcm` as 'aes-256-gcm';
+const gcmCipherName = (key: Uint8Array): 'aes-256-gcm' =>
+  `aes-${key.length * 8}-gcm` as 'aes-256-gcm';
 
 function tagBytes({ tagLengthBits }: Gcm): number {
   if (tagLengthBits >= 32 && tagLengthBits <= 128 && tagLengthBits % 8 === 0) {
@@ -171,7 +172,7 @@ function unwrapGcm(
     return gcmDecrypt(token, handle, iv, mechanism.aad, data);
   }
   if (iv.length === 0 || data.length <= length) throw new KeyspanError('HsmDataInvalid');
-  const decipher = createDecipheriv(gcmOf(bytes), bytes, iv, { authTagLength: length });
+  const decipher = createDecipheriv(gcmCipherName(bytes), bytes, iv, { authTagLength: length });
   decipher.setAAD(mechanism.aad).setAuthTag(data.subarray(data.length - length));
   return decipherAll(decipher, data.subarray(0, data.length - length));
 }
@@ -190,7 +191,7 @@ function decipherAll(decipher: Decipher, data: Uint8Array): Buffer {
   }
 }
 
-function bytesOf({ bytes }: WrappingKey): Uint8Array {
+function requireBytes({ bytes }: WrappingKey): Uint8Array {
   if (!bytes) throw new KeyspanError('HsmUsageRefused');
   return bytes;
 }
@@ -200,9 +201,9 @@ const KW_IV = Buffer.alloc(SEMIBLOCK, 0xa6);
 
 function requireAligned(payload: Uint8Array): Uint8Array {
   if (payload.length % SEMIBLOCK === 0 && payload.length >= 2 * SEMIBLOCK) return payload;
-  const sentence =
+  const message =
     'without padding, a key can be wrapped only if its length is a multiple of 8 bytes';
-  throw new KeyspanError('HsmDataInvalid', sentence);
+  throw new KeyspanError('HsmDataInvalid', message);
 }
 
 /** AES key wrap (RFC 3394). */
@@ -246,7 +247,7 @@ function unpadBlock(padded: Buffer): Buffer {
 
 function rsaEncrypt({ spki }: WrappingKey, pad: (size: number) => Buffer): Buffer {
   if (!spki) throw new KeyspanError('HsmUsageRefused');
-  const key = publicKeyOf(spki);
+  const key = importPublicKey(spki);
   const size = Math.ceil((key.asymmetricKeyDetails?.modulusLength ?? 0) / 8);
   const padded = pad(size);
   try {
@@ -302,7 +303,7 @@ function wrapRsaAes(
 function unwrapRsaAes(token: Token, key: WrappingKey, oaep: Oaep, data: Uint8Array): Buffer {
   const { spki } = key;
   if (!spki) throw new KeyspanError('HsmUsageRefused');
-  const read = publicKeyOf(spki);
+  const read = importPublicKey(spki);
   const size = Math.ceil((read.asymmetricKeyDetails?.modulusLength ?? 0) / 8);
   if (data.length <= size) throw new KeyspanError('HsmDataInvalid');
   const unpad = (padded: Buffer): Buffer => unpadOaep(padded, oaep);

@@ -8,7 +8,7 @@ import { AES_KEY_GEN } from '../mechanism.js';
 import { findObjects, OWN_KEY_PREFIX, readAttributes, tryReadAttributes } from '../objects.js';
 import { allowedMechanisms, withAes256Length } from '../template.js';
 import type { Handle, Token } from '../token.js';
-import { makeJoinKey, unwrapWith, wrapFor, type JoinKey } from './masking-transport.js';
+import { createJoinKey, unwrapWith, wrapFor, type JoinKey } from './masking-transport.js';
 
 /**
  * The keys that wrap other keys in transit (src/hsm/DESIGN.md, "Masking"). None can both wrap and
@@ -73,7 +73,7 @@ export function createMaskingKeys(
 /** Starts joining. The officer stays logged in. */
 export function beginJoin(token: Token, soPin: Uint8Array): JoinKey {
   token.loginOfficer(soPin);
-  return makeJoinKey(token);
+  return createJoinKey(token);
 }
 
 /**
@@ -149,7 +149,7 @@ function maskTemplate(role: Role, id: MaskingKeyId): Template {
     { type: CKA.TRUSTED, value: role === 'wrap' },
     { type: CKA.ALLOWED_MECHANISMS, value: MECHANISMS[role] },
     { type: CKA.LABEL, value: `mask-${role}` },
-    { type: CKA.ID, value: Buffer.from(nameOf(role, id)) },
+    { type: CKA.ID, value: Buffer.from(formatMaskName(role, id)) },
     ...uses,
   ];
 }
@@ -227,11 +227,11 @@ function listSets(token: Token): Map<MaskingKeyId, Partial<RoleHandles>> {
   return sets;
 }
 
-const nameOf = (role: Role, id: string): string => `${OWN_KEY_PREFIX}mask-${role}:${id}`;
+const formatMaskName = (role: Role, id: string): string => `${OWN_KEY_PREFIX}mask-${role}:${id}`;
 
 function parseMaskName(name: string): { role: Role; id: MaskingKeyId } | undefined {
   for (const role of ROLES) {
-    const prefix = nameOf(role, '');
+    const prefix = formatMaskName(role, '');
     const id = name.slice(prefix.length);
     if (name.startsWith(prefix) && isMaskingKeyId(id)) return { role, id };
   }

@@ -3,7 +3,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKM, CKO } from '../../core/pkcs11.js';
 import { octetString } from '../../core/der.js';
-import { pointOf, publicKeyOf } from '../../core/spki.js';
+import { extractPublicKeyBits, importPublicKey } from '../../core/spki.js';
 import { attempt } from '../ckr.js';
 import {
   destroyPair,
@@ -34,7 +34,7 @@ const RSA_BITS_MAX = 4096;
 const WRAPPED_MAX_BYTES = RSA_BITS_MAX / 8;
 const CKD_NULL = 1;
 
-export const makeJoinKey = (token: Token): JoinKey =>
+export const createJoinKey = (token: Token): JoinKey =>
   generateP256(token, false, [{ type: CKA.DERIVE, value: true }]);
 
 /**
@@ -96,7 +96,7 @@ function wrapWithEcdh(
 
 /** Derives an AES-256 key from two P-256 keys, as a session object. */
 function deriveKey(token: Token, ephemeral: Handle, other: Uint8Array, use: number): Handle {
-  const publicData = octetString(pointOf(other));
+  const publicData = octetString(extractPublicKeyBits(other));
   const parameter = { type: PARAMS.ECDH, kdf: CKD_NULL, publicData };
   const template = [
     { type: CKA.CLASS, value: CKO.SECRET_KEY },
@@ -146,7 +146,7 @@ function wrap(token: Token, mechanism: Mechanism, wrapping: Handle, key: Handle)
 
 function readReceiver(publicKey: Uint8Array): KeyObject {
   try {
-    const key = publicKeyOf(publicKey);
+    const key = importPublicKey(publicKey);
     const { modulusLength: bits = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
     if (key.asymmetricKeyType === 'ec' && namedCurve === 'prime256v1') return key;
     const isValidLength = bits >= RSA_BITS_MIN && bits <= RSA_BITS_MAX;
@@ -154,6 +154,6 @@ function readReceiver(publicKey: Uint8Array): KeyObject {
   } catch (cause) {
     throw new KeyspanError('HsmBadRecord', "the receiver's key cannot be read", { cause });
   }
-  const sentence = "the receiver's key is neither P-256 nor RSA of 2048 to 4096 bits";
-  throw new KeyspanError('HsmBadRecord', sentence);
+  const message = "the receiver's key is neither P-256 nor RSA of 2048 to 4096 bits";
+  throw new KeyspanError('HsmBadRecord', message);
 }

@@ -1,4 +1,4 @@
-import type { LineSettings } from '../https-line.js';
+import type { ConnectionSettings } from '../https-line.js';
 import { XksFailure } from '../failure.js';
 import type { ProxyAccess } from '../signed-request.js';
 import type { Clause } from './clause.js';
@@ -23,13 +23,13 @@ export interface Finding {
 export async function* examine(
   access: ProxyAccess,
   keyId: string,
-  settings: LineSettings,
+  settings: ConnectionSettings,
 ): AsyncGenerator<Finding> {
   using probe = new Probe(access, keyId, settings);
-  for (const clause of [...SERVICE_CLAUSES, ...KEY_CLAUSES]) yield await look(clause, probe);
+  for (const clause of [...SERVICE_CLAUSES, ...KEY_CLAUSES]) yield await checkClause(clause, probe);
 }
 
-async function look({ rule, check }: Clause, probe: Probe): Promise<Finding> {
+async function checkClause({ rule, check }: Clause, probe: Probe): Promise<Finding> {
   probe.last = undefined;
   try {
     await check(probe);

@@ -1,5 +1,5 @@
 import { equalConstantTime } from '../../core/bytes.js';
-import type { XksAnswers } from '../../protocol/xks/answers.js';
+import type { XksResponses } from '../../protocol/xks/answers.js';
 import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
 import { integrityValue } from '../../protocol/xks/integrity.js';
 import { REQUEST, type Clause } from './clause.js';
@@ -11,7 +11,7 @@ const plaintext = Buffer.from('Hello World!');
 const additionalAuthenticatedData = Buffer.from('project=nile,department=marketing');
 const INTEGRITY = { ciphertextDataIntegrityValueAlgorithm: 'SHA_256' };
 
-type Encrypted = XksAnswers['Encrypt'];
+type Encrypted = XksResponses['Encrypt'];
 
 interface Data {
   readonly plaintext: Uint8Array;

@@ -35,7 +35,7 @@ export async function measureLatency(
   const content = { requestMetadata: REQUEST, encryptionAlgorithm: 'AES_GCM', plaintext } as const;
   const times: number[] = [];
   let failed = 0;
-  const ask = async (dueMs: number): Promise<void> => {
+  const send = async (dueMs: number): Promise<void> => {
     try {
       await client.ask('Encrypt', keyId, content);
     } catch {
@@ -50,7 +50,7 @@ export async function measureLatency(
     const dueMs = begin + (count * 1_000) / rate;
     const early = dueMs - monotonic();
     if (early > 0) await pause(early);
-    pending.push(ask(dueMs));
+    pending.push(send(dueMs));
   }
   await Promise.all(pending);
   times.sort((a, b) => a - b);

@@ -1,7 +1,7 @@
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn } from '../../core/deadline.js';
-import { FormError, type Form } from '../../protocol/form.js';
-import { XKS_ANSWERS, type XksAnswers } from '../../protocol/xks/answers.js';
+import { SchemaError, type Schema } from '../../protocol/form.js';
+import { XKS_RESPONSES, type XksResponses } from '../../protocol/xks/answers.js';
 import { writeXksBody } from '../../protocol/xks/body.js';
 import { readXksError, XKS_ERRORS, type XksErrorName } from '../../protocol/xks/errors.js';
 import {
@@ -10,7 +10,12 @@ import {
   type XksOperation,
   type XksTarget,
 } from '../../protocol/xks/operations.js';
-import { HttpsLine, type HttpAnswer, type HttpRequest, type LineSettings } from '../https-line.js';
+import {
+  HttpsConnection,
+  type HttpResponse,
+  type HttpRequest,
+  type ConnectionSettings,
+} from '../https-line.js';
 import { parseJson } from '../proxy-client.js';
 import { signedRequest, type ProxyAccess } from '../signed-request.js';
 
@@ -31,7 +36,7 @@ export interface Exchange {
 }
 
 /** How a test request deviates from those that KMS sends. */
-export interface Oddity {
+export interface Deviation {
   /** used instead of the operation's path */
   readonly target?: string;
   readonly method?: string;
@@ -54,29 +59,29 @@ const SHOWN_CHARS = 300;
 export class Probe implements Disposable {
   readonly #access: ProxyAccess;
   readonly #keyId: string;
-  readonly #line: HttpsLine;
+  readonly #connection: HttpsConnection;
   last: Exchange | undefined;
 
-  constructor(access: ProxyAccess, keyId: string, settings: LineSettings) {
+  constructor(access: ProxyAccess, keyId: string, settings: ConnectionSettings) {
     this.#access = access;
     this.#keyId = keyId;
-    this.#line = new HttpsLine(access.endpoint, settings);
+    this.#connection = new HttpsConnection(access.endpoint, settings);
   }
 
   /** @throws Violation if the response is not a success, or does not match the specification */
   async succeed<O extends XksOperation>(
     operation: O,
     content: object,
-    oddity: Oddity = {},
-  ): Promise<XksAnswers[O]> {
-    const { status, type, body } = await this.send(operation, content, oddity);
+    deviation: Deviation = {},
+  ): Promise<XksResponses[O]> {
+    const { status, type, body } = await this.send(operation, content, deviation);
     requireThat(status === 200, 'the status is not 200');
     const isJson = /^application\/json\s*(?:;|$)/i.test(type ?? '');
     requireThat(isJson, `the Content-Type is ${type ?? 'missing'}, not application/json`);
     try {
-      return (XKS_ANSWERS[operation] as Form<XksAnswers[O]>)(parseJson(body));
+      return (XKS_RESPONSES[operation] as Schema<XksResponses[O]>)(parseJson(body));
     } catch (error) {
-      if (error instanceof FormError) throw new Violation(`the response ${error.message}`);
+      if (error instanceof SchemaError) throw new Violation(`the response ${error.message}`);
       throw error;
     }
   }
@@ -86,9 +91,9 @@ export class Probe implements Disposable {
     names: readonly XksErrorName[],
     operation: XksOperation,
     content: object,
-    oddity: Oddity = {},
+    deviation: Deviation = {},
   ): Promise<void> {
-    const { status, body } = await this.send(operation, content, oddity);
+    const { status, body } = await this.send(operation, content, deviation);
     const expected = names.map((name) => `${XKS_ERRORS[name]} ${name}`).join(' or ');
     const error = readXksError(parseJson(body));
     const isExpected = error !== undefined && names.includes(error.errorName);
@@ -97,42 +102,50 @@ export class Probe implements Disposable {
   }
 
   /** @throws XksFailure if there is no response */
-  async send(operation: XksOperation, content: object, oddity: Oddity = {}): Promise<HttpAnswer> {
-    const request = this.#request(operation, content, oddity);
+  async send(
+    operation: XksOperation,
+    content: object,
+    deviation: Deviation = {},
+  ): Promise<HttpResponse> {
+    const request = this.#request(operation, content, deviation);
     const { method, target, body } = request;
     const exchange: Exchange = { sent: `${method} ${target}, ${body.length} bytes` };
     this.last = exchange;
     const begin = monotonic();
-    const answer = await this.#line.send(request, deadlineIn(PATIENCE_MS));
+    const response = await this.#connection.send(request, deadlineIn(PATIENCE_MS));
     const ms = Math.ceil(monotonic() - begin);
-    const text = answer.body.toString('utf8').slice(0, SHOWN_CHARS);
-    exchange.answered = `${answer.status} in ${ms} ms: ${text}`;
-    return answer;
+    const text = response.body.toString('utf8').slice(0, SHOWN_CHARS);
+    exchange.answered = `${response.status} in ${ms} ms: ${text}`;
+    return response;
   }
 
-  #request(operation: XksOperation, content: object, oddity: Oddity): HttpRequest {
-    const { service, skewMs = 0, secretAccessKey = this.#access.secretAccessKey } = oddity;
-    const target = oddity.target ?? writeXksPath(this.#target(operation, oddity));
-    const unsigned = { host: this.#line.host, target, body: Buffer.from(writeXksBody(content)) };
+  #request(operation: XksOperation, content: object, deviation: Deviation): HttpRequest {
+    const { service, skewMs = 0, secretAccessKey = this.#access.secretAccessKey } = deviation;
+    const target = deviation.target ?? writeXksPath(this.#target(operation, deviation));
+    const unsigned = {
+      host: this.#connection.host,
+      target,
+      body: Buffer.from(writeXksBody(content)),
+    };
     const { region, accessKeyId } = this.#access;
     const nowMs = Date.now() + skewMs;
     const signing = { nowMs, ...(service !== undefined && { service }) };
     const signed = signedRequest({ region, accessKeyId, secretAccessKey }, unsigned, signing);
     return {
       ...signed,
-      method: oddity.method ?? signed.method,
-      headers: oddity.unsigned ? { 'content-type': 'application/json' } : signed.headers,
-      body: oddity.body === undefined ? signed.body : Buffer.from(oddity.body),
+      method: deviation.method ?? signed.method,
+      headers: deviation.unsigned ? { 'content-type': 'application/json' } : signed.headers,
+      body: deviation.body === undefined ? signed.body : Buffer.from(deviation.body),
     };
   }
 
-  #target(operation: XksOperation, { keyId = this.#keyId }: Oddity): XksTarget {
+  #target(operation: XksOperation, { keyId = this.#keyId }: Deviation): XksTarget {
     const { uriPath } = this.#access;
     if (operation === 'GetHealthStatus') return { uriPath, operation };
     return { uriPath, operation: operation satisfies XksKeyOperation, keyId };
   }
 
   [Symbol.dispose](): void {
-    this.#line[Symbol.dispose]();
+    this.#connection[Symbol.dispose]();
   }
 }

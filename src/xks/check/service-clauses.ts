@@ -1,7 +1,7 @@
 import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
 import type { XksOperation } from '../../protocol/xks/operations.js';
 import { REQUEST, type Clause } from './clause.js';
-import { requireThat, type Oddity } from './probe.js';
+import { requireThat, type Deviation } from './probe.js';
 
 const { kmsRequestId, kmsOperation } = REQUEST;
 const health = { requestMetadata: { kmsRequestId, kmsOperation: 'KmsHealthCheck' } };
@@ -12,10 +12,10 @@ const OPERATIONS: readonly XksOperation[] = [
   'Decrypt',
 ];
 
-const unauthenticated = (rule: string, oddity: () => Oddity): Clause => ({
+const unauthenticated = (rule: string, deviation: () => Deviation): Clause => ({
   rule,
   check: (proxy) =>
-    proxy.refuse(['AuthenticationFailedException'], 'GetHealthStatus', health, oddity()),
+    proxy.refuse(['AuthenticationFailedException'], 'GetHealthStatus', health, deviation()),
 });
 
 const beyondSkewMs = XKS_BOUNDS.clock_skew_ms + 60_000;

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { useForeignInstallation } from '../../support/foreign-installation.js';
+import { useFakeInstallation } from '../../support/foreign-installation.js';
 import { inShell } from '../../support/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const place = useForeignInstallation(() => ({
+const place = useFakeInstallation(() => ({
   XksProxyAuthenticationCredential: { AccessKeyId: 'CREDENTIAL' },
   privateKey: 'key',
   certificate: 'certificate',

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
-import { addressOf, clientModule } from '../../../src/cli/pkcs11/module.js';
+import { formatSocketAddress, clientModule } from '../../../src/cli/pkcs11/module.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { keyspan } from '../../support/command.js';
 import { P11Fixture } from '../../support/p11-fixture.js';
@@ -58,7 +58,7 @@ describe('keyspan pkcs11 forward', () => {
     expect(statSync(socket).mode & 0o777).toBe(0o600);
     const signer = new Program(
       [packageFile('test/support/p11-signer.mjs'), clientModule(), fixture.pin],
-      { P11_KIT_SERVER_ADDRESS: addressOf(socket) },
+      { P11_KIT_SERVER_ADDRESS: formatSocketAddress(socket) },
     );
     expect(await signer.line()).toBe('ready');
     for (const { id } of await fixture.daemon.allActive()) {

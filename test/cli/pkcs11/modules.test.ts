@@ -21,7 +21,7 @@ afterAll(async () => {
 
 const run = (words: readonly string[], env: Readonly<Record<string, string>> = {}) =>
   quickKeyspan(['pkcs11', ...words], { home: fixture.daemon.home.root, env });
-const reportOf = ({ stdout }: Outcome): ModuleReport => JSON.parse(stdout.toString());
+const parseReport = ({ stdout }: Outcome): ModuleReport => JSON.parse(stdout.toString());
 
 /** Creates a SoftHSM2 token with an AES key, such as another application might have. */
 function softhsm(): Readonly<Record<string, string>> {
@@ -55,7 +55,7 @@ function broken(body: string): string {
 describe('keyspan pkcs11 show', () => {
   test("shows the cluster through Keyspan's own module", async () => {
     const env = { KEYSPAN_P11_PIN: fixture.pin };
-    const report = reportOf(await run(['show', '--json'], env));
+    const report = parseReport(await run(['show', '--json'], env));
     const { cluster } = await fixture.daemon.status();
     const [slot] = report.slots;
     expect(report.manufacturer).toBe('Keyspan');
@@ -70,8 +70,8 @@ describe('keyspan pkcs11 show', () => {
   test('shows the private objects of another module only if given its PIN', async () => {
     const env = softhsm();
     const words = ['show', '--module', findModuleLibrary(), '--json', '--token', 'theirs'];
-    expect(reportOf(await run(words, env)).slots[0]?.token?.objects).toEqual([]);
-    const { slots } = reportOf(await run([...words, '--pin', '1234'], env));
+    expect(parseReport(await run(words, env)).slots[0]?.token?.objects).toEqual([]);
+    const { slots } = parseReport(await run([...words, '--pin', '1234'], env));
     expect(slots[0]?.token?.objects).toEqual([
       { class: 'SECRET_KEY', type: 'AES', label: 'sealer', id: '0c' },
     ]);
@@ -87,9 +87,9 @@ describe('keyspan pkcs11 show', () => {
     ['*(volatile int *)0 = 1; return 0;', /it ended its process in C_Initialize \(SIGSEGV\)/],
     ['exit(3);', /it ended its process in C_Initialize \(exit code 3\)/],
     ['return 0x30;', /C_Initialize returned CKR_DEVICE_ERROR/],
-  ])('reports the failure of a module that runs "%s"', async (body, sentence) => {
+  ])('reports the failure of a module that runs "%s"', async (body, message) => {
     const { code, stderr } = await run(['show', '--module', broken(body)]);
-    expect([code, stderr]).toEqual([1, expect.stringMatching(sentence)]);
+    expect([code, stderr]).toEqual([1, expect.stringMatching(message)]);
   });
 
   test('reports a file that is not a module', async () => {

@@ -12,18 +12,18 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { smallDisk } from '../../support/full-disk.js';
-import { RunPlace } from '../../support/run-place.js';
+import { RunDirectory } from '../../support/run-place.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { atTerminal } from '../../support/terminal-dialogue.js';
 
-let place: RunPlace;
+let sandbox: RunDirectory;
 beforeEach(() => {
-  place = new RunPlace();
+  sandbox = new RunDirectory();
 });
-afterEach(() => place[Symbol.dispose]());
+afterEach(() => sandbox[Symbol.dispose]());
 
 const ONE = ['--hsms', '1', '--'];
-const codeOf = (stderr: string): string =>
+const parseErrorCode = (stderr: string): string =>
   (JSON.parse(stderr) as { error: { code: string } }).error.code;
 
 /** A program that calls KMS as any application would, configured only by its environment. */
@@ -41,47 +41,47 @@ describe('keyspan run', () => {
     const stale = { AWS_PROFILE: 'other', AWS_SESSION_TOKEN: 'old', AWS_ENDPOINT_URL_KMS: 'x' };
     const env = { ...stale, NODE_NO_WARNINGS: '1' };
     const words = [...ONE, process.execPath, '-e', ENCRYPT];
-    const outcomes = await Promise.all([1, 2].map(() => place.run(words, env)));
+    const outcomes = await Promise.all([1, 2].map(() => sandbox.run(words, env)));
     for (const { code, stderr, stdout } of outcomes) {
       expect([code, stderr, stdout]).toEqual([0, '', expect.stringMatching(/^encrypted at http/)]);
     }
     expect(new Set(outcomes.map(({ stdout }) => stdout)).size).toBe(2);
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test(
     'passes the standard streams to the command, ' + 'and exits with its code or signal',
     async () => {
       const script = 'read line; echo "$line" "$2"; echo problem >&2; exit 7';
-      const command = place.start([...ONE, 'sh', '-c', script, 'sh', '--home', 'a b']);
+      const command = sandbox.start([...ONE, 'sh', '-c', script, 'sh', '--home', 'a b']);
       command.child.stdin?.end('typed\n');
       const expected = { code: 7, signal: null, stdout: 'typed a b\n', stderr: 'problem\n' };
       expect(await command.ended).toEqual(expected);
-      const killed = await place.run([...ONE, 'sh', '-c', 'kill -TERM $$']);
+      const killed = await sandbox.run([...ONE, 'sh', '-c', 'kill -TERM $$']);
       expect(killed).toMatchObject({ code: null, signal: 'SIGTERM', stderr: '' });
-      expect(place.left()).toEqual([]);
+      expect(sandbox.left()).toEqual([]);
     },
   );
 
   test('keeps the logs of a failed command', async () => {
     const logs = join(temporaryDirectory(), 'deep', 'logs');
     const words = ['--keep-logs', logs, ...ONE, 'sh', '-c'];
-    expect(await place.run([...words, 'true'])).toMatchObject({ code: 0 });
+    expect(await sandbox.run([...words, 'true'])).toMatchObject({ code: 0 });
     expect(readdirSync(logs)).toEqual([]);
-    expect(await place.run([...words, 'exit 3'])).toMatchObject({ code: 3, stderr: '' });
+    expect(await sandbox.run([...words, 'exit 3'])).toMatchObject({ code: 3, stderr: '' });
     const kept = readdirSync(logs);
     expect(kept).toEqual(expect.arrayContaining(['daemon.log', 'audit.jsonl']));
     expect(kept.some((name) => /^hsm-\w+\.jsonl$/.test(name))).toBe(true);
     expect(readFileSync(join(logs, 'daemon.log'), 'utf8')).toContain('the daemon is ready');
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test('uses the home given by --home, and deletes it afterwards', async () => {
-    const home = join(place.path, 'home');
+    const home = join(sandbox.path, 'home');
     const script = 'test -d "$KEYSPAN_HOME/store" && echo "$KEYSPAN_HOME"';
-    const outcome = await place.run(['--home', home, ...ONE, 'sh', '-c', script]);
+    const outcome = await sandbox.run(['--home', home, ...ONE, 'sh', '-c', script]);
     expect(outcome).toMatchObject({ code: 0, stdout: `${home}\n` });
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 });
 
@@ -93,12 +93,12 @@ describe('a signal', () => {
     ['SIGTERM', 4],
     ['SIGINT', 5],
   ] as const)('reaches the command once: %s', async (signal, code) => {
-    const command = place.start([...ONE, 'sh', '-c', WAITING]);
+    const command = sandbox.start([...ONE, 'sh', '-c', WAITING]);
     await command.says('ready');
     command.kill(signal);
     const stdout = `ready\ngot ${signal.slice(3)}\n`;
     expect(await command.ended).toMatchObject({ code, stdout });
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test('from a terminal reaches the command once', async () => {
@@ -112,29 +112,29 @@ describe('a signal', () => {
   test('during startup prevents the command from running', async () => {
     const trace = join(temporaryDirectory(), 'trace');
     // send the signal as soon as there is a file that could be left behind
-    const watcher = watch(place.path);
+    const watcher = watch(sandbox.path);
     const begun = once(watcher, 'change');
-    const command = place.start([...ONE, 'touch', trace]);
+    const command = sandbox.start([...ONE, 'touch', trace]);
     await begun;
     watcher.close();
     command.kill('SIGTERM');
     expect(await command.ended).toMatchObject({ signal: 'SIGTERM', stdout: '', stderr: '' });
     expect(existsSync(trace)).toBe(false);
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test('that kills the whole group leaves nothing behind', async () => {
-    const command = place.start(['--hsms', '2', '--', 'sh', '-c', WAITING]);
+    const command = sandbox.start(['--hsms', '2', '--', 'sh', '-c', WAITING]);
     await command.says('ready');
-    expect(place.left().length).toBeGreaterThan(5);
+    expect(sandbox.left().length).toBeGreaterThan(5);
     command.killGroup();
     expect(await command.ended).toMatchObject({ signal: 'SIGKILL' });
-    await place.isEmpty();
+    await sandbox.isEmpty();
   });
 });
 
 test('the next run removes the files that a killed daemon left', async () => {
-  const first = place.start([...ONE, 'sh', '-c', 'echo "$KEYSPAN_HOME"; cat']);
+  const first = sandbox.start([...ONE, 'sh', '-c', 'echo "$KEYSPAN_HOME"; cat']);
   await first.says('keyspan-run-');
   const { pid } = JSON.parse(readFileSync(join(first.stdout.trim(), 'daemon.json'), 'utf8')) as {
     pid: number;
@@ -142,9 +142,9 @@ test('the next run removes the files that a killed daemon left', async () => {
   first.killGroup();
   process.kill(pid, 'SIGKILL');
   await first.ended;
-  expect(place.left()).not.toEqual([]);
-  expect(await place.run([...ONE, 'true'])).toMatchObject({ code: 0, stderr: '' });
-  expect(place.left()).toEqual([]);
+  expect(sandbox.left()).not.toEqual([]);
+  expect(await sandbox.run([...ONE, 'true'])).toMatchObject({ code: 0, stderr: '' });
+  expect(sandbox.left()).toEqual([]);
 });
 
 const STOP_AFTER_MKDTEMP = `
@@ -154,29 +154,29 @@ fs.mkdtempSync = (prefix) => [mkdtempSync(prefix), process.kill(process.pid, 'SI
 `;
 
 test('a folder that no daemon has marked yet is removed only if its run has ended', async () => {
-  const watcher = watch(place.path);
+  const watcher = watch(sandbox.path);
   const created = once(watcher, 'change');
   const preload = join(temporaryDirectory(), 'stop.cjs');
   writeFileSync(preload, STOP_AFTER_MKDTEMP);
-  const first = place.start([...ONE, 'true'], { NODE_OPTIONS: `--require ${preload}` });
+  const first = sandbox.start([...ONE, 'true'], { NODE_OPTIONS: `--require ${preload}` });
   const [, folder] = (await created) as [string, string];
   watcher.close();
   try {
-    await place.run([...ONE, 'true']);
-    expect(readdirSync(place.path)).toEqual([folder]);
+    await sandbox.run([...ONE, 'true']);
+    expect(readdirSync(sandbox.path)).toEqual([folder]);
   } finally {
     first.killGroup();
   }
   await first.ended;
-  await place.run([...ONE, 'true']);
-  expect(place.left()).toEqual([]);
+  await sandbox.run([...ONE, 'true']);
+  expect(sandbox.left()).toEqual([]);
 });
 
 test('PATH entries that cannot be searched are skipped', async () => {
   const loop = join(temporaryDirectory(), 'loop');
   symlinkSync(loop, loop);
   const PATH = [loop, '/etc/passwd', `/${'x'.repeat(300)}`, process.env['PATH']].join(':');
-  const outcome = await place.run([...ONE, 'sh', '-c', 'echo $0'], { PATH });
+  const outcome = await sandbox.run([...ONE, 'sh', '-c', 'echo $0'], { PATH });
   expect(outcome).toMatchObject({ code: 0, stdout: 'sh\n', stderr: '' });
 });
 
@@ -190,60 +190,60 @@ describe('a run that cannot start explains why in one line, and leaves nothing b
     ['no temporary directory', 252, '/nowhere', ['--', 'true'], { TMPDIR: '/nowhere' }],
     ['no directory for logs', 252, '/etc/passwd', ['--keep-logs', '/etc/passwd', 'true'], {}],
   ])('%s', async (_, code, reason, words, env) => {
-    const outcome = await place.run(words, env);
+    const outcome = await sandbox.run(words, env);
     expect(outcome).toMatchObject({ code, stdout: '' });
     expect(outcome.stderr).toContain(reason);
     expect(outcome.stderr.trimEnd().split('\n')).toHaveLength(1);
-    expect(codeOf(outcome.stderr)).toMatch(/^Keyspan/);
-    expect(place.left()).toEqual([]);
+    expect(parseErrorCode(outcome.stderr)).toMatch(/^Keyspan/);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test('a program whose interpreter is missing', async () => {
     const program = join(temporaryDirectory(), 'program');
     writeFileSync(program, '#!/nowhere/python\n', { mode: 0o755 });
-    const { code, stderr } = await place.run([...ONE, program]);
-    expect([code, codeOf(stderr)]).toEqual([126, 'KeyspanUsage']);
+    const { code, stderr } = await sandbox.run([...ONE, program]);
+    expect([code, parseErrorCode(stderr)]).toEqual([126, 'KeyspanUsage']);
     expect(stderr).toContain('its interpreter is missing');
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test('an invalid seed file', async () => {
     const seed = join(temporaryDirectory(), 'seed.yaml');
     writeFileSync(seed, 'keys: [{ id: x }]');
-    const { code, stderr } = await place.run(['--seed', seed, ...ONE, 'true']);
+    const { code, stderr } = await sandbox.run(['--seed', seed, ...ONE, 'true']);
     expect([code, stderr.split('\n').length]).toEqual([125, 2]);
     expect(stderr).toContain('keys[0].id');
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test('a port that is in use', async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const port = String((server.address() as AddressInfo).port);
-    const { code, stderr } = await place.run(['--port', port, ...ONE, 'true']);
+    const { code, stderr } = await sandbox.run(['--port', port, ...ONE, 'true']);
     server.close();
     expect([code, stderr.split('\n').length]).toEqual([125, 2]);
     expect(stderr).toContain(port);
-    expect(place.left()).toEqual([]);
+    expect(sandbox.left()).toEqual([]);
   });
 
   test('a full disk', async ({ skip }) => {
-    const folder = join(place.path, 'small');
+    const folder = join(sandbox.path, 'small');
     mkdirSync(folder);
     using disk = smallDisk(folder, 256);
     skip(disk.how !== 'tmpfs', 'this user may not mount a small disk');
-    const { code, stderr } = await place.run([...ONE, 'true'], { TMPDIR: folder });
+    const { code, stderr } = await sandbox.run([...ONE, 'true'], { TMPDIR: folder });
     expect([code, stderr.split('\n').length]).toEqual([125, 2]);
     expect(stderr).toContain('is full');
     expect(readdirSync(folder)).toEqual([]);
   });
 
   test('a persistent home, which is left unchanged', async () => {
-    const home = join(place.path, 'home');
+    const home = join(sandbox.path, 'home');
     mkdirSync(join(home, 'store'), { recursive: true });
     writeFileSync(join(home, 'store', 'store.db'), 'data');
-    const { code, stderr } = await place.run(['--home', home, '--', 'true']);
-    expect([code, codeOf(stderr)]).toEqual([125, 'KeyspanRefused']);
-    expect(readdirSync(place.path, { recursive: true })).toHaveLength(3);
+    const { code, stderr } = await sandbox.run(['--home', home, '--', 'true']);
+    expect([code, parseErrorCode(stderr)]).toEqual([125, 'KeyspanRefused']);
+    expect(readdirSync(sandbox.path, { recursive: true })).toHaveLength(3);
   });
 });

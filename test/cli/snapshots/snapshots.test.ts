@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
 import type { Outcome } from '../../support/command.js';
-import { useForeignInstallation } from '../../support/foreign-installation.js';
+import { useFakeInstallation } from '../../support/foreign-installation.js';
 import { quickKeyspan } from '../../support/quick-command.js';
 
 const taken = { id: 'snapshot-1', created: '2030-01-01T00:00:00.000Z' };
 
-const place = useForeignInstallation((action) =>
+const installation = useFakeInstallation((action) =>
   action === 'SnapshotList' ? { snapshots: [taken] } : taken,
 );
 
 const run = (...args: readonly string[]): Promise<Outcome> =>
-  quickKeyspan(['snapshot', ...args], { home: place.home.root });
+  quickKeyspan(['snapshot', ...args], { home: installation.home.root });
 
 test.each<[string[], string, object, string, unknown]>([
   [['take'], 'SnapshotTake', {}, 'snapshot-1\n', taken],
@@ -21,12 +21,12 @@ test.each<[string[], string, object, string, unknown]>([
   const outcome = await run(...args);
   expect([outcome.code, outcome.stdout.toString()]).toEqual([0, text]);
   expect(JSON.parse((await run(...args, '--json')).stdout.toString())).toEqual(json);
-  expect(place.calls).toEqual([1, 2].map(() => ({ action, params })));
+  expect(installation.calls).toEqual([1, 2].map(() => ({ action, params })));
 });
 
 test('restore and delete require exactly one id', async () => {
   for (const args of [['restore'], ['delete'], ['restore', 'a', 'b']]) {
     expect((await run(...args)).code).toBe(252);
   }
-  expect(place.calls).toEqual([]);
+  expect(installation.calls).toEqual([]);
 });

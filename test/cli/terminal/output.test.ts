@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ServiceError } from '../../../src/client/service-error.js';
-import { describeError, exitCodeOf, table } from '../../../src/cli/terminal/output.js';
+import { describeError, getExitCode, table } from '../../../src/cli/terminal/output.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 
 const system = (code: string): Error => Object.assign(new Error(`${code}: x`), { code });
@@ -17,7 +17,7 @@ test.each([
   [new KeyspanError('KeyspanFileFormat'), 1],
   [system('ENOSPC'), 1],
   [new TypeError('a mistake'), 1],
-])('%s exits with %i', (error, code) => expect(exitCodeOf(error)).toBe(code));
+])('%s exits with %i', (error, code) => expect(getExitCode(error)).toBe(code));
 
 test('errors have codes', () => {
   const described = (error: unknown): string => describeError(error).error.code;

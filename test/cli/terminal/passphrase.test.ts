@@ -1,20 +1,24 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import type { Outcome } from '../../support/command.js';
-import { useForeignInstallation } from '../../support/foreign-installation.js';
+import { useFakeInstallation } from '../../support/foreign-installation.js';
 import { quickKeyspan } from '../../support/quick-command.js';
 
 const SECRET = 'schöne Grüße';
 const mark = '\ufeff';
-const sixteen = Buffer.from(`${mark}${SECRET}\r\n`, 'utf16le');
-const page = Buffer.from(SECRET, 'latin1');
+const utf16 = Buffer.from(`${mark}${SECRET}\r\n`, 'utf16le');
+const latin1 = Buffer.from(SECRET, 'latin1');
 /** Reads a passphrase file the way Keyspan 0.1.0 did. */
-const oldOf = (bytes: Buffer): string => bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
+const readLegacyPassphrase = (bytes: Buffer): string =>
+  bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
 
 /** the passphrase that the backup file was encrypted with */
-let sealed = '';
-const place = useForeignInstallation((action, params) => {
-  if (action === 'BackupImport' && (params as { passphrase: string }).passphrase !== sealed) {
+let backupPassphrase = '';
+const installation = useFakeInstallation((action, params) => {
+  if (
+    action === 'BackupImport' &&
+    (params as { passphrase: string }).passphrase !== backupPassphrase
+  ) {
     return { error: { code: 'KeyspanBackupRefused', message: 'sealed by another' } };
   }
   return { id: 'backup-a', cluster: 'c', created: 'then' };
@@ -22,16 +26,16 @@ const place = useForeignInstallation((action, params) => {
 
 async function run(command: string, bytes: Buffer, by: 'file' | 'pipe'): Promise<Outcome> {
   const words = command.split(' ');
-  place.calls.length = 0;
+  installation.calls.length = 0;
   if (by === 'pipe')
-    return await quickKeyspan(['backup', ...words], { home: place.home.root, input: bytes });
-  const file = place.path('passphrase');
+    return await quickKeyspan(['backup', ...words], { home: installation.home.root, input: bytes });
+  const file = installation.path('passphrase');
   writeFileSync(file, bytes);
   const all = ['backup', ...words, '--passphrase-file', file];
-  return await quickKeyspan(all, { home: place.home.root });
+  return await quickKeyspan(all, { home: installation.home.root });
 }
 const given = (): unknown[] =>
-  place.calls.map(({ params }) => (params as { passphrase?: string }).passphrase);
+  installation.calls.map(({ params }) => (params as { passphrase?: string }).passphrase);
 
 test.each([
   ['as it is', Buffer.from(SECRET)],
@@ -39,11 +43,11 @@ test.each([
   ["with Windows' line end and a remark", Buffer.from(`${SECRET}\r\nof the tests\r\n`)],
   ["with old Macs' line end", Buffer.from(`${SECRET}\r`)],
   ['with a mark', Buffer.from(`${mark}${SECRET}\n`)],
-  ['in UTF-16', sixteen],
+  ['in UTF-16', utf16],
 ])('a passphrase %s equals the same one in other encodings', async (_, bytes) => {
   expect(await run('export backup-a -o x', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });
   expect(given()).toEqual([SECRET]);
-  sealed = SECRET;
+  backupPassphrase = SECRET;
   for (const by of ['file', 'pipe'] as const) {
     expect(await run('import x', bytes, by)).toMatchObject({ code: 0, stderr: '' });
     expect(given()).toEqual([SECRET]);
@@ -55,17 +59,17 @@ describe('a passphrase file of Keyspan 0.1.0 still works', () => {
     ['with a mark', Buffer.from(`${mark}${SECRET}\n`)],
     ['with a mark that made it long enough', Buffer.from(`${mark}seven77\n`)],
     ["with old Macs' line end", Buffer.from(`${SECRET}\r`)],
-    ['in UTF-16', sixteen],
-    ['in a code page', page],
+    ['in UTF-16', utf16],
+    ['in a code page', latin1],
   ])('%s', async (_, bytes) => {
-    sealed = oldOf(bytes);
+    backupPassphrase = readLegacyPassphrase(bytes);
     expect(await run('import x', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });
   });
 });
 
 test('a new backup needs a readable passphrase', async () => {
   for (const by of ['file', 'pipe'] as const) {
-    const { code, stderr } = await run('export backup-a -o x', page, by);
+    const { code, stderr } = await run('export backup-a -o x', latin1, by);
     expect([code, given()]).toEqual([252, []]);
     expect(stderr).toContain('line 1 is not UTF-8');
   }

@@ -14,13 +14,8 @@ async function read(bytes: Buffer, size: number): Promise<{ got: string; fault?:
 }
 
 test.each([1, 2, 3, 7, 100])('decodes a pipe like a file, in chunks of %i bytes', async (size) => {
-  const sixteen = Buffer.from(`\ufeff${TEXT}`, 'utf16le');
-  const all = [
-    Buffer.from(TEXT),
-    Buffer.from(`\ufeff${TEXT}`),
-    sixteen,
-    Buffer.from(sixteen).swap16(),
-  ];
+  const utf16 = Buffer.from(`\ufeff${TEXT}`, 'utf16le');
+  const all = [Buffer.from(TEXT), Buffer.from(`\ufeff${TEXT}`), utf16, Buffer.from(utf16).swap16()];
   for (const bytes of all) expect(await read(bytes, size)).toEqual({ got: TEXT });
   expect(await read(Buffer.from(TEXT, 'latin1'), size)).toEqual({
     got: size === 100 ? '' : 'login --username cu1\n',

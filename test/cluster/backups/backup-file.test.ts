@@ -14,7 +14,7 @@ import {
   SALT_BYTES,
   openBackup,
   readBackupFile,
-  saltOf,
+  readSalt,
   type BackupContent,
   type Sealing,
 } from '../../../src/cluster/backups/backup-file.js';
@@ -39,7 +39,7 @@ async function written(content: BackupContent, sealing = SEALING): Promise<Buffe
 }
 
 /** Splits a file into its encrypted chunks, each with its length prefix. */
-function piecesOf(file: Buffer): Buffer[] {
+function splitChunks(file: Buffer): Buffer[] {
   const pieces: Buffer[] = [];
   for (let at = HEADER_BYTES; at < file.length;) {
     const end = at + 4 + file.readUInt32BE(at);
@@ -104,10 +104,10 @@ describe('a file is refused', () => {
 
   test('if chunks are omitted, moved, repeated or from another backup', async () => {
     const file = await written(backupContent(300));
-    const pieces = piecesOf(file);
+    const pieces = splitChunks(file);
     expect(pieces).toHaveLength(5);
     const [head, one, two, three, end] = pieces as [Buffer, Buffer, Buffer, Buffer, Buffer];
-    const others = piecesOf(await written(backupContent(300), { sealer, name: 'backup/two' }));
+    const others = splitChunks(await written(backupContent(300), { sealer, name: 'backup/two' }));
     for (const wrong of [
       [head, one, two, end],
       [head, two, one, three, end],
@@ -127,10 +127,10 @@ describe('a file is refused', () => {
 
   test('if it has another name, or is from another installation', async () => {
     const file = await written(backupContent(1));
-    const foreign = new Sealer(new InstallationKey(randomBytes(32)));
+    const otherSealer = new Sealer(new InstallationKey(randomBytes(32)));
     for (const wrong of [
       { sealer, name: 'backup/two' },
-      { sealer: foreign, name: SEALING.name },
+      { sealer: otherSealer, name: SEALING.name },
     ]) {
       await expect(openBackup(file, wrong)).rejects.toEqual(REFUSED);
     }
@@ -159,9 +159,9 @@ test('only the right passphrase decrypts a file', async () => {
     await writer.finish();
   }
   const file = await readBackupFile(path);
-  expect(saltOf(file)).toEqual(salt);
-  const again = { ...sealing, sealer: await sealerFromPassphrase('correct horse', saltOf(file)) };
+  expect(readSalt(file)).toEqual(salt);
+  const again = { ...sealing, sealer: await sealerFromPassphrase('correct horse', readSalt(file)) };
   expect((await openBackup(file, again)).keys.size).toBe(3);
-  const other = { ...sealing, sealer: await sealerFromPassphrase('correct horsf', saltOf(file)) };
+  const other = { ...sealing, sealer: await sealerFromPassphrase('correct horsf', readSalt(file)) };
   await expect(openBackup(file, other)).rejects.toEqual(REFUSED);
 });

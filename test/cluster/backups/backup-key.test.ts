@@ -11,7 +11,7 @@ import { expect, test } from 'vitest';
 import { unwrapPadded } from '../../../src/core/aes-key-wrap.js';
 import { BackupKey } from '../../../src/cluster/backups/backup-key.js';
 import { certifyBackupKey } from '../../../src/cluster/trust/certificates.js';
-import { newShelf } from '../../support/backup-shelf.js';
+import { newBackupsFixture } from '../../support/backup-shelf.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 
 const secret = { wrap: randomBytes(32), seal: randomBytes(32), auth: randomBytes(32) };
@@ -22,7 +22,7 @@ const copied = (keys: typeof secret): typeof secret => ({
 });
 
 test('the hardware certifies the backup key, which is generated once', async () => {
-  const { store, secrets } = await newShelf();
+  const { store, secrets } = await newBackupsFixture();
   const [one, two] = [new BackupKey(store, secrets), new BackupKey(store, secrets)];
   const chains = await Promise.all([one, one, two].map((recovery) => recovery.certificates()));
   expect(new Set(chains.map(([leaf]) => leaf)).size).toBe(1);
@@ -36,7 +36,7 @@ test('the hardware certifies the backup key, which is generated once', async () 
 });
 
 test('a joining HSM receives the masking keys as it would from a cluster member', async () => {
-  const { store, secrets } = await newShelf();
+  const { store, secrets } = await newBackupsFixture();
   const recovery = new BackupKey(store, secrets);
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const spki = publicKey.export({ format: 'der', type: 'spki' });
@@ -50,7 +50,7 @@ test('a joining HSM receives the masking keys as it would from a cluster member'
 });
 
 test('masking keys can be rewrapped for another key', async () => {
-  const { store, secrets } = await newShelf();
+  const { store, secrets } = await newBackupsFixture();
   const recovery = new BackupKey(store, secrets);
   const wrapped = await recovery.wrap(secret);
   const joiner = rsaPair();
@@ -70,7 +70,7 @@ test('masking keys can be rewrapped for another key', async () => {
 });
 
 test('unwrapped masking keys are wiped', async () => {
-  const { store, secrets } = await newShelf();
+  const { store, secrets } = await newBackupsFixture();
   const recovery = new BackupKey(store, secrets);
   const held: Uint8Array[] = [];
   const seen = await recovery.open(await recovery.wrap(secret), (keys) => {
@@ -82,7 +82,7 @@ test('unwrapped masking keys are wiped', async () => {
 });
 
 test('the RSA backup key of an older home still decrypts its backups', async () => {
-  const { store, secrets } = await newShelf();
+  const { store, secrets } = await newBackupsFixture();
   const { publicKey, privateKey } = rsaPair();
   const hardware = await secrets.authority('hardware');
   const spki = publicKey.export({ format: 'der', type: 'spki' });
@@ -98,7 +98,7 @@ test('the RSA backup key of an older home still decrypts its backups', async () 
 });
 
 test('masking keys that were wrapped for another installation are refused', async () => {
-  const [here, there] = [await newShelf(), await newShelf()];
+  const [here, there] = [await newBackupsFixture(), await newBackupsFixture()];
   const wrapped = await new BackupKey(there.store, there.secrets).wrap(secret);
   const recovery = new BackupKey(here.store, here.secrets);
   await expect(recovery.open(wrapped, () => undefined)).rejects.toMatchObject({

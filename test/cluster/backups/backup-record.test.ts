@@ -6,7 +6,7 @@ import {
   describeBackup,
   encodeBackup,
   expired,
-  latestOf,
+  findLatestBackup,
   newestFirst,
   shownBackupState,
   excess,
@@ -51,8 +51,8 @@ describe('the backups of a cluster', () => {
       made(6, { source }),
       backupRecord({ createdMs: 7 }),
     ];
-    expect(latestOf(CLUSTER, [...others, wanted])).toBe(wanted);
-    expect(latestOf(newClusterId(), others)).toBeUndefined();
+    expect(findLatestBackup(CLUSTER, [...others, wanted])).toBe(wanted);
+    expect(findLatestBackup(newClusterId(), others)).toBeUndefined();
   });
 
   test('backups with the same time have a stable order', () => {

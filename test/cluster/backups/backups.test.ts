@@ -8,14 +8,14 @@ import { ResourceTags } from '../../../src/cluster/records/resource-tags.js';
 import { newBackupId } from '../../../src/core/ids.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newShelf, type Shelf } from '../../support/backup-shelf.js';
+import { newBackupsFixture, type BackupsFixture } from '../../support/backup-shelf.js';
 
 const REFUSED = expect.objectContaining({ code: 'KeyspanBackupRefused' });
 const KEY_BYTES = Buffer.alloc(32, 7);
 
 /** Adds a backup whose masking keys are wrapped for this installation. */
-async function added(
-  { backups }: Shelf,
+async function addBackup(
+  { backups }: BackupsFixture,
   changes: Partial<BackupRecord> = {},
 ): Promise<{ record: BackupRecord; content: BackupContent }> {
   const keys = { wrap: KEY_BYTES, seal: KEY_BYTES, auth: KEY_BYTES };
@@ -25,7 +25,11 @@ async function added(
     backupRecord({ cluster, ...changes }),
     async (id) => {
       const { head } = content;
-      await using writer = await BackupWriter.open(backups.pathOf(id), backups.sealingOf(id), head);
+      await using writer = await BackupWriter.open(
+        backups.getPath(id),
+        backups.getSealing(id),
+        head,
+      );
       await writer.add([...content.keys.values()]);
       await writer.finish();
     },
@@ -34,15 +38,15 @@ async function added(
   return { record, content };
 }
 
-const maskingKeyOf = async (shelf: Shelf, id: BackupRecord['id']): Promise<Buffer> => {
+const readMaskingKey = async (shelf: BackupsFixture, id: BackupRecord['id']): Promise<Buffer> => {
   const { head } = await shelf.backups.read(id);
   return await shelf.backups.backupKey.open(head.wrapped, ({ wrap }) => Buffer.from(wrap));
 };
 
 describe('a backup', () => {
   test('exists once its file is complete, and survives a daemon restart', async () => {
-    const shelf = await newShelf();
-    const { record, content } = await added(shelf);
+    const shelf = await newBackupsFixture();
+    const { record, content } = await addBackup(shelf);
     for (const backups of [shelf.backups, await shelf.reopened()]) {
       expect(backups.present()).toEqual([record]);
       const opened = await backups.read(record.id);
@@ -53,7 +57,7 @@ describe('a backup', () => {
   });
 
   test('leaves nothing behind if its file cannot be written', async () => {
-    const shelf = await newShelf();
+    const shelf = await newBackupsFixture();
     const failed = new Error('the disk is full');
     await expect(shelf.backups.add(backupRecord(), () => Promise.reject(failed), 0)).rejects.toBe(
       failed,
@@ -63,8 +67,8 @@ describe('a backup', () => {
   });
 
   test('that a crash left incomplete is removed, and unrelated files are kept', async () => {
-    const shelf = await newShelf();
-    const { record } = await added(shelf);
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf);
     const half = backupRecord({ readyMs: null });
     const key = KEYSPACE.backup(half.id);
     const value = encodeBackup(half);
@@ -80,21 +84,21 @@ describe('a backup', () => {
   });
 
   test('is removed with its file and tags', async () => {
-    const shelf = await newShelf();
-    const { record } = await added(shelf);
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf);
     const tags = new ResourceTags(shelf.store);
     await tags.add(record.id, [{ key: 'team', value: 'a' }]);
     await shelf.backups.remove(record.id);
     expect(shelf.backups.all()).toEqual([]);
-    expect(existsSync(shelf.backups.pathOf(record.id))).toBe(false);
+    expect(existsSync(shelf.backups.getPath(record.id))).toBe(false);
     expect(await tags.of(record.id)).toEqual([]);
     const change = shelf.backups.change(record.id, (now) => now);
     await expect(change).rejects.toMatchObject({ code: 'CloudHsmResourceNotFoundException' });
   });
 
   test('is not listed after its deletion time', async () => {
-    const shelf = await newShelf();
-    const { record } = await added(shelf, { deleteMs: shelf.clock.nowMs + 1 });
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf, { deleteMs: shelf.clock.nowMs + 1 });
     expect(shelf.backups.present()).toEqual([record]);
     shelf.clock.nowMs += 1;
     expect(shelf.backups.present()).toEqual([]);
@@ -102,18 +106,18 @@ describe('a backup', () => {
   });
 
   test('cannot be replaced by one from another installation', async () => {
-    const [here, there] = [await newShelf(), await newShelf()];
-    const [own, foreign] = [await added(here), await added(there)];
-    const bytes = readFileSync(there.backups.pathOf(foreign.record.id));
-    writeFileSync(here.backups.pathOf(own.record.id), bytes);
+    const [here, there] = [await newBackupsFixture(), await newBackupsFixture()];
+    const [own, foreign] = [await addBackup(here), await addBackup(there)];
+    const bytes = readFileSync(there.backups.getPath(foreign.record.id));
+    writeFileSync(here.backups.getPath(own.record.id), bytes);
     await expect(here.backups.read(own.record.id)).rejects.toEqual(REFUSED);
   });
 });
 
 describe('a copy', () => {
   test("has the original's content, and survives its deletion", async () => {
-    const shelf = await newShelf();
-    const { record, content } = await added(shelf, { policy: '{}', neverExpires: true });
+    const shelf = await newBackupsFixture();
+    const { record, content } = await addBackup(shelf, { policy: '{}', neverExpires: true });
     const copy = await shelf.backups.copy(record, 'eu-west-1', shelf.clock.nowMs + 5);
     expect(copy).toMatchObject({
       region: 'eu-west-1',
@@ -129,31 +133,31 @@ describe('a copy', () => {
     await shelf.backups.remove(record.id);
     const opened = await shelf.backups.read(copy.id);
     expect([...opened.keys.keys()]).toEqual([...content.keys.keys()]);
-    expect(await maskingKeyOf(shelf, copy.id)).toEqual(KEY_BYTES);
+    expect(await readMaskingKey(shelf, copy.id)).toEqual(KEY_BYTES);
   });
 
   test('of a damaged backup is refused and leaves nothing behind', async () => {
-    const shelf = await newShelf();
-    const { record } = await added(shelf);
-    writeFileSync(shelf.backups.pathOf(record.id), 'damaged');
+    const shelf = await newBackupsFixture();
+    const { record } = await addBackup(shelf);
+    writeFileSync(shelf.backups.getPath(record.id), 'damaged');
     await expect(shelf.backups.copy(record, 'eu-west-1', 0)).rejects.toEqual(REFUSED);
     expect(shelf.backups.all()).toEqual([record]);
   });
 });
 
 describe('an export with a passphrase', () => {
-  const PLACE = { account: '999988887777', region: 'ap-southeast-2' };
+  const LOCATION = { account: '999988887777', region: 'ap-southeast-2' };
   const PASSPHRASE = 'correct horse';
 
   test('can be imported by another installation', async () => {
-    const [here, there] = [await newShelf(), await newShelf()];
-    const { record, content } = await added(here, { createdMs: 7 });
+    const [here, there] = [await newBackupsFixture(), await newBackupsFixture()];
+    const { record, content } = await addBackup(here, { createdMs: 7 });
     const path = join(here.home.root, 'exported');
     await here.backups.exportTo(record.id, path, PASSPHRASE);
     expect(readFileSync(path).includes(KEY_BYTES)).toBe(false);
-    const imported = await there.backups.importFrom(path, PASSPHRASE, PLACE);
+    const imported = await there.backups.importFrom(path, PASSPHRASE, LOCATION);
     expect(imported).toMatchObject({
-      ...PLACE,
+      ...LOCATION,
       cluster: record.cluster,
       createdMs: content.head.createdMs,
       source: null,
@@ -161,22 +165,22 @@ describe('an export with a passphrase', () => {
     const opened = await there.backups.read(imported.id);
     expect([...opened.keys.keys()]).toEqual([...content.keys.keys()]);
     expect(opened.head.appliancePassword).toBe(content.head.appliancePassword);
-    expect(await maskingKeyOf(there, imported.id)).toEqual(KEY_BYTES);
+    expect(await readMaskingKey(there, imported.id)).toEqual(KEY_BYTES);
   });
 
   test('is refused with a wrong passphrase or if damaged, and leaves nothing behind', async () => {
-    const [here, there] = [await newShelf(), await newShelf()];
-    const { record } = await added(here);
+    const [here, there] = [await newBackupsFixture(), await newBackupsFixture()];
+    const { record } = await addBackup(here);
     const path = join(here.home.root, 'exported');
     await here.backups.exportTo(record.id, path, PASSPHRASE);
-    const other = there.backups.importFrom(path, `${PASSPHRASE} `, PLACE);
+    const other = there.backups.importFrom(path, `${PASSPHRASE} `, LOCATION);
     await expect(other).rejects.toEqual(REFUSED);
     // an installation's internal backup file cannot be decrypted with a passphrase
-    const inside = here.backups.pathOf(record.id);
-    const local = there.backups.importFrom(inside, PASSPHRASE, PLACE);
+    const inside = here.backups.getPath(record.id);
+    const local = there.backups.importFrom(inside, PASSPHRASE, LOCATION);
     await expect(local).rejects.toEqual(REFUSED);
     writeFileSync(path, readFileSync(path).subarray(0, -1));
-    await expect(there.backups.importFrom(path, PASSPHRASE, PLACE)).rejects.toEqual(REFUSED);
+    await expect(there.backups.importFrom(path, PASSPHRASE, LOCATION)).rejects.toEqual(REFUSED);
     expect(there.backups.all()).toEqual([]);
     expect(readdirSync(there.home.backups)).toEqual([]);
   });

@@ -17,7 +17,7 @@ const KEYS = 40;
 
 let fixture: PartsFixture;
 /** for each key of the first cluster, the ciphertext of the key's own id */
-const sealed = new Map<HsmKeyId, Sealed>();
+const ciphertexts = new Map<HsmKeyId, Sealed>();
 
 async function newKey(): Promise<HsmKeyId> {
   const { vault } = fixture.own;
@@ -25,7 +25,10 @@ async function newKey(): Promise<HsmKeyId> {
   await fixture.store.commit(prepared.part);
   prepared.committed();
   const plaintext = Buffer.from(prepared.id);
-  sealed.set(prepared.id, await vault.encrypt(prepared.id, { plaintext, aad: AAD }, newCall()));
+  ciphertexts.set(
+    prepared.id,
+    await vault.encrypt(prepared.id, { plaintext, aad: AAD }, newCall()),
+  );
   return prepared.id;
 }
 
@@ -41,12 +44,12 @@ afterAll(async () => {
  * Logs in to a related cluster as the first cluster's crypto-user, and counts the keys that can
  * decrypt their ciphertexts there.
  */
-async function opened(cluster: RunningCluster): Promise<number> {
-  const password = await fixture.secrets.passwordOf(fixture.own.id, USERS.kms);
+async function countWorkingKeys(cluster: RunningCluster): Promise<number> {
+  const password = await fixture.secrets.getPassword(fixture.own.id, USERS.kms);
   const session = await cluster.login(USERS.kms, password);
   try {
     let count = 0;
-    for (const [keyId, { iv, ciphertext, tag }] of sealed) {
+    for (const [keyId, { iv, ciphertext, tag }] of ciphertexts) {
       const data = Buffer.concat([ciphertext, tag]);
       const answer = await session
         .run('decrypt', { keyId, iv, aad: AAD, data }, newCall(), keyId)
@@ -97,20 +100,20 @@ describe('a cluster from a backup', () => {
     const { control } = fixture.parts;
     await Promise.all(['a', 'b'].map((zone) => control.createHsm(relative, `${REGION}${zone}`)));
     await fixture.serving(relative, 2);
-    expect(await opened(relative)).toBe(KEYS);
+    expect(await countWorkingKeys(relative)).toBe(KEYS);
     expect(await relative.check(false)).toMatchObject({ clean: true, live: KEYS + 1, lost: 0 });
     await eventually(async () => relative.record.restoreFrom === null || undefined, 'it is whole');
   });
 
   test('creates and destroys keys independently of the original', async () => {
-    const [key] = [...sealed.keys()];
+    const [key] = [...ciphertexts.keys()];
     if (!key) expect.unreachable();
     await fixture.store.commit(relative.ledger.tombstone(key));
     await eventually(
-      async () => ((await opened(relative)) === KEYS - 1 ? true : undefined),
+      async () => ((await countWorkingKeys(relative)) === KEYS - 1 ? true : undefined),
       'gone',
     );
-    expect(await opened(fixture.own)).toBe(KEYS);
+    expect(await countWorkingKeys(fixture.own)).toBe(KEYS);
   });
 
   test('works after a restart', async () => {
@@ -119,7 +122,7 @@ describe('a cluster from a backup', () => {
     await fixture.open();
     relative = fixture.parts.clusters.get(id) ?? expect.unreachable();
     await fixture.serving(relative, 2);
-    expect(await opened(relative)).toBe(KEYS - 1);
+    expect(await countWorkingKeys(relative)).toBe(KEYS - 1);
   });
 });
 
@@ -131,8 +134,8 @@ describe('a cluster whose HSMs were all deleted', () => {
     relative = await related('NON_FIPS');
     await control.createHsm(relative, `${REGION}a`);
     await fixture.serving(relative, 1);
-    expect(await opened(relative)).toBe(KEYS);
-    const [gone, kept] = [...sealed.keys()];
+    expect(await countWorkingKeys(relative)).toBe(KEYS);
+    const [gone, kept] = [...ciphertexts.keys()];
     if (!gone || !kept) expect.unreachable();
     // this key is destroyed after the backup that the cluster was created from, and must not come
     // back
@@ -145,7 +148,7 @@ describe('a cluster whose HSMs were all deleted', () => {
     expect(restoreFrom).not.toBe(relative.record.sourceBackupId);
     await control.createHsm(relative, `${REGION}b`);
     await fixture.serving(relative, 1);
-    expect(await opened(relative)).toBe(KEYS - 1);
+    expect(await countWorkingKeys(relative)).toBe(KEYS - 1);
     const log = readFileSync(join(fixture.config.home.audit, `${first.id}.jsonl`), 'utf8');
     expect(log.trim().split('\n').at(-1)).toContain('END_MARKER_OPCODE');
   });
@@ -182,7 +185,7 @@ describe('a cluster whose HSMs were all deleted', () => {
     writeFileSync(path, whole);
     await control.createHsm(relative, az);
     await fixture.serving(relative, 1);
-    expect(await opened(relative)).toBe(KEYS - 1);
+    expect(await countWorkingKeys(relative)).toBe(KEYS - 1);
   });
 });
 
@@ -215,7 +218,7 @@ test('an HSM that was not restored yet can be deleted and replaced', async () =>
   expect(relative.record.restoreFrom).toBe(restoreFrom);
   await control.createHsm(relative, `${REGION}b`);
   await fixture.serving(relative, 1);
-  expect(await opened(relative)).toBe(KEYS);
+  expect(await countWorkingKeys(relative)).toBe(KEYS);
 });
 
 test('the last HSM of a cluster with KMS keys cannot be deleted', async () => {

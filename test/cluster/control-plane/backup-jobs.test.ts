@@ -66,15 +66,17 @@ test('a backup is taken daily, and contains the keys', async () => {
   await count(4);
   const [newest] = all();
   expect(newest?.createdMs).toBe(fixture.clock.nowMs);
-  const { keys } = await readOf(newest);
+  const { keys } = await readBackup(newest);
   expect([...keys.keys()]).toContain(key);
 });
 
-async function readOf(record: BackupRecord | undefined): Promise<{ keys: Map<string, unknown> }> {
+async function readBackup(
+  record: BackupRecord | undefined,
+): Promise<{ keys: Map<string, unknown> }> {
   const { Backups } = await import('../../../src/cluster/backups/backups.js');
   const { home } = fixture.config;
   const { store, secrets, sealer } = fixture;
-  const backups = await Backups.open({ home, store, secrets, sealer, civil: () => 0 });
+  const backups = await Backups.open({ home, store, secrets, sealer, simulated: () => 0 });
   try {
     const { keys } = await backups.read(record?.id ?? expect.unreachable());
     return { keys: new Map(keys) };

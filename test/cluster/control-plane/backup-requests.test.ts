@@ -7,30 +7,30 @@ import {
 import { writeContent } from '../../../src/cluster/backups/backups.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newShelf, type Shelf } from '../../support/backup-shelf.js';
+import { newBackupsFixture, type BackupsFixture } from '../../support/backup-shelf.js';
 
-interface Scene extends Shelf {
+interface Scene extends BackupsFixture {
   readonly requests: BackupRequests;
   readonly clusters: RunningCluster[];
 }
 
 async function newScene(timeScale = 0): Promise<Scene> {
-  const shelf = await newShelf();
+  const shelf = await newBackupsFixture();
   const clusters: RunningCluster[] = [];
-  const civil = (): number => shelf.clock.nowMs;
+  const simulated = (): number => shelf.clock.nowMs;
   const { backups } = shelf;
-  const requests = new BackupRequests({ backups, civil, timeScale, clusters: () => clusters });
+  const requests = new BackupRequests({ backups, simulated, timeScale, clusters: () => clusters });
   return { ...shelf, requests, clusters };
 }
 
-const added = (
+const addBackup = (
   { backups }: Scene,
   changes: Partial<BackupRecord> = {},
   readyMs = 0,
 ): Promise<BackupRecord> =>
   backups.add(
     backupRecord(changes),
-    (id) => writeContent(backups.pathOf(id), backups.sealingOf(id), backupContent(1)),
+    (id) => writeContent(backups.getPath(id), backups.getSealing(id), backupContent(1)),
     readyMs,
   );
 
@@ -40,7 +40,7 @@ const refusedWith = (message: string): unknown =>
 describe('a backup that is deleted', () => {
   test('can be restored for seven days', async () => {
     const scene = await newScene();
-    const { id } = await added(scene);
+    const { id } = await addBackup(scene);
     const now = (): BackupRecord => scene.requests.find(id) ?? expect.unreachable();
     const deleted = await scene.requests.delete(now());
     expect(deleted.deleteMs).toBe(scene.clock.nowMs + DELETION_GRACE_MS);
@@ -60,7 +60,7 @@ describe('a backup that is deleted', () => {
 
   test('cannot be the one that a cluster needs', async () => {
     const scene = await newScene();
-    const record = await added(scene);
+    const record = await addBackup(scene);
     const id = 'cluster-abcdefghijk';
     scene.clusters.push({ id, record: { restoreFrom: record.id } } as unknown as RunningCluster);
     await expect(scene.requests.delete(record)).rejects.toEqual(
@@ -78,7 +78,7 @@ test.each(['copy', 'delete', 'keep', 'share'] as const)(
   'a backup that is not ready refuses the request: %s',
   async (verb) => {
     const scene = await newScene(1);
-    const record = await added(scene, {}, scene.clock.nowMs + 1);
+    const record = await addBackup(scene, {}, scene.clock.nowMs + 1);
     const work = {
       copy: () => scene.requests.copy(record, 'eu-west-1'),
       delete: () => scene.requests.delete(record),
@@ -94,7 +94,7 @@ test.each(['copy', 'delete', 'keep', 'share'] as const)(
 
 test('a copy is created in another region, after a delay', async () => {
   const scene = await newScene(1);
-  const record = await added(scene);
+  const record = await addBackup(scene);
   const { region } = record;
   await expect(scene.requests.copy(record, region)).rejects.toEqual(
     refusedWith(`Backup '${record.id}' is in ${region} already.`),
@@ -105,7 +105,7 @@ test('a copy is created in another region, after a delay', async () => {
 
 test('never-expiring and shared states can be reverted', async () => {
   const scene = await newScene();
-  const { id } = await added(scene);
+  const { id } = await addBackup(scene);
   const now = (): BackupRecord => scene.requests.find(id) ?? expect.unreachable();
   for (const neverExpires of [true, false]) {
     await scene.requests.setNeverExpires(now(), neverExpires);
@@ -119,7 +119,7 @@ test('never-expiring and shared states can be reverted', async () => {
 
 test('only a complete backup can be exported', async () => {
   const scene = await newScene();
-  const { id } = await added(scene);
+  const { id } = await addBackup(scene);
   await scene.requests.delete(scene.requests.find(id) ?? expect.unreachable());
   for (const [name, message] of [
     [id, `the backup ${id} is in state PENDING_DELETION, not READY`],

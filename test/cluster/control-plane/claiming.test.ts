@@ -21,9 +21,9 @@ beforeAll(async () => {
 });
 
 /** A fake cluster whose HSM generates keys. Its record changes as it would in the store. */
-class Claimable {
+class ClaimableCluster {
   static #made = 0;
-  readonly #which = (Claimable.#made += 1) % 4;
+  readonly #which = (ClaimableCluster.#made += 1) % 4;
   record: ClusterRecord;
   readonly keys = new Map<HsmKeyId, Uint8Array>();
   /** runs between reading the record and changing it */
@@ -67,7 +67,7 @@ const claimed = (record: ClusterRecord): ClusterRecord => ({ ...record, state: '
 
 describe('the CSR', () => {
   test("is created once, with the cluster's key", async () => {
-    const made = new Claimable();
+    const made = new ClaimableCluster();
     await prepareClaim(made.cluster, secrets);
     const { ceremony, clusterKey } = made.record;
     expect(ceremony?.csr).toMatch(/^-----BEGIN CERTIFICATE REQUEST-----/);
@@ -82,7 +82,7 @@ describe('the CSR', () => {
   });
 
   test('is completed after a crash', async () => {
-    const made = new Claimable();
+    const made = new ClaimableCluster();
     made.record = { ...made.record, clusterKey: await made.makeClusterKey() };
     await prepareClaim(made.cluster, secrets);
     expect(made.keys.size).toBe(1);
@@ -90,7 +90,7 @@ describe('the CSR', () => {
   });
 
   test('is not created if its HSM is deleted during the key generation', async () => {
-    const made = new Claimable();
+    const made = new ClaimableCluster();
     made.meanwhile = () => void (made.record = { ...made.record, founder: null });
     await expect(prepareClaim(made.cluster, secrets)).rejects.toMatchObject({
       code: 'KeyspanRefused',
@@ -99,7 +99,7 @@ describe('the CSR', () => {
   });
 
   test('is not stored if its HSM is deleted meanwhile', async () => {
-    const made = new Claimable();
+    const made = new ClaimableCluster();
     made.record = { ...made.record, clusterKey: await made.makeClusterKey() };
     made.meanwhile = () => void (made.record = { ...made.record, clusterKey: null, founder: null });
     await prepareClaim(made.cluster, secrets);
@@ -113,7 +113,7 @@ describe('the CSR', () => {
 
 describe('a claim', () => {
   test('is accepted once', async () => {
-    const made = new Claimable();
+    const made = new ClaimableCluster();
     await prepareClaim(made.cluster, secrets);
     const signed = await made.signed();
     await claim(made.cluster, signed, claimed, Date.now());
@@ -123,7 +123,7 @@ describe('a claim', () => {
   });
 
   test('is refused if a concurrent claim succeeded first', async () => {
-    const made = new Claimable();
+    const made = new ClaimableCluster();
     await prepareClaim(made.cluster, secrets);
     const signed = await made.signed();
     made.meanwhile = () => void (made.record = { ...made.record, ceremony: null });
@@ -136,7 +136,7 @@ describe('a claim', () => {
   });
 
   test("is refused without an HSM or with another HSM's certificate", async () => {
-    const [made, other] = [new Claimable(), new Claimable()];
+    const [made, other] = [new ClaimableCluster(), new ClaimableCluster()];
     await prepareClaim(other.cluster, secrets);
     const signed = await other.signed();
     await expect(claim(made.cluster, signed, claimed, Date.now())).rejects.toMatchObject({

@@ -6,7 +6,7 @@ import { Reservations } from '../../../src/cluster/records/reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
 import { clusterRecord } from '../../support/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
-import { BLOCK, stillClusters } from '../../support/still-clusters.js';
+import { BLOCK, emptyClusters } from '../../support/still-clusters.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const REGION = 'us-west-2';
@@ -19,11 +19,11 @@ describe('the HSM type', () => {
   const wanted = { account: '1'.repeat(12), region: REGION, subnetIds: SUBNETS, retentionDays: 90 };
 
   /** Creates a control plane whose simulated clock the test controls. */
-  async function controlOf(
+  async function createControlPlane(
     records: ClusterRecord[],
     timeScale = 0,
   ): Promise<{ control: ControlPlane; clock: { nowMs: number } }> {
-    const { clusters, store, secrets, backups } = await stillClusters(records);
+    const { clusters, store, secrets, backups } = await emptyClusters(records);
     const clock = { nowMs: Date.UTC(2026, 0) };
     const control = new ControlPlane({
       clusters,
@@ -32,7 +32,7 @@ describe('the HSM type', () => {
       backups,
       jobs: { request: () => undefined, takeComplete: () => Promise.reject(new Error('no HSM')) },
       subnets: new Subnets(store, BLOCK, 'here', new Reservations(temporaryDirectory())),
-      civil: () => clock.nowMs,
+      simulated: () => clock.nowMs,
       timeScale,
       quotas: { clusters: 2, hsms: 2 },
       allowsHsm1: true,
@@ -44,7 +44,7 @@ describe('the HSM type', () => {
   }
 
   test('can be upgraded, and reverted within a day', async () => {
-    const { control, clock } = await controlOf([clusterRecord({ hsmType: HSM1 })], 1);
+    const { control, clock } = await createControlPlane([clusterRecord({ hsmType: HSM1 })], 1);
     const cluster = control.find(undefined);
     const shown = (): string =>
       `${shownState(cluster.record, clock.nowMs)} ${cluster.record.hsmType}`;
@@ -64,7 +64,7 @@ describe('the HSM type', () => {
   });
 
   test('cannot be reverted after a day, or set to the current type', async () => {
-    const { control, clock } = await controlOf([clusterRecord({ hsmType: HSM1 })]);
+    const { control, clock } = await createControlPlane([clusterRecord({ hsmType: HSM1 })]);
     const cluster = control.find(undefined);
     await control.changeType(cluster, HSM2);
     await expect(control.changeType(cluster, HSM2)).rejects.toMatchObject({
@@ -77,7 +77,7 @@ describe('the HSM type', () => {
   });
 
   test('hsm1.medium supports only FIPS mode and IPv4', async () => {
-    const { control } = await controlOf([]);
+    const { control } = await createControlPlane([]);
     const hsm1 = { ...wanted, hsmType: HSM1, mode: 'FIPS', networkType: 'IPV4' } as const;
     await expect(control.create({ ...hsm1, mode: 'NON_FIPS' })).rejects.toMatchObject({
       message: `Mode NON_FIPS needs the HsmType ${HSM2}.`,
@@ -89,7 +89,7 @@ describe('the HSM type', () => {
   });
 
   test('the default cluster is the only one that exists', async () => {
-    const { control } = await controlOf([]);
+    const { control } = await createControlPlane([]);
     const usage = { code: 'KeyspanUsage' };
     expect(() => control.find(undefined)).toThrow(expect.objectContaining(usage) as Error);
     const hsm2 = { ...wanted, hsmType: HSM2, mode: 'FIPS', networkType: 'IPV4' } as const;
@@ -105,7 +105,7 @@ describe('the HSM type', () => {
   });
 
   test('concurrent requests cannot exceed the quota', async () => {
-    const { control } = await controlOf([]);
+    const { control } = await createControlPlane([]);
     const hsm2 = { ...wanted, hsmType: HSM2, mode: 'FIPS', networkType: 'IPV4' } as const;
     const outcomes = await Promise.allSettled([1, 2, 3].map(() => control.create(hsm2)));
     expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected']);
@@ -113,7 +113,7 @@ describe('the HSM type', () => {
 
   test('an activation is shown after a delay', async () => {
     const record = clusterRecord({ state: 'INITIALIZE_IN_PROGRESS', certificate: 'signed' });
-    const { control, clock } = await controlOf([record], 1);
+    const { control, clock } = await createControlPlane([record], 1);
     const cluster = control.find(record.id);
     await control.activated(record.id);
     expect(shownState(cluster.record, clock.nowMs)).toBe('INITIALIZED');

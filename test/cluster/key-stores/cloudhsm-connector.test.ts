@@ -9,13 +9,13 @@ import { KeyStoreScene, KMS_PASSWORD } from '../../support/key-store-scene.js';
 let scene: KeyStoreScene;
 let store = '';
 let key: kms.KeyMetadata;
-let sealed: Uint8Array;
+let ciphertext: Uint8Array;
 beforeAll(async () => {
   scene = await KeyStoreScene.open({ cluster: true, hsms: 1 });
 });
 afterAll(() => scene[Symbol.asyncDispose]());
 
-const nameOf = async (work: Promise<unknown>): Promise<string> => {
+const getErrorName = async (work: Promise<unknown>): Promise<string> => {
   const error = await work.then(
     () => ({ name: 'no error', message: '' }),
     (reason: unknown) => reason as Error,
@@ -27,17 +27,17 @@ describe('a key store is created', () => {
   test('only on an active cluster of the account, with its certificate', async () => {
     const { account } = scene;
     const elsewhere = 'cluster-aaaaaaaaaaa';
-    expect(await nameOf(scene.create({ CloudHsmClusterId: elsewhere }))).toBe(
+    expect(await getErrorName(scene.create({ CloudHsmClusterId: elsewhere }))).toBe(
       'CloudHsmClusterNotFoundException',
     );
     const { ClusterId } = await account.create();
-    expect(await nameOf(scene.create({ CloudHsmClusterId: ClusterId }))).toBe(
+    expect(await getErrorName(scene.create({ CloudHsmClusterId: ClusterId }))).toBe(
       'CloudHsmClusterNotActiveException',
     );
     await account.delete(ClusterId);
     using authorities = new OpensslAuthorities();
     for (const TrustAnchorCertificate of [authorities.certify('x', { key: 'P-256' }), 'x']) {
-      expect(await nameOf(scene.create({ TrustAnchorCertificate }))).toBe(
+      expect(await getErrorName(scene.create({ TrustAnchorCertificate }))).toBe(
         'IncorrectTrustAnchorException',
       );
     }
@@ -46,7 +46,7 @@ describe('a key store is created', () => {
   test('while HSMs are active in two zones', async () => {
     const [first] = await scene.account.active(scene.cluster, 2);
     await scene.operate('HsmStop', { id: first?.HsmId });
-    expect(await nameOf(scene.create())).toBe('CloudHsmClusterInvalidConfigurationException');
+    expect(await getErrorName(scene.create())).toBe('CloudHsmClusterInvalidConfigurationException');
     await scene.operate('HsmStart', { id: first?.HsmId });
     await scene.account.active(scene.cluster, 2);
     store = await scene.create({ TrustAnchorCertificate: `\n${scene.trustAnchor}\n\n` });
@@ -55,7 +55,7 @@ describe('a key store is created', () => {
 
   test('once for each cluster', async () => {
     const again = scene.create({ CustomKeyStoreName: 'another' });
-    expect(await nameOf(again)).toBe('CloudHsmClusterInUseException');
+    expect(await getErrorName(again)).toBe('CloudHsmClusterInUseException');
   });
 });
 
@@ -69,8 +69,8 @@ test('KMS takes over kmsuser, and its keys are on the HSMs', async () => {
     CustomKeyStoreId: store,
     CloudHsmClusterId: scene.cluster,
   });
-  sealed = await scene.encrypt(key.KeyId);
-  expect(await scene.decrypt(sealed)).toBe('dear bob');
+  ciphertext = await scene.encrypt(key.KeyId);
+  expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   const random = { CustomKeyStoreId: store, NumberOfBytes: 32 };
   const { Plaintext } = await scene.client.send(new kms.GenerateRandomCommand(random));
   expect(Plaintext).toHaveLength(32);
@@ -91,7 +91,7 @@ test('ReEncrypt moves data from a standard KMS key into the store and back', asy
 
 test('a restarted daemon reconnects the store', async () => {
   await scene.restart({ cluster: true, hsms: 1 });
-  expect(await scene.decrypt(sealed)).toBe('dear bob');
+  expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   expect(await scene.state(store)).toBe('CONNECTED');
   await scene.account.active(scene.cluster, 2);
   await scene.createKey(store);
@@ -100,8 +100,8 @@ test('a restarted daemon reconnects the store', async () => {
 describe('while the store is disconnected', () => {
   test('its keys are unavailable, and kmsuser can log in and see them', async () => {
     await scene.disconnect(store);
-    expect(await nameOf(scene.decrypt(sealed))).toBe('KMSInvalidStateException');
-    expect(await nameOf(scene.createKey(store))).toBe('CustomKeyStoreInvalidStateException');
+    expect(await getErrorName(scene.decrypt(ciphertext))).toBe('KMSInvalidStateException');
+    expect(await getErrorName(scene.createKey(store))).toBe('CustomKeyStoreInvalidStateException');
     const described = await scene.client.send(new kms.DescribeKeyCommand({ KeyId: key.KeyId }));
     expect(described.KeyMetadata?.KeyState).toBe('Unavailable');
     await scene.resetPassword();
@@ -132,7 +132,7 @@ describe('a connection fails', () => {
       expect(await scene.connect(store)).toBe('FAILED INVALID_CREDENTIALS');
       await scene.disconnect(store);
       expect(await reconnect()).toBe('CONNECTED');
-      expect(await scene.decrypt(sealed)).toBe('dear bob');
+      expect(await scene.decrypt(ciphertext)).toBe('dear bob');
       await scene.disconnect(store);
     },
   );
@@ -160,7 +160,7 @@ describe('a connection fails', () => {
     await scene.disconnect(store);
     await scene.asAdmin('UserCreate', { ...user, password: KMS_PASSWORD });
     expect(await scene.connect(store)).toBe('CONNECTED');
-    expect(await scene.decrypt(sealed)).toBe('dear bob');
+    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
     await scene.disconnect(store);
   });
 
@@ -171,7 +171,7 @@ describe('a connection fails', () => {
     await scene.disconnect(store);
     await scene.operate('HsmStart', { id: hsms[0]?.HsmId });
     expect(await scene.connect(store)).toBe('CONNECTED');
-    expect(await scene.decrypt(sealed)).toBe('dear bob');
+    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   });
 
   test('and an HSM that was stopped meanwhile gets the new password too', async () => {
@@ -185,7 +185,10 @@ describe('a connection fails', () => {
       return users.some((user) => user['missed-by']) ? undefined : true;
     }, 'it has the password');
     await scene.operate('HsmStop', { id: other });
-    await eventually(() => scene.decrypt(sealed).catch(() => undefined), 'the other HSM decrypts');
+    await eventually(
+      () => scene.decrypt(ciphertext).catch(() => undefined),
+      'the other HSM decrypts',
+    );
     await scene.operate('HsmStart', { id: other });
     await scene.account.active(scene.cluster, 2);
   });
@@ -204,7 +207,7 @@ test(
     }, 'the HSMs are gone');
     // a connected store stays connected
     expect(await scene.state(store)).toBe('CONNECTED');
-    expect(await nameOf(scene.decrypt(sealed))).toBe('KMSInvalidStateException');
+    expect(await getErrorName(scene.decrypt(ciphertext))).toBe('KMSInvalidStateException');
     await account.delete(cluster);
     await scene.disconnect(store);
     expect(await scene.connect(store)).toBe('FAILED CLUSTER_NOT_FOUND');
@@ -219,7 +222,7 @@ test(
     const moved = { CustomKeyStoreId: store, CloudHsmClusterId: ClusterId };
     await scene.client.send(new kms.UpdateCustomKeyStoreCommand(moved));
     expect(await scene.connect(store)).toBe('CONNECTED');
-    expect(await scene.decrypt(sealed)).toBe('dear bob');
+    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
     scene.cluster = ClusterId;
   },
 );
@@ -233,7 +236,7 @@ test('a key whose material was deleted stays enabled but cannot be used', async 
   await scene.operate('KeyDelete', { session, key: keys[0]?.['key-reference'] });
   await scene.operate('UserLogout', { session });
   expect(await reconnect()).toBe('CONNECTED');
-  expect(await nameOf(scene.decrypt(sealed))).toBe('KMSInvalidStateException');
+  expect(await getErrorName(scene.decrypt(ciphertext))).toBe('KMSInvalidStateException');
   const { KeyMetadata } = await scene.client.send(new kms.DescribeKeyCommand({ KeyId: key.KeyId }));
   expect(KeyMetadata?.KeyState).toBe('Enabled');
 });

@@ -5,7 +5,7 @@ import { KeyLedger, type Intent } from '../../../src/cluster/keys/key-ledger.js'
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { encodeValue } from '../../../src/store/value.js';
-import { expectCode, putOf } from '../../support/store-calls.js';
+import { expectCode, putOp } from '../../support/store-calls.js';
 
 const PROOF = Buffer.alloc(16, 7);
 const cluster = newClusterId();
@@ -23,7 +23,7 @@ afterEach(async () => {
 
 const intend = (): Promise<Intent> =>
   ledger.createIntent(newHsmKeyId(), { epoch: 3, purpose: 'kms' });
-const stateOf = async ({ id }: Intent): Promise<string | undefined> => {
+const readState = async ({ id }: Intent): Promise<string | undefined> => {
   await ledger.refresh();
   return ledger.get(id)?.state;
 };
@@ -52,10 +52,10 @@ test('listeners are called after the ledger shows a change', async () => {
 describe('the lifecycle of a key', () => {
   test("an intent becomes live with its proof, together with the caller's writes", async () => {
     const intent = await intend();
-    expect(await stateOf(intent)).toBe('intent');
-    const asker = { compares: [], writes: [putOf('kms/key', 'facts')] };
-    await store.commit(joinParts(ledger.live(intent, PROOF), asker));
-    expect(await stateOf(intent)).toBe('live');
+    expect(await readState(intent)).toBe('intent');
+    const callerWrites = { compares: [], writes: [putOp('kms/key', 'facts')] };
+    await store.commit(joinParts(ledger.live(intent, PROOF), callerWrites));
+    expect(await readState(intent)).toBe('live');
     expect(ledger.get(intent.id)).toMatchObject({ epoch: 3, purpose: 'kms', proof: PROOF });
     expect(await store.get('kms/key')).toBeDefined();
   });
@@ -70,9 +70,12 @@ describe('the lifecycle of a key', () => {
     async () => {
       const intent = await intend();
       expect(await ledger.abandon(intent.id)).toBe(true);
-      const asker = { compares: [], writes: [putOf('kms/key', 'facts')] };
-      await expectCode(store.commit(joinParts(ledger.live(intent, PROOF), asker)), 'StoreConflict');
-      expect(await stateOf(intent)).toBe('abandoned');
+      const callerWrites = { compares: [], writes: [putOp('kms/key', 'facts')] };
+      await expectCode(
+        store.commit(joinParts(ledger.live(intent, PROOF), callerWrites)),
+        'StoreConflict',
+      );
+      expect(await readState(intent)).toBe('abandoned');
       expect(await store.get('kms/key')).toBeUndefined();
     },
   );
@@ -80,7 +83,7 @@ describe('the lifecycle of a key', () => {
   test('a live key cannot be abandoned', async () => {
     const intent = await live();
     expect(await ledger.abandon(intent.id)).toBe(false);
-    expect(await stateOf(intent)).toBe('live');
+    expect(await readState(intent)).toBe('live');
   });
 
   test('exactly one of a concurrent commit and abandonment wins', async () => {
@@ -96,7 +99,7 @@ describe('the lifecycle of a key', () => {
       const [first, second] = round % 2 === 0 ? [commit, abandon] : [abandon, commit];
       const outcomes = await Promise.all([first(), second()]);
       expect(outcomes.filter((won) => won)).toHaveLength(1);
-      const state = await stateOf(intent);
+      const state = await readState(intent);
       const commitWon = round % 2 === 0 ? outcomes[0] : outcomes[1];
       expect(state).toBe(commitWon ? 'live' : 'abandoned');
       seen.add(state ?? '');
@@ -112,7 +115,7 @@ describe('the lifecycle of a key', () => {
     const intent = await live();
     const part = ledger.tombstone(intent.id);
     await store.commit(part);
-    expect(await stateOf(intent)).toBe('tombstone');
+    expect(await readState(intent)).toBe('tombstone');
     expect(() => ledger.tombstone(intent.id)).toThrow(/no HSM holds this key/);
     await expectCode(store.commit(part), 'StoreConflict');
     expect(await ledger.abandon(intent.id)).toBe(false);
@@ -193,7 +196,7 @@ describe('removing entries', () => {
     await store.commit(ledger.tombstone(ended.id));
     await ledger.abandon(given.id);
     for (const { id } of [attempt, alive, ended, given]) await ledger.removeEntry(id);
-    const states = await Promise.all([attempt, alive, ended, given].map(stateOf));
+    const states = await Promise.all([attempt, alive, ended, given].map(readState));
     expect(states).toEqual(['intent', 'live', undefined, undefined]);
     await ledger.removeEntry(newHsmKeyId());
   });
@@ -204,7 +207,7 @@ describe('reading', () => {
     const made = [await intend(), await live(), await intend()];
     await store.commit({
       compares: [],
-      writes: [putOf(`${KEYSPACE.ledger(newClusterId())}${newHsmKeyId()}`, 'foreign')],
+      writes: [putOp(`${KEYSPACE.ledger(newClusterId())}${newHsmKeyId()}`, 'foreign')],
     });
     await ledger.refresh();
     const ids = Array.from(ledger.all(), ([id]) => id);
@@ -220,7 +223,7 @@ describe('reading', () => {
 
   test('reports an unreadable entry', async () => {
     const id = newHsmKeyId();
-    await store.commit({ compares: [], writes: [putOf(KEYSPACE.ledgerKey(cluster, id), 'junk')] });
+    await store.commit({ compares: [], writes: [putOp(KEYSPACE.ledgerKey(cluster, id), 'junk')] });
     await ledger.refresh();
     expect(() => ledger.get(id)).toThrow(/cannot be read/);
   });

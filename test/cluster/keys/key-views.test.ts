@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { mergeKeys } from '../../../src/cluster/keys/key-views.js';
 import { newHsmKeyId } from '../../../src/core/ids.js';
 import type { KeyInfo } from '../../../src/protocol/hsm/key-frames.js';
-import { defaultFlags, flagsOf } from '../../../src/protocol/hsm/objects.js';
+import { defaultFlags, combineFlags } from '../../../src/protocol/hsm/objects.js';
 
 const id = newHsmKeyId();
 const key: KeyInfo = {
@@ -21,7 +21,7 @@ const key: KeyInfo = {
     check: Buffer.of(9, 8, 7),
     manage: 2,
     use: 3,
-    wrapTemplate: { mask: flagsOf('sign', 'encrypt'), flags: flagsOf('sign') },
+    wrapTemplate: { mask: combineFlags('sign', 'encrypt'), flags: combineFlags('sign') },
   },
 };
 const never = (): boolean => false;

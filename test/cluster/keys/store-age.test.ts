@@ -66,7 +66,7 @@ test('a store is current if no token has a higher watermark', async () => {
   expect(age.isBehind).toBe(false);
   await write('a');
   await age.note(member());
-  expect(token).toMatchObject({ store: store.id, stamp: age.stampAt(1) });
+  expect(token).toMatchObject({ store: store.id, stamp: age.watermarkAt(1) });
   // restart the HSM's process, and then the daemon
   await compare();
   expect(age.isBehind).toBe(false);
@@ -76,7 +76,7 @@ test('a store is current if no token has a higher watermark', async () => {
 });
 
 test('writes during startup do not hide that the store lacks a change', async () => {
-  Object.assign(token, { store: store.id, stamp: age.stampAt(2) });
+  Object.assign(token, { store: store.id, stamp: age.watermarkAt(2) });
   restart(1);
   for (const key of ['a', 'b', 'c']) await write(key);
   await compare();
@@ -85,25 +85,25 @@ test('writes during startup do not hide that the store lacks a change', async ()
 
 test("a key's record may be one commit ahead, after a daemon was killed", async () => {
   restart(5);
-  token.recordStamp = age.stampAt(6);
+  token.recordStamp = age.watermarkAt(6);
   await compare();
   expect(age.isBehind).toBe(false);
   restart(5);
-  token.recordStamp = age.stampAt(7);
+  token.recordStamp = age.watermarkAt(7);
   await compare();
   expect(age.isBehind).toBe(true);
 });
 
 test('a store is behind a token with a higher watermark', async () => {
   await write('a');
-  Object.assign(token, { store: store.id, stamp: age.stampAt(2) });
+  Object.assign(token, { store: store.id, stamp: age.watermarkAt(2) });
   await compare();
   expect(age.isBehind).toBe(true);
   // and such a store does not update the token's watermark
   await write('b');
   await write('c');
   await age.note(member());
-  expect(token.stamp).toBe(age.stampAt(2));
+  expect(token.stamp).toBe(age.watermarkAt(2));
 });
 
 test('a different store is always behind', async () => {
@@ -114,7 +114,7 @@ test('a different store is always behind', async () => {
 });
 
 test('an adopted store is ahead of all tokens, even after a restart', async () => {
-  Object.assign(token, { store: store.id, stamp: age.stampAt(1_000) });
+  Object.assign(token, { store: store.id, stamp: age.watermarkAt(1_000) });
   await compare();
   adopt();
   expect(age.isBehind).toBe(false);
@@ -122,11 +122,11 @@ test('an adopted store is ahead of all tokens, even after a restart', async () =
   await compare();
   expect(age.isBehind).toBe(false);
   await age.note(member());
-  expect(token.stamp).toBe(age.stampAt(0));
+  expect(token.stamp).toBe(age.watermarkAt(0));
 });
 
 test('an old copy is detected again after an adoption', async () => {
-  Object.assign(token, { store: store.id, stamp: age.stampAt(1_000) });
+  Object.assign(token, { store: store.id, stamp: age.watermarkAt(1_000) });
   await compare();
   adopt();
   for (const key of ['a', 'b', 'c']) await write(key);

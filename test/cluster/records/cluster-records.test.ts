@@ -8,19 +8,19 @@ import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
-import { expectCode, putOf } from '../../support/store-calls.js';
+import { expectCode, putOp } from '../../support/store-calls.js';
 
 const block: Block = { mode: 'addresses', prefix: '127.70.1' };
 let store: MemoryStore;
 let secrets: Secrets;
 let id: ClusterId;
-let facts: ClusterRecords;
+let records: ClusterRecords;
 
 beforeEach(async () => {
   store = new MemoryStore();
   secrets = new Secrets(store, new Sealer(new InstallationKey(randomBytes(32))));
   id = await create(3);
-  facts = new ClusterRecords(store, id);
+  records = new ClusterRecords(store, id);
 });
 afterEach(() => store[Symbol.asyncDispose]());
 
@@ -35,14 +35,14 @@ const create = (hsms: number): Promise<ClusterId> =>
 
 describe('a new cluster', () => {
   test('has HSMs in three zones, with different ENIs and without tokens', async () => {
-    const hsms = await facts.hsms();
+    const hsms = await records.hsms();
     expect(hsms.map(({ az }) => az)).toEqual(['eu-west-1a', 'eu-west-1b', 'eu-west-1c']);
     expect(hsms.map(({ eniIp }) => eniIp)).toEqual(['127.70.1.10', '127.70.1.11', '127.70.1.12']);
     expect(new Set(hsms.map(({ subnetId }) => subnetId)).size).toBe(3);
     for (const hsm of hsms) {
       expect(hsm).toMatchObject({ serial: null, joined: false, intent: 'run' });
     }
-    const cluster = await facts.cluster();
+    const cluster = await records.cluster();
     expect(cluster).toMatchObject({
       id,
       state: 'INITIALIZED',
@@ -80,10 +80,10 @@ describe('a new cluster', () => {
 
   test('has different passwords and PINs', async () => {
     const passwords = await Promise.all(
-      Object.values(USERS).map((user) => secrets.passwordOf(id, user)),
+      Object.values(USERS).map((user) => secrets.getPassword(id, user)),
     );
     const pins = await Promise.all(
-      (await facts.hsms()).map(async (hsm) => {
+      (await records.hsms()).map(async (hsm) => {
         const { soPin, userPin } = await secrets.pins(id, hsm.id);
         return [soPin.toString(), userPin.toString()];
       }),
@@ -97,37 +97,37 @@ describe('a new cluster', () => {
 describe('changes', () => {
   test('by two concurrent writers are both stored', async () => {
     const other = new ClusterRecords(store, id);
-    const [hsm] = await facts.hsms();
+    const [hsm] = await records.hsms();
     const hsmId = hsm?.id ?? expect.unreachable();
     const [first, second] = await Promise.all([
-      facts.changeHsm(hsmId, (record) => ({ ...record, intent: 'kill' })),
+      records.changeHsm(hsmId, (record) => ({ ...record, intent: 'kill' })),
       other.changeHsm(hsmId, (record) => ({ ...record, joined: true })),
     ]);
-    const [now] = await facts.hsms();
+    const [now] = await records.hsms();
     expect(now).toMatchObject({ intent: 'kill', joined: true });
     expect([first, second]).toContainEqual(now);
   });
 
   test('of membership raise the epoch, and lower the required copies for one HSM', async () => {
-    const { availability, epoch } = await facts.cluster();
-    const [first, second] = await facts.hsms();
-    const left = await facts.changeMembership({ leave: first?.id ?? expect.unreachable() });
+    const { availability, epoch } = await records.cluster();
+    const [first, second] = await records.hsms();
+    const left = await records.changeMembership({ leave: first?.id ?? expect.unreachable() });
     expect(left).toMatchObject({ availability, epoch: epoch + 1 });
-    expect(await facts.removed()).toEqual([first?.id]);
+    expect(await records.removed()).toEqual([first?.id]);
     const leave = second?.id ?? expect.unreachable();
-    const alone = await facts.changeMembership({ leave, alone: true });
+    const alone = await records.changeMembership({ leave, alone: true });
     expect(alone).toMatchObject({ availability: 1, epoch: epoch + 2 });
-    expect(await facts.cluster()).toEqual(alone);
-    await facts.forgetRemoved(leave);
-    expect(await facts.removed()).toEqual([first?.id]);
+    expect(await records.cluster()).toEqual(alone);
+    await records.forgetRemoved(leave);
+    expect(await records.removed()).toEqual([first?.id]);
   });
 
   test('by many concurrent writers are all stored', async () => {
     const raise = (): Promise<unknown> =>
-      facts.changeCluster((record) => ({ ...record, epoch: record.epoch + 1 }));
+      records.changeCluster((record) => ({ ...record, epoch: record.epoch + 1 }));
     const outcomes = await Promise.allSettled(Array.from({ length: 6 }, raise));
     const won = outcomes.filter(({ status }) => status === 'fulfilled').length;
-    expect((await facts.cluster()).epoch).toBe(1 + won);
+    expect((await records.cluster()).epoch).toBe(1 + won);
     expect(won).toBeGreaterThan(1);
   });
 
@@ -141,7 +141,7 @@ describe('changes', () => {
   });
 
   test('an invalid record is refused', async () => {
-    await store.commit({ compares: [], writes: [putOf(KEYSPACE.cluster(id), 'junk')] });
-    await expectCode(facts.cluster(), 'StoreCorrupt');
+    await store.commit({ compares: [], writes: [putOp(KEYSPACE.cluster(id), 'junk')] });
+    await expectCode(records.cluster(), 'StoreCorrupt');
   });
 });

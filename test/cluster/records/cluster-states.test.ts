@@ -4,7 +4,7 @@ import {
   STEP_TIMES_MS,
   dueAt,
   isBeingCreated,
-  messageOf,
+  getStateMessage,
   shownState,
 } from '../../../src/cluster/records/cluster-states.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
@@ -39,8 +39,8 @@ describe('the state of a cluster', () => {
   );
 
   test("has AWS's message for some states", () => {
-    expect(messageOf('DELETE_IN_PROGRESS')).toBe('The cluster is being deleted.');
-    expect(messageOf('ACTIVE')).toBeUndefined();
+    expect(getStateMessage('DELETE_IN_PROGRESS')).toBe('The cluster is being deleted.');
+    expect(getStateMessage('ACTIVE')).toBeUndefined();
   });
 });
 

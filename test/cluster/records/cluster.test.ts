@@ -11,8 +11,8 @@ import { encodeValue } from '../../../src/store/value.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
 
 /** Removes fields from a record, to imitate the first installations, which did not have them. */
-const without = (record: object, members: readonly string[]): object =>
-  Object.fromEntries(Object.entries(record).filter(([name]) => !members.includes(name)));
+const without = (record: object, fields: readonly string[]): object =>
+  Object.fromEntries(Object.entries(record).filter(([name]) => !fields.includes(name)));
 
 describe('the records of a cluster', () => {
   test('survive encoding and decoding', () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { HsmRecord } from '../../../src/cluster/records/cluster.js';
 import { describeCluster, type MemberView } from '../../../src/cluster/records/description.js';
 import type { ClusterId, HsmId, MaskingKeyId } from '../../../src/core/ids.js';
-import { parseStructure, planOf } from '../../../src/protocol/aws/parser.js';
+import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import { CLOUDHSM_RESPONSES } from '../../../src/protocol/aws/cloudhsm.js';
 import { clusterRecord, hsmRecord } from '../../support/cluster-record.js';
 
@@ -67,16 +67,18 @@ describe('a cluster', () => {
       TagList: [{ Key: 'team', Value: 'x' }],
       VpcId: 'vpc-50ae0636',
     });
-    const plan = planOf(CLOUDHSM_RESPONSES.DescribeClusters);
+    const plan = getPlan(CLOUDHSM_RESPONSES.DescribeClusters);
     expect(() => parseStructure(plan, { Clusters: [cluster] }, 'json')).not.toThrow();
   });
 
   test('has a permanent security group of its own', () => {
-    const groupOf = (id: string): string | undefined =>
+    const getSecurityGroup = (id: string): string | undefined =>
       describeCluster({ record: { ...RECORD, id: id as ClusterId }, members: [] }, [], NOW)
         .SecurityGroup;
-    expect(groupOf('cluster-aaaaaaaaaaa')).toBe(groupOf('cluster-aaaaaaaaaaa'));
-    expect(groupOf('cluster-aaaaaaaaaaa')).not.toBe(groupOf('cluster-bbbbbbbbbbb'));
+    expect(getSecurityGroup('cluster-aaaaaaaaaaa')).toBe(getSecurityGroup('cluster-aaaaaaaaaaa'));
+    expect(getSecurityGroup('cluster-aaaaaaaaaaa')).not.toBe(
+      getSecurityGroup('cluster-bbbbbbbbbbb'),
+    );
   });
 
   test('omits absent fields', () => {
@@ -88,7 +90,7 @@ describe('a cluster', () => {
 });
 
 describe('an HSM is', () => {
-  const stateOf = (one: MemberView): string | undefined =>
+  const getState = (one: MemberView): string | undefined =>
     describeCluster({ record: RECORD, members: [one] }, [], NOW).Hsms?.[0]?.State;
 
   test.each<[MemberView, string]>([
@@ -99,7 +101,7 @@ describe('an HSM is', () => {
     [member({ state: 'CATCHING_UP' }), 'DEGRADED'],
     [member({ state: 'CATCHING_UP', isNew: true }), 'CREATE_IN_PROGRESS'],
     [member({ state: 'KILLED' }), 'DEGRADED'],
-  ])('%#: %s', (one, state) => expect(stateOf(one)).toBe(state));
+  ])('%#: %s', (one, state) => expect(getState(one)).toBe(state));
 
   test('degraded, with the reason', () => {
     const { Hsms } = describeCluster(

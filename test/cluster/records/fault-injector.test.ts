@@ -28,42 +28,42 @@ function member(id: string, rules?: FaultRules): Member {
 describe('a fault can be added', () => {
   test('to an HSM', async () => {
     const [mine, other] = [new FaultRules(), new FaultRules()];
-    const desk = new FaultInjector(() => [member('hsm-a', mine), member('hsm-b', other)]);
-    await desk.add('hsm-a', rule('insert'));
+    const injector = new FaultInjector(() => [member('hsm-a', mine), member('hsm-b', other)]);
+    await injector.add('hsm-a', rule('insert'));
     expect(mine.list()).toMatchObject([rule('insert')]);
     expect(other.list()).toEqual([]);
-    expect(await desk.list()).toMatchObject([{ hsm: 'hsm-a', operation: 'insert' }]);
-    await desk.clear();
+    expect(await injector.list()).toMatchObject([{ hsm: 'hsm-a', operation: 'insert' }]);
+    await injector.clear();
     expect(mine.list()).toEqual([]);
   });
 
   test('to the next process', async () => {
-    const desk = new FaultInjector(() => []);
-    await desk.add('next', rule('join'));
-    expect(await desk.list()).toMatchObject([{ hsm: 'next', seen: 0 }]);
-    expect(desk.takeNext()).toEqual([rule('join')]);
-    expect(desk.takeNext()).toEqual([]);
-    expect(await desk.list()).toEqual([]);
-    await desk.add('next', rule('join'));
-    await desk.clear();
-    expect(desk.takeNext()).toEqual([]);
+    const injector = new FaultInjector(() => []);
+    await injector.add('next', rule('join'));
+    expect(await injector.list()).toMatchObject([{ hsm: 'next', seen: 0 }]);
+    expect(injector.takeNext()).toEqual([rule('join')]);
+    expect(injector.takeNext()).toEqual([]);
+    expect(await injector.list()).toEqual([]);
+    await injector.add('next', rule('join'));
+    await injector.clear();
+    expect(injector.takeNext()).toEqual([]);
   });
 
   test('to a step of the daemon', async () => {
-    const desk = new FaultInjector(() => []);
-    await desk.add('daemon', rule('create.made', { do: 'error', ckr: 'CKR_DEVICE_ERROR' }));
-    expect(await desk.list()).toMatchObject([{ hsm: 'daemon', operation: 'create.made' }]);
-    await desk.step('create.intended');
-    await expectCode(desk.step('create.made'), 'KeyspanRefused');
-    await desk.step('create.made');
-    await desk.add('daemon', rule('*', { do: 'delay', ms: 1 }));
-    await desk.clear();
-    expect(await desk.list()).toEqual([]);
+    const injector = new FaultInjector(() => []);
+    await injector.add('daemon', rule('create.made', { do: 'error', ckr: 'CKR_DEVICE_ERROR' }));
+    expect(await injector.list()).toMatchObject([{ hsm: 'daemon', operation: 'create.made' }]);
+    await injector.step('create.intended');
+    await expectCode(injector.step('create.made'), 'KeyspanRefused');
+    await injector.step('create.made');
+    await injector.add('daemon', rule('*', { do: 'delay', ms: 1 }));
+    await injector.clear();
+    expect(await injector.list()).toEqual([]);
   });
 });
 
 describe('the injector refuses', () => {
-  const desk = new FaultInjector(() => [member('hsm-a', new FaultRules())]);
+  const injector = new FaultInjector(() => [member('hsm-a', new FaultRules())]);
 
   test.each([
     ['an HSM that is not there', 'hsm-b', 'insert'],
@@ -71,32 +71,32 @@ describe('the injector refuses', () => {
     ['one that is a step of the daemon', 'hsm-a', 'create.made'],
     ['an operation that the next HSM will not have', 'next', 'dance'],
     ['a step that the daemon has not', 'daemon', 'insert'],
-  ])('%s', async (_, place, operation) => {
-    await expectCode(desk.add(place, rule(operation)), 'KeyspanUsage');
+  ])('%s', async (_, target, operation) => {
+    await expectCode(injector.add(target, rule(operation)), 'KeyspanUsage');
   });
 
-  test.each(['daemon', 'next'])('more faults than the limit for %s', async (place) => {
+  test.each(['daemon', 'next'])('more faults than the limit for %s', async (target) => {
     const full = new FaultInjector(() => []);
-    for (let count = 0; count < LIMITS.faults_max; count += 1) await full.add(place, rule('*'));
-    await expectCode(full.add(place, rule('*')), 'LimitExceededException');
+    for (let count = 0; count < LIMITS.faults_max; count += 1) await full.add(target, rule('*'));
+    await expectCode(full.add(target, rule('*')), 'LimitExceededException');
   });
 });
 
 test('all steps and operations can have faults', async () => {
-  const desk = new FaultInjector(() => []);
-  for (const step of [...STEPS, '*']) await desk.add('daemon', rule(step));
+  const injector = new FaultInjector(() => []);
+  for (const step of [...STEPS, '*']) await injector.add('daemon', rule(step));
   for (const operation of ['insert', 'join', 'data-key', '*'])
-    await desk.add('next', rule(operation));
-  expect(await desk.list()).toHaveLength(STEPS.length + 5);
+    await injector.add('next', rule(operation));
+  expect(await injector.list()).toHaveLength(STEPS.length + 5);
 });
 
 test('a list omits HSMs that do not respond', async () => {
   const rules = new FaultRules();
   const idle = { id: 'hsm-d', channel: undefined } as unknown as Member;
-  const desk = new FaultInjector(() => [member('hsm-c'), idle, member('hsm-a', rules)]);
-  await desk.add('hsm-a', rule('insert'));
-  expect(await desk.list()).toMatchObject([{ hsm: 'hsm-a' }]);
-  await expectCode(desk.add('hsm-c', rule('insert')), 'KeyspanConnection');
-  await desk.clear();
+  const injector = new FaultInjector(() => [member('hsm-c'), idle, member('hsm-a', rules)]);
+  await injector.add('hsm-a', rule('insert'));
+  expect(await injector.list()).toMatchObject([{ hsm: 'hsm-a' }]);
+  await expectCode(injector.add('hsm-c', rule('insert')), 'KeyspanConnection');
+  await injector.clear();
   expect(rules.list()).toEqual([]);
 });

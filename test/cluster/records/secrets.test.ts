@@ -19,12 +19,12 @@ test('secrets are encrypted in the store', async () => {
   await store.commit(
     joinParts(
       secrets.newPins(cluster, hsm),
-      secrets.newPasswordOf(cluster, 'admin'),
+      secrets.newUserPassword(cluster, 'admin'),
       secrets.newAuthority('clients', authority),
     ),
   );
   const { soPin, userPin } = await secrets.pins(cluster, hsm);
-  const password = await secrets.passwordOf(cluster, 'admin');
+  const password = await secrets.getPassword(cluster, 'admin');
   const opened = await secrets.authority('clients');
   expect(opened.certificate).toBe(authority.certificate);
   expect(Buffer.from(opened.privateKey)).toEqual(Buffer.from(authority.privateKey));
@@ -42,22 +42,22 @@ test('a secret is bound to its store key and installation', async () => {
   await using store = new MemoryStore();
   const secrets = new Secrets(store, newSealer());
   const cluster = newClusterId();
-  await store.commit(secrets.newPasswordOf(cluster, 'admin'));
+  await store.commit(secrets.newUserPassword(cluster, 'admin'));
   const sealed = (await store.get(KEYSPACE.userSecret(cluster, 'admin')))?.value;
   const key = KEYSPACE.userSecret(cluster, 'crypto_user');
   const writes = [{ op: 'put', key, value: sealed ?? new Uint8Array() }] as const;
   await store.commit({ compares: [], writes });
-  await expectCode(secrets.passwordOf(cluster, 'crypto_user'), 'StoreCorrupt');
-  await expectCode(new Secrets(store, newSealer()).passwordOf(cluster, 'admin'), 'StoreCorrupt');
-  await expectCode(secrets.passwordOf(cluster, 'nobody'), 'StoreCorrupt');
+  await expectCode(secrets.getPassword(cluster, 'crypto_user'), 'StoreCorrupt');
+  await expectCode(new Secrets(store, newSealer()).getPassword(cluster, 'admin'), 'StoreCorrupt');
+  await expectCode(secrets.getPassword(cluster, 'nobody'), 'StoreCorrupt');
 });
 
 test('a secret does not replace another', async () => {
   await using store = new MemoryStore();
   const secrets = new Secrets(store, newSealer());
   const cluster = newClusterId();
-  await store.commit(secrets.newPasswordOf(cluster, 'admin'));
-  await expectCode(store.commit(secrets.newPasswordOf(cluster, 'admin')), 'StoreConflict');
+  await store.commit(secrets.newUserPassword(cluster, 'admin'));
+  await expectCode(store.commit(secrets.newUserPassword(cluster, 'admin')), 'StoreConflict');
 });
 
 test('passwords use the whole alphabet and differ', () => {

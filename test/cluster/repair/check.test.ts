@@ -21,7 +21,7 @@ const NONE: Differences = {
 };
 const [k1, k2, k3] = [newHsmKeyId(), newHsmKeyId(), newHsmKeyId()];
 
-const ledgerOf = (states: Readonly<Record<string, State>>): ClusterInspection['ledger'] =>
+const buildLedger = (states: Readonly<Record<string, State>>): ClusterInspection['ledger'] =>
   new Map(
     Object.entries(states).map(([id, state]) => [
       id as HsmKeyId,
@@ -48,7 +48,7 @@ const away = (id: string): MemberInspection => ({
 
 describe('a check', () => {
   test('is clean without differences', () => {
-    const ledger = ledgerOf({ [k1]: 'live', [k2]: 'live' });
+    const ledger = buildLedger({ [k1]: 'live', [k2]: 'live' });
     const examined = [hsm('a', [k1, k2]), hsm('b', [k1, k2])];
     expect(summarize({ ledger, members: examined }, 2)).toMatchObject({
       clean: true,
@@ -65,7 +65,7 @@ describe('a check', () => {
   });
 
   test('counts keys on too few HSMs and on none', () => {
-    const ledger = ledgerOf({ [k1]: 'live', [k2]: 'live', [k3]: 'live' });
+    const ledger = buildLedger({ [k1]: 'live', [k2]: 'live', [k3]: 'live' });
     const examined = [hsm('a', [k1, k2]), hsm('b', [k1]), away('c')];
     const check = summarize({ ledger, members: examined }, 2);
     expect(check).toMatchObject({ clean: false, live: 3, scarce: 1, lost: 1 });
@@ -73,17 +73,17 @@ describe('a check', () => {
   });
 
   test('ignores absent HSMs', () => {
-    const ledger = ledgerOf({ [k1]: 'live' });
+    const ledger = buildLedger({ [k1]: 'live' });
     const examined = [hsm('a', [k1]), hsm('b', [k1]), away('c')];
     expect(summarize({ ledger, members: examined }, 2).clean).toBe(true);
     expect(summarize({ ledger, members: [hsm('a', [k1]), away('b')] }, 2).clean).toBe(false);
   });
 
   test('allows intents, but not deleted keys', () => {
-    const attempt = summarize({ ledger: ledgerOf({ [k1]: 'intent' }), members: [] }, 2);
+    const attempt = summarize({ ledger: buildLedger({ [k1]: 'intent' }), members: [] }, 2);
     expect(attempt).toMatchObject({ clean: true, live: 0, intents: 1, buried: 0 });
     for (const state of ['abandoned', 'tombstone'] as const) {
-      const buried = summarize({ ledger: ledgerOf({ [k1]: state }), members: [] }, 2);
+      const buried = summarize({ ledger: buildLedger({ [k1]: state }), members: [] }, 2);
       expect(buried).toMatchObject({ clean: false, buried: 1 });
     }
   });
@@ -91,7 +91,7 @@ describe('a check', () => {
   test.each(Object.keys(NONE) as (keyof Differences)[])(
     'is not clean with a copy in %s',
     (kind) => {
-      const ledger = ledgerOf({ [k1]: 'live' });
+      const ledger = buildLedger({ [k1]: 'live' });
       const examined = [hsm('a', [k1]), hsm('b', [k1]), hsm('c', [k1], { [kind]: [k2] })];
       const { clean, hsms } = summarize({ ledger, members: examined }, 2);
       expect(clean).toBe(false);
@@ -108,25 +108,25 @@ describe('two inspections', () => {
     summarize(commonDifferences(before, now), 2);
 
   test('keep the common differences', () => {
-    const ledger = ledgerOf({ [k1]: 'live', [k2]: 'tombstone' });
+    const ledger = buildLedger({ [k1]: 'live', [k2]: 'tombstone' });
     const examined = [hsm('a', [k1]), hsm('b', [], { missing: [k1], unknown: [k3] })];
-    const look = { ledger, members: examined };
-    const check = both(look, look);
+    const inspection = { ledger, members: examined };
+    const check = both(inspection, inspection);
     expect(check).toMatchObject({ clean: false, live: 1, buried: 1, scarce: 1 });
     expect(check.hsms[1]).toMatchObject({ held: 0, missing: 1, unknown: 1 });
   });
 
   test('ignore copies that were in transit in one of them', () => {
     const before = {
-      ledger: ledgerOf({ [k1]: 'live', [k3]: 'abandoned' }),
+      ledger: buildLedger({ [k1]: 'live', [k3]: 'abandoned' }),
       members: [hsm('a', [k1]), hsm('b', [], { missing: [k1] })],
     };
     const now = {
-      ledger: ledgerOf({ [k1]: 'live', [k2]: 'live', [k3]: 'abandoned' }),
+      ledger: buildLedger({ [k1]: 'live', [k2]: 'live', [k3]: 'abandoned' }),
       members: [hsm('a', [k1], { missing: [k2] }), hsm('b', [k1], { missing: [k2] })],
     };
     expect(
-      both(before, { ...now, ledger: ledgerOf({ [k1]: 'live', [k2]: 'live' }) }),
+      both(before, { ...now, ledger: buildLedger({ [k1]: 'live', [k2]: 'live' }) }),
     ).toMatchObject({
       clean: true,
       live: 2,
@@ -138,7 +138,7 @@ describe('two inspections', () => {
   });
 
   test('use the second result for an HSM that did not respond the first time', () => {
-    const ledger = ledgerOf({ [k1]: 'live' });
+    const ledger = buildLedger({ [k1]: 'live' });
     const before = { ledger, members: [away('a')] };
     const now = { ledger, members: [hsm('a', [], { missing: [k1] })] };
     expect(both(before, now)).toMatchObject({ clean: false, lost: 1 });
@@ -146,9 +146,9 @@ describe('two inspections', () => {
 });
 
 test('certificates and data are checked, but not counted as keys', () => {
-  const ledger = new Map(ledgerOf({ [k1]: 'live', [k2]: 'live' }));
+  const ledger = new Map(buildLedger({ [k1]: 'live', [k2]: 'live' }));
   const entry = ledger.get(k2);
   if (entry) ledger.set(k2, { ...entry, purpose: OBJECT_PURPOSE });
-  const look = { ledger, members: [hsm('a', [k1])] };
-  expect(summarize(look, 1)).toMatchObject({ live: 1, lost: 1, clean: false });
+  const inspection = { ledger, members: [hsm('a', [k1])] };
+  expect(summarize(inspection, 1)).toMatchObject({ live: 1, lost: 1, clean: false });
 });

@@ -6,7 +6,7 @@ import type { AdminAction, AdminResults, HsmStatus } from '../../../src/protocol
 import { eventually } from '../../support/daemon-fixture.js';
 import { useFaultScene, type FaultScene } from '../../support/fault-scene.js';
 import { FrameClient } from '../../support/hsm-host.js';
-import { isWhole, operate } from '../../support/stepped-fault.js';
+import { expectRecovered, operate } from '../../support/stepped-fault.js';
 import { expectCode } from '../../support/store-calls.js';
 
 let scene: FaultScene;
@@ -14,7 +14,7 @@ useFaultScene((made) => (scene = made), 5, { faults: true });
 
 const ask = <A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> =>
   operate(scene, action, params);
-const idsOf = (hsms: readonly HsmStatus[]): string[] => hsms.map(({ id }) => id).sort();
+const getIds = (hsms: readonly HsmStatus[]): string[] => hsms.map(({ id }) => id).sort();
 const directory = (id: string): string => join(scene.daemon.home.hsms, id);
 const last = async (): Promise<HsmStatus> =>
   (await scene.daemon.hsms()).at(-1) ?? expect.unreachable();
@@ -47,9 +47,9 @@ describe('an HSM joins', () => {
     expect(new Set(before.map(({ az }) => az.at(-1)))).toEqual(new Set(['a', 'b', 'c']));
     const added = await ask('HsmAdd');
     expect(added).toMatchObject({ state: 'ACTIVE', az: before[0]?.az });
-    expect(idsOf(before)).not.toContain(added.id);
+    expect(getIds(before)).not.toContain(added.id);
     expect(before.map(({ eniIp }) => eniIp)).not.toContain(added.eniIp);
-    await isWhole(scene);
+    await expectRecovered(scene);
   });
 
   test('in the zone that the operator chooses', async () => {
@@ -58,7 +58,7 @@ describe('an HSM joins', () => {
     for (const az of ['mars', `${region}z`, region, 'eu-west-1a']) {
       await expect(ask('HsmAdd', { az })).rejects.toMatchObject({ code: 'KeyspanUsage' });
     }
-    await isWhole(scene);
+    await expectRecovered(scene);
   });
 
   test('and every token gets the new epoch', async () => {
@@ -96,14 +96,14 @@ describe('an HSM leaves', () => {
     // the HSM is still a member: it and one other HSM are enough to create a key
     await keepOne();
     await ask('HsmStart', { id: away?.id });
-    await isWhole(scene);
+    await expectRecovered(scene);
   });
 
   test('even if it no longer responds', async () => {
     const added = await ask('HsmAdd');
     await ask('HsmPause', { id: added.id });
     await ask('HsmRemove', { id: added.id });
-    await isWhole(scene);
+    await expectRecovered(scene);
   });
 
   test('until only one is left, and then one copy of each key is enough', async () => {
@@ -118,12 +118,12 @@ describe('an HSM leaves', () => {
       const refused = ask(action, { id: stays?.id });
       await expect(refused).rejects.toMatchObject({ code: 'KeyspanRefused' });
     }
-    await isWhole(scene);
+    await expectRecovered(scene);
     await ask('HsmAdd');
     expect(await isChecked()).toBe(true);
     const { az } = await ask('HsmAdd');
     expect(az.at(-1)).toBe('c');
-    await isWhole(scene);
+    await expectRecovered(scene);
   });
 
   test('an unknown HSM is refused', async () => {
@@ -142,12 +142,12 @@ test('members survive a restart of the daemon', async () => {
   await scene.daemon.down();
   await scene.daemon.up({ faults: true });
   const after = await scene.daemon.allActive();
-  expect(idsOf(after)).toEqual(idsOf(before));
-  expect(idsOf(after)).toContain(id);
+  expect(getIds(after)).toEqual(getIds(before));
+  expect(getIds(after)).toContain(id);
   const places = (hsms: readonly HsmStatus[]): string[] =>
     hsms.map((hsm) => `${hsm.id} ${hsm.az} ${hsm.eniIp}`).sort();
   expect(places(after)).toEqual(places(before));
-  await isWhole(scene);
+  await expectRecovered(scene);
 });
 
 // these tests come last: a load leaves many keys behind, and each key slows down later joins
@@ -156,9 +156,9 @@ test('an HSM can leave under load, and its directory is deleted', async () => {
   await scene.survive('hsm remove', leaver, async () => {
     expect(await ask('HsmRemove', { id: leaver.id })).toEqual({ id: leaver.id });
   });
-  expect(idsOf(await scene.daemon.hsms())).not.toContain(leaver.id);
+  expect(getIds(await scene.daemon.hsms())).not.toContain(leaver.id);
   expect(existsSync(directory(leaver.id))).toBe(false);
-  await isWhole(scene);
+  await expectRecovered(scene);
 });
 
 describe('a new HSM on the same ENI', () => {
@@ -169,7 +169,7 @@ describe('a new HSM on the same ENI', () => {
    * Checks that connected clients keep working, and that new clients of the ENI are served by the
    * new HSM.
    */
-  async function takesOver(change: (old: HsmStatus) => Promise<HsmStatus>): Promise<void> {
+  async function expectTakeover(change: (old: HsmStatus) => Promise<HsmStatus>): Promise<void> {
     const old = await scene.hsm(1);
     const endpoint = await scene.daemon.endpoint(old.id);
     await using connected = await scene.daemon.client({ endpoints: [endpoint] });
@@ -181,21 +181,21 @@ describe('a new HSM on the same ENI', () => {
     expect(await scene.daemon.endpoint(fresh.id)).toBe(endpoint);
     const Plaintext = Buffer.from('again');
     expect((await connected.call('Encrypt', { KeyId, Plaintext })).hsm).toBeDefined();
-    await using anew = await scene.daemon.client({ endpoints: [endpoint] });
+    await using newClient = await scene.daemon.client({ endpoints: [endpoint] });
     // a busy HSM that missed heartbeats is skipped for a moment
     await expect
-      .poll(async () => (await anew.call('Encrypt', { KeyId, Plaintext })).hsm)
+      .poll(async () => (await newClient.call('Encrypt', { KeyId, Plaintext })).hsm)
       .toBe(fresh.id);
     expect(existsSync(directory(old.id))).toBe(false);
-    await isWhole(scene);
+    await expectRecovered(scene);
   }
 
   test('replaces one', async () => {
-    await takesOver(({ id }) => ask('HsmReplace', { id }));
+    await expectTakeover(({ id }) => ask('HsmReplace', { id }));
   });
 
   test('replaces one that was wiped under load', async () => {
-    await takesOver(async (old) => {
+    await expectTakeover(async (old) => {
       let fresh: HsmStatus | undefined;
       await scene.survive('hsm wipe', old, async () => {
         fresh = await ask('HsmWipe', { id: old.id });

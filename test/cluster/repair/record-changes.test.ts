@@ -39,11 +39,11 @@ const change = (key: HsmKeyId, what: RecordChange, who = owner): Promise<void> =
 
 async function login(username: string): Promise<ClusterSession> {
   const { cluster, secrets } = fixture;
-  return await cluster.login(username, await secrets.passwordOf(cluster.id, username));
+  return await cluster.login(username, await secrets.getPassword(cluster.id, username));
 }
 
 /** Tries the key on each HSM as the other user, and returns whether each HSM allowed it. */
-async function opensOn(key: HsmKeyId): Promise<boolean[]> {
+async function tryOnEachHsm(key: HsmKeyId): Promise<boolean[]> {
   return await Promise.all(
     fixture.cluster.members.map(async (one) => {
       const request = call(one);
@@ -66,7 +66,7 @@ const revisions = async (key: HsmKeyId): Promise<(number | undefined)[]> =>
     }),
   );
 
-async function whileAway(one: Member, work: () => Promise<void>): Promise<void> {
+async function whileStopped(one: Member, work: () => Promise<void>): Promise<void> {
   await fixture.cluster.setIntent(one.id, 'stop');
   await eventually(async () => one.supervisor.pid === undefined || undefined, 'its end');
   await work();
@@ -77,13 +77,13 @@ async function whileAway(one: Member, work: () => Promise<void>): Promise<void> 
 describe('a change of a record', () => {
   test('takes effect on every HSM before it is acknowledged', async () => {
     const key = await fixture.makeKeyEverywhere();
-    expect(await opensOn(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
     await change(key, { share: [FRIEND] });
     await fixture.clean();
-    expect(await opensOn(key)).toEqual([true, true, true]);
+    expect(await tryOnEachHsm(key)).toEqual([true, true, true]);
     await change(key, { unshare: [FRIEND] });
     // no need to wait: an HSM that does not have the change yet is not used for the key
-    expect(await opensOn(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
     await fixture.clean();
     expect(await revisions(key)).toEqual([3, 3, 3]);
   });
@@ -130,7 +130,7 @@ describe('a change of a record', () => {
     await change(key, { label: 'mine' });
     await fixture.clean();
     expect(await revisions(key)).toEqual([3, 3, 3]);
-    expect(await opensOn(key)).toEqual([true, true, true]);
+    expect(await tryOnEachHsm(key)).toEqual([true, true, true]);
   });
 
   test("is decided again after another daemon's change", async () => {
@@ -145,7 +145,7 @@ describe('a change of a record', () => {
     expect(outcome).toBe(true);
     await fixture.clean();
     expect(await revisions(key)).toEqual([3, 3, 3]);
-    expect(await opensOn(key)).toEqual([true, true, true]);
+    expect(await tryOnEachHsm(key)).toEqual([true, true, true]);
   });
 
   test('of a key that is not live is refused', async () => {
@@ -160,23 +160,23 @@ describe('an HSM that missed a change', () => {
   test('receives it before handling requests, even if no other HSM can provide it', async () => {
     const key = await fixture.makeKeyEverywhere();
     await change(key, { share: [FRIEND] });
-    await whileAway(member(0), async () => {
+    await whileStopped(member(0), async () => {
       await change(key, { unshare: [FRIEND] });
       // now only the ledger can provide the change
       for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'stop');
     });
-    expect(await opensOn(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
     expect((await revisions(key))[0]).toBe(3);
     for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'run');
     await fixture.clean();
   });
 
   /** Simulates the loss of the frames that notify this HSM of a changed record. */
-  function deafen(one: Member): () => void {
+  function dropRecordUpdates(one: Member): () => void {
     const ask = one.ask.bind(one);
-    const deaf = (...asked: Parameters<typeof ask>): unknown =>
+    const lossyAsk = (...asked: Parameters<typeof ask>): unknown =>
       asked[0] === 'record-apply' ? Promise.reject(new Error('lost')) : ask(...asked);
-    one.ask = deaf as typeof ask;
+    one.ask = lossyAsk as typeof ask;
     return () => void (one.ask = ask);
   }
 
@@ -184,11 +184,11 @@ describe('an HSM that missed a change', () => {
     const [other, key] = [await fixture.makeKeyEverywhere(), await fixture.makeKeyEverywhere()];
     await change(key, { share: [FRIEND] });
     await fixture.clean();
-    const hear = deafen(member(1));
+    const restoreUpdates = dropRecordUpdates(member(1));
     await change(key, { unshare: [FRIEND] });
     // going by its own record, this HSM would still allow the other user
     expect((await revisions(key))[1]).toBe(2);
-    expect(await opensOn(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
     const request = call(member(1));
     const input = { aad: NO_AAD, plaintext: DATA };
     const sealed = await fixture.cluster.vault.encrypt(key, input, request);
@@ -201,15 +201,15 @@ describe('an HSM that missed a change', () => {
     const check = await fixture.cluster.check(false);
     expect(check).toMatchObject({ clean: false, lost: 0, scarce: 0 });
     expect(check.hsms.map(({ superseded }) => superseded)).toEqual([0, 1, 0]);
-    hear();
+    restoreUpdates();
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
     expect(await revisions(key)).toEqual([3, 3, 3]);
   });
 
   test('receives it after the key is copied, even if the source HSM lacks it', async () => {
     let key: HsmKeyId | undefined;
-    const hear = [member(1), member(2)].map((other) => deafen(other));
-    await whileAway(member(0), async () => {
+    const restoreUpdates = [member(1), member(2)].map((other) => dropRecordUpdates(other));
+    await whileStopped(member(0), async () => {
       const prepared = await fixture.cluster.vault.createKey(SYMMETRIC, call());
       await fixture.store.commit(prepared.part);
       prepared.committed();
@@ -222,7 +222,7 @@ describe('an HSM that missed a change', () => {
       await pause(2 * LIMITS.repair_pause_ms);
     });
     expect(await revisions(key ?? expect.unreachable())).toEqual([2, 1, 1]);
-    for (const each of hear) each();
+    for (const each of restoreUpdates) each();
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
   });
 
@@ -266,7 +266,7 @@ test("an HSM's newer record replaces the ledger's", async () => {
       expect(hsms.map(({ ahead }) => ahead)).toEqual([1, 1, 1]);
     }
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
-    expect(await opensOn(key)).toEqual([false, false, false]);
+    expect(await tryOnEachHsm(key)).toEqual([false, false, false]);
     expect(fixture.cluster.ledger.get(key)?.revision).toBe(3);
   }
 });

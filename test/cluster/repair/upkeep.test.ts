@@ -33,7 +33,7 @@ const call = (entry?: Member): { requestId: string; deadline: number; entry?: Me
 });
 const member = (at: number): Member => members[at] ?? expect.unreachable();
 
-async function objectsOf({ id }: Member): Promise<Set<string>> {
+async function listObjectFiles({ id }: Member): Promise<Set<string>> {
   const tokens = join(fixture.home.hsms, id, 'tokens');
   const [token = ''] = readdirSync(tokens);
   const names = readdirSync(join(tokens, token)).filter((name) => name.endsWith('.object'));
@@ -42,9 +42,9 @@ async function objectsOf({ id }: Member): Promise<Set<string>> {
 
 /** Creates a key, and finds the file of its copy on one HSM. */
 async function keyWithFile(on: Member): Promise<{ key: HsmKeyId; file: string }> {
-  const before = await objectsOf(on);
+  const before = await listObjectFiles(on);
   const key = await fixture.makeKeyEverywhere();
-  const added = [...(await objectsOf(on))].filter((file) => !before.has(file));
+  const added = [...(await listObjectFiles(on))].filter((file) => !before.has(file));
   expect(added).toHaveLength(1);
   return { key, file: added[0] ?? '' };
 }
@@ -61,7 +61,7 @@ async function whileStopped(on: Member, work: () => void): Promise<void> {
 /**
  * Checks that this HSM encrypts with the key itself, and that another HSM can decrypt the result.
  */
-async function serves(on: Member, key: HsmKeyId): Promise<void> {
+async function expectKeyWorks(on: Member, key: HsmKeyId): Promise<void> {
   const request = call(on);
   const sealed = await fixture.cluster.vault.encrypt(key, input, request);
   expect((request as { servedBy?: string }).servedBy).toBe(on.id);
@@ -79,7 +79,7 @@ describe('a copy that was damaged while its HSM was stopped is replaced', () => 
     const { key, file } = await keyWithFile(member(0));
     await whileStopped(member(0), () => rmSync(file));
     await fixture.clean();
-    await serves(member(0), key);
+    await expectKeyWorks(member(0), key);
   });
 
   test('if its file was truncated', async () => {
@@ -87,7 +87,7 @@ describe('a copy that was damaged while its HSM was stopped is replaced', () => 
     const bytes = readFileSync(file);
     await whileStopped(member(1), () => writeFileSync(file, bytes.subarray(0, bytes.length / 2)));
     await fixture.clean();
-    await serves(member(1), key);
+    await expectKeyWorks(member(1), key);
     const torn = readdirSync(join(fixture.home.hsms, member(1).id, 'torn'));
     expect(torn.map((name) => file.endsWith(name))).toContain(true);
   });
@@ -96,7 +96,7 @@ describe('a copy that was damaged while its HSM was stopped is replaced', () => 
     const { key, file } = await keyWithFile(member(2));
     await whileStopped(member(2), () => changeValue(file));
     await fixture.clean();
-    await serves(member(2), key);
+    await expectKeyWorks(member(2), key);
   });
 });
 
@@ -120,7 +120,7 @@ test('an unknown copy is kept, reported and not used', async () => {
   const on = member(0);
   const keyId = newHsmKeyId();
   const deadline = deadlineIn(30_000);
-  const password = await fixture.secrets.passwordOf(fixture.cluster.id, USERS.kms);
+  const password = await fixture.secrets.getPassword(fixture.cluster.id, USERS.kms);
   const session = await fixture.cluster.login(USERS.kms, password);
   const fields = { keyId, kind: 'aes-256', label: 'stray' } as const;
   const made = await session.run('generate', fields, call(on));
@@ -157,7 +157,7 @@ test('an active HSM that lost a copy gets it again after an error', async () => 
   // another HSM handled the request, and the one that failed was reported
   expect((request as { servedBy?: string }).servedBy).not.toBe(on.id);
   await fixture.clean();
-  await serves(on, key);
+  await expectKeyWorks(on, key);
 });
 
 test('a requested repair copies missing keys', async () => {
@@ -168,7 +168,7 @@ test('a requested repair copies missing keys', async () => {
   expect(before.hsms.map(({ missing }) => missing)).toEqual([0, 0, 1]);
   const after = await fixture.cluster.check(true);
   expect(after).toMatchObject({ clean: true, live: before.live });
-  await serves(member(2), key);
+  await expectKeyWorks(member(2), key);
 });
 
 test('a deleted key is removed from every HSM and from the ledger', async () => {

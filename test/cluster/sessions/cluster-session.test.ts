@@ -18,7 +18,7 @@ import { expectCode } from '../../support/store-calls.js';
 /**
  * A fake HSM that responds as the test configures it, and records the requests that it receives.
  */
-class Peer {
+class FakeHsm {
   readonly member: Member;
   readonly asked: string[] = [];
   inflight = 0;
@@ -66,13 +66,13 @@ class Peer {
   }
 }
 
-let peers: [Peer, Peer, Peer];
+let peers: [FakeHsm, FakeHsm, FakeHsm];
 let session: ClusterSession;
 let reports: [HsmId, string][];
 let lacking: Map<HsmKeyId, Set<HsmId>>;
 
 beforeEach(async () => {
-  peers = [new Peer(), new Peer(), new Peer()];
+  peers = [new FakeHsm(), new FakeHsm(), new FakeHsm()];
   reports = [];
   lacking = new Map();
   session = new ClusterSession({
@@ -85,7 +85,7 @@ beforeEach(async () => {
   for (const { member, channel } of peers) await session.attach(member, channel);
 });
 
-const call = (entry?: Peer, timeoutMs = 10_000): Call => ({
+const call = (entry?: FakeHsm, timeoutMs = 10_000): Call => ({
   requestId: 'r',
   deadline: deadlineIn(timeoutMs),
   ...(entry ? { entry: entry.member.id } : {}),
@@ -144,7 +144,7 @@ describe('an operation runs', () => {
   });
 
   test('not on an HSM whose new channel has no login yet', async () => {
-    for (const peer of peers) peer.served = new Peer().channel;
+    for (const peer of peers) peer.served = new FakeHsm().channel;
     expect(session.size).toBe(0);
     await expectCode(run(call()), 'VaultUnavailable');
   });

@@ -30,7 +30,7 @@ const signer = new TokenSigner();
 beforeAll(async () => {
   fixture = await ClusterFixture.start(3);
   const { cluster, secrets } = fixture;
-  admin = await cluster.login(USERS.admin, await secrets.passwordOf(cluster.id, USERS.admin));
+  admin = await cluster.login(USERS.admin, await secrets.getPassword(cluster.id, USERS.admin));
 });
 afterAll(async () => {
   signer[Symbol.dispose]();
@@ -40,10 +40,10 @@ afterAll(async () => {
 const member = (at: number): Member => fixture.cluster.members[at] ?? expect.unreachable();
 const create = (name: string): Promise<void> =>
   createUser(admin, { ...crypto(name), password: OLD });
-const serves = (one: Member): Promise<true> =>
+const waitUntilActive = (one: Member): Promise<true> =>
   eventually(async () => (one.channel ? true : undefined), 'an HSM serves');
 
-async function want(intent: 'run' | 'stop', ...members: Member[]): Promise<void> {
+async function setIntents(intent: 'run' | 'stop', ...members: Member[]): Promise<void> {
   for (const { id } of members) await fixture.cluster.setIntent(id, intent);
   for (const one of members) {
     await eventually(
@@ -54,7 +54,7 @@ async function want(intent: 'run' | 'stop', ...members: Member[]): Promise<void>
 }
 
 /** Runs `work` while an HSM hangs, rather than being stopped on purpose. */
-async function withoutSign(one: Member, work: () => Promise<void>): Promise<void> {
+async function whileHung(one: Member, work: () => Promise<void>): Promise<void> {
   const { pid } = one.supervisor;
   signal(pid, 'SIGSTOP');
   await eventually(async () => (one.channel ? undefined : true), 'it is seen to hang');
@@ -137,22 +137,22 @@ test(
     for (const name of names) await create(name);
     const [away, ...others] = fixture.cluster.members;
     if (!away) return expect.unreachable();
-    await withoutSign(away, async () => {
+    await whileHung(away, async () => {
       for (const [at, { make }] of CHANGES.entries()) await make(names[at] ?? '');
       await create('late');
-      await want('stop', ...others);
+      await setIntents('stop', ...others);
     });
-    await serves(away);
+    await waitUntilActive(away);
     for (const [at, { holds }] of CHANGES.entries()) await holds(away, names[at] ?? '');
     await logIn(away, 'late', OLD);
-    await want('run', ...others);
+    await setIntents('run', ...others);
   },
 );
 
 test('an HSM that was down also receives quorum values', async () => {
   await createUser(admin, { username: 'second', role: 'admin', password: OLD });
-  await withoutSign(member(0), () => setQuorumValue(admin, { service: 'quorum', value: 2 }));
-  await serves(member(0));
+  await whileHung(member(0), () => setQuorumValue(admin, { service: 'quorum', value: 2 }));
+  await waitUntilActive(member(0));
   expect(await member(0).ask('quorum-values', {}, deadlineIn(30_000))).toMatchObject({ quorum: 2 });
 });
 
@@ -194,7 +194,7 @@ test("differences between the HSMs' decisions are left to the operator", async (
   const { channel } = one;
   if (!channel) return expect.unreachable();
   const { cluster, secrets } = fixture;
-  const password = await secrets.passwordOf(cluster.id, USERS.admin);
+  const password = await secrets.getPassword(cluster.id, USERS.admin);
   const line = await Member.login(channel, { username: USERS.admin, password }, deadlineIn(30_000));
   // delete the user on one HSM only, bypassing the cluster
   await channel.request({
@@ -219,8 +219,8 @@ test('logins with an old password do not lock the user on a returning HSM', asyn
     ),
   );
   await changePassword(admin, { ...crypto('grace'), password: NEW });
-  await want('stop', member(2));
-  await want('run', member(2));
+  await setIntents('stop', member(2));
+  await setIntents('run', member(2));
   await logIn(member(2), 'grace', NEW);
   for (const login of logins) fixture.cluster.logout(login);
 });

@@ -27,7 +27,7 @@ beforeAll(async () => {
   fixture = await ClusterFixture.start(2);
   mirror = await StateMirror.open(fixture.store);
   const { cluster, secrets } = fixture;
-  owner = await cluster.login(USERS.kms, await secrets.passwordOf(cluster.id, USERS.kms));
+  owner = await cluster.login(USERS.kms, await secrets.getPassword(cluster.id, USERS.kms));
 });
 afterAll(async () => {
   await mirror?.[Symbol.asyncDispose]();
@@ -56,7 +56,7 @@ async function restore(keys: ReadonlyMap<HsmKeyId, SavedKey>): Promise<void> {
     await fixture.store.commit(restoring.part(id));
     restoring.committed(id);
   }
-  await restoring.takeBackRecords(await live());
+  await restoring.revertRecords(await live());
 }
 
 test('copies are read once, while their entries are unchanged', async () => {
@@ -137,7 +137,7 @@ test('records are restored under a later revision, including those of deleted ke
 test('a key that is still live cannot be restored', async () => {
   const id = await fixture.makeKey();
   await expectCode(
-    fixture.cluster.ledger.createReturn(id, { epoch: 1, purpose: 'kms' }),
+    fixture.cluster.ledger.createRestoreIntent(id, { epoch: 1, purpose: 'kms' }),
     'StoreConflict',
   );
 });

@@ -56,8 +56,8 @@ describe('the documented verification', () => {
     ['manufacturer', 'ManufacturerHardwareCertificate', 'liquid_security_certificate.crt'],
   ])('leads from the HSM to the root of %s', (chain, intermediate, root) => {
     run(`cat <ID>_${intermediate}.crt ${root} > <ID>_${chain}_chain.crt`);
-    const said = run(`openssl verify -CAfile <ID>_${chain}_chain.crt <ID>_HsmCertificate.crt`);
-    expect(said).toBe(`${ID}_HsmCertificate.crt: OK\n`);
+    const output = run(`openssl verify -CAfile <ID>_${chain}_chain.crt <ID>_HsmCertificate.crt`);
+    expect(output).toBe(`${ID}_HsmCertificate.crt: OK\n`);
     const strict = '-x509_strict -CAfile';
     run(`openssl verify ${strict} <ID>_${chain}_chain.crt <ID>_HsmCertificate.crt`);
   });
@@ -79,8 +79,8 @@ describe('the documented verification', () => {
       'openssl x509 -req -days 3652 -in <ID>_ClusterCsr.csr -CA customerCA.crt ' +
         `-CAkey customerCA.key -passin pass:secret -CAcreateserial -out ${signed}`,
     );
-    const said = run(`openssl verify -purpose sslserver -CAfile customerCA.crt ${signed}`);
-    expect(said).toBe(`${ID}_CustomerHsmCertificate.crt: OK\n`);
+    const output = run(`openssl verify -purpose sslserver -CAfile customerCA.crt ${signed}`);
+    expect(output).toBe(`${ID}_CustomerHsmCertificate.crt: OK\n`);
     const claim = {
       signedCert: run(`cat ${signed}`),
       trustAnchor: run('cat customerCA.crt'),
@@ -99,9 +99,9 @@ describe('the documented verification', () => {
 
 describe('the CSR', () => {
   test("has an AWS HSM's subject and a valid signature", () => {
-    const said = run('openssl req -in <ID>_ClusterCsr.csr -noout -subject -nameopt compat');
+    const output = run('openssl req -in <ID>_ClusterCsr.csr -noout -subject -nameopt compat');
     const rest = `CN=HSM:${HSM}:PARTN:1, for FIPS mode`;
-    expect(said.trim()).toBe(`subject=/C=US/ST=CA/O=Cavium/OU=N3FIPS/L=SanJose/${rest}`);
+    expect(output.trim()).toBe(`subject=/C=US/ST=CA/O=Cavium/OU=N3FIPS/L=SanJose/${rest}`);
     const args = ['req', '-in', join(folder, `${ID}_ClusterCsr.csr`), '-noout', '-verify'];
     const { stdout, stderr, status } = spawnSync('openssl', args, { encoding: 'utf8' });
     expect(`${stdout}${stderr}`).toContain('self-signature verify OK');
@@ -127,8 +127,8 @@ describe('the hardware', () => {
   });
 
   test('of another installation did not certify this HSM', async () => {
-    const foreign = makeAuthority('Emulated hardware', makeAuthority('other root'));
-    writeFileSync(join(folder, 'foreign.crt'), `${foreign.certificate}${aws.certificate}`);
+    const otherHardware = makeAuthority('Emulated hardware', makeAuthority('other root'));
+    writeFileSync(join(folder, 'foreign.crt'), `${otherHardware.certificate}${aws.certificate}`);
     const line = 'openssl verify -CAfile foreign.crt <ID>_HsmCertificate.crt';
     expect(() => run(line)).toThrow(/Command failed/);
   });

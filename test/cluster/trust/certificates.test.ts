@@ -118,7 +118,7 @@ describe("a client's certificate", () => {
     const read = new X509Certificate(made.certificate);
     expect(read.subjectAltName).toContain('URI:');
     expect(text(made.certificate)).toContain(`URI:${principal}`);
-    expect(read.checkPrivateKey(keyOf(made))).toBe(true);
+    expect(read.checkPrivateKey(toKeyObject(made))).toBe(true);
     const days = (Date.parse(read.validTo) - Date.now()) / 86_400_000;
     expect(days).toBeGreaterThan(6.9);
     expect(days).toBeLessThan(7.1);
@@ -157,5 +157,5 @@ test('serial numbers are positive and well-formed', async () => {
   for (const serial of serials) expect(serial).toMatch(/^[0-9A-F]{10,40}$/);
 });
 
-const keyOf = ({ privateKey }: KeyAndCertificate): ReturnType<typeof createPrivateKey> =>
+const toKeyObject = ({ privateKey }: KeyAndCertificate): ReturnType<typeof createPrivateKey> =>
   createPrivateKey(privateKeyPem(privateKey));

@@ -109,8 +109,8 @@ describe('a chain', () => {
   beforeAll(() => {
     const extensions = [...CA, 'keyUsage=critical,keyCertSign,cRLSign'];
     chain.unshift(openssl.certify('c5', { extensions }));
-    for (const place of [4, 3, 2, 1]) {
-      chain.unshift(openssl.certify(`c${place}`, { extensions, issuer: `c${place + 1}` }));
+    for (const position of [4, 3, 2, 1]) {
+      chain.unshift(openssl.certify(`c${position}`, { extensions, issuer: `c${position + 1}` }));
     }
     bottom = openssl.certify('under c1', { ...cluster, issuer: 'c1' });
   });
@@ -296,14 +296,14 @@ describe('an input', () => {
 
   test.each(['signedCert', 'trustAnchor'] as const)(
     'that is not a certificate is refused: %s',
-    async (member) => {
-      const name = member === 'signedCert' ? 'SignedCert' : 'TrustAnchor';
+    async (field) => {
+      const name = field === 'signedCert' ? 'SignedCert' : 'TrustAnchor';
       const der = new X509Certificate(root).raw;
       const unreadable = `${name} is not an X.509 certificate that can be read.`;
       const none = `${name} holds no certificate in PEM form.`;
       const damaged = `${name} has a damaged PEM block.`;
       const half = block('CERTIFICATE', der.subarray(0, 100).toString('base64'));
-      for (const [text, sentence] of [
+      for (const [text, expectedMessage] of [
         ['', none],
         ['garbage', none],
         [der.toString('base64'), none],
@@ -315,7 +315,7 @@ describe('an input', () => {
         [openssl.openssl('req', '-in', 'root.csr'), `${name} holds a CERTIFICATE REQUEST. It`],
         [openssl.openssl('pkey', '-in', 'root.key') + root, `${name} holds a PRIVATE KEY. It`],
       ] as const) {
-        expect(await refusal({ [member]: text })).toContain(sentence);
+        expect(await refusal({ [field]: text })).toContain(expectedMessage);
       }
     },
   );

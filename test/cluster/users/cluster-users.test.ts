@@ -102,14 +102,14 @@ describe('activation', () => {
   beforeEach(() => activated.splice(0));
   const NEW = 'password-9';
 
-  interface Place {
+  interface TestMember {
     readonly id: TestHsm['id'];
     channel: Channel | undefined;
     readonly epoch: number;
     readonly hsm: TestHsm;
   }
 
-  async function newMember(preCrypto?: string): Promise<Place> {
+  async function newMember(preCrypto?: string): Promise<TestMember> {
     const hsm = await host.newHsm().start();
     const client = await hsm.connect();
     await host.foundOnly(hsm, client, preCrypto);
@@ -121,7 +121,7 @@ describe('activation', () => {
     return { id: hsm.id, channel, epoch: 1, hsm };
   }
 
-  function usersOf(members: readonly Place[]): {
+  function createClusterUsers(members: readonly TestMember[]): {
     users: ClusterUsers;
     record: { state: 'INITIALIZED' | 'ACTIVE'; sourceBackupId: null; certificate: string };
   } {
@@ -134,7 +134,7 @@ describe('activation', () => {
     };
     const users = new ClusterUsers({
       cluster: { id: host.cluster, record, members },
-      secrets: { passwordOf: async () => PASSWORDS.preCrypto },
+      secrets: { getPassword: async () => PASSWORDS.preCrypto },
       activated: async (id) => {
         activated.push(id);
         record.state = 'ACTIVE';
@@ -143,22 +143,22 @@ describe('activation', () => {
     return { users, record };
   }
 
-  async function logIn({ channel }: Place, password: string): Promise<number> {
+  async function logIn({ channel }: TestMember, password: string): Promise<number> {
     if (!channel) throw new Error('it has no channel');
     const admin = { username: 'admin', password };
     return (await Member.login(channel, admin, deadlineIn(LIMITS.request_timeout_ms))).session;
   }
 
-  const adminOf = async (users: ClusterUsers): Promise<ListedUser | undefined> =>
+  const findAdmin = async (users: ClusterUsers): Promise<ListedUser | undefined> =>
     (await users.userList()).find(({ username }) => username === 'admin');
 
   test("sets the admin's password on every HSM, once", async () => {
     const members = [await newMember(), await newMember()];
-    const { users } = usersOf(members);
-    expect(await adminOf(users)).toMatchObject({ role: 'unactivated-admin', locked: 'false' });
+    const { users } = createClusterUsers(members);
+    expect(await findAdmin(users)).toMatchObject({ role: 'unactivated-admin', locked: 'false' });
     await users.activate(NEW);
     expect(activated).toEqual([host.cluster]);
-    expect(await adminOf(users)).toMatchObject({ role: 'admin', 'cluster-coverage': 'full' });
+    expect(await findAdmin(users)).toMatchObject({ role: 'admin', 'cluster-coverage': 'full' });
     for (const member of members) {
       expect(await logIn(member, NEW)).toBeGreaterThan(0);
       await expect(logIn(member, PASSWORDS.preCrypto)).rejects.toEqual(
@@ -175,21 +175,24 @@ describe('activation', () => {
 
   test('needs the same password for an HSM that was absent', async () => {
     const [one, other] = [await newMember(), await newMember()];
-    const { users } = usersOf([one, other]);
+    const { users } = createClusterUsers([one, other]);
     const { channel } = other;
     other.channel = undefined;
     await users.activate(NEW);
     other.channel = channel;
-    expect(await adminOf(users)).toMatchObject({ role: 'inconsistent' });
+    expect(await findAdmin(users)).toMatchObject({ role: 'inconsistent' });
     await expect(users.activate('password-10')).rejects.toEqual(refused('KeyspanRefused'));
-    expect(await adminOf(users)).toMatchObject({ role: 'inconsistent' });
+    expect(await findAdmin(users)).toMatchObject({ role: 'inconsistent' });
     await users.activate(NEW);
-    expect(await adminOf(users)).toMatchObject({ role: 'admin', locked: 'false' });
+    expect(await findAdmin(users)).toMatchObject({ role: 'admin', locked: 'false' });
     expect(await logIn(other, NEW)).toBeGreaterThan(0);
   });
 
   test('that fails on one HSM is reported and not complete', async () => {
-    const { users } = usersOf([await newMember(), await newMember('another-random-password')]);
+    const { users } = createClusterUsers([
+      await newMember(),
+      await newMember('another-random-password'),
+    ]);
     await expect(users.activate(NEW)).rejects.toEqual(
       refused(
         'KeyspanRefused',
@@ -197,11 +200,11 @@ describe('activation', () => {
       ),
     );
     expect(activated).toEqual([]);
-    expect(await adminOf(users)).toMatchObject({ role: 'inconsistent' });
+    expect(await findAdmin(users)).toMatchObject({ role: 'inconsistent' });
   });
 
   test('that was not stored can be repeated', async () => {
-    const { users, record } = usersOf([await newMember()]);
+    const { users, record } = createClusterUsers([await newMember()]);
     await users.activate(NEW);
     record.state = 'INITIALIZED';
     await expect(users.activate('password-10')).rejects.toEqual(refused('KeyspanRefused'));
@@ -211,16 +214,16 @@ describe('activation', () => {
 
   test('users are listed from each active HSM, with locks', async () => {
     const members = [await newMember(), await newMember()];
-    const [one, other] = members as [Place, Place];
-    const { users } = usersOf(members);
+    const [one, other] = members as [TestMember, TestMember];
+    const { users } = createClusterUsers(members);
     await users.activate(NEW);
     for (let time = 0; time < LIMITS.hsm_login_failures_max; time += 1) {
       await expect(logIn(other, 'wrong')).rejects.toEqual(refused('HsmCredentialsRefused'));
     }
-    expect(await adminOf(users)).toMatchObject({ role: 'admin', locked: 'inconsistent' });
+    expect(await findAdmin(users)).toMatchObject({ role: 'admin', locked: 'inconsistent' });
     await other.hsm.kill();
     // the HSM's exit may not have been noticed yet
-    expect(await adminOf(users)).toMatchObject({ locked: 'false', 'cluster-coverage': 'full' });
+    expect(await findAdmin(users)).toMatchObject({ locked: 'false', 'cluster-coverage': 'full' });
     expect((await users.hsmInfo()).map((hsm) => hsm['hsm-id'])).toEqual([one.id]);
     await one.hsm.kill();
     await expect(users.userList()).rejects.toEqual(refused('KeyspanConnection'));
@@ -231,7 +234,7 @@ describe('activation', () => {
   });
 
   test('a user must have the given role', async () => {
-    const { users } = usersOf([await newMember()]);
+    const { users } = createClusterUsers([await newMember()]);
     await expect(users.expect('admin', 'admin')).rejects.toEqual(refused('HsmCredentialsRefused'));
     await users.activate(NEW);
     await users.expect('ADMIN', 'admin');

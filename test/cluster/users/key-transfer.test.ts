@@ -42,7 +42,7 @@ const end = async (cluster: RunningCluster, name = 'alice'): Promise<ClusterLogi
 beforeAll(async () => {
   fixture = await PartsFixture.start(['--hsms', '2']);
   const { own } = fixture;
-  const password = await fixture.secrets.passwordOf(own.id, USERS.admin);
+  const password = await fixture.secrets.getPassword(own.id, USERS.admin);
   const admin = await own.login(USERS.admin, password);
   for (const name of ['alice', 'bob']) await createUser(admin, user(name));
   const alice = { cluster: own, session: await own.login('alice', user('alice').password) };
@@ -56,7 +56,7 @@ beforeAll(async () => {
     },
     newCall(),
   );
-  relative = await fixture.relative();
+  relative = await fixture.cloneOwnCluster();
   await createUser(admin, user('carol'));
   [from, to] = await Promise.all([end(own), end(relative)]);
 });
@@ -81,7 +81,7 @@ async function newPair(
   return privateKey;
 }
 
-const referenceOf = ({ described }: KeyView): string => described['key-reference'];
+const getReference = ({ described }: KeyView): string => described['key-reference'];
 const sign = async (
   { cluster, session }: ClusterLogin,
   reference: string,
@@ -99,17 +99,17 @@ const sign = async (
 
 test('a cluster from a backup has keys of all kinds', async () => {
   for (const [kind, key] of before) {
-    const there = await to.cluster.keys.describe(to.session, referenceOf(key));
+    const there = await to.cluster.keys.describe(to.session, getReference(key));
     expect(there.described).toEqual(key.described);
     const mechanism = MECHANISMS[kind as keyof typeof MECHANISMS];
     const signatures = [
-      await sign(from, referenceOf(key), mechanism),
-      await sign(to, referenceOf(key), mechanism),
+      await sign(from, getReference(key), mechanism),
+      await sign(to, getReference(key), mechanism),
     ];
     // these mechanisms produce deterministic signatures
     if (kind !== 'ec') expect(signatures[0]).toEqual(signatures[1]);
   }
-  const there = await to.cluster.keys.describe(to.session, referenceOf(secret));
+  const there = await to.cluster.keys.describe(to.session, getReference(secret));
   expect(there.described).toEqual(secret.described);
 });
 
@@ -117,45 +117,45 @@ describe('a key of a related cluster', () => {
   test('is copied with its id, attributes and users', async () => {
     const key = await newPair(from, SPECS.ec, ['bob']);
     const change = { set: { name: 'derive', value: true } } as const;
-    await from.cluster.keys.change(from.session, referenceOf(key), { change }, newCall());
-    const there = await replicateKey(from, to, referenceOf(key), newCall());
-    const here = await from.cluster.keys.describe(from.session, referenceOf(key));
+    await from.cluster.keys.change(from.session, getReference(key), { change }, newCall());
+    const there = await replicateKey(from, to, getReference(key), newCall());
+    const here = await from.cluster.keys.describe(from.session, getReference(key));
     expect(there.described).toEqual(here.described);
     expect(there.described.attributes['derive']).toBe(true);
-    expect(await sign(to, referenceOf(key))).toHaveLength(64);
-    expect(await sign(await end(relative, 'bob'), referenceOf(key))).toHaveLength(64);
+    expect(await sign(to, getReference(key))).toHaveLength(64);
+    expect(await sign(await end(relative, 'bob'), getReference(key))).toHaveLength(64);
     // repeating the copy is not an error
-    expect((await replicateKey(from, to, referenceOf(key), newCall())).id).toBe(key.id);
+    expect((await replicateKey(from, to, getReference(key), newCall())).id).toBe(key.id);
     expect(await relative.check(false)).toMatchObject({ clean: true, lost: 0, scarce: 0 });
   });
 
   test('has a reference that this cluster never allocates', async () => {
     const [one, other] = [await newPair(from), await newPair(to)];
-    expect(referenceOf(one).slice(0, 8)).toBe('0x000000');
-    expect(referenceOf(other).slice(0, 8)).not.toBe('0x000000');
+    expect(getReference(one).slice(0, 8)).toBe('0x000000');
+    expect(getReference(other).slice(0, 8)).not.toBe('0x000000');
   });
 
   test('is refused if it was changed since the last copy', async () => {
     const key = await newPair(from);
-    await replicateKey(from, to, referenceOf(key), newCall());
+    await replicateKey(from, to, getReference(key), newCall());
     await to.cluster.keys.change(
       to.session,
-      referenceOf(key),
+      getReference(key),
       { change: { label: 'changed' } },
       newCall(),
     );
-    await expect(replicateKey(from, to, referenceOf(key), newCall())).rejects.toMatchObject({
+    await expect(replicateKey(from, to, getReference(key), newCall())).rejects.toMatchObject({
       message: 'Key replicate failed on 2 of 2 connections',
     });
   });
 
   test('is refused if it was deleted in the destination', async () => {
     const key = await newPair(from);
-    await replicateKey(from, to, referenceOf(key), newCall());
+    await replicateKey(from, to, getReference(key), newCall());
     // while a member is down, the key's tombstone stays in the ledger
     await relative.setIntent(relative.members[0]?.id ?? '', 'stop');
-    await to.cluster.keys.delete(to.session, referenceOf(key), newCall());
-    await expect(replicateKey(from, to, referenceOf(key), newCall())).rejects.toMatchObject({
+    await to.cluster.keys.delete(to.session, getReference(key), newCall());
+    await expect(replicateKey(from, to, getReference(key), newCall())).rejects.toMatchObject({
       code: expect.stringMatching(/^(KeyspanRefused|VaultNotDurable)$/),
     });
     await relative.setIntent(relative.members[0]?.id ?? '', 'run');
@@ -164,12 +164,12 @@ describe('a key of a related cluster', () => {
 
   test('can be copied only by its owner, if its users exist', async () => {
     const shared = await newPair(from, SPECS.ec, ['carol']);
-    await expect(replicateKey(from, to, referenceOf(shared), newCall())).rejects.toMatchObject({
+    await expect(replicateKey(from, to, getReference(shared), newCall())).rejects.toMatchObject({
       message: 'Specified user does not exist',
     });
     const key = await newPair(from);
     const bob = { cluster: from.cluster, session: (await end(fixture.own, 'bob')).session };
-    await expect(replicateKey(bob, to, referenceOf(key), newCall())).rejects.toMatchObject({
+    await expect(replicateKey(bob, to, getReference(key), newCall())).rejects.toMatchObject({
       code: 'HsmKeyNotFound',
     });
   });
@@ -182,7 +182,7 @@ describe('a key of a related cluster', () => {
       cluster: { keys: relative.keys, record: { ...record, family: null } },
     };
     const other = stranger as unknown as ClusterLogin;
-    await expect(replicateKey(from, other, referenceOf(key), newCall())).rejects.toMatchObject({
+    await expect(replicateKey(from, other, getReference(key), newCall())).rejects.toMatchObject({
       message: 'The clusters do not share a backup history',
     });
     expect(relative.keys).toBeInstanceOf(UserKeys);

@@ -65,7 +65,7 @@ test('tokens for a key are counted on the HSM with the fewest', () => {
 test('an approval that one HSM used is deleted on the others', async () => {
   await using fixture = await ClusterFixture.start(2);
   const { cluster, secrets } = fixture;
-  const password = await secrets.passwordOf(cluster.id, USERS.admin);
+  const password = await secrets.getPassword(cluster.id, USERS.admin);
   const session = await cluster.login(USERS.admin, password);
   const tokens = await newTokens(session, { service: 'user' });
   await newTokens(session, { service: 'cluster' });

@@ -12,7 +12,7 @@ import { refused } from '../../support/refusal.js';
  * Creates a fake session with one HSM per argument. Each HSM fails with the given code, or succeeds
  * if it is undefined.
  */
-function sessionOf(...answers: readonly (ErrorCode | undefined)[]): UserSession & {
+function fakeSession(...answers: readonly (ErrorCode | undefined)[]): UserSession & {
   readonly passwords: string[];
   readonly asked: string[];
 } {
@@ -45,14 +45,14 @@ const failed = (what: string, count: string): unknown =>
 
 describe('a change of users', () => {
   test('succeeds if each HSM applied it or already had it', async () => {
-    await createUser(sessionOf(undefined, undefined), user);
-    await createUser(sessionOf('HsmAlreadyExists', undefined), user);
-    await deleteUser(sessionOf('HsmUserNotFound', undefined), user);
-    await changePassword(sessionOf(undefined, 'HsmUserNotFound'), user);
+    await createUser(fakeSession(undefined, undefined), user);
+    await createUser(fakeSession('HsmAlreadyExists', undefined), user);
+    await deleteUser(fakeSession('HsmUserNotFound', undefined), user);
+    await changePassword(fakeSession(undefined, 'HsmUserNotFound'), user);
   });
 
   test("fails with the HSMs' error if all agree", async () => {
-    const all = (code: ErrorCode): UserSession => sessionOf(code, code);
+    const all = (code: ErrorCode): UserSession => fakeSession(code, code);
     await expect(createUser(all('HsmAlreadyExists'), user)).rejects.toEqual(
       refused('HsmAlreadyExists'),
     );
@@ -66,41 +66,41 @@ describe('a change of users', () => {
 
   test('fails with the number of failed HSMs', async () => {
     const lost = 'KeyspanConnection';
-    const creates = createUser(sessionOf(undefined, lost, 'HsmAlreadyExists'), user);
+    const creates = createUser(fakeSession(undefined, lost, 'HsmAlreadyExists'), user);
     await expect(creates).rejects.toEqual(failed('User create', '1 of 3'));
-    const deletes = deleteUser(sessionOf(lost, 'HsmDeviceError'), user);
+    const deletes = deleteUser(fakeSession(lost, 'HsmDeviceError'), user);
     await expect(deletes).rejects.toEqual(failed('User delete', '2 of 2'));
   });
 
   test('deletes unused tokens of its approval', async () => {
     const approved = { ...user, approval: { data: Buffer.alloc(245), signatures: [] } };
-    const whole = sessionOf(undefined, undefined);
+    const whole = fakeSession(undefined, undefined);
     await createUser(whole, approved);
     expect(whole.asked).toEqual(['user-create']);
-    const idle = sessionOf('HsmAlreadyExists', undefined);
+    const idle = fakeSession('HsmAlreadyExists', undefined);
     await createUser(idle, approved);
     expect(idle.asked).toEqual(['user-create', 'token-delete']);
-    const unasked = sessionOf('HsmAlreadyExists', undefined);
+    const unasked = fakeSession('HsmAlreadyExists', undefined);
     await createUser(unasked, user);
     expect(unasked.asked).toEqual(['user-create']);
   });
 
   test('needs an active HSM', async () => {
-    await expect(createUser(sessionOf(), user)).rejects.toEqual(refused('VaultUnavailable'));
+    await expect(createUser(fakeSession(), user)).rejects.toEqual(refused('VaultUnavailable'));
   });
 });
 
 test("a session uses its user's new password, even after a partial change", async () => {
-  const session = sessionOf(undefined, undefined);
+  const session = fakeSession(undefined, undefined);
   await changePassword(session, own);
   expect(session.passwords).toEqual([own.password]);
-  const half = sessionOf(undefined, 'KeyspanConnection');
+  const half = fakeSession(undefined, 'KeyspanConnection');
   await expect(changePassword(half, own)).rejects.toEqual(failed('User change-password', '1 of 2'));
   expect(half.passwords).toEqual([own.password]);
-  const none = sessionOf('HsmRoleRefused');
+  const none = fakeSession('HsmRoleRefused');
   await expect(changePassword(none, own)).rejects.toEqual(refused('HsmRoleRefused'));
   expect(none.passwords).toEqual([]);
-  const others = sessionOf(undefined);
+  const others = fakeSession(undefined);
   await changePassword(others, user);
   expect(others.passwords).toEqual([]);
 });

@@ -34,7 +34,7 @@ const contents = new Map<HsmKeyId, Buffer>();
 beforeAll(async () => {
   fixture = await PartsFixture.start(['--hsms', '3', '--faults']);
   const { own } = fixture;
-  admin = await own.login(USERS.admin, await fixture.secrets.passwordOf(own.id, USERS.admin));
+  admin = await own.login(USERS.admin, await fixture.secrets.getPassword(own.id, USERS.admin));
   for (const username of ['alice', 'bob']) {
     await createUser(admin, { username, role: 'crypto-user', password: PASSWORD });
   }
@@ -70,18 +70,18 @@ async function find(
   const page = { ids, limit: LIMITS.p11_object_page_max };
   return (await cluster.objects.find(session, page, newCall())).objects;
 }
-const idsOf = async (session: ClusterSession): Promise<readonly string[]> =>
+const findIds = async (session: ClusterSession): Promise<readonly string[]> =>
   (await find(session)).map(({ id }) => id);
 
 /** Checks that every HSM returns the right value for every object that these tests created. */
-async function allHave(cluster: RunningCluster, session: ClusterSession): Promise<void> {
+async function expectOnAllHsms(cluster: RunningCluster, session: ClusterSession): Promise<void> {
   for (const [keyId, value] of contents) {
-    const told = await session.runOnEach('object-reveal', { keyId });
-    expect(told).toHaveLength(cluster.members.length);
-    const values = told.map((one) => one.status === 'fulfilled' && one.value.value);
+    const responses = await session.runOnEach('object-reveal', { keyId });
+    expect(responses).toHaveLength(cluster.members.length);
+    const values = responses.map((one) => one.status === 'fulfilled' && one.value.value);
     // use Buffer.equals: comparing thousands of bytes one by one would take longer than the rest of
     // the test
-    expect(values.map((one) => one && value.equals(one))).toEqual(told.map(() => true));
+    expect(values.map((one) => one && value.equals(one))).toEqual(responses.map(() => true));
   }
 }
 
@@ -92,7 +92,7 @@ describe('a new object', () => {
     const certificate = await create({ kind: 'certificate', value: randomBytes(1_500) });
     await create({ kind: 'data', value: randomBytes(LIMITS.p11_object_max_bytes) });
     await create({ kind: 'data', value: Buffer.alloc(0) });
-    await allHave(fixture.own, alice);
+    await expectOnAllHsms(fixture.own, alice);
     const [found] = await find(alice, [certificate]);
     expect(found).toMatchObject({ owner: 'alice', object: { class: 'certificate' } });
     const keys = { filter: { attributes: {} }, limit: 100 };
@@ -173,9 +173,9 @@ describe('what a login finds', () => {
     const shared = await create({ kind: 'data', value: Buffer.from('shared') });
     const change = { share: ['bob'] };
     await fixture.own.objects.change(alice, shared, { change }, newCall());
-    expect([...(await idsOf(bob))].sort()).toEqual([open, shared].sort());
-    expect(await idsOf(admin)).toEqual([open]);
-    expect(await idsOf(alice)).toHaveLength(contents.size);
+    expect([...(await findIds(bob))].sort()).toEqual([open, shared].sort());
+    expect(await findIds(admin)).toEqual([open]);
+    expect(await findIds(alice)).toHaveLength(contents.size);
     const { objects } = fixture.own;
     const text = async (who: ClusterSession): Promise<string> =>
       Buffer.from(await objects.reveal(who, open, newCall())).toString();
@@ -205,7 +205,7 @@ describe('what a login finds', () => {
     const made = await Promise.all(
       Array.from({ length: 6 }, () => create({ kind: 'data', value }, { isSession: true })),
     );
-    expect(await idsOf(alice)).toEqual(expect.arrayContaining(made));
+    expect(await findIds(alice)).toEqual(expect.arrayContaining(made));
     expect((await find(alice, made)).map(({ id }) => id).sort()).toEqual([...made].sort());
     const other = await fixture.own.login('alice', PASSWORD);
     expect(await find(other, made)).toEqual([]);
@@ -230,18 +230,18 @@ describe('a copy', () => {
     contents.set(back, value);
     expect(Buffer.from(await objects.reveal(alice, back, newCall()))).toEqual(value);
     await objects.delete(alice, twin, newCall());
-    await allHave(fixture.own, alice);
+    await expectOnAllHsms(fixture.own, alice);
   });
 });
 
 describe('a listener', () => {
   test('is called after a key became live, changed or was deleted', async () => {
     const { objects } = fixture.own;
-    const heard: { id: HsmKeyId; facts: Promise<readonly KeyInfo[]> }[] = [];
-    const end = objects.onChange((id) => heard.push({ id, facts: find(alice, [id]) }));
+    const heard: { id: HsmKeyId; info: Promise<readonly KeyInfo[]> }[] = [];
+    const end = objects.onChange((id) => heard.push({ id, info: find(alice, [id]) }));
     const id = await create({ kind: 'data', value: Buffer.from('x') });
     const labels = async (): Promise<unknown[]> =>
-      await Promise.all(heard.map(async ({ facts }) => (await facts)[0]?.label));
+      await Promise.all(heard.map(async ({ info }) => (await info)[0]?.label));
     expect(new Set(heard.map((one) => one.id))).toEqual(new Set([id]));
     expect(new Set(await labels())).toEqual(new Set(['object']));
     heard.splice(0);
@@ -286,7 +286,7 @@ describe('an HSM', () => {
       await fixture.serving(own, 3);
     }
     await eventually(async () => ((await own.check(false)).clean ? true : undefined), 'clean');
-    await allHave(own, alice);
+    await expectOnAllHsms(own, alice);
   });
 
   test('that is killed while it creates one does not block the others', async () => {
@@ -306,7 +306,7 @@ describe('an HSM', () => {
       await fixture.serving(own, 3);
     }
     await eventually(async () => ((await own.check(false)).clean ? true : undefined), 'clean');
-    await allHave(own, alice);
+    await expectOnAllHsms(own, alice);
   });
 
   test('that lost one gets it again', async () => {
@@ -319,7 +319,7 @@ describe('an HSM', () => {
     }
     expect((await own.check(true)).lost).toBe(0);
     await eventually(async () => ((await own.check(false)).clean ? true : undefined), 'clean');
-    await allHave(own, alice);
+    await expectOnAllHsms(own, alice);
   });
 
   test('that joins gets them', async () => {
@@ -327,7 +327,7 @@ describe('an HSM', () => {
     await fixture.parts.control.createHsm(own, `${REGION}a`);
     await fixture.serving(own, 4);
     await eventually(async () => (alice.size === 4 ? true : undefined), 'a login there');
-    await allHave(own, alice);
+    await expectOnAllHsms(own, alice);
   });
 });
 
@@ -339,24 +339,24 @@ test('all objects survive a restart', async () => {
   await fixture.serving(own, 4);
   [alice, bob] = await Promise.all([own.login('alice', PASSWORD), own.login('bob', PASSWORD)]);
   expect(await find(alice)).toEqual(before);
-  await allHave(own, alice);
+  await expectOnAllHsms(own, alice);
   const heard: HsmKeyId[] = [];
   own.objects.onChange((id) => heard.push(id));
   const [id] = [...contents.keys()] as [HsmKeyId];
   await own.objects.change(alice, id, { change: { share: ['bob'] } }, newCall());
   expect(heard).toEqual([id]);
-  expect(await idsOf(bob)).toContain(id);
+  expect(await findIds(bob)).toContain(id);
 });
 
 describe('a backup', () => {
   test('with more than one frame of objects can be restored', async () => {
     const most = LIMITS.p11_object_max_bytes;
     for (let at = 0; at < 40; at += 1) await create({ kind: 'data', value: randomBytes(most) });
-    const relative = await fixture.relative();
+    const relative = await fixture.cloneOwnCluster();
     const session = await relative.login('alice', PASSWORD);
-    await allHave(relative, session);
-    const digests = (facts: readonly KeyInfo[]): string[] =>
-      facts.map((one) => createHash('sha256').update(JSON.stringify(one)).digest('hex'));
+    await expectOnAllHsms(relative, session);
+    const digests = (info: readonly KeyInfo[]): string[] =>
+      info.map((one) => createHash('sha256').update(JSON.stringify(one)).digest('hex'));
     const [here, there] = [await find(alice), await find(session, undefined, relative)];
     expect(digests(there)).toEqual(digests(here));
   });

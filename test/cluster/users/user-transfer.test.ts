@@ -30,12 +30,12 @@ type Handlers = {
 let handlers: Handlers;
 let relative: RunningCluster;
 let [source, target] = ['', ''];
-const told: unknown[] = [];
+const events: unknown[] = [];
 const signer = new TokenSigner();
 const alice = { username: 'alice', role: 'crypto-user' } as const;
 
 async function admin(cluster: RunningCluster): Promise<string> {
-  const password = await fixture.secrets.passwordOf(fixture.own.id, USERS.admin);
+  const password = await fixture.secrets.getPassword(fixture.own.id, USERS.admin);
   const user = { cluster: cluster.id, username: 'admin', role: 'admin', password } as const;
   return (await handlers.UserLogin(user)).session;
 }
@@ -47,11 +47,12 @@ beforeAll(async () => {
   const context: UserContext = {
     secrets: fixture.secrets,
     sessions: new LoginSessions(),
-    clusterOf: (id) => (id === undefined ? fixture.own : clusters.get(id)) ?? expect.unreachable(),
-    events: { loginEvent: nothing, operatorEvent: (event) => void told.push(event) },
+    findCluster: (id) =>
+      (id === undefined ? fixture.own : clusters.get(id)) ?? expect.unreachable(),
+    events: { loginEvent: nothing, operatorEvent: (event) => void events.push(event) },
   };
   handlers = { ...userActions(context), ...quorumActions(context) } as unknown as Handlers;
-  relative = await fixture.relative();
+  relative = await fixture.cloneOwnCluster();
   source = await admin(fixture.own);
   target = await admin(relative);
 });
@@ -103,7 +104,7 @@ test('a partial copy is completed by the next attempt', async () => {
   const [away] = relative.members;
   const channel = away?.channel ?? expect.unreachable();
   const epoch = away?.epoch ?? 1;
-  const password = await fixture.secrets.passwordOf(fixture.own.id, USERS.admin);
+  const password = await fixture.secrets.getPassword(fixture.own.id, USERS.admin);
   const deadline = performance.now() + 10_000;
   const fields = { username: 'admin', password };
   const { session } = await channel.request({ operation: 'login', fields, deadline });
@@ -130,7 +131,7 @@ test('users are not copied to unrelated clusters, and kmsuser is never copied', 
     refused('KeyspanRefused'),
   );
   const route = `${fixture.own.id} ${relative.id} alice`;
-  const replications = told.filter((event) => (event as { target: string }).target === route);
+  const replications = events.filter((event) => (event as { target: string }).target === route);
   expect(replications).toContainEqual({ action: 'user replicate', target: route });
   expect(replications).toContainEqual({
     action: 'user replicate',

@@ -1,7 +1,11 @@
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { foreignEntries, isHome, removeHome } from '../../../src/core/system/home-contents.js';
+import {
+  listUnrelatedEntries,
+  isHome,
+  removeHome,
+} from '../../../src/core/system/home-contents.js';
 import { findHome, type Home } from '../../../src/core/system/home.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -81,10 +85,15 @@ test('a home can be created in an empty folder, or where its creation was interr
     ['keyspan.yaml', 'seed.yaml'],
     [...FIRST_RELEASE, 'notes.txt'],
   ]) {
-    expect(foreignEntries(write(paths))).toEqual([]);
+    expect(listUnrelatedEntries(write(paths))).toEqual([]);
   }
   const project = write(['package.json', 'public/index.html', 'store/a.ts', 'ephemeral/a']);
   expect(isHome(project)).toBe(false);
-  expect(foreignEntries(project).sort()).toEqual(['ephemeral', 'package.json', 'public', 'store']);
-  expect(foreignEntries(write(['public']))).toEqual(['public']);
+  expect(listUnrelatedEntries(project).sort()).toEqual([
+    'ephemeral',
+    'package.json',
+    'public',
+    'store',
+  ]);
+  expect(listUnrelatedEntries(write(['public']))).toEqual(['public']);
 });

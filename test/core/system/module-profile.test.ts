@@ -6,7 +6,7 @@ afterEach(() => vi.unstubAllEnvs());
 test('a missing module is reported with the command that installs it', () => {
   vi.stubEnv('KEYSPAN_HSM_MODULE', '');
   const missing = { ...readModuleProfile(), libraries: {} };
-  const sentence =
+  const message =
     /^SoftHSM2 is not installed\. (Run: .*install|Install the package) .*softhsm2?\.?$/;
-  expect(() => findModuleLibrary(missing)).toThrow(sentence);
+  expect(() => findModuleLibrary(missing)).toThrow(message);
 });

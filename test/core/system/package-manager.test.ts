@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 const PACKAGES = { 'apt-get': 'softhsm2', dnf: 'softhsm', apk: 'softhsm', brew: 'softhsm' };
 
 /** Returns a PATH that contains only the given package managers. */
-function having(...names: string[]): { PATH: string } {
+function pathWith(...names: string[]): { PATH: string } {
   const folder = temporaryDirectory();
   for (const name of names) writeFileSync(join(folder, name), '', { mode: 0o755 });
   return { PATH: folder };
@@ -19,11 +19,11 @@ test.each([
   ['apk', 'apk add softhsm'],
   ['brew', 'brew install softhsm'],
 ])('%s', (name, command) => {
-  expect(installCommand(PACKAGES, having(name), true)).toBe(`Run: ${command}`);
+  expect(installCommand(PACKAGES, pathWith(name), true)).toBe(`Run: ${command}`);
   const asUser = name === 'brew' ? command : command.replaceAll(name, `sudo ${name}`);
-  expect(installCommand(PACKAGES, having(name), false)).toBe(`Run: ${asUser}`);
+  expect(installCommand(PACKAGES, pathWith(name), false)).toBe(`Run: ${asUser}`);
 });
 
 test('on an unknown system, only the package is named', () => {
-  expect(installCommand(PACKAGES, having())).toBe('Install the package softhsm2.');
+  expect(installCommand(PACKAGES, pathWith())).toBe('Install the package softhsm2.');
 });

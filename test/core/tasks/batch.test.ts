@@ -3,7 +3,7 @@ import { Batch } from '../../../src/core/tasks/batch.js';
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-function batchOf(messagesMax: number): { writes: string[]; put: (text: string) => void } {
+function createBatch(messagesMax: number): { writes: string[]; put: (text: string) => void } {
   const writes: string[] = [];
   const batch = new Batch((bytes) => writes.push(bytes.toString('latin1')), messagesMax);
   const put = (text: string): void => {
@@ -16,7 +16,7 @@ function batchOf(messagesMax: number): { writes: string[]; put: (text: string) =
 
 describe('a batch', () => {
   test('is written at the end of the event loop turn', async () => {
-    const { writes, put } = batchOf(8);
+    const { writes, put } = createBatch(8);
     put('a');
     put('b');
     expect(writes).toEqual([]);
@@ -28,7 +28,7 @@ describe('a batch', () => {
   });
 
   test('is written earlier when it is full', async () => {
-    const { writes, put } = batchOf(2);
+    const { writes, put } = createBatch(2);
     for (const text of ['a', 'b', 'c', 'd', 'e']) put(text);
     expect(writes).toEqual(['ab', 'cd']);
     await turn();
@@ -36,7 +36,7 @@ describe('a batch', () => {
   });
 
   test('keeps messages intact across slabs', async () => {
-    const { writes, put } = batchOf(1_000);
+    const { writes, put } = createBatch(1_000);
     const texts = [30_000, 30_000, 30_000, 200_000, 5].map((size, at) => String(at).repeat(size));
     for (const text of texts) put(text);
     await turn();

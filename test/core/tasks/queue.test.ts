@@ -22,7 +22,7 @@ test('limits running and waiting tasks, and refuses the rest immediately', async
   expect(queue.depth).toBe(0);
 });
 
-test('a failed task makes room for the next', async () => {
+test('a failed task makes capacity for the next', async () => {
   const queue = new TaskQueue({ concurrent: 1, waiting: 0, refusal: 'VaultBusy' });
   await expect(queue.run(() => Promise.reject(new Error('no')))).rejects.toThrow('no');
   expect(await queue.run(() => Promise.resolve('yes'))).toBe('yes');

@@ -27,10 +27,10 @@ describe('errors name the problem and its position', () => {
     ['{"a": "b', 'line 1, column 7: the string that begins here has no end'],
     ['[01]', 'line 1, column 2: a value or ] is missing'],
     ['[nul]', 'line 1, column 2: a value or ] is missing'],
-  ])('%j', (text, sentence) => {
-    const said = (): unknown => parseInputJson(text);
-    expect(said).toThrow(sentence);
-    expect(said).not.toThrow(SECRET);
+  ])('%j', (text, message) => {
+    const parse = (): unknown => parseInputJson(text);
+    expect(parse).toThrow(message);
+    expect(parse).not.toThrow(SECRET);
   });
 
   test('deeply nested brackets', () => {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { pemOf } from '../../../src/core/der.js';
+import { encodePem } from '../../../src/core/der.js';
 import { parsePem, readSignature } from '../../../src/core/text/input-pem.js';
 
 const signature = createHash('sha512').update('a signature').digest();
@@ -13,7 +13,7 @@ test.each([
   ['in base64 with quotes', `"${base64}"\n`],
   ['in base64url', signature.toString('base64url')],
   ['in hex', signature.toString('hex').replaceAll(/.{60}/g, '$&\n')],
-  ['in PEM', pemOf('SIGNATURE', signature)],
+  ['in PEM', encodePem('SIGNATURE', signature)],
   ['as PowerShell saves it', Buffer.from(`\uFEFF${base64}\r\n`, 'utf16le')],
 ])('a signature is read %s', (_, given) => {
   expect(readSignature(Buffer.from(given))).toEqual(signature);
@@ -24,7 +24,7 @@ test('a whole response is not a signature', () => {
 });
 
 test('a damaged block is never skipped', () => {
-  const block = pemOf('CERTIFICATE', signature);
+  const block = encodePem('CERTIFICATE', signature);
   expect(() => parsePem(block.slice(0, 60) + block)).toThrow('CERTIFICATE block has no END line');
   expect(() => parsePem(block + block.replace('\n', '\n?'))).toThrow('is not valid base64');
 });

@@ -23,8 +23,8 @@ test.each([
   ['UTF-32 without a mark', Buffer.from([97, 0, 0, 0, 98, 0, 0, 0]), /^it is UTF-32/],
   ['half a character', little(`${mark}ab`).subarray(0, -1), /^it begins as UTF-16LE/],
   ['binary data', Buffer.from([0x30, 0x82, 1, 0, 0xff]), /^it is not a text file$/],
-])('refuses %s', (_, bytes, sentence) => {
-  expect(() => decodeText(bytes)).toThrow(sentence);
+])('refuses %s', (_, bytes, message) => {
+  expect(() => decodeText(bytes)).toThrow(message);
 });
 
 test.each(['', 'a', '\n', '+/v8 as base64 has it', '\ufffd was there'])(

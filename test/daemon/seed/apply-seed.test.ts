@@ -8,15 +8,21 @@ import type { SeededKey } from '../../../src/daemon/seed/seed-keys.js';
 import type { Seed } from '../../../src/daemon/seed/seed-file.js';
 import { applySeed, type SeedTarget } from '../../../src/daemon/seed/apply-seed.js';
 import type { Directory } from '../../../src/iam/directory/directory.js';
-import { ACCOUNT, callerOf, KmsFixture, OTHER_ACCOUNT, REGION } from '../../support/kms-fixture.js';
+import {
+  ACCOUNT,
+  makeCaller,
+  KmsFixture,
+  OTHER_ACCOUNT,
+  REGION,
+} from '../../support/kms-fixture.js';
 import { PrincipalsFixture } from '../../support/principals-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 
-const idOf = (at: number): KmsKeyId =>
+const buildKeyId = (at: number): KmsKeyId =>
   `00000000-0000-4000-8000-${String(at).padStart(12, '0')}` as KmsKeyId;
 
-const keyOf = (at: number, changes: Partial<SeededKey> = {}): SeededKey => ({
-  id: idOf(at),
+const buildKey = (at: number, changes: Partial<SeededKey> = {}): SeededKey => ({
+  id: buildKeyId(at),
   materials: [Buffer.alloc(32, at + 1)],
   isEnabled: true,
   aliases: [`alias/${at}`],
@@ -29,12 +35,12 @@ const NO_KEYS: Pick<KmsFixture['kms'], 'seedKey'> = {
   seedKey: () => Promise.reject(new Error('no key is wanted')),
 };
 const NONE = { roots: [], policies: [], users: [], roles: [] };
-const seedOf = (keys: readonly SeededKey[]): Seed => ({ accounts: NONE, keys });
+const buildSeed = (keys: readonly SeededKey[]): Seed => ({ accounts: NONE, keys });
 
 type Kms = NonNullable<SeedTarget['served']>['kms'];
 
 /** A seed target with this KMS, and without principals unless given. */
-const targetOf = (kms: Kms | undefined, changes: Partial<SeedTarget> = {}): SeedTarget => ({
+const buildTarget = (kms: Kms | undefined, changes: Partial<SeedTarget> = {}): SeedTarget => ({
   served: kms && { kms, callers: { directory: undefined as unknown as Directory } },
   own: { account: ACCOUNT, region: REGION },
   config: { account: OTHER_ACCOUNT, region: 'us-east-1' },
@@ -45,36 +51,42 @@ const targetOf = (kms: Kms | undefined, changes: Partial<SeedTarget> = {}): Seed
   ...changes,
 });
 
-const many = (count: number): SeededKey[] => Array.from({ length: count }, (_, at) => keyOf(at));
+const many = (count: number): SeededKey[] => Array.from({ length: count }, (_, at) => buildKey(at));
 
 describe('a seed', () => {
   test('is applied once, and then only what is new', async () => {
     await using at = await KmsFixture.open();
-    expect(await applySeed(seedOf(many(100)), targetOf(at.kms))).toEqual({ made: 100, present: 0 });
-    expect(await applySeed(seedOf(many(103)), targetOf(at.kms))).toEqual({ made: 3, present: 100 });
+    expect(await applySeed(buildSeed(many(100)), buildTarget(at.kms))).toEqual({
+      made: 100,
+      present: 0,
+    });
+    expect(await applySeed(buildSeed(many(103)), buildTarget(at.kms))).toEqual({
+      made: 3,
+      present: 100,
+    });
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId: 'alias/102' });
-    expect(KeyMetadata.KeyId).toBe(idOf(102));
+    expect(KeyMetadata.KeyId).toBe(buildKeyId(102));
     expect(at.vault.keys.size).toBe(103);
   });
 
   test('is audited, even when it is refused', async () => {
     await using at = await KmsFixture.open();
-    const told: OperatorEvent[] = [];
-    const events = { operatorEvent: (event: OperatorEvent) => void told.push(event) };
-    await applySeed(seedOf([keyOf(0)]), targetOf(at.kms, { events }));
-    const other = keyOf(0, { materials: [Buffer.alloc(32, 9)] });
-    await expect(applySeed(seedOf([other]), targetOf(at.kms, { events }))).rejects.toThrow();
-    expect(told).toEqual([{ action: 'seed' }, { action: 'seed', code: 'KeyspanConfig' }]);
+    const audited: OperatorEvent[] = [];
+    const events = { operatorEvent: (event: OperatorEvent) => void audited.push(event) };
+    await applySeed(buildSeed([buildKey(0)]), buildTarget(at.kms, { events }));
+    const other = buildKey(0, { materials: [Buffer.alloc(32, 9)] });
+    await expect(applySeed(buildSeed([other]), buildTarget(at.kms, { events }))).rejects.toThrow();
+    expect(audited).toEqual([{ action: 'seed' }, { action: 'seed', code: 'KeyspanConfig' }]);
   });
 
   test("applies to the installation's account and region, unless a key names others", async () => {
     await using at = await KmsFixture.open();
-    const place = { account: OTHER_ACCOUNT, region: 'us-west-2' };
-    await applySeed(seedOf([keyOf(0), keyOf(1, place)]), targetOf(at.kms));
-    expect((await at.call('ListKeys')).Keys.map(({ KeyId }) => KeyId)).toEqual([idOf(0)]);
-    const there = callerOf(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'us-west-2');
+    const location = { account: OTHER_ACCOUNT, region: 'us-west-2' };
+    await applySeed(buildSeed([buildKey(0), buildKey(1, location)]), buildTarget(at.kms));
+    expect((await at.call('ListKeys')).Keys.map(({ KeyId }) => KeyId)).toEqual([buildKeyId(0)]);
+    const there = makeCaller(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'us-west-2');
     const { Keys } = await at.call('ListKeys', {}, there);
-    expect(Keys.map(({ KeyId }) => KeyId)).toEqual([idOf(1)]);
+    expect(Keys.map(({ KeyId }) => KeyId)).toEqual([buildKeyId(1)]);
   });
 
   test('leaves no key material in memory, whether applied or refused', async () => {
@@ -85,18 +97,18 @@ describe('a seed', () => {
       }
     };
     const rounds = [many(3), many(3)];
-    for (const keys of rounds) await applySeed(seedOf(keys), targetOf(at.kms));
+    for (const keys of rounds) await applySeed(buildSeed(keys), buildTarget(at.kms));
     rounds.forEach(wiped);
-    const wrong = [keyOf(0, { materials: [Buffer.alloc(32, 9)] })];
-    await expect(applySeed(seedOf(wrong), targetOf(at.kms))).rejects.toThrow();
+    const wrong = [buildKey(0, { materials: [Buffer.alloc(32, 9)] })];
+    await expect(applySeed(buildSeed(wrong), buildTarget(at.kms))).rejects.toThrow();
     wiped(wrong);
   });
 
   test('that contradicts an existing key is refused with the location', async () => {
     await using at = await KmsFixture.open();
-    await applySeed(seedOf(many(3)), targetOf(at.kms));
-    const keys = [keyOf(0), keyOf(1, { materials: [Buffer.alloc(32, 9)] })];
-    await expect(applySeed(seedOf(keys), targetOf(at.kms))).rejects.toMatchObject({
+    await applySeed(buildSeed(many(3)), buildTarget(at.kms));
+    const keys = [buildKey(0), buildKey(1, { materials: [Buffer.alloc(32, 9)] })];
+    await expect(applySeed(buildSeed(keys), buildTarget(at.kms))).rejects.toMatchObject({
       code: 'KeyspanConfig',
       message: expect.stringMatching(
         /^The seed cannot be used: keys\[1\]: The key 0{8}-/,
@@ -111,7 +123,7 @@ describe('a seed', () => {
       await Promise.resolve();
       throw new KeyspanError('KeyUnavailableException', 'No HSM is active.');
     };
-    await expect(applySeed(seedOf(many(500)), targetOf({ seedKey }))).rejects.toMatchObject({
+    await expect(applySeed(buildSeed(many(500)), buildTarget({ seedKey }))).rejects.toMatchObject({
       code: 'KeyUnavailableException',
       message: 'The seed cannot be used: keys[0]: No HSM is active.',
     });
@@ -126,19 +138,19 @@ describe('a seed', () => {
       if (refused > 2) return await at.kms.seedKey(seed, call);
       throw new KeyspanError('KeyUnavailableException', 'No HSM is active.');
     };
-    expect(await applySeed(seedOf(many(3)), targetOf({ seedKey }))).toEqual({
+    expect(await applySeed(buildSeed(many(3)), buildTarget({ seedKey }))).toEqual({
       made: 3,
       present: 0,
     });
   });
 
   test('needs a cluster only for keys', async () => {
-    const target = targetOf(undefined, { own: undefined });
-    await expect(applySeed(seedOf(many(1)), target)).rejects.toMatchObject({
+    const target = buildTarget(undefined, { own: undefined });
+    await expect(applySeed(buildSeed(many(1)), target)).rejects.toMatchObject({
       code: 'KeyspanConfig',
     });
-    expect(await applySeed(seedOf([]), target)).toEqual({ made: 0, present: 0 });
-    const early = applySeed(seedOf(many(1)), targetOf(undefined));
+    expect(await applySeed(buildSeed([]), target)).toEqual({ made: 0, present: 0 });
+    const early = applySeed(buildSeed(many(1)), buildTarget(undefined));
     await expect(early).rejects.toMatchObject({ code: 'KeyspanRefused' });
   });
 
@@ -151,7 +163,7 @@ describe('a seed', () => {
       users: [{ account: ACCOUNT, name: 'bob', accessKeys: [{ id: 'AKIDBOB', secret: 's' }] }],
     };
     const served = { kms: NO_KEYS, callers: { directory } };
-    const target = targetOf(undefined, { own: undefined, served });
+    const target = buildTarget(undefined, { own: undefined, served });
     await applySeed({ accounts, keys: [] }, target);
     expect(directory.keys.stored('AKIDROOT')?.value.principal.arn).toMatch(/^arn:.*:root$/);
     const bob = directory.user(ACCOUNT, 'bob');
@@ -165,14 +177,14 @@ describe('a seed', () => {
     const { directory } = at;
     const accessKeys = [{ id: 'AKIDBOB', secret: 'secret' }];
     const users = ['bob', 'carol'].map((name) => ({ account: ACCOUNT, name, accessKeys }));
-    const target = targetOf(undefined, { served: { kms: NO_KEYS, callers: { directory } } });
+    const target = buildTarget(undefined, { served: { kms: NO_KEYS, callers: { directory } } });
     const accounts = { ...NONE, users };
     await applySeed({ accounts: { ...NONE, users: users.slice(0, 1) }, keys: [] }, target);
     await expect(applySeed({ accounts, keys: many(1) }, target)).rejects.toMatchObject({
       code: 'EntityAlreadyExists',
       message: expect.stringMatching(/^The seed cannot be used: accounts: /) as string,
     });
-    const early = applySeed({ accounts, keys: [] }, targetOf(undefined));
+    const early = applySeed({ accounts, keys: [] }, buildTarget(undefined));
     await expect(early).rejects.toMatchObject({ code: 'KeyspanRefused' });
   });
 });

@@ -1,7 +1,7 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { PairSpec, VaultKeySpec } from '../../../src/core/vault.js';
-import { materialOf } from '../../../src/daemon/seed/key-material.js';
+import { materialSchema } from '../../../src/daemon/seed/key-material.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 
 const ec = (namedCurve: string): KeyObject => generateKeyPairSync('ec', { namedCurve }).privateKey;
@@ -18,7 +18,7 @@ const der = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'pkcs8
 
 const refusal = (spec: VaultKeySpec, value: unknown): string => {
   try {
-    materialOf(spec)(value);
+    materialSchema(spec)(value);
   } catch (error) {
     return (error as Error).message;
   }
@@ -29,7 +29,7 @@ describe('a private key in a seed', () => {
   test.each(KEYS)('of spec %s is PKCS #8, in PEM or base64', (spec, key) => {
     const lines = der(key).toString('base64').replaceAll(/.{64}/g, '$&\n');
     for (const given of [pem(key), `\n${pem(key)}\n`, der(key).toString('base64'), lines]) {
-      expect(materialOf(spec)(given)).toEqual(der(key));
+      expect(materialSchema(spec)(given)).toEqual(der(key));
     }
   });
 
@@ -39,8 +39,8 @@ describe('a private key in a seed', () => {
       rsa.export({ format: 'pem', type: 'pkcs1' }),
       p256.export({ format: 'pem', type: 'sec1' }),
     ];
-    expect(materialOf('RSA_2048')(pkcs1)).toEqual(der(rsa));
-    expect(materialOf('ECC_NIST_P256')(sec1)).toEqual(der(p256));
+    expect(materialSchema('RSA_2048')(pkcs1)).toEqual(der(rsa));
+    expect(materialSchema('ECC_NIST_P256')(sec1)).toEqual(der(p256));
   });
 
   test.each(KEYS)('of spec %s is refused for any other spec', (spec, key) => {
@@ -69,7 +69,7 @@ describe('a secret key in a seed', () => {
   test.each(['base64', 'hex'] as const)('has up to 128 bytes for HMAC, in %s', (encoding) => {
     const bytes = Buffer.alloc(129, 'a secret');
     const longest = bytes.subarray(1);
-    expect(materialOf('HMAC_256')(longest.toString(encoding))).toEqual(longest);
+    expect(materialSchema('HMAC_256')(longest.toString(encoding))).toEqual(longest);
     expect(refusal('HMAC_256', bytes.toString(encoding))).toContain('but has 129');
     expect(refusal('HMAC_256', bytes.toString(encoding, 0, 30))).toContain('but has 30');
   });
@@ -82,17 +82,17 @@ describe('a secret key in a seed', () => {
     ['HMAC_512', 64],
   ] as const)('of spec %s has %i bytes', (spec, length) => {
     const bytes = Buffer.alloc(length, 'a secret');
-    expect(materialOf(spec)(bytes.toString('base64'))).toEqual(bytes);
-    expect(materialOf(spec)(bytes.toString('hex'))).toEqual(bytes);
+    expect(materialSchema(spec)(bytes.toString('base64'))).toEqual(bytes);
+    expect(materialSchema(spec)(bytes.toString('hex'))).toEqual(bytes);
     const lengths = spec === 'AES_256' ? length : `${length} to 128`;
-    const sentence = `must be ${lengths} bytes in base64 or hex`;
+    const message = `must be ${lengths} bytes in base64 or hex`;
     expect(refusal(spec, bytes.subarray(1).toString('base64'))).toBe(
-      `${sentence}, but has ${length - 1}`,
+      `${message}, but has ${length - 1}`,
     );
     for (const encoding of ['base64', 'hex'] as const) {
       const lines = bytes.toString(encoding).replaceAll(/.{20}/g, '$&\n');
-      expect(materialOf(spec)(lines)).toEqual(bytes);
+      expect(materialSchema(spec)(lines)).toEqual(bytes);
     }
-    expect(refusal(spec, 7)).toBe(`${sentence}, in quotes`);
+    expect(refusal(spec, 7)).toBe(`${message}, in quotes`);
   });
 });

@@ -105,10 +105,10 @@ describe('errors name the location, and never quote values', () => {
     [{ roles: [{ name: 'reader' }] }, `${at}.roles[0].trust: is missing`],
     [{ roles: [{ name: 'reader', trust: '{' }] }, `${at}.roles[0].trust: `],
     [{ policies: [{ name: 'keys' }] }, `${at}.policies[0].policy: is missing`],
-  ])('%j', async (account, sentence) => {
-    const said = await refusal(JSON.stringify({ accounts: { [ACCOUNT]: account } }));
-    expect(said).toContain(sentence);
-    expect(said).not.toContain(SECRET);
+  ])('%j', async (account, expected) => {
+    const message = await refusal(JSON.stringify({ accounts: { [ACCOUNT]: account } }));
+    expect(message).toContain(expected);
+    expect(message).not.toContain(SECRET);
   });
 
   test('an account number that lost its leading zero', async () => {

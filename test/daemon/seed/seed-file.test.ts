@@ -15,7 +15,7 @@ const HEX = MATERIAL.toString('hex');
 
 const GRANT = { name: 'a', grantee: 'arn:aws:iam::111122223333:root', operations: ['Decrypt'] };
 const NONE = { roots: [], policies: [], users: [], roles: [] };
-const keyOf = (members: object): string => JSON.stringify({ keys: [{ id: ID, ...members }] });
+const seedWithKey = (fields: object): string => JSON.stringify({ keys: [{ id: ID, ...fields }] });
 const first = async (text: string): Promise<Seed['keys'][number]> => {
   const [key] = (await parseSeed(text)).keys;
   return key ?? expect.unreachable();
@@ -88,14 +88,14 @@ keys:
   });
 
   test('a key with only its id, in JSON', async () => {
-    expect(await parseSeed(keyOf({}))).toEqual({
+    expect(await parseSeed(seedWithKey({}))).toEqual({
       accounts: NONE,
       keys: [{ id: ID, materials: [], isEnabled: true, aliases: [], grants: [], params: {} }],
     });
   });
 
   test.each([BASE64, HEX, HEX.toUpperCase()])('material as %s', async (material) => {
-    const { materials } = await first(keyOf({ material }));
+    const { materials } = await first(seedWithKey({ material }));
     expect(materials.map((one) => Buffer.from(one))).toEqual([MATERIAL]);
   });
 
@@ -103,16 +103,16 @@ keys:
     const secret = Buffer.alloc(64, 'a secret');
     const hmac = { keySpec: 'HMAC_512', keyUsage: 'GENERATE_VERIFY_MAC' };
     const { materials, params } = await first(
-      keyOf({ ...hmac, material: secret.toString('base64') }),
+      seedWithKey({ ...hmac, material: secret.toString('base64') }),
     );
     expect(materials).toEqual([secret]);
     expect(params).toEqual({ KeySpec: 'HMAC_512', KeyUsage: 'GENERATE_VERIFY_MAC' });
     const rsa = { keySpec: 'RSA_2048', keyUsage: 'SIGN_VERIFY' };
-    expect((await first(keyOf(rsa))).materials).toEqual([]);
+    expect((await first(seedWithKey(rsa))).materials).toEqual([]);
   });
 
   test('a multi-Region key with its replicas', async () => {
-    expect(await first(keyOf({ id: MRK, replicas: ['eu-west-1'] }))).toEqual({
+    expect(await first(seedWithKey({ id: MRK, replicas: ['eu-west-1'] }))).toEqual({
       id: MRK,
       replicaRegions: ['eu-west-1'],
       materials: [],
@@ -128,7 +128,7 @@ keys:
       '[]',
       '[{"Effect":"Allow","Principal":"*","Action":"kms:*","Resource":"*"}]',
     );
-    expect((await first(keyOf({ policy }))).params.Policy).toBe(policy);
+    expect((await first(seedWithKey({ policy }))).params.Policy).toBe(policy);
   });
 
   test.each(['', '{}', '# nothing\n', 'keys: []', '{ keys: [] }'])('nothing: %j', async (text) => {
@@ -252,8 +252,8 @@ describe('errors name the location and the problem', () => {
     ],
     [{ aliases: ['alias/a', 'alias/a'] }, 'keys[0].aliases: has a duplicate'],
     [{ grants: [GRANT, GRANT] }, 'keys[0].grants: has a duplicate'],
-  ])('%j', async (members, sentence) => {
-    expect(await refusal(keyOf(members))).toContain(sentence);
+  ])('%j', async (fields, expected) => {
+    expect(await refusal(seedWithKey(fields))).toContain(expected);
   });
 
   test.each<[string, string]>([
@@ -273,8 +273,8 @@ describe('errors name the location and the problem', () => {
     ['keys:\n  -\u00a0id: x\n    y: z', 'a no-break space, where'],
     ['{"keys": [],\n "keys": []}', 'line 2, column 2: this name is already used in the object'],
     ['{"keys": [{"id": 1]}', 'line 1, column 19: a comma is missing'],
-  ])('%s', async (text, sentence) => {
-    expect(await refusal(text)).toContain(sentence);
+  ])('%s', async (text, expected) => {
+    expect(await refusal(text)).toContain(expected);
   });
 
   test.each<[string, string]>([
@@ -284,10 +284,10 @@ describe('errors name the location and the problem', () => {
     [`keys: [{ id: ${ID}, material: "${HEX}x" }]`, 'keys[0].material: must be 32 bytes'],
     [`keys: [{ id: "${HEX}" }]`, 'keys[0].id: must be a UUID'],
     [`keys: [{ id: ${ID}, enabled: "${HEX}" }]`, 'keys[0].enabled: is neither'],
-  ])('and never quote values: %s', async (text, sentence) => {
-    const said = await refusal(text);
-    expect(said).toContain(sentence);
-    expect(said).not.toContain(HEX);
+  ])('and never quote values: %s', async (text, expected) => {
+    const actual = await refusal(text);
+    expect(actual).toContain(expected);
+    expect(actual).not.toContain(HEX);
   });
 
   test('too many levels', async () => {
@@ -315,7 +315,7 @@ describe('a file', () => {
   };
 
   test('is read', async () => {
-    expect((await readSeed(written(keyOf({})))).keys).toHaveLength(1);
+    expect((await readSeed(written(seedWithKey({})))).keys).toHaveLength(1);
   });
 
   test('that cannot be read is named', async () => {
@@ -333,9 +333,9 @@ describe('a file', () => {
   });
 
   test.each([
-    ['UTF-8 with a mark', Buffer.from(`\ufeff# für\n${keyOf({})}`)],
+    ['UTF-8 with a mark', Buffer.from(`\ufeff# für\n${seedWithKey({})}`)],
     ["old Macs' lines", Buffer.from(`# für\rkeys:\r  - id: ${ID}\r`)],
-    ['UTF-16', Buffer.from(`\ufeff${keyOf({ description: 'Köln' })}`, 'utf16le')],
+    ['UTF-16', Buffer.from(`\ufeff${seedWithKey({ description: 'Köln' })}`, 'utf16le')],
   ])('in %s is read', async (_, bytes) => {
     expect((await readSeed(written(bytes))).keys).toHaveLength(1);
   });
@@ -365,5 +365,7 @@ test.each([
 });
 
 test('a JSON error in a policy names its line', async () => {
-  expect(await refusal(keyOf({ policy: '{\n"Statement": [],\n}' }))).toContain('line 3, column 1');
+  expect(await refusal(seedWithKey({ policy: '{\n"Statement": [],\n}' }))).toContain(
+    'line 3, column 1',
+  );
 });

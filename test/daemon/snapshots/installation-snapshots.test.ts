@@ -49,12 +49,12 @@ test('a key store that was connected after the snapshot stays connected', async 
 
 test("a key store's keys are restored, even while an HSM hangs", async () => {
   const { KeyId } = await scene.createKey(store);
-  const sealed = await scene.encrypt(KeyId);
+  const ciphertext = await scene.encrypt(KeyId);
   const snapshot = await take();
   await destroy(KeyId);
-  await expect(scene.decrypt(sealed)).rejects.toThrow();
+  await expect(scene.decrypt(ciphertext)).rejects.toThrow();
   await restore(snapshot);
-  expect(await scene.decrypt(sealed)).toBe('dear bob');
+  expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   await destroy(KeyId);
   const { clusters } = await scene.operate('Status');
   const [pid] = clusters.flatMap(({ hsms }) => hsms.flatMap((hsm) => hsm.pid ?? []));
@@ -63,7 +63,7 @@ test("a key store's keys are restored, even while an HSM hangs", async () => {
   const restored = restore(snapshot);
   setTimeout(() => signal(pid, 'SIGCONT'), 1_000);
   await restored;
-  expect(await scene.decrypt(sealed)).toBe('dear bob');
+  expect(await scene.decrypt(ciphertext)).toBe('dear bob');
   await scene.account.active(scene.cluster, 2);
 });
 

@@ -12,7 +12,7 @@ const HEALTH = '/kms/xks/v1/health';
 const health = { requestMetadata: { kmsRequestId: 'a', kmsOperation: 'KmsHealthCheck' } };
 
 /** Sends a health check request, signed with the given credential. */
-async function ask(
+async function checkHealth(
   daemon: DaemonFixture,
   { endpoints }: StatusDocument,
   file: XksCredentialDocument,
@@ -38,7 +38,7 @@ test('credentials change without a restart, and survive one', async () => {
   expect(statSync(out).mode & 0o777).toBe(0o600);
   const first = JSON.parse(readFileSync(out, 'utf8')) as XksCredentialDocument;
   expect(first.XksProxyUriPath).toBe('/kms/xks/v1');
-  expect((await ask(daemon, status, first)).json['ekmFleetDetails']).toHaveLength(1);
+  expect((await checkHealth(daemon, status, first)).json['ekmFleetDetails']).toHaveLength(1);
 
   const second = JSON.parse(await run('credential', 'create')) as XksCredentialDocument;
   expect(await run('credential', 'create')).toContain('at most 2 credentials');
@@ -47,12 +47,12 @@ test('credentials change without a restart, and survive one', async () => {
   for (const id of ids) expect(list).toContain(id);
   expect(list).not.toContain(first.XksProxyAuthenticationCredential.RawSecretAccessKey);
   expect(await run('credential', 'delete', ids[0] ?? '')).toBe(`${ids[0]} was deleted.\n`);
-  expect((await ask(daemon, status, first)).status).toBe(401);
+  expect((await checkHealth(daemon, status, first)).status).toBe(401);
   expect(await run('credential', 'delete', ids[0] ?? '')).toContain('There is no XKS credential');
 
   await daemon.down();
   status = await daemon.up(options);
-  expect((await ask(daemon, status, second)).status).toBe(200);
+  expect((await checkHealth(daemon, status, second)).status).toBe(200);
   const { RawSecretAccessKey: secret } = second.XksProxyAuthenticationCredential;
   expect(daemon.log()).not.toContain(secret);
 });
@@ -113,7 +113,7 @@ test('a path can have a crypto-user of its own, and a policy', async () => {
   const credential = await quickKeyspan([...words, ...right], { home });
   const document = JSON.parse(credential.stdout.toString()) as XksCredentialDocument;
   expect(document.XksProxyUriPath).toBe('/team-a/kms/xks/v1');
-  expect((await ask(daemon, status, document)).status).toBe(200);
+  expect((await checkHealth(daemon, status, document)).status).toBe(200);
   const allow = '{"Statement": {"Effect": "Allow", "Action": "xks:Decrypt", "Resource": "*"}}';
   const set = ['xks', 'policy', '--prefix', 'team-a', file('allow.json', allow)];
   expect((await quickKeyspan(set, { home })).code).toBe(0);

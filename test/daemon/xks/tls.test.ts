@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { makeAuthority } from '../../../src/cluster/trust/certificates.js';
-import { xksTlsOf } from '../../../src/daemon/xks/tls.js';
+import { loadXksTls } from '../../../src/daemon/xks/tls.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { makeTlsFiles } from '../../support/tls-files.js';
 
@@ -15,7 +15,7 @@ const secrets = {
 
 test('a new certificate has the names of the proxy, and OpenSSL verifies it', async () => {
   const settings = { bind: '127.0.0.2', names: [], xksHostname: 'keys.example.com' };
-  const { cert, clients } = await xksTlsOf(settings, secrets);
+  const { cert, clients } = await loadXksTls(settings, secrets);
   const certificate = new X509Certificate(cert);
   for (const name of ['keys.example.com', 'localhost']) {
     expect(certificate.checkHost(name)).toBe(name);
@@ -43,7 +43,7 @@ test("the operator's TLS files must match each other", async () => {
   const xksClientCa = file('clients.crt', ca);
   const good = { bind: '127.0.0.1', names: [], xksCertificate, xksPrivateKey };
   const clients = { xksClientCa, xksClientName: 'cks.kms.eu-west-1.amazonaws.com' };
-  expect(await xksTlsOf({ ...good, ...clients }, secrets)).toEqual({
+  expect(await loadXksTls({ ...good, ...clients }, secrets)).toEqual({
     cert: server.certificate,
     key: server.privateKey,
     clients: { ca, commonName: 'cks.kms.eu-west-1.amazonaws.com' },
@@ -53,9 +53,11 @@ test("the operator's TLS files must match each other", async () => {
     xksCertificate: file('proxy.b64', inBase64(server.certificate)),
     xksPrivateKey: file('key.b64', inBase64(server.privateKey)),
   };
-  expect(await xksTlsOf({ ...good, ...converted }, secrets)).toEqual(await xksTlsOf(good, secrets));
+  expect(await loadXksTls({ ...good, ...converted }, secrets)).toEqual(
+    await loadXksTls(good, secrets),
+  );
   const refused = async (change: object): Promise<string> => {
-    const asked = xksTlsOf({ ...good, ...change }, secrets);
+    const asked = loadXksTls({ ...good, ...change }, secrets);
     return await asked.then(
       () => 'accepted',
       ({ code, message }: { code: string; message: string }) => `${code}: ${message}`,

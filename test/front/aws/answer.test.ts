@@ -21,11 +21,11 @@ test.each<[ErrorCode, number, object]>([
   ['DependencyTimeoutException', 503, { message: 'why' }],
   ['RequestEntityTooLargeException', 413, { message: 'why' }],
   ['InternalFailure', 500, { message: 'why' }],
-])('%s', (code, status, members) => {
+])('%s', (code, status, fields) => {
   const answer = errorAnswer(new KeyspanError(code, 'why'));
   expect({ ...answer, body: JSON.parse(answer.body) as object }).toEqual({
     status,
-    body: { __type: code, ...members },
+    body: { __type: code, ...fields },
   });
 });
 

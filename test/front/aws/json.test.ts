@@ -9,7 +9,7 @@ import { SEAL_START } from '../../../src/core/audit-seal.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { AwsDoor, type AwsDoorOptions } from '../../../src/front/aws/json.js';
+import { AwsServer, type AwsServerOptions } from '../../../src/front/aws/json.js';
 import type { AwsOperations } from '../../../src/front/aws/service.js';
 import type { AccessKey } from '../../../src/iam/callers/credentials.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
@@ -26,7 +26,7 @@ const ROOT: AccessKey = {
 
 interface Scene {
   readonly url: string;
-  readonly door: AwsDoor;
+  readonly door: AwsServer;
   /** requests that reached the service */
   readonly asked: unknown[];
   /** how many times the service's operations were loaded */
@@ -39,7 +39,7 @@ interface Scene {
 /** Starts an AWS server with one service, which echoes its request or runs `perform`. */
 async function scene(
   perform?: AwsOperations['perform'],
-  more: Pick<AwsDoorOptions, 'trustServiceHeader'> = {},
+  more: Pick<AwsServerOptions, 'trustServiceHeader'> = {},
 ): Promise<Scene> {
   const directory = temporaryDirectory();
   const log = await AuditLog.open(join(directory, 'audit'));
@@ -52,7 +52,7 @@ async function scene(
     asked.push({ action, params, region: caller.region, principal: caller.principal.arn });
     return { Action: action };
   };
-  const door = new AwsDoor({
+  const door = new AwsServer({
     services: [
       {
         target: 'Service',
@@ -111,7 +111,7 @@ describe('a signed request', () => {
     [true, WAY],
     [false, NOTHING],
     [undefined, NOTHING],
-  ])('carries its origin only if the header is trusted: %s', async (trust, said) => {
+  ])('carries its origin only if the header is trusted: %s', async (trust, expected) => {
     const origins: unknown[] = [];
     const perform: AwsOperations['perform'] = async (_action, _params, { origin }) => {
       origins.push([origin.viaService, origin.sourceArn, origin.sourceVpc]);
@@ -126,7 +126,7 @@ describe('a signed request', () => {
     };
     await awsRequest(url, { target: 'Service.A', extra });
     await awsRequest(url, { target: 'Service.A' });
-    expect(origins).toEqual([said, NOTHING]);
+    expect(origins).toEqual([expected, NOTHING]);
   });
 
   test('may be empty, and may not exceed the size limit', async () => {

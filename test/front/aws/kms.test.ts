@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import { systemClock } from '../../../src/core/clock.js';
-import { AwsDoor } from '../../../src/front/aws/json.js';
+import { AwsServer } from '../../../src/front/aws/json.js';
 import { isSilent } from '../../../src/protocol/aws/kms.js';
 import { awsRequest } from '../../support/aws-request.js';
 import { ACCOUNT, KmsFixture, REGION, ROOT } from '../../support/kms-fixture.js';
@@ -31,7 +31,7 @@ async function scene(settings?: Parameters<typeof KmsFixture.open>[2]): Promise<
     params: unknown,
     ...[caller, call]: [Parameters<KmsFixture['kms']['perform']>[3], never]
   ): Promise<object> => at.kms.perform(action, params, 'json', caller, call, 'aws');
-  const door = new AwsDoor({
+  const door = new AwsServer({
     services: [
       { target: 'TrentService', signingName: 'kms', isSilent, load: async () => ({ perform }) },
     ],
@@ -184,10 +184,10 @@ describe('the HTTP response', () => {
         message: expect.stringMatching(/^2 validation errors detected: /) as string,
       },
     ]);
-    const sentence = 'NUMBER_VALUE cannot be converted to String';
+    const expectedMessage = 'NUMBER_VALUE cannot be converted to String';
     expect(await ask(url, 'Encrypt', { KeyId: 7 })).toEqual([
       400,
-      { __type: 'SerializationException', message: sentence },
+      { __type: 'SerializationException', message: expectedMessage },
     ]);
     for (const body of ['{', '[1', 'null x', '{"KeyId":}']) {
       expect(await ask(url, 'Encrypt', body)).toMatchObject([

@@ -21,22 +21,22 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 const ACCOUNT = '111122223333';
 const REGION = 'eu-central-1';
 const ALICE = `arn:aws:iam::${ACCOUNT}:user/alice`;
-const place = { account: ACCOUNT, region: REGION };
+const location = { account: ACCOUNT, region: REGION };
 const TagList = [{ Key: 'env', Value: 'prod' }];
 
 /** Sets up a tagged cluster and a tagged backup in an account whose user has one policy. */
 async function scene(Statement: object[]) {
   const log = await AuditLog.open(temporaryDirectory());
   onTestFinished(() => log[Symbol.asyncDispose]());
-  const cluster = clusterRecord(place);
-  const backup = backupRecord(place);
+  const cluster = clusterRecord(location);
+  const backup = backupRecord(location);
   const tags = new ResourceTags(new MemoryStore());
   for (const { id } of [cluster, backup]) await tags.add(id, [{ key: 'env', value: 'prod' }]);
   const text = JSON.stringify({ Version: '2012-10-17', Statement });
   const service = cloudHsmService({
     control: { present: () => [] } as unknown as ControlPlane,
     backups: { present: () => [backup], find: () => backup } as unknown as BackupRequests,
-    civil: () => 0,
+    simulated: () => 0,
     identities: { of: () => ({ policies: [parsePolicy(text, 'identity')], tags: new Map() }) },
     clusters: () => [{ record: cluster, members: [] }],
     tags,
@@ -45,7 +45,7 @@ async function scene(Statement: object[]) {
   });
   const arn = `arn:aws:cloudhsm:${REGION}:${ACCOUNT}:backup/${backup.id}`;
   /** Every request field that authorization reads, plus the required fields. */
-  const members: Readonly<Record<string, unknown>> = {
+  const fields: Readonly<Record<string, unknown>> = {
     BackupId: backup.id,
     ClusterId: cluster.id,
     ResourceId: cluster.id,
@@ -62,8 +62,8 @@ async function scene(Statement: object[]) {
     NeverExpires: true,
   };
   const ask = async (action: CloudHsmAction, more: object = {}): Promise<string> => {
-    const names = Object.keys(CLOUDHSM_REQUESTS[action]).filter((name) => name in members);
-    const params = Object.fromEntries(names.map((name) => [name, members[name]]));
+    const names = Object.keys(CLOUDHSM_REQUESTS[action]).filter((name) => name in fields);
+    const params = Object.fromEntries(names.map((name) => [name, fields[name]]));
     const call = { requestId: newRequestId(), deadline: deadlineIn(10_000) };
     const caller = { principal: parsePrincipal(ALICE), region: REGION, origin: {} };
     return await service.perform(action, { ...params, ...more }, caller, call).then(

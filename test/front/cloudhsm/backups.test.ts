@@ -19,7 +19,7 @@ import { cloudHsmService } from '../../../src/front/cloudhsm/cloudhsm.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
 import { awsRequest } from '../../support/aws-request.js';
 import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newShelf } from '../../support/backup-shelf.js';
+import { newBackupsFixture } from '../../support/backup-shelf.js';
 import { CloudHsmAccount as Account, REGION } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
@@ -247,14 +247,14 @@ describe('the backup of another account', () => {
     arn: string;
     create: (account: string, SourceBackupId: string) => Promise<string | undefined>;
   }> {
-    const { backups, store, clock } = await newShelf();
+    const { backups, store, clock } = await newBackupsFixture();
     const record = await backups.add(
       backupRecord({ account: OWNER, policy }),
-      (id) => writeContent(backups.pathOf(id), backups.sealingOf(id), backupContent(0)),
+      (id) => writeContent(backups.getPath(id), backups.getSealing(id), backupContent(0)),
       0,
     );
     const wanted: NewClusterRequest[] = [];
-    const civil = (): number => clock.nowMs;
+    const simulated = (): number => clock.nowMs;
     const log = await AuditLog.open(temporaryDirectory());
     onTestFinished(() => log[Symbol.asyncDispose]());
     const done = new Error('this is far enough');
@@ -265,13 +265,13 @@ describe('the backup of another account', () => {
       },
     };
     const service = cloudHsmService({
-      backups: new BackupRequests({ backups, civil, timeScale: 0, clusters: () => [] }),
+      backups: new BackupRequests({ backups, simulated, timeScale: 0, clusters: () => [] }),
       control: control as unknown as ControlPlane,
       clusters: () => [],
       tags: new ResourceTags(store),
       events: new Events(log, systemClock()),
       log: silentLog(),
-      civil,
+      simulated,
     });
     const create = async (account: string, SourceBackupId: string): Promise<string | undefined> => {
       wanted.length = 0;
@@ -296,11 +296,11 @@ describe('the backup of another account', () => {
     Principal: { AWS: `arn:aws:iam::${account}:root` },
     Resource: '*',
   });
-  const policyOf = (...Statement: object[]): string =>
+  const buildPolicy = (...Statement: object[]): string =>
     JSON.stringify({ Version: '2012-10-17', Statement });
 
   test('can be used through its full ARN by the principals in its policy', async () => {
-    const { record, arn, create } = await scene(policyOf(allow(FRIEND)));
+    const { record, arn, create } = await scene(buildPolicy(allow(FRIEND)));
     expect(await create(FRIEND, arn)).toBe('used');
     expect(await create(FRIEND, record.id)).toBe(NOT_FOUND.name);
     expect(await create(STRANGER, arn)).toBe(NOT_FOUND.name);
@@ -312,9 +312,9 @@ describe('the backup of another account', () => {
 
   test.each([
     ['no policy', null],
-    ['a policy for somebody else', policyOf(allow(STRANGER))],
-    ['a policy for something else', policyOf(allow(FRIEND, 'Allow', 'cloudhsm:DeleteBackup'))],
-    ['a policy that denies', policyOf(allow(FRIEND), allow(FRIEND, 'Deny'))],
+    ['a policy for somebody else', buildPolicy(allow(STRANGER))],
+    ['a policy for something else', buildPolicy(allow(FRIEND, 'Allow', 'cloudhsm:DeleteBackup'))],
+    ['a policy that denies', buildPolicy(allow(FRIEND), allow(FRIEND, 'Deny'))],
   ])('does not exist for others with %s', async (_what, policy) => {
     const { arn, create } = await scene(policy);
     expect(await create(FRIEND, arn)).toBe(NOT_FOUND.name);

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { credentialVariables, endpointVariables } from '../../../src/cli/commands/env.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
-import { parseStructure, planOf } from '../../../src/protocol/aws/parser.js';
+import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import { CLOUDHSM_RESPONSES, type CloudHsmAction } from '../../../src/protocol/aws/cloudhsm.js';
 import { awsRequest, wire, type AwsRequest, type AwsResponse } from '../../support/aws-request.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
@@ -21,14 +21,14 @@ let client: sdk.CloudHSMV2Client;
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 2, region: REGION, account: ACCOUNT, port: 0 });
   status = await daemon.status();
-  client = clientOf(REGION);
+  client = createClient(REGION);
 });
 afterAll(async () => {
   client.destroy();
   await daemon[Symbol.asyncDispose]();
 });
 
-const clientOf = (region: string, secretAccessKey = 'test'): sdk.CloudHSMV2Client =>
+const createClient = (region: string, secretAccessKey = 'test'): sdk.CloudHSMV2Client =>
   new sdk.CloudHSMV2Client({
     endpoint: status.endpoints.aws,
     region,
@@ -95,7 +95,7 @@ describe('DescribeClusters', () => {
 
   test('responds in the format of the API', async () => {
     const { json } = await raw('DescribeClusters', {});
-    const plan = planOf(CLOUDHSM_RESPONSES.DescribeClusters);
+    const plan = getPlan(CLOUDHSM_RESPONSES.DescribeClusters);
     expect(() => parseStructure(plan, json, 'json')).not.toThrow();
     const { Clusters } = json as { Clusters: Record<string, unknown>[] };
     expect(Clusters[0]).toMatchObject({ Mode: 'NON_FIPS', NetworkType: 'IPV4' });
@@ -140,7 +140,7 @@ describe('DescribeClusters', () => {
   });
 
   test('shows nothing in another region', async () => {
-    const other = clientOf('us-west-2');
+    const other = createClient('us-west-2');
     const { Clusters, NextToken } = await other.send(new sdk.DescribeClustersCommand({}));
     other.destroy();
     expect([Clusters, NextToken]).toEqual([[], undefined]);
@@ -221,7 +221,7 @@ describe('tags', () => {
         message: `The resource ${ResourceId} could not be found.`,
       });
     }
-    const other = clientOf('us-west-2');
+    const other = createClient('us-west-2');
     const input = { ResourceId: status.cluster.id };
     await expect(other.send(new sdk.ListTagsCommand(input))).rejects.toMatchObject(unknown);
     other.destroy();
@@ -285,19 +285,19 @@ describe('invalid parameters', () => {
     ['PutResourcePolicy', { Policy: '' }, 'policy'],
     ['GetResourcePolicy', { ResourceArn: BackupId }, 'resourceArn'],
     ['DeleteResourcePolicy', { ResourceArn: BackupId }, 'resourceArn'],
-  ])('%s %#', async (action, params, member) => {
+  ])('%s %#', async (action, params, field) => {
     const { status: code, json } = await raw(action, params);
     expect(code).toBe(400);
     expect(json).toMatchObject({ __type: 'ValidationException' });
     const { message } = json as { message: string };
     expect(message).toContain(`1 validation error detected:`);
-    expect(message).toContain(`at '${member}' failed to satisfy constraint`);
+    expect(message).toContain(`at '${field}' failed to satisfy constraint`);
   });
 });
 
 describe('the AWS endpoint', () => {
   test('refuses a wrong signature', async () => {
-    const stranger = clientOf(REGION, 'wrong');
+    const stranger = createClient(REGION, 'wrong');
     await expect(stranger.send(new sdk.DescribeClustersCommand({}))).rejects.toMatchObject({
       name: 'InvalidSignatureException',
     });
@@ -390,8 +390,8 @@ describe('the AWS CLI', () => {
   });
 
   test("shows the service's error message", async () => {
-    const members = ['--hsm-type', 'hsm1.medium', '--subnet-ids', 'subnet-49a1bc00'];
-    const create = aws('cloudhsmv2', 'create-cluster', ...members);
+    const options = ['--hsm-type', 'hsm1.medium', '--subnet-ids', 'subnet-49a1bc00'];
+    const create = aws('cloudhsmv2', 'create-cluster', ...options);
     await expect(create).rejects.toMatchObject({
       code: 254,
       stderr:

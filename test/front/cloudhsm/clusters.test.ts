@@ -22,30 +22,33 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 const [ACCOUNT, OTHER] = ['111122223333', '444455556666'];
 const REGION = 'eu-central-1';
 
-function clusterOf(account: string, region: string): ClusterView {
+function buildCluster(account: string, region: string): ClusterView {
   const record = clusterRecord({ account, region });
   return { record, members: [] };
 }
 
-const callerOf = (arn: string, region = REGION): AwsCaller => ({
+const buildCaller = (arn: string, region = REGION): AwsCaller => ({
   principal: parsePrincipal(arn),
   region,
   origin: {},
 });
-const ROOT = callerOf(`arn:aws:iam::${ACCOUNT}:root`);
+const ROOT = buildCaller(`arn:aws:iam::${ACCOUNT}:root`);
 
 /** stubs for the control plane and the backups, which these tests do not use */
-const STILL = {
+const STUBS = {
   control: {} as ControlPlane,
   backups: { present: () => [] } as unknown as BackupRequests,
-  civil: () => 0,
+  simulated: () => 0,
 };
 
-async function serviceOf(clusters: ClusterView[], identities?: Identities): Promise<AwsOperations> {
+async function createService(
+  clusters: ClusterView[],
+  identities?: Identities,
+): Promise<AwsOperations> {
   const log = await AuditLog.open(temporaryDirectory());
   onTestFinished(() => log[Symbol.asyncDispose]());
   return cloudHsmService({
-    ...STILL,
+    ...STUBS,
     identities,
     clusters: () => clusters,
     tags: new ResourceTags(new MemoryStore()),
@@ -69,12 +72,12 @@ interface Page {
   readonly NextToken?: string;
 }
 
-const idsOf = ({ Clusters }: Page): string[] => Clusters.map(({ ClusterId }) => ClusterId);
+const getClusterIds = ({ Clusters }: Page): string[] => Clusters.map(({ ClusterId }) => ClusterId);
 
 describe('DescribeClusters', () => {
   test('returns all clusters page by page, each once', async () => {
-    const clusters = Array.from({ length: 60 }, () => clusterOf(ACCOUNT, REGION));
-    const service = await serviceOf(clusters);
+    const clusters = Array.from({ length: 60 }, () => buildCluster(ACCOUNT, REGION));
+    const service = await createService(clusters);
     const sizes: number[] = [];
     const seen: string[] = [];
     let token: string | undefined;
@@ -82,7 +85,7 @@ describe('DescribeClusters', () => {
       const params = { ...(token !== undefined && { NextToken: token }) };
       const page = (await ask(service, 'DescribeClusters', params)) as Page;
       sizes.push(page.Clusters.length);
-      seen.push(...idsOf(page));
+      seen.push(...getClusterIds(page));
       token = page.NextToken;
     } while (token !== undefined);
     expect(sizes).toEqual([25, 25, 10]);
@@ -90,20 +93,23 @@ describe('DescribeClusters', () => {
   });
 
   test('returns no token with a last page that is exactly full', async () => {
-    const service = await serviceOf([clusterOf(ACCOUNT, REGION), clusterOf(ACCOUNT, REGION)]);
+    const service = await createService([
+      buildCluster(ACCOUNT, REGION),
+      buildCluster(ACCOUNT, REGION),
+    ]);
     const page = await ask(service, 'DescribeClusters', { MaxResults: 2 });
     expect(page).not.toHaveProperty('NextToken');
   });
 
   test("shows only clusters of the caller's account and region", async () => {
     const clusters = [ACCOUNT, OTHER].flatMap((account) =>
-      [REGION, 'us-east-1'].map((region) => clusterOf(account, region)),
+      [REGION, 'us-east-1'].map((region) => buildCluster(account, region)),
     );
-    const service = await serviceOf(clusters);
+    const service = await createService(clusters);
     for (const { record } of clusters) {
-      const caller = callerOf(`arn:aws:iam::${record.account}:root`, record.region);
+      const caller = buildCaller(`arn:aws:iam::${record.account}:root`, record.region);
       const page = (await ask(service, 'DescribeClusters', {}, caller)) as Page;
-      expect(idsOf(page)).toEqual([record.id]);
+      expect(getClusterIds(page)).toEqual([record.id]);
       const tags = { ResourceId: record.id, TagList: [{ Key: 'a', Value: 'b' }] };
       await ask(service, 'TagResource', tags, caller);
       if (caller.region === REGION && record.account === ACCOUNT) continue;
@@ -115,18 +121,18 @@ describe('DescribeClusters', () => {
 });
 
 test('refuses callers other than the root if no policies are known', async () => {
-  const cluster = clusterOf(ACCOUNT, REGION);
-  const service = await serviceOf([cluster]);
+  const cluster = buildCluster(ACCOUNT, REGION);
+  const service = await createService([cluster]);
   const arn = `arn:aws:iam::${ACCOUNT}:user/alice`;
   const who = `User: ${arn} is not authorized to perform: cloudhsm`;
-  await expect(ask(service, 'DescribeClusters', {}, callerOf(arn))).rejects.toMatchObject({
+  await expect(ask(service, 'DescribeClusters', {}, buildCaller(arn))).rejects.toMatchObject({
     code: 'CloudHsmAccessDeniedException',
     message:
       `${who}:DescribeClusters on resource: * because no identity-based policy allows the ` +
       'cloudhsm:DescribeClusters action',
   });
   const ResourceId = cluster.record.id;
-  await expect(ask(service, 'ListTags', { ResourceId }, callerOf(arn))).rejects.toMatchObject({
+  await expect(ask(service, 'ListTags', { ResourceId }, buildCaller(arn))).rejects.toMatchObject({
     message:
       `${who}:ListTags on resource: ` +
       `arn:aws:cloudhsm:${REGION}:${ACCOUNT}:cluster/${ResourceId} because no identity-based ` +
@@ -135,22 +141,22 @@ test('refuses callers other than the root if no policies are known', async () =>
 });
 
 test("applies the caller's policies within the permissions boundary", async () => {
-  const cluster = clusterOf(ACCOUNT, REGION);
+  const cluster = buildCluster(ACCOUNT, REGION);
   const policy = (Action: string): PolicyDocument =>
     parsePolicy(
       JSON.stringify({ Statement: [{ Effect: 'Allow', Action, Resource: '*' }] }),
       'identity',
     );
-  const service = await serviceOf([cluster], {
+  const service = await createService([cluster], {
     of: () => ({
       policies: [policy('cloudhsm:*')],
       boundary: policy('cloudhsm:Describe*'),
       tags: new Map(),
     }),
   });
-  const alice = callerOf(`arn:aws:iam::${ACCOUNT}:user/alice`);
+  const alice = buildCaller(`arn:aws:iam::${ACCOUNT}:user/alice`);
   const page = (await ask(service, 'DescribeClusters', {}, alice)) as Page;
-  expect(idsOf(page)).toEqual([cluster.record.id]);
+  expect(getClusterIds(page)).toEqual([cluster.record.id]);
   const ResourceId = cluster.record.id;
   await expect(ask(service, 'ListTags', { ResourceId }, alice)).rejects.toMatchObject({
     message: expect.stringMatching(
@@ -161,7 +167,7 @@ test("applies the caller's policies within the permissions boundary", async () =
 
 test('hides internal errors from callers', async () => {
   const service = cloudHsmService({
-    ...STILL,
+    ...STUBS,
     clusters: () => {
       throw new Error('secret of the inside');
     },
@@ -179,7 +185,7 @@ test(
   'reports a request that cannot be performed ' + 'right now as invalid, with the reason',
   async () => {
     const service = cloudHsmService({
-      ...STILL,
+      ...STUBS,
       clusters: () => {
         throw new KeyspanError('KeyspanRefused', 'Not now.');
       },

@@ -297,7 +297,10 @@ describe('a poller that works like Terraform', () => {
   }
 
   /** Finds an HSM by its ENI, whose id survives a replacement of the HSM. */
-  async function hsmOf(account: Account, eni: string | undefined): Promise<sdk.Hsm | undefined> {
+  async function findHsmByEni(
+    account: Account,
+    eni: string | undefined,
+  ): Promise<sdk.Hsm | undefined> {
     const hsms = (await account.clusters()).flatMap(({ Hsms }) => Hsms ?? []);
     return hsms.find(({ EniId }) => EniId === eni);
   }
@@ -311,7 +314,7 @@ describe('a poller that works like Terraform', () => {
     const { EniId, State } = await account.createHsm(cluster, asked);
     expect(State).toBe('CREATE_IN_PROGRESS');
     await eventually(async () => {
-      const state = (await hsmOf(account, EniId))?.State;
+      const state = (await findHsmByEni(account, EniId))?.State;
       expect(['CREATE_IN_PROGRESS', 'ACTIVE']).toContain(state);
       return state === 'ACTIVE' ? true : undefined;
     }, 'the HSM is active');
@@ -319,10 +322,10 @@ describe('a poller that works like Terraform', () => {
   }
 
   async function destroyHsm(account: Account, EniId: string | undefined): Promise<void> {
-    const hsm = await hsmOf(account, EniId);
+    const hsm = await findHsmByEni(account, EniId);
     await account.deleteHsm(hsm?.ClusterId, { EniId });
     await eventually(async () => {
-      const state = (await hsmOf(account, EniId))?.State;
+      const state = (await findHsmByEni(account, EniId))?.State;
       expect(['DELETE_IN_PROGRESS', undefined]).toContain(state);
       return state === undefined ? true : undefined;
     }, 'the HSM is gone');

@@ -15,7 +15,7 @@ import { parsePrincipal } from '../../../src/iam/principal.js';
 const seen: { action: string; params: object }[] = [];
 const lines: RequestEvent[] = [];
 
-const doing =
+const recordingHandler =
   (action: string, result: object = {}) =>
   async (params: object): Promise<object> => {
     seen.push({ action, params });
@@ -25,8 +25,8 @@ const doing =
 /** A data plane whose actions only record their calls. */
 function plane(more: object = {}): DataPlane {
   const handlers = {
-    UserList: doing('UserList', { users: [] }),
-    KeySign: doing('KeySign', { signature: Buffer.of(1) }),
+    UserList: recordingHandler('UserList', { users: [] }),
+    KeySign: recordingHandler('KeySign', { signature: Buffer.of(1) }),
     ...more,
   } as unknown as HsmSessionHandlers;
   const events = { requestEvent: (event: RequestEvent) => void lines.push(event) };

@@ -34,10 +34,10 @@ afterAll(async () => {
 });
 
 /** The admin endpoint encodes blobs in base64. */
-const bytesOf = (blob: unknown): Buffer => Buffer.from(String(blob), 'base64');
+const decodeBlob = (blob: unknown): Buffer => Buffer.from(String(blob), 'base64');
 const DATA = Buffer.from('what is signed');
 const data = DATA.toString('base64');
-const referenceOf = (key: DescribedKey): string => key['key-reference'];
+const getReference = (key: DescribedKey): string => key['key-reference'];
 
 type Attributes = Record<string, boolean | string>;
 
@@ -48,7 +48,7 @@ async function secret(
 ): Promise<string> {
   const spec = { type: 'aes', length: 32 };
   const asked = { session: alice, spec, key: { label, attributes }, ...more };
-  return referenceOf((await ask('KeyGenerate', asked)).key);
+  return getReference((await ask('KeyGenerate', asked)).key);
 }
 
 async function pair(
@@ -103,7 +103,7 @@ describe("a crypto-user's key", () => {
     expect(open['key-reference']).toMatch(/^0x00000000[0-9a-f]{8}$/);
     const sign = { mechanism: { name: 'rsa-pkcs', hash: 'sha256' }, data };
     await expect(
-      ask('KeySign', { session: alice, key: referenceOf(made), ...sign }),
+      ask('KeySign', { session: alice, key: getReference(made), ...sign }),
     ).rejects.toEqual(refused('HsmUsageRefused'));
   });
 
@@ -111,20 +111,20 @@ describe("a crypto-user's key", () => {
     const { open, secret: made } = await pair(EC);
     const { signature } = await ask('KeySign', {
       session: alice,
-      key: referenceOf(made),
+      key: getReference(made),
       mechanism: { name: 'ecdsa', hash: 'sha384' },
       data,
     });
-    const { pem } = await ask('KeyPublic', { session: bob, key: referenceOf(open) });
-    const files = [openssl.file(pem), openssl.file(ecdsaDer(bytesOf(signature)))] as const;
+    const { pem } = await ask('KeyPublic', { session: bob, key: getReference(open) });
+    const files = [openssl.file(pem), openssl.file(ecdsaDer(decodeBlob(signature)))] as const;
     const [key, file] = files;
     const check = ['dgst', '-sha384', '-verify', key, '-signature', file, openssl.file(DATA)];
-    expect(openssl.agrees(...check)).toBe(true);
+    expect(openssl.succeeds(...check)).toBe(true);
   });
 
   test('is visible to another user only while it is shared', async () => {
     const { secret: made } = await pair(EC);
-    const key = referenceOf(made);
+    const key = getReference(made);
     const sign = { session: bob, key, mechanism: { name: 'ecdsa', hash: 'sha256' }, data };
     expect(await describeKey(key, bob)).toBeUndefined();
     await expect(ask('KeySign', sign)).rejects.toEqual(refused('HsmKeyNotFound'));
@@ -158,7 +158,7 @@ describe("a crypto-user's key", () => {
       await pair({ type: 'ec', curve: 'ed25519' }),
       await pair({ type: 'rsa', bits: 2_048 }),
     ];
-    const keys = made.flatMap(({ open, secret: one }) => [referenceOf(open), referenceOf(one)]);
+    const keys = made.flatMap(({ open, secret: one }) => [getReference(open), getReference(one)]);
     for (const key of keys) {
       await ask('KeySetAttribute', { session: alice, key, name: 'label', value: 'renamed' });
       await ask('KeyShare', { session: alice, key, username: 'bob' });
@@ -196,16 +196,16 @@ describe("a crypto-user's key", () => {
     ];
     for (const [at, keys] of made.entries()) {
       const asked = { mechanism: mechanisms[at], data };
-      const key = referenceOf(keys.secret);
+      const key = getReference(keys.secret);
       const { signature } = await ask('KeySign', { session: alice, key, ...asked });
-      const check = { session: bob, key: referenceOf(keys.open), signature, ...asked };
+      const check = { session: bob, key: getReference(keys.open), signature, ...asked };
       expect(await ask('KeyVerify', check)).toEqual({ valid: true });
     }
     const whileAway = await pair({ type: 'ec', curve: 'ed25519' });
     await ask('HsmStart', { id: first?.id });
     await daemon.allActive();
     await expect
-      .poll(async () => (await describeKey(referenceOf(whileAway.secret)))?.['key-info'], {
+      .poll(async () => (await describeKey(getReference(whileAway.secret)))?.['key-info'], {
         timeout: 20_000,
       })
       .toMatchObject({ 'cluster-coverage': 'full' });
@@ -229,7 +229,7 @@ test(
     for (const { id } of away) await ask('HsmStart', { id });
     await daemon.allActive();
     await expect
-      .poll(async () => (await describeKey(referenceOf(made.key)))?.['key-info'], {
+      .poll(async () => (await describeKey(getReference(made.key)))?.['key-info'], {
         timeout: 20_000,
       })
       .toMatchObject({ 'cluster-coverage': 'full' });
@@ -251,17 +251,17 @@ describe('attributes', () => {
       id: '0x0102',
       extractable: false,
     });
-    const sentence = (name: string, value: unknown): unknown =>
+    const message = (name: string, value: unknown): unknown =>
       expect.objectContaining({
         message:
           `Attribute ${name} cannot be set to the value ${String(value)} ` +
           'by the user for this operation',
       });
-    await expect(set('extractable', true)).rejects.toEqual(sentence('extractable', true));
-    await expect(set('trusted', true)).rejects.toEqual(sentence('trusted', true));
-    await expect(set('local', false)).rejects.toEqual(sentence('local', false));
-    await expect(set('wrap', 'maybe')).rejects.toEqual(sentence('wrap', 'maybe'));
-    await expect(set('token', false)).rejects.toEqual(sentence('token', false));
+    await expect(set('extractable', true)).rejects.toEqual(message('extractable', true));
+    await expect(set('trusted', true)).rejects.toEqual(message('trusted', true));
+    await expect(set('local', false)).rejects.toEqual(message('local', false));
+    await expect(set('wrap', 'maybe')).rejects.toEqual(message('wrap', 'maybe'));
+    await expect(set('token', false)).rejects.toEqual(message('token', false));
     await expect(set('another', true)).rejects.toMatchObject({
       message: 'Unknown attribute another',
     });
@@ -318,7 +318,7 @@ describe('a session key', () => {
       privateKey: { label: 's', attributes: { sign: true } },
       sessionKey: true,
     });
-    const sign = { session, key: referenceOf(privateKey), mechanism: { name: 'ecdsa' }, data };
+    const sign = { session, key: getReference(privateKey), mechanism: { name: 'ecdsa' }, data };
     await ask('KeySign', sign);
     for (const { id, pid } of await daemon.hsms()) {
       await ask('HsmKill', { id });
@@ -346,7 +346,7 @@ test('a public key is imported from PEM, and is not `local`', async () => {
     curve: 'secp384r1',
     local: false,
   });
-  expect((await ask('KeyPublic', { session: bob, key: referenceOf(made.key) })).pem).toBe(pem);
+  expect((await ask('KeyPublic', { session: bob, key: getReference(made.key) })).pem).toBe(pem);
   await expect(ask('KeyImport', { session: alice, pem, type: 'rsa', key })).rejects.toEqual(
     refused('HsmDataInvalid'),
   );

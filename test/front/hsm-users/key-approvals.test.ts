@@ -16,7 +16,7 @@ const data = Buffer.from('what is signed').toString('base64');
 const MECHANISM = { name: 'ecdsa', hash: 'sha256' };
 let key = '';
 
-const bytesOf = (blob: unknown): Buffer => Buffer.from(String(blob), 'base64');
+const toBytes = (blob: unknown): Buffer => Buffer.from(String(blob), 'base64');
 
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 2 });
@@ -33,7 +33,7 @@ beforeAll(async () => {
     const { tokens } = await ask('QuorumGenerate', { session, service: 'registration' });
     const signed = tokens.map(({ token }) => ({
       token,
-      signature: signer.sign(bytesOf(token)).toString('base64'),
+      signature: signer.sign(toBytes(token)).toString('base64'),
     }));
     await ask('UserChangeQuorum', { session, publicKey: signer.pem, tokens: signed });
   }
@@ -60,7 +60,7 @@ async function approved(
   const { who = 'alice', service = 'key-usage', key: named = key } = of;
   const asked = { session: sessions[who], service, key: named };
   const { tokens } = await ask('QuorumGenerate', asked);
-  const all = Buffer.concat(tokens.map(({ token }) => bytesOf(token)));
+  const all = Buffer.concat(tokens.map(({ token }) => toBytes(token)));
   const signatures = by.map((username) => ({
     username,
     role: 'crypto-user',

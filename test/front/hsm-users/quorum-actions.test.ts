@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { QuorumDesk, type WrittenApproval } from '../../support/quorum-desk.js';
+import { QuorumClient, type WrittenApproval } from '../../support/quorum-desk.js';
 import { TokenSigner } from '../../support/token-signer.js';
 import { refused } from '../../support/refusal.js';
 
@@ -17,7 +17,7 @@ const WRONG = refused(
 
 /** A daemon with three HSMs, and users who sign with openssl. */
 let daemon: DaemonFixture;
-let desk: QuorumDesk;
+let desk: QuorumClient;
 let ids: string[];
 let admin = '';
 let second = '';
@@ -27,7 +27,7 @@ const alice = { username: 'alice', role: 'crypto-user', password: PASSWORD } as 
 
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ hsms: 3, faults: true });
-  desk = new QuorumDesk(daemon);
+  desk = new QuorumClient(daemon);
   ids = (await daemon.hsms()).map(({ id }) => id);
   const password = (await desk.ask('Credentials')).admin?.password ?? '';
   admin = await desk.logIn({ username: 'admin', role: 'admin', password });

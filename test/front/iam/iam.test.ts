@@ -30,7 +30,7 @@ describe('a user', () => {
         UserName: 'alice',
         UserId: expect.stringMatching(/^AIDA[A-Z2-7]{17}$/) as string,
         Arn: `arn:aws:iam::${ACCOUNT}:user/a/alice`,
-        CreateDate: new Date(fixture.time.civil),
+        CreateDate: new Date(fixture.time.simulated),
         PermissionsBoundary: undefined,
       },
     });
@@ -92,7 +92,7 @@ describe('a user', () => {
       UserName: 'alice',
       AccessKeyId: id,
       Status: 'Inactive',
-      CreateDate: new Date(fixture.time.civil),
+      CreateDate: new Date(fixture.time.simulated),
     });
     expect(JSON.stringify(AccessKeyMetadata)).not.toContain(secret);
     await fixture.call('UpdateAccessKey', { ...user, AccessKeyId: id, Status: 'Active' });
@@ -448,8 +448,8 @@ const NAMED = /^(?!InternalFailure|no code|Store|Keyspan)[A-Za-z]+: ./;
 describe('invalid input is refused with an AWS error', () => {
   const all = { ...IAM_REQUESTS, ...STS_REQUESTS };
   test.each(Object.keys(all) as IamAction[])('%s', async (action) => {
-    const members = Object.entries(all[action]) as [string, { kind: string; required?: true }][];
-    const needed = members.filter(([, shape]) => shape.required).map(([name]) => name);
+    const fields = Object.entries(all[action]) as [string, { kind: string; required?: true }][];
+    const needed = fields.filter(([, shape]) => shape.required).map(([name]) => name);
     const good = Object.fromEntries(needed.map((name) => [name, GOOD[name]]));
     for (const name of needed) expect(GOOD[name], name).toBeDefined();
     const outcome = async (params: object): Promise<string> =>
@@ -463,7 +463,7 @@ describe('invalid input is refused with an AWS error', () => {
       expect(await outcome(others)).toMatch(/^ValidationException: 1 validation error detected/);
     }
     const wrong = ['', 'x'.repeat(200_000), '\u0000', 'ä/\u{1f600}', '-1', '1e9', '9'.repeat(400)];
-    for (const [name, { kind }] of members) {
+    for (const [name, { kind }] of fields) {
       for (const value of wrong) {
         const given = kind === 'list' ? [value] : value;
         expect(await outcome({ ...good, [name]: given }), name).toMatch(NAMED);

@@ -75,7 +75,7 @@ describe('AssumeRole', () => {
     expect(answer).toMatchObject({
       Credentials: {
         AccessKeyId: expect.stringMatching(/^ASIA/) as string,
-        Expiration: new Date(fixture.time.wire + 3_600_000),
+        Expiration: new Date(fixture.time.real + 3_600_000),
       },
       AssumedRoleUser: {
         Arn: SESSION,
@@ -257,7 +257,7 @@ describe('a chained session', () => {
     [{ TransitiveTagKeys: ['stage'] }, /^The specified transitive tag key must be included in the/],
     [{ Tags: [...Tags, { Key: 'Stage', Value: 'x' }] }, /^Duplicate tag keys found\. Please note/],
     [{ Tags: [{ Key: 'AWS:x', Value: 'y' }] }, /^aws: prefixed tag key names are not allowed/],
-  ])('refuses conflicting or invalid tags: %j', async (params, sentence) => {
+  ])('refuses conflicting or invalid tags: %j', async (params, expectedMessage) => {
     const principal = await assumed({ Tags: [Tags[0]], TransitiveTagKeys: ['Team'] });
     const refused = await fixture.refused(
       'AssumeRole',
@@ -265,7 +265,10 @@ describe('a chained session', () => {
       principal,
     );
     const [code, message] = refused.split(/: (.*)/s);
-    expect([code, message]).toEqual(['InvalidParameterValue', expect.stringMatching(sentence)]);
+    expect([code, message]).toEqual([
+      'InvalidParameterValue',
+      expect.stringMatching(expectedMessage),
+    ]);
   });
 
   test('needs permission to tag even for inherited tags', async () => {

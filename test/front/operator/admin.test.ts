@@ -13,7 +13,7 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-const codeOf = (body: string): string =>
+const parseErrorCode = (body: string): string =>
   (JSON.parse(body) as { error: { code: string } }).error.code;
 
 test("only the daemon's user can open the socket", () => {
@@ -31,7 +31,7 @@ test.each([
   ['/v1/Status', 'DELETE'],
 ])('the path %s with method %s is not an action', async (path, method) => {
   const { status, body } = await daemon.adminRequest(path, '{}', method);
-  expect([status, codeOf(body)]).toEqual([404, 'UnknownOperationException']);
+  expect([status, parseErrorCode(body)]).toEqual([404, 'UnknownOperationException']);
 });
 
 test.each([
@@ -41,7 +41,7 @@ test.each([
   ['{"more":1}', 'ValidationException'],
 ])('a Status request with the body %s is refused', async (text, code) => {
   const { status, body } = await daemon.adminRequest('/v1/Status', text);
-  expect([status, codeOf(body)]).toEqual([400, code]);
+  expect([status, parseErrorCode(body)]).toEqual([400, code]);
 });
 
 test('an empty body is treated as no parameters', async () => {
@@ -52,7 +52,7 @@ test('an empty body is treated as no parameters', async () => {
 test('a body over the size limit is refused, and the next request is served', async () => {
   const large = Buffer.alloc(4 * LIMITS.admin_body_max_bytes, ' ');
   const { status, body } = await daemon.adminRequest('/v1/Status', large);
-  expect([status, codeOf(body)]).toEqual([400, 'SerializationException']);
+  expect([status, parseErrorCode(body)]).toEqual([400, 'SerializationException']);
   expect((await daemon.status()).pid).toBe(daemon.pid);
 });
 

@@ -2,7 +2,7 @@ import { request, type IncomingMessage } from 'node:http';
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Metrics } from '../../../src/audit/metrics.js';
-import { MetricsDoor } from '../../../src/front/operator/metrics.js';
+import { MetricsServer } from '../../../src/front/operator/metrics.js';
 import { DaemonFixture, eventually } from '../../support/daemon-fixture.js';
 import { parseMetrics, type Samples } from '../../support/metrics-text.js';
 import { silentLog } from '../../support/silent-log.js';
@@ -22,8 +22,8 @@ async function get(
 
 describe('the metrics server', () => {
   test('serves only GET /metrics', async () => {
-    await using door = new MetricsDoor(new Metrics(), silentLog());
-    const url = await door.listen(0);
+    await using metricsServer = new MetricsServer(new Metrics(), silentLog());
+    const url = await metricsServer.listen(0);
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/metrics$/);
     const { status, type, body } = await get(url);
     expect([status, type]).toEqual([200, 'text/plain; version=0.0.4; charset=utf-8']);
@@ -41,16 +41,16 @@ describe('the metrics server', () => {
   test('responds with 500 when the metrics cannot be read', async () => {
     const metrics = new Metrics();
     metrics.addSource(() => Promise.reject(new Error('no')));
-    await using door = new MetricsDoor(metrics, silentLog());
-    expect((await get(await door.listen(0))).status).toBe(500);
+    await using metricsServer = new MetricsServer(metrics, silentLog());
+    expect((await get(await metricsServer.listen(0))).status).toBe(500);
   });
 
   test('names the port when it is unavailable', async () => {
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
     const { port } = other.address() as { port: number };
-    await using door = new MetricsDoor(new Metrics(), silentLog());
-    await expect(door.listen(port)).rejects.toMatchObject({
+    await using metricsServer = new MetricsServer(new Metrics(), silentLog());
+    await expect(metricsServer.listen(port)).rejects.toMatchObject({
       code: 'KeyspanConfig',
       message: expect.stringContaining(String(port)) as unknown,
     });

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LOCAL_ORIGIN } from '../../../src/front/aws/service.js';
 import { policyHandlers } from '../../../src/front/operator/policy-actions.js';
 import type { KmsCaller } from '../../../src/kms/facts/request.js';
-import { ALICE, allow, KmsFixture, policyOf, REGION, ROOT } from '../../support/kms-fixture.js';
+import { ALICE, allow, KmsFixture, makePolicy, REGION, ROOT } from '../../support/kms-fixture.js';
 import { ACCOUNT, policy, PrincipalsFixture, trusting } from '../../support/principals-fixture.js';
 
 let accounts: PrincipalsFixture;
@@ -16,7 +16,7 @@ afterEach(async () => {
   await accounts[Symbol.asyncDispose]();
 });
 
-async function told(
+async function explain(
   principal: string,
   action: string,
   more: { readonly key?: string; readonly conditions?: Record<string, string[]> } = {},
@@ -28,7 +28,7 @@ async function told(
 }
 
 test('policies can be explained only once KMS is running', async () => {
-  expect(await told(ALICE.principal.arn, 'kms:ListKeys')).toMatch(/^because no identity-based/);
+  expect(await explain(ALICE.principal.arn, 'kms:ListKeys')).toMatch(/^because no identity-based/);
   const question = {
     principal: ALICE.principal.arn,
     action: 'kms:ListKeys',
@@ -65,39 +65,42 @@ describe('a role session', () => {
   }
 
   /** Returns the explanation for a request, and whether the actual request succeeded. */
-  async function both(caller: KmsCaller, key: string): Promise<[string, boolean]> {
+  async function explainAndCall(caller: KmsCaller, key: string): Promise<[string, boolean]> {
     const done = at.call('DescribeKey', { KeyId: key }, caller).then(
       () => true,
       () => false,
     );
-    return [await told(session, 'kms:DescribeKey', { key }), await done];
+    return [await explain(session, 'kms:DescribeKey', { key }), await done];
   }
 
   test('is explained with its session policies', async () => {
     await rolePolicy('all', policy('kms:*'));
     const { KeyId } = await at.createKey();
-    expect(await both(await assumed(), KeyId)).toEqual(['allowed', true]);
+    expect(await explainAndCall(await assumed(), KeyId)).toEqual(['allowed', true]);
     const refusal = 'because no session policy allows the kms:DescribeKey action';
-    expect(await both(await assumed(policy('kms:List*')), KeyId)).toEqual([refusal, false]);
+    expect(await explainAndCall(await assumed(policy('kms:List*')), KeyId)).toEqual([
+      refusal,
+      false,
+    ]);
     // an expired session restricts nothing
-    accounts.time.wire += 3_600_000;
-    expect(await told(session, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
+    accounts.time.real += 3_600_000;
+    expect(await explain(session, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
   });
 
   test('is evaluated with the issue time of its token', async () => {
     await rolePolicy('all', policy('kms:*'));
     const { KeyId } = await at.createKey();
     const caller = await assumed();
-    accounts.time.wire += 1_000;
+    accounts.time.real += 1_000;
     // the policy with which IAM's console revokes sessions
-    const revoked = new Date(accounts.time.wire).toISOString();
+    const revoked = new Date(accounts.time.real).toISOString();
     const Condition = { DateLessThan: { 'aws:TokenIssueTime': revoked } };
     await rolePolicy('revoke', policy('*', { Effect: 'Deny', Condition }));
     const refusal = 'with an explicit deny in an identity-based policy';
-    expect(await both(caller, KeyId)).toEqual([refusal, false]);
+    expect(await explainAndCall(caller, KeyId)).toEqual([refusal, false]);
     const another = session.replace('one', 'two');
-    expect(await told(another, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
-    expect(await told(inFolder, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
+    expect(await explain(another, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
+    expect(await explain(inFolder, 'kms:DescribeKey', { key: KeyId })).toBe('allowed');
   });
 
   test('is evaluated as a request to the AWS endpoint, without TLS', async () => {
@@ -106,22 +109,22 @@ describe('a role session', () => {
     await rolePolicy('tls', policy('*', { Effect: 'Deny', Condition }));
     const { KeyId } = await at.createKey();
     const refusal = 'with an explicit deny in an identity-based policy';
-    expect(await both(await assumed(), KeyId)).toEqual([refusal, false]);
+    expect(await explainAndCall(await assumed(), KeyId)).toEqual([refusal, false]);
     const conditions = { 'aws:SecureTransport': ['true'] };
-    expect(await told(session, 'kms:DescribeKey', { key: KeyId, conditions })).toBe('allowed');
+    expect(await explain(session, 'kms:DescribeKey', { key: KeyId, conditions })).toBe('allowed');
   });
 
   test('is identified by its role ARN including the path, in policies and in grants', async () => {
     const caller = await assumed();
     const without = inFolder.replace(PATH, '/');
     for (const [arn, isNamed] of [[inFolder, true] as const, [without, false] as const]) {
-      const Policy = policyOf(allow(ROOT.principal.arn), allow(arn));
+      const Policy = makePolicy(allow(ROOT.principal.arn), allow(arn));
       const { KeyId: byPolicy } = await at.createKey({ Policy });
       const { KeyId: byGrant } = await at.createKey();
       const grant = { GranteePrincipal: arn, Operations: ['DescribeKey'], RetiringPrincipal: arn };
       const { GrantId } = await at.call('CreateGrant', { KeyId: byGrant, ...grant });
       for (const key of [byPolicy, byGrant]) {
-        const [said, done] = await both(caller, key);
+        const [said, done] = await explainAndCall(caller, key);
         expect([arn, said === 'allowed', done]).toEqual([arn, isNamed, isNamed]);
       }
       const retire = at.call('RetireGrant', { KeyId: byGrant, GrantId }, caller);

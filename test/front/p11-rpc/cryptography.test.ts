@@ -52,7 +52,7 @@ afterAll(async () => {
   await fixture[Symbol.asyncDispose]();
 });
 
-async function outside(key: number): Promise<KeyObject> {
+async function exportPublicKey(key: number): Promise<KeyObject> {
   const { client, session } = opened;
   const info = await client.attribute(session, key, CKA.PUBLIC_KEY_INFO);
   return createPublicKey({ key: Buffer.from(info as Uint8Array), format: 'der', type: 'spki' });
@@ -157,7 +157,7 @@ describe('encryption', () => {
   test('with RSA is decrypted only by the private key, with every padding', async () => {
     const { client, session } = opened;
     const secret = randomBytes(32);
-    const key = await outside(rsa.publicKey);
+    const key = await exportPublicKey(rsa.publicKey);
     const oaep = (hash: number, mgf: number, label: Buffer | null): P11Mechanism => ({
       type: CKM.RSA_PKCS_OAEP,
       parameter: { kind: 'oaep', hash, mgf, source: 1, label },
@@ -197,7 +197,10 @@ describe('a signature', () => {
 
   test('made with RSA or ECDSA is verified by OpenSSL, single-part and multi-part', async () => {
     const { client, session } = opened;
-    const [rsaKey, ecKey] = [await outside(rsa.publicKey), await outside(ec.publicKey)];
+    const [rsaKey, ecKey] = [
+      await exportPublicKey(rsa.publicKey),
+      await exportPublicKey(ec.publicKey),
+    ];
     const isPss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 32 };
     const ieee = { dsaEncoding: 'ieee-p1363' } as const;
     for (const data of [Buffer.from('a message'), LONG]) {
@@ -226,7 +229,7 @@ describe('a signature', () => {
     const { client, session } = opened;
     const digest = createHash('sha256').update('a message').digest();
     const raw = await client.sign(session, { type: CKM.ECDSA }, ec.privateKey, digest);
-    const key = await outside(ec.publicKey);
+    const key = await exportPublicKey(ec.publicKey);
     const ieee = { key, dsaEncoding: 'ieee-p1363' } as const;
     expect(verifyOutside('sha256', Buffer.from('a message'), ieee, raw)).toBe(true);
     const salted = await client.sign(
@@ -257,7 +260,7 @@ describe('a signature', () => {
     const data = Buffer.from('a message');
     for (const text of [data, Buffer.alloc(0)]) {
       const made = await client.sign(session, { type: CKM.EDDSA }, ed.privateKey, text);
-      expect(verifyOutside(null, text, await outside(ed.publicKey), made)).toBe(true);
+      expect(verifyOutside(null, text, await exportPublicKey(ed.publicKey), made)).toBe(true);
     }
     const secret = randomBytes(20);
     const generic = { [CKA.CLASS]: CKO.SECRET_KEY, [CKA.KEY_TYPE]: CKK.GENERIC_SECRET };
@@ -350,7 +353,7 @@ describe('keys', () => {
     const { client, session } = opened;
     const other = createECDH('prime256v1');
     other.generateKeys();
-    const spki = await outside(ec.publicKey);
+    const spki = await exportPublicKey(ec.publicKey);
     const { x = '', y = '' } = spki.export({ format: 'jwk' });
     const point = Buffer.concat([
       Buffer.of(4),

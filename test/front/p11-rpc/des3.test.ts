@@ -31,7 +31,7 @@ afterAll(async () => {
 });
 
 /** Encrypts with OpenSSL, as the reference. */
-function sealed({ type }: P11Mechanism, data: Uint8Array): Buffer {
+function encryptWithOpenSsl({ type }: P11Mechanism, data: Uint8Array): Buffer {
   const isEcb = type === CKM.DES3_ECB;
   const cipher = createCipheriv(isEcb ? 'des-ede3' : 'des-ede3-cbc', KEY, isEcb ? null : IV);
   cipher.setAutoPadding(type === CKM.DES3_CBC_PAD);
@@ -46,7 +46,7 @@ test.each([
   const { client, session } = opened;
   for (const length of [0, 24, long]) {
     const data = randomBytes(length);
-    const expected = sealed(mechanism, data);
+    const expected = encryptWithOpenSsl(mechanism, data);
     for (const pieces of [{}, { pieceBytes: 300_001 }]) {
       const made = await client.encrypt(session, mechanism, key, data, pieces);
       expect(Buffer.compare(made, expected)).toBe(0);
@@ -59,7 +59,7 @@ test.each([
 test('a generated key has the expected attributes and can be exported by wrapping', async () => {
   const { client, session } = opened;
   const made = await client.generateKey(session, { type: CKM.DES3_KEY_GEN }, template(OPEN));
-  const value = await client.valueOf(session, made);
+  const value = await client.readValue(session, made);
   expect(value).toHaveLength(24);
   const ones = [...value].map((byte) => byte.toString(2).replaceAll('0', '').length % 2);
   expect(new Set(ones)).toEqual(new Set([1]));
@@ -72,7 +72,7 @@ test('a generated key has the expected attributes and can be exported by wrappin
   const wrapped = await client.wrap(session, wrap, { wrapping, key: made });
   const as = template({ ...DES3, ...OPEN });
   const back = await client.unwrap(session, wrap, { unwrapping: wrapping, wrapped }, as);
-  expect(await client.valueOf(session, back)).toEqual(value);
+  expect(await client.readValue(session, back)).toEqual(value);
 });
 
 test('a CMAC matches OpenSSL', async () => {
@@ -94,7 +94,7 @@ test('an operation fails over to another HSM', async () => {
   const data = randomBytes(48);
   for (const at of [0, 1]) {
     await client.call('C_DecryptInit', [session, PADDED, key]);
-    const text = sealed(PADDED, data);
+    const text = encryptWithOpenSsl(PADDED, data);
     const [first] = await client.call('C_DecryptUpdate', [session, text.subarray(0, 20), 100]);
     signal((await fixture.daemon.hsms())[at]?.pid, 'SIGKILL');
     const [second] = await client.call('C_DecryptUpdate', [session, text.subarray(20), 100]);
@@ -123,7 +123,7 @@ test('invalid input gets a specific return value', async () => {
   const cut = client.decrypt(session, PADDED, key, randomBytes(12));
   expect(await refusal(cut)).toBe(CKR.ENCRYPTED_DATA_LEN_RANGE);
   // 9 is not a valid last byte of padding for 8-byte blocks
-  const wrong = sealed(CBC, Buffer.alloc(16, 9));
+  const wrong = encryptWithOpenSsl(CBC, Buffer.alloc(16, 9));
   expect(await refusal(client.decrypt(session, PADDED, key, wrong))).toBe(
     CKR.ENCRYPTED_DATA_INVALID,
   );

@@ -26,7 +26,7 @@ afterAll(async () => {
   await fixture[Symbol.asyncDispose]();
 });
 
-const valueOf = (key: number): Promise<Buffer> => opened.client.valueOf(opened.session, key);
+const readValue = (key: number): Promise<Buffer> => opened.client.readValue(opened.session, key);
 
 /** Creates a generic secret from which other keys may be derived. */
 const secret = (value: Uint8Array): Promise<number> =>
@@ -58,7 +58,7 @@ describe('the KDF in counter mode', () => {
       'e97eadf6c4f7b806caf52aa38f09d0eb71d71f497bcc6906b48d36c4';
     const by = kdf(CKM.AES_CMAC, [counter, { type: 'bytes', value: hex(fixed) }]);
     const made = await client.derive(session, by, key, derived());
-    expect((await valueOf(made)).toString('hex')).toBe('26faf61908ad9ee881b8305c221db53f');
+    expect((await readValue(made)).toString('hex')).toBe('26faf61908ad9ee881b8305c221db53f');
   });
 
   test('includes the length of the key, or of all rounds, in its input', async () => {
@@ -86,7 +86,7 @@ describe('the KDF in counter mode', () => {
     ] as const) {
       const mechanism = kdf(CKM.SHA512_HMAC, by, type);
       const made = await client.derive(session, mechanism, aes, derived({ [CKA.VALUE_LEN]: 80 }));
-      expect(await valueOf(made)).toEqual(expected(length));
+      expect(await readValue(made)).toEqual(expected(length));
     }
   });
 
@@ -150,10 +150,10 @@ describe('HKDF', () => {
     const { client, session } = opened;
     const base = await secret(IKM);
     const key = await client.derive(session, hkdf({}), base, derived({ [CKA.VALUE_LEN]: 42 }));
-    expect((await valueOf(key)).toString('hex')).toBe(made);
+    expect((await readValue(key)).toString('hex')).toBe(made);
     const isData = template({ [CKA.CLASS]: CKO.DATA, [CKA.VALUE_LEN]: 42, [CKA.TOKEN]: true });
     const data = await client.derive(session, hkdf({}, CKM.HKDF_DATA), base, isData);
-    expect((await valueOf(data)).toString('hex')).toBe(made);
+    expect((await readValue(data)).toString('hex')).toBe(made);
     expect(await client.attribute(session, data, CKA.PRIVATE)).toBe(true);
     expect(await client.find(session, template({ [CKA.CLASS]: CKO.DATA }))).toEqual([data]);
     await client.destroy(session, data);
@@ -170,9 +170,9 @@ describe('HKDF', () => {
     );
     const expected = (salt: Uint8Array): Buffer =>
       Buffer.from(hkdfSync('sha256', IKM, salt, NOTHING, 32));
-    expect(await valueOf(salted)).toEqual(expected(AES));
+    expect(await readValue(salted)).toEqual(expected(AES));
     const plain = hkdf({ saltType: 1, salt: null, info: null });
-    expect(await valueOf(await client.derive(session, plain, base, derived()))).toEqual(
+    expect(await readValue(await client.derive(session, plain, base, derived()))).toEqual(
       expected(NOTHING),
     );
   });

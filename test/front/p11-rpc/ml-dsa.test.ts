@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { setOfSpki } from '../../../src/core/post-quantum.js';
-import { pointOf } from '../../../src/core/spki.js';
+import { extractPublicKeyBits } from '../../../src/core/spki.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
@@ -58,13 +58,13 @@ const generate = (
     { publicKey: template(publicKey), privateKey: template(privateKey) },
   );
 
-const keyOf = (kind: number, values: Values): P11Attribute[] =>
+const keyTemplate = (kind: number, values: Values): P11Attribute[] =>
   template({ [CKA.CLASS]: kind, [CKA.KEY_TYPE]: CKK.ML_DSA, ...values });
 
 test.each(SETS)('%s signs as OpenSSL does', async (set, ckp, _, length) => {
   const { client, session } = opened;
   const values = { [CKA.PARAMETER_SET]: ckp, [CKA.SEED]: SEED };
-  const key = await client.create(session, keyOf(CKO.PRIVATE_KEY, values));
+  const key = await client.create(session, keyTemplate(CKO.PRIVATE_KEY, values));
   const known = mlDsa[set];
   const digest = createHash('sha384').update(MESSAGE).digest();
   const given: [P11Mechanism, Uint8Array, string | undefined][] = [
@@ -96,12 +96,12 @@ test.each(SETS)(
         true,
       ]);
     }
-    const value = await client.valueOf(session, publicKey);
+    const value = await client.readValue(session, publicKey);
     expect(value).toHaveLength(bytes);
     const spki = (await client.attribute(session, publicKey, CKA.PUBLIC_KEY_INFO)) as Uint8Array;
     expect(setOfSpki(spki)).toBe(set);
-    expect(pointOf(spki)).toEqual(value);
-    const secrets = [CKA.VALUE, CKA.SEED].map((type) => ({ type, room: 0 }));
+    expect(extractPublicKeyBits(spki)).toEqual(value);
+    const secrets = [CKA.VALUE, CKA.SEED].map((type) => ({ type, capacity: 0 }));
     const { rv } = await client.attributesInto(session, privateKey, secrets);
     expect(rv).toBe(CKR.ATTRIBUTE_SENSITIVE);
     const signature = await client.sign(session, ML_DSA, privateKey, MESSAGE);
@@ -149,24 +149,24 @@ test('a signature covers its context, its hash and the whole message', async () 
 test('keys can be imported, and exported if their attributes allow it', async () => {
   const { client, session } = opened;
   const { publicKey, privateKey } = await generate({ [CKA.PARAMETER_SET]: 2 }, OPEN);
-  const value = await client.valueOf(session, publicKey);
+  const value = await client.readValue(session, publicKey);
   const asked = { [CKA.PARAMETER_SET]: 2, [CKA.VALUE]: value };
-  const open = await client.create(session, keyOf(CKO.PUBLIC_KEY, asked));
+  const open = await client.create(session, keyTemplate(CKO.PUBLIC_KEY, asked));
   const seed = (await client.attribute(session, privateKey, CKA.SEED)) as Uint8Array;
-  const expanded = await client.valueOf(session, privateKey);
+  const expanded = await client.readValue(session, privateKey);
   expect([seed.length, expanded.length]).toEqual([32, 4_032]);
   const both = { [CKA.PARAMETER_SET]: 2, [CKA.SEED]: seed, [CKA.VALUE]: expanded };
   const wrapping = await client.create(session, aesKey(randomBytes(32)));
   const wrap = { type: CKM.AES_KEY_WRAP_PAD };
   const wrapped = await client.wrap(session, wrap, { wrapping, key: privateKey });
   const keys = [
-    await client.create(session, keyOf(CKO.PRIVATE_KEY, both)),
+    await client.create(session, keyTemplate(CKO.PRIVATE_KEY, both)),
     await client.copy(session, privateKey, template({ [CKA.TOKEN]: true })),
     await client.unwrap(
       session,
       wrap,
       { unwrapping: wrapping, wrapped },
-      keyOf(CKO.PRIVATE_KEY, {}),
+      keyTemplate(CKO.PRIVATE_KEY, {}),
     ),
   ];
   for (const key of keys) {
@@ -174,7 +174,7 @@ test('keys can be imported, and exported if their attributes allow it', async ()
     await client.verify(session, ML_DSA, open, { data: MESSAGE, signature });
   }
   // the expanded key belongs to a different seed
-  const wrong = keyOf(CKO.PRIVATE_KEY, { ...both, [CKA.SEED]: SEED });
+  const wrong = keyTemplate(CKO.PRIVATE_KEY, { ...both, [CKA.SEED]: SEED });
   expect(await client.code('C_CreateObject', [session, wrong])).toBe(CKR.ATTRIBUTE_VALUE_INVALID);
 });
 
@@ -201,7 +201,7 @@ test('invalid input gets a specific return value', async () => {
     CKR.TEMPLATE_INCONSISTENT,
   );
   const { publicKey, privateKey } = await generate({ [CKA.PARAMETER_SET]: 1 });
-  const value = await client.valueOf(session, publicKey);
+  const value = await client.readValue(session, publicKey);
   const created: [number, Values, number][] = [
     [CKO.PUBLIC_KEY, { [CKA.VALUE]: value }, CKR.TEMPLATE_INCOMPLETE],
     [CKO.PUBLIC_KEY, { [CKA.PARAMETER_SET]: 1 }, CKR.TEMPLATE_INCOMPLETE],
@@ -210,7 +210,7 @@ test('invalid input gets a specific return value', async () => {
     [CKO.PRIVATE_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.SEED]: value }, CKR.ATTRIBUTE_VALUE_INVALID],
   ];
   for (const [kind, values, code] of created) {
-    expect(await client.code('C_CreateObject', [session, keyOf(kind, values)])).toBe(code);
+    expect(await client.code('C_CreateObject', [session, keyTemplate(kind, values)])).toBe(code);
   }
   const refused: [P11Mechanism, number][] = [
     [withContext('x'.repeat(256)), CKR.MECHANISM_PARAM_INVALID],

@@ -38,11 +38,11 @@ describe('a secret key', () => {
       aesKey(value, { ...onToken, ...open, [CKA.LABEL]: 'known' }),
     );
     const hidden = await client.create(session, aesKey(value, { [CKA.LABEL]: 'hidden' }));
-    expect(await client.valueOf(session, known)).toEqual(value);
+    expect(await client.readValue(session, known)).toEqual(value);
     const [[attribute], rv] = await client.call('C_GetAttributeValue', [
       session,
       hidden,
-      [{ type: CKA.VALUE, room: 64 }],
+      [{ type: CKA.VALUE, capacity: 64 }],
     ]);
     expect([attribute?.value, rv]).toEqual([undefined, CKR.ATTRIBUTE_SENSITIVE]);
     expect(await client.attribute(session, known, CKA.VALUE_LEN)).toBe(32);
@@ -170,7 +170,7 @@ describe('a key pair', () => {
     const point = { [CKA.KEY_TYPE]: CKK.EC, [CKA.EC_PARAMS]: P256, [CKA.VALUE]: value };
     const brought = template({ [CKA.CLASS]: CKO.PRIVATE_KEY, ...point, ...open });
     const second = await client.create(session, brought);
-    expect(await client.valueOf(session, second)).toEqual(value);
+    expect(await client.readValue(session, second)).toEqual(value);
   });
 
   test.each([
@@ -222,7 +222,7 @@ describe('a certificate', () => {
     const opened = await fixture.open();
     const { client, session } = opened;
     const made = await client.create(session, template(given));
-    expect(await client.valueOf(session, made)).toEqual(der);
+    expect(await client.readValue(session, made)).toEqual(der);
     expect(await find(opened, { [CKA.VALUE]: der })).toEqual([made]);
     const nobody = await fixture.open({});
     const [seen = 0] = await find(nobody, { [CKA.CLASS]: CKO.CERTIFICATE, [CKA.ID]: Buffer.of(7) });
@@ -276,7 +276,7 @@ describe('an object', () => {
         (await client.attribute(session, copy, CKA.APPLICATION)) as Uint8Array,
       ).toString(),
     ).toBe('tests');
-    expect((await client.valueOf(session, copy)).toString()).toBe('what is kept');
+    expect((await client.readValue(session, copy)).toString()).toBe('what is kept');
     await client.destroy(session, object);
     expect(await client.code('C_DestroyObject', [session, object])).toBe(CKR.OBJECT_HANDLE_INVALID);
     expect(await refusal(client.copy(session, object, []))).toBe(CKR.OBJECT_HANDLE_INVALID);
@@ -389,16 +389,16 @@ describe('C_GetAttributeValue', () => {
   test('returns each attribute independently', async () => {
     const { client, session } = await fixture.open();
     const key = await client.create(session, aesKey(randomBytes(16), { [CKA.LABEL]: 'lengths' }));
-    const ask = async (rooms: readonly { type: number; room: number }[]) =>
-      await client.call('C_GetAttributeValue', [session, key, rooms]);
+    const ask = async (buffers: readonly { type: number; capacity: number }[]) =>
+      await client.call('C_GetAttributeValue', [session, key, buffers]);
     const [asked, rv] = await ask([
-      { type: CKA.LABEL, room: 0 },
-      { type: CKA.CLASS, room: 8 },
+      { type: CKA.LABEL, capacity: 0 },
+      { type: CKA.CLASS, capacity: 8 },
     ]);
     expect([asked[0]?.length, asked[1]?.value, rv]).toEqual([7, CKO.SECRET_KEY, CKR.OK]);
     const [small, code] = await ask([
-      { type: CKA.LABEL, room: 3 },
-      { type: CKA.TOKEN, room: 1 },
+      { type: CKA.LABEL, capacity: 3 },
+      { type: CKA.TOKEN, capacity: 1 },
     ]);
     expect([small[0]?.value, small[1]?.value, code]).toEqual([
       undefined,
@@ -406,8 +406,8 @@ describe('C_GetAttributeValue', () => {
       CKR.BUFFER_TOO_SMALL,
     ]);
     const [absent, missing] = await ask([
-      { type: CKA.MODULUS, room: 0 },
-      { type: CKA.TOKEN, room: 1 },
+      { type: CKA.MODULUS, capacity: 0 },
+      { type: CKA.TOKEN, capacity: 1 },
     ]);
     expect([absent[0]?.value, absent[1]?.value, missing]).toEqual([
       undefined,
@@ -415,9 +415,9 @@ describe('C_GetAttributeValue', () => {
       CKR.ATTRIBUTE_TYPE_INVALID,
     ]);
     expect(await client.code('C_GetAttributeValue', [session, key, []])).toBe(CKR.ARGUMENTS_BAD);
-    expect(await client.code('C_GetAttributeValue', [session, 999, [{ type: 0, room: 8 }]])).toBe(
-      CKR.OBJECT_HANDLE_INVALID,
-    );
+    expect(
+      await client.code('C_GetAttributeValue', [session, 999, [{ type: 0, capacity: 8 }]]),
+    ).toBe(CKR.OBJECT_HANDLE_INVALID);
   });
 });
 

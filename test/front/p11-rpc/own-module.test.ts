@@ -40,7 +40,7 @@ afterAll(async () => {
   await fixture[Symbol.asyncDispose]();
 });
 
-const valueOf = (key: number): Promise<Buffer> => opened.client.valueOf(opened.session, key);
+const readValue = (key: number): Promise<Buffer> => opened.client.readValue(opened.session, key);
 
 const secret = (value: Uint8Array): Promise<number> =>
   opened.client.create(
@@ -75,7 +75,7 @@ describe('AES-GCM', () => {
     type,
     parameter: { kind: 'gcm', iv, ivBits: 0, aad, tagBits },
   });
-  const opens = (iv: Uint8Array, sealed: Uint8Array): Buffer => {
+  const decryptGcm = (iv: Uint8Array, sealed: Uint8Array): Buffer => {
     const decipher = createDecipheriv('aes-256-gcm', AES, iv).setAAD(aad);
     decipher.setAuthTag(sealed.subarray(-16));
     return Buffer.concat([decipher.update(sealed.subarray(0, -16)), decipher.final()]);
@@ -90,7 +90,7 @@ describe('AES-GCM', () => {
       const [iv] = await client.call('C_EncryptInit', [session, gcm(new Uint8Array(12)), aes]);
       expect(iv).toHaveLength(12);
       const [sealed] = await client.call('C_Encrypt', [session, data, 100]);
-      expect(opens(iv as Uint8Array, sealed as Uint8Array)).toEqual(data);
+      expect(decryptGcm(iv as Uint8Array, sealed as Uint8Array)).toEqual(data);
       seen.add(Buffer.from(iv as Uint8Array).toString('hex'));
     }
     expect(seen.size).toBe(70);
@@ -108,7 +108,7 @@ describe('AES-GCM', () => {
     const iv = randomBytes(12);
     expect(await client.call('C_EncryptInit', [session, gcm(iv), aes])).toEqual([null]);
     const [sealed] = await client.call('C_Encrypt', [session, aad, 100]);
-    expect(opens(iv, sealed as Uint8Array)).toEqual(aad);
+    expect(decryptGcm(iv, sealed as Uint8Array)).toEqual(aad);
     expect(await client.code('C_DecryptInit', [session, gcm(NOTHING), aes])).toBe(
       CKR.MECHANISM_PARAM_INVALID,
     );
@@ -122,7 +122,7 @@ describe('AES-GCM', () => {
       for (const pieces of [{}, { pieceBytes: 300_000 }]) {
         const sealed = await client.encrypt(session, mechanism, aes, data, pieces);
         expect(sealed).toHaveLength(12 + length + 16);
-        expect(opens(sealed.subarray(0, 12), sealed.subarray(12)).equals(data)).toBe(true);
+        expect(decryptGcm(sealed.subarray(0, 12), sealed.subarray(12)).equals(data)).toBe(true);
         const back = await client.decrypt(session, mechanism, aes, sealed, pieces);
         expect(Buffer.compare(back, data)).toBe(0);
       }
@@ -147,19 +147,19 @@ describe('AES-GCM', () => {
     const blank = gcm(new Uint8Array(12));
     expect(await client.call('C_WrapKey', [session, blank, aes, key, 'none'])).toEqual([40, null]);
     const [wrapped, iv] = await client.call('C_WrapKey', [session, blank, aes, key, 40]);
-    expect(opens(iv as Uint8Array, wrapped as Uint8Array)).toEqual(value);
+    expect(decryptGcm(iv as Uint8Array, wrapped as Uint8Array)).toEqual(value);
     const again = await client.unwrap(
       session,
       gcm(iv as Uint8Array),
       { unwrapping: aes, wrapped: wrapped as Uint8Array },
       template({ [CKA.CLASS]: CKO.SECRET_KEY, [CKA.KEY_TYPE]: CKK.AES, ...OPEN }),
     );
-    expect(await valueOf(again)).toEqual(value);
+    expect(await readValue(again)).toEqual(value);
     const inside = gcm(NOTHING, CKM.CLOUDHSM_AES_GCM);
     const [whole, none] = await client.call('C_WrapKey', [session, inside, aes, key, 100]);
     expect(none).toBeNull();
     const sealed = whole as Uint8Array;
-    expect(opens(sealed.subarray(0, 12), sealed.subarray(12))).toEqual(value);
+    expect(decryptGcm(sealed.subarray(0, 12), sealed.subarray(12))).toEqual(value);
   });
 });
 
@@ -232,7 +232,7 @@ describe('a key', () => {
     expect(padded).toEqual(Buffer.concat([value, Buffer.alloc(padding, padding)]));
     const named: P11Mechanism = { type, parameter: { kind: 'bytes', bytes: how.iv } };
     const again = await client.unwrap(session, named, { unwrapping: aes, wrapped }, isSecret);
-    expect(await valueOf(again)).toEqual(value);
+    expect(await readValue(again)).toEqual(value);
     wrapped[1] = (wrapped[1] ?? 0) ^ 1;
     const broken = client.unwrap(session, { type }, { unwrapping: aes, wrapped }, isSecret);
     expect(await refusal(broken)).toBe(CKR.WRAPPED_KEY_INVALID);
@@ -271,28 +271,28 @@ describe('a key', () => {
     const sealed = publicEncrypt({ key, oaepHash: 'sha256', oaepLabel: label }, between);
     const wrapped = Buffer.concat([sealed, cipher.update(value), cipher.final()]);
     const unwrapping = rsa.privateKey;
-    const brought = await client.unwrap(
+    const imported = await client.unwrap(
       session,
       rsaAes(128, label),
       { unwrapping, wrapped },
       isAes,
     );
-    expect(await valueOf(brought)).toEqual(value);
+    expect(await readValue(imported)).toEqual(value);
     const oaep: P11Mechanism = {
       type: CKM.RSA_PKCS_OAEP,
       parameter: { kind: 'oaep', hash: CKM.SHA256, mgf: 2, source: 1, label },
     };
     const direct = publicEncrypt({ key, oaepHash: 'sha256', oaepLabel: label }, value);
     const labelled = { unwrapping, wrapped: direct };
-    expect(await valueOf(await client.unwrap(session, oaep, labelled, isAes))).toEqual(value);
+    expect(await readValue(await client.unwrap(session, oaep, labelled, isAes))).toEqual(value);
     for (const bits of [128, 192, 256]) {
       const wrapping = rsa.publicKey;
-      const own = await client.wrap(session, rsaAes(bits), { wrapping, key: brought });
+      const own = await client.wrap(session, rsaAes(bits), { wrapping, key: imported });
       expect(own).toHaveLength(256 + 40);
       const back = await client.unwrap(session, rsaAes(bits), { unwrapping, wrapped: own }, isAes);
-      expect(await valueOf(back)).toEqual(value);
+      expect(await readValue(back)).toEqual(value);
     }
-    const odd = client.wrap(session, rsaAes(512), { wrapping: rsa.publicKey, key: brought });
+    const odd = client.wrap(session, rsaAes(512), { wrapping: rsa.publicKey, key: imported });
     expect(await refusal(odd)).toBe(CKR.MECHANISM_PARAM_INVALID);
     const short = { unwrapping, wrapped: wrapped.subarray(0, 260) };
     expect(await refusal(client.unwrap(session, rsaAes(256), short, isAes))).toBe(

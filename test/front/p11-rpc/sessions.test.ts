@@ -5,7 +5,7 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import type { ClusterId, HsmId } from '../../../src/core/ids.js';
 import { CKF, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { Channel } from '../../../src/hsm/supervision/channel.js';
-import { mechanismsOf } from '../../../src/protocol/p11/mechanism.js';
+import { getStockMechanisms } from '../../../src/protocol/p11/mechanism.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { P11Client } from '../../support/p11-client.js';
 import { P11Fixture } from '../../support/p11-fixture.js';
@@ -44,7 +44,7 @@ describe('a slot', () => {
       const client = await fixture.connect(offer);
       const [slot = 0] = await client.slots();
       const mechanisms = await client.mechanisms(slot);
-      const carried = mechanismsOf(offer);
+      const carried = getStockMechanisms(offer);
       expect(mechanisms.filter((one) => !carried.has(one))).toEqual([]);
       expect(mechanisms.includes(CKM.AES_GCM)).toBe(offer > 0);
       expect(mechanisms).toContain(CKM.SHA256_RSA_PKCS);

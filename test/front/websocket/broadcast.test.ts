@@ -4,8 +4,8 @@ import { Broadcast } from '../../../src/front/websocket/broadcast.js';
 
 test('an event is delivered once to each subscriber of its topic, until it unsubscribes', () => {
   const broadcast = new Broadcast();
-  const heard: [string, ClientEvent][] = [];
-  const listener = (name: string) => (event: ClientEvent) => void heard.push([name, event]);
+  const received: [string, ClientEvent][] = [];
+  const listener = (name: string) => (event: ClientEvent) => void received.push([name, event]);
   const [one, two] = [listener('one'), listener('two')];
   broadcast.subscribe('hsm', one);
   broadcast.subscribe('hsm', one);
@@ -14,7 +14,7 @@ test('an event is delivered once to each subscriber of its topic, until it unsub
   broadcast.publish('cluster', {});
   broadcast.unsubscribe(one);
   broadcast.publish('hsm', { id: 'b' });
-  expect(heard).toEqual([
+  expect(received).toEqual([
     ['one', { event: 'hsm', data: { id: 'a' } }],
     ['two', { event: 'cluster', data: {} }],
   ]);

@@ -5,7 +5,7 @@ import {
   certifyServer,
   makeAuthority,
 } from '../../../src/cluster/trust/certificates.js';
-import { isClientOf } from '../../../src/front/websocket/client-certificate.js';
+import { isValidClientCertificate } from '../../../src/front/websocket/client-certificate.js';
 
 const DAY_MS = 86_400_000;
 const clients = makeAuthority('Clients');
@@ -28,5 +28,5 @@ test.each([
 ])('%s is accepted: %s', (_who, isAccepted, { certificate }, day) => {
   const ca = new X509Certificate(clients.certificate);
   const now = Date.now() + day * DAY_MS;
-  expect(isClientOf(ca, new X509Certificate(certificate), now)).toBe(isAccepted);
+  expect(isValidClientCertificate(ca, new X509Certificate(certificate), now)).toBe(isAccepted);
 });

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { describe, expect, test } from 'vitest';
-import { principalOf, uriNames } from '../../../src/front/websocket/client-principal.js';
+import { readClientPrincipal, uriNames } from '../../../src/front/websocket/client-principal.js';
 
 const ALICE = 'arn:aws:iam::123456789012:user/alice';
 
@@ -35,8 +35,8 @@ const peer = (names: string, authorized = true): TLSSocket =>
 
 describe('the principal of a TLS client', () => {
   test('is the only ARN in the certificate', () => {
-    expect(principalOf(peer(`URI:${ALICE}`))?.arn).toBe(ALICE);
-    expect(principalOf(peer(`DNS:a,URI:${ALICE},email:a@b`))?.arn).toBe(ALICE);
+    expect(readClientPrincipal(peer(`URI:${ALICE}`))?.arn).toBe(ALICE);
+    expect(readClientPrincipal(peer(`DNS:a,URI:${ALICE},email:a@b`))?.arn).toBe(ALICE);
   });
 
   test.each([
@@ -49,15 +49,15 @@ describe('the principal of a TLS client', () => {
     ['a DNS name that looks like one', `DNS:${ALICE}`],
     ['an e-mail address that holds one', `email:URI:${ALICE}`],
   ])('is undefined for %s', (_what, names) => {
-    expect(principalOf(peer(names))).toBeUndefined();
+    expect(readClientPrincipal(peer(names))).toBeUndefined();
   });
 
   test('is undefined for an unauthorized certificate, regardless of its names', () => {
-    expect(principalOf(peer(`URI:${ALICE}`, false))).toBeUndefined();
+    expect(readClientPrincipal(peer(`URI:${ALICE}`, false))).toBeUndefined();
   });
 
   test('is undefined without a certificate', () => {
     const socket = { authorized: true, getPeerX509Certificate: () => undefined };
-    expect(principalOf(socket as unknown as TLSSocket)).toBeUndefined();
+    expect(readClientPrincipal(socket as unknown as TLSSocket)).toBeUndefined();
   });
 });

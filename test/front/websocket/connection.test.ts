@@ -6,13 +6,13 @@ import { LIMITS } from '../../../src/core/limits.js';
 import type { AdminResults } from '../../../src/protocol/keyspan/admin.js';
 import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
 import { DaemonFixture, eventually } from '../../support/daemon-fixture.js';
-import type { DoorSocket, Message } from '../../support/door-socket.js';
+import type { RawSocket, Message } from '../../support/door-socket.js';
 
 let daemon: DaemonFixture;
 let urls: readonly string[];
 let admin: { username: string; password: string; role: string };
 let credentials: AdminResults['Credentials'];
-let socket: DoorSocket;
+let socket: RawSocket;
 
 beforeAll(async () => {
   daemon = await DaemonFixture.start({ ephemeral: true, hsms: 2 });
@@ -30,11 +30,11 @@ const sessionOf = ({ result, error }: Message): string => {
   expect(error).toBe(undefined);
   return result?.['session'] as string;
 };
-const login = async (by: DoorSocket, user: object = admin): Promise<string> =>
+const login = async (by: RawSocket, user: object = admin): Promise<string> =>
   sessionOf(await by.call('UserLogin', user));
 const carol = { username: 'carol', role: 'crypto-user', password: 'password-of-carol' };
 
-async function stranger(): Promise<DoorSocket> {
+async function stranger(): Promise<RawSocket> {
   const principal = 'arn:aws:iam::000000000000:user/bob';
   const pems = await callAdmin(daemon.home, 'IssueCertificate', { principal });
   return await daemon.socket({ ...pems, ca: daemon.pems().ca });

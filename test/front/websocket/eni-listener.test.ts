@@ -25,7 +25,7 @@ let authority: KeyAndCertificate;
 
 beforeAll(async () => {
   daemon = DaemonFixture.prepare();
-  authority = await foundAuthorities(daemon);
+  authority = await createAuthorities(daemon);
   status = await daemon.up({ hsms: 1 });
   [url = ''] = status.endpoints.websocket;
 });
@@ -41,8 +41,8 @@ describe('refused connections', () => {
   });
 
   test('a certificate from another CA closes the TLS connection', async () => {
-    const foreign = makeAuthority('Clients of this installation');
-    const identity = await certificateFor('arn:aws:iam::123456789012:root', foreign);
+    const otherCa = makeAuthority('Clients of this installation');
+    const identity = await certificateFor('arn:aws:iam::123456789012:root', otherCa);
     const { ca } = daemon.pems();
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
       expect(await refusedUpgrade({ url, ca, ...identity, maxVersion })).toBe('cut');
@@ -50,7 +50,7 @@ describe('refused connections', () => {
     const { hostname, port } = new URL(url);
     const options = { ca, cert: identity.certificate, key: identity.privateKey };
     const socket = connectTls({ host: hostname, port: Number(port), ...options });
-    expect(await everything(socket, 'GET / HTTP/1.1\r\nHost: x\r\n\r\n')).toBe('');
+    expect(await sendAndReadAll(socket, 'GET / HTTP/1.1\r\nHost: x\r\n\r\n')).toBe('');
   });
 
   test.each([
@@ -123,7 +123,7 @@ test('serves the cluster certificate, which any TLS client can verify', async ()
 /**
  * Creates the home's CAs as the daemon does, so that the test can issue client certificates too.
  */
-async function foundAuthorities({ home }: DaemonFixture): Promise<KeyAndCertificate> {
+async function createAuthorities({ home }: DaemonFixture): Promise<KeyAndCertificate> {
   const config = await readConfig(['--home', home.root]);
   await prepareHome(config);
   await using store = await openStore({ kind: 'sqlite', directory: home.store });
@@ -145,7 +145,7 @@ async function certificateFor(
 }
 
 /** Sends `text` and reads until the server closes the connection. */
-async function everything(socket: TLSSocket, text: string): Promise<string> {
+async function sendAndReadAll(socket: TLSSocket, text: string): Promise<string> {
   const chunks: Buffer[] = [];
   socket.on('data', (chunk: Buffer) => chunks.push(chunk));
   socket.on('error', () => undefined);

@@ -6,7 +6,7 @@ import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 import { DaemonFixture, eventually, signal } from '../../support/daemon-fixture.js';
-import { refusedUpgrade, type DoorSocket, type Message } from '../../support/door-socket.js';
+import { refusedUpgrade, type RawSocket, type Message } from '../../support/door-socket.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;
@@ -28,7 +28,7 @@ afterAll(async () => {
 });
 
 /** Extracts the key metadata from a CreateKey result. */
-const keyOf = (result: Message['result']): { KeyId: string; Arn: string } =>
+const getKeyMetadata = (result: Message['result']): { KeyId: string; Arn: string } =>
   result?.['KeyMetadata'] as { KeyId: string; Arn: string };
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const rss = (): number => {
@@ -37,7 +37,7 @@ const rss = (): number => {
 };
 
 /** Checks that the daemon accepts a new connection and handles its requests. */
-async function serves(): Promise<void> {
+async function expectServing(): Promise<void> {
   await using client = await daemon.client();
   const { Plaintext } = await client.kms.decrypt(
     await client.kms.encrypt({ KeyId: keyId, Plaintext: Buffer.from('still here') }),
@@ -72,7 +72,7 @@ describe('the subprotocols', () => {
     await using socket = await daemon.socket({ url: new URL('/v1/eu-west-1', url).href });
     expect(await socket.refusal('DescribeKey', { KeyId: keyId })).toBe('NotFoundException');
     const { result } = await socket.call('CreateKey');
-    expect(keyOf(result).Arn).toMatch(/^arn:aws:kms:eu-west-1:/);
+    expect(getKeyMetadata(result).Arn).toMatch(/^arn:aws:kms:eu-west-1:/);
   });
 
   test('TLS 1.2 is supported', async () => {
@@ -107,7 +107,7 @@ test('each of many concurrent requests gets its own response, in any order', asy
 });
 
 describe('an invalid request gets an error and keeps the connection open', () => {
-  let socket: DoorSocket;
+  let socket: RawSocket;
   let blob: Buffer;
   beforeAll(async () => {
     socket = await daemon.socket({ url });
@@ -135,14 +135,14 @@ describe('an invalid request gets an error and keeps the connection open', () =>
     '{"id":1,"action":"ListKeys","token":1}',
     '{"id":1,"action":"ListKeys","more":1}',
   ])('%s', async (text) => {
-    await expectRefusedForm(text);
+    await expectMalformed(text);
   });
 
   test('JSON that is nested too deeply', async () => {
-    await expectRefusedForm('['.repeat(100_000));
+    await expectMalformed('['.repeat(100_000));
   });
 
-  async function expectRefusedForm(text: string): Promise<void> {
+  async function expectMalformed(text: string): Promise<void> {
     const before = socket.received.length;
     socket.raw(text);
     const answer = await socket.until((message) => socket.received.indexOf(message) >= before);
@@ -220,7 +220,7 @@ describe('an invalid request gets an error and keeps the connection open', () =>
 
   test('a disabled key', async () => {
     const { result } = await socket.call('CreateKey');
-    const { KeyId } = keyOf(result);
+    const { KeyId } = getKeyMetadata(result);
     await socket.call('DisableKey', { KeyId });
     const params = { KeyId, Plaintext: base64('x') };
     expect(await socket.refusal('Encrypt', params)).toBe('DisabledException');
@@ -229,7 +229,7 @@ describe('an invalid request gets an error and keeps the connection open', () =>
   test('CBOR that is malformed, too deep, or cyclic', async () => {
     await using cbor = await daemon.socket({ url, subprotocol: 'keyspan.v1.cbor' });
     // {"id": 1, "token": "t", "action": "CreateKey", "params": a map that contains itself}
-    const selfish = Buffer.concat([
+    const cyclic = Buffer.concat([
       Buffer.from('a46269640165746f6b656e6174', 'hex'),
       Buffer.from('66616374696f6e694372656174654b6579', 'hex'),
       Buffer.from('66706172616d73d81ca16161d81d00', 'hex'),
@@ -241,7 +241,7 @@ describe('an invalid request gets an error and keeps the connection open', () =>
       Buffer.from('5affffffff', 'hex'),
       Buffer.alloc(200_000, 0x81),
       Buffer.alloc(200_000, 0xc1),
-      selfish,
+      cyclic,
     ]) {
       const before = cbor.received.length;
       cbor.raw(bytes);
@@ -258,7 +258,7 @@ describe('invalid connections', () => {
     await using socket = await daemon.socket({ url });
     socket.raw('x'.repeat(LIMITS.request_size_max_bytes + 1));
     expect(await socket.closed()).toBe(1009);
-    await serves();
+    await expectServing();
   });
 
   test.each([
@@ -281,7 +281,7 @@ describe('invalid connections', () => {
       rawStream(socket).write(Buffer.from('81e400000000616263', 'hex'));
       rawStream(socket).destroySoon();
       await socket.closed();
-      await serves();
+      await expectServing();
     },
   );
 });
@@ -319,10 +319,10 @@ describe('a connection', () => {
         first.call('CreateKey', params, token),
         other.call('CreateKey', params, token),
       ]);
-      const idOf = ({ result }: Message): string => keyOf(result).KeyId;
-      expect(idOf(one)).toBe(idOf(two));
-      expect(idOf(await other.call('CreateKey', params, token))).toBe(idOf(one));
-      expect(idOf(await first.call('CreateKey', params, { token: 'other' }))).not.toBe(idOf(one));
+      const getId = ({ result }: Message): string => getKeyMetadata(result).KeyId;
+      expect(getId(one)).toBe(getId(two));
+      expect(getId(await other.call('CreateKey', params, token))).toBe(getId(one));
+      expect(getId(await first.call('CreateKey', params, { token: 'other' }))).not.toBe(getId(one));
       const misused = await first.call('CreateKey', { Description: 'twice' }, token);
       expect(misused.error?.code).toBe('ValidationException');
       const elsewhere = await first.call('DisableKey', { KeyId: keyId }, token);
@@ -411,7 +411,7 @@ test('opening and closing many connections leaks no memory', async () => {
 });
 
 test('after all these tests the same process is still serving, without a memory leak', async () => {
-  await serves();
+  await expectServing();
   const now = await daemon.status();
   expect(now.pid).toBe(status.pid);
   expect(now.state).toBe('READY');
@@ -424,6 +424,6 @@ test('after all these tests the same process is still serving, without a memory 
 });
 
 /** Returns the TLS stream underneath a WebSocket. */
-function rawStream(socket: DoorSocket): TLSSocket {
+function rawStream(socket: RawSocket): TLSSocket {
   return (socket.webSocket as unknown as { _socket: TLSSocket })._socket;
 }

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { XksDoor, type XksDoorOptions, type XksTls } from '../../../src/front/xks/door.js';
+import { XksServer, type XksServerOptions, type XksTls } from '../../../src/front/xks/door.js';
 import type { ReceivedRequest } from '../../../src/front/xks/proxy.js';
 import { OpensslAuthorities, CA } from '../../support/openssl-authorities.js';
 import { silentLog } from '../../support/silent-log.js';
@@ -14,7 +14,11 @@ afterEach(async () => {
 });
 
 /** Creates certificates for a proxy, and for clients with and without KMS's common name. */
-function makeFiles(): { ca: string; server: XksTls; readonly client: (name: string) => object } {
+function createCertificates(): {
+  ca: string;
+  server: XksTls;
+  readonly client: (name: string) => object;
+} {
   using openssl = new OpensslAuthorities();
   const ca = openssl.certify('ca', { extensions: CA });
   const of = (name: string, subject: string): { cert: string; key: string } => {
@@ -30,15 +34,15 @@ function makeFiles(): { ca: string; server: XksTls; readonly client: (name: stri
   return { ca, server: of('server', '/CN=localhost'), client: (name) => clients[name] ?? {} };
 }
 
-async function open(tls: XksTls, proxy: Partial<XksDoorOptions['proxy']> = {}): Promise<string> {
+async function open(tls: XksTls, proxy: Partial<XksServerOptions['proxy']> = {}): Promise<string> {
   const usual = { perform: async () => ({ plaintext: Buffer.from('a') }), isServing: () => true };
-  const door = new XksDoor({ proxy: { ...usual, ...proxy }, tls, log: silentLog() });
-  opened.push(door);
-  return await door.listen({ port: 0, host: '127.0.0.1' });
+  const xksServer = new XksServer({ proxy: { ...usual, ...proxy }, tls, log: silentLog() });
+  opened.push(xksServer);
+  return await xksServer.listen({ port: 0, host: '127.0.0.1' });
 }
 
 test('with a client CA, only a certificate with the configured name is accepted', async () => {
-  const { ca, server, client } = makeFiles();
+  const { ca, server, client } = createCertificates();
   const url = await open({ ...server, clients: { ca, commonName: NAME } });
   const outcome = async (name: string): Promise<string> => {
     using caller = new XksCaller(url, ANYBODY, { ca, ...client(name) });
@@ -56,7 +60,7 @@ test('with a client CA, only a certificate with the configured name is accepted'
 test(
   'the body of an oversized request does not ' + 'reach the proxy, and the next request works',
   async () => {
-    const { ca, server } = makeFiles();
+    const { ca, server } = createCertificates();
     const seen: (number | undefined)[] = [];
     const perform = async ({ body }: ReceivedRequest): Promise<{ plaintext: Uint8Array }> => {
       seen.push(body?.length);
@@ -72,7 +76,7 @@ test(
 );
 
 test('an unexpected error does not reveal its cause', async () => {
-  const { ca, server } = makeFiles();
+  const { ca, server } = createCertificates();
   const perform = (): Promise<never> => Promise.reject(new Error('a secret'));
   const url = await open(server, { perform, isServing: () => false });
   using caller = new XksCaller(url, ANYBODY, { ca });
@@ -87,10 +91,10 @@ test('an unexpected error does not reveal its cause', async () => {
 });
 
 test('the error names the port when it is in use', async () => {
-  const { server } = makeFiles();
+  const { server } = createCertificates();
   const port = Number(new URL(await open(server)).port);
   const proxy = { perform: () => Promise.reject(new Error()), isServing: () => true };
-  const second = new XksDoor({ proxy, tls: server, log: silentLog() });
+  const second = new XksServer({ proxy, tls: server, log: silentLog() });
   await expect(second.listen({ port, host: '127.0.0.1' })).rejects.toMatchObject({
     code: 'KeyspanConfig',
     message: `The XKS proxy cannot listen on port ${port} of 127.0.0.1.`,

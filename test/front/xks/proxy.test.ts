@@ -14,7 +14,7 @@ const orders = randomBytes(32);
 
 beforeAll(async () => {
   fixture = await XksFixture.start(2);
-  await fixture.bringKey('orders', orders);
+  await fixture.importKey('orders', orders);
   kms = await fixture.caller();
 });
 afterAll(async () => {
@@ -34,7 +34,7 @@ function additionalData(aad: string, metadata: Buffer): Buffer {
 }
 
 /** Decrypts a response without using the HSMs. */
-function opened({ json }: XksResponse, key: Uint8Array, aad: string): string {
+function decryptLocally({ json }: XksResponse, key: Uint8Array, aad: string): string {
   const iv = bytesOf(json['initializationVector']);
   const decipher = createDecipheriv('aes-256-gcm', key, iv);
   decipher.setAAD(additionalData(aad, bytesOf(json['ciphertextMetadata'])));
@@ -44,8 +44,8 @@ function opened({ json }: XksResponse, key: Uint8Array, aad: string): string {
 }
 
 const toDecrypt = ({ json }: XksResponse, change: object = {}): object => {
-  const { ciphertextDataIntegrityValue: _, ...members } = json;
-  return { ...members, ...change };
+  const { ciphertextDataIntegrityValue: _, ...fields } = json;
+  return { ...fields, ...change };
 };
 
 describe('Encrypt and Decrypt', () => {
@@ -61,7 +61,7 @@ describe('Encrypt and Decrypt', () => {
         additionalAuthenticatedData,
       });
       expect(sealed.status).toBe(200);
-      expect(opened(sealed, orders, aad)).toBe('Hello World!');
+      expect(decryptLocally(sealed, orders, aad)).toBe('Hello World!');
       expect(sealed.json).not.toHaveProperty('ciphertextDataIntegrityValue');
       const back = await kms.onKey(
         'orders',
@@ -79,17 +79,17 @@ describe('Encrypt and Decrypt', () => {
     await encryptAtOnce();
     for (let rotation = 0; rotation < 10; rotation += 1) {
       const key = randomBytes(32);
-      await fixture.bringKey('rotating', key);
+      await fixture.importKey('rotating', key);
       for (const sealed of [...(await encryptAtOnce()), ...(await encryptAtOnce())]) {
-        expect(opened(sealed, key, '')).toBe('Hello World!');
+        expect(decryptLocally(sealed, key, '')).toBe('Hello World!');
       }
     }
   });
 
   test('return a hash of the response on request', async () => {
     const algorithm = { ciphertextDataIntegrityValueAlgorithm: 'SHA_256' };
-    const members = { plaintext, additionalAuthenticatedData, ...algorithm };
-    const { json } = await kms.onKey('orders', 'encrypt', members);
+    const fields = { plaintext, additionalAuthenticatedData, ...algorithm };
+    const { json } = await kms.onKey('orders', 'encrypt', fields);
     const names = ['ciphertextMetadata', 'initializationVector', 'ciphertext', 'authenticationTag'];
     const hash = createHash('sha256').update(aad);
     for (const name of names) hash.update(bytesOf(json[name]));
@@ -98,11 +98,11 @@ describe('Encrypt and Decrypt', () => {
 
   test('accept the sizes that the specification requires, and refuse larger ones', async () => {
     const [data, more] = [randomBytes(4_300), randomBytes(8_192)];
-    const members = { plaintext: base64(data), additionalAuthenticatedData: base64(more) };
+    const fields = { plaintext: base64(data), additionalAuthenticatedData: base64(more) };
     const long = { ...METADATA, awsPrincipalArn: `arn:${'a'.repeat(2_044)}`, newer: { more: [1] } };
-    const sealed = await kms.onKey('orders', 'encrypt', { ...members, requestMetadata: long });
+    const sealed = await kms.onKey('orders', 'encrypt', { ...fields, requestMetadata: long });
     expect(bytesOf(sealed.json['ciphertext'])).toHaveLength(4_300);
-    const { additionalAuthenticatedData: bound } = members;
+    const { additionalAuthenticatedData: bound } = fields;
     const request = toDecrypt(sealed, { additionalAuthenticatedData: bound, newer: 'ignored' });
     const back = await kms.onKey('orders', 'decrypt', request);
     expect(bytesOf(back.json['plaintext'])).toEqual(data);
@@ -139,15 +139,15 @@ describe('Encrypt and Decrypt', () => {
 
   test('still decrypt old ciphertexts when another key gets the label', async () => {
     const [first, second] = [randomBytes(32), randomBytes(32)];
-    await fixture.bringKey('rotated', first);
+    await fixture.importKey('rotated', first);
     const old = await kms.onKey('rotated', 'encrypt', { plaintext });
-    await fixture.bringKey('rotated', second);
-    const young = await kms.onKey('rotated', 'encrypt', { plaintext });
-    expect([opened(old, first, ''), opened(young, second, '')]).toEqual([
+    await fixture.importKey('rotated', second);
+    const recent = await kms.onKey('rotated', 'encrypt', { plaintext });
+    expect([decryptLocally(old, first, ''), decryptLocally(recent, second, '')]).toEqual([
       'Hello World!',
       'Hello World!',
     ]);
-    for (const sealed of [old, young]) {
+    for (const sealed of [old, recent]) {
       const back = await kms.onKey('rotated', 'decrypt', toDecrypt(sealed));
       expect(back.json['plaintext']).toBe(plaintext);
     }
@@ -159,14 +159,14 @@ describe('Encrypt and Decrypt', () => {
 
 describe('keys', () => {
   test('have the usages that their attributes allow', async () => {
-    await fixture.bringKey('reader', randomBytes(32), { given: { decrypt: true, unwrap: true } });
+    await fixture.importKey('reader', randomBytes(32), { given: { decrypt: true, unwrap: true } });
     expect(await kms.onKey('reader', 'metadata')).toEqual({
       status: 200,
       json: { keySpec: 'AES_256', keyUsage: ['DECRYPT', 'UNWRAP'], keyStatus: 'ENABLED' },
     });
     const answer = await kms.onKey('reader', 'encrypt', { plaintext: base64('a') });
     expect(refusal(answer)).toMatch(/^400 InvalidKeyUsageException: /);
-    await fixture.bringKey('short', randomBytes(16));
+    await fixture.importKey('short', randomBytes(16));
     expect((await kms.onKey('short', 'metadata')).json['keySpec']).toBe('AES_128');
     const short = await kms.onKey('short', 'encrypt', { plaintext: base64('a') });
     expect(refusal(short)).toBe('400 InvalidKeyUsageException: The key is not an AES-256 key.');
@@ -177,7 +177,7 @@ describe('keys', () => {
     const bob = fixture.sessions.get('bob');
     if (!bob) throw new Error('nobody is bob');
     const secret = randomBytes(32);
-    const id = await fixture.bringKey('orders', secret, { user: 'bob' });
+    const id = await fixture.importKey('orders', secret, { user: 'bob' });
     const { objects } = await cluster.objects.find(bob, { ids: [id], limit: 1 }, newCall());
     const reference = objects[0]?.object.reference ?? '';
     expect(refusal(await kms.onKey(reference, 'metadata'))).toMatch(/^404 KeyNotFoundException/);
@@ -186,14 +186,14 @@ describe('keys', () => {
       const sealed = await kms.onKey(reference, 'encrypt', { plaintext: base64('shared') });
       return sealed.status === 200 ? sealed : undefined;
     }, 'the key is shared');
-    expect(opened(shared, secret, '')).toBe('shared');
+    expect(decryptLocally(shared, secret, '')).toBe('shared');
     // Bob's key with the same label does not shadow Alice's key
     const own = await kms.onKey('orders', 'encrypt', { plaintext: base64('own') });
-    expect(opened(own, orders, '')).toBe('own');
+    expect(decryptLocally(own, orders, '')).toBe('own');
   });
 
   test('become unusable as soon as they are deleted', async () => {
-    const id = await fixture.bringKey('brief', randomBytes(32));
+    const id = await fixture.importKey('brief', randomBytes(32));
     const sealed = await kms.onKey('brief', 'encrypt', { plaintext: base64('a') });
     const alice = fixture.sessions.get('alice');
     if (!alice) throw new Error('nobody is alice');
@@ -252,8 +252,8 @@ describe('requests', () => {
       { ...good, requestMetadata: { kmsOperation: 'Encrypt' } },
       { ...good, requestMetadata: undefined },
     ];
-    for (const members of wrong) {
-      const answer = await kms.onKey('orders', 'encrypt', members);
+    for (const fields of wrong) {
+      const answer = await kms.onKey('orders', 'encrypt', fields);
       expect(refusal(answer)).toMatch(/^400 ValidationException: /);
     }
     for (const body of ['', '{', '[]', 'null', '"\ud800"']) {
@@ -376,14 +376,14 @@ describe('HSMs', () => {
   async function refusedWhile(disturb: () => Promise<unknown>): Promise<readonly string[]> {
     const load = { isOver: false, count: 0 };
     const refused: string[] = [];
-    const lane = async (): Promise<void> => {
+    const worker = async (): Promise<void> => {
       while (!load.isOver) {
         const answer = await kms.onKey('orders', 'encrypt', { plaintext: base64('under load') });
         load.count += 1;
         if (answer.status !== 200) refused.push(refusal(answer));
       }
     };
-    const lanes = Array.from({ length: 8 }, lane);
+    const workers = Array.from({ length: 8 }, worker);
     const more = async (): Promise<void> => {
       const before = load.count;
       await eventually(async () => (load.count > before + 50 ? true : undefined), 'it goes on');
@@ -392,7 +392,7 @@ describe('HSMs', () => {
     await disturb();
     await more();
     load.isOver = true;
-    await Promise.all(lanes);
+    await Promise.all(workers);
     return refused;
   }
 

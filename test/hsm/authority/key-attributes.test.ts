@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { newKeyRecord } from '../../support/hsm-machine.js';
-import { loginOf, objectRecord } from '../../support/object-record.js';
+import { makeSession, objectRecord } from '../../support/object-record.js';
 import {
   checkReplacement,
   changedRecord,
@@ -16,7 +16,11 @@ import type { RecordChange } from '../../../src/protocol/hsm/key-frames.js';
 import { withFlag, hasFlag, type FlagName } from '../../../src/protocol/hsm/objects.js';
 import { checkChange } from '../../../src/hsm/authority/key-authority.js';
 
-const [owner, friend, admin] = [loginOf('alice'), loginOf('bob'), loginOf('admin', 'admin')];
+const [owner, friend, admin] = [
+  makeSession('alice'),
+  makeSession('bob'),
+  makeSession('admin', 'admin'),
+];
 const users = new Map<string, UserRecord>(
   ['alice', 'bob', 'carol', 'admin'].map((username) => {
     const role = username === 'admin' ? 'admin' : 'crypto-user';
@@ -79,20 +83,20 @@ describe('attributes', () => {
     const making = { keyId: 'a'.repeat(32), reference: '0x0000000000000001', label: '' };
     const template = { mask: withFlag(0, 'sign', true), flags: 0 };
     const made = { class: 'secret-key', local: false, token: true, template } as const;
-    const flagsOf = (given: Record<string, boolean>, more = {}): unknown =>
+    const computeFlags = (given: Record<string, boolean>, more = {}): unknown =>
       flagsOfNewObject(
         { ...making, given, ...more } as Parameters<typeof flagsOfNewObject>[0],
         made,
       );
-    const { flags } = flagsOf({}) as { flags: number };
+    const { flags } = computeFlags({}) as { flags: number };
     expect(hasFlag(flags, 'sign')).toBe(false);
-    expect(flagsOf({ sign: true })).toMatchObject({ refuse: 'HsmAttributeRefused' });
+    expect(computeFlags({ sign: true })).toMatchObject({ refuse: 'HsmAttributeRefused' });
     // the template overrides a default, but not a value that the caller specified
     const plain = { pkcs11: true, named: { private: false } };
-    expect(flagsOf({ sign: true, verify: true }, plain)).toEqual({
+    expect(computeFlags({ sign: true, verify: true }, plain)).toEqual({
       flags: withFlag(withFlag(0, 'private', true), 'verify', true) | withFlag(0, 'token', true),
     });
-    expect(flagsOf({ sign: true }, { pkcs11: true, named: { sign: true } })).toMatchObject({
+    expect(computeFlags({ sign: true }, { pkcs11: true, named: { sign: true } })).toMatchObject({
       refuse: 'HsmAttributeRefused',
     });
   });

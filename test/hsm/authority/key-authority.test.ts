@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { newKeyRecord } from '../../support/hsm-machine.js';
-import { loginOf, objectRecord } from '../../support/object-record.js';
+import { makeSession, objectRecord } from '../../support/object-record.js';
 import {
   checkTransfer,
   checkDelete,
@@ -10,7 +10,7 @@ import {
   checkWrap,
   checkReveal,
   mayFind,
-  objectOf,
+  getKeyObject,
 } from '../../../src/hsm/authority/key-authority.js';
 import type { KeyRecord } from '../../../src/hsm/authority/records.js';
 import type { Session } from '../../../src/hsm/authority/authority.js';
@@ -18,10 +18,10 @@ import { type ObjectClass, withFlag, hasFlag } from '../../../src/protocol/hsm/o
 import type { HsmKeyId } from '../../../src/core/ids.js';
 
 const [owner, friend, stranger, admin] = [
-  loginOf('alice'),
-  loginOf('bob'),
-  loginOf('carol'),
-  loginOf('admin', 'admin'),
+  makeSession('alice'),
+  makeSession('bob'),
+  makeSession('carol'),
+  makeSession('admin', 'admin'),
 ];
 
 const kmsKey = (changes: Partial<KeyRecord> = {}): KeyRecord =>
@@ -54,11 +54,11 @@ describe('a key', () => {
   });
 
   test('created by KMS is not extractable', () => {
-    const object = objectOf(newKeyRecord({ kind: 'aes-256' }));
+    const object = getKeyObject(newKeyRecord({ kind: 'aes-256' }));
     expect(object?.reference).toMatch(/^0xf[0-9a-f]{15}$/);
     expect(hasFlag(object?.flags ?? 0, 'extractable')).toBe(false);
     expect(hasFlag(object?.flags ?? 0, 'encrypt')).toBe(true);
-    expect(objectOf(newKeyRecord({ kind: 'cluster-key' }))).toBeUndefined();
+    expect(getKeyObject(newKeyRecord({ kind: 'cluster-key' }))).toBeUndefined();
   });
 });
 
@@ -95,7 +95,7 @@ describe('a key can be wrapped', () => {
 });
 
 describe('a PKCS #11 object', () => {
-  const appliance = loginOf('app_user', 'appliance-user');
+  const appliance = makeSession('app_user', 'appliance-user');
   const users = [owner, friend, stranger, admin, appliance];
 
   test.each<[ObjectClass, boolean, boolean[]]>([
@@ -188,7 +188,7 @@ describe('keys created by KMS', () => {
   });
 
   test('can be transferred by the appliance user and their owner', () => {
-    expect(checkTransfer(loginOf('app_user', 'appliance-user'), kmsKey())).toBeUndefined();
+    expect(checkTransfer(makeSession('app_user', 'appliance-user'), kmsKey())).toBeUndefined();
     expect(checkTransfer(owner, kmsKey())).toBeUndefined();
     expect(checkTransfer(friend, kmsKey())?.refuse).toBe('HsmKeyNotFound');
     expect(checkTransfer(stranger, kmsKey())?.refuse).toBe('HsmKeyNotFound');

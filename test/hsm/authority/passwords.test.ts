@@ -27,7 +27,7 @@ async function newUser(
   return { ...rest, username: 'alice', role, ...hashed };
 }
 
-async function hashesOf(work: () => Promise<unknown>): Promise<number> {
+async function countHashes(work: () => Promise<unknown>): Promise<number> {
   const before = calls.scrypt;
   await work();
   return calls.scrypt - before;
@@ -62,21 +62,21 @@ describe('passwords', () => {
   test('are not hashed again for a login after they were set', async () => {
     const passwords = new Passwords();
     const user = await newUser(passwords, 'correct horse');
-    expect(await hashesOf(() => passwords.matches(user, 'correct horse'))).toBe(0);
+    expect(await countHashes(() => passwords.matches(user, 'correct horse'))).toBe(0);
     expect(await passwords.matches(user, 'correct horsf')).toBe(false);
     const former = await newUser(passwords, 'another');
-    expect(await hashesOf(() => passwords.matches(user, 'correct horse'))).toBe(1);
+    expect(await countHashes(() => passwords.matches(user, 'correct horse'))).toBe(1);
     expect(await passwords.matches(former, 'correct horse')).toBe(false);
   });
 
   test('are hashed once for many successful logins, and for each failure', async () => {
     const user = await newUser(new Passwords(), 'correct horse');
     const passwords = new Passwords();
-    expect(await hashesOf(() => passwords.matches(user, 'correct horse'))).toBe(1);
-    expect(await hashesOf(() => passwords.matches(user, 'correct horse'))).toBe(0);
-    expect(await hashesOf(() => passwords.matches(user, 'wrong'))).toBe(1);
-    expect(await hashesOf(() => passwords.matches(user, 'wrong'))).toBe(1);
-    expect(await hashesOf(() => passwords.matches(user, 'correct horse'))).toBe(0);
+    expect(await countHashes(() => passwords.matches(user, 'correct horse'))).toBe(1);
+    expect(await countHashes(() => passwords.matches(user, 'correct horse'))).toBe(0);
+    expect(await countHashes(() => passwords.matches(user, 'wrong'))).toBe(1);
+    expect(await countHashes(() => passwords.matches(user, 'wrong'))).toBe(1);
+    expect(await countHashes(() => passwords.matches(user, 'correct horse'))).toBe(0);
   });
 
   test('are not compared after the deadline', async () => {
@@ -85,7 +85,7 @@ describe('passwords', () => {
     for (const who of [user, null]) {
       const late = (): Promise<void> =>
         expectCode(passwords.matches(who, 'correct horse', deadlineIn(0)), 'HsmDeadlineExceeded');
-      expect(await hashesOf(late)).toBe(0);
+      expect(await countHashes(late)).toBe(0);
     }
     expect(await passwords.matches(user, 'correct horse', deadlineIn(60_000))).toBe(true);
   });
@@ -96,7 +96,7 @@ describe('passwords', () => {
     const password = 'a'.repeat(20);
     const user = { ...(await newUser(passwords, 'x')), ...(await passwords.hash(password, kind)) };
     const random = { ...user, random: true as const };
-    const hashes = await hashesOf(async () => {
+    const hashes = await countHashes(async () => {
       expect(await passwords.matches(random, password)).toBe(true);
       expect(await passwords.matches(random, `${password}b`)).toBe(false);
     });
@@ -110,7 +110,7 @@ describe('passwords', () => {
   test('of unknown users take as long to check and never match', async () => {
     const passwords = new Passwords();
     for (let time = 0; time < 2; time += 1) {
-      expect(await hashesOf(() => passwords.matches(null, 'anything'))).toBe(1);
+      expect(await countHashes(() => passwords.matches(null, 'anything'))).toBe(1);
     }
     expect(await passwords.matches(null, 'anything')).toBe(false);
   });
@@ -120,7 +120,7 @@ describe('passwords', () => {
     const old = await newUser(passwords, 'the old one');
     await passwords.matches(old, 'the old one');
     const changed = await newUser(passwords, 'the new one');
-    expect(await hashesOf(() => passwords.matches(changed, 'the old one'))).toBe(1);
+    expect(await countHashes(() => passwords.matches(changed, 'the old one'))).toBe(1);
     expect(await passwords.matches(changed, 'the old one')).toBe(false);
     expect(await passwords.matches(changed, 'the new one')).toBe(true);
     expect(await passwords.matches(changed, 'the old one')).toBe(false);
@@ -128,7 +128,7 @@ describe('passwords', () => {
 
   test('of the appliance user are not stretched', async () => {
     const passwords = new Passwords();
-    const made = await hashesOf(async () => {
+    const made = await countHashes(async () => {
       const user = await newUser(passwords, 'made of random bits', 'appliance-user');
       expect(await passwords.matches(user, 'made of random bits')).toBe(true);
       expect(await passwords.matches(user, 'made of random bitt')).toBe(false);

@@ -6,7 +6,7 @@ import {
   decodeMaskedBody,
   decodeUserRecord,
   decodeUsers,
-  digestOfRecord,
+  digestRecord,
   encodeKeyRecord,
   encodeMaskedBody,
   encodeUserRecord,
@@ -15,7 +15,7 @@ import {
   packDataObject,
   splitMasked,
   unpackDataObject,
-  versionOf,
+  getRecordVersion,
   withKey,
   withVersion,
   type KeyObject,
@@ -99,21 +99,21 @@ describe('records', () => {
     ];
     for (const [more, version] of cases) {
       const record = of(more, version);
-      expect(versionOf(record.object)).toBe(version);
+      expect(getRecordVersion(record.object)).toBe(version);
       expect(decodeKeyRecord(encodeKeyRecord(record))).toEqual(record);
       for (const other of [1, 2, 3].filter((one) => one !== version)) {
         const wrong = encodeCbor({ ...record, version: other });
         expect(() => decodeKeyRecord(wrong)).toThrow(refused);
       }
     }
-    expect(versionOf(undefined)).toBe(1);
+    expect(getRecordVersion(undefined)).toBe(1);
   });
 
   test('of ML-DSA and ML-KEM keys have a version of their own', () => {
     const set = { type: 'ml-dsa', parameterSet: 'ML_DSA_87' } as const;
     const bytes = { id: Buffer.of(1), public: Buffer.alloc(2_614, 1) };
     const record = objectRecord('private-key', {}, { ...set, ...bytes });
-    expect(versionOf(record.object)).toBe(4);
+    expect(getRecordVersion(record.object)).toBe(4);
     const written = { ...record, version: 4 } as const;
     expect(decodeKeyRecord(encodeKeyRecord(written))).toEqual(written);
     for (const version of [2, 3] as const) {
@@ -125,7 +125,7 @@ describe('records', () => {
     const record = newKeyRecord();
     const at = (extra: Record<string, Uint8Array>): string => {
       const object = { class: 'data', type: 'none', extra } as unknown as KeyObject;
-      return digestOfRecord({ ...record, object }).toString('hex');
+      return digestRecord({ ...record, object }).toString('hex');
     };
     const [a, b] = [Buffer.of(1), Buffer.of(2)];
     expect(at({ '4294967295': a, x: b })).toBe(at({ x: b, '4294967295': a }));

@@ -8,7 +8,7 @@ import type { HsmFields } from '../../../src/protocol/hsm/frames.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { CryptoFixture } from '../../support/crypto-fixture.js';
 import { DirectApplication, HANDLE } from '../../support/direct-application.js';
-import { passwordOf } from '../../support/hsm-machine.js';
+import { initialPassword } from '../../support/hsm-machine.js';
 import { writeRequest } from '../../support/p11-client-codec.js';
 import { quietRequest } from '../../support/quiet-request.js';
 
@@ -67,8 +67,8 @@ describe('an application with a ticket', () => {
     using busy = await connect();
     idle.reads = false;
     const data = Buffer.alloc(65_536, 7);
-    const first = await busy.run('C_Encrypt', ECB, data, { room: data.length });
-    for (let i = 0; i < 100; i += 1) idle.send('C_Encrypt', ECB, data, { room: data.length });
+    const first = await busy.run('C_Encrypt', ECB, data, { capacity: data.length });
+    for (let i = 0; i < 100; i += 1) idle.send('C_Encrypt', ECB, data, { capacity: data.length });
     for (let i = 0; i < 200; i += 1) await busy.run('C_Encrypt', ECB, BLOCK);
     expect(idle.waitingBytes).toBeGreaterThan(0);
     idle.reads = true;
@@ -131,8 +131,8 @@ describe('an application with a ticket', () => {
       application.run('C_Decrypt', ECB, BLOCK),
       application.run('C_Encrypt', ECB, Buffer.alloc(32)),
       application.run('C_Encrypt', ECB, Buffer.alloc(3)),
-      application.run('C_Encrypt', ECB, BLOCK, { room: 15 }),
-      application.run('C_Encrypt', ECB, BLOCK, { room: 'none' }),
+      application.run('C_Encrypt', ECB, BLOCK, { capacity: 15 }),
+      application.run('C_Encrypt', ECB, BLOCK, { capacity: 'none' }),
       application.run('C_Encrypt', { ...ECB, type: CKM.AES_CBC }, BLOCK),
     ];
     for (const one of refused) expect(await one).toBe(CKR.FUNCTION_REJECTED);
@@ -157,7 +157,7 @@ describe('an application with a ticket', () => {
       expect((await fixture.ask<'info'>('info', {})).direct).toBe(count);
       await crypto.alice('logout', {});
       expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
-      fixture.sessions['alice'] = await fixture.login('alice', passwordOf('alice'));
+      fixture.sessions['alice'] = await fixture.login('alice', initialPassword('alice'));
     },
   );
 });
@@ -186,10 +186,10 @@ describe('the socket', () => {
 
   test('is available only to users who may use the key', async () => {
     const fields = { purpose: 'encrypt', mechanism: CKM.AES_ECB, handle: 1, keyId: aes };
-    expect(await crypto.codeOf('bob', 'direct-use', fields)).toBe('HsmKeyNotFound');
-    expect(await crypto.codeOf('admin', 'direct-use', fields)).toBe('HsmRoleRefused');
+    expect(await crypto.outcomeCode('bob', 'direct-use', fields)).toBe('HsmKeyNotFound');
+    expect(await crypto.outcomeCode('admin', 'direct-use', fields)).toBe('HsmRoleRefused');
     const keyId = await crypto.create({ kind: 'secret-key', type: 'aes', value: AES }, ['decrypt']);
-    expect(await crypto.codeOf('alice', 'direct-use', { ...fields, keyId })).toBe(
+    expect(await crypto.outcomeCode('alice', 'direct-use', { ...fields, keyId })).toBe(
       'HsmUsageRefused',
     );
   });

@@ -50,11 +50,11 @@ async function create(
   return key.keyId;
 }
 
-async function facts(id: HsmKeyId, who = 'alice'): Promise<KeyInfo | undefined> {
+async function findObject(id: HsmKeyId, who = 'alice'): Promise<KeyInfo | undefined> {
   return (await as(who, 'object-find', { ids: [id], limit: 1 })).objects[0];
 }
-async function flagsOf(id: HsmKeyId): Promise<string[]> {
-  const { object } = (await facts(id)) as KeyInfo;
+async function listFlags(id: HsmKeyId): Promise<string[]> {
+  const { object } = (await findObject(id)) as KeyInfo;
   const names: FlagName[] = ['sensitive', 'always-sensitive', 'extractable', 'never-extractable'];
   return [...names, 'local' as const, 'token' as const, 'modifiable' as const].filter((name) =>
     hasFlag(object.flags, name),
@@ -72,7 +72,11 @@ describe('an imported object', () => {
     const value = randomBytes(length);
     const id = await create({ kind: 'secret-key', type: 'aes', value });
     expect(await reveal(id)).toEqual(value);
-    expect((await facts(id))?.object).toMatchObject({ class: 'secret-key', type: 'aes', length });
+    expect((await findObject(id))?.object).toMatchObject({
+      class: 'secret-key',
+      type: 'aes',
+      length,
+    });
   });
 
   test.each([1, 20, 800])(
@@ -111,14 +115,17 @@ describe('an imported object', () => {
     const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-384' });
     const id = await create({ kind: 'public-key', value: spki(publicKey) }, { verify: true });
     expect(await reveal(id)).toEqual(spki(publicKey));
-    expect((await facts(id))?.object).toMatchObject({ class: 'public-key', curve: 'secp384r1' });
+    expect((await findObject(id))?.object).toMatchObject({
+      class: 'public-key',
+      curve: 'secp384r1',
+    });
   });
 
   test('a certificate and data are unchanged', async () => {
     const value = randomBytes(LIMITS.p11_object_max_bytes);
     const certificate = await create({ kind: 'certificate', value }, {});
     const sha1 = createHash('sha1').update(value).digest();
-    expect((await facts(certificate))?.object).toMatchObject({
+    expect((await findObject(certificate))?.object).toMatchObject({
       class: 'certificate',
       type: 'none',
       length: value.length,
@@ -168,13 +175,13 @@ describe('under the rules of PKCS #11', () => {
   const aes = { kind: 'secret-key', type: 'aes', value };
 
   test('flags are false by default, except computed ones', async () => {
-    expect(await flagsOf(await create(aes, {}))).toEqual([]);
+    expect(await listFlags(await create(aes, {}))).toEqual([]);
     const sensitive = await create(aes, { sensitive: true, extractable: true, modifiable: true });
-    expect(await flagsOf(sensitive)).toEqual(['sensitive', 'extractable', 'modifiable']);
+    expect(await listFlags(sensitive)).toEqual(['sensitive', 'extractable', 'modifiable']);
     const key = making({ sensitive: true });
     const spec = { type: 'aes', length: 32 };
     await as('alice', 'key-generate', { key, spec, isSession: true });
-    expect(await flagsOf(key.keyId)).toEqual([
+    expect(await listFlags(key.keyId)).toEqual([
       'sensitive',
       'always-sensitive',
       'never-extractable',
@@ -233,10 +240,10 @@ describe('additional attributes', () => {
 
   test('are stored unchanged, and changed by number', async () => {
     const id = await create(data, KEPT, { extra });
-    expect((await facts(id))?.object.extra).toEqual(extra);
+    expect((await findObject(id))?.object.extra).toEqual(extra);
     const change = { extra: { '16': Buffer.from('other'), '3': Buffer.from('x') } };
     await as('alice', 'record-prepare', { keyId: id, change });
-    expect((await facts(id))?.object.extra).toEqual({ ...extra, ...change.extra });
+    expect((await findObject(id))?.object.extra).toEqual({ ...extra, ...change.extra });
   });
 
   test('have a limited total size, and need valid numbers', async () => {
@@ -290,7 +297,7 @@ describe('a copy', () => {
     const more = { label: 'twin', id: Buffer.from('id') };
     const twin = await copy(id, {}, more);
     expect(await reveal(twin)).toEqual(await reveal(id));
-    const [one, other] = [await facts(id), await facts(twin)] as [KeyInfo, KeyInfo];
+    const [one, other] = [await findObject(id), await findObject(twin)] as [KeyInfo, KeyInfo];
     expect(other).toMatchObject({ label: 'twin', revision: 1, sharedWith: [] });
     const { reference, id: own, ...rest } = other.object;
     expect(reference).not.toBe(one.object.reference);
@@ -316,7 +323,7 @@ describe('a copy', () => {
     const spec = { type: 'aes', length: 32 };
     await as('alice', 'key-generate', { key, spec, isSession: true });
     const guarded = await copy(key.keyId, { sensitive: true, extractable: false });
-    expect(await flagsOf(guarded)).toEqual(['sensitive', 'local', 'modifiable']);
+    expect(await listFlags(guarded)).toEqual(['sensitive', 'local', 'modifiable']);
     await expect(copy(guarded, { sensitive: false })).rejects.toEqual(
       refused('HsmAttributeRefused'),
     );
@@ -326,7 +333,7 @@ describe('a copy', () => {
     await expect(copy(guarded, { trusted: true })).rejects.toEqual(refused('HsmAttributeRefused'));
     const from = making({ sensitive: true });
     await as('alice', 'key-generate', { key: from, spec, isSession: true });
-    const as1 = await flagsOf(await copy(from.keyId));
+    const as1 = await listFlags(await copy(from.keyId));
     expect(as1).toEqual(['sensitive', 'always-sensitive', 'never-extractable', 'local']);
     await expect(copy(from.keyId, { encrypt: true })).rejects.toEqual(
       refused('HsmAttributeRefused'),
@@ -338,11 +345,11 @@ describe('a copy', () => {
     const key = making({}, { extra: { '17': Buffer.from('b') } });
     const { masked } = await as('alice', 'object-copy', { fromId: id, key, stamp: 3 });
     await as('app_user', 'insert', { masked });
-    expect(await flagsOf(key.keyId)).toContain('token');
-    const found = await facts(key.keyId);
+    expect(await listFlags(key.keyId)).toContain('token');
+    const found = await findObject(key.keyId);
     expect(found?.object.extra).toEqual({ '17': Buffer.from('b') });
     const same = await copy(id);
-    expect((await facts(same))?.object.extra).toEqual({ '16': Buffer.from('a') });
+    expect((await findObject(same))?.object.extra).toEqual({ '16': Buffer.from('a') });
     expect(await reveal(key.keyId)).toEqual(value);
     await as('app_user', 'discard', { keyId: key.keyId });
   });

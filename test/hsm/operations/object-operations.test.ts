@@ -7,14 +7,14 @@ import { HotSecrets } from '../../../src/hsm/state/hot-secrets.js';
 import { requireKeyApproval } from '../../../src/hsm/operations/key-approval.js';
 import { isSealed, SealedKeys } from '../../../src/hsm/state/sealed-keys.js';
 import { compileFilter } from '../../../src/hsm/operations/key-search.js';
-import { checkOf } from '../../../src/hsm/operations/object-creation.js';
+import { computePublicCheckValue } from '../../../src/hsm/operations/object-creation.js';
 import { readPublic } from '../../../src/hsm/operations/object-content.js';
-import { kindOf, proofOfSecret } from '../../../src/hsm/state/proofs.js';
+import { getKeyKind, proveSecret } from '../../../src/hsm/state/proofs.js';
 import { SessionKeys } from '../../../src/hsm/state/session-keys.js';
 import type { CreatedKey } from '../../../src/protocol/hsm/key-frames.js';
 import { HSM_ROLES } from '../../../src/protocol/hsm/frames.js';
 import { encodeFrame } from '../../support/hsm-frame.js';
-import { MachineFixture, newKeyRecord, passwordOf } from '../../support/hsm-machine.js';
+import { MachineFixture, newKeyRecord, initialPassword } from '../../support/hsm-machine.js';
 import { refused } from '../../support/refusal.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 
@@ -35,7 +35,10 @@ const named = (given: Record<string, boolean> = {}, label = 'a key'): Record<str
 const DATA = Buffer.from('data');
 
 /** Generates a session key for Alice, which is usable on this HSM immediately. */
-async function own(spec: object, given: Record<string, boolean> = {}): Promise<HsmKeyId> {
+async function generateSessionKey(
+  spec: object,
+  given: Record<string, boolean> = {},
+): Promise<HsmKeyId> {
   const key = named(given);
   await as('alice', 'key-generate', { key, spec, isSession: true });
   return key['keyId'] as HsmKeyId;
@@ -118,12 +121,12 @@ describe('a new key', () => {
 
 describe('a session key', () => {
   test('belongs to its session, and is destroyed with it', async () => {
-    const keyId = await own({ type: 'aes', length: 32 });
+    const keyId = await generateSessionKey({ type: 'aes', length: 32 });
     const filter = { filter: { attributes: {} }, limit: 100, verbose: false };
     const ids = async (who: string): Promise<string[]> =>
       (await as(who, 'key-find', filter)).keys.map(({ id }) => id);
     expect(await ids('alice')).toContain(keyId);
-    const again = await fixture.login('alice', passwordOf('alice'));
+    const again = await fixture.login('alice', initialPassword('alice'));
     const other = await fixture.ask('key-find', filter, { session: again });
     expect(other.keys.map(({ id }) => id)).not.toContain(keyId);
     expect(fixture.machine.sessionKeys.size).toBeGreaterThan(0);
@@ -143,7 +146,7 @@ describe('a session key', () => {
     ['AES', { type: 'aes', length: 16 }],
     ['a generic secret', { type: 'generic-secret', length: 5 }],
   ])('%s can become a cluster-wide key', async (_, spec) => {
-    const fromId = await own(spec);
+    const fromId = await generateSessionKey(spec);
     const keyId = newHsmKeyId();
     const kept = await as('alice', 'key-keep', { fromId, keyId, stamp: 7 });
     expect(kept.masked).toBeDefined();
@@ -154,7 +157,7 @@ describe('a session key', () => {
   });
 
   test('can be changed without a commit', async () => {
-    const keyId = await own({ type: 'aes', length: 32 });
+    const keyId = await generateSessionKey({ type: 'aes', length: 32 });
     const change = { set: { name: 'wrap', value: true } };
     await as('alice', 'record-prepare', { keyId, change });
     const [key] = (
@@ -203,7 +206,7 @@ describe('a signature', () => {
 describe('wrapping', () => {
   test('with RSA uses the public key to wrap and the private key to unwrap', async () => {
     const { secret, open } = await pair({ type: 'rsa', bits: 2_048 });
-    const payloadId = await own({ type: 'aes', length: 32 });
+    const payloadId = await generateSessionKey({ type: 'aes', length: 32 });
     const mechanism = { name: 'rsa-aes', hash: 'sha256' };
     const { data } = await as('alice', 'key-wrap', { payloadId, wrappingId: open, mechanism });
     const unwrap = { key: named(), mechanism, data, kind: 'aes', isSession: true };
@@ -230,7 +233,10 @@ describe('wrapping', () => {
   });
 
   test('an Ed25519 key and a secret survive wrapping', async () => {
-    const wrappingId = await own({ type: 'aes', length: 32 }, { wrap: true, unwrap: true });
+    const wrappingId = await generateSessionKey(
+      { type: 'aes', length: 32 },
+      { wrap: true, unwrap: true },
+    );
     const { secret: payloadId } = await pair({ type: 'ec', curve: 'ed25519' });
     const mechanism = { name: 'aes-zero-pad' };
     const { data } = await as('alice', 'key-wrap', { payloadId, wrappingId, mechanism });
@@ -249,7 +255,7 @@ describe('wrapping', () => {
 test('FIPS mode refuses some mechanisms', async () => {
   const { machine } = fixture;
   const wrappingId = (await pair({ type: 'rsa', bits: 2_048 })).open;
-  const payloadId = await own({ type: 'aes', length: 32 });
+  const payloadId = await generateSessionKey({ type: 'aes', length: 32 });
   const wrap = { payloadId, wrappingId, mechanism: { name: 'rsa-pkcs' } };
   expect((await as('alice', 'key-wrap', wrap)).data).toHaveLength(256);
   Object.assign(machine, { fips: true });
@@ -262,7 +268,7 @@ test('FIPS mode refuses some mechanisms', async () => {
       code: 'HsmUsageRefused',
       message: 'ed25519 is not available in FIPS mode',
     });
-    await expect(own({ type: 'des3', length: 24 })).rejects.toMatchObject({
+    await expect(generateSessionKey({ type: 'des3', length: 24 })).rejects.toMatchObject({
       code: 'HsmMechanismInvalid',
       message: 'des3 is not available in FIPS mode',
     });
@@ -272,7 +278,7 @@ test('FIPS mode refuses some mechanisms', async () => {
 });
 
 test('an admin sees references and labels of all keys, and details of one', async () => {
-  const keyId = await own({ type: 'aes', length: 32 });
+  const keyId = await generateSessionKey({ type: 'aes', length: 32 });
   const made = await as('alice', 'key-generate', {
     key: named({}, 'of alice'),
     spec: { type: 'generic-secret', length: 9 },
@@ -307,15 +313,15 @@ describe('internals', () => {
   test('keys that the token cannot wrap are data objects', () => {
     expect(isSealed(newKeyRecord({ kind: 'cluster-key' }))).toBe(true);
     expect(isSealed(newKeyRecord())).toBe(false);
-    expect(kindOf(newKeyRecord({ kind: 'cluster-key' }))).toBeUndefined();
-    expect(kindOf(newKeyRecord())).toMatchObject({ type: 'aes', lengthBytes: 32 });
+    expect(getKeyKind(newKeyRecord({ kind: 'cluster-key' }))).toBeUndefined();
+    expect(getKeyKind(newKeyRecord())).toMatchObject({ type: 'aes', lengthBytes: 32 });
   });
 
   test('encrypted keys are decoded once, and again after a change', () => {
-    const shelf = new SealedKeys(fixture.machine.member.facts);
+    const shelf = new SealedKeys(fixture.machine.member.metadata);
     expect(shelf.get(newHsmKeyId())).toBeUndefined();
-    expect(checkOf(Buffer.from('x'))).toHaveLength(3);
-    expect(proofOfSecret(Buffer.from('x'), 'id')).toHaveLength(16);
+    expect(computePublicCheckValue(Buffer.from('x'))).toHaveLength(3);
+    expect(proveSecret(Buffer.from('x'), 'id')).toHaveLength(16);
   });
 
   test('thousands of encrypted keys fit into one inventory frame', async () => {

@@ -14,7 +14,7 @@ type Found = HsmResults['object-find'];
 const as = (who: string): { session: number } => ({ session: sessions[who] ?? 0 });
 const find = (who: string, page: object = {}): Promise<Found> =>
   client.ask<'object-find'>('object-find', { limit: 100, ...page }, as(who));
-const codeOf = (work: Promise<unknown>): Promise<string> =>
+const getErrorCode = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'done',
     (error: { code: string }) => error.code,
@@ -65,7 +65,7 @@ beforeAll(async () => {
 });
 afterAll(() => host[Symbol.asyncDispose]());
 
-const namesOf = ({ objects }: Found): (string | undefined)[] =>
+const listNames = ({ objects }: Found): (string | undefined)[] =>
   objects.map(({ id }) => Object.entries(ids).find(([, one]) => one === id)?.[0]);
 
 describe('a search', () => {
@@ -76,10 +76,10 @@ describe('a search', () => {
     ['admin', ['open', 'data']],
     ['app_user', ['open', 'data']],
   ])('as %s finds %j', async (who, names) => {
-    expect(namesOf(await find(who))).toEqual(names);
-    expect(namesOf(await find(who, { ids: Object.values(ids) }))).toEqual(names);
+    expect(listNames(await find(who))).toEqual(names);
+    expect(listNames(await find(who, { ids: Object.values(ids) }))).toEqual(names);
     for (const [name, keyId] of Object.entries(ids)) {
-      const told = await codeOf(client.ask('object-reveal', { keyId }, as(who)));
+      const told = await getErrorCode(client.ask('object-reveal', { keyId }, as(who)));
       const own = name === 'secret' && who === 'alice' ? 'HsmUsageRefused' : 'done';
       expect([name, told]).toEqual([name, names.includes(name) ? own : 'HsmKeyNotFound']);
     }
@@ -87,7 +87,7 @@ describe('a search', () => {
 
   test('is refused without a login', async () => {
     for (const operation of ['object-find', 'object-reveal', 'object-create', 'object-copy']) {
-      expect(await codeOf(client.ask(operation as 'object-find', { limit: 1 }))).toBe(
+      expect(await getErrorCode(client.ask(operation as 'object-find', { limit: 1 }))).toBe(
         'HsmNotLoggedIn',
       );
     }
@@ -100,10 +100,10 @@ describe('a search', () => {
       ['carol', ids['certificate'], 'HsmKeyNotFound'],
     ] as const) {
       const change = { keyId, change: { label: 'x' } };
-      expect(await codeOf(client.ask('record-prepare', change, as(who)))).toBe(code);
-      expect(await codeOf(client.ask('key-destroyable', { keyId }, as(who)))).toBe(code);
+      expect(await getErrorCode(client.ask('record-prepare', change, as(who)))).toBe(code);
+      expect(await getErrorCode(client.ask('key-destroyable', { keyId }, as(who)))).toBe(code);
       const copy = { fromId: keyId, key: named({}) };
-      expect(await codeOf(client.ask('object-copy', copy, as(who)))).toBe(code);
+      expect(await getErrorCode(client.ask('object-copy', copy, as(who)))).toBe(code);
     }
   });
 
@@ -119,10 +119,10 @@ describe('a search', () => {
       expect(keys.keys.map(({ id }) => id)).toEqual([ids['secret']]);
       const keyId = ids['certificate'];
       const sign = { keyId, mechanism: { name: 'ecdsa' }, data: Buffer.of(1), digested: false };
-      expect(await codeOf(client.ask('key-sign', sign, as('alice')))).toBe('HsmUsageRefused');
+      expect(await getErrorCode(client.ask('key-sign', sign, as('alice')))).toBe('HsmUsageRefused');
       const mechanism = { name: 'aes-zero-pad' };
       const wrap = { payloadId: keyId, wrappingId: ids['secret'], mechanism };
-      expect(await codeOf(client.ask('key-wrap', wrap, as('alice')))).toBe('HsmUsageRefused');
+      expect(await getErrorCode(client.ask('key-wrap', wrap, as('alice')))).toBe('HsmUsageRefused');
     },
   );
 });
@@ -133,10 +133,10 @@ describe('pages', () => {
     expect(first.more).toBe(true);
     const after = first.objects.at(-1)?.object.reference;
     const rest = await find('alice', { after });
-    expect([...namesOf(first), ...namesOf(rest)]).toEqual(Object.keys(ids));
+    expect([...listNames(first), ...listNames(rest)]).toEqual(Object.keys(ids));
     expect(rest.more).toBe(false);
     const some = { ids: [ids['data'], newHsmKeyId(), ids['secret'], ids['data']], limit: 1 };
-    expect(namesOf(await find('alice', some))).toEqual(['secret']);
+    expect(listNames(await find('alice', some))).toEqual(['secret']);
     expect((await find('alice', some)).more).toBe(true);
   });
 

@@ -14,7 +14,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKM } from '../../../src/core/pkcs11.js';
-import { MachineFixture, passwordOf } from '../../support/hsm-machine.js';
+import { MachineFixture, initialPassword } from '../../support/hsm-machine.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 import { refusedWith } from '../../support/refusal.js';
 
@@ -409,7 +409,7 @@ describe('a stream', () => {
   });
 
   test('counts towards a limit, and is closed when its login ends', async () => {
-    const session = await fixture.login('bob', passwordOf('bob'));
+    const session = await fixture.login('bob', initialPassword('bob'));
     fixture.sessions['later'] = session;
     for (let i = 0; i < LIMITS.p11_streams_max; i += 1) await open(digest, 'later');
     expect(await refusedWith(open(digest, 'later'))).toBe('HsmBusy');

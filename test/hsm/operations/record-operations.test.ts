@@ -40,7 +40,7 @@ async function changeKey(keyId: string, change: object): Promise<Carried> {
   await apply(prepared);
   return prepared;
 }
-const labelOf = async (keyId: string, session: number): Promise<string | undefined> => {
+const findLabel = async (keyId: string, session: number): Promise<string | undefined> => {
   const { keys } = await client.ask<'find'>('find', { after: '', limit: 2_000 }, { session });
   return keys.find(({ id }) => id === keyId)?.label;
 };
@@ -55,13 +55,13 @@ test('a change takes effect when it is applied, and can be reverted', async () =
   );
   expect(await apply(shared)).toEqual({ revision: 2, digest: shared.digest });
   expect(await client.decrypt(sessions.bob, keyId, sealed)).toBe('hers');
-  expect(await labelOf(keyId, sessions.bob)).toBe('ours');
+  expect(await findLabel(keyId, sessions.bob)).toBe('ours');
   // the new record applies to the very next request after the response
   await changeKey(keyId, { unshare: ['BOB'] });
   await expect(client.decrypt(sessions.bob, keyId, sealed)).rejects.toEqual(
     refused('HsmKeyNotFound'),
   );
-  expect(await labelOf(keyId, sessions.bob)).toBeUndefined();
+  expect(await findLabel(keyId, sessions.bob)).toBeUndefined();
   expect(await client.decrypt(sessions.alice, keyId, sealed)).toBe('hers');
 });
 
@@ -158,8 +158,8 @@ test(
       client.ask<'key-renew'>('key-renew', { masked, revision: 3, ...fields }, as);
     const { record, masked: whole } = await renew({});
     expect(await apply(record)).toEqual({ revision: 3, digest: record.digest });
-    expect(await labelOf(keyId, sessions.alice)).toBe('a key');
-    expect(await labelOf(keyId, sessions.bob)).toBeUndefined();
+    expect(await findLabel(keyId, sessions.alice)).toBe('a key');
+    expect(await findLabel(keyId, sessions.bob)).toBeUndefined();
     await client.ask('discard', { keyId }, as);
     expect(await client.ask('insert', { masked: whole }, as)).toMatchObject({ keyId, revision: 3 });
     await expect(renew({ revision: 1 })).rejects.toEqual(refused('HsmRecordStale'));
@@ -177,7 +177,7 @@ test('an applied record survives kill -9', async () => {
   await expect(client.encrypt(sessions.bob, keyId, 'x')).rejects.toEqual(
     refused('HsmUsageRefused'),
   );
-  expect(await labelOf(keyId, sessions.bob)).toBe('changed');
+  expect(await findLabel(keyId, sessions.bob)).toBe('changed');
 });
 
 test(

@@ -6,7 +6,11 @@ import { generateEc, generateRsa, type KeyPair } from '../../../src/token/keys/k
 import { OpenSsl, ecdsaDer } from '../../support/openssl.js';
 import { TokenFixture } from '../../support/token-fixture.js';
 import { sign, verify } from '../../../src/token/cryptography/signature.js';
-import { checkKey, isOfToken, namedInput } from '../../../src/hsm/operations/sign-mechanism.js';
+import {
+  checkKey,
+  isTokenMechanism,
+  namedInput,
+} from '../../../src/hsm/operations/sign-mechanism.js';
 import type { KeyObject } from '../../../src/hsm/authority/records.js';
 import { readPublic } from '../../../src/hsm/operations/object-content.js';
 import { objectRecord } from '../../support/object-record.js';
@@ -37,28 +41,28 @@ interface Given {
 }
 
 /** Builds the key object as it appears in a key record. */
-const keyOf = (spki: Uint8Array): KeyObject =>
+const toKeyObject = (spki: Uint8Array): KeyObject =>
   objectRecord('private-key', {}, { ...readPublic(spki), public: spki }).object as KeyObject;
 const signNamed = ({ handle, spki }: KeyPair, mechanism: Named, given: Given): Buffer =>
-  sign(fixture.token, handle, namedInput(keyOf(spki), mechanism, given));
+  sign(fixture.token, handle, namedInput(toKeyObject(spki), mechanism, given));
 const verifyNamed = (
   spki: Uint8Array,
   mechanism: Named,
   given: Given & { readonly signature: Uint8Array },
 ): boolean =>
-  verify(fixture.token, spki, namedInput(keyOf(spki), mechanism, given), given.signature);
+  verify(fixture.token, spki, namedInput(toKeyObject(spki), mechanism, given), given.signature);
 
 const made = (pair: KeyPair, mechanism: Named, data: Uint8Array = DATA): Buffer =>
   signNamed(pair, mechanism, { data, digested: data !== DATA });
 
-function digestOf(hash: HashName): Buffer {
+function computeDigest(hash: HashName): Buffer {
   return createHash(hash).update(DATA).digest();
 }
 
 /** Whether OpenSSL accepts the signature. */
-function isRight(spki: Uint8Array, signature: Uint8Array, ...how: string[]): boolean {
+function isValidForOpenSsl(spki: Uint8Array, signature: Uint8Array, ...how: string[]): boolean {
   const [key, file] = [openssl.file(spki), openssl.file(signature)];
-  return openssl.agrees(
+  return openssl.succeeds(
     'dgst',
     ...how,
     '-keyform',
@@ -89,11 +93,11 @@ describe.each(HASH_NAMES)('RSA with %s', (hash) => {
   test('signs a message or a DigestInfo with PKCS #1 v1.5', () => {
     const mechanism = { name: 'rsa-pkcs', hash } as const;
     const signature = made(rsa, mechanism);
-    expect(isRight(rsa.spki, signature, `-${hash}`)).toBe(true);
+    expect(isValidForOpenSsl(rsa.spki, signature, `-${hash}`)).toBe(true);
     expect(isVerified(rsa.spki, mechanism, signature)).toBe(true);
-    const info = Buffer.concat([HASHES[hash].prefix, digestOf(hash)]);
+    const info = Buffer.concat([HASHES[hash].prefix, computeDigest(hash)]);
     expect(made(rsa, mechanism, info).equals(signature)).toBe(true);
-    expect(() => made(rsa, mechanism, digestOf(hash))).toThrow(/not a DigestInfo/);
+    expect(() => made(rsa, mechanism, computeDigest(hash))).toThrow(/not a DigestInfo/);
   });
 
   test('signs a message or a digest with PSS', () => {
@@ -101,8 +105,8 @@ describe.each(HASH_NAMES)('RSA with %s', (hash) => {
     const mechanism = { name: 'rsa-pkcs-pss', hash, mgf: hash, saltLength } as const;
     const pss = ['-sigopt', 'rsa_padding_mode:pss', '-sigopt', `rsa_pss_saltlen:${saltLength}`];
     const mgf = ['-sigopt', `rsa_mgf1_md:${hash}`];
-    for (const signature of [made(rsa, mechanism), made(rsa, mechanism, digestOf(hash))]) {
-      expect(isRight(rsa.spki, signature, `-${hash}`, ...pss, ...mgf)).toBe(true);
+    for (const signature of [made(rsa, mechanism), made(rsa, mechanism, computeDigest(hash))]) {
+      expect(isValidForOpenSsl(rsa.spki, signature, `-${hash}`, ...pss, ...mgf)).toBe(true);
       expect(isVerified(rsa.spki, mechanism, signature)).toBe(true);
     }
   });
@@ -112,8 +116,8 @@ describe.each(CURVES)('ECDSA on %s', (curve) => {
   test.each(HASH_NAMES)('signs a message or a digest with %s', (hash) => {
     const pair = generateEc(fixture.token, curve);
     const mechanism = { name: 'ecdsa', hash } as const;
-    for (const signature of [made(pair, mechanism), made(pair, mechanism, digestOf(hash))]) {
-      expect(isRight(pair.spki, ecdsaDer(signature), `-${hash}`)).toBe(true);
+    for (const signature of [made(pair, mechanism), made(pair, mechanism, computeDigest(hash))]) {
+      expect(isValidForOpenSsl(pair.spki, ecdsaDer(signature), `-${hash}`)).toBe(true);
       expect(isVerified(pair.spki, mechanism, signature)).toBe(true);
     }
     expect(() => made(pair, mechanism, Buffer.from('short'))).toThrow(/not a digest/);
@@ -142,13 +146,13 @@ test('Ed25519 signs with a seed (RFC 8032)', () => {
 });
 
 test('the token computes all signatures except Ed25519ph and ML-DSA', () => {
-  const others = SIGN_MECHANISMS.filter((name) => !isOfToken({ name }));
+  const others = SIGN_MECHANISMS.filter((name) => !isTokenMechanism({ name }));
   expect(others).toEqual(['ed25519ph', 'ml-dsa']);
 });
 
 test('a key that does not support a mechanism is refused', () => {
   const check = (name: Any['name'], spki?: Uint8Array) => (): void =>
-    checkKey({ name }, spki && keyOf(spki));
+    checkKey({ name }, spki && toKeyObject(spki));
   const { spki } = generateEc(fixture.token, 'secp256r1');
   expect(check('rsa-pkcs', rsa.spki)).not.toThrow();
   expect(check('ecdsa', spki)).not.toThrow();

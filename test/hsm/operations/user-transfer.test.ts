@@ -45,7 +45,7 @@ async function joiner(): Promise<FrameClient> {
   return client;
 }
 
-const usersOf = async (client: FrameClient): Promise<readonly HsmUser[]> =>
+const listUsers = async (client: FrameClient): Promise<readonly HsmUser[]> =>
   (await client.ask<'user-list'>('user-list', {})).users;
 const adminOn = (client: FrameClient): Promise<number> => client.login('admin', PASSWORDS.admin);
 const extract = async (client = source, session = admin): Promise<Uint8Array> =>
@@ -68,7 +68,7 @@ describe('a user from a related cluster', () => {
   });
 
   test('keeps its public key when an HSM joins', async () => {
-    expect(await usersOf(target)).toEqual(await usersOf(source));
+    expect(await listUsers(target)).toEqual(await listUsers(source));
     expect(await logIn(target)).toBeGreaterThan(0);
     await expect(logIn(target, source)).rejects.toEqual(refused('HsmCredentialsRefused'));
   });
@@ -79,7 +79,7 @@ describe('a user from a related cluster', () => {
     for (let time = 0; time < 2; time += 1) {
       expect(await target.ask('user-insert', { sealed }, { session })).toEqual(alice);
     }
-    expect(await usersOf(target)).toEqual(expect.arrayContaining([...(await usersOf(source))]));
+    expect(await listUsers(target)).toEqual(expect.arrayContaining([...(await listUsers(source))]));
     expect(await logIn(target)).toBeGreaterThan(0);
     // a failed login on the target does not make it count as a different user
     const wrong = { username: 'alice', password: 'wrong', mfa: undefined };
@@ -124,9 +124,9 @@ describe('a user from a related cluster', () => {
         );
       }
       const foreign = await host.newHsm(newClusterId()).start();
-      const door = await foreign.connect();
-      const there = await host.found(foreign, door);
-      await expect(door.ask('user-insert', { sealed }, { session: there })).rejects.toEqual(
+      const connection = await foreign.connect();
+      const there = await host.found(foreign, connection);
+      await expect(connection.ask('user-insert', { sealed }, { session: there })).rejects.toEqual(
         refused('HsmDataInvalid'),
       );
     },

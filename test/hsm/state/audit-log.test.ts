@@ -26,12 +26,12 @@ const event = (userName: string): AuditEvent => ({
 });
 
 let path: string;
-let said: string[];
+let logged: string[];
 const NOW_MS = 1_513_717_277_140;
 
 beforeEach(() => {
   path = join(temporaryDirectory(), 'hsm.jsonl');
-  said = [];
+  logged = [];
 });
 
 type Options = Partial<ConstructorParameters<typeof HsmAuditLog>[0]>;
@@ -39,7 +39,7 @@ type Options = Partial<ConstructorParameters<typeof HsmAuditLog>[0]>;
 function openLog(options: Options = {}): HsmAuditLog {
   const say = (fields: object, text: string): void => {
     const lost = 'lost' in fields ? ` ${String(fields.lost)}` : '';
-    said.push(`${text}${lost}`);
+    logged.push(`${text}${lost}`);
   };
   const log: HsmLog = { debug: say, warn: say, error: say, fatal: say };
   return new HsmAuditLog({ path, log, now: () => NOW_MS, ...options });
@@ -51,8 +51,8 @@ function writeSome(count: number, options: Options = {}): void {
   for (let at = 0; at < count; at += 1) log.write([event('alice')]);
 }
 
-const linesOf = (file: string): string[] => readFileSync(file, 'utf8').split('\n').slice(0, -1);
-const read = (file = path): (HsmAuditEntry | undefined)[] => linesOf(file).map(readAuditLine);
+const readLines = (file: string): string[] => readFileSync(file, 'utf8').split('\n').slice(0, -1);
+const read = (file = path): (HsmAuditEntry | undefined)[] => readLines(file).map(readAuditLine);
 const sequences = (file = path): (number | undefined)[] =>
   read(file).map((entry) => entry?.sequence);
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
@@ -82,7 +82,7 @@ describe('across restarts', () => {
   test('an incomplete last line is truncated', () => {
     writeSome(3);
     const whole = statSync(path).size;
-    const [, , last = ''] = linesOf(path);
+    const [, , last = ''] = readLines(path);
     for (let kept = 0; kept <= last.length; kept += 7) {
       truncateSync(path, whole - last.length - 1);
       appendFileSync(path, last.slice(0, kept));
@@ -148,12 +148,12 @@ describe('while writing fails', () => {
     block();
     const log = openLog();
     for (const name of ['a', 'b', 'c']) log.write([event(name)]);
-    expect(said).toEqual(['audit entries cannot be written']);
+    expect(logged).toEqual(['audit entries cannot be written']);
     unblock();
     log.write([event('d')]);
     expect(read().map((entry) => entry?.userName)).toEqual(['a', 'b', 'c', 'd']);
     expect(sequences()).toEqual(upTo(4));
-    expect(said[1]).toBe('audit entries can be written again 0');
+    expect(logged[1]).toBe('audit entries can be written again 0');
   });
 
   test('queued entries are written at a clean stop', () => {
@@ -174,7 +174,7 @@ describe('while writing fails', () => {
     log.write([event('d')]);
     expect(read().map((entry) => entry?.userName)).toEqual(['a', 'b', 'c', 'd']);
     expect(sequences()).toEqual([0, 1, 4, 5]);
-    expect(said).toEqual([
+    expect(logged).toEqual([
       'audit entries cannot be written',
       'audit entries can be written again 2',
     ]);

@@ -34,23 +34,23 @@ beforeAll(async () => {
 });
 afterAll(() => host[Symbol.asyncDispose]());
 
-const entriesOf = (of: TestHsm): HsmAuditEntry[] =>
+const readEntries = (of: TestHsm): HsmAuditEntry[] =>
   readFileSync(of.launch.audit, 'utf8')
     .split('\n')
     .slice(0, -1)
     .map((line) => readAuditLine(line) as HsmAuditEntry);
 
 /** Runs `work` and returns the audit entries that it added. */
-async function left(work: () => Promise<unknown>, of = hsm): Promise<HsmAuditEntry[]> {
-  const before = entriesOf(of).length;
+async function captureEntries(work: () => Promise<unknown>, of = hsm): Promise<HsmAuditEntry[]> {
+  const before = readEntries(of).length;
   await work();
-  return entriesOf(of).slice(before);
+  return readEntries(of).slice(before);
 }
 
 const codes = (entries: readonly HsmAuditEntry[]): string[] => entries.map(({ opcode }) => opcode);
 
 test("the first HSM of a cluster logs the entries that AWS's reference lists", () => {
-  const entries = entriesOf(hsm);
+  const entries = readEntries(hsm);
   expect(codes(entries)).toEqual([
     'CN_INIT_TOKEN',
     'CN_GEN_PSWD_ENC_KEY',
@@ -78,7 +78,7 @@ test('user commands are logged', async () => {
   const as = { session: sessions.admin };
   const user = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user };
   const alice = { userName: 'alice', userType: 'CN_CRYPTO_USER', response: SUCCESS };
-  const found = await left(async () => {
+  const found = await captureEntries(async () => {
     await client.ask('user-create', user, as);
     sessions.alice = await client.login('alice', PASSWORDS.user);
     await client.ask('user-change-password', user, as);
@@ -111,7 +111,7 @@ test('quorum commands are logged', async () => {
   const user = { role: 'admin', password: PASSWORDS.user };
   const give = async (service: string): Promise<Uint8Array> =>
     (await client.ask<'token-create'>('token-create', { service }, as)).token;
-  const found = await left(async () => {
+  const found = await captureEntries(async () => {
     const token = await give('registration');
     const proof = { token, signature: signer.sign(token) };
     await client.ask('user-change-quorum', { publicKey: signer.der, proof }, as);
@@ -161,7 +161,7 @@ test('key commands are logged', async () => {
   const user = { username: 'bob', role: 'crypto-user', password: PASSWORDS.user };
   await client.ask('user-create', user, { session: sessions.admin });
   let keyId = '';
-  const found = await left(async () => {
+  const found = await captureEntries(async () => {
     ({ keyId } = await client.newKey(sessions.alice));
     await client.ask('extract', { keyId }, as);
     for (const change of [{ share: ['bob'] }, { label: 'new' }]) {
@@ -203,7 +203,7 @@ test('PKCS #11 object commands are logged', async () => {
     const fields = { key: making(given), content, isSession: true };
     await client.ask('object-create', fields, as);
   };
-  const found = await left(async () => {
+  const found = await captureEntries(async () => {
     const value = Buffer.alloc(16, 7);
     await create({ kind: 'secret-key', type: 'aes', value }, { extractable: true });
     await create({ kind: 'certificate', value }, {});
@@ -215,7 +215,7 @@ test('PKCS #11 object commands are logged', async () => {
   const told = { opcode: 'CN_WRAP_KEY', key: ids[0] };
   expect(found).toMatchObject([...ids.map((key) => ({ ...created, key })), told]);
   const absent = { keyId: newHsmKeyId() };
-  const failed = await left(async () => {
+  const failed = await captureEntries(async () => {
     await expect(client.ask('object-reveal', absent, as)).rejects.toThrow();
   });
   expect(failed).toMatchObject([{ opcode: 'CN_WRAP_KEY', key: absent.keyId }]);
@@ -224,7 +224,7 @@ test('PKCS #11 object commands are logged', async () => {
 test('importing key material is logged, without the key', async () => {
   const fields = { keyId: newHsmKeyId(), material: Buffer.alloc(32, 'secret'), label: '' };
   const as = { session: sessions.alice };
-  const found = await left(() => client.ask('import', fields, as));
+  const found = await captureEntries(() => client.ask('import', fields, as));
   expect(found).toMatchObject([{ opcode: 'CN_CREATE_OBJECT', key: fields.keyId }]);
   const { material } = fields;
   const text = readFileSync(hsm.launch.audit, 'latin1');
@@ -237,7 +237,7 @@ test('cryptographic operations are not logged, and entries contain no secrets', 
   const { keyId } = await client.newKey(sessions.alice);
   const as = { session: sessions.alice };
   const work = { keyId, aad: NO_AAD };
-  const found = await left(async () => {
+  const found = await captureEntries(async () => {
     const data = Buffer.from('plain');
     const sealed = await client.ask<'encrypt'>('encrypt', { ...work, data }, as);
     await client.ask('decrypt', { ...work, ...sealed }, as);
@@ -255,7 +255,7 @@ test('cryptographic operations are not logged, and entries contain no secrets', 
 
 describe('failed commands are logged', () => {
   const failing = async (...asked: Parameters<FrameClient['ask']>): Promise<unknown> => {
-    const found = await left(() => expect(client.ask(...asked)).rejects.toThrow());
+    const found = await captureEntries(() => expect(client.ask(...asked)).rejects.toThrow());
     expect(found).toHaveLength(1);
     return found[0];
   };
@@ -290,7 +290,7 @@ describe('failed commands are logged', () => {
   });
 
   test('but not cryptographic operations or invalid frames', async () => {
-    const found = await left(async () => {
+    const found = await captureEntries(async () => {
       const encrypt = client.ask('encrypt', { keyId: 'x' });
       await expect(encrypt).rejects.toEqual(refused('HsmNotLoggedIn'));
       await expect(client.ask('generate', {})).rejects.toEqual(refused('HsmNotLoggedIn'));
@@ -303,29 +303,29 @@ describe('failed commands are logged', () => {
 test('the end of a session without a logout is logged', async () => {
   const other = await hsm.connect();
   const session = await other.login('alice', PASSWORDS.user);
-  const before = entriesOf(hsm).length;
+  const before = readEntries(hsm).length;
   other.end();
   await other.closed;
-  await expect.poll(() => entriesOf(hsm).length).toBe(before + 1);
+  await expect.poll(() => readEntries(hsm).length).toBe(before + 1);
   const told = { opcode: 'CN_CLOSE_SESSION', session, userName: 'alice' };
-  expect(entriesOf(hsm).at(-1)).toMatchObject(told);
+  expect(readEntries(hsm).at(-1)).toMatchObject(told);
 });
 
 test('joining is logged as a restore, a handover as a backup', async () => {
   const joiner = await host.newHsm().start();
-  const door = await joiner.connect();
-  const given = await left(async () => {
-    const { publicKey } = await door.ask<'identity'>('identity', {});
+  const connection = await joiner.connect();
+  const given = await captureEntries(async () => {
+    const { publicKey } = await connection.ask<'identity'>('identity', {});
     const certificates = await host.certify(joiner.id, publicKey);
-    const offer = await door.ask<'join-offer'>('join-offer', {});
+    const offer = await connection.ask<'join-offer'>('join-offer', {});
     const fields = { hsm: joiner.id, certificates, ...offer };
     const as = { session: sessions.appliance };
     const handed = await client.ask<'handover'>('handover', fields, as);
-    await door.ask('join', { ...handed, certificates, root: host.manufacturer.certificate });
-    await door.login('alice', PASSWORDS.user);
+    await connection.ask('join', { ...handed, certificates, root: host.manufacturer.certificate });
+    await connection.login('alice', PASSWORDS.user);
   });
   expect(codes(given)).toEqual(['CN_BACKUP_BEGIN', 'CN_BACKUP_END']);
-  expect(entriesOf(joiner)).toMatchObject([
+  expect(readEntries(joiner)).toMatchObject([
     { sequence: 0, opcode: 'CN_RESTORE_BEGIN' },
     { sequence: 1, opcode: 'CN_CERT_AUTH_STORE_CERT', commandType: 'CN_CERT_AUTH_CMD' },
     { sequence: 2, opcode: 'CN_RESTORE_END' },
@@ -344,7 +344,7 @@ test('changes from another HSM are logged like direct ones', async () => {
   const older = await client.ask<'users-extract'>('users-extract', { stamp: 7 }, as);
   await client.ask('user-delete', erin, { session: sessions.admin });
   const fields = { stamp: 7, below: 7, ...older };
-  const found = await left(() => client.ask('users-apply', fields, as));
+  const found = await captureEntries(() => client.ask('users-apply', fields, as));
   expect(found).toMatchObject([{ opcode: 'CN_CREATE_USER', userName: 'erin' }]);
 });
 
@@ -355,7 +355,7 @@ test('a backup is logged once, not for each key', async () => {
   const { hardware } = host;
   const leaf = certifyBackupKey({ hardware, publicKey: spki });
   const as = { session: sessions.appliance };
-  const found = await left(async () => {
+  const found = await captureEntries(async () => {
     await client.ask('backup', { certificates: [leaf, hardware.certificate] }, as);
     await client.ask('backup-keys', { keyIds: [keyId] }, as);
   });
@@ -380,12 +380,12 @@ test('only management commands are wrapped', () => {
 
 describe('across restarts', () => {
   const gapless = (): void => {
-    const entries = entriesOf(hsm);
+    const entries = readEntries(hsm);
     expect(entries.map(({ sequence }) => sequence)).toEqual([...entries.keys()]);
   };
 
   test('kill -9 loses no entry of an answered command', async () => {
-    const { reboot } = entriesOf(hsm).at(-1) as HsmAuditEntry;
+    const { reboot } = readEntries(hsm).at(-1) as HsmAuditEntry;
     for (let round = 1; round <= 3; round += 1) {
       const answered: string[] = [];
       const asking = (async () => {
@@ -400,14 +400,16 @@ describe('across restarts', () => {
       client = await hsm.connect();
       sessions.alice = await client.login('alice', PASSWORDS.user);
       gapless();
-      expect(entriesOf(hsm).at(-1)).toMatchObject({ opcode: 'CN_LOGIN', reboot: reboot + round });
-      const told = entriesOf(hsm).filter(({ opcode }) => opcode === 'CN_INSERT_MASKED_OBJECT_USER');
+      expect(readEntries(hsm).at(-1)).toMatchObject({ opcode: 'CN_LOGIN', reboot: reboot + round });
+      const told = readEntries(hsm).filter(
+        ({ opcode }) => opcode === 'CN_INSERT_MASKED_OBJECT_USER',
+      );
       expect(told.map(({ key }) => key)).toEqual(expect.arrayContaining(answered));
     }
   });
 
   test('a clean stop logs the end of sessions', async () => {
-    const found = await left(async () => {
+    const found = await captureEntries(async () => {
       await hsm.process?.stop(deadlineIn(LIMITS.hsm_stop_timeout_ms));
       await hsm.exited();
     });
@@ -426,16 +428,16 @@ test('on a full disk commands continue and entries are written later', async () 
   Object.assign(member.launch, { audit: join(folder, 'hsm.jsonl') });
   using disk = smallDisk(folder, 256);
   await member.start();
-  const door = await member.connect();
-  await host.found(member, door);
+  const connection = await member.connect();
+  await host.found(member, connection);
   const pid = member.process?.pid ?? 0;
   disk.fill(pid);
-  const before = entriesOf(member).length;
-  for (let at = 0; at < 30; at += 1) await door.login('app_user', PASSWORDS.appUser);
-  expect(entriesOf(member).length).toBeLessThan(before + 30);
+  const before = readEntries(member).length;
+  for (let at = 0; at < 30; at += 1) await connection.login('app_user', PASSWORDS.appUser);
+  expect(readEntries(member).length).toBeLessThan(before + 30);
   disk.free(pid);
-  await door.login('app_user', PASSWORDS.appUser);
-  const entries = entriesOf(member);
+  await connection.login('app_user', PASSWORDS.appUser);
+  const entries = readEntries(member);
   expect(entries).toHaveLength(before + 31);
   expect(entries.map(({ sequence }) => sequence)).toEqual([...entries.keys()]);
   const said = (): string[] => readFileSync(member.launch.log, 'utf8').trim().split('\n');
@@ -454,7 +456,7 @@ test('an HSM without an audit log works', () => {
 
 test('the end marker is the last entry of an HSM that leaves', async () => {
   const session = await client.login('app_user', PASSWORDS.appUser);
-  const found = await left(async () => {
+  const found = await captureEntries(async () => {
     await client.ask('leave', {}, { session });
     await client.login('alice', PASSWORDS.user);
     await hsm.kill();

@@ -6,7 +6,7 @@ import { createData } from '../../../src/token/objects.js';
 import { TokenFixture } from '../../support/token-fixture.js';
 import { listData } from '../../support/token-state.js';
 
-const SHELF = 'keyspan-test';
+const APPLICATION = 'keyspan-test';
 
 let fixture: TokenFixture;
 beforeAll(() => {
@@ -14,31 +14,31 @@ beforeAll(() => {
 });
 afterAll(() => fixture[Symbol.dispose]());
 beforeEach(() => {
-  for (const { handle } of listData(fixture.token, SHELF)) fixture.token.destroy(handle);
+  for (const { handle } of listData(fixture.token, APPLICATION)) fixture.token.destroy(handle);
 });
 
-const load = (): DataObjectStore => DataObjectStore.load(fixture.token, SHELF);
-const textOf = (shelf: DataObjectStore, id: string): string | undefined => {
-  const body = shelf.get(id);
+const load = (): DataObjectStore => DataObjectStore.load(fixture.token, APPLICATION);
+const readText = (store: DataObjectStore, id: string): string | undefined => {
+  const body = store.get(id);
   return body && Buffer.from(body).toString();
 };
 const place = (id: string, revision: number, body: string): void => {
   const value = packDataObject({ id, revision, body: Buffer.from(body) });
-  createData(fixture.token, { application: SHELF, label: id, value });
+  createData(fixture.token, { application: APPLICATION, label: id, value });
 };
 
 describe('a store of data objects', () => {
   test('returns stored values, also after a restart', () => {
-    const shelf = load();
-    shelf.put('a', Buffer.from('one'));
-    shelf.put('b', Buffer.from('two'));
-    shelf.put('a', Buffer.from('three'));
-    expect(textOf(shelf, 'a')).toBe('three');
+    const store = load();
+    store.put('a', Buffer.from('one'));
+    store.put('b', Buffer.from('two'));
+    store.put('a', Buffer.from('three'));
+    expect(readText(store, 'a')).toBe('three');
     fixture.restart();
-    expect(textOf(load(), 'a')).toBe('three');
-    expect(textOf(load(), 'b')).toBe('two');
+    expect(readText(load(), 'a')).toBe('three');
+    expect(readText(load(), 'b')).toBe('two');
     expect(load().get('c')).toBeUndefined();
-    expect(listData(fixture.token, SHELF)).toHaveLength(2);
+    expect(listData(fixture.token, APPLICATION)).toHaveLength(2);
     const revisions = load()
       .entries()
       .map(({ id, revision }) => `${id} ${revision}`);
@@ -49,29 +49,33 @@ describe('a store of data objects', () => {
     const before = load();
     before.put('a', Buffer.from('one'));
     before.put('b', Buffer.from('two'));
-    const shelf = DataObjectStore.load(fixture.token, SHELF, { fromManifest: before.entries() });
-    expect([textOf(shelf, 'a'), textOf(shelf, 'c'), shelf.entries().length]).toEqual([
+    const store = DataObjectStore.load(fixture.token, APPLICATION, {
+      fromManifest: before.entries(),
+    });
+    expect([readText(store, 'a'), readText(store, 'c'), store.entries().length]).toEqual([
       'one',
       undefined,
       2,
     ]);
-    shelf.delete('c');
-    shelf.put('a', Buffer.from('three'));
-    expect([textOf(shelf, 'a'), textOf(shelf, 'b')]).toEqual(['three', 'two']);
-    expect(listData(fixture.token, SHELF)).toHaveLength(2);
-    const other = DataObjectStore.load(fixture.token, SHELF, { fromManifest: shelf.entries() });
+    store.delete('c');
+    store.put('a', Buffer.from('three'));
+    expect([readText(store, 'a'), readText(store, 'b')]).toEqual(['three', 'two']);
+    expect(listData(fixture.token, APPLICATION)).toHaveLength(2);
+    const other = DataObjectStore.load(fixture.token, APPLICATION, {
+      fromManifest: store.entries(),
+    });
     other.delete('b');
     expect([...load().entries()].map(({ id, revision }) => [id, revision])).toEqual([['a', 2]]);
   });
 
   test('removes deleted values', () => {
-    const shelf = load();
-    shelf.put('a', Buffer.from('one'));
-    shelf.delete('a');
-    shelf.delete('never there');
-    expect(shelf.get('a')).toBeUndefined();
+    const store = load();
+    store.put('a', Buffer.from('one'));
+    store.delete('a');
+    store.delete('never there');
+    expect(store.get('a')).toBeUndefined();
     expect(load().entries()).toEqual([]);
-    expect(listData(fixture.token, SHELF)).toEqual([]);
+    expect(listData(fixture.token, APPLICATION)).toEqual([]);
   });
 
   test.each([
@@ -81,40 +85,44 @@ describe('a store of data objects', () => {
   ])('keeps the newer object after a kill between write and destroy: %s', (_, revisions) => {
     for (const revision of revisions) place('a', revision, `revision ${revision}`);
     const newest = Math.max(...revisions);
-    const shelf = load();
-    expect(textOf(shelf, 'a')).toBe(`revision ${newest}`);
-    expect(listData(fixture.token, SHELF)).toHaveLength(1);
-    shelf.put('a', Buffer.from('next'));
+    const store = load();
+    expect(readText(store, 'a')).toBe(`revision ${newest}`);
+    expect(listData(fixture.token, APPLICATION)).toHaveLength(1);
+    store.put('a', Buffer.from('next'));
     expect(load().entries()[0]?.revision).toBe(newest + 1);
   });
 
   test('destroys a partially written object if an older one exists', () => {
     place('a', 1, 'before');
     const value = packDataObject({ id: 'a', revision: 2, body: Buffer.from('after') });
-    createData(fixture.token, { application: SHELF, label: 'a', value: value.subarray(0, -3) });
-    expect(textOf(load(), 'a')).toBe('before');
-    expect(listData(fixture.token, SHELF)).toHaveLength(1);
+    createData(fixture.token, {
+      application: APPLICATION,
+      label: 'a',
+      value: value.subarray(0, -3),
+    });
+    expect(readText(load(), 'a')).toBe('before');
+    expect(listData(fixture.token, APPLICATION)).toHaveLength(1);
   });
 
   test('keeps unreadable objects, which another version may have written', () => {
     const value = encodeCbor([2, 'a', 1, Buffer.from('of the future'), Buffer.alloc(32)]);
-    createData(fixture.token, { application: SHELF, label: 'a', value });
+    createData(fixture.token, { application: APPLICATION, label: 'a', value });
     expect(load().get('a')).toBeUndefined();
-    expect(listData(fixture.token, SHELF)).toHaveLength(1);
+    expect(listData(fixture.token, APPLICATION)).toHaveLength(1);
   });
 
   test('does not contain values of other stores', () => {
-    const other = DataObjectStore.load(fixture.token, `${SHELF}-other`);
+    const other = DataObjectStore.load(fixture.token, `${APPLICATION}-other`);
     other.put('a', Buffer.from('theirs'));
     expect(load().get('a')).toBeUndefined();
     other.delete('a');
   });
 
   test('keeps the old value if the token refuses the new one', () => {
-    const shelf = load();
-    shelf.put('a', Buffer.from('one'));
-    expect(() => shelf.put('a', Buffer.alloc(2 << 20))).toThrow();
-    expect(textOf(shelf, 'a')).toBe('one');
-    expect(textOf(load(), 'a')).toBe('one');
+    const store = load();
+    store.put('a', Buffer.from('one'));
+    expect(() => store.put('a', Buffer.alloc(2 << 20))).toThrow();
+    expect(readText(store, 'a')).toBe('one');
+    expect(readText(load(), 'a')).toBe('one');
   });
 });

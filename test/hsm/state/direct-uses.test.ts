@@ -16,9 +16,9 @@ test('a login has one ticket, which expires when the login ends', () => {
   const ticket = uses.permit(1, use(1));
   expect(uses.permit(1, use(2))).toBe(ticket);
   expect(uses.permit(2, use(1))).not.toBe(ticket);
-  expect(uses.sessionOf(ticket)).toBe(1);
+  expect(uses.findSession(ticket)).toBe(1);
   uses.end(1);
-  expect(uses.sessionOf(ticket)).toBeUndefined();
+  expect(uses.findSession(ticket)).toBeUndefined();
   expect(uses.find(1, use(1))).toBeUndefined();
   expect(uses.find(2, use(1))).toBeDefined();
 });

@@ -2,41 +2,41 @@ import { expect, test } from 'vitest';
 import { deadlineIn, within } from '../../../src/core/deadline.js';
 import { FaultRules, type FaultAction } from '../../../src/core/fault-rules.js';
 import { monotonic } from '../../../src/core/clock.js';
-import { strike } from '../../../src/hsm/state/faults.js';
+import { injectFault } from '../../../src/hsm/state/faults.js';
 import { expectCode } from '../../support/store-calls.js';
 
-function waiting(action: FaultAction): FaultRules {
+function rulesWith(action: FaultAction): FaultRules {
   const faults = new FaultRules();
   faults.add({ operation: 'insert', when: 'before', nth: 1, times: 1, action });
   return faults;
 }
 
 test('nothing happens without a matching rule', async () => {
-  const faults = waiting({ do: 'error', ckr: 'CKR_DEVICE_ERROR' });
-  await strike(faults, 'insert', 'after');
-  await strike(faults, 'extract', 'before');
+  const faults = rulesWith({ do: 'error', ckr: 'CKR_DEVICE_ERROR' });
+  await injectFault(faults, 'insert', 'after');
+  await injectFault(faults, 'extract', 'before');
   expect(faults.list()).toHaveLength(1);
 });
 
 test('an injected error looks like an error from the token', async () => {
-  const device = waiting({ do: 'error', ckr: 'CKR_DEVICE_ERROR' });
-  await expectCode(strike(device, 'insert', 'before'), 'HsmDeviceError');
-  await strike(device, 'insert', 'before');
+  const device = rulesWith({ do: 'error', ckr: 'CKR_DEVICE_ERROR' });
+  await expectCode(injectFault(device, 'insert', 'before'), 'HsmDeviceError');
+  await injectFault(device, 'insert', 'before');
 });
 
 test('a delay fault delays the operation', async () => {
   const begin = monotonic();
-  await strike(waiting({ do: 'delay', ms: 40 }), 'insert', 'before');
+  await injectFault(rulesWith({ do: 'delay', ms: 40 }), 'insert', 'before');
   // timers may fire slightly early
   expect(monotonic() - begin).toBeGreaterThan(30);
 });
 
 test('a dropped operation never completes', async () => {
-  const struck = strike(waiting({ do: 'drop' }), 'insert', 'before');
-  await expectCode(within(struck, deadlineIn(50), 'a strike'), 'KeyspanDeadlineExceeded');
+  const pending = injectFault(rulesWith({ do: 'drop' }), 'insert', 'before');
+  await expectCode(within(pending, deadlineIn(50), 'a strike'), 'KeyspanDeadlineExceeded');
 });
 
 test('an unknown CKR_ code is refused', async () => {
-  const faults = waiting({ do: 'error', ckr: 'CKR_NONSENSE' });
-  await expectCode(strike(faults, 'insert', 'before'), 'HsmBadFrame');
+  const faults = rulesWith({ do: 'error', ckr: 'CKR_NONSENSE' });
+  await expectCode(injectFault(faults, 'insert', 'before'), 'HsmBadFrame');
 });

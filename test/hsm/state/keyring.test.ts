@@ -60,7 +60,7 @@ function put(key: Handle, fields: { id: HsmKeyId; proof: Uint8Array; revision: n
 const sessionObjects = (): number =>
   findObjects(fixture.token, [{ type: CKA.TOKEN, value: false }]).length;
 
-const entryOf = (keyring: Keyring, id: HsmKeyId | undefined): KeyEntry => {
+const getEntry = (keyring: Keyring, id: HsmKeyId | undefined): KeyEntry => {
   const entry = id && keyring.get(id);
   if (!entry) throw new Error(`${id} is not in the keyring`);
   return entry;
@@ -76,14 +76,14 @@ describe('a changed record', () => {
   test('takes effect, survives a restart, and is deleted with its key', () => {
     const { id } = store();
     const keyring = Keyring.load(fixture.token);
-    const entry = entryOf(keyring, id);
+    const entry = getEntry(keyring, id);
     keyring.updateRecord(entry, changed(entry, { revision: 2, sharedWith: ['bob'] }));
     keyring.updateRecord(entry, changed(entry, { revision: 3, sharedWith: [] }));
     expect(entry.record).toMatchObject({ revision: 3, sharedWith: [] });
     expect(records()).toBe(1);
     const again = Keyring.load(fixture.token);
-    expect(entryOf(again, id).record).toEqual(entry.record);
-    expect(again.prove(entryOf(again, id))).toBe(true);
+    expect(getEntry(again, id).record).toEqual(entry.record);
+    expect(again.prove(getEntry(again, id))).toBe(true);
     again.delete(id);
     expect(records()).toBe(0);
   });
@@ -91,7 +91,7 @@ describe('a changed record', () => {
   test('left behind by a crash is deleted when the key is deleted again', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
-    const entry = entryOf(keyring, id);
+    const entry = getEntry(keyring, id);
     keyring.updateRecord(entry, changed(entry, { revision: 2 }));
     fixture.token.destroy(handle);
     const again = Keyring.load(fixture.token);
@@ -103,15 +103,15 @@ describe('a changed record', () => {
   test('is ignored if the copy on the token has a newer record or is a different key', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
-    const entry = entryOf(keyring, id);
+    const entry = getEntry(keyring, id);
     keyring.updateRecord(entry, changed(entry, { revision: 2, label: 'two' }));
     fixture.token.destroy(handle);
     store({ id, revision: 3, proof: entry.record.proof });
     const newer = Keyring.load(fixture.token);
-    expect(entryOf(newer, id).record.revision).toBe(3);
-    fixture.token.destroy(entryOf(newer, id).handle);
+    expect(getEntry(newer, id).record.revision).toBe(3);
+    fixture.token.destroy(getEntry(newer, id).handle);
     store({ id });
-    expect(entryOf(Keyring.load(fixture.token), id).record.revision).toBe(1);
+    expect(getEntry(Keyring.load(fixture.token), id).record.revision).toBe(1);
   });
 });
 
@@ -125,7 +125,7 @@ describe('a keyring', () => {
     expect(keyring.page(ids[3] ?? '', 2)).toEqual({ ids: ids.slice(4), more: false });
     expect(keyring.page(ids[4] ?? '', 2)).toEqual({ ids: [], more: false });
     expect(keyring.page('', 5)).toEqual({ ids, more: false });
-    keyring.delete(entryOf(keyring, ids[2]).record.id);
+    keyring.delete(getEntry(keyring, ids[2]).record.id);
     expect(keyring.page('', 9).ids).toEqual(ids.filter((id) => id !== ids[2]));
     expect(listKeys(fixture.token)).toHaveLength(4);
   });
@@ -133,8 +133,8 @@ describe('a keyring', () => {
   test('uses working copies that give the same results', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
-    const hot = keyring.working(entryOf(keyring, id));
-    expect(keyring.working(entryOf(keyring, id))).toEqual(hot);
+    const hot = keyring.working(getEntry(keyring, id));
+    expect(keyring.working(getEntry(keyring, id))).toEqual(hot);
     expect(hot).not.toEqual(handle);
     const iv = fixture.token.iv();
     const sealed = gcmEncrypt(fixture.token, hot, iv, NO_AAD, Buffer.from('x'));
@@ -146,8 +146,8 @@ describe('a keyring', () => {
   test('limits the number of working copies and keeps those in use', () => {
     const ids = Array.from({ length: HOT + 2 }, () => store().id);
     const keyring = Keyring.load(fixture.token, { random: () => 0 });
-    const work = (at: number): Handle => keyring.working(entryOf(keyring, ids[at]));
-    const isHot = (at: number): boolean => entryOf(keyring, ids[at]).hot !== undefined;
+    const work = (at: number): Handle => keyring.working(getEntry(keyring, ids[at]));
+    const isHot = (at: number): boolean => getEntry(keyring, ids[at]).hot !== undefined;
     for (let at = 0; at < HOT; at += 1) work(at);
     // all were used equally often, so any one of them may be evicted
     work(HOT);
@@ -166,13 +166,13 @@ describe('a keyring', () => {
     const ids = Array.from({ length: HOT + 1 }, () => store().id);
     let draw = 0.5;
     const keyring = Keyring.load(fixture.token, { random: () => draw });
-    for (const id of ids) keyring.working(entryOf(keyring, id));
-    const last = entryOf(keyring, ids[HOT]);
+    for (const id of ids) keyring.working(getEntry(keyring, id));
+    const last = getEntry(keyring, ids[HOT]);
     expect([last.hot, keyring.working(last)]).toEqual([undefined, last.handle]);
     expect([keyring.hotSize, sessionObjects()]).toEqual([HOT, HOT]);
     draw = 0.01;
     expect(keyring.working(last)).toEqual(last.hot);
-    expect(entryOf(keyring, ids[0]).hot).toBeUndefined();
+    expect(getEntry(keyring, ids[0]).hot).toBeUndefined();
     expect([keyring.hotSize, sessionObjects()]).toEqual([HOT, HOT]);
     for (const id of ids) keyring.delete(id);
   });
@@ -180,7 +180,7 @@ describe('a keyring', () => {
   test('never uses a copy with a wrong proof, but keeps it', () => {
     const { id } = store({ proof: Buffer.alloc(16) });
     const keyring = Keyring.load(fixture.token);
-    const entry = entryOf(keyring, id);
+    const entry = getEntry(keyring, id);
     for (let time = 0; time < 2; time += 1) {
       expect(() => keyring.working(entry)).toThrow(refused('HsmKeyUnproven'));
     }
@@ -194,7 +194,7 @@ describe('a keyring', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
     fixture.token.destroy(handle);
-    expect(keyring.prove(entryOf(keyring, id))).toBe(false);
+    expect(keyring.prove(getEntry(keyring, id))).toBe(false);
   });
 
   test('proves copies in the background, a few at a time', () => {
@@ -203,12 +203,12 @@ describe('a keyring', () => {
     const keyring = Keyring.load(fixture.token);
     expect(keyring.proveSome(2)).toBe(true);
     const due = (): number =>
-      [...good, bad].filter((id) => entryOf(keyring, id).proof === 'due').length;
+      [...good, bad].filter((id) => getEntry(keyring, id).proof === 'due').length;
     expect(due()).toBe(2);
     expect(keyring.proveSome(9)).toBe(false);
     expect(due()).toBe(0);
-    expect(entryOf(keyring, bad).proof).toBe('failed');
-    expect(good.every((id) => entryOf(keyring, id).proof === 'good')).toBe(true);
+    expect(getEntry(keyring, bad).proof).toBe('failed');
+    expect(good.every((id) => getEntry(keyring, id).proof === 'good')).toBe(true);
   });
 
   test('lists keys from a manifest, and reads an object on first use', () => {
@@ -218,14 +218,14 @@ describe('a keyring', () => {
     if (!notes) expect.unreachable('all is in order');
     const manifest = { ...notes, fingerprint: '', dataObjects: {} };
     const keyring = Keyring.load(fixture.token, { manifest });
-    expect([keyring.size, keyring.newestStamp()]).toEqual([3, whole.newestStamp()]);
+    expect([keyring.size, keyring.newestWatermark()]).toEqual([3, whole.newestWatermark()]);
     expect(keyring.page('', 9)).toEqual({ ids, more: false });
     const [id] = ids as [HsmKeyId];
     expect(keyring.noted(id)).toEqual(notes.keys.get(id));
     expect(keyring.get(newHsmKeyId())).toBeUndefined();
     expect([keyring.listSome(0), keyring.notes()]).toEqual([true, undefined]);
     const added = store().id;
-    for (const one of ids) expect(keyring.prove(entryOf(keyring, one))).toBe(true);
+    for (const one of ids) expect(keyring.prove(getEntry(keyring, one))).toBe(true);
     expect(keyring.noted(id)).toBeUndefined();
     while (keyring.listSome(1));
     // after a full scan, keys that are not in the manifest are listed too
@@ -237,7 +237,7 @@ describe('a keyring', () => {
     const { id } = store({ proof: Buffer.alloc(16) });
     const keyring = Keyring.load(fixture.token);
     expect(keyring.notes()?.keys.size).toBe(1);
-    keyring.prove(entryOf(keyring, id));
+    keyring.prove(getEntry(keyring, id));
     expect(keyring.notes()).toBeUndefined();
   });
 
@@ -247,20 +247,20 @@ describe('a keyring', () => {
     const { id, handle } = store();
     keyring.add(newKeyRecord({ id }), handle, 'good');
     while (keyring.listSome(1));
-    expect([keyring.size, entryOf(keyring, id).proof]).toEqual([1, 'good']);
+    expect([keyring.size, getEntry(keyring, id).proof]).toEqual([1, 'good']);
     expect(listKeys(fixture.token)).toHaveLength(1);
   });
 
   test('hides a withheld key, and shows it again when released with the same record', () => {
     const { id, handle } = store();
     const keyring = Keyring.load(fixture.token);
-    const { record } = entryOf(keyring, id);
+    const { record } = getEntry(keyring, id);
     const isShown = (): boolean[] => [keyring.get(id) !== undefined, keyring.size === 1];
     keyring.withhold(id);
     expect([isShown(), keyring.page('', 10).ids]).toEqual([[false, false], []]);
     // the next start must find the key, so that the ledger can decide whether to keep it
     expect(keyring.notes()).toBeUndefined();
-    expect(entryOf(Keyring.load(fixture.token), id).record).toEqual(record);
+    expect(getEntry(Keyring.load(fixture.token), id).record).toEqual(record);
     expect(keyring.release(record)?.handle).toEqual(handle);
     expect([isShown(), keyring.notes()?.keys.size]).toEqual([[true, true], 1]);
     expect(keyring.release(record)).toBeUndefined();
@@ -269,7 +269,7 @@ describe('a keyring', () => {
   test('destroys a withheld key if a different record for it arrives, or if it is deleted', () => {
     const ids = [store().id, store().id] as const;
     const keyring = Keyring.load(fixture.token);
-    const { record } = entryOf(keyring, ids[0]);
+    const { record } = getEntry(keyring, ids[0]);
     for (const id of ids) keyring.withhold(id);
     expect(keyring.release({ ...record, revision: 2 })).toBeUndefined();
     expect(listKeys(fixture.token)).toHaveLength(1);
@@ -314,15 +314,15 @@ describe('two copies of one key', () => {
     const id = newTwins(first, second);
     const keyring = Keyring.load(fixture.token);
     expect(keyring.size).toBe(1);
-    expect(keyring.prove(entryOf(keyring, id))).toBe(true);
-    keyring.working(entryOf(keyring, id));
+    expect(keyring.prove(getEntry(keyring, id))).toBe(true);
+    keyring.working(getEntry(keyring, id));
     expect(listKeys(fixture.token)).toHaveLength(1);
   });
 
   test('are kept and not used if both fail their proofs', () => {
     const id = newTwins('bad', 'bad');
     const keyring = Keyring.load(fixture.token);
-    expect(() => keyring.working(entryOf(keyring, id))).toThrow(refused('HsmKeyUnproven'));
+    expect(() => keyring.working(getEntry(keyring, id))).toThrow(refused('HsmKeyUnproven'));
     expect(listKeys(fixture.token)).toHaveLength(2);
   });
 

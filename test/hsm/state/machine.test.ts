@@ -2,13 +2,18 @@ import { copyFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CKO } from '../../../src/core/pkcs11.js';
 import { MachineFixture } from '../../support/hsm-machine.js';
-import { classOf, exchangeValue, objectFiles, spoilPadding } from '../../support/object-files.js';
+import {
+  readObjectClass,
+  exchangeValue,
+  objectFiles,
+  corruptPadding,
+} from '../../support/object-files.js';
 
 test('an HSM with damaged masking keys is no member', async () => {
   using fixture = await MachineFixture.founded();
   const { directory } = fixture.tokens;
   expect(fixture.restart()).toBe(true);
-  const masks = objectFiles(directory).filter((path) => classOf(path) === CKO.SECRET_KEY);
+  const masks = objectFiles(directory).filter((path) => readObjectClass(path) === CKO.SECRET_KEY);
   expect(masks).toHaveLength(3);
   for (const path of masks) {
     const backup = `${path}.backup`;
@@ -17,7 +22,7 @@ test('an HSM with damaged masking keys is no member', async () => {
     exchangeValue(path);
     expect(fixture.restart()).toBe(false);
     copyFileSync(backup, path);
-    spoilPadding(path);
+    corruptPadding(path);
     expect(fixture.restart()).toBe(false);
     copyFileSync(backup, path);
     expect(fixture.restart()).toBe(true);
@@ -38,7 +43,7 @@ test('after a clean stop the masking keys are loaded on first use', async () => 
   while (fixture.machine.member.keyring.listSome(9));
   expect(fixture.machine.notes()).toEqual(notes);
   const [mask] = objectFiles(fixture.tokens.directory).filter(
-    (path) => classOf(path) === CKO.SECRET_KEY,
+    (path) => readObjectClass(path) === CKO.SECRET_KEY,
   );
   exchangeValue(mask ?? '');
   expect(fixture.restart(manifest)).toBe(true);

@@ -12,7 +12,7 @@ import {
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const userPin = Buffer.from('a pin of the token');
-let place: ManifestLocation;
+let location: ManifestLocation;
 let path: string;
 const noted = (revision: number): KeyNote => ({
   revision,
@@ -27,13 +27,13 @@ const manifest: Manifest = {
   dataObjects: { facts: [{ id: 'epoch', revision: 4, body: Buffer.from([1, 2]) }], users: [] },
 };
 beforeEach(() => {
-  place = { directory: temporaryDirectory(), hsm: newHsmId(), userPin };
-  path = join(place.directory, 'manifest');
-  writeManifest(place, manifest);
+  location = { directory: temporaryDirectory(), hsm: newHsmId(), userPin };
+  path = join(location.directory, 'manifest');
+  writeManifest(location, manifest);
 });
 
 test('a manifest can be read back', () => {
-  const read = readManifest(place, 'c1');
+  const read = readManifest(location, 'c1');
   expect(read).toMatchObject({ fingerprint: 'c1', stamp: manifest.stamp });
   const notes = [...(read?.keys ?? [])].map(([id, { revision, proof, digest }]) => [
     id,
@@ -45,24 +45,24 @@ test('a manifest can be read back', () => {
 });
 
 test("a manifest is ignored after the token's files change", () => {
-  expect(readManifest(place, 'c2')).toBeUndefined();
+  expect(readManifest(location, 'c2')).toBeUndefined();
 });
 
 test('a manifest is ignored if it is missing, modified, or from another HSM or PIN', () => {
-  expect(readManifest({ ...place, hsm: newHsmId() }, 'c1')).toBeUndefined();
-  expect(readManifest({ ...place, userPin: Buffer.from('another') }, 'c1')).toBeUndefined();
-  expect(readManifest({ ...place, directory: temporaryDirectory() }, 'c1')).toBeUndefined();
+  expect(readManifest({ ...location, hsm: newHsmId() }, 'c1')).toBeUndefined();
+  expect(readManifest({ ...location, userPin: Buffer.from('another') }, 'c1')).toBeUndefined();
+  expect(readManifest({ ...location, directory: temporaryDirectory() }, 'c1')).toBeUndefined();
   const file = readFileSync(path);
   for (const at of [0, 1, 13, 29, file.length - 1]) {
     const changed = Buffer.from(file);
     changed[at] = (changed[at] ?? 0) ^ 1;
     writeFileSync(path, changed);
-    expect(readManifest(place, 'c1'), `byte ${at}`).toBeUndefined();
+    expect(readManifest(location, 'c1'), `byte ${at}`).toBeUndefined();
   }
   writeFileSync(path, file.subarray(0, 20));
-  expect(readManifest(place, 'c1')).toBeUndefined();
+  expect(readManifest(location, 'c1')).toBeUndefined();
   writeFileSync(path, file);
-  expect(readManifest(place, 'c1')).toBeDefined();
+  expect(readManifest(location, 'c1')).toBeDefined();
 });
 
 test('a manifest is encrypted, and only its owner can read it', () => {

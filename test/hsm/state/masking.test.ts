@@ -38,7 +38,7 @@ const newBlob = (): Buffer =>
   wrapKey(context.token, context.masking.wrap, generateSessionKey(context.token));
 
 /** Builds a masked object with arbitrary contents and a valid mask-auth MAC. */
-function vouched(
+function withValidMac(
   changes: Partial<Parameters<typeof encodeMaskedBody>[0]>,
   record: KeyRecord,
 ): Buffer {
@@ -66,7 +66,7 @@ describe('a masked object', () => {
       cluster: context.cluster,
       revision: 1,
     });
-    expect(unmask(context, vouched({}, record)).record).toEqual(record);
+    expect(unmask(context, withValidMac({}, record)).record).toEqual(record);
   });
 
   test('is refused after a change of any bit', () => {
@@ -104,9 +104,11 @@ describe('a masked object', () => {
       { keyId: newHsmKeyId() },
       { revision: 2 },
     ]) {
-      expect(() => unmask(context, vouched(changes, record))).toThrow(refused);
+      expect(() => unmask(context, withValidMac(changes, record))).toThrow(refused);
     }
-    expect(() => unmask(context, vouched({ record: Buffer.from('x') }, record))).toThrow(refused);
+    expect(() => unmask(context, withValidMac({ record: Buffer.from('x') }, record))).toThrow(
+      refused,
+    );
   });
 
   test('is refused by another cluster', () => {

@@ -66,8 +66,8 @@ test('the number of streams is limited per login, for MACs and in total', () => 
   expect(() => streams.open(mac(3), never)).toThrow(refused('HsmBusy'));
   streams.open(digest(3), () => work());
   for (let session = 4; streams.size < LIMITS.p11_streams_total_max; session += 1) {
-    const room = Math.min(LIMITS.p11_streams_max, LIMITS.p11_streams_total_max - streams.size);
-    for (let i = 0; i < room; i += 1) streams.open(digest(session), () => work());
+    const capacity = Math.min(LIMITS.p11_streams_max, LIMITS.p11_streams_total_max - streams.size);
+    for (let i = 0; i < capacity; i += 1) streams.open(digest(session), () => work());
   }
   expect(() => streams.open(digest(10_000), never)).toThrow(refused('HsmBusy'));
   streams.end(2);

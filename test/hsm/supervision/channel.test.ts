@@ -25,13 +25,13 @@ const hello = {
 };
 
 /** A fake HSM that sends whatever the test tells it to. */
-class ForeignHsm {
+class FakeHsm {
   readonly path = join(temporaryDirectory(), 's');
   readonly frames: unknown[] = [];
   socket: Socket | undefined;
   readonly #server: Server;
 
-  constructor(greeting: Buffer | undefined, answer: (request: unknown[], at: ForeignHsm) => void) {
+  constructor(greeting: Buffer | undefined, answer: (request: unknown[], at: FakeHsm) => void) {
     this.#server = createServer((socket) => {
       this.socket = socket;
       socket.on('error', () => undefined);
@@ -60,10 +60,10 @@ class ForeignHsm {
   }
 }
 
-const newForeign = (
-  answer: (request: unknown[], at: ForeignHsm) => void = () => undefined,
+const newFakeHsm = (
+  answer: (request: unknown[], at: FakeHsm) => void = () => undefined,
   greeting: Buffer | undefined = encodeFrame(hello),
-): Promise<ForeignHsm> => new ForeignHsm(greeting, answer).listen();
+): Promise<FakeHsm> => new FakeHsm(greeting, answer).listen();
 
 async function connect(path: string, options: { ms?: number; traced?: boolean } = {}) {
   const { ms = 30_000, traced = false } = options;
@@ -73,7 +73,7 @@ async function connect(path: string, options: { ms?: number; traced?: boolean } 
 }
 
 /** Time to wait because other tests in this process may just have sent concurrent requests. */
-const CROWD_MS = 40;
+const QUIET_MS = 40;
 
 const greeted = { hello: FRAME_VERSION, recordVersion: RECORD_VERSION, hsm, cluster };
 
@@ -91,10 +91,10 @@ afterEach(() => void Object.assign(LIMITS, { channel_inflight_max }));
 
 describe('connecting', () => {
   test('exchanges the ids of HSM and cluster', async () => {
-    const foreign = await newForeign();
-    const channel = await connect(foreign.path);
+    const fake = await newFakeHsm();
+    const channel = await connect(fake.path);
     expect(channel.peer).toEqual(hello);
-    await expect.poll(() => foreign.frames).toEqual([greeted]);
+    await expect.poll(() => fake.frames).toEqual([greeted]);
   });
 
   test.each<[string, unknown]>([
@@ -104,21 +104,21 @@ describe('connecting', () => {
     ['another record version', { ...hello, recordVersion: 2 }],
     ['no hello', [1, 0, {}]],
   ])('to %s is refused', async (_, greeting) => {
-    const foreign = await newForeign(undefined, encodeFrame(greeting));
-    await expect(connect(foreign.path)).rejects.toEqual(refused('HsmProtocol'));
+    const fake = await newFakeHsm(undefined, encodeFrame(greeting));
+    await expect(connect(fake.path)).rejects.toEqual(refused('HsmProtocol'));
   });
 
   test('fails without a peer, or if the peer closes, sends garbage or is silent', async () => {
     const lost = refused('KeyspanConnection');
     await expect(connect(join(temporaryDirectory(), 'none'))).rejects.toEqual(lost);
-    const garbage = await newForeign(undefined, Buffer.alloc(8));
+    const garbage = await newFakeHsm(undefined, Buffer.alloc(8));
     await expect(connect(garbage.path)).rejects.toEqual(lost);
-    const mute = await new ForeignHsm(undefined, () => undefined).listen();
+    const mute = await new FakeHsm(undefined, () => undefined).listen();
     const hanging = connect(mute.path);
     await expect.poll(() => mute.socket).toBeDefined();
     mute.socket?.destroy();
     await expect(hanging).rejects.toEqual(lost);
-    const silent = await new ForeignHsm(undefined, () => undefined).listen();
+    const silent = await new FakeHsm(undefined, () => undefined).listen();
     await expect(connect(silent.path, { ms: 50 })).rejects.toEqual(
       refused('KeyspanDeadlineExceeded'),
     );
@@ -128,12 +128,12 @@ describe('connecting', () => {
 describe('a channel', () => {
   test('matches responses to requests in any order', async () => {
     const asked: unknown[] = [];
-    const foreign = await newForeign(([id], at) => {
+    const fake = await newFakeHsm(([id], at) => {
       asked.push(id);
       if (asked.length < 3) return;
-      for (const [place, one] of [...asked.entries()].reverse()) at.say([one, 0, { was: place }]);
+      for (const [index, one] of [...asked.entries()].reverse()) at.say([one, 0, { was: index }]);
     });
-    const channel = await connect(foreign.path);
+    const channel = await connect(fake.path);
     const answers = await Promise.all([ask(channel), ask(channel), ask(channel)]);
     expect(answers).toEqual([{ was: 0 }, { was: 1 }, { was: 2 }]);
     expect([channel.inflight, channel.requestCount]).toEqual([0, 3]);
@@ -145,8 +145,8 @@ describe('a channel', () => {
       [1, 'NoSuchCode', 'x'],
       [1, 'toString', 7],
     ];
-    const foreign = await newForeign(([id], at) => at.say([id, ...(answers.shift() ?? [])]));
-    const channel = await connect(foreign.path);
+    const fake = await newFakeHsm(([id], at) => at.say([id, ...(answers.shift() ?? [])]));
+    const channel = await connect(fake.path);
     await expect(ask(channel)).rejects.toMatchObject({
       code: 'HsmKeyNotFound',
       message: 'a sentence',
@@ -158,11 +158,11 @@ describe('a channel', () => {
 
   test('waits until the deadline, and ignores a late response', async () => {
     const late: unknown[] = [];
-    const foreign = await newForeign(([id], at) => {
+    const fake = await newFakeHsm(([id], at) => {
       if (late.length === 0) late.push(id);
       else for (const one of [...late, id]) at.say([one, 0, { late: one !== id }]);
     });
-    const channel = await connect(foreign.path);
+    const channel = await connect(fake.path);
     await expect(ask(channel, 50)).rejects.toEqual(refused('HsmDeadlineExceeded'));
     expect(channel.inflight).toBe(0);
     expect(await ask(channel)).toEqual({ late: false });
@@ -170,7 +170,7 @@ describe('a channel', () => {
   });
 
   test('limits the number of pending requests', async () => {
-    const channel = await connect((await newForeign()).path);
+    const channel = await connect((await newFakeHsm()).path);
     const held = Array.from({ length: 10 }, () => ask(channel).catch(() => 'lost'));
     await expect(ask(channel)).rejects.toEqual(refused('HsmBusy'));
     expect(channel.inflight).toBe(10);
@@ -179,13 +179,13 @@ describe('a channel', () => {
     expect(channel.inflight).toBe(0);
   });
 
-  test.each<[string, (at: ForeignHsm) => unknown]>([
+  test.each<[string, (at: FakeHsm) => unknown]>([
     ['hangs up', (at) => at.socket?.destroy()],
     ['sends garbage', (at) => at.socket?.write(Buffer.alloc(8))],
     ['sends no answer', (at) => at.say({ hello: 1 })],
   ])('to an HSM that %s is lost, and all pending requests fail', async (_, act) => {
-    const foreign = await newForeign((_request, at) => void act(at));
-    const channel = await connect(foreign.path);
+    const fake = await newFakeHsm((_request, at) => void act(at));
+    const channel = await connect(fake.path);
     const asked = [ask(channel), ask(channel)];
     for (const one of asked) await expect(one).rejects.toEqual(refused('KeyspanConnection'));
     expect(channel.closed.aborted).toBe(true);
@@ -194,35 +194,35 @@ describe('a channel', () => {
 
   test('sends request ids only if it is traced', async () => {
     for (const traced of [true, false]) {
-      const foreign = await newForeign(([id], at) => at.say([id, 0, {}]));
-      await ask(await connect(foreign.path, { traced }));
-      const [, request] = foreign.frames as unknown[][];
+      const fake = await newFakeHsm(([id], at) => at.say([id, 0, {}]));
+      await ask(await connect(fake.path, { traced }));
+      const [, request] = fake.frames as unknown[][];
       expect(request?.slice(3)).toEqual(['user-list', 0, {}, ...(traced ? ['r-1'] : [])]);
     }
   });
 });
 
 describe('a wake-up notice', () => {
-  const notices = ({ frames }: ForeignHsm): unknown[] =>
+  const notices = ({ frames }: FakeHsm): unknown[] =>
     frames.filter((frame) => !Array.isArray(frame) && !(frame as { hello?: number }).hello);
 
   test('is sent to an idle HSM', async () => {
-    const foreign = await newForeign(([id], at) => at.say([id, 0, {}]));
-    const channel = await connect(foreign.path);
-    await sleep(CROWD_MS);
+    const fake = await newFakeHsm(([id], at) => at.say([id, 0, {}]));
+    const channel = await connect(fake.path);
+    await sleep(QUIET_MS);
     channel.wakeUp();
     await ask(channel);
-    expect(notices(foreign)).toEqual([WAKE_UP]);
+    expect(notices(fake)).toEqual([WAKE_UP]);
   });
 
   test('is not sent during concurrent requests', async () => {
-    const foreign = await newForeign(([id], at) => at.say([id, 0, {}]));
-    const channel = await connect(foreign.path);
+    const fake = await newFakeHsm(([id], at) => at.say([id, 0, {}]));
+    const channel = await connect(fake.path);
     const both = [ask(channel), ask(channel)];
     channel.wakeUp();
     await Promise.all(both);
     channel.wakeUp();
     await ask(channel);
-    expect(notices(foreign)).toEqual([]);
+    expect(notices(fake)).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { newBootId, newClusterId, newHsmId } from '../../../src/core/ids.js';
 import { failed, launch, listening } from '../../../src/hsm/supervision/launch.js';
 
-const right = {
+const valid = {
   hsm: newHsmId(),
   cluster: newClusterId(),
   boot: newBootId(),
@@ -17,18 +17,18 @@ const right = {
 
 describe('the launch line', () => {
   test('can be parsed, with and without a serial number', () => {
-    expect(launch(JSON.parse(JSON.stringify(right)))).toEqual(right);
-    expect(launch({ ...right, serial: '0123456789abcdef' }).serial).toBe('0123456789abcdef');
+    expect(launch(JSON.parse(JSON.stringify(valid)))).toEqual(valid);
+    expect(launch({ ...valid, serial: '0123456789abcdef' }).serial).toBe('0123456789abcdef');
   });
 
   test('is refused with missing, invalid or unknown fields', () => {
-    for (const name of Object.keys(right)) {
-      const { [name as keyof typeof right]: _, ...without } = right;
+    for (const name of Object.keys(valid)) {
+      const { [name as keyof typeof valid]: _, ...without } = valid;
       expect(() => launch(without)).toThrow(name);
-      expect(() => launch({ ...right, [name]: 1 })).toThrow(name);
+      expect(() => launch({ ...valid, [name]: 1 })).toThrow(name);
     }
-    expect(() => launch({ ...right, more: 1 })).toThrow();
-    expect(() => launch({ ...right, hsm: right.cluster })).toThrow('hsm');
+    expect(() => launch({ ...valid, more: 1 })).toThrow();
+    expect(() => launch({ ...valid, hsm: valid.cluster })).toThrow('hsm');
     expect(() => launch('')).toThrow();
   });
 });

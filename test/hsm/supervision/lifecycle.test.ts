@@ -4,7 +4,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import {
   backoffMs,
   newLife,
-  stateOf,
+  toHsmState,
   step,
   type Effect,
   type Intent,
@@ -43,7 +43,7 @@ describe('the lifecycle of an HSM', () => {
       const [life, effects] = after(...UP, ...loss);
       expect(life).toMatchObject({ phase: 'down', failures: 0 });
       expect(effects.at(-1)).toEqual({ do: 'timer', ms: LIMITS.restart_backoff_first_ms });
-      expect(stateOf(life, true)).toBe('STARTING');
+      expect(toHsmState(life, true)).toBe('STARTING');
       expect(names(step(life, { type: 'timer' })[1])).toEqual(['timer', 'spawn']);
     }
   });
@@ -51,14 +51,14 @@ describe('the lifecycle of an HSM', () => {
   test('counts each failed start once', () => {
     const [life] = after('run', 'listening', 'prepare-failed', 'exited');
     expect(life.failures).toBe(1);
-    expect(stateOf(life, true)).toBe('FAILED');
+    expect(toHsmState(life, true)).toBe('FAILED');
     expect(after('run', 'exited', 'timer', 'exited', 'timer', 'exited')[0].failures).toBe(3);
     expect(after('run', 'exited', 'run', 'listening', 'prepared')[0].failures).toBe(0);
   });
 
   test('does not serve between a kill and its exit', () => {
     const [life] = after(...UP, 'kill', 'run');
-    expect(stateOf(life, true)).toBe('STARTING');
+    expect(toHsmState(life, true)).toBe('STARTING');
     expect(step(life, { type: 'exited' })[0]).toMatchObject({ phase: 'down', failures: 0 });
   });
 
@@ -84,7 +84,7 @@ describe('the lifecycle of an HSM', () => {
   test('isolates a hung HSM, and restarts it if it stays silent', () => {
     const [hung, effects] = after(...UP, 'silent');
     expect(effects).toEqual([{ do: 'isolate' }, { do: 'timer', ms: LIMITS.hung_restart_ms }]);
-    expect(stateOf(hung, true)).toBe('HUNG');
+    expect(toHsmState(hung, true)).toBe('HUNG');
     expect(names(step(hung, { type: 'heard' })[1])).toEqual(['prepare']);
     expect(names(step(hung, { type: 'timer' })[1])).toEqual(['kill', 'timer']);
   });
@@ -92,7 +92,7 @@ describe('the lifecycle of an HSM', () => {
   test('reconnects if only the channel was lost', () => {
     const [lost, effects] = after(...UP, 'channel-lost');
     expect(names(effects)).toEqual(['isolate', 'timer']);
-    expect(stateOf(lost, true)).toBe('CATCHING_UP');
+    expect(toHsmState(lost, true)).toBe('CATCHING_UP');
     expect(names(step(lost, { type: 'timer' })[1])).toEqual(['prepare']);
   });
 
@@ -121,7 +121,7 @@ describe('the lifecycle of an HSM', () => {
 
   test('maps to the state that users see', () => {
     const shown = (joined: boolean, ...events: (LifeEvent['type'] | Intent)[]): string =>
-      stateOf(after(...events)[0], joined);
+      toHsmState(after(...events)[0], joined);
     expect(shown(false, 'run')).toBe('STARTING');
     expect(shown(false, 'run', 'listening')).toBe('JOINING');
     expect(shown(true, 'run', 'listening')).toBe('CATCHING_UP');
@@ -272,10 +272,14 @@ class World {
 /**
  * Starting points, from not started to in service. Random moves alone rarely reach the later ones.
  */
-const BEGINNINGS = [[], ['run', 'spawned', 'listens'], ['run', 'spawned', 'listens', 'prepares']];
+const STARTING_POINTS = [
+  [],
+  ['run', 'spawned', 'listens'],
+  ['run', 'spawned', 'listens', 'prepares'],
+];
 const someMoves = fc.array(fc.constantFrom(...Object.keys(new World().moves)), { maxLength: 20 });
 const anyMoves = fc
-  .tuple(fc.constantFrom(...BEGINNINGS), someMoves)
+  .tuple(fc.constantFrom(...STARTING_POINTS), someMoves)
   .map(([beginning, moves]) => [...beginning, ...moves]);
 const played = (moves: readonly string[]): World => {
   const world = new World();

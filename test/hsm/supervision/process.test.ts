@@ -8,10 +8,10 @@ import { deadlineIn } from '../../../src/core/deadline.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { dismiss, takeProcess, warm } from '../../../src/hsm/supervision/process-pool.js';
 import { startTime } from '../../../src/core/system/process-identity.js';
-import { endLeftover } from '../../../src/hsm/supervision/process.js';
+import { killLeftover } from '../../../src/hsm/supervision/process.js';
 import { HsmHost, soon, type TestHsm } from '../../support/hsm-host.js';
 
-const PATIENT = { timeout: 30_000, interval: 20 };
+const POLLING = { timeout: 30_000, interval: 20 };
 
 let host: HsmHost;
 beforeAll(async () => {
@@ -20,11 +20,11 @@ beforeAll(async () => {
 afterAll(() => host[Symbol.asyncDispose]());
 afterEach(() => Promise.all(host.hsms.map((hsm) => hsm.kill())));
 
-const pidOf = (hsm: TestHsm): number => hsm.process?.pid ?? 0;
+const getPid = (hsm: TestHsm): number => hsm.process?.pid ?? 0;
 const pidFile = (hsm: TestHsm): string => join(hsm.launch.directory, 'pid');
 const isGone = (pid: number): boolean => startTime(pid) === undefined;
 /** the state of a process, as a letter from proc(5) */
-const stateOf = (pid: number): string | undefined =>
+const readProcessState = (pid: number): string | undefined =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.[0];
 
 describe('an HSM process', () => {
@@ -32,13 +32,13 @@ describe('an HSM process', () => {
     const three = [host.newHsm(), host.newHsm(), host.newHsm()];
     await Promise.all(three.map((hsm) => hsm.start()));
     expect(new Set(three.map(({ serial }) => serial)).size).toBe(3);
-    expect(new Set(three.map(pidOf)).size).toBe(3);
+    expect(new Set(three.map(getPid)).size).toBe(3);
     for (const hsm of three) {
       const { pid } = JSON.parse(readFileSync(pidFile(hsm), 'utf8')) as { pid: number };
-      expect(pid).toBe(pidOf(hsm));
+      expect(pid).toBe(getPid(hsm));
       expect((await hsm.connect()).peer.hsm).toBe(hsm.id);
     }
-    const pids = three.map(pidOf);
+    const pids = three.map(getPid);
     await Promise.all(three.map(async (hsm) => await hsm.process?.stop(deadlineIn(30_000))));
     expect(pids.every(isGone)).toBe(true);
     expect(three.some((hsm) => existsSync(pidFile(hsm)))).toBe(false);
@@ -48,17 +48,17 @@ describe('an HSM process', () => {
   test('is reported silent while stopped, and responsive again after it resumes', async () => {
     const hsm = await host.newHsm().start();
     hsm.process?.watchHeartbeat();
-    const pid = pidOf(hsm);
+    const pid = getPid(hsm);
     hsm.process?.signal('SIGSTOP');
-    await expect.poll(() => hsm.happened, PATIENT).toEqual(['silent']);
+    await expect.poll(() => hsm.happened, POLLING).toEqual(['silent']);
     hsm.process?.signal('SIGCONT');
-    await expect.poll(() => hsm.happened, PATIENT).toEqual(['silent', 'heard']);
-    expect(pidOf(hsm)).toBe(pid);
+    await expect.poll(() => hsm.happened, POLLING).toEqual(['silent', 'heard']);
+    expect(getPid(hsm)).toBe(pid);
   });
 
   test('is killed if it is stopped and does not exit by the deadline', async () => {
     const hsm = await host.newHsm().start();
-    const pid = pidOf(hsm);
+    const pid = getPid(hsm);
     hsm.process?.signal('SIGSTOP');
     await hsm.process?.stop(deadlineIn(200));
     expect(isGone(pid)).toBe(true);
@@ -166,8 +166,8 @@ describe('the leftover process of a killed daemon', () => {
     const hsm = host.newHsm();
     const { parent, pid } = await startParent(hsm);
     await killParent(parent);
-    await expect.poll(() => isGone(pid), PATIENT).toBe(true);
-    expect(await endLeftover(hsm.launch.directory)).toBe(false);
+    await expect.poll(() => isGone(pid), POLLING).toBe(true);
+    expect(await killLeftover(hsm.launch.directory)).toBe(false);
     expect(existsSync(pidFile(hsm))).toBe(false);
   });
 
@@ -175,13 +175,13 @@ describe('the leftover process of a killed daemon', () => {
     const hsm = host.newHsm();
     const { parent, pid } = await startParent(hsm);
     process.kill(pid, 'SIGSTOP');
-    await expect.poll(() => stateOf(pid), PATIENT).toBe('T');
+    await expect.poll(() => readProcessState(pid), POLLING).toBe('T');
     await killParent(parent);
     expect(isGone(pid)).toBe(false);
-    expect(await endLeftover(hsm.launch.directory)).toBe(true);
+    expect(await killLeftover(hsm.launch.directory)).toBe(true);
     expect(isGone(pid)).toBe(true);
     expect(existsSync(pidFile(hsm))).toBe(false);
-    expect(await endLeftover(hsm.launch.directory)).toBe(false);
+    expect(await killLeftover(hsm.launch.directory)).toBe(false);
     await hsm.start();
   });
 
@@ -194,11 +194,11 @@ describe('the leftover process of a killed daemon', () => {
     const pid = bystander.pid ?? 0;
     for (const left of [{ pid, startedAt: '1' }, { pid, startedAt: '' }, { pid: 1 }, { pid: -1 }]) {
       write(left);
-      expect(await endLeftover(hsm.launch.directory)).toBe(false);
+      expect(await killLeftover(hsm.launch.directory)).toBe(false);
       expect(existsSync(pidFile(hsm))).toBe(false);
     }
     writeFileSync(pidFile(hsm), 'no JSON');
-    expect(await endLeftover(hsm.launch.directory)).toBe(false);
+    expect(await killLeftover(hsm.launch.directory)).toBe(false);
     expect(isGone(pid)).toBe(false);
   });
 
@@ -208,7 +208,7 @@ describe('the leftover process of a killed daemon', () => {
     onTestFinished(() => void shell.kill('SIGKILL'));
     const [line] = (await soon(once(shell.stdout, 'data'), 'a pid')) as [Buffer];
     const pid = Number(line.toString());
-    await expect.poll(() => stateOf(pid), PATIENT).toBe('Z');
+    await expect.poll(() => readProcessState(pid), POLLING).toBe('Z');
     expect(startTime(pid)).toBeUndefined();
     expect(startTime(shell.pid ?? 0)).toMatch(/^\d+$/);
   });

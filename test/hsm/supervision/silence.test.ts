@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import {
   NO_SILENCE,
-  causeOf,
+  classifySilence,
   isStarved,
   judge,
   type Evidence,
@@ -24,8 +24,8 @@ test.each<[ProcessState, boolean, string]>([
   ['waiting', false, 'machine'],
 ])(
   'process state %s, another HSM responding: %s; the cause of the silence is %s',
-  (standing, hasOther, fault) => {
-    expect(causeOf({ processState: standing, hasOther })).toBe(fault);
+  (state, hasOther, fault) => {
+    expect(classifySilence({ processState: state, hasOther })).toBe(fault);
   },
 );
 

@@ -11,7 +11,7 @@ import type { HsmState } from '../../../src/protocol/keyspan/admin.js';
 import { HsmHost, type TestHsm } from '../../support/hsm-host.js';
 import { silentLog } from '../../support/silent-log.js';
 
-const PATIENT = { timeout: 40_000, interval: 10 };
+const POLLING = { timeout: 40_000, interval: 10 };
 const { hung_restart_ms } = LIMITS;
 const restartHungAfter = (ms: number): void => void Object.assign(LIMITS, { hung_restart_ms: ms });
 
@@ -54,7 +54,7 @@ class Supervised implements AsyncDisposable {
   }
 
   async until(state: HsmState): Promise<void> {
-    await expect.poll(() => this.supervisor.state, PATIENT).toBe(state);
+    await expect.poll(() => this.supervisor.state, POLLING).toBe(state);
   }
 
   async up(): Promise<this> {
@@ -65,7 +65,7 @@ class Supervised implements AsyncDisposable {
 
   /** Waits until the HSM is serving from a new process. */
   async replaced(pid: number): Promise<void> {
-    await expect.poll(() => this.pid !== 0 && this.pid !== pid, PATIENT).toBe(true);
+    await expect.poll(() => this.pid !== 0 && this.pid !== pid, POLLING).toBe(true);
     await this.until('ACTIVE');
     await this.serves();
     expect(startTime(pid)).toBeUndefined();
@@ -144,7 +144,7 @@ describe('a supervised HSM', () => {
     one.supervisor.setIntent('kill');
     expect(one.supervisor.channel).toBeUndefined();
     await one.until('KILLED');
-    await expect.poll(() => one.supervisor.pid, PATIENT).toBeUndefined();
+    await expect.poll(() => one.supervisor.pid, POLLING).toBeUndefined();
     await settled();
     expect([one.supervisor.pid, startTime(pid)]).toEqual([undefined, undefined]);
     one.supervisor.setIntent('run');
@@ -170,7 +170,7 @@ describe('a supervised HSM', () => {
   test('stays stopped until it is started', async () => {
     one.supervisor.setIntent('stop');
     await one.until('STOPPED');
-    await expect.poll(() => one.supervisor.pid, PATIENT).toBeUndefined();
+    await expect.poll(() => one.supervisor.pid, POLLING).toBeUndefined();
     await settled();
     expect(one.supervisor.pid).toBeUndefined();
   });
@@ -180,7 +180,7 @@ describe('a supervised HSM', () => {
     one.supervisor.setIntent('pause');
     await one.until('PAUSED');
     one.supervisor.setIntent('stop');
-    await expect.poll(() => startTime(pid), PATIENT).toBeUndefined();
+    await expect.poll(() => startTime(pid), POLLING).toBeUndefined();
     await one.until('STOPPED');
   });
 });

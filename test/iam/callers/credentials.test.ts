@@ -47,9 +47,9 @@ describe('a stored access key', () => {
     ['another version', { v: 3, principal: principal.arn, secret: Buffer.from('x') }],
     ['no principal', { v: 1, principal: 'root', secret: Buffer.from('x') }],
     ['no secret', { v: 1, principal: principal.arn }],
-  ])('is refused with %s', async (_, members) => {
+  ])('is refused with %s', async (_, fields) => {
     const { encodeCborItem } = await import('../../../src/core/cbor.js');
-    expect(() => decodeAccessKey('AKID', encodeCborItem(members))).toThrow(
+    expect(() => decodeAccessKey('AKID', encodeCborItem(fields))).toThrow(
       expect.objectContaining({ code: 'StoreCorrupt' }),
     );
   });

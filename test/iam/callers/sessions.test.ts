@@ -15,7 +15,7 @@ interface Scene {
 
 function scene(sealer = new Sealer(new InstallationKey(randomBytes(32)))): Scene {
   const state: Scene['state'] = { nowMs: 1_800_000_000_000, id: 'AROA1' };
-  const sessions = new Sessions({ sealer, wire: () => state.nowMs, idOf: () => state.id });
+  const sessions = new Sessions({ sealer, real: () => state.nowMs, findId: () => state.id });
   return { sessions, state };
 }
 

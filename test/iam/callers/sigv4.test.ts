@@ -171,12 +171,12 @@ describe('an incomplete request', () => {
     ],
     [`${AUTHORIZATION}, Signature=x`, ['X-Amz-Date', '20150631T123600Z'], /^Date must be in ISO/],
     [`${AUTHORIZATION}, Signature=x`, [...date, ...date], /^Date must be in ISO/],
-  ])('%s', (authorization, headers, sentence) => {
+  ])('%s', (authorization, headers, expectedMessage) => {
     const said = outcome(withHeaders('Host', 'h', ...headers, 'Authorization', authorization));
     const name = 'IncompleteSignatureException: ';
     expect(said.slice(0, name.length)).toBe(name);
-    if (typeof sentence === 'string') expect(said.slice(name.length)).toBe(sentence);
-    else expect(said.slice(name.length)).toMatch(sentence);
+    if (typeof expectedMessage === 'string') expect(said.slice(name.length)).toBe(expectedMessage);
+    else expect(said.slice(name.length)).toMatch(expectedMessage);
   });
 
   test('with two Authorization headers is refused', () => {
@@ -210,8 +210,8 @@ describe('a scope', () => {
       "Credential should be scoped to a valid region, not 'x'. " +
         "Credential should be scoped to correct service: 'service'. ",
     ],
-  ])('%s', (credential, sentence) => {
-    expect(outcome(vanilla({ credential }))).toBe(`InvalidSignatureException: ${sentence}`);
+  ])('%s', (credential, expectedMessage) => {
+    expect(outcome(vanilla({ credential }))).toBe(`InvalidSignatureException: ${expectedMessage}`);
   });
 
   test('may name any region, and any service if the endpoint does not require one', async () => {

@@ -37,8 +37,8 @@ const putAlicesPolicy = (text: string): Promise<unknown> =>
 describe('the permissions of a principal', () => {
   test('are empty for an unknown principal, and unlimited for the account root', () => {
     expect(fixture.directory.of(ALICE)).toMatchObject({ policies: [], tags: new Map() });
-    expect(fixture.directory.idOf(ALICE)).toBeUndefined();
-    expect(fixture.directory.idOf(ROOT)).toBe(ACCOUNT);
+    expect(fixture.directory.findId(ALICE)).toBeUndefined();
+    expect(fixture.directory.findId(ROOT)).toBe(ACCOUNT);
     expect([may(ROOT, 'kms:Encrypt'), may(ALICE, 'kms:Encrypt')]).toEqual([true, false]);
   });
 

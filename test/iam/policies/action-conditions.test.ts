@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { conditionsOf } from '../../../src/iam/policies/action-conditions.js';
+import { getActionConditions } from '../../../src/iam/policies/action-conditions.js';
 import { withConditions } from '../../../src/iam/policies/request-context.js';
 import { IAM_ACCESS } from '../../../src/iam/policies/service-authorization.js';
 
@@ -9,17 +9,19 @@ const resourceTags = [
 ];
 
 test('an action gets its own condition keys, where the request has values for them', () => {
-  const facts = { resourceTags, boundary: 'arn:a', requestTags: [] };
-  expect(conditionsOf(IAM_ACCESS.GetPolicy, { ...facts, policyArn: 'arn:b' })).toEqual([
+  const attributes = { resourceTags, boundary: 'arn:a', requestTags: [] };
+  expect(getActionConditions(IAM_ACCESS.GetPolicy, { ...attributes, policyArn: 'arn:b' })).toEqual([
     ['aws:resourcetag/env', ['prod']],
     ['aws:resourcetag/env', ['test']],
   ]);
-  expect(conditionsOf(IAM_ACCESS.TagUser, { requestTags: [] })).toEqual([]);
-  expect(conditionsOf(IAM_ACCESS.UntagUser, { untagged: ['A'] })).toEqual([['aws:tagkeys', ['A']]]);
+  expect(getActionConditions(IAM_ACCESS.TagUser, { requestTags: [] })).toEqual([]);
+  expect(getActionConditions(IAM_ACCESS.UntagUser, { untagged: ['A'] })).toEqual([
+    ['aws:tagkeys', ['A']],
+  ]);
 });
 
 test('tags whose keys differ only in case do not hide each other', () => {
-  const conditions = conditionsOf(IAM_ACCESS.GetPolicy, { resourceTags });
+  const conditions = getActionConditions(IAM_ACCESS.GetPolicy, { resourceTags });
   const context = withConditions(new Map(), conditions);
   expect(context.get('aws:resourcetag/env')).toEqual(['prod', 'test']);
 });

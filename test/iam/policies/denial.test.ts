@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import {
-  denialSentence,
-  refusalSentence,
-  undisclosedSentence,
+  formatDenial,
+  formatRefusal,
+  formatUndisclosedDenial,
 } from '../../../src/iam/policies/denial.js';
 import type { DenyReason } from '../../../src/iam/policies/evaluate.js';
 
@@ -21,7 +21,7 @@ test.each<[DenyReason, string]>([
   ['explicit deny in a session policy', 'with an explicit deny in a session policy'],
 ])('%s', (reason, end) => {
   const request = { principal: { arn: 'arn:x' }, action: 'kms:Decrypt', resource: 'arn:y' };
-  expect(denialSentence(request, reason)).toBe(
+  expect(formatDenial(request, reason)).toBe(
     `User: arn:x is not authorized to perform: kms:Decrypt on resource: arn:y ${end}`,
   );
 });
@@ -32,10 +32,10 @@ test(
   () => {
     const request = { principal: { arn: 'arn:x' }, action: 'kms:TagResource' };
     const who = 'User: arn:x is not authorized to perform: kms:TagResource';
-    expect(refusalSentence(request, '', 'no identity-based policy')).toBe(
+    expect(formatRefusal(request, '', 'no identity-based policy')).toBe(
       `${who} because no identity-based policy allows the kms:TagResource action`,
     );
-    expect(undisclosedSentence(request)).toBe(
+    expect(formatUndisclosedDenial(request)).toBe(
       `${who} on this resource because the resource does not exist in this Region, no ` +
         'resource-based policies allow access, or a resource-based policy explicitly denies access',
     );

@@ -21,7 +21,7 @@ import {
   type Row,
 } from '../../support/access-row.js';
 
-const inFolder = `arn:aws:iam::${OWN}:role/service/Deploy`;
+const roleWithPath = `arn:aws:iam::${OWN}:role/service/Deploy`;
 
 const rows: Row[] = [
   { name: 'the root', principal: root(OWN), key: DELEGATING, expected: 'allow' },
@@ -117,14 +117,14 @@ const rows: Row[] = [
   {
     name: 'a session by its role, whose ARN has a path',
     principal: session,
-    names: [session, inFolder],
-    key: [allow(inFolder)],
+    names: [session, roleWithPath],
+    key: [allow(roleWithPath)],
     expected: 'allow',
   },
   {
     name: 'a session by its role, without the path that it has',
     principal: session,
-    names: [session, inFolder],
+    names: [session, roleWithPath],
     key: [allow(role)],
     expected: 'no resource-based policy',
   },
@@ -132,33 +132,33 @@ const rows: Row[] = [
     name: 'a session by its role, in another folder',
     principal: session,
     names: [session, role],
-    key: [allow(inFolder)],
+    key: [allow(roleWithPath)],
     expected: 'no resource-based policy',
   },
   {
     name: 'a deny of a role, without the path that it has',
     principal: session,
-    names: [session, inFolder],
+    names: [session, roleWithPath],
     key: [allow('*'), deny(role)],
     expected: 'allow',
   },
   {
     name: 'a deny of all but a session, its role with another path, and its account',
     principal: session,
-    names: [session, inFolder],
+    names: [session, roleWithPath],
     key: [allow(session), denyAllBut(session, role, root(OWN))],
     expected: 'explicit deny in a resource-based policy',
   },
   {
     name: 'a session of a role that IAM does not know, which may have a path',
     principal: session,
-    key: [allow(inFolder)],
+    key: [allow(roleWithPath)],
     expected: 'allow',
   },
   {
     name: 'a deny of a role that IAM does not know, which may have a path',
     principal: session,
-    key: [allow('*'), deny(inFolder)],
+    key: [allow('*'), deny(roleWithPath)],
     expected: 'explicit deny in a resource-based policy',
   },
   { name: 'a session by name', principal: session, key: [allow(session)], expected: 'allow' },

@@ -52,9 +52,12 @@ describe('explain', () => {
   const policies = { resource: { document: key, account: OWN }, identity: [] };
 
   test('reports which parts of each statement matched', () => {
-    const told = explain(request(alice, { 'kms:encryptioncontext:team': ['sales'] }), policies);
-    expect(told.decision).toEqual({ allowed: false, reason: 'no identity-based policy' });
-    const [policy] = told.policies;
+    const explanation = explain(
+      request(alice, { 'kms:encryptioncontext:team': ['sales'] }),
+      policies,
+    );
+    expect(explanation.decision).toEqual({ allowed: false, reason: 'no identity-based policy' });
+    const [policy] = explanation.policies;
     expect(policy?.type).toBe('resource-based policy');
     expect(policy?.statements).toEqual([
       {
@@ -104,20 +107,20 @@ describe('explain', () => {
   test('covers all kinds of policies', () => {
     const allow = [{ Effect: 'Allow', Action: 'kms:Decrypt', Resource: '*' }];
     const own = document(allow, 'identity');
-    const told = explain(request(alice), {
+    const explanation = explain(request(alice), {
       ...policies,
       identity: [own, own],
       boundary: own,
       session: [own],
     });
-    expect(told.policies.map(({ type }) => type)).toEqual([
+    expect(explanation.policies.map(({ type }) => type)).toEqual([
       'resource-based policy',
       'identity-based policy',
       'identity-based policy',
       'permissions boundary',
       'session policy',
     ]);
-    expect(told.decision).toEqual({ allowed: true });
+    expect(explanation.decision).toEqual({ allowed: true });
   });
 });
 

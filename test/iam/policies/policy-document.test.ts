@@ -168,11 +168,11 @@ describe('parsePolicy', () => {
       policy({ Condition: { 'ForAnyValue:StringLike': { 'kms:ResourceAliases': 'alias/a' } } }),
       /^These condition keys are not permitted in a key policy: /,
     ],
-  ])('refuses %s', (_, text, sentence) => {
+  ])('refuses %s', (_, text, expectedMessage) => {
     expect(() => parsePolicy(text, 'key')).toThrow(
       expect.objectContaining({
         code: 'MalformedPolicyDocumentException',
-        message: expect.stringMatching(sentence),
+        message: expect.stringMatching(expectedMessage),
       }),
     );
   });
@@ -244,12 +244,15 @@ describe('parsePolicy', () => {
     'refuses ForAllValues on %s, which would match requests without that key',
     (key) => {
       const Condition = { 'ForAllValues:StringEquals': { [key]: 'post' } };
-      const sentence =
+      const expectedMessage =
         'OverlyPermissiveCondition: Using the ForAllValues set operator with a single-valued ' +
         'condition key matches requests without the specified [encryption context or tag] or ' +
         'with an unspecified [encryption context or tag]. To fix, remove ForAllValues.';
       expect(() => parsePolicy(policy({ Condition }), 'key')).toThrow(
-        expect.objectContaining({ code: 'MalformedPolicyDocumentException', message: sentence }),
+        expect.objectContaining({
+          code: 'MalformedPolicyDocumentException',
+          message: expectedMessage,
+        }),
       );
       const identity = policy({ Principal: undefined, Condition });
       expect(parsePolicy(identity, 'identity').statements).toHaveLength(1);

@@ -1,5 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { readTemplate, resolve, textOf } from '../../../src/iam/policies/policy-variables.js';
+import {
+  readTemplate,
+  resolve,
+  patternToString,
+} from '../../../src/iam/policies/policy-variables.js';
 import { matchesPattern } from '../../../src/iam/policies/wildcard.js';
 
 const context = new Map([
@@ -15,7 +19,7 @@ function resolved(text: string, reading = plain): string | undefined {
   const template = readTemplate(text, reading);
   if (!template) throw new Error(`${text} cannot be read`);
   const pattern = resolve(template, context);
-  return pattern && textOf(pattern);
+  return pattern && patternToString(pattern);
 }
 
 describe('a policy variable', () => {

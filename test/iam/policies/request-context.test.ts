@@ -7,7 +7,7 @@ const USER = 'arn:aws:iam::111122223333:user/office/alice';
 const SESSION = 'arn:aws:sts::111122223333:assumed-role/Deploy/one';
 const ROOT = 'arn:aws:iam::111122223333:root';
 
-const contextOf = (arn: string, origin?: RequestOrigin, userId?: string): RequestContext =>
+const createContext = (arn: string, origin?: RequestOrigin, userId?: string): RequestContext =>
   new RequestContext({
     principal: parsePrincipal(arn),
     identity: { policies: [], tags: new Map([['Team', 'post']]), userId },
@@ -44,19 +44,23 @@ describe('the request context', () => {
     [USER, 'aws:unknown', undefined],
     [USER, 'kms:keyspec', undefined],
   ])('%s: %s is %j', (arn, key, expected) => {
-    expect(contextOf(arn).get(key)).toEqual(expected);
+    expect(createContext(arn).get(key)).toEqual(expected);
   });
 
   test("has a session's id if its account knows it", () => {
     const id = 'AROAEXAMPLE:one';
-    expect(contextOf(SESSION, undefined, id).get('aws:userid')).toEqual([id]);
+    expect(createContext(SESSION, undefined, id).get('aws:userid')).toEqual([id]);
   });
 
   test("reports that a user's temporary credentials were issued without MFA", () => {
     const session = { of: 'AIDA', policies: [], policyArns: [], tags: new Map(), issuedAtMs: 0 };
     const principal = { ...parsePrincipal(USER), session };
-    const facts = { principal, identity: { policies: [], tags: new Map() }, nowMs: 0 };
-    const context = new RequestContext({ ...facts, region: 'eu-central-1', origin: undefined });
+    const attributes = { principal, identity: { policies: [], tags: new Map() }, nowMs: 0 };
+    const context = new RequestContext({
+      ...attributes,
+      region: 'eu-central-1',
+      origin: undefined,
+    });
     expect(context.get('aws:multifactorauthpresent')).toEqual(['false']);
   });
 
@@ -70,11 +74,11 @@ describe('the request context', () => {
     ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:sourceip', undefined],
     ['in a VPC', { ...direct, sourceVpc: 'vpc-1' }, 'aws:vpcsourceip', ['203.0.113.7']],
   ])('describes the origin, %s: %j has %s %j', (_, origin, key, expected) => {
-    expect(contextOf(USER, origin).get(key)).toEqual(expected);
+    expect(createContext(USER, origin).get(key)).toEqual(expected);
   });
 
   test('names the service through which the request came', () => {
-    const context = contextOf(USER, { ...direct, viaService: 's3.eu-central-1.amazonaws.com' });
+    const context = createContext(USER, { ...direct, viaService: 's3.eu-central-1.amazonaws.com' });
     expect(context.get('aws:calledvia')).toEqual(['s3.amazonaws.com']);
     expect(context.get('aws:calledviafirst')).toEqual(['s3.amazonaws.com']);
     expect(context.get('aws:viaawsservice')).toEqual(['true']);

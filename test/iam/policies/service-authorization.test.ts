@@ -25,7 +25,7 @@ const REFERENCE = JSON.parse(
 ) as Record<Service, Row[]>;
 
 /** Returns each action with its row in AWS's reference. */
-const rowsOf = (service: Service): [string, Row][] =>
+const listRows = (service: Service): [string, Row][] =>
   REFERENCE[service].flatMap((row) =>
     row.actions.split(' ').map((action): [string, Row] => [action, row]),
   );
@@ -37,12 +37,12 @@ describe.each([
   const ours = new Map<string, ActionAccess>(Object.entries(table));
   test('has the same actions', () => {
     expect([...ours.keys()].toSorted()).toEqual(
-      rowsOf(service)
+      listRows(service)
         .map(([name]) => name)
         .toSorted(),
     );
   });
-  test.each(rowsOf(service))('%s', (action, { resource, keys }) => {
+  test.each(listRows(service))('%s', (action, { resource, keys }) => {
     const { resource: type = '', keys: known = [], isList } = ours.get(action) ?? {};
     expect(known.toSorted()).toEqual(keys);
     // actions that list a path have the resource `*` in the reference, but name the path when they
@@ -55,7 +55,7 @@ const POLICY = `arn:aws:iam::${ACCOUNT}:policy/p`;
 const BOUNDARY = `arn:aws:iam::${ACCOUNT}:policy/bound`;
 const Tags = [{ Key: 'team', Value: 'blue' }];
 /** A value for every field that an IAM request may have. */
-const MEMBERS: Readonly<Record<string, unknown>> = {
+const FIELDS: Readonly<Record<string, unknown>> = {
   UserName: 'bob',
   RoleName: 'reader',
   PolicyName: 'p',
@@ -72,13 +72,13 @@ const MEMBERS: Readonly<Record<string, unknown>> = {
   Description: 'reads',
 };
 /** Appends the tag's name to condition keys that refer to tags. */
-const whole = (key: string): string => (key.endsWith('Tag') ? `${key}/Team` : key);
+const withTagName = (key: string): string => (key.endsWith('Tag') ? `${key}/Team` : key);
 
 describe('what policies are evaluated against', () => {
   let fixture: PrincipalsFixture;
   beforeEach(async () => {
     fixture = await PrincipalsFixture.open();
-    const { UserName, RoleName, PolicyDocument, AssumeRolePolicyDocument } = MEMBERS;
+    const { UserName, RoleName, PolicyDocument, AssumeRolePolicyDocument } = FIELDS;
     await fixture.call('CreatePolicy', { PolicyName: 'bound', PolicyDocument });
     await fixture.call('CreatePolicy', { PolicyName: 'p', PolicyDocument, Tags });
     await fixture.call('CreateUser', { UserName: 'alice' });
@@ -96,7 +96,7 @@ describe('what policies are evaluated against', () => {
       PolicyName: 'deny',
       PolicyDocument: policy('iam:*', {
         Effect: 'Deny',
-        Condition: { Null: { [whole(key)]: 'false' } },
+        Condition: { Null: { [withTagName(key)]: 'false' } },
       }),
     });
 
@@ -104,10 +104,10 @@ describe('what policies are evaluated against', () => {
   test.each(keys)('%s is present for exactly the actions that AWS lists', async (key) => {
     await denyWith(key);
     const wrong: string[] = [];
-    for (const [action, row] of rowsOf('iam')) {
+    for (const [action, row] of listRows('iam')) {
       if (!(action in IAM_REQUESTS)) continue;
-      const members = Object.keys(IAM_REQUESTS[action as keyof typeof IAM_REQUESTS]);
-      const params = members.flatMap((name) => (name in MEMBERS ? [[name, MEMBERS[name]]] : []));
+      const fields = Object.keys(IAM_REQUESTS[action as keyof typeof IAM_REQUESTS]);
+      const params = fields.flatMap((name) => (name in FIELDS ? [[name, FIELDS[name]]] : []));
       const refusal = await fixture.refused(action, Object.fromEntries(params), ALICE);
       const isNew = /^Create(User|Role|Policy|InstanceProfile)$/.test(action);
       // a resource that is being created has no tags yet

@@ -32,8 +32,10 @@ describe('matchesPattern', () => {
       fc.string({ unit: fc.constantFrom(...unit.split('')), maxLength: max });
     fc.assert(
       fc.property(letters(6, 'ab*?'), letters(8, 'ab'), (pattern, text) => {
-        const form = pattern.replaceAll('*', '.*').replaceAll('?', '.');
-        expect(matchesPattern(readPattern(pattern), text)).toBe(new RegExp(`^${form}$`).test(text));
+        const regexSource = pattern.replaceAll('*', '.*').replaceAll('?', '.');
+        expect(matchesPattern(readPattern(pattern), text)).toBe(
+          new RegExp(`^${regexSource}$`).test(text),
+        );
       }),
     );
   });

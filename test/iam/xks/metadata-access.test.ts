@@ -3,7 +3,7 @@ import { parsePolicy } from '../../../src/iam/policies/policy-document.js';
 import { isAllowedBy, type RequestMetadata } from '../../../src/iam/xks/metadata-access.js';
 import { METADATA } from '../../support/xks-caller.js';
 
-const policyOf = (...Statement: object[]): ReturnType<typeof parsePolicy> =>
+const buildPolicy = (...Statement: object[]): ReturnType<typeof parsePolicy> =>
   parsePolicy(JSON.stringify({ Version: '2012-10-17', Statement }), 'identity');
 
 const may = (
@@ -14,7 +14,7 @@ const may = (
   isAllowedBy(policy, { operation, keyId: 'orders', metadata: { ...METADATA, ...change } });
 
 test('a policy is evaluated against the caller and the operation that KMS reports', () => {
-  const policy = policyOf({
+  const policy = buildPolicy({
     Effect: 'Allow',
     Action: 'xks:Encrypt',
     Resource: '*',
@@ -31,7 +31,7 @@ test('a policy is evaluated against the caller and the operation that KMS report
 });
 
 test('the account root has no more rights than other callers', () => {
-  const nothing = policyOf({ Effect: 'Allow', Action: 'xks:Decrypt', Resource: '*' });
+  const nothing = buildPolicy({ Effect: 'Allow', Action: 'xks:Decrypt', Resource: '*' });
   for (const awsPrincipalArn of ['arn:aws:iam::123456789012:root', 'ec2.amazonaws.com', '']) {
     expect(may(nothing, { awsPrincipalArn })).toBe(false);
   }
@@ -40,7 +40,7 @@ test('the account root has no more rights than other callers', () => {
 test("a deny wins, including one based on the key or the request's origin", () => {
   const all = { Effect: 'Allow', Action: 'xks:*', Resource: '*' };
   const denied = (Condition: object): boolean =>
-    !may(policyOf(all, { ...all, Effect: 'Deny', Condition }), {
+    !may(buildPolicy(all, { ...all, Effect: 'Deny', Condition }), {
       awsSourceVpc: 'vpc-1',
       awsSourceVpce: 'vpce-2',
       kmsViaService: 's3',
@@ -54,10 +54,10 @@ test("a deny wins, including one based on the key or the request's origin", () =
 });
 
 test('the resource is the KMS key, or `*` before the key exists', () => {
-  const one = policyOf({ Effect: 'Allow', Action: 'xks:*', Resource: METADATA.kmsKeyArn });
+  const one = buildPolicy({ Effect: 'Allow', Action: 'xks:*', Resource: METADATA.kmsKeyArn });
   expect(may(one)).toBe(true);
   expect(may(one, { kmsKeyArn: `${METADATA.kmsKeyArn}0` })).toBe(false);
   expect(may(one, { kmsKeyArn: undefined }, 'GetKeyMetadata')).toBe(false);
-  const every = policyOf({ Effect: 'Allow', Action: 'xks:GetKeyMetadata', Resource: '*' });
+  const every = buildPolicy({ Effect: 'Allow', Action: 'xks:GetKeyMetadata', Resource: '*' });
   expect(may(every, { kmsKeyArn: undefined }, 'GetKeyMetadata')).toBe(true);
 });

@@ -4,11 +4,11 @@ import type { KmsContext } from '../../../src/kms/facts/request.js';
 import { ALICE } from '../../support/kms-fixture.js';
 
 const kms = {
-  clock: { civil: () => 0 },
+  clock: { simulated: () => 0 },
   identities: { of: () => ({ policies: [], tags: new Map([['Team', 'post']]) }) },
 } as unknown as KmsContext;
 
-const contextOf = (
+const createContext = (
   details: AccessDetails,
   action = 'kms:CreateGrant',
   caller = ALICE,
@@ -17,7 +17,7 @@ const contextOf = (
 describe('the condition values of a request', () => {
   test('action-specific keys take precedence, regardless of case', () => {
     let asked = 0;
-    const context = contextOf({
+    const context = createContext({
       keys: () => {
         asked += 1;
         return [
@@ -34,7 +34,7 @@ describe('the condition values of a request', () => {
   });
 
   test('tags whose keys differ in case do not hide each other', () => {
-    const context = contextOf({
+    const context = createContext({
       requestTags: [
         { key: 'team', value: 'a' },
         { key: 'Team', value: 'b' },
@@ -43,16 +43,16 @@ describe('the condition values of a request', () => {
     expect(context.get('aws:requesttag/team')).toEqual(['a', 'b']);
     expect(context.get('aws:tagkeys')).toEqual(['team', 'Team']);
     expect(context.get('aws:principaltag/team')).toEqual(['post']);
-    expect(contextOf({}).get('aws:tagkeys')).toBeUndefined();
-    expect(contextOf({}).get('kms:encryptioncontextkeys')).toBeUndefined();
+    expect(createContext({}).get('aws:tagkeys')).toBeUndefined();
+    expect(createContext({}).get('kms:encryptioncontextkeys')).toBeUndefined();
   });
 
   test('a grant is for an AWS resource if a service creates it', () => {
     const via = { ...ALICE, origin: { viaService: 'ec2.eu-central-1.amazonaws.com' } };
-    const valueOf = (action: string, caller = ALICE): unknown =>
-      contextOf({}, action, caller).get('kms:grantisforawsresource');
-    expect(valueOf('kms:CreateGrant')).toEqual(['false']);
-    expect(valueOf('kms:RevokeGrant', via)).toEqual(['true']);
-    expect(valueOf('kms:Encrypt', via)).toBeUndefined();
+    const getValue = (action: string, caller = ALICE): unknown =>
+      createContext({}, action, caller).get('kms:grantisforawsresource');
+    expect(getValue('kms:CreateGrant')).toEqual(['false']);
+    expect(getValue('kms:RevokeGrant', via)).toEqual(['true']);
+    expect(getValue('kms:Encrypt', via)).toBeUndefined();
   });
 });

@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 import {
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ACCOUNT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
@@ -17,7 +17,7 @@ const Plaintext = (): Buffer => Buffer.from('x');
 describe('a key policy', () => {
   test('allows a principal the actions that it lists', async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(forRoot, allow(alice, ['kms:Encrypt', 'kms:Describe*']));
+    const Policy = makePolicy(forRoot, allow(alice, ['kms:Encrypt', 'kms:Describe*']));
     const { KeyId, Arn } = await at.createKey({ Policy });
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, ALICE);
     await at.call('DescribeKey', { KeyId }, ALICE);
@@ -38,10 +38,10 @@ describe('a key policy', () => {
   test('that does not name the account allows only the principals that it names', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey({
-      Policy: policyOf(allow(alice)),
+      Policy: makePolicy(allow(alice)),
       BypassPolicyLockoutSafetyCheck: true,
     });
-    const bob = callerOf(alice.replace('alice', 'bob'));
+    const bob = makeCaller(alice.replace('alice', 'bob'));
     expect(await at.refused('Encrypt', { KeyId, Plaintext: Plaintext() }, bob)).toBe(
       `AccessDeniedException: User: ${bob.principal.arn} is not authorized to perform: ` +
         `kms:Encrypt on resource: ${Arn} because no resource-based policy allows the ` +
@@ -52,7 +52,7 @@ describe('a key policy', () => {
   test('with an explicit deny wins', async () => {
     await using at = await KmsFixture.open();
     const denied = { ...allow(ROOT.principal.arn, 'kms:Encrypt'), Effect: 'Deny' };
-    const { KeyId, Arn } = await at.createKey({ Policy: policyOf(forRoot, denied) });
+    const { KeyId, Arn } = await at.createKey({ Policy: makePolicy(forRoot, denied) });
     expect(await at.refused('Encrypt', { KeyId, Plaintext: Plaintext() })).toBe(
       `AccessDeniedException: User: ${ROOT.principal.arn} is not authorized to perform: ` +
         `kms:Encrypt on resource: ${Arn} with an explicit deny in a resource-based policy`,
@@ -62,8 +62,8 @@ describe('a key policy', () => {
   test('allows sessions of a role that it names', async () => {
     await using at = await KmsFixture.open();
     const role = alice.replace('user/alice', 'role/Deploy');
-    const { KeyId } = await at.createKey({ Policy: policyOf(forRoot, allow(role)) });
-    const session = callerOf(alice.replace(/iam.*/, 'sts::111122223333:assumed-role/Deploy/1'));
+    const { KeyId } = await at.createKey({ Policy: makePolicy(forRoot, allow(role)) });
+    const session = makeCaller(alice.replace(/iam.*/, 'sts::111122223333:assumed-role/Deploy/1'));
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, session);
   });
 });
@@ -99,7 +99,7 @@ const CONDITIONS: [string, object, object, object][] = [
   ],
 ];
 
-const HOLDING: [string, object][] = [
+const MET_CONDITIONS: [string, object][] = [
   ['kms:CallerAccount', { StringEquals: { 'kms:CallerAccount': ALICE.principal.account } }],
   ['kms:KeySpec', { StringEquals: { 'kms:KeySpec': 'SYMMETRIC_DEFAULT' } }],
   ['kms:KeyOrigin', { StringEquals: { 'kms:KeyOrigin': 'AWS_KMS' } }],
@@ -108,7 +108,7 @@ const HOLDING: [string, object][] = [
   ['aws:RequestedRegion', { StringEquals: { 'aws:RequestedRegion': REGION } }],
 ];
 
-const NOT_HOLDING: [string, object][] = [
+const UNMET_CONDITIONS: [string, object][] = [
   ['kms:CallerAccount', { StringEquals: { 'kms:CallerAccount': OTHER_ACCOUNT } }],
   ['kms:ViaService', { StringEquals: { 'kms:ViaService': 's3.eu-central-1.amazonaws.com' } }],
 ];
@@ -116,7 +116,7 @@ const NOT_HOLDING: [string, object][] = [
 describe('conditions', () => {
   async function keyWith(at: KmsFixture, Condition: object): Promise<string> {
     const { KeyId } = await at.createKey({
-      Policy: policyOf(forRoot, { ...allow(alice), Condition }),
+      Policy: makePolicy(forRoot, { ...allow(alice), Condition }),
     });
     await at.call('CreateAlias', { AliasName: 'alias/post/a', TargetKeyId: KeyId });
     return KeyId;
@@ -130,13 +130,13 @@ describe('conditions', () => {
     expect(refusal).toMatch(/^AccessDenied/);
   });
 
-  test.each(HOLDING)('%s is available', async (_, condition) => {
+  test.each(MET_CONDITIONS)('%s is available', async (_, condition) => {
     await using at = await KmsFixture.open();
     const KeyId = await keyWith(at, condition);
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, ALICE);
   });
 
-  test.each(NOT_HOLDING)('%s is compared', async (_, condition) => {
+  test.each(UNMET_CONDITIONS)('%s is compared', async (_, condition) => {
     await using at = await KmsFixture.open();
     const KeyId = await keyWith(at, condition);
     const refusal = await at.refused('Encrypt', { KeyId, Plaintext: Plaintext() }, ALICE);
@@ -147,7 +147,7 @@ describe('conditions', () => {
     await using at = await KmsFixture.open();
     const Condition = { StringEquals: { 'kms:EncryptionContext:team': 'secret' } };
     const denied = { ...allow('*'), Effect: 'Deny', Action: 'kms:Encrypt', Condition };
-    const { KeyId } = await at.createKey({ Policy: policyOf(forRoot, denied) });
+    const { KeyId } = await at.createKey({ Policy: makePolicy(forRoot, denied) });
     for (const EncryptionContext of [
       { team: 'secret', TEAM: 'x' },
       { TEAM: 'x', team: 'secret' },

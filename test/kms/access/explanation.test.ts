@@ -3,16 +3,16 @@ import type { Identity } from '../../../src/iam/policies/identities.js';
 import { parsePolicy } from '../../../src/iam/policies/policy-document.js';
 import { isKmsAction } from '../../../src/protocol/aws/kms.js';
 import type { PolicyExplanation } from '../../../src/protocol/aws/policy-explanation.js';
-import { EXAMPLES, exampleOf, setScene } from '../../support/key-scene.js';
+import { EXAMPLES, exampleRequest, setScene } from '../../support/key-scene.js';
 import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ACCOUNT,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
@@ -25,14 +25,14 @@ async function asked(
   question: { principal: string; action: string; key?: string; conditions?: Conditions },
 ): Promise<PolicyExplanation> {
   const whole = { encryptionContext: {}, conditions: {}, ...question };
-  return at.kms.explain(whole, callerOf(question.principal));
+  return at.kms.explain(whole, makeCaller(question.principal));
 }
 type Conditions = Record<string, string[]>;
 
 describe('an explanation', () => {
   test('of a key by id, ARN and alias agrees with the decision', async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(allow(root), allow(alice, 'kms:Encrypt'));
+    const Policy = makePolicy(allow(root), allow(alice, 'kms:Encrypt'));
     const { KeyId, Arn } = await at.createKey({ Policy });
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
     for (const key of [KeyId, Arn, 'alias/a', Arn.replace(/key.*/, 'alias/a')]) {
@@ -48,9 +48,9 @@ describe('an explanation', () => {
 
   test('names the policies that allow a request', async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(allow(root), allow(OTHER_ROOT.principal.arn));
+    const Policy = makePolicy(allow(root), allow(OTHER_ROOT.principal.arn));
     const { KeyId: key } = await at.createKey({ Policy });
-    const reasonOf = async (principal: string, action: string, of?: string): Promise<string> => {
+    const getReason = async (principal: string, action: string, of?: string): Promise<string> => {
       const { reason } = await asked(at, {
         principal,
         action,
@@ -59,12 +59,12 @@ describe('an explanation', () => {
       return reason.replace(/^.* (?=by|as|because)/, '');
     };
     const { principal: other } = OTHER_ROOT;
-    expect(await reasonOf(root, 'kms:Encrypt', key)).toBe('by a resource-based policy');
-    expect(await reasonOf(other.arn, 'kms:Encrypt', key)).toMatch(/as its account's root$/);
-    expect(await reasonOf(root, 'kms:ListKeys')).toBe("as its account's root");
-    expect(await reasonOf(alice, 'kms:ListKeys')).toMatch(/^because no identity-based policy/);
+    expect(await getReason(root, 'kms:Encrypt', key)).toBe('by a resource-based policy');
+    expect(await getReason(other.arn, 'kms:Encrypt', key)).toMatch(/as its account's root$/);
+    expect(await getReason(root, 'kms:ListKeys')).toBe("as its account's root");
+    expect(await getReason(alice, 'kms:ListKeys')).toMatch(/^because no identity-based policy/);
     const foreign = `arn:aws:iam::${OTHER_ACCOUNT}:user/bob`;
-    expect(await reasonOf(foreign, 'kms:Encrypt', key)).toMatch(
+    expect(await getReason(foreign, 'kms:Encrypt', key)).toMatch(
       /^because no identity-based policy/,
     );
   });
@@ -75,7 +75,7 @@ describe('an explanation', () => {
       StringEquals: { 'kms:ViaService': `s3.${REGION}.amazonaws.com` },
       'ForAllValues:StringEquals': { 'aws:TagKeys': ['a', 'b'] },
     };
-    const Policy = policyOf(allow(root), { ...allow(alice), Condition });
+    const Policy = makePolicy(allow(root), { ...allow(alice), Condition });
     const { KeyId: key } = await at.createKey({ Policy });
     const question = { principal: alice, action: 'kms:Encrypt', key };
     expect((await asked(at, question)).allowed).toBe(false);
@@ -105,7 +105,7 @@ describe('an explanation', () => {
   test('reports a grant that allows, unless a policy denies', async () => {
     await using at = await KmsFixture.open();
     const denied = { ...allow(alice, 'kms:Decrypt'), Effect: 'Deny' };
-    const { KeyId: key, Arn } = await at.createKey({ Policy: policyOf(allow(root), denied) });
+    const { KeyId: key, Arn } = await at.createKey({ Policy: makePolicy(allow(root), denied) });
     const grant = { GranteePrincipal: alice, Operations: ['Encrypt', 'Decrypt'] };
     await at.call('CreateGrant', { KeyId: key, ...grant });
     const question = (action: string) => asked(at, { principal: alice, action, key });
@@ -159,7 +159,7 @@ describe('an explanation', () => {
     const question = { principal: alice, action: 'kms:DeleteAlias', key: AliasName };
     const may = (Resource: string | string[]): Partial<Identity> => {
       const statement = { Effect: 'Allow', Action: 'kms:*', Resource };
-      return { policies: [parsePolicy(policyOf(statement), 'identity')] };
+      return { policies: [parsePolicy(makePolicy(statement), 'identity')] };
     };
     known[alice] = may(Arn);
     expect(await asked(at, question)).toMatchObject({ allowed: false, resource: arn });
@@ -177,13 +177,13 @@ describe('an explanation', () => {
   test("knows which permissions work only within the key's account", async () => {
     await using at = await KmsFixture.open();
     const other = OTHER_ROOT.principal.arn;
-    const Policy = policyOf(allow(root), allow(other));
+    const Policy = makePolicy(allow(root), allow(other));
     const grant = { GranteePrincipal: alice, Operations: ['Encrypt'] };
     const scene = await setScene((action, params) => at.call(action, params), { Policy, grant });
     const actions = Object.keys(EXAMPLES).filter(isKmsAction);
     for (const action of actions) {
       if (EXAMPLES[action]?.on !== 'key' || action === 'RetireGrant') continue;
-      const params = exampleOf(action, scene, { who: other, Policy });
+      const params = exampleRequest(action, scene, { who: other, Policy });
       // other errors mean that the request is allowed but does not suit this kind of key
       const isAllowed = await at.call(action, params, OTHER_ROOT).then(
         () => true,

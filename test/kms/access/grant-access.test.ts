@@ -6,27 +6,27 @@ import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ACCOUNT,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
 
 const iam = (name: string, account = ACCOUNT): string => `arn:aws:iam::${account}:${name}`;
 const session = (role: string, account = ACCOUNT): KmsCaller =>
-  callerOf(`arn:aws:sts::${account}:assumed-role/${role}`);
-const BOB = callerOf(iam('user/bob'));
-const CAROL = callerOf(iam('user/carol'));
-const MALLORY = callerOf(iam('user/mallory', OTHER_ACCOUNT));
+  makeCaller(`arn:aws:sts::${account}:assumed-role/${role}`);
+const BOB = makeCaller(iam('user/bob'));
+const CAROL = makeCaller(iam('user/carol'));
+const MALLORY = makeCaller(iam('user/mallory', OTHER_ACCOUNT));
 
 /** Gives each of these principals one identity policy. */
 const identities = (statements: Record<string, object>): Identities => ({
   of: ({ arn }) => {
     const statement = statements[arn];
-    const policies = statement ? [parsePolicy(policyOf(statement), 'identity')] : [];
+    const policies = statement ? [parsePolicy(makePolicy(statement), 'identity')] : [];
     return { policies, tags: new Map() };
   },
 });
@@ -36,18 +36,18 @@ const may = (Action: string, Effect = 'Allow'): object => ({ Effect, Action, Res
 const GRANTEES: [string, string, KmsCaller, boolean][] = [
   ['a user: that user', iam('user/alice'), ALICE, true],
   ['a user: another', iam('user/alice'), BOB, false],
-  ['a user with a path: that user', iam('user/a/bob'), callerOf(iam('user/a/bob')), true],
+  ['a user with a path: that user', iam('user/a/bob'), makeCaller(iam('user/a/bob')), true],
   ['a user with a path: one without', iam('user/a/bob'), BOB, false],
   ['a user: the same name elsewhere', iam('user/mallory'), MALLORY, false],
   ['a user of another account', iam('user/mallory', OTHER_ACCOUNT), MALLORY, true],
   ['a role: its session', iam('role/Deploy'), session('Deploy/1'), true],
   ['a role with a path: its session', iam('role/a/b/Deploy'), session('Deploy/1'), true],
-  ['a role: the role', iam('role/a/Deploy'), callerOf(iam('role/a/Deploy')), true],
+  ['a role: the role', iam('role/a/Deploy'), makeCaller(iam('role/a/Deploy')), true],
   ['a role: a session of another', iam('role/Deploy'), session('Other/Deploy'), false],
   ['a role: one elsewhere', iam('role/Deploy'), session('Deploy/1', OTHER_ACCOUNT), false],
   ['a session: that session', session('Deploy/1').principal.arn, session('Deploy/1'), true],
   ['a session: another', session('Deploy/1').principal.arn, session('Deploy/2'), false],
-  ['a session: its role', session('Deploy/1').principal.arn, callerOf(iam('role/Deploy')), false],
+  ['a session: its role', session('Deploy/1').principal.arn, makeCaller(iam('role/Deploy')), false],
   ['an account: its root', iam('root', OTHER_ACCOUNT), OTHER_ROOT, true],
   ['an account: a user whom it lets', iam('root'), BOB, true],
   ['an account: a user whom it does not let', iam('root'), CAROL, false],
@@ -60,9 +60,9 @@ describe('a grant to', () => {
     await using at = await KmsFixture.open(undefined, undefined, options);
     // the key policy does not delegate to the account, so bob's identity policy alone gives him no
     // access
-    const Policy = policyOf(allow(iam('user/admin')));
+    const Policy = makePolicy(allow(iam('user/admin')));
     const { Arn } = await at.createKey({ Policy, BypassPolicyLockoutSafetyCheck: true });
-    const admin = callerOf(iam('user/admin'));
+    const admin = makeCaller(iam('user/admin'));
     expect(await at.refused('DescribeKey', { KeyId: Arn }, caller)).toMatch(/^AccessDenied/);
     const Operations = ['DescribeKey'];
     await at.call('CreateGrant', { KeyId: Arn, GranteePrincipal, Operations }, admin);
@@ -79,7 +79,7 @@ describe('a grant and policies', () => {
   ])('an explicit deny wins: %s', async (_, denied, statements) => {
     const options = { identities: identities(statements) };
     await using at = await KmsFixture.open(undefined, undefined, options);
-    const Policy = policyOf(allow(ROOT.principal.arn), ...(denied ? [denied] : []));
+    const Policy = makePolicy(allow(ROOT.principal.arn), ...(denied ? [denied] : []));
     const { KeyId } = await at.createKey({ Policy });
     const Operations = ['Encrypt', 'DescribeKey'];
     const GranteePrincipal = iam('user/alice');
@@ -150,11 +150,12 @@ const LIMITS: [string, string, object, boolean][] = [
  */
 describe('session limits restrict a grant to', () => {
   test.each(LIMITS)('%s', async (_, GranteePrincipal, limits, expected) => {
-    const read = (statement?: object) => statement && parsePolicy(policyOf(statement), 'identity');
+    const read = (statement?: object) =>
+      statement && parsePolicy(makePolicy(statement), 'identity');
     const { boundary, session: narrowed } = limits as Record<string, object>;
     const narrow = read(narrowed);
     const identity = {
-      policies: [parsePolicy(policyOf(may('kms:*')), 'identity')],
+      policies: [parsePolicy(makePolicy(may('kms:*')), 'identity')],
       boundary: read(boundary),
       session: narrow && [narrow],
     };
@@ -302,7 +303,7 @@ describe('a grant can be retired by', () => {
     const options = { identities: identities(statements) };
     await using at = await KmsFixture.open(undefined, undefined, options);
     // the key policy is irrelevant here: it allows this account's users and denies the root
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(iam('user/bob')), {
+    const Policy = makePolicy(allow(ROOT.principal.arn), allow(iam('user/bob')), {
       ...allow(ROOT.principal.arn, 'kms:RetireGrant'),
       ...deny,
     });

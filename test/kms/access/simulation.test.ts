@@ -6,18 +6,18 @@ import { parsePrincipal } from '../../../src/iam/principal.js';
 import { defaultPolicy } from '../../../src/kms/actions/policies.js';
 import { isKmsAction, type KmsAction } from '../../../src/protocol/aws/kms.js';
 import type { KmsCaller } from '../../../src/kms/facts/request.js';
-import { EXAMPLES, exampleOf, setScene, type KeyScene } from '../../support/key-scene.js';
+import { EXAMPLES, exampleRequest, setScene, type KeyScene } from '../../support/key-scene.js';
 import {
   ACCOUNT,
   KmsFixture,
   OTHER_ACCOUNT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
 
 const origin = { sourceIp: '127.0.0.1', isSecure: false };
-const came = (arn: string, session?: object): KmsCaller => ({
+const createCaller = (arn: string, session?: object): KmsCaller => ({
   principal: { ...parsePrincipal(arn), ...session },
   region: REGION,
   origin,
@@ -27,10 +27,10 @@ const issued = {
 };
 const role = `arn:aws:iam::${ACCOUNT}:role/team/Deploy`;
 const CALLERS = [
-  came(`arn:aws:iam::${ACCOUNT}:root`),
-  came(`arn:aws:iam::${ACCOUNT}:user/alice`),
-  came(`arn:aws:iam::${OTHER_ACCOUNT}:user/bob`),
-  came(`arn:aws:sts::${ACCOUNT}:assumed-role/Deploy/one`, issued),
+  createCaller(`arn:aws:iam::${ACCOUNT}:root`),
+  createCaller(`arn:aws:iam::${ACCOUNT}:user/alice`),
+  createCaller(`arn:aws:iam::${OTHER_ACCOUNT}:user/bob`),
+  createCaller(`arn:aws:sts::${ACCOUNT}:assumed-role/Deploy/one`, issued),
 ];
 
 /** Condition keys of every kind, each with a value that some request has. */
@@ -93,7 +93,7 @@ const statement = (action: string): fc.Arbitrary<object> =>
     )
     .map(([Effect, Action, Condition]) => ({ Effect, Action, Resource: '*', Condition }));
 const identity = (statements: object[]): PolicyDocument =>
-  parsePolicy(policyOf(...statements), 'identity');
+  parsePolicy(makePolicy(...statements), 'identity');
 const documents = (action: string): fc.Arbitrary<PolicyDocument> =>
   fc.array(statement(action), { minLength: 1, maxLength: 2 }).map(identity);
 
@@ -130,7 +130,7 @@ const cases = oneOf(...ACTIONS).chain((action) =>
  * Builds the operator's question about a request, with the same values that the request itself
  * carries.
  */
-function questionOf(action: KmsAction, scene: KeyScene, who: string, permission: string) {
+function buildQuestion(action: KmsAction, scene: KeyScene, who: string, permission: string) {
   const on = EXAMPLES[action]?.on;
   const key = on === 'account' ? {} : { key: on === 'alias' ? scene.alias : scene.Arn };
   const conditions: Record<string, string[]> = {};
@@ -146,7 +146,7 @@ function questionOf(action: KmsAction, scene: KeyScene, who: string, permission:
 }
 
 /** Builds a policy that allows only requests that have exactly these values for the given keys. */
-const wanting = (given: ReadonlyMap<string, readonly string[] | null>): PolicyDocument => {
+const policyRequiring = (given: ReadonlyMap<string, readonly string[] | null>): PolicyDocument => {
   const Null = Object.fromEntries([...given].map(([key, has]) => [key, String(has === null)]));
   const has = [...given].filter(([, values]) => values !== null);
   const Condition = { Null, 'ForAllValues:StringEquals': Object.fromEntries(has) };
@@ -160,25 +160,28 @@ test.each(ACTIONS.filter((action) => EXAMPLES[action]?.on !== 'alias'))(
     await using at = await KmsFixture.open(undefined, undefined, {
       identities: { of: () => known },
     });
-    const alice = came(`arn:aws:iam::${ACCOUNT}:user/alice`);
+    const alice = createCaller(`arn:aws:iam::${ACCOUNT}:user/alice`);
     const { arn } = alice.principal;
     const grant = { GranteePrincipal: ROOT.principal.arn, Operations: ['Encrypt'] };
     const scene = await setScene((name, params) => at.call(name, params), { grant });
     const ask = async () => {
       const permission = action === 'ReEncrypt' ? 'ReEncryptTo' : action;
-      return at.kms.explain(questionOf(action, scene, arn, permission), alice);
+      return at.kms.explain(buildQuestion(action, scene, arn, permission), alice);
     };
-    known = { ...known, policies: [wanting(new Map(Object.keys(KEYS).map((key) => [key, null])))] };
+    known = {
+      ...known,
+      policies: [policyRequiring(new Map(Object.keys(KEYS).map((key) => [key, null])))],
+    };
     const parts = (await ask()).policies.at(-1)?.statements[0]?.parts ?? [];
     const given = parts.filter(({ part }) => part.startsWith('Null '));
     expect(given).toHaveLength(Object.keys(KEYS).length);
     expect(given.filter((one) => one.given !== null).length).toBeGreaterThan(5);
     const said = new Map(given.map((one) => [one.part.slice('Null '.length), one.given]));
-    known = { ...known, policies: [wanting(said)] };
+    known = { ...known, policies: [policyRequiring(said)] };
     expect(await ask()).toMatchObject({ allowed: true });
     const Policy = defaultPolicy(ACCOUNT);
     const outcome = await at
-      .call(action, exampleOf(action, scene, { who: arn, Policy }), alice)
+      .call(action, exampleRequest(action, scene, { who: arn, Policy }), alice)
       .then(
         () => 'done',
         (error: unknown) => (error as { code: string }).code,
@@ -201,7 +204,7 @@ test('an explanation and the request have the same decision for any condition', 
       const GranteePrincipal = isGrantee ? arn : ROOT.principal.arn;
       const grant = { GranteePrincipal, Operations: ['Encrypt', 'CreateGrant'] };
       const scene = await setScene((name, params) => at.call(name, params), { grant });
-      const Policy = policyOf(...key);
+      const Policy = makePolicy(...key);
       const put = { KeyId: scene.KeyId, Policy, BypassPolicyLockoutSafetyCheck: true };
       await at.call('PutKeyPolicy', put);
       const isSession = type === 'AssumedRole';
@@ -211,13 +214,13 @@ test('an explanation and the request have the same decision for any condition', 
         tags: new Map([['team', 'post']]),
       };
       const split = ['ReEncryptFrom', 'ReEncryptTo'];
-      const told = await Promise.all(
+      const explanation = await Promise.all(
         (action === 'ReEncrypt' ? split : [action]).map((permission) =>
-          at.kms.explain(questionOf(action, scene, arn, permission), caller),
+          at.kms.explain(buildQuestion(action, scene, arn, permission), caller),
         ),
       );
-      const allowed = told.every((one) => one.allowed);
-      const params = exampleOf(action, scene, { who: arn, Policy });
+      const allowed = explanation.every((one) => one.allowed);
+      const params = exampleRequest(action, scene, { who: arn, Policy });
       const code = await at.call(action, params, caller).then(
         () => '',
         (error: unknown) => (error as { code: string }).code,

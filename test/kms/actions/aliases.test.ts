@@ -5,10 +5,10 @@ import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
@@ -16,7 +16,7 @@ import {
 const arn = (name: string): string => `arn:aws:kms:${REGION}:${ACCOUNT}:${name}`;
 
 /** Filters out the aliases of AWS services, which are listed even before their keys are created. */
-const own = <A extends { AliasName: string }>(aliases: readonly A[]): A[] =>
+const customerAliases = <A extends { AliasName: string }>(aliases: readonly A[]): A[] =>
   aliases.filter(({ AliasName }) => !AliasName.startsWith('alias/aws/'));
 
 describe('CreateAlias', () => {
@@ -26,7 +26,7 @@ describe('CreateAlias', () => {
     await at.call('CreateAlias', { AliasName: 'alias/app/key_1', TargetKeyId: Arn });
     const { Aliases, Truncated } = await at.call('ListAliases');
     expect(Truncated).toBe(false);
-    expect(own(Aliases)).toEqual([
+    expect(customerAliases(Aliases)).toEqual([
       {
         AliasName: 'alias/app/key_1',
         AliasArn: arn('alias/app/key_1'),
@@ -72,7 +72,7 @@ describe('CreateAlias', () => {
     expect(await at.refused('CreateAlias', { AliasName, TargetKeyId: Arn }, OTHER_ROOT)).toBe(
       `NotFoundException: Key '${Arn}' does not exist`,
     );
-    const elsewhere = callerOf(ROOT.principal.arn, 'us-east-1');
+    const elsewhere = makeCaller(ROOT.principal.arn, 'us-east-1');
     expect(await at.refused('CreateAlias', { AliasName, TargetKeyId: Arn }, elsewhere)).toBe(
       `NotFoundException: Invalid arn ${REGION}`,
     );
@@ -80,7 +80,7 @@ describe('CreateAlias', () => {
 
   test('needs permission for the alias and the key', async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(ALICE.principal.arn));
+    const Policy = makePolicy(allow(ROOT.principal.arn), allow(ALICE.principal.arn));
     const { KeyId } = await at.createKey({ Policy });
     const request = { AliasName: 'alias/a', TargetKeyId: KeyId };
     expect(await at.refused('CreateAlias', request, ALICE)).toBe(
@@ -143,7 +143,7 @@ describe('UpdateAlias and DeleteAlias', () => {
     const first = await at.createKey();
     const second = await at.createKey();
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: first.KeyId });
-    at.time.civil += 5_000;
+    at.time.simulated += 5_000;
     await at.call('UpdateAlias', { AliasName: 'alias/a', TargetKeyId: second.KeyId });
     const { Aliases } = await at.call('ListAliases', { KeyId: second.Arn });
     expect(Aliases).toMatchObject([
@@ -172,8 +172,8 @@ describe('UpdateAlias and DeleteAlias', () => {
       at.call('UpdateAlias', { AliasName: 'alias/a', TargetKeyId: third }, ROOT, another),
     ]);
     const { Aliases } = await at.call('ListAliases');
-    expect([second, third]).toContain(own(Aliases)[0]?.TargetKeyId);
-    expect(own(Aliases)).toHaveLength(1);
+    expect([second, third]).toContain(customerAliases(Aliases)[0]?.TargetKeyId);
+    expect(customerAliases(Aliases)).toHaveLength(1);
   });
 });
 
@@ -190,7 +190,7 @@ test('ListAliases returns pages, also for one key', async () => {
     let Marker: string | undefined;
     do {
       const page = await at.call('ListAliases', { KeyId: key, Limit: 2, Marker });
-      found.push(...own(page.Aliases).map((alias) => alias.AliasName));
+      found.push(...customerAliases(page.Aliases).map((alias) => alias.AliasName));
       Marker = page.NextMarker;
     } while (Marker !== undefined);
     return found;
@@ -212,7 +212,7 @@ test('a marker of ListAliases stays valid after its alias is deleted', async () 
     const { NextMarker: Marker } = first;
     await at.call('DeleteAlias', { AliasName: 'alias/b' });
     const { Aliases } = await at.call('ListAliases', { KeyId: key, Marker });
-    const names = own(Aliases).map((alias) => alias.AliasName);
+    const names = customerAliases(Aliases).map((alias) => alias.AliasName);
     expect(names).toEqual(['alias/c', 'alias/d']);
     await at.call('CreateAlias', { AliasName: 'alias/b', TargetKeyId: KeyId });
   }
@@ -222,7 +222,7 @@ test('each change of an alias needs permission for its keys, too', async () => {
   await using at = await KmsFixture.open();
   const { KeyId } = await at.createKey();
   const BypassPolicyLockoutSafetyCheck = true;
-  const Policy = policyOf(allow(ALICE.principal.arn));
+  const Policy = makePolicy(allow(ALICE.principal.arn));
   const closed = await at.createKey({ Policy, BypassPolicyLockoutSafetyCheck });
   const AliasName = 'alias/a';
   await at.call('CreateAlias', { AliasName, TargetKeyId: KeyId });
@@ -241,7 +241,7 @@ test('each change of an alias needs permission for its keys, too', async () => {
 
 test('ListAliases reveals nothing about keys of another account', async () => {
   await using at = await KmsFixture.open();
-  const Policy = policyOf(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
+  const Policy = makePolicy(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
   const { KeyId, Arn } = await at.createKey({ Policy });
   await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
   expect(await at.refused('ListAliases', { KeyId: Arn }, OTHER_ROOT)).toMatch(/^AccessDenied/);

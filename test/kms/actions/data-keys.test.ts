@@ -36,12 +36,10 @@ describe('GenerateDataKey', () => {
   test('requires exactly one of the two sizes', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
-    const sentence = 'ValidationException: Please specify either number of bytes or key spec.';
+    const message = 'ValidationException: Please specify either number of bytes or key spec.';
     for (const size of [{}, { KeySpec: 'AES_256', NumberOfBytes: 32 }]) {
-      expect(await at.refused('GenerateDataKey', { KeyId, ...size })).toBe(sentence);
-      expect(await at.refused('GenerateDataKeyWithoutPlaintext', { KeyId, ...size })).toBe(
-        sentence,
-      );
+      expect(await at.refused('GenerateDataKey', { KeyId, ...size })).toBe(message);
+      expect(await at.refused('GenerateDataKeyWithoutPlaintext', { KeyId, ...size })).toBe(message);
     }
   });
 

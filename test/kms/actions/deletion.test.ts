@@ -4,7 +4,7 @@ import {
   allow,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   ROOT,
   undisclosed,
 } from '../../support/kms-fixture.js';
@@ -72,7 +72,7 @@ describe('ScheduleKeyDeletion', () => {
 
   test("needs the key policy's permission, and accepts no alias", async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(ALICE.principal.arn, 'kms:Encrypt'));
+    const Policy = makePolicy(allow(ROOT.principal.arn), allow(ALICE.principal.arn, 'kms:Encrypt'));
     const { KeyId, Arn } = await at.createKey({ Policy });
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
     for (const action of ['ScheduleKeyDeletion', 'CancelKeyDeletion']) {
@@ -93,13 +93,13 @@ describe('CancelKeyDeletion', () => {
     const { KeyId, Arn } = await at.createKey();
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
     await at.call('ScheduleKeyDeletion', { KeyId });
-    at.time.civil += 30 * DAY_MS - 1;
+    at.time.simulated += 30 * DAY_MS - 1;
     await at.kms.jobs.run();
     expect(await at.call('CancelKeyDeletion', { KeyId })).toEqual({ KeyId: Arn });
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
     expect(KeyMetadata.KeyState).toBe('Disabled');
     expect(KeyMetadata).not.toHaveProperty('DeletionDate');
-    at.time.civil += DAY_MS;
+    at.time.simulated += DAY_MS;
     await at.kms.jobs.run();
     await at.call('EnableKey', { KeyId });
     const { Plaintext: opened } = await at.call('Decrypt', { CiphertextBlob });
@@ -109,10 +109,10 @@ describe('CancelKeyDeletion', () => {
   test('is refused if no deletion is pending', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
-    const sentence = `KMSInvalidStateException: ${Arn} is not pending deletion.`;
-    expect(await at.refused('CancelKeyDeletion', { KeyId })).toBe(sentence);
+    const message = `KMSInvalidStateException: ${Arn} is not pending deletion.`;
+    expect(await at.refused('CancelKeyDeletion', { KeyId })).toBe(message);
     await at.call('DisableKey', { KeyId });
-    expect(await at.refused('CancelKeyDeletion', { KeyId })).toBe(sentence);
+    expect(await at.refused('CancelKeyDeletion', { KeyId })).toBe(message);
   });
 });
 
@@ -124,9 +124,9 @@ describe('after the deletion date', () => {
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 7 * DAY_MS - 1;
+    at.time.simulated += 7 * DAY_MS - 1;
     await at.call('DescribeKey', { KeyId });
-    at.time.civil += 1;
+    at.time.simulated += 1;
     const gone = `NotFoundException: Key '${Arn}' does not exist`;
     for (const action of ['DescribeKey', 'EnableKey', 'CancelKeyDeletion', 'GetKeyPolicy']) {
       expect(await at.refused(action, { KeyId })).toBe(gone);
@@ -151,7 +151,7 @@ describe('after the deletion date', () => {
     for (const KeyId of going) {
       await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
     }
-    at.time.civil += 7 * DAY_MS;
+    at.time.simulated += 7 * DAY_MS;
     const staying = ids.filter((id) => !going.includes(id));
     const first = await at.call('ListKeys', { Limit: 2 });
     expect(first.Truncated).toBe(true);

@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 import {
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   ROOT,
   text,
   undisclosed,
@@ -81,16 +81,17 @@ describe('Encrypt and Decrypt', () => {
     [{ a: 'bc' }, undefined, false],
     [undefined, { a: 'bc' }, false],
     [JSON.parse('{"__proto__":"x"}') as object, {}, false],
-  ])('context %j decrypted with %j: %s', async (sealedWith, openedWith, opens) => {
+  ])('context %j decrypted with %j: %s', async (encryptedWith, decryptedWith, decrypts) => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const { CiphertextBlob } = await at.call('Encrypt', {
       KeyId,
       Plaintext: plaintext(),
-      EncryptionContext: sealedWith,
+      EncryptionContext: encryptedWith,
     });
-    const request = { CiphertextBlob, EncryptionContext: openedWith };
-    if (opens) expect(text((await at.call('Decrypt', request)).Plaintext)).toBe('attack at dawn');
+    const request = { CiphertextBlob, EncryptionContext: decryptedWith };
+    if (decrypts)
+      expect(text((await at.call('Decrypt', request)).Plaintext)).toBe('attack at dawn');
     else expect(await at.refused('Decrypt', request)).toBe(INVALID);
   });
 
@@ -142,13 +143,13 @@ describe('Encrypt and Decrypt', () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const EncryptionAlgorithm = 'RSAES_OAEP_SHA_256';
-    const sentence =
+    const message =
       'InvalidKeyUsageException: Algorithm RSAES_OAEP_SHA_256 is incompatible with key spec ' +
       'SYMMETRIC_DEFAULT.';
     const request = { KeyId, Plaintext: plaintext(), EncryptionAlgorithm };
-    expect(await at.refused('Encrypt', request)).toBe(sentence);
+    expect(await at.refused('Encrypt', request)).toBe(message);
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: plaintext() });
-    expect(await at.refused('Decrypt', { CiphertextBlob, EncryptionAlgorithm })).toBe(sentence);
+    expect(await at.refused('Decrypt', { CiphertextBlob, EncryptionAlgorithm })).toBe(message);
   });
 
   test('a disabled key is refused', async () => {
@@ -176,8 +177,8 @@ describe('Encrypt and Decrypt', () => {
     expect(await at.refused('Encrypt', { KeyId: Arn, Plaintext: plaintext() }, OTHER_ROOT)).toMatch(
       /^AccessDenied/,
     );
-    const foreigner = callerOf(OTHER_ROOT.principal.arn.replace('root', 'user/bob'));
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
+    const foreigner = makeCaller(OTHER_ROOT.principal.arn.replace('root', 'user/bob'));
+    const Policy = makePolicy(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
     await at.call('PutKeyPolicy', { KeyId, Policy });
     expect(await at.refused('Decrypt', { CiphertextBlob }, foreigner)).toMatch(
       /on the resource associated with this ciphertext because no identity-based policy allows/,
@@ -203,8 +204,8 @@ describe('Encrypt and Decrypt', () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const DryRunModifiers = ['IGNORE_CIPHERTEXT'];
-    const missing = (member: string): string =>
-      `ValidationException: 1 validation error detected: Value null at '${member}' failed to ` +
+    const missing = (field: string): string =>
+      `ValidationException: 1 validation error detected: Value null at '${field}' failed to ` +
       'satisfy constraint: Member must not be null';
     expect(await at.refused('Decrypt', { KeyId, DryRun: true, DryRunModifiers })).toBe(DRY_RUN);
     expect(await at.refused('Decrypt', { DryRun: true, DryRunModifiers })).toBe(missing('keyId'));
@@ -302,8 +303,10 @@ describe('ReEncrypt', () => {
     await using at = await KmsFixture.open();
     const alice = ALICE.principal.arn;
     const open = allow(ROOT.principal.arn);
-    const from = await at.createKey({ Policy: policyOf(open, allow(alice, 'kms:ReEncryptFrom')) });
-    const to = await at.createKey({ Policy: policyOf(open, allow(alice, 'kms:ReEncryptTo')) });
+    const from = await at.createKey({
+      Policy: makePolicy(open, allow(alice, 'kms:ReEncryptFrom')),
+    });
+    const to = await at.createKey({ Policy: makePolicy(open, allow(alice, 'kms:ReEncryptTo')) });
     const { CiphertextBlob } = await at.call('Encrypt', {
       KeyId: from.KeyId,
       Plaintext: plaintext(),

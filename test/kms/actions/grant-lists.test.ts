@@ -4,11 +4,11 @@ import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ACCOUNT,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   ROOT,
 } from '../../support/kms-fixture.js';
 
@@ -100,7 +100,7 @@ describe('ListGrants', () => {
       await make(alice);
       await make(bob);
     }
-    const idsOf = async (GranteePrincipal?: string): Promise<string[]> => {
+    const listIds = async (GranteePrincipal?: string): Promise<string[]> => {
       const found: string[] = [];
       let Marker: string | undefined;
       do {
@@ -114,10 +114,10 @@ describe('ListGrants', () => {
       } while (Marker !== undefined);
       return found;
     };
-    expect(await idsOf(alice)).toEqual(made[alice]?.toSorted());
+    expect(await listIds(alice)).toEqual(made[alice]?.toSorted());
     const left = (await at.call('ListGrants', { KeyId, Limit: 100 })).Grants;
     expect(left).toHaveLength(10);
-    expect(await idsOf()).toEqual(left.map(({ GrantId }) => GrantId).toSorted());
+    expect(await listIds()).toEqual(left.map(({ GrantId }) => GrantId).toSorted());
   });
 
   test.each<[object, RegExp]>([
@@ -140,7 +140,7 @@ describe('ListGrants', () => {
   test('needs permission, also from another account, and works in every state', async () => {
     await using at = await KmsFixture.open();
     const forOther = allow(OTHER_ROOT.principal.arn, 'kms:ListGrants');
-    const { Arn } = await at.createKey({ Policy: policyOf(allow(ROOT.principal.arn), forOther) });
+    const { Arn } = await at.createKey({ Policy: makePolicy(allow(ROOT.principal.arn), forOther) });
     const { GrantId } = await at.call('CreateGrant', { KeyId: Arn, ...decrypt });
     await at.call('DisableKey', { KeyId: Arn });
     const { Grants } = await at.call('ListGrants', { KeyId: Arn }, OTHER_ROOT);
@@ -158,10 +158,10 @@ describe('ListRetirableGrants', () => {
   test('returns grants on all keys of a region, in pages', async () => {
     await using at = await KmsFixture.open();
     const forRoot = allow(ROOT.principal.arn);
-    const Policy = policyOf(forRoot, allow(OTHER_ROOT.principal.arn));
+    const Policy = makePolicy(forRoot, allow(OTHER_ROOT.principal.arn));
     const other = await at.createKey({ Policy }, OTHER_ROOT);
     const keys = [await at.createKey(), await at.createKey(), other];
-    const elsewhere = callerOf(ROOT.principal.arn, 'us-east-1');
+    const elsewhere = makeCaller(ROOT.principal.arn, 'us-east-1');
     const far = await at.createKey({}, elsewhere);
     await at.call('CreateGrant', { KeyId: far.KeyId, ...retirable }, elsewhere);
     await at.call('CreateGrant', { KeyId: other.Arn, ...decrypt }, OTHER_ROOT);

@@ -1,26 +1,26 @@
 import { describe, expect, test, vi } from 'vitest';
 import { systemClock } from '../../../src/core/clock.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { Facts } from '../../../src/kms/facts/facts.js';
+import { RecordCache } from '../../../src/kms/facts/facts.js';
 import { parsePolicy } from '../../../src/iam/policies/policy-document.js';
-import { GrantFacts } from '../../../src/kms/facts/grant-index.js';
+import { GrantReader } from '../../../src/kms/facts/grant-index.js';
 import { grantRemovals } from '../../../src/kms/actions/grants.js';
 import type { KmsContext } from '../../../src/kms/facts/request.js';
 import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
 
 const iam = (name: string): string => `arn:aws:iam::${ACCOUNT}:${name}`;
-const BOB = callerOf(iam('user/bob'));
-const CAROL = callerOf(iam('user/carol'));
+const BOB = makeCaller(iam('user/bob'));
+const CAROL = makeCaller(iam('user/carol'));
 const alice = ALICE.principal.arn;
 const base = { GranteePrincipal: alice, Operations: ['Decrypt', 'Encrypt'] };
 const Plaintext = (): Uint8Array => Buffer.from('secret');
@@ -123,7 +123,7 @@ describe('CreateGrant', () => {
   test("on a key of another account needs that key's permission", async () => {
     await using at = await KmsFixture.open();
     const other = OTHER_ROOT.principal.arn;
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(other, 'kms:CreateGrant'));
+    const Policy = makePolicy(allow(ROOT.principal.arn), allow(other, 'kms:CreateGrant'));
     const { Arn } = await at.createKey({ Policy });
     const { Arn: closed } = await at.createKey();
     await at.call('CreateGrant', { KeyId: Arn, ...base }, OTHER_ROOT);
@@ -137,10 +137,10 @@ describe('CreateGrant', () => {
   test.each([
     [{ GranteeServicePrincipal: 's3' }, 'granteeServicePrincipal'],
     [{ Constraints: { SourceArn: 'arn:aws:s3:::bucket' } }, 'constraints.sourceArn'],
-  ])("%o violates the API's constraints", async (given, member) => {
+  ])("%o violates the API's constraints", async (given, field) => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
-    expect(await at.refused('CreateGrant', { KeyId, ...base, ...given })).toContain(`'${member}'`);
+    expect(await at.refused('CreateGrant', { KeyId, ...base, ...given })).toContain(`'${field}'`);
   });
 
   test('a dry run creates nothing, and reports refusals', async () => {
@@ -228,7 +228,7 @@ describe('conditions on grants', () => {
   test.each(CONDITIONS)('%s', async (_, Condition, met, unmet) => {
     await using at = await KmsFixture.open();
     const may = { ...allow(BOB.principal.arn, 'kms:CreateGrant'), Condition };
-    const { KeyId } = await at.createKey({ Policy: policyOf(allow(ROOT.principal.arn), may) });
+    const { KeyId } = await at.createKey({ Policy: makePolicy(allow(ROOT.principal.arn), may) });
     await at.call('CreateGrant', { KeyId, ...base, ...met }, BOB);
     expect(await at.refused('CreateGrant', { KeyId, ...base, ...unmet }, BOB)).toMatch(
       /^AccessDeniedException: .*kms:CreateGrant/,
@@ -240,7 +240,7 @@ describe('conditions on grants', () => {
     const Action = ['kms:CreateGrant', 'kms:ListGrants', 'kms:RevokeGrant'];
     const Condition = { Bool: { 'kms:GrantIsForAWSResource': 'true' } };
     const may = { ...allow(BOB.principal.arn, Action), Condition };
-    const { KeyId } = await at.createKey({ Policy: policyOf(allow(ROOT.principal.arn), may) });
+    const { KeyId } = await at.createKey({ Policy: makePolicy(allow(ROOT.principal.arn), may) });
     const service = { ...BOB, origin: { viaService: 's3.eu-central-1.amazonaws.com' } };
     const { GrantId } = await at.call('CreateGrant', { KeyId, ...base }, service);
     await at.call('ListGrants', { KeyId }, service);
@@ -273,7 +273,10 @@ describe('RevokeGrant', () => {
 
   test('needs the permission, and works in every state', async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(BOB.principal.arn, 'kms:RevokeGrant'));
+    const Policy = makePolicy(
+      allow(ROOT.principal.arn),
+      allow(BOB.principal.arn, 'kms:RevokeGrant'),
+    );
     const { KeyId } = await at.createKey({ Policy });
     const RetiringPrincipal = CAROL.principal.arn;
     const { GrantId } = await at.call('CreateGrant', { KeyId, ...base, RetiringPrincipal });
@@ -342,7 +345,7 @@ describe('RetireGrant', () => {
     ['its kind', { StringEquals: { 'kms:GrantConstraintType': 'EncryptionContextSubset' } }],
   ])("the caller's account may deny it by %s", async (_, Condition) => {
     const denied = { Effect: 'Deny', Action: 'kms:RetireGrant', Resource: '*', Condition };
-    const policies = [parsePolicy(policyOf(denied), 'identity')];
+    const policies = [parsePolicy(makePolicy(denied), 'identity')];
     await using at = await KmsFixture.withIdentities({ [CAROL.principal.arn]: { policies } });
     const { KeyId } = await at.createKey({ Tags: [{ TagKey: 'Team', TagValue: 'post' }] });
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
@@ -358,7 +361,7 @@ describe('RetireGrant', () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const { GrantToken } = await at.call('CreateGrant', { KeyId, ...base });
-    const elsewhere = callerOf(ROOT.principal.arn, 'us-east-1');
+    const elsewhere = makeCaller(ROOT.principal.arn, 'us-east-1');
     expect(await at.refused('RetireGrant', { GrantToken }, elsewhere)).toMatch(/^NotFound/);
   });
 });
@@ -379,16 +382,16 @@ describe('with eventual consistency', () => {
     await at.call('Decrypt', { CiphertextBlob, GrantTokens: [GrantToken] }, ALICE);
     expect(await at.refused('Encrypt', use(), ALICE)).toMatch(/^AccessDenied/);
     expect(await at.refused('Encrypt', use([GrantToken]), BOB)).toMatch(/^AccessDenied/);
-    at.time.civil += grantDelayMs - 1;
+    at.time.simulated += grantDelayMs - 1;
     expect(await at.refused('Encrypt', use(), ALICE)).toMatch(/^AccessDenied/);
-    at.time.civil += 1;
+    at.time.simulated += 1;
     await at.call('Encrypt', use(), ALICE);
     await at.call('RevokeGrant', { KeyId, GrantId });
     expect((await at.call('ListGrants', { KeyId })).Grants).toEqual([]);
     expect(await at.refused('RevokeGrant', { KeyId, GrantId })).toMatch(/^NotFound/);
-    at.time.civil += grantDelayMs - 1;
+    at.time.simulated += grantDelayMs - 1;
     await at.call('Encrypt', use(), ALICE);
-    at.time.civil += 1;
+    at.time.simulated += 1;
     expect(await at.refused('Encrypt', use(), ALICE)).toMatch(/^AccessDenied/);
     expect(await at.refused('Encrypt', use([GrantToken]), ALICE)).toMatch(/^AccessDenied/);
   });
@@ -406,7 +409,7 @@ describe('with eventual consistency', () => {
       const stored = async (): Promise<number> =>
         (await at.store.range('kms/grant/')).entries.length;
       expect(await stored()).toBe(2);
-      at.time.civil += grantDelayMs;
+      at.time.simulated += grantDelayMs;
       await at.call('CreateGrant', { KeyId, ...base });
       expect(await stored()).toBe(2);
       expect((await at.call('CreateGrant', named)).GrantId).toBe(second.GrantId);
@@ -422,12 +425,12 @@ test('the grants of a deleted key are deleted in batches, with their names', asy
   for (let n = 0; n < 150; n += 1) {
     await at.call('CreateGrant', { KeyId, ...base, ...(n % 2 === 0 && { Name: `n${n}` }) });
   }
-  await using facts = await Facts.open(at.store, systemClock());
-  const key = facts
+  await using records = await RecordCache.open(at.store, systemClock());
+  const key = records
     .keys(ACCOUNT, REGION, { after: undefined, limit: 2 })
     .find(({ id }) => id === KeyId);
   if (!key) throw new Error('the key is there');
-  const parts = [...grantRemovals({ facts } as KmsContext, key)];
+  const parts = [...grantRemovals({ records } as KmsContext, key)];
   expect(parts).toHaveLength(150);
   for (const part of parts) {
     expect(part.compares.length + part.writes.length).toBeLessThanOrEqual(3);
@@ -441,7 +444,7 @@ test('the grants of a deleted key are deleted in batches, with their names', asy
 test('a key has a quota of grants', async () => {
   await using at = await KmsFixture.open();
   const { KeyId, Arn } = await at.createKey();
-  const count = vi.spyOn(GrantFacts.prototype, 'count');
+  const count = vi.spyOn(GrantReader.prototype, 'count');
   try {
     count.mockReturnValue(LIMITS.kms_grants_per_key_max);
     expect(await at.refused('CreateGrant', { KeyId, ...base })).toBe(

@@ -11,7 +11,7 @@ import {
   allow,
   KmsFixture,
   newCall,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
   text,
@@ -22,7 +22,7 @@ import {
   FOREVER,
   importInto,
   ledgerSize,
-  metadataOf,
+  fetchMetadata,
   wrapped,
   WRAPPING,
 } from '../../support/imported-key.js';
@@ -35,8 +35,8 @@ describe('a key for imported material', () => {
     await using at = await KmsFixture.open();
     const made = await emptyKey(at);
     expect(made).toMatchObject({ Origin: 'EXTERNAL', KeyState: 'PendingImport', Enabled: false });
-    for (const member of ['CurrentKeyMaterialId', 'ExpirationModel', 'ValidTo']) {
-      expect(made).not.toHaveProperty(member);
+    for (const field of ['CurrentKeyMaterialId', 'ExpirationModel', 'ValidTo']) {
+      expect(made).not.toHaveProperty(field);
     }
     const { KeyId, Arn } = made;
     const pending = `KMSInvalidStateException: ${Arn} is pending import.`;
@@ -46,7 +46,7 @@ describe('a key for imported material', () => {
     const request = { ...(await wrapped(at, KeyId, material)), ...FOREVER };
     const id = importedMaterialId(KeyId as KmsKeyId, material);
     expect(await at.call('ImportKeyMaterial', request)).toEqual({ KeyId: Arn, KeyMaterialId: id });
-    expect(await metadataOf(at, KeyId)).toMatchObject({
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({
       KeyState: 'Enabled',
       CurrentKeyMaterialId: id,
       ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE',
@@ -126,20 +126,20 @@ describe('GetParametersForImport', () => {
         ),
       );
       expect(all.map(({ KeyId }) => KeyId)).toEqual([one.Arn, two.Arn, one.Arn]);
-      expect(all[0]?.ParametersValidTo).toBe((at.time.civil + DAY_MS) / 1_000);
+      expect(all[0]?.ParametersValidTo).toBe((at.time.simulated + DAY_MS) / 1_000);
       expect(new Set(all.map(({ PublicKey }) => Buffer.from(PublicKey).toString('hex'))).size).toBe(
         1,
       );
       expect(at.vault.asked).toEqual(['createKey']);
-      at.time.civil += DAY_MS + 1;
+      at.time.simulated += DAY_MS + 1;
       await at.call('GetParametersForImport', { KeyId: one.KeyId, ...WRAPPING });
       expect(at.vault.asked).toEqual(['createKey', 'createKey']);
       expect(await ledgerSize(at)).toBe(2);
       // the last token for the first wrapping key expires
-      at.time.civil += DAY_MS;
+      at.time.simulated += DAY_MS;
       await at.kms.jobs.run();
       expect(await ledgerSize(at)).toBe(1);
-      at.time.civil += DAY_MS;
+      at.time.simulated += DAY_MS;
       await at.kms.jobs.run();
       expect(await ledgerSize(at)).toBe(0);
       expect((await at.store.range(KEYSPACE.kmsDue)).entries).toEqual([]);
@@ -202,9 +202,9 @@ describe('an import token', () => {
     ]) {
       expect(await refused(params)).toMatch(/^InvalidImportTokenException/);
     }
-    at.time.civil += DAY_MS;
+    at.time.simulated += DAY_MS;
     expect(await refused({})).toMatch(/^ExpiredImportTokenException/);
-    at.time.civil -= 1;
+    at.time.simulated -= 1;
     await at.call('ImportKeyMaterial', request);
   });
 
@@ -212,10 +212,10 @@ describe('an import token', () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await emptyKey(at);
     const request = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
-    at.time.civil += 3 * DAY_MS;
+    at.time.simulated += 3 * DAY_MS;
     await at.kms.jobs.run();
     at.vault.keys.clear();
-    at.time.civil -= 3 * DAY_MS;
+    at.time.simulated -= 3 * DAY_MS;
     expect(await at.refused('ImportKeyMaterial', request)).toMatch(/^ExpiredImportTokenException/);
     await importInto(at, KeyId, randomBytes(32));
   });
@@ -239,7 +239,7 @@ describe('ImportKeyMaterial', () => {
     for (const bad of [blob.subarray(1), Buffer.concat([blob, Buffer.of(0)])]) {
       expect(await refused(bad)).toBe(cut);
     }
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
     expect(await ledgerSize(at)).toBe(1);
   });
 
@@ -262,7 +262,7 @@ describe('ImportKeyMaterial', () => {
       expect(await refused(params)).toMatch(/^ValidationException/);
     }
     await at.call('ImportKeyMaterial', { ...request, ...expiresIn(at, 365) });
-    expect(await metadataOf(at, KeyId)).toMatchObject({
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({
       ExpirationModel: 'KEY_MATERIAL_EXPIRES',
       ...expiresIn(at, 365),
     });
@@ -278,7 +278,7 @@ describe('ImportKeyMaterial', () => {
     expect(await importInto(at, KeyId, material)).toBe(id);
     // the HSM key stays, because requests may be using it
     expect(await ledgerSize(at)).toBe(before);
-    expect(await metadataOf(at, KeyId)).not.toHaveProperty('ValidTo');
+    expect(await fetchMetadata(at, KeyId)).not.toHaveProperty('ValidTo');
     const other = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
     expect(await at.refused('ImportKeyMaterial', other)).toMatch(/^IncorrectKeyMaterialException/);
     const same = { ...(await wrapped(at, KeyId, material)), ...FOREVER };
@@ -302,7 +302,7 @@ describe('ImportKeyMaterial', () => {
     await importInto(at, KeyId, material);
     await at.call('DisableKey', { KeyId });
     await importInto(at, KeyId, material, expiresIn(at, 1));
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'Disabled' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'Disabled' });
   });
 
   test('provides policy condition keys, which are absent when their parameters are', async () => {
@@ -312,7 +312,7 @@ describe('ImportKeyMaterial', () => {
       ...allow(ALICE.principal.arn, Action),
       Condition,
     });
-    const Policy = policyOf(
+    const Policy = makePolicy(
       root,
       conditional('kms:GetParametersForImport', {
         StringEquals: {
@@ -352,12 +352,12 @@ describe('ImportKeyMaterial', () => {
       );
     }
     expect(await at.call('ImportKeyMaterial', request)).toEqual({ KeyId: Arn });
-    expect(await metadataOf(at, KeyId)).not.toHaveProperty('CurrentKeyMaterialId');
+    expect(await fetchMetadata(at, KeyId)).not.toHaveProperty('CurrentKeyMaterialId');
     expect(await at.call('DeleteImportedKeyMaterial', { KeyId })).toEqual({ KeyId: Arn });
     const other = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
     expect(await at.refused('ImportKeyMaterial', other)).toMatch(/^IncorrectKeyMaterialException/);
     await at.call('ImportKeyMaterial', request);
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'Enabled' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'Enabled' });
   });
 });
 
@@ -376,7 +376,7 @@ describe('DeleteImportedKeyMaterial', () => {
     expect(await at.call('DeleteImportedKeyMaterial', { KeyId })).toEqual(deleted);
     expect(await at.call('DeleteImportedKeyMaterial', { KeyId })).toEqual(deleted);
     expect(await ledgerSize(at)).toBe(1);
-    const now = await metadataOf(at, KeyId);
+    const now = await fetchMetadata(at, KeyId);
     expect(now).toMatchObject({ KeyState: 'PendingImport', CurrentKeyMaterialId: id });
     expect(now).not.toHaveProperty('ExpirationModel');
     const other = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
@@ -406,7 +406,7 @@ describe('several materials', () => {
     expect(await at.refused('RotateKeyOnDemand', { KeyId })).toBe(
       `KMSInvalidStateException: No available key material pending rotation for the key: ${Arn}.`,
     );
-    at.time.civil += 1_000;
+    at.time.simulated += 1_000;
     const further = { ...FOREVER, ImportType: 'NEW_KEY_MATERIAL' };
     const second = await importInto(at, KeyId, next, further);
     expect(await listed(at, KeyId)).toEqual([
@@ -427,7 +427,7 @@ describe('several materials', () => {
       [second, 'CURRENT', 'IMPORTED'],
     ]);
     expect((await at.call('ListKeyRotations', { KeyId })).Rotations).toMatchObject([
-      { KeyMaterialId: second, RotationType: 'ON_DEMAND', RotationDate: at.time.civil / 1_000 },
+      { KeyMaterialId: second, RotationType: 'ON_DEMAND', RotationDate: at.time.simulated / 1_000 },
     ]);
     const { KeyMaterialId } = await at.call('Decrypt', { CiphertextBlob });
     expect(KeyMaterialId).toBe(first);
@@ -436,9 +436,9 @@ describe('several materials', () => {
     expect(opened.KeyMaterialId).toBe(second);
     // any missing material makes the key unusable
     await at.call('DeleteImportedKeyMaterial', { KeyId, KeyMaterialId: first });
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
     await importInto(at, KeyId, old, { ...FOREVER, KeyMaterialId: first });
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'Enabled' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'Enabled' });
     expect(await at.serviceEvents('RotateKey')).toMatchObject([
       {
         serviceEventDetails: {
@@ -456,15 +456,15 @@ describe('several materials', () => {
     const first = await importInto(at, KeyId, randomBytes(32));
     const further = { ...expiresIn(at, 1), ImportType: 'NEW_KEY_MATERIAL' };
     const second = await importInto(at, KeyId, randomBytes(32), further);
-    expect(await metadataOf(at, KeyId)).not.toHaveProperty('ValidTo');
+    expect(await fetchMetadata(at, KeyId)).not.toHaveProperty('ValidTo');
     await at.call('DeleteImportedKeyMaterial', { KeyId, KeyMaterialId: second });
     expect(await listed(at, KeyId)).toEqual([[first, 'CURRENT', 'IMPORTED']]);
     await importInto(at, KeyId, randomBytes(32), further);
-    at.time.civil += DAY_MS;
+    at.time.simulated += DAY_MS;
     expect(await at.refused('RotateKeyOnDemand', { KeyId })).toMatch(/No available key material/);
     await at.kms.jobs.run();
     expect(await listed(at, KeyId)).toEqual([[first, 'CURRENT', 'IMPORTED']]);
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'Enabled' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'Enabled' });
     const unknown = { KeyId, KeyMaterialId: second };
     expect(await at.refused('DeleteImportedKeyMaterial', unknown)).toMatch(/^NotFoundException/);
   });
@@ -477,6 +477,6 @@ describe('several materials', () => {
     const further = { ...expiresIn(at, 9), ImportType: 'NEW_KEY_MATERIAL' };
     await importInto(at, KeyId, randomBytes(32), further);
     await at.call('RotateKeyOnDemand', { KeyId });
-    expect(await metadataOf(at, KeyId)).toMatchObject(soon);
+    expect(await fetchMetadata(at, KeyId)).toMatchObject(soon);
   });
 });

@@ -155,11 +155,11 @@ describe('a custom key store', () => {
       { ...PROXY, XksProxyVpcEndpointServiceOwner: '111122223333' },
       'A VPC endpoint service is not valid',
     ],
-  ])('needs the parameters of its type: %j', async (params, sentence) => {
+  ])('needs the parameters of its type: %j', async (params, message) => {
     await using scene = await Scene.open();
     const given = Object.fromEntries(Object.entries(params).filter(([, value]) => value));
     expect(await scene.at.refused('CreateCustomKeyStore', given)).toContain(
-      `ValidationException: ${sentence}`,
+      `ValidationException: ${message}`,
     );
   });
 
@@ -193,7 +193,7 @@ describe('connecting', () => {
     const id = await scene.create();
     expect(await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id })).toEqual({});
     expect(await scene.state(id)).toBe('CONNECTING');
-    at.time.civil += 3_600_000;
+    at.time.simulated += 3_600_000;
     expect(await scene.settled(id)).toBe('CONNECTED');
     expect(await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id })).toEqual({});
     expect(await scene.state(id)).toBe('DISCONNECTING');
@@ -201,7 +201,7 @@ describe('connecting', () => {
       `CustomKeyStoreInvalidStateException: The custom key store ${id} is DISCONNECTING. It must ` +
         'be DISCONNECTED or CONNECTING or CONNECTED.',
     );
-    at.time.civil += 3_600_000;
+    at.time.simulated += 3_600_000;
     expect(await scene.state(id)).toBe('DISCONNECTED');
   });
 
@@ -337,7 +337,7 @@ test('a key store can be deleted when it is disconnected and has no keys', async
   expect(await at.refused('DeleteCustomKeyStore', { CustomKeyStoreId })).toBe(
     `CustomKeyStoreHasCMKsException: The custom key store ${CustomKeyStoreId} contains KMS keys.`,
   );
-  at.time.civil += 8 * 86_400_000;
+  at.time.simulated += 8 * 86_400_000;
   await at.kms.jobs.run();
   expect(await at.call('DeleteCustomKeyStore', { CustomKeyStoreId })).toEqual({});
   expect(await at.refused('DescribeCustomKeyStores', { CustomKeyStoreId })).toMatch(

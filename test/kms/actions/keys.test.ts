@@ -4,10 +4,10 @@ import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
   undisclosed,
@@ -131,13 +131,13 @@ describe('CreateKey', () => {
     ],
     [
       'a policy that locks the caller out',
-      { Policy: policyOf(allow(ALICE.principal.arn)) },
+      { Policy: makePolicy(allow(ALICE.principal.arn)) },
       'MalformedPolicyDocumentException: The new key policy will not allow you to update the ' +
         'key policy in the future.',
     ],
     [
       'an invalid principal',
-      { Policy: policyOf(allow('alice')) },
+      { Policy: makePolicy(allow('alice')) },
       'MalformedPolicyDocumentException: Policy contains a statement with one or more invalid ' +
         'principals.',
     ],
@@ -150,7 +150,7 @@ describe('CreateKey', () => {
   test('allows a caller to lock itself out if requested', async () => {
     await using at = await KmsFixture.open();
     const made = await at.createKey({
-      Policy: policyOf(allow(ALICE.principal.arn)),
+      Policy: makePolicy(allow(ALICE.principal.arn)),
       BypassPolicyLockoutSafetyCheck: true,
     });
     expect(await at.refused('DescribeKey', { KeyId: made.KeyId })).toMatch(/^AccessDenied/);
@@ -160,7 +160,7 @@ describe('CreateKey', () => {
 
   test('accepts a policy that delegates to IAM', async () => {
     await using at = await KmsFixture.open();
-    await at.createKey({ Policy: policyOf(allow(ROOT.principal.arn)) });
+    await at.createKey({ Policy: makePolicy(allow(ROOT.principal.arn)) });
   });
 
   test('needs permission in IAM', async () => {
@@ -224,7 +224,7 @@ describe('a key id', () => {
   test('is limited to its region and account', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
-    const elsewhere = callerOf(ROOT.principal.arn, 'us-east-1');
+    const elsewhere = makeCaller(ROOT.principal.arn, 'us-east-1');
     expect(await at.refused('DescribeKey', { KeyId }, elsewhere)).toMatch(/does not exist$/);
     expect(await at.refused('DescribeKey', { KeyId: Arn }, elsewhere)).toMatch(/Invalid arn/);
     expect(await at.refused('DescribeKey', { KeyId }, OTHER_ROOT)).toMatch(/does not exist$/);
@@ -352,7 +352,7 @@ test('GetKeyPolicy returns the default policy, or the one that was given', async
     "Resource" : "*"
   } ]
 }`);
-  const Policy = policyOf(allow(ROOT.principal.arn));
+  const Policy = makePolicy(allow(ROOT.principal.arn));
   const second = await at.createKey({ Policy });
   expect((await at.call('GetKeyPolicy', { KeyId: second.KeyId })).Policy).toBe(Policy);
   expect(await at.refused('GetKeyPolicy', { KeyId, PolicyName: 'other' })).toBe(

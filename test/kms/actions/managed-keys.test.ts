@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 import {
   ACCOUNT,
   ALICE,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
@@ -16,7 +16,7 @@ const via = (caller: KmsCaller, service: string, region = REGION): KmsCaller => 
   ...caller,
   origin: { viaService: `${service}.${region}.amazonaws.com` },
 });
-const BOB = callerOf(`arn:aws:iam::${ACCOUNT}:user/bob`);
+const BOB = makeCaller(`arn:aws:iam::${ACCOUNT}:user/bob`);
 const S3 = 'alias/aws/s3';
 const s3Arn = `arn:aws:kms:${REGION}:${ACCOUNT}:${S3}`;
 const Plaintext = Buffer.from('x');
@@ -24,7 +24,7 @@ const notFound = `NotFoundException: Alias ${s3Arn} is not found.`;
 
 test('a caller who may not describe the key does not create it', async () => {
   const policies = [{ Effect: 'Allow', Action: 'kms:DescribeKey', Resource: '*' }].map((one) =>
-    parsePolicy(policyOf(one), 'identity'),
+    parsePolicy(makePolicy(one), 'identity'),
   );
   await using at = await KmsFixture.withIdentities({
     [BOB.principal.arn]: { policies },
@@ -135,7 +135,7 @@ describe('an alias of an AWS managed key', () => {
 });
 
 describe('refused changes', () => {
-  const Policy = policyOf();
+  const Policy = makePolicy();
   test.each<[Parameters<KmsFixture['refused']>[0], object]>([
     ['PutKeyPolicy', { Policy, BypassPolicyLockoutSafetyCheck: true }],
     ['DisableKey', {}],

@@ -5,15 +5,15 @@ import {
   ACCOUNT,
   ALICE,
   allow,
-  callerOf,
+  makeCaller,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   ROOT,
 } from '../../support/kms-fixture.js';
 
-const OWN = policyOf(allow(ROOT.principal.arn));
-const FOR_ALICE = policyOf(
+const OWN = makePolicy(allow(ROOT.principal.arn));
+const FOR_ALICE = makePolicy(
   allow(ROOT.principal.arn),
   allow(ALICE.principal.arn, 'kms:DescribeKey'),
 );
@@ -35,7 +35,7 @@ describe('PutKeyPolicy', () => {
   test('prevents callers from locking themselves out unintentionally', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
-    const Policy = policyOf(allow(ALICE.principal.arn));
+    const Policy = makePolicy(allow(ALICE.principal.arn));
     expect(await at.refused('PutKeyPolicy', { KeyId, Policy })).toBe(
       'MalformedPolicyDocumentException: The new key policy will not allow you to update the ' +
         'key policy in the future.',
@@ -50,11 +50,11 @@ describe('PutKeyPolicy', () => {
   test('may delegate the key to its account', async () => {
     await using at = await KmsFixture.open();
     const Condition = { StringEquals: { 'kms:KeySpec': 'SYMMETRIC_DEFAULT' } };
-    const Policy = policyOf({ ...allow(ROOT.principal.arn), Condition });
+    const Policy = makePolicy({ ...allow(ROOT.principal.arn), Condition });
     const { KeyId } = await at.createKey({ Policy });
     await at.call('PutKeyPolicy', { KeyId, Policy });
     const other = { StringEquals: { 'kms:KeySpec': 'RSA_2048' } };
-    const closed = policyOf({ ...allow(ROOT.principal.arn), Condition: other });
+    const closed = makePolicy({ ...allow(ROOT.principal.arn), Condition: other });
     for (const params of [{ Policy: closed }, { KeyId, Policy: closed }]) {
       const action = 'KeyId' in params ? 'PutKeyPolicy' : 'CreateKey';
       expect(await at.refused(action, params)).toMatch(
@@ -72,7 +72,7 @@ describe('PutKeyPolicy', () => {
     ['that is no JSON', '{', 'MalformedPolicyDocumentException: Syntax errors in policy.'],
     [
       'with a principal that is none',
-      policyOf(allow(ROOT.principal.arn), allow('alice')),
+      makePolicy(allow(ROOT.principal.arn), allow('alice')),
       'MalformedPolicyDocumentException: Policy contains a statement with one or more invalid ' +
         'principals.',
     ],
@@ -95,7 +95,7 @@ describe('PutKeyPolicy', () => {
         'NotFoundException: No such policy exists',
       );
       await at.call('DisableKey', { KeyId });
-      const Everyone = policyOf(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
+      const Everyone = makePolicy(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
       await at.call('PutKeyPolicy', { KeyId, Policy: Everyone });
       for (const action of ['PutKeyPolicy', 'GetKeyPolicy', 'ListKeyPolicies'] as const) {
         const params = { KeyId: Arn, ...(action === 'PutKeyPolicy' && { Policy: OWN }) };
@@ -123,7 +123,7 @@ describe('PutKeyPolicy', () => {
 });
 
 describe('a key policy', () => {
-  const bob = callerOf(ALICE.principal.arn.replace('alice', 'bob')).principal.arn;
+  const bob = makeCaller(ALICE.principal.arn.replace('alice', 'bob')).principal.arn;
   const role = bob.replace('user/bob', 'role/team/Deploy');
   const session = `arn:aws:sts::${ACCOUNT}:assumed-role/Deploy/one`;
   const invalid =
@@ -135,7 +135,7 @@ describe('a key policy', () => {
   };
 
   test('may name unknown principals, unless they are checked', async () => {
-    const Policy = policyOf(allow(ROOT.principal.arn), allow(bob));
+    const Policy = makePolicy(allow(ROOT.principal.arn), allow(bob));
     await using at = await KmsFixture.open(undefined, undefined, { identities });
     await at.createKey({ Policy });
     const settings = { identities, checkPrincipals: true };
@@ -143,14 +143,14 @@ describe('a key policy', () => {
     const { KeyId } = await strict.createKey();
     const roots = [ROOT.principal.arn, OTHER_ROOT.principal.arn, ACCOUNT];
     const there = [...roots, ALICE.principal.arn, role, session, '*'];
-    const good = policyOf(...there.map((arn) => allow(arn)));
+    const good = makePolicy(...there.map((arn) => allow(arn)));
     await strict.call('PutKeyPolicy', { KeyId, Policy: good });
     const absent = [bob, role.replace('team/', ''), session.replace('Deploy', 'Other')];
     for (const arn of absent) {
       const Deny = { ...allow(arn), Effect: 'Deny' };
       for (const one of [allow(arn), Deny]) {
         const params = {
-          Policy: policyOf(allow(ROOT.principal.arn), one),
+          Policy: makePolicy(allow(ROOT.principal.arn), one),
           BypassPolicyLockoutSafetyCheck: true,
         };
         expect(await strict.refused('CreateKey', params)).toBe(invalid);
@@ -163,7 +163,7 @@ describe('a key policy', () => {
   test('applies only to its key: other resources are refused', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
-    const Policy = policyOf({ ...allow(ROOT.principal.arn), Resource: Arn });
+    const Policy = makePolicy({ ...allow(ROOT.principal.arn), Resource: Arn });
     const refusal = /^MalformedPolicyDocumentException: .*Resource element in a key policy is "\*"/;
     expect(await at.refused('PutKeyPolicy', { KeyId, Policy })).toMatch(refusal);
     const params = { Policy, BypassPolicyLockoutSafetyCheck: true };
@@ -174,7 +174,7 @@ describe('a key policy', () => {
 test('the AWS_RAM policy is distinguished from the key policy', async () => {
   await using at = await KmsFixture.open();
   const Condition = { StringEquals: { 'kms:PolicyName': 'default' } };
-  const Policy = policyOf(allow(ROOT.principal.arn), {
+  const Policy = makePolicy(allow(ROOT.principal.arn), {
     ...allow(ALICE.principal.arn, ['kms:GetKeyPolicy', 'kms:PutKeyPolicy']),
     Condition,
   });

@@ -7,7 +7,7 @@ import {
   allow,
   inRegion,
   KmsFixture,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
   text,
@@ -40,7 +40,7 @@ describe('ReplicateKey', () => {
         MultiRegion: true,
         Description: 'mine',
         Tags: [{ TagKey: 'a', TagValue: 'b' }],
-        Policy: policyOf(allow(ROOT.principal.arn)),
+        Policy: makePolicy(allow(ROOT.principal.arn)),
       });
       const { KeyId } = primary;
       expect(KeyId).toMatch(/^mrk-[0-9a-f]{32}$/);
@@ -54,7 +54,7 @@ describe('ReplicateKey', () => {
       });
       const untagged = await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
       expect(untagged).not.toHaveProperty('ReplicaTags');
-      at.time.civil += 5_000;
+      at.time.simulated += 5_000;
       const Tags = [{ TagKey: 'c', TagValue: 'd' }];
       const made = await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO, Tags });
       const { ReplicaKeyMetadata: replica, ...own } = made;
@@ -182,7 +182,7 @@ describe('ReplicateKey', () => {
 
 describe('permissions', () => {
   const policy = (...statements: object[]): Partial<Identity> => ({
-    policies: [parsePolicy(policyOf(...statements), 'identity')],
+    policies: [parsePolicy(makePolicy(...statements), 'identity')],
   });
   const own = (Action: string | string[], Condition?: object): object => ({
     Effect: 'Allow',
@@ -221,7 +221,7 @@ describe('permissions', () => {
   test('UpdatePrimaryRegion needs the permission on both keys', async () => {
     const toOhio = { StringEquals: { 'kms:PrimaryRegion': OHIO } };
     await using at = await KmsFixture.open();
-    const Policy = policyOf(allow(ROOT.principal.arn), {
+    const Policy = makePolicy(allow(ROOT.principal.arn), {
       ...allow(ALICE.principal.arn, 'kms:UpdatePrimaryRegion'),
       Condition: toOhio,
     });
@@ -318,7 +318,7 @@ describe('rotation', () => {
       expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_TOKYO)).toMatchObject(status);
       await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
       const [before] = await materials(at, KeyId);
-      at.time.civil += 90 * DAY_MS;
+      at.time.simulated += 90 * DAY_MS;
       await at.kms.jobs.run();
       const after = await materials(at, KeyId);
       expect(new Set(after).size).toBe(1);
@@ -341,7 +341,7 @@ describe('deletion', () => {
     // the material was created in the region whose key is deleted
     await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: TOKYO });
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 7 * DAY_MS;
+    at.time.simulated += 7 * DAY_MS;
     expect(await pending(at, KeyId, IN_OHIO)).toMatchObject({
       MultiRegionConfiguration: { ReplicaKeys: [named(OHIO, KeyId)] },
     });
@@ -359,7 +359,7 @@ describe('deletion', () => {
       await using at = await KmsFixture.open();
       const KeyId = await replicated(at, OHIO, TOKYO);
       const Arn = arnIn(REGION, KeyId);
-      const start = at.time.civil / 1_000;
+      const start = at.time.simulated / 1_000;
       expect(await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 10 })).toEqual({
         KeyId: Arn,
         KeyState: 'PendingReplicaDeletion',
@@ -380,7 +380,7 @@ describe('deletion', () => {
       await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 20 }, IN_OHIO);
       await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, IN_TOKYO);
       // both deletion dates pass while no job runs
-      at.time.civil += 25 * DAY_MS;
+      at.time.simulated += 25 * DAY_MS;
       await at.kms.jobs.run();
       const goes = await pending(at, KeyId);
       expect(goes).toMatchObject({ KeyState: 'PendingDeletion' });
@@ -390,7 +390,7 @@ describe('deletion', () => {
       expect(at.vault.states()).toEqual(['live']);
       const { entries } = await at.store.range('kms/material/');
       expect(entries).toHaveLength(1);
-      at.time.civil += 5 * DAY_MS;
+      at.time.simulated += 5 * DAY_MS;
       await at.kms.jobs.run();
       for (const prefix of ['kms/', 'kms-due/', 'ledger/']) {
         expect((await at.store.range(prefix)).entries).toEqual([]);
@@ -422,19 +422,19 @@ describe('deletion', () => {
 
 test('with a consistency delay, keys stay in Creating and Updating for that long', async () => {
   await using at = await KmsFixture.open(undefined, undefined, { consistencyDelayMs: 60_000 });
-  const stateOf = async (KeyId: string, caller = ROOT): Promise<string> =>
+  const getState = async (KeyId: string, caller = ROOT): Promise<string> =>
     (await at.call('DescribeKey', { KeyId }, caller)).KeyMetadata.KeyState;
   const KeyId = await replicated(at, OHIO, TOKYO);
-  expect(await stateOf(KeyId, IN_OHIO)).toBe('Creating');
+  expect(await getState(KeyId, IN_OHIO)).toBe('Creating');
   expect(await at.refused('Encrypt', { KeyId, Plaintext: Plaintext() }, IN_OHIO)).toBe(
     `KMSInvalidStateException: ${arnIn(OHIO, KeyId)} is creating.`,
   );
   at.time.ahead += 60_000;
-  expect(await stateOf(KeyId, IN_OHIO)).toBe('Enabled');
+  expect(await getState(KeyId, IN_OHIO)).toBe('Enabled');
   await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
-  expect(await stateOf(KeyId)).toBe('Updating');
-  expect(await stateOf(KeyId, IN_OHIO)).toBe('Updating');
-  expect(await stateOf(KeyId, IN_TOKYO)).toBe('Enabled');
+  expect(await getState(KeyId)).toBe('Updating');
+  expect(await getState(KeyId, IN_OHIO)).toBe('Updating');
+  expect(await getState(KeyId, IN_TOKYO)).toBe('Enabled');
   await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, IN_OHIO);
   expect(await at.refused('DisableKey', { KeyId })).toBe(
     `KMSInvalidStateException: ${arnIn(REGION, KeyId)} is updating.`,
@@ -442,7 +442,7 @@ test('with a consistency delay, keys stay in Creating and Updating for that long
   // a change in the meantime keeps the stored state
   await at.call('UpdateKeyDescription', { KeyId, Description: 'x' });
   at.time.ahead += 60_001;
-  expect(await stateOf(KeyId)).toBe('Enabled');
+  expect(await getState(KeyId)).toBe('Enabled');
 });
 
 test('both regions have an audit record', async () => {
@@ -484,7 +484,7 @@ test('an explanation takes the region from its conditions', async () => {
     ...allow(ALICE.principal.arn, Action),
     Condition: { StringEquals: { [name]: OHIO } },
   });
-  const Policy = policyOf(
+  const Policy = makePolicy(
     allow(ROOT.principal.arn),
     limited('kms:ReplicateKey', 'kms:ReplicaRegion'),
     limited('kms:UpdatePrimaryRegion', 'kms:PrimaryRegion'),

@@ -13,7 +13,7 @@ describe('RotateKeyOnDemand', () => {
     for (let n = 0; n < 3; n += 1) {
       const made = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
       blobs.push(made.CiphertextBlob);
-      at.time.civil += 1_000;
+      at.time.simulated += 1_000;
       expect(await at.call('RotateKeyOnDemand', { KeyId })).toEqual({ KeyId: Arn });
       const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
       materials.push(KeyMetadata.CurrentKeyMaterialId);
@@ -39,8 +39,8 @@ describe('RotateKeyOnDemand', () => {
       RotationType: 'ON_DEMAND',
     });
     expect(Rotations[2]?.KeyMaterialState).toBe('CURRENT');
-    const told = await at.serviceEvents('RotateKey');
-    expect(told.map(({ serviceEventDetails }) => serviceEventDetails)).toMatchObject(
+    const events = await at.serviceEvents('RotateKey');
+    expect(events.map(({ serviceEventDetails }) => serviceEventDetails)).toMatchObject(
       materials.slice(1).map((currentKeyMaterialId) => ({
         rotationType: 'ON_DEMAND',
         currentKeyMaterialId,
@@ -110,10 +110,10 @@ const DAY_MS = 86_400_000;
 
 describe('automatic rotation', () => {
   /** Returns the number of rotations so far, and the days until the next one. */
-  async function seen(at: KmsFixture, KeyId: string): Promise<[number, number]> {
+  async function rotationSummary(at: KmsFixture, KeyId: string): Promise<[number, number]> {
     const { Rotations } = await at.call('ListKeyRotations', { KeyId });
     const { NextRotationDate } = await at.call('GetKeyRotationStatus', { KeyId });
-    return [Rotations.length, (NextRotationDate - at.time.civil / 1000) / 86_400];
+    return [Rotations.length, (NextRotationDate - at.time.simulated / 1000) / 86_400];
   }
 
   test('is disabled by default, and can be enabled and disabled', async () => {
@@ -131,7 +131,7 @@ describe('automatic rotation', () => {
     });
     expect(await at.call('DisableKeyRotation', { KeyId })).toEqual({});
     expect(await at.call('GetKeyRotationStatus', { KeyId })).toEqual(off);
-    at.time.civil += 400 * DAY_MS;
+    at.time.simulated += 400 * DAY_MS;
     await at.kms.jobs.run();
     expect((await at.call('ListKeyRotations', { KeyId })).Rotations).toEqual([]);
   });
@@ -151,12 +151,12 @@ describe('automatic rotation', () => {
     const blobs = [];
     for (let turn = 0; turn < 3; turn += 1) {
       blobs.push((await at.call('Encrypt', { KeyId, Plaintext: Plaintext() })).CiphertextBlob);
-      at.time.civil += 90 * DAY_MS - 1;
+      at.time.simulated += 90 * DAY_MS - 1;
       await at.kms.jobs.run();
-      expect((await seen(at, KeyId))[0]).toBe(turn);
-      at.time.civil += 1;
+      expect((await rotationSummary(at, KeyId))[0]).toBe(turn);
+      at.time.simulated += 1;
       await at.kms.jobs.run();
-      expect(await seen(at, KeyId)).toEqual([turn + 1, 90]);
+      expect(await rotationSummary(at, KeyId)).toEqual([turn + 1, 90]);
     }
     for (const CiphertextBlob of blobs) await at.call('Decrypt', { CiphertextBlob });
     const { Rotations } = await at.call('ListKeyRotations', { KeyId });
@@ -165,9 +165,9 @@ describe('automatic rotation', () => {
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
     expect(KeyMetadata.CurrentKeyMaterialId).toBe(Rotations[2]?.KeyMaterialId);
     // "Logging AWS KMS API calls with AWS CloudTrail", RotateKey
-    const told = await at.serviceEvents('RotateKey');
+    const events = await at.serviceEvents('RotateKey');
     const ids = [CurrentKeyMaterialId, ...Rotations.map(({ KeyMaterialId }) => KeyMaterialId)];
-    expect(told).toMatchObject(
+    expect(events).toMatchObject(
       Rotations.map((_, turn) => ({
         userIdentity: { accountId: ACCOUNT, invokedBy: 'AWS Internal' },
         responseElements: null,
@@ -188,43 +188,43 @@ describe('automatic rotation', () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-    at.time.civil += 86 * DAY_MS;
+    at.time.simulated += 86 * DAY_MS;
     await at.call('RotateKeyOnDemand', { KeyId });
-    expect(await seen(at, KeyId)).toEqual([1, 4]);
-    at.time.civil += 4 * DAY_MS;
+    expect(await rotationSummary(at, KeyId)).toEqual([1, 4]);
+    at.time.simulated += 4 * DAY_MS;
     await at.kms.jobs.run();
-    expect(await seen(at, KeyId)).toEqual([2, 90]);
+    expect(await rotationSummary(at, KeyId)).toEqual([2, 90]);
     // 25 on-demand rotations are allowed, regardless of automatic ones
     for (let n = 1; n < LIMITS.kms_on_demand_rotations_max; n += 1) {
       await at.call('RotateKeyOnDemand', { KeyId });
     }
     expect(await at.refused('RotateKeyOnDemand', { KeyId })).toMatch(/^LimitExceeded/);
-    at.time.civil += 90 * DAY_MS;
+    at.time.simulated += 90 * DAY_MS;
     await at.kms.jobs.run();
-    expect((await seen(at, KeyId))[0]).toBe(LIMITS.kms_on_demand_rotations_max + 2);
+    expect((await rotationSummary(at, KeyId))[0]).toBe(LIMITS.kms_on_demand_rotations_max + 2);
   });
 
   test('restarts its period when it is enabled again', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 365 });
-    at.time.civil += 100 * DAY_MS;
+    at.time.simulated += 100 * DAY_MS;
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-    expect(await seen(at, KeyId)).toEqual([0, 90]);
-    at.time.civil += 80 * DAY_MS;
+    expect(await rotationSummary(at, KeyId)).toEqual([0, 90]);
+    at.time.simulated += 80 * DAY_MS;
     await at.call('DisableKeyRotation', { KeyId });
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 120 });
-    expect(await seen(at, KeyId)).toEqual([0, 120]);
+    expect(await rotationSummary(at, KeyId)).toEqual([0, 120]);
   });
 
   test('happens once after several missed periods, and restarts from then', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-    at.time.civil += 1_000 * DAY_MS;
+    at.time.simulated += 1_000 * DAY_MS;
     await at.kms.jobs.run();
     await at.kms.jobs.run();
-    expect(await seen(at, KeyId)).toEqual([1, 90]);
+    expect(await rotationSummary(at, KeyId)).toEqual([1, 90]);
   });
 
   test('pauses while the key is disabled, and catches up when it is enabled', async () => {
@@ -240,22 +240,22 @@ describe('automatic rotation', () => {
       }
       expect((await at.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled).toBe(true);
     }
-    at.time.civil += 60 * DAY_MS;
+    at.time.simulated += 60 * DAY_MS;
     await at.call('EnableKey', { KeyId: kept.KeyId });
-    expect(await seen(at, kept.KeyId)).toEqual([0, 30]);
-    at.time.civil += 60 * DAY_MS;
+    expect(await rotationSummary(at, kept.KeyId)).toEqual([0, 30]);
+    at.time.simulated += 60 * DAY_MS;
     await at.kms.jobs.run();
-    expect((await seen(at, missed.KeyId))[0]).toBe(0);
+    expect((await rotationSummary(at, missed.KeyId))[0]).toBe(0);
     await at.call('EnableKey', { KeyId: missed.KeyId });
     await at.kms.jobs.run();
-    expect(await seen(at, missed.KeyId)).toEqual([1, 90]);
+    expect(await rotationSummary(at, missed.KeyId)).toEqual([1, 90]);
   });
 
   test('is disabled while deletion is pending, and resumes when that is cancelled', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-    at.time.civil += 80 * DAY_MS;
+    at.time.simulated += 80 * DAY_MS;
     await at.call('ScheduleKeyDeletion', { KeyId });
     expect(await at.call('GetKeyRotationStatus', { KeyId })).toEqual({
       KeyId: Arn,
@@ -266,43 +266,45 @@ describe('automatic rotation', () => {
         `KMSInvalidStateException: ${Arn} is pending deletion.`,
       );
     }
-    at.time.civil += 20 * DAY_MS;
+    at.time.simulated += 20 * DAY_MS;
     await at.kms.jobs.run();
     expect((await at.call('ListKeyRotations', { KeyId })).Rotations).toEqual([]);
     await at.call('CancelKeyDeletion', { KeyId });
-    expect(await seen(at, KeyId)).toEqual([0, -10]);
+    expect(await rotationSummary(at, KeyId)).toEqual([0, -10]);
     await at.call('EnableKey', { KeyId });
     await at.kms.jobs.run();
-    expect(await seen(at, KeyId)).toEqual([1, 90]);
+    expect(await rotationSummary(at, KeyId)).toEqual([1, 90]);
   });
 
   test('waits for its vault without delaying deletions', async () => {
     await using at = await KmsFixture.open();
-    const turning = [await at.createKey(), await at.createKey()];
-    for (const { KeyId } of turning) {
+    const rotating = [await at.createKey(), await at.createKey()];
+    for (const { KeyId } of rotating) {
       await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
     }
-    const going = await at.createKey();
-    at.time.civil += 90 * DAY_MS;
-    await at.call('ScheduleKeyDeletion', { KeyId: going.KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 7 * DAY_MS;
+    const toDelete = await at.createKey();
+    at.time.simulated += 90 * DAY_MS;
+    await at.call('ScheduleKeyDeletion', { KeyId: toDelete.KeyId, PendingWindowInDays: 7 });
+    at.time.simulated += 7 * DAY_MS;
     at.vault.failWith('VaultUnavailable');
     const asked = at.vault.asked.length;
     await at.kms.jobs.run();
     // only the first rotation tried the vault, because further attempts would have delayed
     // deletions
     expect(at.vault.asked.slice(asked)).toEqual(['createKey']);
-    expect(await at.store.get(`kms/key/111122223333/eu-central-1/${going.KeyId}`)).toBe(undefined);
+    expect(await at.store.get(`kms/key/111122223333/eu-central-1/${toDelete.KeyId}`)).toBe(
+      undefined,
+    );
     at.vault.failWith(undefined);
     await at.kms.jobs.run();
-    for (const { KeyId } of turning) expect((await seen(at, KeyId))[0]).toBe(1);
+    for (const { KeyId } of rotating) expect((await rotationSummary(at, KeyId))[0]).toBe(1);
   });
 
   test('of many keys due on one day runs concurrently', async () => {
     await using at = await KmsFixture.open();
     const keys = await Promise.all(Array.from({ length: 4 }, () => at.createKey()));
     for (const { KeyId } of keys) await at.call('EnableKeyRotation', { KeyId });
-    at.time.civil += 365 * DAY_MS;
+    at.time.simulated += 365 * DAY_MS;
     // the first rotation tests whether the vault responds; the others wait here for each other
     let made = 0;
     let meet = (): void => undefined;
@@ -314,14 +316,14 @@ describe('automatic rotation', () => {
     };
     at.kms.jobs.start();
     await at.kms.jobs.runDueJobs();
-    for (const { KeyId } of keys) expect(await seen(at, KeyId)).toEqual([1, 365]);
+    for (const { KeyId } of keys) expect(await rotationSummary(at, KeyId)).toEqual([1, 365]);
   });
 
   test('skips a key that was disabled meanwhile, and leaves no material', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-    at.time.civil += 90 * DAY_MS;
+    at.time.simulated += 90 * DAY_MS;
     at.vault.whileCreating = async () => void (await at.call('DisableKey', { KeyId }));
     await at.kms.jobs.run();
     expect(at.vault.states()).toEqual(['live', 'abandoned']);
@@ -333,9 +335,9 @@ describe('automatic rotation', () => {
     await using another = await at.another();
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-    at.time.civil += 90 * DAY_MS;
+    at.time.simulated += 90 * DAY_MS;
     await Promise.all([at.kms.jobs.run(), another.jobs.run()]);
-    expect(await seen(at, KeyId)).toEqual([1, 90]);
+    expect(await rotationSummary(at, KeyId)).toEqual([1, 90]);
     expect(at.vault.states().filter((state) => state === 'live')).toHaveLength(2);
   });
 });
@@ -344,7 +346,7 @@ test('ListKeyRotations includes the first material if requested, and is paginate
   await using at = await KmsFixture.open();
   const { KeyId, CurrentKeyMaterialId } = await at.createKey();
   for (let n = 0; n < 4; n += 1) {
-    at.time.civil += 1_000;
+    at.time.simulated += 1_000;
     await at.call('RotateKeyOnDemand', { KeyId });
   }
   const all = { KeyId, IncludeKeyMaterial: 'ALL_KEY_MATERIAL' };

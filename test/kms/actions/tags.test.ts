@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { KmsFixture, OTHER_ROOT, undisclosed } from '../../support/kms-fixture.js';
 
-const tagsOf = (pairs: Readonly<Record<string, string>>): object[] =>
+const toTags = (pairs: Readonly<Record<string, string>>): object[] =>
   Object.entries(pairs).map(([TagKey, TagValue]) => ({ TagKey, TagValue }));
 const many = (count: number, prefix = 't'): Record<string, string> =>
   Object.fromEntries(Array.from({ length: count }, (_, n) => [`${prefix}${n}`, String(n)]));
@@ -15,8 +15,8 @@ async function listed(at: KmsFixture, KeyId: string): Promise<Record<string, str
 describe('TagResource and UntagResource', () => {
   test('add, replace and remove tags', async () => {
     await using at = await KmsFixture.open();
-    const { KeyId, Arn } = await at.createKey({ Tags: tagsOf({ team: 'post', cost: '1' }) });
-    await at.call('TagResource', { KeyId: Arn, Tags: tagsOf({ cost: '2', Team: 'x', empty: '' }) });
+    const { KeyId, Arn } = await at.createKey({ Tags: toTags({ team: 'post', cost: '1' }) });
+    await at.call('TagResource', { KeyId: Arn, Tags: toTags({ cost: '2', Team: 'x', empty: '' }) });
     expect(await listed(at, KeyId)).toEqual({ Team: 'x', cost: '2', empty: '', team: 'post' });
     await at.call('UntagResource', { KeyId, TagKeys: ['team', 'absent', 'team'] });
     expect(await listed(at, KeyId)).toEqual({ Team: 'x', cost: '2', empty: '' });
@@ -32,23 +32,23 @@ describe('TagResource and UntagResource', () => {
     ['a reserved one', { 'AWS:x': '1' }, 'TagException: Tags beginning with aws: are reserved'],
   ])('%s: refused', async (_, pairs, refusal) => {
     await using at = await KmsFixture.open();
-    const { KeyId } = await at.createKey({ Tags: tagsOf({ a: '1', b: '2' }) });
-    const Tags = tagsOf(pairs as Record<string, string>);
+    const { KeyId } = await at.createKey({ Tags: toTags({ a: '1', b: '2' }) });
+    const Tags = toTags(pairs as Record<string, string>);
     expect(await at.refused('TagResource', { KeyId, Tags })).toBe(refusal);
     expect(await listed(at, KeyId)).toEqual({ a: '1', b: '2' });
   });
 
   test('allow fifty tags, and replacing one of them', async () => {
     await using at = await KmsFixture.open();
-    const { KeyId } = await at.createKey({ Tags: tagsOf(many(50)) });
-    await at.call('TagResource', { KeyId, Tags: tagsOf({ t7: 'new' }) });
+    const { KeyId } = await at.createKey({ Tags: toTags(many(50)) });
+    await at.call('TagResource', { KeyId, Tags: toTags({ t7: 'new' }) });
     expect((await listed(at, KeyId))['t7']).toBe('new');
   });
 
   test('refuse duplicate keys', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
-    const Tags = [...tagsOf({ a: '1' }), ...tagsOf({ a: '2' })];
+    const Tags = [...toTags({ a: '1' }), ...toTags({ a: '2' })];
     expect(await at.refused('TagResource', { KeyId, Tags })).toBe(
       'TagException: Duplicate tag keys',
     );
@@ -61,7 +61,7 @@ describe('TagResource and UntagResource', () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
     await at.call('DisableKey', { KeyId });
-    await at.call('TagResource', { KeyId, Tags: tagsOf({ a: '1' }) });
+    await at.call('TagResource', { KeyId, Tags: toTags({ a: '1' }) });
     await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
     const byAlias = { KeyId: 'alias/a', TagKeys: ['a'] };
     expect(await at.refused('UntagResource', byAlias)).toMatch(/^NotFoundException: Invalid keyId/);
@@ -80,7 +80,7 @@ describe('TagResource and UntagResource', () => {
 test('ListResourceTags returns pages by key, with stable markers', async () => {
   await using at = await KmsFixture.open();
   const { KeyId } = await at.createKey({
-    Tags: tagsOf({ d: '4', a: '1', c: '3', b: '2', é: '5' }),
+    Tags: toTags({ d: '4', a: '1', c: '3', b: '2', é: '5' }),
   });
   const keys = async (Marker?: string): Promise<[string[], string]> => {
     const page = await at.call('ListResourceTags', { KeyId, Limit: 2, Marker });
@@ -90,7 +90,7 @@ test('ListResourceTags returns pages by key, with stable markers', async () => {
   const [first, marker] = await keys();
   expect(first).toEqual(['a', 'b']);
   await at.call('UntagResource', { KeyId, TagKeys: ['b'] });
-  await at.call('TagResource', { KeyId, Tags: tagsOf({ bb: '0' }) });
+  await at.call('TagResource', { KeyId, Tags: toTags({ bb: '0' }) });
   const [second, next] = await keys(marker);
   expect(second).toEqual(['bb', 'c']);
   const [third, last] = await keys(next);

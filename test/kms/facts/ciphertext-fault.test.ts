@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { allow, KmsFixture, OTHER_ROOT, policyOf, ROOT } from '../../support/kms-fixture.js';
+import { allow, KmsFixture, OTHER_ROOT, makePolicy, ROOT } from '../../support/kms-fixture.js';
 
 const INVALID = 'InvalidCiphertextException: ';
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'));
@@ -58,7 +58,7 @@ test('the audit record says why a decryption failed, without values', async () =
 
 test('a bare key id refers to another account if the ciphertext names it', async () => {
   await using at = await KmsFixture.open();
-  const Policy = policyOf(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
+  const Policy = makePolicy(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
   const { KeyId, Arn } = await at.createKey({ Policy });
   const Plaintext = bytes('letter');
   const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext });

@@ -39,7 +39,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Buffer => Buffer.from(text, 'hex');
 
 /** Decrypts a vector by following docs/formats.md, independently of the code under test. */
-function openByHand(vector: Vector): string {
+function decryptIndependently(vector: Vector): string {
   const blob = bytes(vector.blob);
   const isMultiRegion = vector.keyId.startsWith('mrk-');
   const digits = vector.keyId.replace(/^mrk-/, '').split('-').join('');
@@ -58,7 +58,7 @@ function openByHand(vector: Vector): string {
 
 describe('published vectors', () => {
   test.each(vectors)('$name decrypts as docs/formats.md describes', (vector) => {
-    expect(openByHand(vector)).toBe(vector.plaintext);
+    expect(decryptIndependently(vector)).toBe(vector.plaintext);
   });
 
   test.each(vectors)('$name is what the code reads and writes', (vector) => {

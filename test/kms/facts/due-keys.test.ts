@@ -10,18 +10,18 @@ import {
   removeDuePart,
 } from '../../../src/kms/facts/due-keys.js';
 import { newHsmKeyId, type KmsKeyId } from '../../../src/core/ids.js';
-import { decodeFact, type KeyFact, type KeyRecord } from '../../../src/kms/facts/records.js';
+import { decodeRecord, type StoredKey, type KeyRecord } from '../../../src/kms/facts/records.js';
 import { defaultPolicy } from '../../../src/kms/actions/policies.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import type { Store } from '../../../src/store/store.js';
 import { ACCOUNT, REGION } from '../../support/kms-fixture.js';
 
-const idOf = (n: number): KmsKeyId =>
+const numberedKeyId = (n: number): KmsKeyId =>
   `00000000-0000-4000-8000-${String(n).padStart(12, '0')}` as KmsKeyId;
 
-const plain = (n: number, members: Partial<KeyRecord> = {}): KeyRecord => ({
-  id: idOf(n),
+const plain = (n: number, fields: Partial<KeyRecord> = {}): KeyRecord => ({
+  id: numberedKeyId(n),
   account: ACCOUNT,
   region: REGION,
   description: '',
@@ -35,7 +35,7 @@ const plain = (n: number, members: Partial<KeyRecord> = {}): KeyRecord => ({
   currentMaterial: 'a'.repeat(64) as KeyRecord['currentMaterial'],
   onDemandRotations: 0,
   tags: [],
-  ...members,
+  ...fields,
 });
 
 const rotation = { periodDays: 90, next: 500.5 };
@@ -62,7 +62,7 @@ test.each<[string, Partial<KeyRecord>, number | undefined]>([
     { imported: expiring, state: 'PendingDeletion', deletionDate: 700 },
     600_000,
   ],
-])('%s is due', (_, members, atMs) => expect(dueAtMs(plain(1, members))).toBe(atMs));
+])('%s is due', (_, fields, atMs) => expect(dueAtMs(plain(1, fields))).toBe(atMs));
 
 describe('the index', () => {
   let store: Store;
@@ -78,10 +78,10 @@ describe('the index', () => {
     await store[Symbol.asyncDispose]();
   });
 
-  async function read(n: number): Promise<KeyFact> {
-    const entry = await store.get(KEYSPACE.kmsKey(ACCOUNT, REGION, idOf(n)));
-    const fact = entry && decodeFact(entry);
-    return fact?.kind === 'key' ? fact : expect.unreachable();
+  async function read(n: number): Promise<StoredKey> {
+    const entry = await store.get(KEYSPACE.kmsKey(ACCOUNT, REGION, numberedKeyId(n)));
+    const stored = entry && decodeRecord(entry);
+    return stored?.kind === 'key' ? stored : expect.unreachable();
   }
 
   const listed = (): [KmsKeyId, number][] => {
@@ -104,9 +104,9 @@ describe('the index', () => {
     await store.commit(createKeyPart(plain(3, { state: 'PendingDeletion', deletionDate: 999 })));
     await store.commit(createKeyPart(plain(4, { rotation })));
     await shows([
-      [idOf(4), 500_500],
-      [idOf(3), 999_000],
-      [idOf(1), 2_000_000_000_000],
+      [numberedKeyId(4), 500_500],
+      [numberedKeyId(3), 999_000],
+      [numberedKeyId(1), 2_000_000_000_000],
     ]);
     expect(changes).toBe(3);
   });
@@ -119,9 +119,9 @@ describe('the index', () => {
     await expect.poll(() => due.next()).toMatchObject({ ...place, hsmKey: key.hsmKey });
     const first = due.next() ?? expect.unreachable();
     expect(first.atMs).toBe(400_000);
-    expect(due.next(first)).toMatchObject({ id: idOf(1) });
+    expect(due.next(first)).toMatchObject({ id: numberedKeyId(1) });
     await store.commit(removeDuePart(first));
-    await shows([[idOf(1), 500_500]]);
+    await shows([[numberedKeyId(1), 500_500]]);
   });
 
   test(
@@ -129,21 +129,21 @@ describe('the index', () => {
     async () => {
       await store.commit(createKeyPart(plain(1)));
       await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
-      await shows([[idOf(1), 500_500]]);
+      await shows([[numberedKeyId(1), 500_500]]);
       const pending = { rotation, state: 'PendingDeletion', deletionDate: 700 } as const;
       await store.commit(changeKeyPart(await read(1), plain(1, pending)));
-      await shows([[idOf(1), 700_000]]);
+      await shows([[numberedKeyId(1), 700_000]]);
       await store.commit(changeKeyPart(await read(1), plain(1, { rotation, state: 'Disabled' })));
       await shows([]);
       await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
-      await shows([[idOf(1), 500_500]]);
+      await shows([[numberedKeyId(1), 500_500]]);
       const stale = await read(1);
       await store.commit(changeKeyPart(stale, plain(1, { rotation, description: 'new' })));
       await expect(store.commit(deleteKeyPart(stale))).rejects.toMatchObject({
         code: 'StoreConflict',
       });
       const last = await read(1);
-      expect(duePath(last)).toBe(KEYSPACE.kmsDueKey(500_500, ACCOUNT, REGION, idOf(1)));
+      expect(duePath(last)).toBe(KEYSPACE.kmsDueKey(500_500, ACCOUNT, REGION, numberedKeyId(1)));
       await store.commit(deleteKeyPart(last));
       await shows([]);
       expect((await store.range('')).entries).toEqual([]);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ALICE, allow, KmsFixture, policyOf, ROOT } from '../../support/kms-fixture.js';
+import { ALICE, allow, KmsFixture, makePolicy, ROOT } from '../../support/kms-fixture.js';
 
 const OWN = allow(ROOT.principal.arn);
 const ALICES = allow(ALICE.principal.arn, ['kms:Encrypt', 'kms:DescribeKey']);
@@ -7,20 +7,20 @@ const Plaintext = Buffer.from('x');
 
 test('with a delay, the previous policy stays in effect', async () => {
   await using at = await KmsFixture.open(undefined, undefined, { consistencyDelayMs: 60_000 });
-  const { KeyId } = await at.createKey({ Policy: policyOf(OWN, ALICES) });
+  const { KeyId } = await at.createKey({ Policy: makePolicy(OWN, ALICES) });
   // a new key's policy takes effect immediately
   await at.call('DescribeKey', { KeyId }, ALICE);
   at.time.ahead += 60_000;
-  await at.call('PutKeyPolicy', { KeyId, Policy: policyOf(OWN) });
+  await at.call('PutKeyPolicy', { KeyId, Policy: makePolicy(OWN) });
   await at.call('DescribeKey', { KeyId }, ALICE);
-  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(policyOf(OWN));
+  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(makePolicy(OWN));
   // other changes to the key take effect immediately, and do not undo the pending policy
   await at.call('UpdateKeyDescription', { KeyId, Description: 'new' });
   const { KeyMetadata } = await at.call('DescribeKey', { KeyId }, ALICE);
   expect(KeyMetadata.Description).toBe('new');
   at.time.ahead += 60_001;
   expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(/^AccessDenied/);
-  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(policyOf(OWN));
+  expect((await at.call('GetKeyPolicy', { KeyId })).Policy).toBe(makePolicy(OWN));
 });
 
 test('with a delay, an alias keeps its previous target, or none', async () => {
@@ -49,7 +49,7 @@ test('with a delay, an alias keeps its previous target, or none', async () => {
 
 test('initial values are in effect', async () => {
   await using at = await KmsFixture.open(undefined, undefined, { consistencyDelayMs: 60_000 });
-  const { KeyId } = await at.createKey({ Policy: policyOf(OWN, ALICES) });
+  const { KeyId } = await at.createKey({ Policy: makePolicy(OWN, ALICES) });
   await at.call('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId });
   await using another = await at.another();
   await at.call('DescribeKey', { KeyId: 'alias/a' }, ALICE, another);

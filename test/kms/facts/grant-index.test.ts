@@ -1,26 +1,26 @@
 import { describe, expect, test } from 'vitest';
 import { newGrantId, newKmsKeyId } from '../../../src/core/ids.js';
 import { comparableRequest } from '../../../src/kms/facts/grant-constraints.js';
-import { GrantFacts, GrantIndex } from '../../../src/kms/facts/grant-index.js';
+import { GrantReader, GrantIndex } from '../../../src/kms/facts/grant-index.js';
 import {
   decodeGrant,
   encodeGrant,
-  type GrantFact,
+  type StoredGrant,
   type GrantRecord,
 } from '../../../src/kms/facts/grant-records.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import type { Entry } from '../../../src/store/store.js';
 
-const place = { account: '111122223333', region: 'eu-central-1', id: newKmsKeyId() };
+const location = { account: '111122223333', region: 'eu-central-1', id: newKmsKeyId() };
 const alice = 'arn:aws:iam::111122223333:user/alice';
 
 /** Holds grants as the watch cache does, and counts the reads. */
-class Shelf {
+class FakeGrantCache {
   readonly index = new GrantIndex();
   readonly entries = new Map<string, Entry>();
   reads = 0;
   failure: Error | undefined;
-  readonly facts = new GrantFacts(
+  readonly reader = new GrantReader(
     this.index,
     (path) => {
       this.reads += 1;
@@ -34,7 +34,7 @@ class Shelf {
   put(members: Partial<GrantRecord>): GrantRecord {
     const grant: GrantRecord = {
       id: newGrantId(),
-      key: place.id,
+      key: location.id,
       grantee: alice,
       operations: ['Decrypt'],
       constraints: {},
@@ -42,7 +42,7 @@ class Shelf {
       createdAt: 1,
       ...members,
     };
-    const key = KEYSPACE.kmsGrant(place.account, place.region, grant.key, grant.id);
+    const key = KEYSPACE.kmsGrant(location.account, location.region, grant.key, grant.id);
     const entry = { key, value: encodeGrant(grant), createRevision: 1, modRevision: 1 };
     this.index.put(entry);
     this.entries.set(key, entry);
@@ -50,32 +50,32 @@ class Shelf {
   }
 
   remove({ key, id }: GrantRecord): void {
-    const path = KEYSPACE.kmsGrant(place.account, place.region, key, id);
+    const path = KEYSPACE.kmsGrant(location.account, location.region, key, id);
     this.entries.delete(path);
     this.index.remove(path);
   }
 
-  use(context: Record<string, string> = {}, operation = 'Decrypt', grantee = alice): GrantFact[] {
+  use(context: Record<string, string> = {}, operation = 'Decrypt', grantee = alice): StoredGrant[] {
     const encryptionContext = new Map(Object.entries(context));
     const request = comparableRequest({ operation, encryptionContext, sourceArn: undefined });
-    return [...this.facts.forUse(place, grantee, request)];
+    return [...this.reader.forUse(location, grantee, request)];
   }
 }
 
 describe('a decision among many grants reads only a few', () => {
   test('with other grantees, operations and keys', () => {
-    const shelf = new Shelf();
+    const cache = new FakeGrantCache();
     for (let n = 0; n < 100; n += 1) {
-      shelf.put({ grantee: `arn:aws:iam::111122223333:user/u${n}` });
-      shelf.put({ operations: ['Encrypt'] });
-      shelf.put({ key: newKmsKeyId() });
+      cache.put({ grantee: `arn:aws:iam::111122223333:user/u${n}` });
+      cache.put({ operations: ['Encrypt'] });
+      cache.put({ key: newKmsKeyId() });
     }
-    const wanted = shelf.put({});
-    shelf.use();
-    shelf.reads = 0;
-    expect(shelf.use().map(({ id }) => id)).toEqual([wanted.id]);
-    expect(shelf.use({}, 'Decrypt', alice.replace('alice', 'u7'))).toHaveLength(1);
-    expect(shelf.reads).toBe(2);
+    const wanted = cache.put({});
+    cache.use();
+    cache.reads = 0;
+    expect(cache.use().map(({ id }) => id)).toEqual([wanted.id]);
+    expect(cache.use({}, 'Decrypt', alice.replace('alice', 'u7'))).toHaveLength(1);
+    expect(cache.reads).toBe(2);
   });
 
   test.each<[string, (n: number) => GrantRecord['constraints']]>([
@@ -90,67 +90,67 @@ describe('a decision among many grants reads only a few', () => {
         ],
       }),
     ],
-  ])('with one grantee and other contexts: %s', (_, constraintsOf) => {
-    const shelf = new Shelf();
-    for (let n = 0; n < 1_000; n += 1) shelf.put({ constraints: constraintsOf(n) });
+  ])('with one grantee and other contexts: %s', (_, buildConstraints) => {
+    const cache = new FakeGrantCache();
+    for (let n = 0; n < 1_000; n += 1) cache.put({ constraints: buildConstraints(n) });
     const context = { tenant: 't7', ...(_ !== 'equals' && { app: 'a', zone: 'z' }) };
-    shelf.use(context);
-    shelf.reads = 0;
-    const found = shelf.use(context);
-    expect(found.map(({ constraints }) => constraints)).toContainEqual(constraintsOf(7));
-    expect(shelf.reads).toBeLessThan(10);
+    cache.use(context);
+    cache.reads = 0;
+    const found = cache.use(context);
+    expect(found.map(({ constraints }) => constraints)).toContainEqual(buildConstraints(7));
+    expect(cache.reads).toBeLessThan(10);
   });
 });
 
 test('later additions, changes and deletions are indexed like initial grants', () => {
-  const shelf = new Shelf();
-  const first = shelf.put({ name: 'a', retiring: 'arn:aws:iam::111122223333:role/x/Admin' });
+  const cache = new FakeGrantCache();
+  const first = cache.put({ name: 'a', retiring: 'arn:aws:iam::111122223333:role/x/Admin' });
   const admin = 'arn:aws:iam::111122223333:role/Admin';
-  expect(shelf.use()).toHaveLength(1);
-  expect(shelf.facts.pathsOfRetiring(admin)).toHaveLength(1);
-  const second = shelf.put({ retiring: admin });
-  expect(shelf.use()).toHaveLength(2);
-  expect(shelf.facts.pathsOfRetiring(admin)).toHaveLength(2);
-  expect(shelf.facts.pathsOfGrantee(place, alice)).toHaveLength(2);
-  shelf.put({ ...second, endedAt: 5 });
-  expect([...shelf.facts.ended(place)].map(({ id }) => id)).toEqual([second.id]);
-  expect(shelf.facts.count(place)).toBe(1);
-  shelf.remove(second);
-  expect([...shelf.facts.ended(place)]).toEqual([]);
-  expect(shelf.use().map(({ id }) => id)).toEqual([first.id]);
-  shelf.remove(first);
-  expect(shelf.facts.hasGrants(place)).toBe(false);
-  expect(shelf.facts.pathsOfRetiring(admin)).toEqual([]);
+  expect(cache.use()).toHaveLength(1);
+  expect(cache.reader.pathsOfRetiring(admin)).toHaveLength(1);
+  const second = cache.put({ retiring: admin });
+  expect(cache.use()).toHaveLength(2);
+  expect(cache.reader.pathsOfRetiring(admin)).toHaveLength(2);
+  expect(cache.reader.pathsOfGrantee(location, alice)).toHaveLength(2);
+  cache.put({ ...second, endedAt: 5 });
+  expect([...cache.reader.ended(location)].map(({ id }) => id)).toEqual([second.id]);
+  expect(cache.reader.count(location)).toBe(1);
+  cache.remove(second);
+  expect([...cache.reader.ended(location)]).toEqual([]);
+  expect(cache.use().map(({ id }) => id)).toEqual([first.id]);
+  cache.remove(first);
+  expect(cache.reader.hasGrants(location)).toBe(false);
+  expect(cache.reader.pathsOfRetiring(admin)).toEqual([]);
 });
 
 test('startup reads no grants, and unreadable grants allow nothing', () => {
-  const shelf = new Shelf();
-  shelf.put({});
-  const damaged = shelf.put({});
-  const path = KEYSPACE.kmsGrant(place.account, place.region, place.id, damaged.id);
-  shelf.entries.set(path, { key: path, value: Buffer.of(1), createRevision: 1, modRevision: 1 });
-  expect(shelf.facts.hasGrants(place)).toBe(true);
-  expect(shelf.reads).toBe(0);
-  expect(shelf.use()).toHaveLength(1);
+  const cache = new FakeGrantCache();
+  cache.put({});
+  const damaged = cache.put({});
+  const path = KEYSPACE.kmsGrant(location.account, location.region, location.id, damaged.id);
+  cache.entries.set(path, { key: path, value: Buffer.of(1), createRevision: 1, modRevision: 1 });
+  expect(cache.reader.hasGrants(location)).toBe(true);
+  expect(cache.reads).toBe(0);
+  expect(cache.use()).toHaveLength(1);
 });
 
 test('a failed read leaves the index complete', () => {
-  const shelf = new Shelf();
-  shelf.put({ retiring: alice });
-  shelf.put({ retiring: alice });
-  shelf.failure = new Error('the copy cannot be read now');
-  expect(() => shelf.use()).toThrow(shelf.failure);
-  expect(() => shelf.facts.pathsOfRetiring(alice)).toThrow(shelf.failure);
-  shelf.failure = undefined;
-  expect(shelf.use()).toHaveLength(2);
-  expect(shelf.facts.pathsOfRetiring(alice)).toHaveLength(2);
+  const cache = new FakeGrantCache();
+  cache.put({ retiring: alice });
+  cache.put({ retiring: alice });
+  cache.failure = new Error('the copy cannot be read now');
+  expect(() => cache.use()).toThrow(cache.failure);
+  expect(() => cache.reader.pathsOfRetiring(alice)).toThrow(cache.failure);
+  cache.failure = undefined;
+  expect(cache.use()).toHaveLength(2);
+  expect(cache.reader.pathsOfRetiring(alice)).toHaveLength(2);
 });
 
 test('deleted grants that are still indexed are ignored', () => {
-  const shelf = new Shelf();
-  shelf.use();
-  const grant = shelf.put({});
-  shelf.entries.clear();
-  expect(shelf.use()).toEqual([]);
-  shelf.remove(grant);
+  const cache = new FakeGrantCache();
+  cache.use();
+  const grant = cache.put({});
+  cache.entries.clear();
+  expect(cache.use()).toEqual([]);
+  cache.remove(grant);
 });

@@ -3,7 +3,7 @@ import { newGrantId, newKmsKeyId } from '../../../src/core/ids.js';
 import {
   addGrant,
   decodeGrant,
-  digestOf,
+  digestGrantTerms,
   encodeGrant,
   endGrant,
   removeGrant,
@@ -41,8 +41,8 @@ const entry = (value: Uint8Array, key = path): Entry => ({
 
 describe('a grant', () => {
   test('round-trips through encoding, and derived fields are not stored', () => {
-    const fact = decodeGrant(entry(encodeGrant(grant)));
-    expect(fact).toEqual({
+    const stored = decodeGrant(entry(encodeGrant(grant)));
+    expect(stored).toEqual({
       ...grant,
       ...at,
       kind: 'grant',
@@ -50,7 +50,7 @@ describe('a grant', () => {
       modRevision: 7,
       keyArn: `arn:aws:kms:eu-central-1:111122223333:key/${grant.key}`,
     });
-    expect(encodeGrant(fact)).toEqual(encodeGrant(grant));
+    expect(encodeGrant(stored)).toEqual(encodeGrant(grant));
   });
 
   test.each<[string, Uint8Array]>([
@@ -71,8 +71,13 @@ describe('a grant', () => {
 describe('commit parts', () => {
   const { name: _, ...unnamed } = grant;
   const value = encodeGrant(grant);
-  const fact = decodeGrant(entry(value));
-  const guard = KEYSPACE.kmsGrantName(at.account, at.region, grant.key, digestOf(grant) ?? '');
+  const stored = decodeGrant(entry(value));
+  const guard = KEYSPACE.kmsGrantName(
+    at.account,
+    at.region,
+    grant.key,
+    digestGrantTerms(grant) ?? '',
+  );
 
   test('a named grant is created together with its name', () => {
     const part = addGrant(at, grant);
@@ -86,14 +91,14 @@ describe('commit parts', () => {
 
   test('a named grant is deleted together with its name', () => {
     const compares = [{ key: path, modRevision: 7 }];
-    expect(removeGrant(fact)).toEqual({
+    expect(removeGrant(stored)).toEqual({
       compares,
       writes: [
         { op: 'delete', key: path },
         { op: 'delete', key: guard },
       ],
     });
-    expect(endGrant(fact, 5)).toEqual({
+    expect(endGrant(stored, 5)).toEqual({
       compares,
       writes: [
         { op: 'put', key: path, value: encodeGrant({ ...grant, endedAt: 5 }) },
@@ -111,11 +116,11 @@ describe('commit parts', () => {
 test('the digest covers the name and all terms, in any order of pairs', () => {
   const { subset = [] } = grant.constraints;
   const same = { ...grant, constraints: { ...grant.constraints, subset: subset.toReversed() } };
-  expect(digestOf(same)).toBe(digestOf(grant));
+  expect(digestGrantTerms(same)).toBe(digestGrantTerms(grant));
   const otherIssuer: GrantRecord = { ...grant, issuer: 'arn:aws:iam::444455556666:root' };
-  expect(digestOf(otherIssuer)).toBe(digestOf(grant));
+  expect(digestGrantTerms(otherIssuer)).toBe(digestGrantTerms(grant));
   const { name: _, ...unnamed } = grant;
-  expect(digestOf(unnamed)).toBeUndefined();
+  expect(digestGrantTerms(unnamed)).toBeUndefined();
   const { retiring, ...others } = grant;
   for (const other of [
     { ...grant, name: 'backup/2' },
@@ -126,6 +131,6 @@ test('the digest covers the name and all terms, in any order of pairs', () => {
     others,
     { ...others, retiringService: retiring },
   ]) {
-    expect(digestOf(other)).not.toBe(digestOf(grant));
+    expect(digestGrantTerms(other)).not.toBe(digestGrantTerms(grant));
   }
 });

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import {
-  contextOfTerms,
+  getConstraintContext,
   readGrantPrincipal,
   readTerms,
   requireGrantable,
 } from '../../../src/kms/facts/grant-terms.js';
-import type { KeyFact } from '../../../src/kms/facts/records.js';
+import type { StoredKey } from '../../../src/kms/facts/records.js';
 import type { KmsParams } from '../../../src/protocol/aws/kms.js';
 import {
   GRANT_OPERATIONS,
@@ -113,11 +113,11 @@ describe('the grant terms in a request', () => {
       { ...base, Constraints: { EncryptionContextSubset: pairs(1, 'v'.repeat(385)) } },
       'An encryption context value in a grant constraint can have at most 384 characters.',
     ],
-  ])('are refused for %s', (__, given, sentence) => {
+  ])('are refused for %s', (__, given, message) => {
     expect(() => readTerms(given)).toThrow(
       expect.objectContaining({
         code: 'ValidationException',
-        message: expect.stringContaining(sentence) as string,
+        message: expect.stringContaining(message) as string,
       }),
     );
   });
@@ -171,10 +171,11 @@ const POSSIBLE: [KeySpec, KeyUsage, string][] = [
 
 describe('a key can have grants', () => {
   const arn = 'arn:aws:kms:eu-central-1:111122223333:key/k';
-  const keyOf = (spec: KeySpec, usage: KeyUsage): KeyFact => ({ arn, spec, usage }) as KeyFact;
+  const fakeKey = (spec: KeySpec, usage: KeyUsage): StoredKey =>
+    ({ arn, spec, usage }) as StoredKey;
 
   test.each(POSSIBLE)('%s, %s: for %s', (spec, usage, names) => {
-    const key = keyOf(spec, usage);
+    const key = fakeKey(spec, usage);
     const possible = [...names.split(' '), 'CreateGrant', 'DescribeKey', 'RetireGrant'];
     const isRefused = (operation: GrantOperation): boolean => {
       try {
@@ -200,8 +201,8 @@ describe('a key can have grants', () => {
     () => {
       const terms = { grantee: ALICE, operations: ['DescribeKey'] as const };
       const [hmac, symmetric] = [
-        keyOf('HMAC_256', 'GENERATE_VERIFY_MAC'),
-        keyOf('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
+        fakeKey('HMAC_256', 'GENERATE_VERIFY_MAC'),
+        fakeKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
       ];
       for (const constraints of [{ equals: [pair] }, { subset: [pair] }]) {
         expect(() => requireGrantable(hmac, { ...terms, constraints })).toThrow(
@@ -217,7 +218,9 @@ describe('a key can have grants', () => {
 test('the encryption context of a grant is that of its constraint', () => {
   const terms = { grantee: ALICE, operations: ['Decrypt'] as const };
   const equals = [pair];
-  expect(contextOfTerms({ ...terms, constraints: { equals } })).toEqual(new Map(equals));
-  expect(contextOfTerms({ ...terms, constraints: { subset: equals } })).toEqual(new Map(equals));
-  expect(contextOfTerms({ ...terms, constraints: {} })).toBeUndefined();
+  expect(getConstraintContext({ ...terms, constraints: { equals } })).toEqual(new Map(equals));
+  expect(getConstraintContext({ ...terms, constraints: { subset: equals } })).toEqual(
+    new Map(equals),
+  );
+  expect(getConstraintContext({ ...terms, constraints: {} })).toBeUndefined();
 });

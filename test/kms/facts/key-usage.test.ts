@@ -8,7 +8,7 @@ import {
   allow,
   KmsFixture,
   OTHER_ROOT,
-  policyOf,
+  makePolicy,
   REGION,
   ROOT,
 } from '../../support/kms-fixture.js';
@@ -23,7 +23,7 @@ async function written(at: KmsFixture): Promise<string[]> {
   return entries.map(({ key }) => key.slice(key.lastIndexOf('/') + 1));
 }
 
-const patiently = { timeout: 30_000 };
+const polling = { timeout: 30_000 };
 afterEach(() => vi.useRealTimers());
 
 describe('GetKeyLastUsage', () => {
@@ -41,7 +41,7 @@ describe('GetKeyLastUsage', () => {
       ['ReEncrypt', { CiphertextBlob, DestinationKeyId: other.KeyId }],
     ];
     for (const [action, params] of operations) {
-      at.time.civil += 1_000;
+      at.time.simulated += 1_000;
       await at.call(action as 'Encrypt', params);
       uses.push(await lastUse());
     }
@@ -91,18 +91,18 @@ describe('GetKeyLastUsage', () => {
     // simulate a store in which usage was not tracked from the beginning
     const write = { op: 'delete', key: KEYSPACE.kmsUsageSince } as const;
     await at.store.commit({ compares: [], writes: [write] });
-    at.time.civil += 5_000;
+    at.time.simulated += 5_000;
     await using later = await at.another();
     const answer = { ...unused, TrackingStartDate: 1_800_000_005.123 };
     expect(await at.call('GetKeyLastUsage', { KeyId }, ROOT, later)).toEqual(answer);
-    at.time.civil += 5_000;
+    at.time.simulated += 5_000;
     await using again = await at.another();
     expect(await at.call('GetKeyLastUsage', { KeyId }, ROOT, again)).toEqual(answer);
   });
 
   test("needs the key policy's permission in every state, and accepts no alias", async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(
+    const Policy = makePolicy(
       allow(ROOT.principal.arn),
       allow(ALICE.principal.arn, 'kms:GetKeyLastUsage'),
     );
@@ -115,7 +115,7 @@ describe('GetKeyLastUsage', () => {
       const answer = await at.call('GetKeyLastUsage', { KeyId }, ALICE);
       expect(answer.KeyLastUsage).toEqual(KeyLastUsage);
     }
-    const bare = await at.createKey({ Policy: policyOf(allow(ROOT.principal.arn)) });
+    const bare = await at.createKey({ Policy: makePolicy(allow(ROOT.principal.arn)) });
     const refused = (id: string, caller = ROOT) =>
       at.refused('GetKeyLastUsage', { KeyId: id }, caller);
     expect(await refused(bare.KeyId, ALICE)).toMatch(
@@ -146,9 +146,9 @@ describe('the last uses of keys', () => {
     const use = ({ KeyId }: { KeyId: string }) =>
       at.call('GenerateDataKeyWithoutPlaintext', { KeyId, NumberOfBytes: 1 });
     const revisions = async (): Promise<number[]> => {
-      const entryOf = ({ KeyId }: { KeyId: string }) =>
+      const getEntry = ({ KeyId }: { KeyId: string }) =>
         at.store.get(KEYSPACE.kmsUsage(ACCOUNT, REGION, KeyId as KmsKeyId));
-      const entries = await Promise.all([first, second].map(entryOf));
+      const entries = await Promise.all([first, second].map(getEntry));
       return entries.map((entry) => entry?.modRevision ?? 0);
     };
     await use(first);
@@ -156,7 +156,7 @@ describe('the last uses of keys', () => {
     vi.advanceTimersByTime(LIMITS.kms_usage_write_ms - 1);
     expect(await revisions()).toEqual([0, 0]);
     vi.advanceTimersByTime(1);
-    await vi.waitFor(async () => expect(await revisions()).not.toContain(0), patiently);
+    await vi.waitFor(async () => expect(await revisions()).not.toContain(0), polling);
     const [before, unused] = await revisions();
     // even if the key was changed in the meantime
     await at.call('UpdateKeyDescription', { KeyId: first.KeyId, Description: 'changed' });
@@ -164,10 +164,10 @@ describe('the last uses of keys', () => {
     vi.advanceTimersByTime(LIMITS.kms_usage_write_ms);
     await vi.waitFor(
       async () => expect((await revisions())[0]).toBeGreaterThan(before ?? 0),
-      patiently,
+      polling,
     );
     expect((await revisions())[1]).toBe(unused);
-    await vi.waitFor(() => expect(vi.getTimerCount()).toBe(0), patiently);
+    await vi.waitFor(() => expect(vi.getTimerCount()).toBe(0), polling);
   });
 
   test('are deleted with the key, even if not stored yet', async () => {
@@ -188,7 +188,7 @@ describe('the last uses of keys', () => {
     for (const { KeyId } of [first, second]) {
       await call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
     }
-    at.time.civil += 7 * DAY_MS;
+    at.time.simulated += 7 * DAY_MS;
     await another.jobs.run();
     await another[Symbol.asyncDispose]();
     expect(await written(at)).toEqual([third.KeyId]);
@@ -219,7 +219,7 @@ test('a policy prevents recently used keys from being disabled and deleted', asy
   const Condition = { NumericLessThanEquals: { 'kms:TrailingDaysWithoutKeyUsage': '30' } };
   const Action = ['kms:DisableKey', 'kms:ScheduleKeyDeletion'];
   const deny = { ...allow('*', Action), Effect: 'Deny', Condition };
-  const Policy = policyOf(allow(ROOT.principal.arn), deny);
+  const Policy = makePolicy(allow(ROOT.principal.arn), deny);
   const [used, unused] = [await at.createKey({ Policy }), await at.createKey({ Policy })];
   const refusals = async (): Promise<number> => {
     const ends = [used, unused].flatMap(({ KeyId }) =>
@@ -232,10 +232,10 @@ test('a policy prevents recently used keys from being disabled and deleted', asy
     );
     return (await Promise.all(ends)).reduce((sum, one) => sum + one, 0);
   };
-  at.time.civil += 20 * DAY_MS;
+  at.time.simulated += 20 * DAY_MS;
   await at.call('Encrypt', { KeyId: used.KeyId, Plaintext: Plaintext() });
   expect(await refusals()).toBe(4);
-  at.time.civil += 11 * DAY_MS;
+  at.time.simulated += 11 * DAY_MS;
   // one key has been unused for thirty-one days, the other for eleven
   expect(await refusals()).toBe(2);
   const { KeyMetadata } = await at.call('DescribeKey', { KeyId: used.KeyId });

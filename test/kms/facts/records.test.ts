@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { newHsmKeyId, newKmsKeyId, newMaterialId } from '../../../src/core/ids.js';
 import { defaultPolicy } from '../../../src/kms/actions/policies.js';
 import {
-  decodeFact,
+  decodeRecord,
   encodeAlias,
   encodeKey,
   encodeMaterial,
@@ -41,23 +41,23 @@ const entry = (key: string, value: Uint8Array): Entry => ({
 
 describe('a record round-trips through encoding', () => {
   test('a key, whose derived fields are not stored', () => {
-    const fact = decodeFact(entry(path, encodeKey(key)));
-    expect(fact).toMatchObject({ ...key, kind: 'key', path, modRevision: 7 });
-    if (fact.kind !== 'key') return;
-    expect(fact.arn).toBe(`arn:aws:kms:${REGION}:${ACCOUNT}:key/${key.id}`);
-    expect(encodeKey(fact)).toEqual(encodeKey(key));
+    const stored = decodeRecord(entry(path, encodeKey(key)));
+    expect(stored).toMatchObject({ ...key, kind: 'key', path, modRevision: 7 });
+    if (stored.kind !== 'key') return;
+    expect(stored.arn).toBe(`arn:aws:kms:${REGION}:${ACCOUNT}:key/${key.id}`);
+    expect(encodeKey(stored)).toEqual(encodeKey(key));
   });
 
   test('a key with imported material, which is pending import once that expires', () => {
     const imported = { isComplete: true, validTo: 10, nextExpiry: 9 };
-    const fact = decodeFact(entry(path, encodeKey({ ...key, origin: 'EXTERNAL', imported })));
-    if (fact.kind !== 'key') throw new Error('no key');
-    expect(encodeKey(fact)[3]).toBe(2);
-    expect(keyAt(fact, 9_999)).toBe(fact);
-    const expired = keyAt(fact, 10_000);
+    const stored = decodeRecord(entry(path, encodeKey({ ...key, origin: 'EXTERNAL', imported })));
+    if (stored.kind !== 'key') throw new Error('no key');
+    expect(encodeKey(stored)[3]).toBe(2);
+    expect(keyAt(stored, 9_999)).toBe(stored);
+    const expired = keyAt(stored, 10_000);
     expect(expired).toMatchObject({ ...key, origin: 'EXTERNAL', state: 'PendingImport' });
     expect(expired?.imported).toEqual({ isComplete: false, nextExpiry: 9 });
-    const deleted = { ...fact, state: 'PendingDeletion', goneAtMs: 20_000 } as const;
+    const deleted = { ...stored, state: 'PendingDeletion', goneAtMs: 20_000 } as const;
     expect(keyAt(deleted, 10_000)?.state).toBe('PendingDeletion');
     expect(keyAt(deleted, 20_000)).toBeUndefined();
   });
@@ -65,7 +65,7 @@ describe('a record round-trips through encoding', () => {
   test('a key that awaits its first import', () => {
     const { currentMaterial: _, ...empty } = key;
     const waiting = { ...empty, origin: 'EXTERNAL', state: 'PendingImport' } as const;
-    expect(decodeFact(entry(path, encodeKey(waiting)))).toMatchObject(waiting);
+    expect(decodeRecord(entry(path, encodeKey(waiting)))).toMatchObject(waiting);
   });
 
   test('an imported material that has expired', () => {
@@ -77,7 +77,7 @@ describe('a record round-trips through encoding', () => {
       imported: { description: 'safe 7', validTo: 9.5 },
     };
     const at = KEYSPACE.kmsMaterial(ACCOUNT, REGION, key.id, material.id);
-    expect(decodeFact(entry(at, encodeMaterial(material)))).toMatchObject(material);
+    expect(decodeRecord(entry(at, encodeMaterial(material)))).toMatchObject(material);
   });
 
   test('a material', () => {
@@ -90,13 +90,13 @@ describe('a record round-trips through encoding', () => {
       rotation: { date: 2.5, type: 'ON_DEMAND' as const },
     };
     const at = KEYSPACE.kmsMaterial(ACCOUNT, REGION, key.id, material.id);
-    expect(decodeFact(entry(at, encodeMaterial(material)))).toMatchObject(material);
+    expect(decodeRecord(entry(at, encodeMaterial(material)))).toMatchObject(material);
   });
 
   test('an alias', () => {
     const alias = { name: 'alias/a/b', target: key.id, createdAt: 1, updatedAt: 2 };
     const at = KEYSPACE.kmsAlias(ACCOUNT, REGION, alias.name);
-    expect(decodeFact(entry(at, encodeAlias(alias)))).toMatchObject({
+    expect(decodeRecord(entry(at, encodeAlias(alias)))).toMatchObject({
       ...alias,
       kind: 'alias',
       arn: `arn:aws:kms:${REGION}:${ACCOUNT}:alias/a/b`,
@@ -112,11 +112,11 @@ describe('a record is corrupt', () => {
     ['with a member missing', entry(path, encodeValue(1, { ...key, policy: undefined }))],
     ['with a member more', entry(path, encodeValue(1, { ...key, more: 1 }))],
   ])('%s', (_, bad) => {
-    expect(() => decodeFact(bad)).toThrow(expect.objectContaining({ code: 'StoreCorrupt' }));
+    expect(() => decodeRecord(bad)).toThrow(expect.objectContaining({ code: 'StoreCorrupt' }));
   });
 
   test('at a path that does not match it', () => {
     const elsewhere = KEYSPACE.kmsKey(ACCOUNT, 'us-east-1', key.id);
-    expect(() => decodeFact(entry(elsewhere, encodeKey(key)))).toThrow(/matches its record/);
+    expect(() => decodeRecord(entry(elsewhere, encodeKey(key)))).toThrow(/matches its record/);
   });
 });

@@ -3,12 +3,12 @@ import { AssertionError } from '../../../src/core/assert.js';
 import { ERRORS, KeyspanError, type ErrorCode } from '../../../src/core/errors.js';
 import { toKmsError } from '../../../src/kms/facts/vault-errors.js';
 
-const place = { action: 'Encrypt', resource: 'arn:aws:kms:eu-central-1:111122223333:key/k' };
+const context = { action: 'Encrypt', resource: 'arn:aws:kms:eu-central-1:111122223333:key/k' };
 
 describe('toKmsError', () => {
   test.each<[ErrorCode, string, string]>([
     ['VaultUnavailable', 'KeyUnavailableException', 'No HSM is active. Try again later.'],
-    ['VaultKeyMissing', 'KMSInvalidStateException', `${place.resource} is unavailable.`],
+    ['VaultKeyMissing', 'KMSInvalidStateException', `${context.resource} is unavailable.`],
     ['VaultTimeout', 'DependencyTimeoutException', 'no HSM answered within the deadline'],
     ['KeyspanDeadlineExceeded', 'DependencyTimeoutException', ERRORS.DependencyTimeoutException],
     [
@@ -21,9 +21,9 @@ describe('toKmsError', () => {
       'KMSInternalException',
       'The key could not be stored on enough HSMs. Try again later.',
     ],
-  ])('%s becomes %s', (code, answered, sentence) => {
-    const error = toKmsError(new KeyspanError(code, 'private: 10.0.0.7'), place);
-    expect(error).toMatchObject({ code: answered, message: sentence });
+  ])('%s becomes %s', (code, answered, message) => {
+    const error = toKmsError(new KeyspanError(code, 'private: 10.0.0.7'), context);
+    expect(error).toMatchObject({ code: answered, message });
     expect(error.cause).toMatchObject({ code });
   });
 
@@ -32,22 +32,22 @@ describe('toKmsError', () => {
     () => {
       const cause = new KeyspanError('VaultDataInvalid');
       for (const action of ['Decrypt', 'ReEncrypt']) {
-        const error = toKmsError(cause, { ...place, action });
+        const error = toKmsError(cause, { ...context, action });
         expect(error).toMatchObject({ code: 'InvalidCiphertextException', message: '' });
       }
-      expect(toKmsError(cause, place)).toMatchObject({ code: 'KMSInternalException' });
+      expect(toKmsError(cause, context)).toMatchObject({ code: 'KMSInternalException' });
     },
   );
 
   test('no internal error code or cause is exposed', () => {
     for (const code of Object.keys(ERRORS) as ErrorCode[]) {
-      const error = toKmsError(new KeyspanError(code, 'private'), place);
+      const error = toKmsError(new KeyspanError(code, 'private'), context);
       expect(error).toHaveProperty('code');
       expect((error as KeyspanError).code).not.toMatch(/^(Vault|Hsm|Store|Keyspan)/);
       if (/^(Vault|Hsm|Store|Keyspan)/.test(code)) expect(error.message).not.toMatch(/private/);
       else expect(error.message).toBe('private');
     }
-    expect(toKmsError(new TypeError('private'), place)).toMatchObject({
+    expect(toKmsError(new TypeError('private'), context)).toMatchObject({
       code: 'KMSInternalException',
       message: expect.not.stringMatching(/private/),
     });
@@ -55,6 +55,6 @@ describe('toKmsError', () => {
 
   test('an assertion error is passed through unchanged', () => {
     const error = new AssertionError('x');
-    expect(toKmsError(error, place)).toBe(error);
+    expect(toKmsError(error, context)).toBe(error);
   });
 });

@@ -10,7 +10,7 @@ const DAY_MS = 86_400_000;
 const Plaintext = (): Buffer => Buffer.from('secret');
 
 /** Lists the store paths of all records of KMS and its vaults. */
-async function standing(at: KmsFixture): Promise<string[]> {
+async function storedPaths(at: KmsFixture): Promise<string[]> {
   const prefixes = [KEYSPACE.kms, KEYSPACE.kmsDue, 'ledger/'];
   const ranges = await Promise.all(prefixes.map((prefix) => at.store.range(prefix)));
   return ranges.flatMap(({ entries }) => entries.map(({ key }) => key));
@@ -20,7 +20,7 @@ async function standing(at: KmsFixture): Promise<string[]> {
  * Creates a key with the given numbers of materials, aliases and grants, and makes it due for
  * deletion.
  */
-async function doomed(
+async function createDueKey(
   at: KmsFixture,
   count: { materials: number; aliases: number; grants?: number },
 ) {
@@ -34,12 +34,12 @@ async function doomed(
     await at.call('CreateGrant', { KeyId, ...grant, ...(n % 2 === 0 && { Name: `grant-${n}` }) });
   }
   await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-  at.time.civil += 7 * DAY_MS;
+  at.time.simulated += 7 * DAY_MS;
   return { KeyId, Arn };
 }
 
 /** Lets a test inspect each commit before it is applied, and reject it. */
-class Between {
+class CommitInterceptor {
   before: (part: CommitPart) => Promise<void> | void = () => undefined;
   commits = 0;
 
@@ -64,10 +64,10 @@ describe('the deletion of a key', () => {
     await using at = await KmsFixture.open();
     const other = await at.createKey();
     await at.call('CreateAlias', { AliasName: 'alias/other', TargetKeyId: other.KeyId });
-    const before = await standing(at);
-    const { KeyId, Arn } = await doomed(at, { materials: 3, aliases: 2, grants: 3 });
+    const before = await storedPaths(at);
+    const { KeyId, Arn } = await createDueKey(at, { materials: 3, aliases: 2, grants: 3 });
     await at.kms.jobs.run();
-    expect(await standing(at)).toEqual(before);
+    expect(await storedPaths(at)).toEqual(before);
     expect(await at.refused('DescribeKey', { KeyId })).toBe(
       `NotFoundException: Key '${Arn}' does not exist`,
     );
@@ -101,53 +101,53 @@ describe('the deletion of a key', () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    const before = await standing(at);
-    at.time.civil += 7 * DAY_MS - 1;
+    const before = await storedPaths(at);
+    at.time.simulated += 7 * DAY_MS - 1;
     expect(await at.kms.jobs.run()).toBe(1);
-    expect(await standing(at)).toEqual(before);
-    at.time.civil += 1;
+    expect(await storedPaths(at)).toEqual(before);
+    at.time.simulated += 1;
     expect(await at.kms.jobs.run()).toBe(LIMITS.kms_jobs_poll_ms);
-    expect(await standing(at)).toEqual([]);
+    expect(await storedPaths(at)).toEqual([]);
   });
 
   test('uses as many commits as a large key needs, each within the limit', async () => {
-    const between = new Between();
-    await using at = await KmsFixture.open(undefined, between.wrap);
-    await doomed(at, { materials: 26, aliases: 50 });
+    const interceptor = new CommitInterceptor();
+    await using at = await KmsFixture.open(undefined, interceptor.wrap);
+    await createDueKey(at, { materials: 26, aliases: 50 });
     const sizes: number[] = [];
-    between.before = ({ writes }) => void sizes.push(writes.length);
+    interceptor.before = ({ writes }) => void sizes.push(writes.length);
     await at.kms.jobs.run();
     // two writes for each material, one for each alias, two for the key
     expect(sizes.length).toBe(2);
     expect(Math.max(...sizes)).toBeLessThanOrEqual(LIMITS.kms_removal_writes_max + 2);
-    expect(await standing(at)).toEqual([]);
+    expect(await storedPaths(at)).toEqual([]);
   });
 
   test('resumes after an interruption, and cannot be undone by moving the clock', async () => {
-    const between = new Between();
-    await using at = await KmsFixture.open(undefined, between.wrap);
-    const { KeyId, Arn } = await doomed(at, { materials: 26, aliases: 50 });
-    const { commits } = between;
-    between.before = () => {
-      if (between.commits > commits) throw new KeyspanError('StoreFailed');
+    const interceptor = new CommitInterceptor();
+    await using at = await KmsFixture.open(undefined, interceptor.wrap);
+    const { KeyId, Arn } = await createDueKey(at, { materials: 26, aliases: 50 });
+    const { commits } = interceptor;
+    interceptor.before = () => {
+      if (interceptor.commits > commits) throw new KeyspanError('StoreFailed');
     };
     expect(await at.kms.jobs.run()).toBe(LIMITS.kms_jobs_retry_first_ms);
-    expect((await standing(at)).length).toBeGreaterThan(0);
-    at.time.civil -= 3 * DAY_MS;
+    expect((await storedPaths(at)).length).toBeGreaterThan(0);
+    at.time.simulated -= 3 * DAY_MS;
     const gone = `NotFoundException: Key '${Arn}' does not exist`;
     expect(await at.refused('CancelKeyDeletion', { KeyId })).toBe(gone);
     expect(await at.refused('DescribeKey', { KeyId })).toBe(gone);
-    at.time.civil += 3 * DAY_MS;
-    between.before = () => undefined;
+    at.time.simulated += 3 * DAY_MS;
+    interceptor.before = () => undefined;
     // another daemon resumes the deletion
     await using another = await at.another();
     await another.jobs.run();
-    expect(await standing(at)).toEqual([]);
+    expect(await storedPaths(at)).toEqual([]);
   });
 
   test('is retried with growing delays while the vault fails', async () => {
     await using at = await KmsFixture.open();
-    await doomed(at, { materials: 1, aliases: 1 });
+    await createDueKey(at, { materials: 1, aliases: 1 });
     const { vault } = at;
     const destroyKey = vault.destroyKey.bind(vault);
     vault.destroyKey = async () => {
@@ -155,15 +155,15 @@ describe('the deletion of a key', () => {
     };
     const rests = [await at.kms.jobs.run(), await at.kms.jobs.run(), await at.kms.jobs.run()];
     expect(rests).toEqual([1_000, 2_000, 4_000]);
-    expect((await standing(at)).length).toBeGreaterThan(0);
+    expect((await storedPaths(at)).length).toBeGreaterThan(0);
     vault.destroyKey = destroyKey;
     await at.kms.jobs.run();
-    expect(await standing(at)).toEqual([]);
+    expect(await storedPaths(at)).toEqual([]);
   });
 
   test('ignores a material that no vault has any more', async () => {
     await using at = await KmsFixture.open();
-    await doomed(at, { materials: 2, aliases: 0 });
+    await createDueKey(at, { materials: 2, aliases: 0 });
     at.vault.destroyKey = async () => {
       throw new KeyspanError('VaultKeyMissing');
     };
@@ -172,22 +172,22 @@ describe('the deletion of a key', () => {
   });
 
   test('keeps an alias that was moved to another key meanwhile', async () => {
-    const between = new Between();
-    await using at = await KmsFixture.open(undefined, between.wrap);
-    const { KeyId } = await doomed(at, { materials: 1, aliases: 1 });
-    const heir = await at.createKey();
+    const interceptor = new CommitInterceptor();
+    await using at = await KmsFixture.open(undefined, interceptor.wrap);
+    const { KeyId } = await createDueKey(at, { materials: 1, aliases: 1 });
+    const newTarget = await at.createKey();
     const AliasName = `alias/${KeyId}-0`;
     let isFirst = true;
-    between.before = async () => {
+    interceptor.before = async () => {
       if (!isFirst) return;
       isFirst = false;
-      await at.call('UpdateAlias', { AliasName, TargetKeyId: heir.KeyId });
+      await at.call('UpdateAlias', { AliasName, TargetKeyId: newTarget.KeyId });
     };
     await at.kms.jobs.run();
     await at.kms.jobs.run();
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId: AliasName });
-    expect(KeyMetadata.KeyId).toBe(heir.KeyId);
-    expect((await standing(at)).filter((path) => path.includes(KeyId))).toEqual([
+    expect(KeyMetadata.KeyId).toBe(newTarget.KeyId);
+    expect((await storedPaths(at)).filter((path) => path.includes(KeyId))).toEqual([
       KEYSPACE.kmsAlias(KeyMetadata.AWSAccountId, 'eu-central-1', AliasName),
     ]);
   });
@@ -200,10 +200,10 @@ describe('the deletion of a key', () => {
     for (const { KeyId } of keys) {
       await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
     }
-    at.time.civil += 7 * DAY_MS;
+    at.time.simulated += 7 * DAY_MS;
     await Promise.all([at.kms.jobs.run(), another.jobs.run()]);
     await at.kms.jobs.run();
-    expect(await standing(at)).toEqual([]);
+    expect(await storedPaths(at)).toEqual([]);
     const told = await at.serviceEvents('DeleteKey');
     const gone = told.map(({ responseElements }) => (responseElements as { keyId: string }).keyId);
     expect(gone.sort()).toEqual(keys.map(({ Arn }) => Arn).sort());
@@ -212,33 +212,33 @@ describe('the deletion of a key', () => {
 
 describe('the jobs', () => {
   /** Waits until the jobs have removed all records of the keys. */
-  const emptied = async (at: KmsFixture): Promise<void> => {
-    await expect.poll(() => standing(at), { timeout: 10_000 }).toEqual([]);
+  const waitUntilEmpty = async (at: KmsFixture): Promise<void> => {
+    await expect.poll(() => storedPaths(at), { timeout: 10_000 }).toEqual([]);
   };
 
   test('delete due keys, including those that become due while the jobs sleep', async () => {
     await using at = await KmsFixture.open();
-    await doomed(at, { materials: 1, aliases: 1 });
+    await createDueKey(at, { materials: 1, aliases: 1 });
     at.kms.jobs.start();
-    await emptied(at);
+    await waitUntilEmpty(at);
     const { KeyId } = await at.createKey();
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
     // the jobs sleep until the deletion date; the operator advances the simulated clock, which
     // wakes them
-    at.time.civil += 7 * DAY_MS;
+    at.time.simulated += 7 * DAY_MS;
     at.kms.jobs.wake();
-    await emptied(at);
+    await waitUntilEmpty(at);
   });
 
   test('report when all due keys were tried, and when they stop', async () => {
     await using at = await KmsFixture.open();
     at.kms.jobs.start();
-    await doomed(at, { materials: 26, aliases: 50 });
+    await createDueKey(at, { materials: 26, aliases: 50 });
     await at.kms.jobs.runDueJobs();
-    expect(await standing(at)).toEqual([]);
+    expect(await storedPaths(at)).toEqual([]);
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId });
-    at.time.civil += 365 * DAY_MS;
+    at.time.simulated += 365 * DAY_MS;
     at.vault.failWith('VaultUnavailable');
     await at.kms.jobs.runDueJobs();
     const ended = at.kms.jobs.runDueJobs();
@@ -253,7 +253,7 @@ describe('the jobs', () => {
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
     await at.call('DisableKey', { KeyId });
-    at.time.civil += 100 * DAY_MS;
+    at.time.simulated += 100 * DAY_MS;
     await at.call('EnableKey', { KeyId });
     await expect
       .poll(async () => (await at.call('ListKeyRotations', { KeyId })).Rotations.length)
@@ -262,15 +262,15 @@ describe('the jobs', () => {
 
   test('do nothing while they are paused', async () => {
     await using at = await KmsFixture.open();
-    await doomed(at, { materials: 1, aliases: 0 });
+    await createDueKey(at, { materials: 1, aliases: 0 });
     let isHeld = true;
     await using held = await at.another({ jobs: { isHeld: () => isHeld } });
-    const before = await standing(at);
+    const before = await storedPaths(at);
     await held.jobs.run();
-    expect(await standing(at)).toEqual(before);
+    expect(await storedPaths(at)).toEqual(before);
     isHeld = false;
     await held.jobs.run();
-    expect(await standing(at)).toEqual([]);
+    expect(await storedPaths(at)).toEqual([]);
   });
 
   test('read none of a thousand keys that are not due', async () => {
@@ -285,7 +285,7 @@ describe('the jobs', () => {
     }
     const { KeyId } = await at.createKey();
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 7 * DAY_MS;
+    at.time.simulated += 7 * DAY_MS;
     expect(await at.kms.jobs.run()).toBe(LIMITS.kms_jobs_poll_ms);
     expect((await at.store.range(KEYSPACE.kms)).entries.length).toBe(1_000);
   });

@@ -6,7 +6,7 @@ import {
   expiresIn,
   importInto,
   ledgerSize,
-  metadataOf,
+  fetchMetadata,
 } from '../../support/imported-key.js';
 import { KmsFixture, text } from '../../support/kms-fixture.js';
 
@@ -20,14 +20,14 @@ describe('imported material expires', () => {
     const material = randomBytes(32);
     const id = await importInto(at, KeyId, material, expiresIn(at, 30));
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
-    at.time.civil += 30 * DAY_MS - 1;
+    at.time.simulated += 30 * DAY_MS - 1;
     await at.call('Decrypt', { CiphertextBlob });
-    at.time.civil += 1;
+    at.time.simulated += 1;
     const pending = `KMSInvalidStateException: ${Arn} is pending import.`;
     const expired = { KeyState: 'PendingImport', Enabled: false, CurrentKeyMaterialId: id };
     const isExpired = async (): Promise<void> => {
       expect(await at.refused('Decrypt', { CiphertextBlob })).toBe(pending);
-      const now = await metadataOf(at, KeyId);
+      const now = await fetchMetadata(at, KeyId);
       expect(now).toMatchObject(expired);
       expect(now).not.toHaveProperty('ExpirationModel');
       expect(now).not.toHaveProperty('ValidTo');
@@ -62,11 +62,11 @@ describe('imported material expires', () => {
     const { KeyId } = await emptyKey(at);
     const material = randomBytes(32);
     await importInto(at, KeyId, material, expiresIn(at, 1));
-    at.time.civil += 3 * DAY_MS;
+    at.time.simulated += 3 * DAY_MS;
     await at.call('UpdateKeyDescription', { KeyId, Description: 'new' });
     await at.kms.jobs.run();
     expect(await ledgerSize(at)).toBe(0);
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
   });
 
   test('unless it is reimported before the job runs', async () => {
@@ -74,10 +74,13 @@ describe('imported material expires', () => {
     const { KeyId } = await emptyKey(at);
     const material = randomBytes(32);
     await importInto(at, KeyId, material, expiresIn(at, 1));
-    at.time.civil += 2 * DAY_MS;
+    at.time.simulated += 2 * DAY_MS;
     await importInto(at, KeyId, material, expiresIn(at, 1));
     await at.kms.jobs.run();
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'Enabled', ...expiresIn(at, 1) });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({
+      KeyState: 'Enabled',
+      ...expiresIn(at, 1),
+    });
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
   });
 
@@ -86,14 +89,14 @@ describe('imported material expires', () => {
     const { KeyId, Arn } = await emptyKey(at);
     await importInto(at, KeyId, randomBytes(32), expiresIn(at, 3));
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 4 * DAY_MS;
+    at.time.simulated += 4 * DAY_MS;
     await at.kms.jobs.run();
     expect(await ledgerSize(at)).toBe(0);
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'PendingDeletion' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'PendingDeletion' });
     await at.call('CancelKeyDeletion', { KeyId });
-    expect(await metadataOf(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
+    expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
     await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-    at.time.civil += 7 * DAY_MS;
+    at.time.simulated += 7 * DAY_MS;
     await at.kms.jobs.run();
     expect(await at.refused('DescribeKey', { KeyId })).toBe(
       `NotFoundException: Key '${Arn}' does not exist`,

@@ -6,25 +6,25 @@ import type { KeySeed } from '../../../src/kms/jobs/seeding.js';
 import {
   ACCOUNT,
   ALICE,
-  callerOf,
+  makeCaller,
   allow,
   KmsFixture,
   newCall,
   OTHER_ACCOUNT,
-  policyOf,
+  makePolicy,
   REGION,
   text,
 } from '../../support/kms-fixture.js';
 
 const ID = '1234abcd-12ab-34cd-56ef-1234567890ab' as KmsKeyId;
 const ARN = `arn:aws:kms:${REGION}:${ACCOUNT}:key/${ID}`;
-const BOB = callerOf(`arn:aws:iam::${ACCOUNT}:user/bob`);
+const BOB = makeCaller(`arn:aws:iam::${ACCOUNT}:user/bob`);
 const OLD = Buffer.alloc(32, 'old');
 const NEW = Buffer.alloc(32, 'new');
 /** returns a new buffer each time, because Encrypt wipes its input */
 const plaintext = (): Buffer => Buffer.from('a letter');
 
-const seedOf = (changes: Partial<KeySeed> = {}): KeySeed => ({
+const makeSeed = (changes: Partial<KeySeed> = {}): KeySeed => ({
   id: ID,
   account: ACCOUNT,
   region: REGION,
@@ -46,10 +46,10 @@ async function refusal(at: KmsFixture, seed: KeySeed): Promise<string> {
 describe('a seeded key', () => {
   test('has its id and everything in the seed from the start', async () => {
     await using at = await KmsFixture.open();
-    const Policy = policyOf(allow(ALICE.principal.arn));
+    const Policy = makePolicy(allow(ALICE.principal.arn));
     const params = { Description: 'letters', Policy, Tags: [{ TagKey: 'team', TagValue: 'post' }] };
     const aliases = ['alias/letters', 'alias/post'];
-    const seed = seedOf({ params, aliases, isEnabled: false });
+    const seed = makeSeed({ params, aliases, isEnabled: false });
     expect(await at.kms.seedKey(seed, newCall())).toBe('made');
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId: ID }, ALICE);
     expect(KeyMetadata).toMatchObject({
@@ -70,7 +70,7 @@ describe('a seeded key', () => {
 
   test('gets material from the vault if the seed has none', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(seedOf({ materials: [] }), newCall());
+    await at.kms.seedKey(makeSeed({ materials: [] }), newCall());
     expect(at.vault.asked).toEqual(['createKey']);
     await at.call('Encrypt', { KeyId: ID, Plaintext: plaintext() });
   });
@@ -79,7 +79,7 @@ describe('a seeded key', () => {
     await using one = await KmsFixture.open();
     await using other = await KmsFixture.open();
     const EncryptionContext = { to: 'carol' };
-    for (const at of [one, other]) await at.kms.seedKey(seedOf(), newCall());
+    for (const at of [one, other]) await at.kms.seedKey(makeSeed(), newCall());
     const given = { KeyId: ID, Plaintext: plaintext(), EncryptionContext };
     const { CiphertextBlob } = await one.call('Encrypt', given);
     const opened = await other.call('Decrypt', { CiphertextBlob, EncryptionContext });
@@ -92,9 +92,9 @@ describe('a seeded key', () => {
   test('has previous materials, which decrypt their ciphertexts', async () => {
     await using before = await KmsFixture.open();
     await using at = await KmsFixture.open();
-    await before.kms.seedKey(seedOf({ materials: [OLD] }), newCall());
+    await before.kms.seedKey(makeSeed({ materials: [OLD] }), newCall());
     const { CiphertextBlob } = await before.call('Encrypt', { KeyId: ID, Plaintext: plaintext() });
-    await at.kms.seedKey(seedOf({ materials: [OLD, NEW] }), newCall());
+    await at.kms.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall());
     expect(text((await at.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('a letter');
     const { Rotations } = await at.call('ListKeyRotations', {
       KeyId: ID,
@@ -114,15 +114,15 @@ describe('a seeded key', () => {
 
   test('rotates like any other, and previous materials count', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(seedOf({ materials: [OLD, NEW] }), newCall());
+    await at.kms.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall());
     await at.call('RotateKeyOnDemand', { KeyId: ID });
     expect((await at.call('ListKeyRotations', { KeyId: ID })).Rotations).toHaveLength(2);
-    expect(await at.kms.seedKey(seedOf({ materials: [OLD, NEW] }), newCall())).toBe('present');
+    expect(await at.kms.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall())).toBe('present');
   });
 
   test('rotates automatically if the seed enables it', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(seedOf({ rotationDays: 180 }), newCall());
+    await at.kms.seedKey(makeSeed({ rotationDays: 180 }), newCall());
     const status = await at.call('GetKeyRotationStatus', { KeyId: ID });
     expect(status).toMatchObject({
       KeyRotationEnabled: true,
@@ -143,7 +143,7 @@ describe('a seeded key', () => {
     const ids = new Set<string>();
     for (let home = 0; home < 2; home += 1) {
       await using at = await KmsFixture.open();
-      await at.kms.seedKey(seedOf({ grants }), newCall());
+      await at.kms.seedKey(makeSeed({ grants }), newCall());
       const { Grants } = await at.call('ListGrants', { KeyId: ID });
       expect(Grants).toHaveLength(2);
       for (const { GrantId, IssuingAccount } of Grants) {
@@ -162,8 +162,8 @@ describe('a seeded key', () => {
 
   test("is audited once, as created by its account's root", async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(seedOf(), newCall());
-    await at.kms.seedKey(seedOf(), newCall());
+    await at.kms.seedKey(makeSeed(), newCall());
+    await at.kms.seedKey(makeSeed(), newCall());
     const lines = await at.auditLines();
     expect(lines).toMatchObject([
       {
@@ -182,12 +182,12 @@ describe('a seeded key', () => {
 });
 
 describe('a seeded multi-Region key', () => {
-  const there = callerOf(`arn:aws:iam::${ACCOUNT}:root`, 'eu-west-1');
-  const primary = seedOf({
+  const there = makeCaller(`arn:aws:iam::${ACCOUNT}:root`, 'eu-west-1');
+  const primary = makeSeed({
     id: 'mrk-1234abcd12ab34cd56ef1234567890ab' as KmsKeyId,
     aliases: ['alias/letters'],
     // its policy does not let the root replicate it
-    params: { MultiRegion: true, Policy: policyOf(allow(ALICE.principal.arn)) },
+    params: { MultiRegion: true, Policy: makePolicy(allow(ALICE.principal.arn)) },
   });
   const replica = { ...primary, region: 'eu-west-1', primaryRegion: REGION };
   const alice = { ...ALICE, region: 'eu-west-1' };
@@ -236,10 +236,10 @@ describe('a seeded multi-Region key', () => {
 describe('an existing key', () => {
   test('is not changed', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(seedOf(), newCall());
+    await at.kms.seedKey(makeSeed(), newCall());
     const before = await at.call('DescribeKey', { KeyId: ID });
-    const params = { Description: 'another', Policy: policyOf(allow(ALICE.principal.arn)) };
-    const changed = seedOf({ params, isEnabled: false, aliases: ['alias/new'] });
+    const params = { Description: 'another', Policy: makePolicy(allow(ALICE.principal.arn)) };
+    const changed = makeSeed({ params, isEnabled: false, aliases: ['alias/new'] });
     expect(await at.kms.seedKey(changed, newCall())).toBe('present');
     expect(await at.call('DescribeKey', { KeyId: ID })).toEqual(before);
     expect((await at.call('ListAliases', { KeyId: ID })).Aliases).toEqual([]);
@@ -248,10 +248,10 @@ describe('an existing key', () => {
 
   test('is refused if the seed has different material', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(seedOf(), newCall());
-    const sentence = `KeyspanConfig: The key ${ID} exists with other key material (${ARN}).`;
-    expect(await refusal(at, seedOf({ materials: [OLD] }))).toBe(sentence);
-    expect(await refusal(at, seedOf({ materials: [OLD, NEW] }))).toBe(sentence);
+    await at.kms.seedKey(makeSeed(), newCall());
+    const expectedMessage = `KeyspanConfig: The key ${ID} exists with other key material (${ARN}).`;
+    expect(await refusal(at, makeSeed({ materials: [OLD] }))).toBe(expectedMessage);
+    expect(await refusal(at, makeSeed({ materials: [OLD, NEW] }))).toBe(expectedMessage);
     expect(at.vault.keys.size).toBe(1);
   });
 
@@ -259,9 +259,9 @@ describe('an existing key', () => {
     'is refused in another account or region, because ids are unique per installation (%o)',
     async (place) => {
       await using at = await KmsFixture.open();
-      await at.kms.seedKey(seedOf(), newCall());
-      const sentence = `KeyspanConfig: The key ${ID} exists in another account or region.`;
-      expect(await refusal(at, seedOf(place))).toBe(sentence);
+      await at.kms.seedKey(makeSeed(), newCall());
+      const expectedMessage = `KeyspanConfig: The key ${ID} exists in another account or region.`;
+      expect(await refusal(at, makeSeed(place))).toBe(expectedMessage);
     },
   );
 });
@@ -280,11 +280,11 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
       { aliases: ['alias/taken'] },
       `KeyspanConfig: The alias arn:aws:kms:${REGION}:${ACCOUNT}:alias/taken names another key.`,
     ],
-  ])('%s', async (_what, changes, sentence) => {
+  ])('%s', async (_what, changes, expectedMessage) => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('CreateAlias', { AliasName: 'alias/taken', TargetKeyId: KeyId });
-    expect(await refusal(at, seedOf(changes))).toContain(sentence);
+    expect(await refusal(at, makeSeed(changes))).toContain(expectedMessage);
     expect(await at.refused('DescribeKey', { KeyId: ID })).toContain('NotFoundException');
     expect(at.vault.states()).toEqual(['live']);
   });
@@ -296,7 +296,7 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
       asked += 1;
       if (asked === 2) throw new Error('the second');
     };
-    const outcome = await refusal(at, seedOf({ materials: [OLD, NEW] }));
+    const outcome = await refusal(at, makeSeed({ materials: [OLD, NEW] }));
     expect(outcome).toContain('KMSInternalException');
     expect(at.vault.states()).toEqual(['abandoned']);
     expect(await at.refused('DescribeKey', { KeyId: ID })).toContain('NotFoundException');
@@ -306,7 +306,7 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
 test('two daemons that seed one store concurrently create one key', async () => {
   await using at = await KmsFixture.open();
   await using other = await at.another();
-  const seeds = [at.kms, other].map((kms) => kms.seedKey(seedOf(), newCall()));
+  const seeds = [at.kms, other].map((kms) => kms.seedKey(makeSeed(), newCall()));
   expect((await Promise.all(seeds)).sort()).toEqual(['made', 'present']);
   expect([...at.vault.states()].sort()).toEqual(['abandoned', 'live']);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { newHsmKeyId, newKmsKeyId, newMaterialId } from '../../../src/core/ids.js';
 import type { MaterialRecord } from '../../../src/kms/facts/records.js';
-import { isUsable, summaryOf } from '../../../src/kms/keys/imported-materials.js';
+import { isUsable, summarizeImports } from '../../../src/kms/keys/imported-materials.js';
 
 const key = newKmsKeyId();
 const material = (
@@ -18,7 +18,7 @@ const material = (
 });
 const destroyed = material({}, { hsmKey: undefined });
 
-test.each<[string, MaterialRecord[], ReturnType<typeof summaryOf>]>([
+test.each<[string, MaterialRecord[], ReturnType<typeof summarizeImports>]>([
   ['one that never expires', [material({})], { isComplete: true }],
   [
     'the first of several that expires',
@@ -41,7 +41,7 @@ test.each<[string, MaterialRecord[], ReturnType<typeof summaryOf>]>([
     { isComplete: false, nextExpiry: 10 },
   ],
 ])('a key with %s', (_, materials, summary) => {
-  expect(summaryOf(materials, 10)).toEqual(summary);
+  expect(summarizeImports(materials, 10)).toEqual(summary);
 });
 
 test('a material is usable until the moment of its expiry', () => {

@@ -11,7 +11,11 @@ const Plaintext = (): Buffer => Buffer.from('secret');
 
 describe('a region with a vault of its own', () => {
   /** Ohio and Oregon share the second vault. */
-  async function apart(): Promise<{ at: KmsFixture; home: SoftwareVault; away: SoftwareVault }> {
+  async function openWithTwoVaults(): Promise<{
+    at: KmsFixture;
+    home: SoftwareVault;
+    away: SoftwareVault;
+  }> {
     const [home, away] = [new SoftwareVault(), new SoftwareVault('cluster-away2345')];
     const vaults = new SoftwareVaults(home, away);
     vaults.regional.set(OHIO, away).set('us-west-2', away);
@@ -23,7 +27,7 @@ describe('a region with a vault of its own', () => {
     (await at.store.range(`ledger/${id}/`)).entries.length;
 
   test('gets copies of all materials, and of each new one', async () => {
-    const { at, home, away } = await apart();
+    const { at, home, away } = await openWithTwoVaults();
     await using _ = at;
     const { KeyId } = await at.createKey({ MultiRegion: true });
     const seal = async (caller = ROOT): Promise<Uint8Array> =>
@@ -50,7 +54,7 @@ describe('a region with a vault of its own', () => {
   });
 
   test('loses its copies when its last key is deleted, and other regions keep theirs', async () => {
-    const { at, home, away } = await apart();
+    const { at, home, away } = await openWithTwoVaults();
     await using _ = at;
     const { KeyId } = await at.createKey({ MultiRegion: true });
     for (const ReplicaRegion of [OHIO, 'us-west-2']) {
@@ -59,7 +63,7 @@ describe('a region with a vault of its own', () => {
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
     const end = async (caller: typeof ROOT): Promise<void> => {
       await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, caller);
-      at.time.civil += 7 * DAY_MS;
+      at.time.simulated += 7 * DAY_MS;
       await at.kms.jobs.run();
     };
     await end(IN_OHIO);
@@ -76,7 +80,7 @@ describe('a region with a vault of its own', () => {
   });
 
   test('gets nothing when a copy fails', async () => {
-    const { at, home, away } = await apart();
+    const { at, home, away } = await openWithTwoVaults();
     await using _ = at;
     const { KeyId } = await at.createKey({ MultiRegion: true });
     await at.call('RotateKeyOnDemand', { KeyId });
@@ -98,16 +102,16 @@ describe('a region with a vault of its own', () => {
   });
 
   test('does not delay rotations in other regions when it fails', async () => {
-    const { at, home, away } = await apart();
+    const { at, home, away } = await openWithTwoVaults();
     await using _ = at;
     const there = await at.createKey({}, IN_OHIO);
     const here = await at.createKey();
     const request = { RotationPeriodInDays: 90 };
     await at.call('EnableKeyRotation', { KeyId: there.KeyId, ...request }, IN_OHIO);
-    at.time.civil += 1_000;
+    at.time.simulated += 1_000;
     await at.call('EnableKeyRotation', { KeyId: here.KeyId, ...request });
     away.failWith('VaultUnavailable');
-    at.time.civil += 90 * DAY_MS;
+    at.time.simulated += 90 * DAY_MS;
     await at.kms.jobs.run();
     expect([live(home), live(away)]).toEqual([2, 1]);
     away.failWith(undefined);
@@ -116,7 +120,7 @@ describe('a region with a vault of its own', () => {
   });
 
   test('does not miss a rotation that happens during replication', async () => {
-    const { at, home, away } = await apart();
+    const { at, home, away } = await openWithTwoVaults();
     await using _ = at;
     const { KeyId } = await at.createKey({ MultiRegion: true });
     let isFirst = true;

@@ -2,7 +2,7 @@ import { diffieHellman, generateKeyPairSync, createPublicKey } from 'node:crypto
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { VaultDirectory } from '../../../src/core/vault.js';
 import { Enclave } from '../../support/enclave.js';
-import { ALICE, allow, KmsFixture, policyOf, ROOT } from '../../support/kms-fixture.js';
+import { ALICE, allow, KmsFixture, makePolicy, ROOT } from '../../support/kms-fixture.js';
 import { useKmsOnHsm } from '../../support/kms-on-hsm.js';
 
 /** Tests responses that only an enclave can read. OpenSSL decrypts them. */
@@ -82,7 +82,7 @@ test("a policy can require the enclave's image and registers", async () => {
     },
   };
   const use = { ...allow(ALICE.principal.arn, ['kms:Decrypt', 'kms:GenerateDataKey']), Condition };
-  const Policy = policyOf(allow(ROOT.principal.arn), use);
+  const Policy = makePolicy(allow(ROOT.principal.arn), use);
   const { KeyId } = await at.createKey({ Policy });
   const request = { KeyId, KeySpec: 'AES_128' };
   const denied =

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { Member, Members, Shape } from '../../../src/protocol/aws/shapes.js';
+import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 import {
   BACKUP_STATES,
   CLOUDHSM_REQUESTS,
@@ -75,8 +75,8 @@ const bounds = (min: number | undefined, max: number | undefined): string =>
 const described = (parts: readonly (string | undefined)[]): string =>
   parts.filter((part) => part !== undefined && part !== '').join(' ');
 
-function describeOurs(shape: Member): string {
-  const all = shape as Member & { min?: number; max?: number };
+function describeOurs(shape: Field): string {
+  const all = shape as Field & { min?: number; max?: number };
   const values = shape.kind === 'string' ? shape.values : undefined;
   return described([
     shape.kind,
@@ -101,7 +101,7 @@ function describeTheirs(shape: ModelShape, required: boolean): string {
  * Lists every difference between our shape and the model's, by path. Structures are identified by
  * name.
  */
-function differences(members: Members, name: string): [string, string][] {
+function differences(members: Fields, name: string): [string, string][] {
   const theirs = model.shapes[name];
   if (!theirs?.members) throw new Error(`the model has no structure ${name}`);
   const newer = NEWER_MEMBERS[name] ?? [];
@@ -115,7 +115,7 @@ function differences(members: Members, name: string): [string, string][] {
 }
 
 function compare(
-  ours: Member,
+  ours: Field,
   theirs: { name: string; path: string; required: boolean },
 ): [string, string][] {
   const { name, path, required } = theirs;
@@ -172,7 +172,7 @@ function sdkMembers(name: string): string[] {
 
 describe('the tables agree with the SDK, except for newer parts', () => {
   test.each(ACTIONS.filter((action) => !NEWER_ACTIONS.includes(action)))('%s', (action) => {
-    const sides: [string, Members][] = [
+    const sides: [string, Fields][] = [
       [`${action}Request`, CLOUDHSM_REQUESTS[action]],
       [`${action}Response`, CLOUDHSM_RESPONSES[action]],
     ];

@@ -6,7 +6,7 @@ import {
   parseKmsRequest,
   type KmsAction,
 } from '../../../src/protocol/aws/kms.js';
-import type { Member, Members, Shape } from '../../../src/protocol/aws/shapes.js';
+import type { Field, Fields, Shape } from '../../../src/protocol/aws/shapes.js';
 
 const KEY_ID = '1234abcd-12ab-34cd-56ef-1234567890ab';
 
@@ -57,7 +57,7 @@ function resolved(type: unknown): unknown {
   return type;
 }
 
-function expectSameType(shape: Member, given: unknown, name: string): void {
+function expectSameType(shape: Field, given: unknown, name: string): void {
   const type = resolved(given);
   if (!Array.isArray(type)) {
     expect(SDK_TYPES[shape.kind], name).toContain(type);
@@ -69,7 +69,7 @@ function expectSameType(shape: Member, given: unknown, name: string): void {
   }
 }
 
-function expectSameMembers(members: Members, schema: SdkSchema, name: string): void {
+function expectSameMembers(members: Fields, schema: SdkSchema, name: string): void {
   const [, , , , names, types, requiredCount = 0] = schema;
   expect(Object.keys(members).toSorted(), name).toEqual(names.toSorted());
   const wanted = Object.keys(members).filter((one) => members[one]?.required);
@@ -110,7 +110,7 @@ describe("the table agrees with the SDK's model", () => {
     ['Sign', 'SigningAlgorithm', sdk.SigningAlgorithmSpec],
     ['Verify', 'SigningAlgorithm', sdk.SigningAlgorithmSpec],
   ])('the values of %s.%s', (action, member, modelled) => {
-    const members: Members = KMS_ACTIONS[action];
+    const members: Fields = KMS_ACTIONS[action];
     const named = members[member];
     const shape = named?.kind === 'list' ? named.of : named;
     const values = shape?.kind === 'string' ? (shape.values ?? []) : [];

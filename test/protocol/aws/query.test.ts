@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { queryMembers, readQuery, toXml } from '../../../src/protocol/aws/query.js';
+import { queryFields, readQuery, toXml } from '../../../src/protocol/aws/query.js';
 import { BOOLEAN, integer, list, string, structure } from '../../../src/protocol/aws/shapes.js';
 import { IAM_REQUESTS } from '../../../src/protocol/aws/iam.js';
 import { STS_REQUESTS } from '../../../src/protocol/aws/sts.js';
@@ -31,7 +31,7 @@ describe('fields', () => {
     Names: list(string()),
     Inner: structure({ A: string() }),
   };
-  const read = (text: string) => queryMembers(members, readQuery('', body(text)));
+  const read = (text: string) => queryFields(members, readQuery('', body(text)));
 
   test('are converted by their shapes', () => {
     const tags = 'Tags.member.1.Key=k&Tags.member.1.Value=&Tags.member.2.Key=l';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { parseStructure, planOf } from '../../../src/protocol/aws/parser.js';
+import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import {
   integer,
   list,
@@ -14,7 +14,7 @@ import {
 
 describe('shapes that no action uses yet', () => {
   test('errors do not quote a secret', () => {
-    const plan = planOf({ KeyStorePassword: string({ min: 7, secret: true }) });
+    const plan = getPlan({ KeyStorePassword: string({ min: 7, secret: true }) });
     expect(() => parseStructure(plan, { KeyStorePassword: 'geheim' }, 'json')).toThrow(
       "1 validation error detected: Value at 'keyStorePassword' failed to satisfy constraint: " +
         'Member must have length greater than or equal to 7',
@@ -22,7 +22,7 @@ describe('shapes that no action uses yet', () => {
   });
 
   test('a timestamp is a number of seconds', () => {
-    const plan = planOf({ ValidTo: TIMESTAMP });
+    const plan = getPlan({ ValidTo: TIMESTAMP });
     expect(parseStructure(plan, { ValidTo: 1.5 }, 'json')).toEqual({ ValidTo: 1.5 });
     expect(() => parseStructure(plan, { ValidTo: '2030-01-01' }, 'json')).toThrow(
       expect.objectContaining({ code: 'SerializationException' }),
@@ -30,7 +30,7 @@ describe('shapes that no action uses yet', () => {
   });
 
   test('a list of enum values', () => {
-    const plan = planOf({ Operations: list(oneOf('Encrypt', 'Decrypt'), { min: 1 }) });
+    const plan = getPlan({ Operations: list(oneOf('Encrypt', 'Decrypt'), { min: 1 }) });
     expect(() => parseStructure(plan, { Operations: ['Encrypt', 'X'] }, 'json')).toThrow(
       "Value '[Encrypt, X]' at 'operations' failed to satisfy constraint: " +
         'Member must satisfy constraint: [Member must satisfy enum value set: [Encrypt, Decrypt]]',
@@ -42,7 +42,7 @@ describe('shapes that no action uses yet', () => {
   });
 
   test('nested structures', () => {
-    const plan = planOf({ Outer: structure({ Inner: required(integer({ min: 1 })) }) });
+    const plan = getPlan({ Outer: structure({ Inner: required(integer({ min: 1 })) }) });
     expect(parseStructure(plan, { Outer: { Inner: 3 } }, 'json')).toEqual({ Outer: { Inner: 3 } });
     expect(() => parseStructure(plan, { Outer: { Inner: 0 } }, 'json')).toThrow(
       "Value '0' at 'outer.inner' failed",
@@ -53,7 +53,7 @@ describe('shapes that no action uses yet', () => {
   });
 
   test('an unanchored pattern matches anywhere', () => {
-    const plan = planOf({ VpcId: string({ pattern: unanchored('vpc-[0-9a-f]') }) });
+    const plan = getPlan({ VpcId: string({ pattern: unanchored('vpc-[0-9a-f]') }) });
     expect(parseStructure(plan, { VpcId: 'vpc-50ae0636' }, 'json')).toEqual({
       VpcId: 'vpc-50ae0636',
     });
@@ -64,7 +64,7 @@ describe('shapes that no action uses yet', () => {
   });
 
   test('a map of lists is a Map with validated lists', () => {
-    const plan = planOf({ Filters: map(string(), list(oneOf('a', 'b')), { max: 1 }) });
+    const plan = getPlan({ Filters: map(string(), list(oneOf('a', 'b')), { max: 1 }) });
     const given = JSON.parse('{"Filters":{"__proto__":["a"]}}') as unknown;
     expect(parseStructure(plan, given, 'json')).toEqual({
       Filters: new Map([['__proto__', ['a']]]),

@@ -21,7 +21,7 @@ const key = { keyId, reference: '0x0000000000000001', label: 'a key', given: { s
 const fault = { operation: '*', when: 'before', nth: 1, times: 1, action: { do: 'crash' } };
 
 /** Valid fields for each operation. */
-const RIGHT: Record<HsmOperation, Record<string, unknown>> = {
+const VALID_FIELDS: Record<HsmOperation, Record<string, unknown>> = {
   info: {},
   'fault-add': { rule: fault },
   'fault-list': {},
@@ -140,7 +140,7 @@ const RIGHT: Record<HsmOperation, Record<string, unknown>> = {
   'key-decapsulate': { keyId, data: bytes(768) },
 };
 
-const fieldsOf = (operation: HsmOperation, fields: unknown): unknown =>
+const parseFields = (operation: HsmOperation, fields: unknown): unknown =>
   HSM_OPERATIONS[operation].fields(fields);
 
 /** the fields of VALID_FIELDS that are optional */
@@ -151,28 +151,28 @@ const OPTIONAL: ReadonlySet<string> = new Set([
   'p11-derive publicData',
 ]);
 
-describe.each(Object.entries(RIGHT))('%s', (name, right) => {
+describe.each(Object.entries(VALID_FIELDS))('%s', (name, right) => {
   const operation = name as HsmOperation;
 
   test('accepts valid fields unchanged', () => {
-    expect(fieldsOf(operation, right)).toEqual(right);
+    expect(parseFields(operation, right)).toEqual(right);
   });
 
   test('refuses missing, invalid and unknown fields', () => {
     for (const member of Object.keys(right)) {
       const { [member]: _, ...without } = right;
       const isOptional = OPTIONAL.has(`${name} ${member}`);
-      if (!isOptional) expect(() => fieldsOf(operation, without)).toThrow(member);
+      if (!isOptional) expect(() => parseFields(operation, without)).toThrow(member);
       for (const value of [null, undefined, 7.5, [], {}, -1, new Date(0)]) {
         if (value === undefined && isOptional) continue;
         // this list may be empty
         if (Array.isArray(value) && member === 'missed') continue;
-        expect(() => fieldsOf(operation, { ...right, [member]: value })).toThrow(member);
+        expect(() => parseFields(operation, { ...right, [member]: value })).toThrow(member);
       }
     }
-    expect(() => fieldsOf(operation, { ...right, more: 1 })).toThrow('unknown');
+    expect(() => parseFields(operation, { ...right, more: 1 })).toThrow('unknown');
     for (const value of [null, undefined, 1, 'x']) {
-      expect(() => fieldsOf(operation, value)).toThrow();
+      expect(() => parseFields(operation, value)).toThrow();
     }
   });
 });
@@ -207,14 +207,14 @@ describe('fields', () => {
     ['handover', 'hsm', [], [newClusterId(), 'hsm-x']],
   ])('%s %s', (operation, member, taken, refused) => {
     const read = (value: unknown): unknown =>
-      fieldsOf(operation, { ...RIGHT[operation], [member]: value });
+      parseFields(operation, { ...VALID_FIELDS[operation], [member]: value });
     for (const value of taken) expect(read(value)).toHaveProperty(member, value);
     for (const value of refused) expect(() => read(value)).toThrow(member);
   });
 
   test('an HSM can decrypt its longest ciphertext', () => {
     const sealed = bytes(LIMITS.hsm_data_max_bytes + 16);
-    expect(fieldsOf('decrypt', { ...RIGHT.decrypt, data: sealed })).toBeDefined();
+    expect(parseFields('decrypt', { ...VALID_FIELDS.decrypt, data: sealed })).toBeDefined();
   });
 });
 

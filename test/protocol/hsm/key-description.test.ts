@@ -2,8 +2,8 @@ import { generateKeyPairSync } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { setSpki } from '../../../src/core/post-quantum.js';
 import { keyObject, type KeyObject } from '../../../src/protocol/hsm/key-frames.js';
-import { attributesOf, writeTemplate } from '../../../src/protocol/hsm/key-description.js';
-import { defaultFlags, flagsOf } from '../../../src/protocol/hsm/objects.js';
+import { describeAttributes, writeTemplate } from '../../../src/protocol/hsm/key-description.js';
+import { defaultFlags, combineFlags } from '../../../src/protocol/hsm/objects.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 
 const secret: KeyObject = {
@@ -20,7 +20,7 @@ const secret: KeyObject = {
 
 describe("a key's attributes", () => {
   test('are formatted like CloudHSM', () => {
-    expect(attributesOf(secret, 'a label')).toMatchObject({
+    expect(describeAttributes(secret, 'a label')).toMatchObject({
       'key-type': 'aes',
       label: 'a label',
       id: '0x0102',
@@ -30,23 +30,23 @@ describe("a key's attributes", () => {
       encrypt: false,
       'key-length-bytes': 16,
     });
-    expect(attributesOf({ ...secret, id: Buffer.alloc(0) }, '')).toMatchObject({ id: '0x' });
+    expect(describeAttributes({ ...secret, id: Buffer.alloc(0) }, '')).toMatchObject({ id: '0x' });
   });
 
   test('include the public key', () => {
-    const spkiOf = (key: 'rsa' | 'ec'): Buffer =>
+    const generateSpki = (key: 'rsa' | 'ec'): Buffer =>
       (key === 'rsa'
         ? rsaPair()
         : generateKeyPairSync('ec', { namedCurve: 'P-521' })
       ).publicKey.export({ format: 'der', type: 'spki' });
     const of = (type: 'rsa' | 'ec', more: object): KeyObject =>
-      keyObject({ ...secret, class: 'public-key', type, public: spkiOf(type), ...more });
-    expect(attributesOf(of('rsa', { length: 256 }), '')).toMatchObject({
+      keyObject({ ...secret, class: 'public-key', type, public: generateSpki(type), ...more });
+    expect(describeAttributes(of('rsa', { length: 256 }), '')).toMatchObject({
       'public-exponent': '0x010001',
       'modulus-size-bits': 2_048,
       modulus: expect.stringMatching(/^0x[0-9a-f]{512}$/),
     });
-    expect(attributesOf(of('ec', { curve: 'secp521r1' }), '')).toMatchObject({
+    expect(describeAttributes(of('ec', { curve: 'secp521r1' }), '')).toMatchObject({
       curve: 'secp521r1',
       'ec-point': expect.stringMatching(/^0x04[0-9a-f]{264}$/),
     });
@@ -58,14 +58,14 @@ describe("a key's attributes", () => {
     ] as const) {
       const key = keyObject({ ...secret, ...set, class: keyClass, public: spki });
       const expected = { 'mldsa-algorithm': 'ML-DSA-44', 'key-length-bytes': length };
-      expect(attributesOf(key, '')).toMatchObject(expected);
+      expect(describeAttributes(key, '')).toMatchObject(expected);
     }
   });
 });
 
 test('a template contains only its flags', () => {
-  const wrapTemplate = { mask: flagsOf('sign', 'encrypt'), flags: flagsOf('sign') };
-  const described = attributesOf({ ...secret, wrapTemplate }, '');
+  const wrapTemplate = { mask: combineFlags('sign', 'encrypt'), flags: combineFlags('sign') };
+  const described = describeAttributes({ ...secret, wrapTemplate }, '');
   expect(described['wrap-template']).toBe('{"encrypt":false,"sign":true}');
   expect(writeTemplate({ mask: 0, flags: 0 })).toBe('{}');
 });

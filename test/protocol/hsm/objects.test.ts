@@ -61,21 +61,25 @@ describe('the creator of a key', () => {
 });
 
 describe("under PKCS #11's rules, the creator of an object", () => {
-  const namesOf = (...asked: Parameters<typeof newPkcs11Flags>): string[] => {
+  const trueFlagNames = (...asked: Parameters<typeof newPkcs11Flags>): string[] => {
     const { flags, refused } = newPkcs11Flags(...asked);
     expect(refused).toBeUndefined();
     return FLAG_NAMES.filter((name) => hasFlag(flags, name));
   };
 
   test('names all flags that are true', () => {
-    expect(namesOf('data', {}, { local: false, token: false })).toEqual([]);
-    expect(namesOf('public-key', { verify: true }, made)).toEqual(['verify', 'token', 'local']);
-    expect(namesOf('secret-key', { extractable: true }, { local: false, token: true })).toEqual([
+    expect(trueFlagNames('data', {}, { local: false, token: false })).toEqual([]);
+    expect(trueFlagNames('public-key', { verify: true }, made)).toEqual([
+      'verify',
       'token',
-      'private',
-      'extractable',
+      'local',
     ]);
-    expect(namesOf('private-key', { sensitive: true, sign: true, token: true }, made)).toEqual([
+    expect(
+      trueFlagNames('secret-key', { extractable: true }, { local: false, token: true }),
+    ).toEqual(['token', 'private', 'extractable']);
+    expect(
+      trueFlagNames('private-key', { sensitive: true, sign: true, token: true }, made),
+    ).toEqual([
       'sign',
       'token',
       'private',

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { FormError } from '../../../src/protocol/form.js';
+import { SchemaError } from '../../../src/protocol/form.js';
 import { HSM_SESSION_ACTIONS, isHsmSessionAction } from '../../../src/protocol/hsm/session.js';
 
 describe('a request of the data plane', () => {
@@ -18,7 +18,7 @@ describe('a request of the data plane', () => {
     ['UserCreate', { session: 's', username: 'ab', role: 'admin', password: 'with:colon' }],
     ['QuorumGenerate', { session: 's', service: 'another' }],
   ] as const)('%s is refused if it violates its schema', (action, params) => {
-    expect(() => HSM_SESSION_ACTIONS[action](params)).toThrow(FormError);
+    expect(() => HSM_SESSION_ACTIONS[action](params)).toThrow(SchemaError);
   });
 
   test('is recognised by its name', () => {

@@ -6,7 +6,7 @@ import {
   TOKEN_NONCE_BYTES,
   TOKEN_SERVICES,
   encodeToken,
-  hsmIdOfToken,
+  readTokenHsmId,
   parseToken,
   splitTokens,
   type TokenContent,
@@ -37,7 +37,7 @@ test('tokens have a fixed length and contain their fields', () => {
     issuedMs: 1_234.5,
   });
   expect(mac.equals(parseToken(token)?.mac ?? Buffer.of())).toBe(true);
-  expect(hsmIdOfToken(token)).toBe(content.hsm);
+  expect(readTokenHsmId(token)).toBe(content.hsm);
 });
 
 test('each field changes the token', () => {
@@ -62,7 +62,7 @@ test('other data is refused, and concatenated tokens are split', () => {
   versioned[7] = 2;
   for (const wrong of [token.subarray(1), Buffer.concat([token, Buffer.of(0)]), versioned]) {
     expect(parseToken(wrong)).toBeUndefined();
-    expect(hsmIdOfToken(wrong)).toBeUndefined();
+    expect(readTokenHsmId(wrong)).toBeUndefined();
     expect(splitTokens(Buffer.concat([token, wrong]))).toBeUndefined();
   }
   const other = encodeToken({ ...content, hsm: newHsmId() }, () => mac);

@@ -10,13 +10,13 @@ const SIZES = [0, 1, 125, 126, 127, 1_000, 65_535, 65_536, 200_000];
 const MESSAGES = SIZES.flatMap((size) => ['x'.repeat(size), Buffer.alloc(size, size)]);
 
 let server: Server;
-let door: WebSocketServer;
+let webSocketServer: WebSocketServer;
 let address: string;
 
 beforeAll(async () => {
   server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
-  door = new WebSocketServer({ server, perMessageDeflate: false });
+  webSocketServer = new WebSocketServer({ server, perMessageDeflate: false });
   address = `ws://127.0.0.1:${(server.address() as AddressInfo).port}`;
 });
 afterAll(() => server.close());
@@ -31,7 +31,7 @@ interface Ends {
 async function connect(): Promise<Ends> {
   const client = new WebSocket(address, { perMessageDeflate: false });
   const [[peer, request], [response]] = await Promise.all([
-    once(door, 'connection') as Promise<[WebSocket, { socket: Socket }]>,
+    once(webSocketServer, 'connection') as Promise<[WebSocket, { socket: Socket }]>,
     once(client, 'upgrade') as Promise<[{ socket: Socket }]>,
   ]);
   if (client.readyState !== WebSocket.OPEN) await once(client, 'open');

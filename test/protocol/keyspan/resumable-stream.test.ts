@@ -10,13 +10,13 @@ const PIECE = 100_003;
  * One end of a fake connection. It delivers messages asynchronously, and drops them once the
  * connection is cut.
  */
-class Cable extends EventEmitter implements Carrier {
-  peer!: Cable;
+class FakeConnection extends EventEmitter implements Carrier {
+  peer!: FakeConnection;
   isCut = false;
   sent = 0;
 
-  static pair(): [Cable, Cable] {
-    const [one, other] = [new Cable(), new Cable()];
+  static pair(): [FakeConnection, FakeConnection] {
+    const [one, other] = [new FakeConnection(), new FakeConnection()];
     one.peer = other;
     other.peer = one;
     return [one, other];
@@ -47,9 +47,9 @@ class Cable extends EventEmitter implements Carrier {
 }
 
 /** Two streams, and a connection between them that is re-established whenever it breaks. */
-class Scene {
+class StreamPair {
   breaks = 0;
-  cable!: Cable;
+  cable!: FakeConnection;
   readonly near = new ResumableStream(() => {
     this.breaks += 1;
     this.connect();
@@ -61,14 +61,14 @@ class Scene {
   }
 
   connect(): void {
-    const [one, other] = Cable.pair();
+    const [one, other] = FakeConnection.pair();
     this.cable = one;
     this.near.attach(one);
     this.far.attach(other);
   }
 }
 
-const digestOf = async (stream: ResumableStream): Promise<string> => {
+const hashStream = async (stream: ResumableStream): Promise<string> => {
   const hash = createHash('sha256');
   // keep the stream open for the other direction
   const chunks = stream.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
@@ -78,7 +78,7 @@ const digestOf = async (stream: ResumableStream): Promise<string> => {
 
 describe('a resumable stream', () => {
   test('delivers each byte once, in order, however often its connection breaks', async () => {
-    const scene = new Scene();
+    const scene = new StreamPair();
     const [there, back] = [randomBytes(5_000_000), randomBytes(3_000_001)];
     const write = async (stream: ResumableStream, data: Buffer): Promise<void> => {
       for (let at = 0; at < data.length; at += PIECE) {
@@ -87,7 +87,7 @@ describe('a resumable stream', () => {
       }
       stream.end();
     };
-    const read = [digestOf(scene.far), digestOf(scene.near)];
+    const read = [hashStream(scene.far), hashStream(scene.near)];
     await Promise.all([write(scene.near, there), write(scene.far, back)]);
     const found = await Promise.all(read);
     const wanted = [there, back].map((one) => createHash('sha256').update(one).digest('hex'));
@@ -96,7 +96,7 @@ describe('a resumable stream', () => {
   });
 
   test('sends no more than its window while nobody reads', async () => {
-    const scene = new Scene();
+    const scene = new StreamPair();
     let written = 0;
     const piece = Buffer.alloc(65_536);
     const writing = (): boolean => scene.near.write(piece, () => (written += piece.length));
@@ -110,8 +110,8 @@ describe('a resumable stream', () => {
   });
 
   test('ends on both sides when one side is destroyed', async () => {
-    const scene = new Scene();
-    const ended = digestOf(scene.near);
+    const scene = new StreamPair();
+    const ended = hashStream(scene.near);
     scene.far.destroy();
     await ended;
     await expect.poll(() => scene.near.destroyed).toBe(true);
@@ -123,7 +123,7 @@ describe('a resumable stream', () => {
     ['more taken than received', '0 1'],
     ['another text', 'hello'],
   ])('refuses %s', async (_, text) => {
-    const [one, other] = Cable.pair();
+    const [one, other] = FakeConnection.pair();
     const stream = new ResumableStream(() => undefined);
     const failed = new Promise<Error>((resolve) => stream.once('error', resolve));
     stream.attach(one);
@@ -132,7 +132,7 @@ describe('a resumable stream', () => {
   });
 
   test('refuses a peer that sends more than the window', async () => {
-    const [one, other] = Cable.pair();
+    const [one, other] = FakeConnection.pair();
     const stream = new ResumableStream(() => undefined);
     const failed = new Promise<Error>((resolve) => stream.once('error', resolve));
     stream.attach(one);

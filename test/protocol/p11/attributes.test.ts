@@ -6,10 +6,10 @@ import {
   attributeKind,
   attributeLength,
   readAttributes,
-  readRooms,
+  readAttributeBuffers,
   writeAttributes,
   type P11Attribute,
-  type P11AttributeRoom,
+  type P11AttributeBuffer,
 } from '../../../src/protocol/p11/attributes.js';
 import {
   P11Reader,
@@ -17,10 +17,10 @@ import {
   P11Writer,
   type P11Version,
 } from '../../../src/protocol/p11/wire.js';
-import { attributes, P11_VERSIONS, rooms } from '../../support/p11-arbitraries.js';
-import { writeRooms } from '../../support/p11-client-codec.js';
+import { attributes, P11_VERSIONS, capacities } from '../../support/p11-arbitraries.js';
+import { writeCapacities } from '../../support/p11-client-codec.js';
 
-const readerOf = (hex: string): P11Reader =>
+const createReader = (hex: string): P11Reader =>
   new P11Reader(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
 
 function written(write: (writer: P11Writer) => void): Buffer {
@@ -32,8 +32,8 @@ function written(write: (writer: P11Writer) => void): Buffer {
 const attributesWritten = (list: readonly P11Attribute[]): Buffer =>
   written((writer) => writeAttributes(writer, list));
 
-const roomsWritten = (list: readonly P11AttributeRoom[], version: P11Version): Buffer =>
-  written((writer) => writeRooms(writer, list, version));
+const capacitiesWritten = (list: readonly P11AttributeBuffer[], version: P11Version): Buffer =>
+  written((writer) => writeCapacities(writer, list, version));
 
 describe('kinds of attributes', () => {
   test.each([
@@ -81,7 +81,7 @@ describe('attributes with values', () => {
   });
 
   test("keep a length that differs from the value's", () => {
-    const read = (hex: string): P11Attribute[] => readAttributes(readerOf(hex));
+    const read = (hex: string): P11Attribute[] => readAttributes(createReader(hex));
     expect(read('00000001 00000003 01 00000009 ffffffff')).toEqual([
       { type: CKA.LABEL, value: null, length: 9 },
     ]);
@@ -116,14 +116,16 @@ describe('bounds', () => {
   const max = LIMITS.p11_template_depth_max;
 
   test('on nesting', () => {
-    expect(readAttributes(readerOf(nestedHex(max)))).toHaveLength(1);
-    expect(() => readAttributes(readerOf(nestedHex(max + 1)))).toThrow(P11WireError);
-    expect(() => readAttributes(readerOf(nestedHex(5_000)))).toThrow(P11WireError);
-    const room = (depth: number): string =>
-      depth === 1 ? '00000000' : `00000001 40000211 00000018 ${room(depth - 1)}`;
-    expect(readRooms(readerOf(room(max)), 2)).toHaveLength(1);
+    expect(readAttributes(createReader(nestedHex(max)))).toHaveLength(1);
+    expect(() => readAttributes(createReader(nestedHex(max + 1)))).toThrow(P11WireError);
+    expect(() => readAttributes(createReader(nestedHex(5_000)))).toThrow(P11WireError);
+    const capacity = (depth: number): string =>
+      depth === 1 ? '00000000' : `00000001 40000211 00000018 ${capacity(depth - 1)}`;
+    expect(readAttributeBuffers(createReader(capacity(max)), 2)).toHaveLength(1);
     for (const version of [1, 2] as const) {
-      expect(() => readRooms(readerOf(room(max + 1)), version)).toThrow(P11WireError);
+      expect(() => readAttributeBuffers(createReader(capacity(max + 1)), version)).toThrow(
+        P11WireError,
+      );
     }
   });
 
@@ -132,10 +134,10 @@ describe('bounds', () => {
     const list = (count: number): string =>
       count.toString(16).padStart(8, '0') + absent.repeat(count);
     const bound = LIMITS.p11_attributes_max;
-    expect(readAttributes(readerOf(list(bound)))).toHaveLength(bound);
-    expect(() => readAttributes(readerOf(list(bound + 1)))).toThrow(P11WireError);
+    expect(readAttributes(createReader(list(bound)))).toHaveLength(bound);
+    expect(() => readAttributes(createReader(list(bound + 1)))).toThrow(P11WireError);
     const within = `00000002 ${absent} 40000211 01 00000018 ${list(bound - 1)}`;
-    expect(() => readAttributes(readerOf(within))).toThrow(P11WireError);
+    expect(() => readAttributes(createReader(within))).toThrow(P11WireError);
   });
 
   test.each([
@@ -145,11 +147,11 @@ describe('bounds', () => {
     ['mechanisms', '00000001 40000600 01 00000008 ffffffff 0000000000000001'],
     ['bytes', '00000001 00000003 01 00000008 7ffffffe 61'],
   ])('on %s: %s', (_, hex) => {
-    expect(() => readAttributes(readerOf(hex))).toThrow(P11WireError);
+    expect(() => readAttributes(createReader(hex))).toThrow(P11WireError);
     for (const version of P11_VERSIONS) {
-      expect(() => readRooms(readerOf('ffffffff 00000003 00000001'), version)).toThrow(
-        P11WireError,
-      );
+      expect(() =>
+        readAttributeBuffers(createReader('ffffffff 00000003 00000001'), version),
+      ).toThrow(P11WireError);
     }
   });
 });
@@ -157,9 +159,9 @@ describe('bounds', () => {
 describe('attributes to be filled', () => {
   test.each(P11_VERSIONS)('are decoded as encoded in version %d', (version) => {
     fc.assert(
-      fc.property(rooms(version), (list) => {
-        const reader = new P11Reader(roomsWritten(list, version));
-        expect(readRooms(reader, version)).toEqual(list);
+      fc.property(capacities(version), (list) => {
+        const reader = new P11Reader(capacitiesWritten(list, version));
+        expect(readAttributeBuffers(reader, version)).toEqual(list);
         expect(reader.left).toBe(0);
       }),
     );
@@ -167,30 +169,32 @@ describe('attributes to be filled', () => {
 
   test('of 0.25.4 have an extra word after a template without a buffer', () => {
     const last = '00000002 00000003 00000009 40000211 00000000 00000000';
-    expect(readRooms(readerOf(last), 1)).toMatchObject([
-      { type: CKA.LABEL, room: 9 },
-      { type: CKA.WRAP_TEMPLATE, room: 0 },
+    expect(readAttributeBuffers(createReader(last), 1)).toMatchObject([
+      { type: CKA.LABEL, capacity: 9 },
+      { type: CKA.WRAP_TEMPLATE, capacity: 0 },
     ]);
     const amid = '00000002 40000211 00000000 00000000 00000003 00000009';
-    expect(readRooms(readerOf(amid), 1)).toMatchObject([
-      { type: CKA.WRAP_TEMPLATE, room: 0 },
-      { type: CKA.LABEL, room: 9 },
+    expect(readAttributeBuffers(createReader(amid), 1)).toMatchObject([
+      { type: CKA.WRAP_TEMPLATE, capacity: 0 },
+      { type: CKA.LABEL, capacity: 9 },
     ]);
   });
 
   test('are not nested in clients before 0.25.4', () => {
     const hex = '00000002 40000211 00000030 00000003 00000009';
     const wanted = [
-      { type: CKA.WRAP_TEMPLATE, room: 48 },
-      { type: CKA.LABEL, room: 9 },
+      { type: CKA.WRAP_TEMPLATE, capacity: 48 },
+      { type: CKA.LABEL, capacity: 9 },
     ];
-    expect(readRooms(readerOf(hex), 1)).toMatchObject(wanted);
-    expect(readRooms(readerOf(hex), 0)).toMatchObject(wanted);
+    expect(readAttributeBuffers(createReader(hex), 1)).toMatchObject(wanted);
+    expect(readAttributeBuffers(createReader(hex), 0)).toMatchObject(wanted);
   });
 
   test('may be followed by ignored bytes', () => {
     for (const version of P11_VERSIONS) {
-      expect(readRooms(readerOf('00000001 00000003 00000009 ff'), version)).toHaveLength(1);
+      expect(
+        readAttributeBuffers(createReader('00000001 00000003 00000009 ff'), version),
+      ).toHaveLength(1);
     }
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import {
   callNamed,
-  callOfId,
+  findCallById,
   P11_CALLS,
   P11_HANDSHAKE,
   type P11CallName,
@@ -17,10 +17,10 @@ describe('the calls of the protocol', () => {
 
   test('are found by number and by name', () => {
     for (const name of names) {
-      expect(callOfId(callNamed(name).id)).toBe(callNamed(name));
+      expect(findCallById(callNamed(name).id)).toBe(callNamed(name));
       expect(callNamed(name)).toMatchObject({ name, id: P11_CALLS[name].id });
     }
-    for (const id of [0, 90, 0xffff_ffff]) expect(callOfId(id)).toBeUndefined();
+    for (const id of [0, 90, 0xffff_ffff]) expect(findCallById(id)).toBeUndefined();
   });
 
   test('have signatures of known tokens, with a size for each fixed-length string', () => {

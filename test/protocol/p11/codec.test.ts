@@ -23,7 +23,7 @@ import { readReply, writeRequest } from '../../support/p11-client-codec.js';
 const CODE = 0x10;
 
 /** Returns the body of the only frame in the buffer. */
-function bodyOf(frame: Buffer): Buffer {
+function frameBody(frame: Buffer): Buffer {
   const [only, ...others] = new P11FrameReader().push(frame);
   expect(others).toEqual([]);
   expect(only?.code).toBe(CODE);
@@ -31,18 +31,18 @@ function bodyOf(frame: Buffer): Buffer {
 }
 
 function requestBody(call: P11CallName, args: readonly unknown[], version: P11Version): Buffer {
-  return bodyOf(writeRequest(CODE, call, args as P11Args<P11CallName>, version));
+  return frameBody(writeRequest(CODE, call, args as P11Args<P11CallName>, version));
 }
 
 function replyBody(call: P11CallName, values: readonly unknown[]): Buffer {
-  return bodyOf(writeReply(CODE, call, values as P11Values<P11CallName>));
+  return frameBody(writeReply(CODE, call, values as P11Values<P11CallName>));
 }
 
 /**
  * Whether every truncation of the body is refused. Returns a boolean, because one `expect` takes
  * longer than many reads.
  */
-function refusesBeginnings(body: Buffer, read: (body: Buffer) => unknown): boolean {
+function refusesTruncations(body: Buffer, read: (body: Buffer) => unknown): boolean {
   for (let length = 0; length < body.length; length += 1) {
     try {
       read(body.subarray(0, length));
@@ -89,7 +89,7 @@ describe('bytes captured from stock clients and servers', () => {
   test.each(vectors('errors') as readonly Failure[])('$name', (vector) => {
     const { hex, rv } = vector;
     expect(readReply(Buffer.from(hex, 'hex'))).toEqual({ call: undefined, rv, values: [] });
-    expect(bodyOf(writeError(CODE, rv)).toString('hex')).toBe(hex);
+    expect(frameBody(writeError(CODE, rv)).toString('hex')).toBe(hex);
   });
 
   type Frame = Vector & { direction: string; version: P11Version; code: number; options: string };
@@ -130,7 +130,7 @@ describe.each(P11_VERSIONS)('in version %d', (version) => {
       fc.assert(
         fc.property(requestArgs(call, version), (args) => {
           const body = requestBody(call, args, version);
-          expect(refusesBeginnings(body, (cut) => readRequest(cut, version))).toBe(true);
+          expect(refusesTruncations(body, (cut) => readRequest(cut, version))).toBe(true);
         }),
         { numRuns: 4 },
       );
@@ -162,7 +162,7 @@ describe('replies', () => {
       if (call === 'C_DeriveKey2') continue;
       fc.assert(
         fc.property(replyValues(call), (values) => {
-          expect(refusesBeginnings(replyBody(call, values), readReply)).toBe(true);
+          expect(refusesTruncations(replyBody(call, values), readReply)).toBe(true);
         }),
         { numRuns: 4 },
       );
@@ -233,7 +233,7 @@ test("a reply carries the updated parameter only in Keyspan's dialect", () => {
   const wrapped = Buffer.from('ab');
   const iv = Buffer.alloc(12, 7);
   const read = (values: P11Values<'C_WrapKey'>, version: P11Version): unknown =>
-    readReply(bodyOf(writeReply(CODE, 'C_WrapKey', values, version)), version).values;
+    readReply(frameBody(writeReply(CODE, 'C_WrapKey', values, version)), version).values;
   expect(read([wrapped, iv], P11_DIALECT)).toEqual([wrapped, iv]);
   expect(read([wrapped], P11_DIALECT)).toEqual([wrapped, null]);
   expect(read([wrapped, iv], 2)).toEqual([wrapped]);

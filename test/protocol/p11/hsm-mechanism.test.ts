@@ -3,15 +3,15 @@ import { CKM } from '../../../src/core/pkcs11.js';
 import {
   hsmMechanism,
   isBlank,
-  knownFacts,
+  findMechanismInfo,
   macBytes,
 } from '../../../src/protocol/p11/hsm-mechanism.js';
 import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 
 const convert = (mechanism: P11Mechanism) => {
-  const facts = knownFacts(mechanism);
-  return facts && hsmMechanism(mechanism, facts);
+  const info = findMechanismInfo(mechanism);
+  return info && hsmMechanism(mechanism, info);
 };
 const iv = Buffer.alloc(16, 7);
 
@@ -47,18 +47,18 @@ describe('a mechanism for an HSM', () => {
 
 test('prehashed Ed25519 accepts multi-part data', () => {
   const parameter = { kind: 'eddsa', isPrehashed: true, context: null } as const;
-  expect(knownFacts({ type: CKM.EDDSA, parameter })).toMatchObject({ hash: 'sha512' });
-  expect(knownFacts({ type: CKM.EDDSA, parameter: undefined })?.hash).toBeUndefined();
+  expect(findMechanismInfo({ type: CKM.EDDSA, parameter })).toMatchObject({ hash: 'sha512' });
+  expect(findMechanismInfo({ type: CKM.EDDSA, parameter: undefined })?.hash).toBeUndefined();
 });
 
 test('a MAC has the length of its hash or block', () => {
-  const lengthOf = (type: number) => {
-    const facts = MECHANISMS.get(type);
-    return facts && macBytes(facts);
+  const macLength = (type: number) => {
+    const info = MECHANISMS.get(type);
+    return info && macBytes(info);
   };
-  expect(lengthOf(CKM.SHA384_HMAC)).toBe(48);
-  expect(lengthOf(CKM.AES_CMAC)).toBe(16);
-  expect(lengthOf(CKM.DES3_CMAC)).toBe(8);
+  expect(macLength(CKM.SHA384_HMAC)).toBe(48);
+  expect(macLength(CKM.AES_CMAC)).toBe(16);
+  expect(macLength(CKM.DES3_CMAC)).toBe(8);
 });
 
 test('an HSM generates the IV only if the given one is all zeros', () => {

@@ -6,15 +6,15 @@ import {
   dataMaxIn,
   isInFips,
   mechanismsFor,
-  type MechanismFacts,
+  type MechanismInfo,
 } from '../../../src/protocol/p11/mechanism-table.js';
 
-const factsOf = (type: number): MechanismFacts => MECHANISMS.get(type) as MechanismFacts;
+const getInfo = (type: number): MechanismInfo => MECHANISMS.get(type) as MechanismInfo;
 
 test('each mechanism is listed once, under its number', () => {
   const all = mechanismsFor('pkcs11', new Set(MECHANISMS.keys()));
   expect(all.length).toBe(MECHANISMS.size);
-  for (const [type, facts] of MECHANISMS) expect(facts.type).toBe(type);
+  for (const [type, info] of MECHANISMS) expect(info.type).toBe(type);
 });
 
 test('the CloudHSM profile has fewer mechanisms, and limits their data size', () => {
@@ -22,14 +22,14 @@ test('the CloudHSM profile has fewer mechanisms, and limits their data size', ()
     ({ type }) => type,
   );
   expect(types).toEqual([CKM.AES_GCM]);
-  expect(dataMaxIn('cloudhsm', factsOf(CKM.AES_GCM))).toBe(16_224);
-  expect(dataMaxIn('pkcs11', factsOf(CKM.AES_GCM))).toBeUndefined();
-  expect(dataMaxIn('cloudhsm', factsOf(CKM.ECDSA_SHA256))).toBeUndefined();
+  expect(dataMaxIn('cloudhsm', getInfo(CKM.AES_GCM))).toBe(16_224);
+  expect(dataMaxIn('pkcs11', getInfo(CKM.AES_GCM))).toBeUndefined();
+  expect(dataMaxIn('cloudhsm', getInfo(CKM.ECDSA_SHA256))).toBeUndefined();
 });
 
 test('clusters in FIPS mode have neither triple DES nor Ed25519', () => {
-  const isThere = (type: number): boolean => isInFips(factsOf(type));
-  expect([CKM.DES3_CBC, CKM.EDDSA, CKM.AES_CBC, CKM.ECDSA].map(isThere)).toEqual([
+  const isAvailable = (type: number): boolean => isInFips(getInfo(type));
+  expect([CKM.DES3_CBC, CKM.EDDSA, CKM.AES_CBC, CKM.ECDSA].map(isAvailable)).toEqual([
     false,
     false,
     true,
@@ -38,6 +38,6 @@ test('clusters in FIPS mode have neither triple DES nor Ed25519', () => {
 });
 
 test('flags say what a mechanism does', () => {
-  expect(factsOf(CKM.ECDSA).flags & CKF_MECHANISM.SIGN).not.toBe(0);
-  expect(factsOf(CKM.ECDSA).flags & CKF_MECHANISM.ENCRYPT).toBe(0);
+  expect(getInfo(CKM.ECDSA).flags & CKF_MECHANISM.SIGN).not.toBe(0);
+  expect(getInfo(CKM.ECDSA).flags & CKF_MECHANISM.ENCRYPT).toBe(0);
 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { CKM } from '../../../src/core/pkcs11.js';
 import {
   isOpaque,
-  mechanismsOf,
+  getStockMechanisms,
   PARAMETER_KINDS,
   readMechanism,
   updatedParameter,
@@ -25,7 +25,7 @@ function written(mechanism: P11Mechanism | null, version: P11Version): Buffer {
   return writer.end().subarray(12);
 }
 
-const readerOf = (hex: string): P11Reader =>
+const createReader = (hex: string): P11Reader =>
   new P11Reader(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
 
 describe('a mechanism', () => {
@@ -60,7 +60,7 @@ describe('a mechanism', () => {
   });
 
   test('that is unknown may have a parameter before version 2, which is skipped', () => {
-    const reader = readerOf('00001057 00000002 6162 07');
+    const reader = createReader('00001057 00000002 6162 07');
     expect(readMechanism(reader, 1)).toEqual({
       type: CKM.EDDSA,
       parameter: { kind: 'bytes', bytes: Buffer.from('ab') },
@@ -71,7 +71,7 @@ describe('a mechanism', () => {
   test('may omit its parameter from version 2 on', () => {
     const mechanism = { type: CKM.AES_GCM };
     expect(written(mechanism, 2).toString('hex')).toBe('0000108700');
-    expect(readMechanism(readerOf('0000108700'), 2)).toEqual(mechanism);
+    expect(readMechanism(createReader('0000108700'), 2)).toEqual(mechanism);
     expect(() => written(mechanism, 1)).toThrow(TypeError);
   });
 
@@ -84,14 +84,14 @@ describe('a mechanism', () => {
 
   test('that is NULL differs from number 0', () => {
     for (const version of STOCK_VERSIONS) {
-      expect(readMechanism(readerOf('ffffffff'), version)).toBeNull();
-      expect(readMechanism(readerOf('00000000 ffffffff'), version)).toEqual({ type: 0 });
+      expect(readMechanism(createReader('ffffffff'), version)).toBeNull();
+      expect(readMechanism(createReader('00000000 ffffffff'), version)).toEqual({ type: 0 });
     }
   });
 
   test('of a vendor has an unknown format', () => {
     for (const version of STOCK_VERSIONS) {
-      const reader = readerOf('80010005 01 0000');
+      const reader = createReader('80010005 01 0000');
       const mechanism = readMechanism(reader, version);
       expect(mechanism).toEqual({ type: 0x8001_0005 });
       expect(mechanism && isOpaque(mechanism)).toBe(true);
@@ -105,16 +105,16 @@ describe('a mechanism', () => {
     const mechanism = { type: 0x8000_1087, parameter } as P11Mechanism;
     const hex = '8000108706000000000000000000000000ffffffff0000000000000080';
     expect(written(mechanism, P11_DIALECT).toString('hex')).toBe(hex);
-    expect(readMechanism(readerOf(hex), P11_DIALECT)).toEqual(mechanism);
+    expect(readMechanism(createReader(hex), P11_DIALECT)).toEqual(mechanism);
   });
 
   test('has a parameter of any length, which is validated on use', () => {
     const iv = Buffer.from('0102', 'hex');
-    expect(readMechanism(readerOf('00001082 00000002 0102'), 1)).toEqual({
+    expect(readMechanism(createReader('00001082 00000002 0102'), 1)).toEqual({
       type: CKM.AES_CBC,
       parameter: { kind: 'iv', iv },
     });
-    expect(readMechanism(readerOf('00001082 01 ffffffff'), 2)).toEqual({
+    expect(readMechanism(createReader('00001082 01 ffffffff'), 2)).toEqual({
       type: CKM.AES_CBC,
       parameter: { kind: 'iv', iv: new Uint8Array(0) },
     });
@@ -129,12 +129,12 @@ test('the reply of C_DeriveKey2 tells whether there was a parameter', () => {
 });
 
 describe('the mechanisms of clients', () => {
-  const first = mechanismsOf(0);
-  const later = mechanismsOf(1);
+  const first = getStockMechanisms(0);
+  const later = getStockMechanisms(1);
 
   test('grew with p11-kit 0.25 and have not changed since', () => {
     expect([...first].filter((type) => !later.has(type))).toEqual([]);
-    expect(mechanismsOf(2)).toBe(later);
+    expect(getStockMechanisms(2)).toBe(later);
   });
 
   test('in the first version are RSA, ECDSA without a digest, AES-ECB and HMAC', () => {

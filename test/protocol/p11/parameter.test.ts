@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import {
-  PARAMETER_FORMS,
-  parameterOfCode,
+  PARAMETER_FORMATS,
+  findParameterKind,
   readParameter,
   type P11Parameter,
   type ParameterKind,
@@ -22,7 +22,7 @@ const read = (kind: ParameterKind, hex: string): P11Parameter =>
 
 describe('a parameter', () => {
   test('has a code of its own, which never changes', () => {
-    const codes = Object.entries(PARAMETER_FORMS).map(([kind, { code }]) => [code, kind]);
+    const codes = Object.entries(PARAMETER_FORMATS).map(([kind, { code }]) => [code, kind]);
     expect(codes).toEqual([
       [1, 'pss'],
       [2, 'oaep'],
@@ -38,8 +38,8 @@ describe('a parameter', () => {
       [12, 'hkdf'],
       [13, 'sign-context'],
     ]);
-    expect(parameterOfCode(12)).toBe('hkdf');
-    for (const code of [0, 14, 255]) expect(() => parameterOfCode(code)).toThrow(P11WireError);
+    expect(findParameterKind(12)).toBe('hkdf');
+    for (const code of [0, 14, 255]) expect(() => findParameterKind(code)).toThrow(P11WireError);
   });
 
   test('of a key derivation has its inputs in order', () => {

@@ -17,7 +17,7 @@ function written(write: (writer: P11Writer) => void): Buffer {
   return writer.end().subarray(HEAD_BYTES);
 }
 
-const readerOf = (hex: string): P11Reader => new P11Reader(Buffer.from(hex, 'hex'));
+const createReader = (hex: string): P11Reader => new P11Reader(Buffer.from(hex, 'hex'));
 
 describe('integers of 64 bits', () => {
   test.each([
@@ -27,27 +27,27 @@ describe('integers of 64 bits', () => {
     ['ffffffffffffffff', UNAVAILABLE],
     ['fffffffffffffffe', BEYOND],
   ])('%s is %d, both ways', (hex, value) => {
-    expect(readerOf(hex).u64()).toBe(value);
+    expect(createReader(hex).u64()).toBe(value);
     expect(written((writer) => writer.u64(value)).toString('hex')).toBe(hex);
   });
 
   test("beyond a number's range are invalid", () => {
     for (const hex of ['0020000000000000', '8000000000000000', 'ffffffff00000000']) {
-      expect(readerOf(hex).u64()).toBe(BEYOND);
+      expect(createReader(hex).u64()).toBe(BEYOND);
     }
   });
 });
 
 describe('byte arrays', () => {
   test('can be empty or absent', () => {
-    expect(readerOf('00000000').array()).toEqual(Buffer.alloc(0));
-    expect(readerOf('ffffffff').array()).toBeNull();
+    expect(createReader('00000000').array()).toEqual(Buffer.alloc(0));
+    expect(createReader('ffffffff').array()).toBeNull();
     expect(written((writer) => writer.array(null)).toString('hex')).toBe('ffffffff');
   });
 
   test.each(['7fffffff', 'fffffffe', '80000000', '00000001', '0000', ''])(
     'of length %s with no data following are refused',
-    (hex) => expect(() => readerOf(hex).array()).toThrow(P11WireError),
+    (hex) => expect(() => createReader(hex).array()).toThrow(P11WireError),
   );
 
   test('share memory with the body', () => {
@@ -57,16 +57,16 @@ describe('byte arrays', () => {
 });
 
 test('a count must fit the remaining bytes', () => {
-  expect(readerOf('000000020000').count(1)).toBe(2);
-  expect(() => readerOf('000000020000').count(2)).toThrow(P11WireError);
-  expect(() => readerOf('ffffffff0000').count(8)).toThrow(P11WireError);
+  expect(createReader('000000020000').count(1)).toBe(2);
+  expect(() => createReader('000000020000').count(2)).toThrow(P11WireError);
+  expect(() => createReader('ffffffff0000').count(8)).toThrow(P11WireError);
 });
 
 test('a signature must be the expected one', () => {
-  expect(() => readerOf('00000002757a').expect('uz')).not.toThrow();
-  expect(() => readerOf('00000002757a').expect('uy')).toThrow(P11WireError);
-  expect(() => readerOf('00000002757a').expect('u')).toThrow(P11WireError);
-  expect(() => readerOf('0000000275').expect('uz')).toThrow(P11WireError);
+  expect(() => createReader('00000002757a').expect('uz')).not.toThrow();
+  expect(() => createReader('00000002757a').expect('uy')).toThrow(P11WireError);
+  expect(() => createReader('00000002757a').expect('u')).toThrow(P11WireError);
+  expect(() => createReader('0000000275').expect('uz')).toThrow(P11WireError);
 });
 
 test('a frame has its code, options and body length, for any size', () => {
@@ -90,7 +90,7 @@ test('a frame has its code, options and body length, for any size', () => {
 });
 
 test('a reader can go back', () => {
-  const reader = readerOf('0000000100000002');
+  const reader = createReader('0000000100000002');
   const { at } = reader;
   expect(reader.u32()).toBe(1);
   reader.rewind(at);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { XKS_ANSWERS } from '../../../src/protocol/xks/answers.js';
+import { XKS_RESPONSES } from '../../../src/protocol/xks/answers.js';
 import { writeXksBody } from '../../../src/protocol/xks/body.js';
 import { XKS_REQUESTS } from '../../../src/protocol/xks/requests.js';
 
@@ -90,25 +90,25 @@ describe('requests', () => {
 
 describe('responses', () => {
   test('from the specification survive a round trip', () => {
-    expect(JSON.parse(writeXksBody(XKS_ANSWERS.Encrypt(encrypted)))).toEqual(encrypted);
-    expect(XKS_ANSWERS.GetHealthStatus({ ...health, later: 1 })).toEqual(health);
-    expect(XKS_ANSWERS.GetKeyMetadata(metadata)).toEqual(metadata);
-    const { plaintext } = XKS_ANSWERS.Decrypt({ plaintext: 'SGVsbG8gV29ybGQh' });
+    expect(JSON.parse(writeXksBody(XKS_RESPONSES.Encrypt(encrypted)))).toEqual(encrypted);
+    expect(XKS_RESPONSES.GetHealthStatus({ ...health, later: 1 })).toEqual(health);
+    expect(XKS_RESPONSES.GetKeyMetadata(metadata)).toEqual(metadata);
+    const { plaintext } = XKS_RESPONSES.Decrypt({ plaintext: 'SGVsbG8gV29ybGQh' });
     expect(Buffer.from(plaintext).toString()).toBe('Hello World!');
   });
 
   test('that violate the specification are refused', () => {
     const long = Buffer.alloc(21).toString('base64');
-    expect(() => XKS_ANSWERS.Encrypt({ ...encrypted, ciphertextMetadata: long })).toThrow(
+    expect(() => XKS_RESPONSES.Encrypt({ ...encrypted, ciphertextMetadata: long })).toThrow(
       '0 to 20',
     );
-    expect(() => XKS_ANSWERS.GetHealthStatus({ ...health, ekmFleetDetails: [] })).toThrow(
+    expect(() => XKS_RESPONSES.GetHealthStatus({ ...health, ekmFleetDetails: [] })).toThrow(
       '1 to 10',
     );
-    expect(() => XKS_ANSWERS.GetHealthStatus({ ...health, xksProxyFleetSize: 0 })).toThrow(
+    expect(() => XKS_RESPONSES.GetHealthStatus({ ...health, xksProxyFleetSize: 0 })).toThrow(
       'from 1',
     );
     const keyUsage = Array.from({ length: 11 }, () => 'SIGN');
-    expect(() => XKS_ANSWERS.GetKeyMetadata({ ...metadata, keyUsage })).toThrow('0 to 10');
+    expect(() => XKS_RESPONSES.GetKeyMetadata({ ...metadata, keyUsage })).toThrow('0 to 10');
   });
 });

@@ -132,7 +132,7 @@ describe('the published vectors', () => {
 });
 
 /** A random IV that is never all zeros. */
-const ivOf = (length: number): Buffer => Buffer.concat([Buffer.of(1), randomBytes(length - 1)]);
+const randomIv = (length: number): Buffer => Buffer.concat([Buffer.of(1), randomBytes(length - 1)]);
 
 const SIZES = [0, 1, 15, 16, 17, 31, 32, 1_000, 4_096];
 
@@ -175,7 +175,7 @@ describe.each([128, 192, 256] as const)('AES-%i gives the same results as node:c
           [1, 0],
           [33, 20],
         ] as const) {
-          const [gcmIv, aad, data] = [ivOf(ivLength), randomBytes(aadSize), randomBytes(size)];
+          const [gcmIv, aad, data] = [randomIv(ivLength), randomBytes(aadSize), randomBytes(size)];
           const cipher = { type: CKM.AES_GCM, iv: gcmIv, aad, tagBits };
           const authTagLength = tagBits / 8;
           const peer = createCipheriv(`aes-${bits}-gcm`, key, gcmIv, { authTagLength });

@@ -4,7 +4,7 @@ import { CKA } from '../../../src/core/pkcs11.js';
 import { findObjects, readAttributes } from '../../../src/token/objects.js';
 import {
   findIdentity,
-  makeIdentity,
+  createIdentity,
   signAsIdentity,
 } from '../../../src/token/cryptography/identity.js';
 import { TokenFixture } from '../../support/token-fixture.js';
@@ -25,7 +25,7 @@ test('a token without an identity cannot sign', () => {
 });
 
 test('an identity survives a restart', () => {
-  const made = makeIdentity(fixture.token);
+  const made = createIdentity(fixture.token);
   fixture.restart();
   const found = findIdentity(fixture.token);
   expect(Buffer.from(made.publicKey).equals(Buffer.from(found?.publicKey ?? []))).toBe(true);
@@ -56,7 +56,7 @@ test('it is one private object, not listed and not extractable', () => {
 });
 
 test('two identities cause an error', () => {
-  makeIdentity(fixture.token);
+  createIdentity(fixture.token);
   fixture.restart();
   expect(() => findIdentity(fixture.token)).toThrow(
     expect.objectContaining({ code: 'HsmDeviceError' }),

@@ -25,7 +25,7 @@ import {
   type SignatureMechanism,
   type SigningKey,
 } from '../../../src/token/cryptography/signature-mechanism.js';
-import { beginDigest, digestOf } from '../../../src/token/cryptography/digest.js';
+import { beginDigest, computeDigest } from '../../../src/token/cryptography/digest.js';
 import { beginMac } from '../../../src/token/cryptography/mac.js';
 import { verifyAs, signAs } from '../../support/token-signatures.js';
 import { rsaPair } from '../../support/rsa-pair.js';
@@ -38,7 +38,7 @@ beforeAll(() => {
 afterAll(() => fixture[Symbol.dispose]());
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
-const spkiOf = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
+const exportSpki = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
 const imported = (kind: KeyKind, key: KeyObject): Handle =>
   importKey(fixture.token, kind, key.export({ format: 'der', type: 'pkcs8' }));
 const aesKey = (bytes: Uint8Array): Handle => {
@@ -48,14 +48,14 @@ const aesKey = (bytes: Uint8Array): Handle => {
 const mac = (handle: Handle, mechanism: SignatureMechanism, data: Uint8Array): string =>
   signAs(fixture.token, { handle }, mechanism, data).toString('hex');
 /** Computes a multi-part MAC over the given pieces. */
-function macOf(handle: Handle, mechanism: SignatureMechanism, pieces: Uint8Array[]): string {
+function computeMac(handle: Handle, mechanism: SignatureMechanism, pieces: Uint8Array[]): string {
   const work = beginMac(fixture.token, handle, mechanism);
   for (const piece of pieces) work.update(piece);
   return work.final().toString('hex');
 }
 
 /** The piece sizes into which the data is split. */
-const CUTS = [1, 7, 16, 64];
+const PIECE_SIZES = [1, 7, 16, 64];
 const inPieces = (data: Buffer, size: number): Buffer[] =>
   Array.from({ length: Math.ceil(data.length / size) }, (_, at) =>
     data.subarray(at * size, (at + 1) * size),
@@ -105,7 +105,8 @@ describe('the published vectors', () => {
       [CKM.SHA512_HMAC, sha512],
     ] as const) {
       expect(mac(handle, { type }, data)).toBe(expected);
-      for (const size of CUTS) expect(macOf(handle, { type }, inPieces(data, size))).toBe(expected);
+      for (const size of PIECE_SIZES)
+        expect(computeMac(handle, { type }, inPieces(data, size))).toBe(expected);
     }
   });
 
@@ -122,12 +123,12 @@ describe('the published vectors', () => {
     );
     const data = all.subarray(0, size);
     expect(mac(handle, { type: CKM.AES_CMAC }, data)).toBe(expected);
-    for (const cut of CUTS) {
-      expect(macOf(handle, { type: CKM.AES_CMAC }, inPieces(data, cut))).toBe(expected);
+    for (const cut of PIECE_SIZES) {
+      expect(computeMac(handle, { type: CKM.AES_CMAC }, inPieces(data, cut))).toBe(expected);
     }
     const general = { type: CKM.AES_CMAC_GENERAL, macLength: 5 };
     expect(mac(handle, general, data)).toBe(expected.slice(0, 10));
-    expect(macOf(handle, general, inPieces(data, 7))).toBe(expected.slice(0, 10));
+    expect(computeMac(handle, general, inPieces(data, 7))).toBe(expected.slice(0, 10));
   });
 
   test.each([
@@ -156,7 +157,7 @@ describe.each(HASHED)('with %s', (name, number, whole, general) => {
   test('digests and HMACs match node:crypto, single-part and multi-part', () => {
     for (const size of [0, 1, 63, 64, 200, 5_000]) {
       const data = randomBytes(size);
-      expect(digestOf(number, data)).toEqual(digest(name, data));
+      expect(computeDigest(number, data)).toEqual(digest(name, data));
       const pieces = beginDigest(number);
       for (const piece of inPieces(data, 50)) pieces.update(piece);
       expect(pieces.final()).toEqual(digest(name, data));
@@ -166,10 +167,10 @@ describe.each(HASHED)('with %s', (name, number, whole, general) => {
         const handle = importSecret(fixture.token, key);
         const expected = createHmac(name, key).update(data).digest('hex');
         expect(mac(handle, { type: whole }, data)).toBe(expected);
-        expect(macOf(handle, { type: whole }, inPieces(data, 1_000))).toBe(expected);
+        expect(computeMac(handle, { type: whole }, inPieces(data, 1_000))).toBe(expected);
         const cut = { type: general, macLength: 9 };
         expect(mac(handle, cut, data)).toBe(expected.slice(0, 18));
-        expect(macOf(handle, cut, [data])).toBe(expected.slice(0, 18));
+        expect(computeMac(handle, cut, [data])).toBe(expected.slice(0, 18));
         fixture.token.destroy(handle);
       }
     }
@@ -187,7 +188,9 @@ describe.each(HASHED)('with %s', (name, number, whole, general) => {
       { type: whole, macLength: bytes },
     ]) {
       expect(() => mac(handle, mechanism, DATA)).toThrow(refused('HsmMechanismParamInvalid'));
-      expect(() => macOf(handle, mechanism, [DATA])).toThrow(refused('HsmMechanismParamInvalid'));
+      expect(() => computeMac(handle, mechanism, [DATA])).toThrow(
+        refused('HsmMechanismParamInvalid'),
+      );
     }
   });
 });
@@ -196,7 +199,7 @@ const rsa = rsaPair();
 const RSA_BYTES = 256;
 
 describe('RSA', () => {
-  const spki = spkiOf(rsa.publicKey);
+  const spki = exportSpki(rsa.publicKey);
   let key: SigningKey & { readonly handle: Handle };
   beforeAll(() => {
     key = { handle: imported({ class: 'private-key', type: 'rsa' }, rsa.privateKey), spki };
@@ -326,7 +329,7 @@ test.each(CURVES)(
   (curve, name, n) => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: name });
     const handle = imported({ class: 'private-key', type: 'ec', curve }, privateKey);
-    const key = { handle, spki: spkiOf(publicKey), curveBytes: n };
+    const key = { handle, spki: exportSpki(publicKey), curveBytes: n };
     const by = { key: publicKey, dsaEncoding: 'ieee-p1363' } as const;
     const sign = (mechanism: SignatureMechanism, data: Uint8Array): Buffer =>
       signAs(fixture.token, key, mechanism, data);
@@ -414,7 +417,7 @@ describe('a multi-part MAC', () => {
       expect(work).toThrow(refused('HsmDeviceError'));
       expect(sessions.retired).toBe(retired + 1);
       broken.mockRestore();
-      expect(macOf(handle, { type }, [DATA])).toBe(expected.toString('hex'));
+      expect(computeMac(handle, { type }, [DATA])).toBe(expected.toString('hex'));
     },
   );
 
@@ -436,7 +439,7 @@ test('each mechanism has one kind; others are invalid', () => {
     expect(() => signatureKind(type)).toThrow(refused('HsmMechanismInvalid'));
   }
   for (const type of [CKM.AES_CMAC, CKM.SHA256_HMAC, 0]) {
-    expect(() => digestOf(type, DATA)).toThrow(refused('HsmMechanismInvalid'));
+    expect(() => computeDigest(type, DATA)).toThrow(refused('HsmMechanismInvalid'));
     expect(() => beginDigest(type)).toThrow(refused('HsmMechanismInvalid'));
   }
   expect(hashNamed(undefined)).toBeUndefined();

@@ -1,7 +1,7 @@
 import { ECDH, createECDH, createHash, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { octetString } from '../../../src/core/der.js';
-import { pointOf } from '../../../src/core/spki.js';
+import { extractPublicKeyBits } from '../../../src/core/spki.js';
 import type { EcCurve } from '../../../src/core/curves.js';
 import { deriveEcdh, type EcdhParameters } from '../../../src/token/keys/derivation.js';
 import { importKey } from '../../../src/token/keys/key-transport.js';
@@ -46,7 +46,7 @@ interface Base {
 function newBase(curve: EcCurve, name: string): Base {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: name });
   const peer = createECDH(name);
-  peer.setPrivateKey(scalarOf(privateKey));
+  peer.setPrivateKey(extractScalar(privateKey));
   const pkcs8 = privateKey.export({ format: 'der', type: 'pkcs8' });
   const handle = importKey(fixture.token, { class: 'private-key', type: 'ec', curve }, pkcs8);
   return { handle, curve, secret: (point) => peer.computeSecret(point) };
@@ -54,7 +54,7 @@ function newBase(curve: EcCurve, name: string): Base {
 /**
  * Extracts the scalar from an ECPrivateKey (RFC 5915), where it follows the header and the version.
  */
-function scalarOf(key: KeyObject): Buffer {
+function extractScalar(key: KeyObject): Buffer {
   const der = key.export({ format: 'der', type: 'sec1' });
   const at = (der[1] ?? 0) < 0x80 ? 5 : 6;
   return der.subarray(at + 2, at + 2 + (der[at + 1] ?? 0));
@@ -177,7 +177,7 @@ test('a secret that begins with zeros keeps them', () => {
 test('accepts the point of a SubjectPublicKeyInfo', () => {
   const base = newBase('secp384r1', 'secp384r1');
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-384' });
-  const point = pointOf(publicKey.export({ format: 'der', type: 'spki' }));
+  const point = extractPublicKeyBits(publicKey.export({ format: 'der', type: 'spki' }));
   expect(ECDH.convertKey(point, 'secp384r1')).toEqual(point);
   expect(agreed(base, point)).toEqual(base.secret(point));
 });

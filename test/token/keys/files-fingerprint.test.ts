@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { fingerprintOf, hasTornFiles } from '../../../src/token/keys/files-fingerprint.js';
+import { computeFingerprint, hasTornFiles } from '../../../src/token/keys/files-fingerprint.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 let directory: string;
@@ -15,13 +15,13 @@ beforeEach(() => {
 });
 
 test('the fingerprint is the same until an object file changes', () => {
-  const fingerprint = fingerprintOf(directory);
+  const fingerprint = computeFingerprint(directory);
   readFileSync(file('a.object'));
   writeFileSync(file('token.object'), 'logins are counted here');
   writeFileSync(file('a.lock'), '');
   writeFileSync(file('generation'), '1');
-  expect(fingerprintOf(directory)).toBe(fingerprint);
-  expect(fingerprintOf(temporaryDirectory())).not.toBe(fingerprint);
+  expect(computeFingerprint(directory)).toBe(fingerprint);
+  expect(computeFingerprint(temporaryDirectory())).not.toBe(fingerprint);
 });
 
 test.each<[string, () => void]>([
@@ -37,9 +37,9 @@ test.each<[string, () => void]>([
   ],
   ['renamed', () => renameSync(file('a.object'), file('d.object'))],
 ])('the fingerprint changes when a file is %s', (_, touch) => {
-  const fingerprint = fingerprintOf(directory);
+  const fingerprint = computeFingerprint(directory);
   touch();
-  expect(fingerprintOf(directory)).not.toBe(fingerprint);
+  expect(computeFingerprint(directory)).not.toBe(fingerprint);
 });
 
 test('only files that changed after the given time are checked for damage', () => {

@@ -2,7 +2,7 @@ import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes } f
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { newMaskingKeyId } from '../../../src/core/ids.js';
 import { CURVE_NAMES } from '../../../src/core/curves.js';
-import { spkiOf } from '../../../src/core/spki.js';
+import { deriveSpki } from '../../../src/core/spki.js';
 import { importSecret, privateKeyKind } from '../../../src/token/keys/key-import.js';
 import type { KeyKind } from '../../../src/token/key-kind.js';
 import {
@@ -34,7 +34,7 @@ const RSA: KeyKind = { class: 'private-key', type: 'rsa' };
 const invalid = expect.objectContaining({ code: 'HsmDataInvalid' });
 
 /** Moves a key onto the token and back, and checks by its proof that it is still the same key. */
-function travels(handle: Handle, kind: KeyKind, spki?: Buffer): void {
+function expectTransferable(handle: Handle, kind: KeyKind, spki?: Buffer): void {
   const { token } = fixture;
   const of = { keyId: 'id', spki };
   const proof = proveHandle(token, handle, kind, of);
@@ -52,7 +52,7 @@ function travels(handle: Handle, kind: KeyKind, spki?: Buffer): void {
 test.each([16, 24, 32] as const)('an AES key of %i bytes can be transferred and exported', (n) => {
   const kind: KeyKind = { class: 'secret-key', type: 'aes', lengthBytes: n };
   const handle = generateAes(fixture.token, n);
-  travels(handle, kind);
+  expectTransferable(handle, kind);
   const bytes = exportKeyBytes(fixture.token, masking, handle, kind);
   expect(bytes).toHaveLength(n);
   const again = importKey(fixture.token, kind, bytes);
@@ -70,11 +70,11 @@ describe.each(CURVE_NAMES.filter((name) => name !== 'ed25519'))('a key on %s', (
   test('can be transferred, and exported as PKCS #8', () => {
     const kind: KeyKind = { class: 'private-key', type: 'ec', curve };
     const { handle, spki } = generateEc(fixture.token, curve);
-    travels(handle, kind, spki);
+    expectTransferable(handle, kind, spki);
     const pkcs8 = exportKeyBytes(fixture.token, masking, handle, kind);
     expect(privateKeyKind(pkcs8)).toEqual(kind);
-    expect(spkiOf(pkcs8).equals(spki)).toBe(true);
-    travels(importKey(fixture.token, kind, pkcs8), kind, spki);
+    expect(deriveSpki(pkcs8).equals(spki)).toBe(true);
+    expectTransferable(importKey(fixture.token, kind, pkcs8), kind, spki);
   });
 });
 
@@ -91,7 +91,7 @@ describe('an RSA key', () => {
         modulusLength: bits,
         publicExponent: BigInt(exponent),
       });
-      travels(handle, RSA, spki);
+      expectTransferable(handle, RSA, spki);
       const pkcs8 = exportKeyBytes(fixture.token, masking, handle, RSA);
       const key = createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' });
       expect(key.asymmetricKeyDetails?.modulusLength).toBe(bits);

@@ -51,7 +51,7 @@ const PKCS8 = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.expo
 });
 
 /** Decrypts wrapped data with OpenSSL in the given AES mode. */
-function opensslOpens(mode: string, key: Buffer, data: Buffer, iv: string): Buffer {
+function opensslDecrypt(mode: string, key: Buffer, data: Buffer, iv: string): Buffer {
   const args = ['enc', '-d', `-${mode}`, '-K', key.toString('hex'), '-iv', iv, '-nopad'];
   return openssl.run(...args, '-in', openssl.file(data));
 }
@@ -76,7 +76,7 @@ describe.each([16, 24, 32])('an AES key of %i bytes', (length) => {
   test('wraps without padding (RFC 3394)', () => {
     const payload = randomBytes(32);
     const data = back({ name: 'aes-no-pad' }, payload);
-    expect(opensslOpens(`id-aes${bits}-wrap`, bytes, data, 'a6'.repeat(8)).equals(payload)).toBe(
+    expect(opensslDecrypt(`id-aes${bits}-wrap`, bytes, data, 'a6'.repeat(8)).equals(payload)).toBe(
       true,
     );
     const key = aesKey(bytes);
@@ -88,7 +88,7 @@ describe.each([16, 24, 32])('an AES key of %i bytes', (length) => {
   test('wraps with zero padding (RFC 5649)', () => {
     for (const payload of [randomBytes(7), randomBytes(32), PKCS8]) {
       const data = back({ name: 'aes-zero-pad' }, payload);
-      const opened = opensslOpens(`id-aes${bits}-wrap-pad`, bytes, data, 'a65959a6');
+      const opened = opensslDecrypt(`id-aes${bits}-wrap-pad`, bytes, data, 'a65959a6');
       expect(opened.equals(payload)).toBe(true);
     }
   });
@@ -96,7 +96,7 @@ describe.each([16, 24, 32])('an AES key of %i bytes', (length) => {
   test("wraps with PKCS #5's padding under RFC 3394", () => {
     for (const payload of [randomBytes(9), randomBytes(16), PKCS8]) {
       const data = back({ name: 'aes-pkcs5-pad' }, payload);
-      const opened = opensslOpens(`id-aes${bits}-wrap`, bytes, data, 'a6'.repeat(8));
+      const opened = opensslDecrypt(`id-aes${bits}-wrap`, bytes, data, 'a6'.repeat(8));
       const count = opened.at(-1) ?? 0;
       expect(opened.subarray(0, -count).equals(payload)).toBe(true);
     }
@@ -179,7 +179,7 @@ describe('an RSA key', () => {
     const oaep = ['rsa_padding_mode:oaep', 'rsa_oaep_md:sha256', 'rsa_mgf1_md:sha256'];
     const ephemeral = decrypt(data.subarray(0, 256), ...oaep);
     const rest = data.subarray(256);
-    expect(opensslOpens('id-aes256-wrap-pad', ephemeral, rest, 'a65959a6').equals(PKCS8)).toBe(
+    expect(opensslDecrypt('id-aes256-wrap-pad', ephemeral, rest, 'a65959a6').equals(PKCS8)).toBe(
       true,
     );
   });

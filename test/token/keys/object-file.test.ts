@@ -7,7 +7,7 @@ import { createMaskingKeys } from '../../../src/token/keys/masking-keys.js';
 import { AES_KEY_GEN, RSA_KEY_PAIR_GEN } from '../../../src/token/mechanism.js';
 import { tornReason } from '../../../src/token/keys/object-file.js';
 import { createData } from '../../../src/token/objects.js';
-import { makeIdentity } from '../../../src/token/cryptography/identity.js';
+import { createIdentity } from '../../../src/token/cryptography/identity.js';
 import { withAes256Length, storedAesKey } from '../../../src/token/template.js';
 import { TokenFixture } from '../../support/token-fixture.js';
 
@@ -20,7 +20,7 @@ beforeAll(() => {
   const { token } = fixture;
   token.initialize({ label: 'files', ...fixture.pins });
   createMaskingKeys(token, fixture, newMaskingKeyId());
-  makeIdentity(token);
+  createIdentity(token);
   const key = storedAesKey({ place: 'token', recordBytes: Buffer.alloc(600, 1), label: 'key' });
   token.cryptoki.C_GenerateKey(token.anchor, AES_KEY_GEN, [
     ...withAes256Length(key),
@@ -98,18 +98,18 @@ const word = (value: number): Buffer => {
 };
 const attribute = (type: number, kind: number, ...value: Buffer[]): Buffer =>
   Buffer.concat([word(type), word(kind), ...value]);
-const numberOf = (type: number, value: number): Buffer => attribute(type, 2, word(value));
-const bytesOf = (type: number, value: Buffer): Buffer =>
+const numberAttribute = (type: number, value: number): Buffer => attribute(type, 2, word(value));
+const bytesAttribute = (type: number, value: Buffer): Buffer =>
   attribute(type, 3, word(value.length), value);
 const LAST = attribute(CKA.ALLOWED_MECHANISMS, 5, word(0));
 
 const secretKey = (parts: { value: Buffer; id: Buffer; last?: boolean }): Buffer =>
   Buffer.concat([
     word(1),
-    numberOf(CKA.CLASS, 4),
-    bytesOf(CKA.VALUE, parts.value),
-    numberOf(CKA.KEY_TYPE, 0x1f),
-    bytesOf(CKA.ID, parts.id),
+    numberAttribute(CKA.CLASS, 4),
+    bytesAttribute(CKA.VALUE, parts.value),
+    numberAttribute(CKA.KEY_TYPE, 0x1f),
+    bytesAttribute(CKA.ID, parts.id),
     ...(parts.last === false ? [] : [LAST]),
   ]);
 
@@ -126,16 +126,16 @@ test('attributes in wrong order, twice, or of an unknown kind are torn', () => {
   const whole = secretKey({ value: Buffer.alloc(1), id: Buffer.alloc(1) });
   expect(tornReason(whole)).toBeUndefined();
   expect(tornReason(Buffer.concat([whole, LAST]))).toBeDefined();
-  expect(tornReason(Buffer.concat([whole, numberOf(CKA.CLASS, 4)]))).toBeDefined();
+  expect(tornReason(Buffer.concat([whole, numberAttribute(CKA.CLASS, 4)]))).toBeDefined();
   expect(tornReason(Buffer.concat([whole, attribute(0x7000_0000, 9, word(1))]))).toBeDefined();
-  expect(tornReason(Buffer.concat([word(1), bytesOf(CKA.LABEL, Buffer.from('x'))]))).toContain(
-    'CKA_CLASS',
-  );
+  expect(
+    tornReason(Buffer.concat([word(1), bytesAttribute(CKA.LABEL, Buffer.from('x'))])),
+  ).toContain('CKA_CLASS');
 });
 
 test('templates may be nested to a limited depth', () => {
   const nest = (depth: number): Buffer => {
-    const inner = depth === 0 ? numberOf(CKA.KEY_TYPE, 1) : nest(depth - 1);
+    const inner = depth === 0 ? numberAttribute(CKA.KEY_TYPE, 1) : nest(depth - 1);
     return attribute(CKA.UNWRAP_TEMPLATE, 4, word(inner.length), inner);
   };
   const withTemplate = (template: Buffer): Buffer => {
