@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { fitsLine } from './audit-log.js';
-import { quoteJson, formatLoggedFields } from './logged-members.js';
+import { quoteJson, formatLoggedFields } from './logged-fields.js';
 
 /** What the endpoint knows about the caller's credentials. */
 export interface CredentialAttributes {

@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander';
-import { SIGNING_ALGORITHMS } from '../protocol/aws/kms-members.js';
+import { SIGNING_ALGORITHMS } from '../protocol/aws/kms-fields.js';
 import type { SignOptions, VerifyOptions } from './commands/signatures.js';
 import type { Act } from './global-options.js';
 

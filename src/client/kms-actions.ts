@@ -1,6 +1,6 @@
 import { parseBase64 } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import { KMS_RESPONSES, type KmsAnswer } from '../protocol/aws/kms-answers.js';
+import { KMS_RESPONSES, type KmsAnswer } from '../protocol/aws/kms-responses.js';
 import type { KMS_ACTIONS, KmsAction } from '../protocol/aws/kms.js';
 import type { Field, Fields, ResultFields } from '../protocol/aws/shapes.js';
 import type { Answer, CallOptions } from './requests.js';

@@ -3,7 +3,7 @@ import type { ChainHead } from '../core/audit-seal.js';
 import { isKeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import type { Logger } from '../core/system/log.js';
-import { int, object, oneOf, text } from '../protocol/form.js';
+import { int, object, oneOf, text } from '../protocol/schema.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';

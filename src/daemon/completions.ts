@@ -7,9 +7,9 @@ import { KeyspanError, isKeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import type { RequestIdentity } from '../front/websocket/idempotency.js';
-import { bytes, SchemaError, int, mapOf, object, oneOf, type Infer } from '../protocol/form.js';
+import { bytes, SchemaError, int, mapOf, object, oneOf, type Infer } from '../protocol/schema.js';
 import { KEYSPACE } from '../store/keyspace.js';
-import { WatchCache } from '../store/snapshot.js';
+import { WatchCache } from '../store/watch-cache.js';
 import type { Entry, Store } from '../store/store.js';
 import { decodeValue, encodeValue } from '../store/value.js';
 

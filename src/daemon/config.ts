@@ -11,8 +11,8 @@ import { FileError, readInputBytes } from '../core/text/input-file.js';
 import { decodeText } from '../core/text/input-text.js';
 import { isAccessKeyId, isSecretAccessKey } from '../iam/callers/credentials.js';
 import { LIMITS } from '../core/limits.js';
-import type { KmsSettings } from '../kms/facts/request.js';
-import { areValidQuotas, type QuotaSettings } from '../kms/facts/request-quotas.js';
+import type { KmsSettings } from '../kms/requests/request.js';
+import { areValidQuotas, type QuotaSettings } from '../kms/requests/request-quotas.js';
 import {
   SchemaError,
   flag,
@@ -27,7 +27,7 @@ import {
   text,
   type Schema,
   type Infer,
-} from '../protocol/form.js';
+} from '../protocol/schema.js';
 import { XKS_BOUNDS } from '../protocol/xks/bounds.js';
 import { isAddressRange, LOOPBACK } from '../xks/allowed-addresses.js';
 import type { AccessKeyPair } from '../iam/callers/access-keys.js';

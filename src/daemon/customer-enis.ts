@@ -6,7 +6,7 @@ import type { ClusterId, HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import type { DataPlane } from '../front/hsm-users/data-plane.js';
-import type { P11Endpoint } from '../front/p11-rpc/door.js';
+import type { P11Endpoint } from '../front/p11-rpc/endpoint.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
 import { ClusterEnis } from './cluster-enis.js';
 import type { ClientServices } from './kms-services.js';

@@ -18,7 +18,7 @@ import { clockHandlers } from '../front/operator/clock-actions.js';
 import { credentialHandlers } from '../front/operator/credential-actions.js';
 import { DataPlane } from '../front/hsm-users/data-plane.js';
 import { MetricsServer } from '../front/operator/metrics.js';
-import type { P11Endpoint } from '../front/p11-rpc/door.js';
+import type { P11Endpoint } from '../front/p11-rpc/endpoint.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
 import type {
   CredentialsDocument,

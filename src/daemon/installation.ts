@@ -12,7 +12,7 @@ import type { Reservations } from '../cluster/records/reservations.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyClient, makeAuthority, privateKeyPem } from '../cluster/trust/certificates.js';
 import { killLeftover } from '../hsm/supervision/process.js';
-import { accept, int, object, oneOf, text } from '../protocol/form.js';
+import { accept, int, object, oneOf, text } from '../protocol/schema.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import type { Store } from '../store/store.js';
 import { decodeValue, encodeValue } from '../store/value.js';

@@ -1,5 +1,5 @@
 import { Kms, type KmsDependencies } from '../kms/kms.js';
-import type { KmsSettings } from '../kms/facts/request.js';
+import type { KmsSettings } from '../kms/requests/request.js';
 import { readAttestationRoots } from './attestation-roots.js';
 import { AwsEndpoint, type AwsOptions } from './aws.js';
 import { Callers, type CallersOptions } from './callers.js';

@@ -2,10 +2,10 @@ import { MovableClock } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClockStatus } from '../protocol/keyspan/admin.js';
-import { int, object, oneOf } from '../protocol/form.js';
+import { int, object, oneOf } from '../protocol/schema.js';
 import { changeValue } from '../store/change.js';
 import { KEYSPACE } from '../store/keyspace.js';
-import { WatchCache } from '../store/snapshot.js';
+import { WatchCache } from '../store/watch-cache.js';
 import type { Entry, Store } from '../store/store.js';
 import { decodeValue, encodeValue } from '../store/value.js';
 

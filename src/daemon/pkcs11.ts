@@ -4,7 +4,7 @@ import { USERS } from '../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import type { Logger } from '../core/system/log.js';
-import { P11Endpoint } from '../front/p11-rpc/door.js';
+import { P11Endpoint } from '../front/p11-rpc/endpoint.js';
 import { storeShownPassword } from '../front/hsm-users/user-change.js';
 import type { DaemonConfig } from './config.js';
 import { getPkcs11SocketPath } from './group-socket.js';

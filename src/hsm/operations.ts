@@ -1,7 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import type { FaultRules } from '../core/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
-import { SchemaError } from '../protocol/form.js';
+import { SchemaError } from '../protocol/schema.js';
 import {
   HSM_OPERATIONS,
   type HsmFields,

@@ -5,7 +5,7 @@ import type { FaultRules } from '../core/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { listenPrivately } from '../core/system/server.js';
 import { BusyWait } from '../core/tasks/busy-wait.js';
-import { accept } from '../protocol/form.js';
+import { accept } from '../protocol/schema.js';
 import { FrameReader, FrameWriter } from '../protocol/hsm/frame-codec.js';
 import {
   FRAME_VERSION,

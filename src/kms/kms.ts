@@ -16,9 +16,9 @@ import { parsePrincipal } from '../iam/principal.js';
 import { principalArn, findUserId, type Identities } from '../iam/policies/identities.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Entry, Store } from '../store/store.js';
-import { ConsistencyDelay } from './facts/consistency.js';
-import { ciphertextFault } from './facts/ciphertext-fault.js';
-import { ExplainedError } from './facts/explained-error.js';
+import { ConsistencyDelay } from './cache/consistency-delay.js';
+import { ciphertextFault } from './keys/ciphertext-fault.js';
+import { ExplainedError } from './requests/explained-error.js';
 import { createAlias, deleteAlias, listAliases, updateAlias } from './actions/aliases.js';
 import {
   generateDataKey,
@@ -30,18 +30,18 @@ import { decapsulate, encapsulate } from './actions/encapsulation.js';
 import { decrypt, encrypt, reEncrypt } from './actions/encrypt.js';
 import { explainAccess } from './access/explanation.js';
 import { cancelKeyDeletion, scheduleKeyDeletion } from './actions/deletion.js';
-import { RecordCache } from './facts/facts.js';
+import { RecordCache } from './cache/record-cache.js';
 import { listGrants, listRetirableGrants } from './actions/grant-lists.js';
-import { GrantTokens } from './facts/grant-tokens.js';
+import { GrantTokens } from './tokens/grant-tokens.js';
 import { createGrant, retireGrant, revokeGrant } from './actions/grants.js';
 import {
   deleteImportedKeyMaterial,
   getParametersForImport,
   importKeyMaterial,
 } from './actions/import.js';
-import { ImportTokens } from './facts/import-tokens.js';
+import { ImportTokens } from './tokens/import-tokens.js';
 import { KeyJobs, type KeyJobsOptions } from './jobs/key-jobs.js';
-import { KeyUsage, trackingStart } from './facts/key-usage.js';
+import { KeyUsage, trackingStart } from './cache/last-use.js';
 import {
   createKey,
   describeKey,
@@ -72,10 +72,10 @@ import type {
   KmsSettings,
   Operation,
   RelatedCall,
-} from './facts/request.js';
+} from './requests/request.js';
 import { repeatResult } from './actions/repeated-request.js';
 import { replicateKey, updatePrimaryRegion } from './actions/replication.js';
-import { RequestQuotas } from './facts/request-quotas.js';
+import { RequestQuotas } from './requests/request-quotas.js';
 import {
   disableKeyRotation,
   enableKeyRotation,
@@ -86,9 +86,9 @@ import {
 import { sign, verify } from './actions/signatures.js';
 import { listResourceTags, tagResource, untagResource } from './actions/tags.js';
 import { isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
-import { Connections, type ConnectionsOptions } from './facts/connections.js';
-import { toKmsError } from './facts/vault-errors.js';
-import { WrappingKeyRecords } from './facts/wrapping-key-records.js';
+import { Connections, type ConnectionsOptions } from './key-store-connections.js';
+import { toKmsError } from './requests/vault-errors.js';
+import { WrappingKeyRecords } from './records/wrapping-key-records.js';
 
 export interface KmsDependencies {
   readonly store: Store;

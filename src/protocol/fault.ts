@@ -2,7 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { FaultRule } from '../core/fault-rules.js';
 import { CKR } from '../core/pkcs11.js';
 import { LIMITS } from '../core/limits.js';
-import { SchemaError, int, object, oneOf, text, type Schema } from './form.js';
+import { SchemaError, int, object, oneOf, text, type Schema } from './schema.js';
 
 const delay = object({ do: oneOf('delay'), ms: int({ min: 1, max: LIMITS.fault_delay_max_ms }) });
 const name = text({ max: 64 });

@@ -1,7 +1,7 @@
 import { asBuffer } from '../core/bytes.js';
 import type { CommitPart, Write } from '../core/commit.js';
 import { KEYSPACE } from './keyspace.js';
-import { waitForAllCaches, WatchCache } from './snapshot.js';
+import { waitForAllCaches, WatchCache } from './watch-cache.js';
 import type { Store } from './store.js';
 
 /**

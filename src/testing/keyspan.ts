@@ -10,7 +10,7 @@ import { KeyspanClient, type Credentials } from '../client/client.js';
 import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/system/home.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
-import { CivilClock } from './civil-clock.js';
+import { SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
 import { TestHsm } from './test-hsm.js';
 
@@ -46,7 +46,7 @@ export class Keyspan implements AsyncDisposable {
   readonly endpoints: InstallationStatus['endpoints'];
   /** what `keyspan env` prints */
   readonly env: Readonly<Record<string, string>>;
-  readonly clock: CivilClock;
+  readonly clock: SimulatedClock;
   readonly #home: Home;
   readonly #end: () => Promise<void>;
   readonly #clients: KeyspanClient[] = [];
@@ -68,7 +68,7 @@ export class Keyspan implements AsyncDisposable {
       region: status.region,
       credentials: { accessKeyId, secretAccessKey },
     };
-    this.clock = new CivilClock(home);
+    this.clock = new SimulatedClock(home);
     this.#home = home;
     this.#end = end;
   }

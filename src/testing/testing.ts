@@ -5,7 +5,7 @@ import { findHome } from '../core/system/home.js';
 import { Keyspan } from './keyspan.js';
 
 export type { AwsAccess, Keyspan, TestAccount, TestFault } from './keyspan.js';
-export type { CivilClock } from './civil-clock.js';
+export type { SimulatedClock, SimulatedClock as CivilClock } from './simulated-clock.js';
 export type { InstallationSnapshot } from './installation-snapshot.js';
 export type { TestHsm } from './test-hsm.js';
 

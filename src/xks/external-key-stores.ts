@@ -11,7 +11,7 @@ import type {
 } from '../core/key-stores/connector.js';
 import type { Logger } from '../core/system/log.js';
 import type { Vault, VaultDirectory } from '../core/vault.js';
-import type { XksResponses } from '../protocol/xks/answers.js';
+import type { XksResponses } from '../protocol/xks/responses.js';
 import type { Store } from '../store/store.js';
 import { connectionError, toException } from './exceptions.js';
 import { DisconnectedVault } from './disconnected-vault.js';

@@ -2,7 +2,7 @@ import { joinParts, type CommitPart } from '../core/commit.js';
 import { KeyspanError } from '../core/errors.js';
 import type { HsmKeyId } from '../core/ids.js';
 import type { VaultDirectory } from '../core/vault.js';
-import { object, oneOf, text, type Infer } from '../protocol/form.js';
+import { object, oneOf, text, type Infer } from '../protocol/schema.js';
 import { XKS_BOUNDS } from '../protocol/xks/bounds.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import type { Entry, Store } from '../store/store.js';

@@ -1,7 +1,7 @@
 import { wipe } from '../core/bytes.js';
 import { deadlineIn, type Deadline } from '../core/deadline.js';
-import { SchemaError, type Schema } from '../protocol/form.js';
-import { XKS_RESPONSES, type XksResponses } from '../protocol/xks/answers.js';
+import { SchemaError, type Schema } from '../protocol/schema.js';
+import { XKS_RESPONSES, type XksResponses } from '../protocol/xks/responses.js';
 import { writeXksBody } from '../protocol/xks/body.js';
 import { readXksError } from '../protocol/xks/errors.js';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../protocol/xks/operations.js';
 import type { XksRequests } from '../protocol/xks/requests.js';
 import { XksFailure } from './failure.js';
-import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-line.js';
+import { HttpsConnection, type HttpResponse, type ConnectionSettings } from './https-connection.js';
 import { signedRequest, type ProxyAccess } from './signed-request.js';
 
 /** How KMS calls proxies. */

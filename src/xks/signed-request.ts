@@ -1,6 +1,6 @@
 import { signingHeaders } from '../protocol/aws/signing.js';
 import { XKS_SERVICE } from '../protocol/xks/operations.js';
-import type { HttpRequest } from './https-line.js';
+import type { HttpRequest } from './https-connection.js';
 
 /** A proxy, and the credentials with which KMS authenticates to it. */
 export interface ProxyAccess {

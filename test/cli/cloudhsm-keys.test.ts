@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { cloudhsmCommand, cloudhsmLines, type Printed } from '../support/cloudhsm-lines.js';
-import { useFakeInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/fake-installation.js';
 import { rsaPair } from '../support/rsa-pair.js';
 
 /** These tests check the requests that cloudhsm-cli sends to a fake daemon, and what it prints. */

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { useFakeInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/fake-installation.js';
 import { atTerminal } from '../support/terminal-dialogue.js';
 
 /** These tests simulate a user at a terminal, against a fake daemon. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ClusterCheck } from '../../src/protocol/keyspan/admin.js';
 import type { Outcome } from '../support/command.js';
-import { useFakeInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/fake-installation.js';
 import { quickKeyspan } from '../support/quick-command.js';
 
 const ID = 'hsm-aaaaaaaaaaa';

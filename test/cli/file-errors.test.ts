@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
-import { useFakeInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/fake-installation.js';
 import { quickKeyspan } from '../support/quick-command.js';
 
 const installation = useFakeInstallation();

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { keyspan, type Outcome } from '../support/command.js';
 import { quickKeyspan } from '../support/quick-command.js';
 import { inShell } from '../support/shell.js';
-import { useFakeInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/fake-installation.js';
 
 const installation = useFakeInstallation();
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { computeFrame, frameText } from '../../src/cli/top-frame.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
-import { useFakeInstallation } from '../support/foreign-installation.js';
+import { useFakeInstallation } from '../support/fake-installation.js';
 
 /**
  * Hostile text that a user could store. If printed unescaped, it clears the screen, reverses a line

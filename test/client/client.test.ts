@@ -1,7 +1,7 @@
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { KeyspanClient, type ConnectOptions } from '../../src/client/client.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { echo, FakeEni, type Arrival, type Behaviour } from '../support/foreign-daemon.js';
+import { echo, FakeEni, type Arrival, type Behaviour } from '../support/fake-daemon.js';
 import { makeTlsFiles, type TlsFiles } from '../support/tls-files.js';
 
 let files: TlsFiles;

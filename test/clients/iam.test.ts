@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { awsCli } from '../support/aws-cli.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { RawSocket, refusedUpgrade } from '../support/door-socket.js';
+import { RawSocket, refusedUpgrade } from '../support/raw-socket.js';
 import { presigned, signedHeaders, type SigningOptions } from '../support/sigv4-signer.js';
 
 const run = promisify(execFile);

@@ -2,7 +2,7 @@ import { DescribeKeyCommand, ListKeysCommand } from '@aws-sdk/client-kms';
 import { readdirSync, readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
-import { KEY_SPECS } from '../../src/protocol/aws/kms-members.js';
+import { KEY_SPECS } from '../../src/protocol/aws/kms-fields.js';
 import { REGION } from '../support/cloudhsm-account.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
 import { KeyStoreScene, KMS_PASSWORD } from '../support/key-store-scene.js';

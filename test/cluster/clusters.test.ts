@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { toClusterView } from '../../src/cluster/clusters.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { clusterRecord, hsmRecord } from '../support/cluster-record.js';
-import { emptyClusters } from '../support/still-clusters.js';
+import { emptyClusters } from '../support/empty-clusters.js';
 
 test('all clusters of the store are opened', async () => {
   // a stored record is read back with its version

@@ -10,7 +10,7 @@ import {
   SETTINGS,
   readConfig,
 } from '../../src/daemon/config.js';
-import { object } from '../../src/protocol/form.js';
+import { object } from '../../src/protocol/schema.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const page = readFileSync(packageFile('docs/configuration.md'), 'utf8');

@@ -16,7 +16,7 @@ import { ClusterFixture } from '../support/cluster-fixture.js';
 import { eventually, type FixtureOptions } from '../support/daemon-fixture.js';
 import { FaultScene, PLAINTEXT, type AcknowledgedKey } from '../support/fault-scene.js';
 import { readObjectClass, objectFiles } from '../support/object-files.js';
-import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-door.js';
+import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-editor.js';
 import { expectCode } from '../support/store-calls.js';
 
 /** A saved copy of a directory, which can be restored later. */

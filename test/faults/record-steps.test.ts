@@ -3,7 +3,7 @@ import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
 import { FaultScene } from '../support/fault-scene.js';
-import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-door.js';
+import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-editor.js';
 import {
   armHsm,
   expectFaultsFired,

@@ -11,7 +11,7 @@ import {
 } from '../../src/protocol/keyspan/client-frames.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
-import { RawSocket, type Message } from '../support/door-socket.js';
+import { RawSocket, type Message } from '../support/raw-socket.js';
 import {
   Dice,
   flippedBytes,

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Identity } from '../../src/iam/policies/identities.js';
 import { parsePolicy } from '../../src/iam/policies/policy-document.js';
 import { KMS_ACTIONS, type KmsAction } from '../../src/protocol/aws/kms.js';
-import type { KmsCaller } from '../../src/kms/facts/request.js';
+import type { KmsCaller } from '../../src/kms/requests/request.js';
 import { CONSOLE_POLICY } from '../support/console-policy.js';
 import {
   EXAMPLES,
@@ -12,7 +12,7 @@ import {
   type KeyScene,
 } from '../support/key-scene.js';
 import { makeCaller, KmsFixture, makePolicy, REGION, undisclosed } from '../support/kms-fixture.js';
-import { minimalParams } from '../support/least-params.js';
+import { minimalParams } from '../support/minimal-params.js';
 
 const OWN = '123456789012';
 const OTHER = '444455556666';

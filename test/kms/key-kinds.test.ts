@@ -14,7 +14,7 @@ import {
 import { describe, expect, test } from 'vitest';
 import { extractPublicKeyBits } from '../../src/core/spki.js';
 import type { VaultDirectory } from '../../src/core/vault.js';
-import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../src/protocol/aws/kms-members.js';
+import { KEY_SPECS, KEY_USAGES, SIGNING_ALGORITHMS } from '../../src/protocol/aws/kms-fields.js';
 import type { KmsFixture } from '../support/kms-fixture.js';
 import { useKmsOnHsm } from '../support/kms-on-hsm.js';
 

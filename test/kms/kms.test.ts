@@ -12,7 +12,7 @@ import {
   REGION,
   ROOT,
 } from '../support/kms-fixture.js';
-import { minimalParams } from '../support/least-params.js';
+import { minimalParams } from '../support/minimal-params.js';
 
 describe('every request', () => {
   test('writes one audit line, whatever the outcome', async () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
 import { faultRule } from '../../src/protocol/fault.js';
-import { SchemaError } from '../../src/protocol/form.js';
+import { SchemaError } from '../../src/protocol/schema.js';
 
 const RULE = { operation: 'insert', when: 'after', nth: 2, times: 3, action: { do: 'crash' } };
 

@@ -3,7 +3,7 @@ import { joinParts, type CommitPart } from '../../src/core/commit.js';
 import { KeyspanError } from '../../src/core/errors.js';
 import { Quotas, type QuotaItem } from '../../src/store/quotas.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { WatchCache } from '../../src/store/snapshot.js';
+import { WatchCache } from '../../src/store/watch-cache.js';
 
 const MAX = 3;
 

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { newClusterId } from '../../src/core/ids.js';
 import { KEYSPACE } from '../../src/store/keyspace.js';
 import { MemoryStore } from '../../src/store/memory.js';
-import { WatchCache } from '../../src/store/snapshot.js';
+import { WatchCache } from '../../src/store/watch-cache.js';
 import {
   RESTORED_PREFIXES,
   StateMirror,

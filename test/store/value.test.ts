@@ -9,7 +9,7 @@ import {
   oneOf,
   optional,
   text,
-} from '../../src/protocol/form.js';
+} from '../../src/protocol/schema.js';
 import { bytes, expectCode } from '../support/store-calls.js';
 
 const schema = object({

@@ -25,7 +25,7 @@ import { DAEMON_FLAGS } from '../../src/core/node-flags.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { findHome, type Home } from '../../src/core/system/home.js';
 import type { HsmStatus, StatusDocument } from '../../src/protocol/keyspan/admin.js';
-import { RawSocket, type RawSocketOptions } from './door-socket.js';
+import { RawSocket, type RawSocketOptions } from './raw-socket.js';
 
 /** How long a test waits for anything before it gives up. Allows for slow machines. */
 const PATIENCE_MS = 40_000;

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { KMS_RESPONSES } from '../../src/protocol/aws/kms-answers.js';
+import { KMS_RESPONSES } from '../../src/protocol/aws/kms-responses.js';
 import type { KmsAction } from '../../src/protocol/aws/kms.js';
 import { parseStructure, getPlan } from '../../src/protocol/aws/parser.js';
 import type { Fields, Shape } from '../../src/protocol/aws/shapes.js';

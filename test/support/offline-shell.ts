@@ -5,7 +5,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { withoutNpm } from './manual-examples.js';
-import { RunningCommand } from './run-place.js';
+import { RunningCommand } from './run-directory.js';
 import { temporaryDirectory } from './temporary-directory.js';
 
 /** No update checks, no telemetry, no search for credentials of an EC2 instance. */

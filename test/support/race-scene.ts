@@ -3,7 +3,7 @@ import { callAdmin, callLongRunning } from '../../src/cli/admin-client.js';
 import { CKA, ckrName } from '../../src/core/pkcs11.js';
 import { awsRequest } from './aws-request.js';
 import type { DaemonFixture } from './daemon-fixture.js';
-import type { RawSocket } from './door-socket.js';
+import type { RawSocket } from './raw-socket.js';
 import { P11Client, P11Error } from './p11-client.js';
 import { template } from './p11-fixture.js';
 import { query, QueryError, type QueryAnswer, type QueryParams } from './query-client.js';

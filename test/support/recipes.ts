@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { packageFile } from '../../src/core/package-file.js';
 import { javaOptions } from './java.js';
-import { RunningCommand } from './run-place.js';
+import { RunningCommand } from './run-directory.js';
 
 /** The code blocks of a page, grouped by the heading above them. */
 export function blocksByHeading(page: string, language: string): ReadonlyMap<string, string[]> {

@@ -9,7 +9,7 @@ import { createUser } from '../../src/cluster/users/user-changes.js';
 import type { Clock } from '../../src/core/clock.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import { loadXksTls } from '../../src/daemon/xks/tls.js';
-import { XksServer } from '../../src/front/xks/door.js';
+import { XksServer } from '../../src/front/xks/server.js';
 import { XksProxy } from '../../src/front/xks/proxy.js';
 import { XksTenants, type TenantTerms } from '../../src/iam/xks/tenants.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Logger } from '../../src/core/system/log.js';
-import type { XksResponses } from '../../src/protocol/xks/answers.js';
+import type { XksResponses } from '../../src/protocol/xks/responses.js';
 import { XksFailure } from '../../src/xks/failure.js';
 import { HealthWatch } from '../../src/xks/health-watch.js';
 import { eventually } from '../support/daemon-fixture.js';

@@ -1,6 +1,6 @@
 import { isKeyspanError, type KeyspanError } from '../../core/errors.js';
 import type { CliRole } from '../../protocol/hsm/session.js';
-import { CLI_ROLES } from '../../protocol/hsm/user-forms.js';
+import { CLI_ROLES } from '../../protocol/hsm/user-schemas.js';
 import { usageError, type ClusterOptions, type Context } from './context.js';
 import type { Credentials } from './session.js';
 import { requestSignatures } from './mfa-prompts.js';

@@ -7,7 +7,7 @@ import {
   listValues,
   setValue,
 } from './quorum-commands.js';
-import { ADMIN_SERVICES, QUORUM_SERVICES } from '../../protocol/hsm/user-forms.js';
+import { ADMIN_SERVICES, QUORUM_SERVICES } from '../../protocol/hsm/user-schemas.js';
 import {
   choiceOption,
   clusterCommand,

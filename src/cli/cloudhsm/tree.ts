@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import type { ClusterOptions, Context } from './context.js';
-import { CLI_ROLES } from '../../protocol/hsm/user-forms.js';
+import { CLI_ROLES } from '../../protocol/hsm/user-schemas.js';
 
 /** The outcome of a command line. */
 export type Outcome =

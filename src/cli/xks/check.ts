@@ -9,12 +9,12 @@ import {
 } from '../../core/text/input-keys.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { line } from '../../core/text/printable-text.js';
-import { accept, open, text } from '../../protocol/form.js';
+import { accept, open, text } from '../../protocol/schema.js';
 import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
 import { AllowedAddresses } from '../../xks/allowed-addresses.js';
 import { examine, type Finding } from '../../xks/check/examination.js';
 import { measureLatency, type LatencyReport } from '../../xks/check/latency.js';
-import type { ConnectionSettings } from '../../xks/https-line.js';
+import type { ConnectionSettings } from '../../xks/https-connection.js';
 import { ProxyClient } from '../../xks/proxy-client.js';
 import type { ProxyAccess } from '../../xks/signed-request.js';
 import type { SharedOptions } from '../global-options.js';

@@ -4,7 +4,7 @@ import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { bytes, int, list, named, object, oneOf, text, type Infer } from '../../protocol/form.js';
+import { bytes, int, list, named, object, oneOf, text, type Infer } from '../../protocol/schema.js';
 import type { Sealer } from '../../store/sealed.js';
 import { decodeLedgerEntry, encodeLedgerEntry, type LedgerEntry } from '../keys/key-ledger.js';
 

@@ -9,7 +9,7 @@ import {
   oneOf,
   text,
   type Infer,
-} from '../../protocol/form.js';
+} from '../../protocol/schema.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import type { ResourceTag } from '../records/resource-tags.js';
 

@@ -10,7 +10,7 @@ import { isBackupId, newBackupId, type BackupId } from '../../core/ids.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { sealerFromPassphrase, type Sealer } from '../../store/sealed.js';
-import { WatchCache } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import {
   BackupWriter,

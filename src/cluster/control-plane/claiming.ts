@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
-import { attest } from '../trust/attestation.js';
+import { attest } from '../trust/ceremony-certificates.js';
 
 /**
  * Generates the cluster's key on its first HSM, along with the CSR and the certificates that the

@@ -12,7 +12,7 @@ import { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
 import { newPassword } from '../records/secrets.js';
 import type { RunningCluster } from '../running-cluster.js';
-import { queryAllHsms } from '../sessions/ask-each.js';
+import { queryAllHsms } from '../sessions/hsm-queries.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mostDecisive } from '../sessions/failures.js';
 import { isRefusedLogin } from '../sessions/logins.js';

@@ -2,9 +2,9 @@ import { joinParts, type CommitPart, type Put } from '../../core/commit.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { isHsmKeyId, type ClusterId, type HsmKeyId } from '../../core/ids.js';
-import { bytes, int, named, nullable, object, oneOf, type Infer } from '../../protocol/form.js';
+import { bytes, int, named, nullable, object, oneOf, type Infer } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { WatchCache } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/watch-cache.js';
 import type { Entry, Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { int, object, oneOf } from '../../protocol/form.js';
+import { int, object, oneOf } from '../../protocol/schema.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';

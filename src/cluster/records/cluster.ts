@@ -9,7 +9,7 @@ import {
   orElse,
   text,
   type Infer,
-} from '../../protocol/form.js';
+} from '../../protocol/schema.js';
 import type { BackupId, ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 

@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { list, object, oneOf, text } from '../../protocol/form.js';
+import { list, object, oneOf, text } from '../../protocol/schema.js';
 import { changeValue } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry, Store } from '../../store/store.js';

@@ -15,7 +15,7 @@ import { sendRecord } from '../keys/record-repair.js';
 import type { Replicator, Step } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
 import type { StoreAge } from '../keys/store-age.js';
-import type { Approval } from '../../protocol/hsm/user-forms.js';
+import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
 export interface RecordChangesOptions {
   readonly ledger: KeyLedger;

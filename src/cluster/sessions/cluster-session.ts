@@ -14,7 +14,7 @@ import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './placement.js';
 import type { ChangeOutcome, UserTable, AffectedUser } from './user-table.js';
 import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
-import type { Approval } from '../../protocol/hsm/user-forms.js';
+import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
 export interface ClusterSessionOptions {
   readonly username: string;

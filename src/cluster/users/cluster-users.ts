@@ -10,7 +10,7 @@ import {
   commonValue,
   type Answer,
   type QueriedMember,
-} from '../sessions/ask-each.js';
+} from '../sessions/hsm-queries.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { isActivated } from '../records/cluster-states.js';
 import { USERS } from '../records/new-cluster.js';

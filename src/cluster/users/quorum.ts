@@ -9,9 +9,9 @@ import type {
 } from '../../protocol/hsm/session.js';
 import { readTokenHsmId } from '../../protocol/hsm/token.js';
 import type { HsmToken } from '../../protocol/hsm/quorum-frames.js';
-import { queryAllHsms, commonValue, type QueriedMember } from '../sessions/ask-each.js';
+import { queryAllHsms, commonValue, type QueriedMember } from '../sessions/hsm-queries.js';
 import { checkOutcomes, type UserSession } from './user-changes.js';
-import { ADMIN_SERVICES } from '../../protocol/hsm/user-forms.js';
+import { ADMIN_SERVICES } from '../../protocol/hsm/user-schemas.js';
 
 /**
  * Quorum authentication across all HSMs of a cluster. Each HSM has its own tokens and quorum

@@ -1,7 +1,7 @@
 import { KeyspanError, isErrorCode, isKeyspanError, type ErrorCode } from '../../core/errors.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import type { Approval } from '../../protocol/hsm/user-forms.js';
+import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
 /** A session that changes users. */
 export type UserSession = Pick<ClusterSession, 'runOnEach' | 'setPassword' | 'username'>;

@@ -5,7 +5,7 @@ import { explainInput } from '../../core/text/input-text.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { CliUser, SignedToken, UnsignedToken } from '../../protocol/hsm/session.js';
 import { readTokenHsmId } from '../../protocol/hsm/token.js';
-import { queryAllHsms, type QueriedMember } from '../sessions/ask-each.js';
+import { queryAllHsms, type QueriedMember } from '../sessions/hsm-queries.js';
 import { isDone, checkOutcomes, deleteUnusedTokens, type UserSession } from './user-changes.js';
 
 /** Changes second factors and approval keys on each HSM, in the same way as user-changes.ts. */

@@ -9,7 +9,7 @@ import type { Logger } from '../../core/system/log.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
 import { seedPrincipals } from '../../iam/directory/seed.js';
 import type { Kms } from '../../kms/kms.js';
-import { simulatedSeconds } from '../../kms/facts/records.js';
+import { simulatedSeconds } from '../../kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/admin.js';
 import type { Callers } from '../callers.js';
 import type { Seed } from './seed-file.js';

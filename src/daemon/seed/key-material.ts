@@ -4,7 +4,7 @@ import { detectPairSpec, deriveSpki } from '../../core/spki.js';
 import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
 import { isPairSpec, type HmacSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
-import { SchemaError, type Schema } from '../../protocol/form.js';
+import { SchemaError, type Schema } from '../../protocol/schema.js';
 
 const HEX = /^(?:[0-9a-fA-F]{2})+$/;
 

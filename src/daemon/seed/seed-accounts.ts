@@ -12,8 +12,8 @@ import {
   text,
   type Schema,
   type Infer,
-} from '../../protocol/form.js';
-import { checked, strictObject, policy, tags } from './seed-forms.js';
+} from '../../protocol/schema.js';
+import { checked, strictObject, policy, tags } from './seed-schemas.js';
 
 /** The principals and policies of all accounts in a seed, by kind. */
 export interface SeededAccounts {

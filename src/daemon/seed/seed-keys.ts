@@ -3,9 +3,9 @@ import { isKmsKeyId, isMultiRegionKeyId, type KmsKeyId } from '../../core/ids.js
 import { LIMITS } from '../../core/limits.js';
 import type { VaultKeySpec } from '../../core/vault.js';
 import { parseSeededPolicy } from '../../iam/policies/policy-document.js';
-import { digestGrantTerms, type GrantTerms } from '../../kms/facts/grant-records.js';
-import { readTerms } from '../../kms/facts/grant-terms.js';
-import { readKeyKind, toVaultKeyKind } from '../../kms/facts/key-spec.js';
+import { digestGrantTerms, type GrantTerms } from '../../kms/records/grant-records.js';
+import { readTerms } from '../../kms/grants/grant-terms.js';
+import { readKeyKind, toVaultKeyKind } from '../../kms/formats/key-spec.js';
 import type { KeySeed } from '../../kms/jobs/seeding.js';
 import {
   SchemaError,
@@ -20,10 +20,10 @@ import {
   text,
   type Schema,
   type Infer,
-} from '../../protocol/form.js';
-import { GRANT_OPERATIONS, KEY_SPECS, KEY_USAGES } from '../../protocol/aws/kms-members.js';
+} from '../../protocol/schema.js';
+import { GRANT_OPERATIONS, KEY_SPECS, KEY_USAGES } from '../../protocol/aws/kms-fields.js';
 import { materialSchema } from './key-material.js';
-import { withSchemaErrors, checked, strictObject, policy, tags } from './seed-forms.js';
+import { withSchemaErrors, checked, strictObject, policy, tags } from './seed-schemas.js';
 
 /** A seeded key; account and region default to the installation's. */
 export type SeededKey = Omit<KeySeed, 'account' | 'region'> &

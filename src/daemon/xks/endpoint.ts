@@ -5,7 +5,7 @@ import { isLoopback } from '../../core/system/server.js';
 import type { Events } from '../../audit/events.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
 import { xksHandlers, type XksAction } from '../../front/operator/xks-actions.js';
-import { XksServer } from '../../front/xks/door.js';
+import { XksServer } from '../../front/xks/server.js';
 import { XksProxy, type XksProxyOptions } from '../../front/xks/proxy.js';
 import { XksTenants } from '../../iam/xks/tenants.js';
 import type { Sealer } from '../../store/sealed.js';

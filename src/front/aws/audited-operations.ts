@@ -6,7 +6,7 @@ import {
 import type { Events } from '../../audit/events.js';
 import type { Logger } from '../../core/system/log.js';
 import { findUserId, type Identities } from '../../iam/policies/identities.js';
-import { publicError } from './answer.js';
+import { publicError } from './response.js';
 import type { AwsCaller, AwsOperations } from './service.js';
 
 /** The steps that each AWS service defines. */

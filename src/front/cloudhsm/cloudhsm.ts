@@ -6,7 +6,7 @@ import {
   type CloudHsmAction,
   type CloudHsmRequest,
 } from '../../protocol/aws/cloudhsm.js';
-import { publicError } from '../aws/answer.js';
+import { publicError } from '../aws/response.js';
 import { auditedOperations, type AuditOptions } from '../aws/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../aws/service.js';
 import { authorizeRequest, getResourceArn } from './access.js';

@@ -6,7 +6,7 @@ import { KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.
 import { newRequestId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Principal } from '../../iam/principal.js';
-import { SchemaError } from '../../protocol/form.js';
+import { SchemaError } from '../../protocol/schema.js';
 import {
   HSM_SESSION_ACTIONS,
   isClusterAction,

@@ -17,7 +17,7 @@ import {
   part,
   toDate,
   type IamParts,
-} from './facts.js';
+} from './entities.js';
 import { getPage } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 

@@ -12,7 +12,7 @@ import {
 } from '../../iam/policies/service-authorization.js';
 import type { RequestTags, IamAction } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
-import type { IamParts } from './facts.js';
+import type { IamParts } from './entities.js';
 import type { Permission } from '../aws/account-access.js';
 import { lastPart } from '../../core/arn.js';
 

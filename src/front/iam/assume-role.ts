@@ -22,7 +22,7 @@ import { ASSUME_ROLE_ACCESS } from '../../iam/policies/service-authorization.js'
 import type { SessionCredentials, Sessions } from '../../iam/callers/sessions.js';
 import type { StsParams } from '../../protocol/aws/sts.js';
 import type { AwsCaller } from '../aws/service.js';
-import { requirePolicy, isPolicyArn, tagProblem, type IamParts } from './facts.js';
+import { requirePolicy, isPolicyArn, tagProblem, type IamParts } from './entities.js';
 import type { QueryResult } from '../aws/query-service.js';
 
 export interface StsParts extends IamParts {

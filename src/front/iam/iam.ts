@@ -5,7 +5,7 @@ import type { AuditOptions } from '../aws/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../aws/service.js';
 import { accessKeyActions } from './access-keys.js';
 import { iamAccess } from './access.js';
-import type { IamParts } from './facts.js';
+import type { IamParts } from './entities.js';
 import { managedActions } from './managed-policies.js';
 import { policyActions } from './policies.js';
 import { profileActions } from './profiles.js';

@@ -31,7 +31,7 @@ import {
   findPolicyUses,
   withoutTags,
   type IamParts,
-} from './facts.js';
+} from './entities.js';
 import { getPage, sortedByName, tagPage } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 

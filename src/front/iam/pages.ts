@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { firstPage, readToken } from '../../protocol/aws/pages.js';
-import { describeTags } from './facts.js';
+import { describeTags } from './entities.js';
 import type { QueryResult } from '../aws/query-service.js';
 
 export interface PageParams {

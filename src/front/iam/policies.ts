@@ -22,7 +22,7 @@ import {
   type PrincipalParams,
   type PrincipalKind,
   withoutTags,
-} from './facts.js';
+} from './entities.js';
 import { getPage, sortedByName, tagPage } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 

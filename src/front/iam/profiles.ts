@@ -26,7 +26,7 @@ import {
   toDate,
   withoutTags,
   type IamParts,
-} from './facts.js';
+} from './entities.js';
 import { pageUnderPath, tagPage } from './pages.js';
 import { describeRole } from './roles.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';

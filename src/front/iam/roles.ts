@@ -27,7 +27,7 @@ import {
   describeTags,
   toDate,
   type IamParts,
-} from './facts.js';
+} from './entities.js';
 import { pageUnderPath } from './pages.js';
 import { describeBoundary } from './users.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';

@@ -26,7 +26,7 @@ import {
   toDate,
   requireUser,
   type IamParts,
-} from './facts.js';
+} from './entities.js';
 import { pageUnderPath } from './pages.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 

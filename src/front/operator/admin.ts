@@ -11,7 +11,7 @@ import {
   type AdminResults,
 } from '../../protocol/keyspan/admin.js';
 import { encodeMessage } from '../../protocol/keyspan/client-frames.js';
-import { SchemaError, type Infer } from '../../protocol/form.js';
+import { SchemaError, type Infer } from '../../protocol/schema.js';
 import { isMetricsRequest, serveMetrics } from './metrics.js';
 
 type Params<A extends AdminAction> = Infer<(typeof ADMIN_ACTIONS)[A]>;

@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { FaultRule, ListedFault } from '../../core/fault-rules.js';
 import type { Principal } from '../../iam/principal.js';
 import { faultRule } from '../../protocol/fault.js';
-import { SchemaError, object, text } from '../../protocol/form.js';
+import { SchemaError, object, text } from '../../protocol/schema.js';
 
 /** Fault injection (needs `up --faults`). */
 export interface FaultControl {

@@ -10,8 +10,8 @@ import { newRequestId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import type { Principal } from '../../iam/principal.js';
-import type { KmsCaller } from '../../kms/facts/request.js';
-import { THROTTLED } from '../../kms/facts/vault-errors.js';
+import type { KmsCaller } from '../../kms/requests/request.js';
+import { THROTTLED } from '../../kms/requests/vault-errors.js';
 import type { Kms } from '../../kms/kms.js';
 import {
   clientRequest,
@@ -22,7 +22,7 @@ import {
   type ServerMessage,
   type Subprotocol,
 } from '../../protocol/keyspan/client-frames.js';
-import { accept, list, object, oneOf } from '../../protocol/form.js';
+import { accept, list, object, oneOf } from '../../protocol/schema.js';
 import {
   isApproved,
   isChange,

@@ -11,7 +11,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { CKM } from '../../core/pkcs11.js';
 import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
-import type { XksResponses } from '../../protocol/xks/answers.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 
 type Health = XksResponses['GetHealthStatus'];
 type HsmHealth = Health['ekmFleetDetails'][number]['healthStatus'];

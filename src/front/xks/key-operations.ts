@@ -2,7 +2,7 @@ import { equalConstantTime, parseHex, wipe } from '../../core/bytes.js';
 import type { Call } from '../../core/call.js';
 import { LIMITS } from '../../core/limits.js';
 import { hasFlag, type FlagName } from '../../protocol/hsm/objects.js';
-import type { XksResponses } from '../../protocol/xks/answers.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 import { boundData, integrityValue } from '../../protocol/xks/integrity.js';
 import type { XksRequests } from '../../protocol/xks/requests.js';
 import type { KnownObject } from '../p11-rpc/known-object.js';

@@ -20,12 +20,12 @@ import {
   tuple,
   type Schema,
   type Infer,
-} from '../../protocol/form.js';
+} from '../../protocol/schema.js';
 import { HSM_ROLES, RECORD_VERSION } from '../../protocol/hsm/frames.js';
 import { keyObject, type KeyObject } from '../../protocol/hsm/key-frames.js';
 import { isKeyClass } from '../../protocol/hsm/objects.js';
-import { maskingKeyId, keyId, stamp, label } from '../../protocol/hsm/key-forms.js';
-import { publicKey } from '../../protocol/hsm/user-forms.js';
+import { maskingKeyId, keyId, stamp, label } from '../../protocol/hsm/key-schemas.js';
+import { publicKey } from '../../protocol/hsm/user-schemas.js';
 
 /**
  * The records on an HSM's token. Each begins with a version: 1 for basic records, 2 for keys with

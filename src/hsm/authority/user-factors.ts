@@ -5,7 +5,7 @@ import { describeKey } from '../../core/text/input-keys.js';
 import type { Session } from './authority.js';
 import type { IssuedToken, QuorumTokens } from './quorum-tokens.js';
 import type { UserRecord } from './records.js';
-import type { SignedToken } from '../../protocol/hsm/user-forms.js';
+import type { SignedToken } from '../../protocol/hsm/user-schemas.js';
 
 /** Users' public keys, for second factors and approvals. */
 const MODULUS_BITS = 2_048;

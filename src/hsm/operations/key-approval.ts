@@ -2,7 +2,7 @@ import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
 import { requireApproval } from './quorum.js';
 import type { KeyRecord } from '../authority/records.js';
-import type { Approval } from '../../protocol/hsm/user-forms.js';
+import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
 /**
  * Checks the approvals for an operation with a key. Call it after all other checks, because it

@@ -9,7 +9,7 @@ import type { IssuedToken } from '../authority/quorum-tokens.js';
 import { quorumValues } from '../state/quorum-values.js';
 import type { UserRecord } from '../authority/records.js';
 import { isSignatureValid } from '../authority/user-factors.js';
-import type { Approval } from '../../protocol/hsm/user-forms.js';
+import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
 /** What requires quorum approval: an admin service, or an operation on a key. */
 export type ApprovalRequirement =

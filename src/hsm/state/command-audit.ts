@@ -1,5 +1,5 @@
 import { KeyspanError, isErrorCode, type ErrorCode } from '../../core/errors.js';
-import { accept } from '../../protocol/form.js';
+import { accept } from '../../protocol/schema.js';
 import {
   USER_TYPE_BY_ROLE,
   auditResponse,

@@ -2,7 +2,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
-import { accept, int, oneOf, tuple } from '../../protocol/form.js';
+import { accept, int, oneOf, tuple } from '../../protocol/schema.js';
 import type { AdminService } from '../../protocol/hsm/session.js';
 import type { HsmQuorumValues } from '../../protocol/hsm/quorum-frames.js';
 import type { Machine } from './machine.js';

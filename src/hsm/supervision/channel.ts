@@ -6,7 +6,7 @@ import { InFlight } from '../../core/tasks/in-flight.js';
 import { LIMITS } from '../../core/limits.js';
 import { BusyWait } from '../../core/tasks/busy-wait.js';
 import { LoadGauge } from '../../core/tasks/load-gauge.js';
-import { accept } from '../../protocol/form.js';
+import { accept } from '../../protocol/schema.js';
 import { FrameReader, FrameWriter } from '../../protocol/hsm/frame-codec.js';
 import {
   FRAME_VERSION,

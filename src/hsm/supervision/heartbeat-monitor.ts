@@ -7,7 +7,7 @@ import {
   type Silence,
   type ProcessState,
   type Verdict,
-} from './silence.js';
+} from './hang-detection.js';
 
 /**
  * What a heartbeat reports. `turned`: the main thread's event loop ran since the last heartbeat.

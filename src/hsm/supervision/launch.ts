@@ -18,7 +18,7 @@ import {
   optional,
   text,
   type Infer,
-} from '../../protocol/form.js';
+} from '../../protocol/schema.js';
 
 /**
  * The first line on an HSM process's standard input. It carries the PINs, because other users can

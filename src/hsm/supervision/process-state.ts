@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
-import type { ProcessState } from './silence.js';
+import type { ProcessState } from './hang-detection.js';
 
 /** Reads the state of a process from /proc (proc(5)). On other systems it is unknown. */
 

@@ -8,12 +8,12 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { identify, isRunning, readIdentity } from '../../core/system/process-identity.js';
 import { HSM_PID_FILE } from '../../core/system/home.js';
-import { accept } from '../../protocol/form.js';
+import { accept } from '../../protocol/schema.js';
 import { HEARTBEAT_FD, failed, listening, type Launch, type Launched } from './launch.js';
 import { takeProcess } from './process-pool.js';
 import { HeartbeatMonitor, type Beat, type Environment } from './heartbeat-monitor.js';
 import { checkRegularly } from './regular-checks.js';
-import { isStarved } from './silence.js';
+import { isStarved } from './hang-detection.js';
 import { readCpuMs, readProcessState, ProcessObserver } from './process-state.js';
 
 export interface ProcessEvents {

@@ -5,7 +5,7 @@ import type { CommitPart, Put } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';
-import { WatchCache } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import {
   decodeAccessKey,

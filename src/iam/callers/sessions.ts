@@ -13,7 +13,7 @@ import {
   text,
   tuple,
   type Infer,
-} from '../../protocol/form.js';
+} from '../../protocol/schema.js';
 import type { Sealer } from '../../store/sealed.js';
 import type { AccessKey } from './credentials.js';
 import { readPrincipal, type Principal, type Session } from '../principal.js';

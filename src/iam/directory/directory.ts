@@ -5,7 +5,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { Quotas } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { WatchCache } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';

@@ -12,7 +12,7 @@ import {
   optional,
   text,
   type Infer,
-} from '../../protocol/form.js';
+} from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';

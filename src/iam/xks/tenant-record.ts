@@ -8,7 +8,7 @@ import {
   optional,
   text,
   type Infer,
-} from '../../protocol/form.js';
+} from '../../protocol/schema.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 
 /** The stored record of a tenant. It contains secrets, so it is encrypted as a whole. */

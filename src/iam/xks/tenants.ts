@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';
-import { WatchCache } from '../../store/snapshot.js';
+import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import type { AccessKeys, SigningKey } from '../callers/credentials.js';
 import {

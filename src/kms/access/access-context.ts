@@ -1,9 +1,9 @@
 import { listed, RequestContext, tagValues } from '../../iam/policies/request-context.js';
 import type { ConditionContext } from '../../iam/policies/policy-variables.js';
-import type { EncryptionContext } from '../facts/ciphertext.js';
-import type { GrantTerms } from '../facts/grant-records.js';
-import { isReplica, type StoredKey, type Tag } from '../facts/records.js';
-import type { KmsCaller, KmsContext } from '../facts/request.js';
+import type { EncryptionContext } from '../formats/ciphertext.js';
+import type { GrantTerms } from '../records/grant-records.js';
+import { isReplica, type StoredKey, type Tag } from '../records/records.js';
+import type { KmsCaller, KmsContext } from '../requests/request.js';
 
 /** What a request contributes to policy conditions, besides action and key. */
 export interface AccessDetails {

@@ -13,8 +13,8 @@ import type { KmsAction } from '../../protocol/aws/kms.js';
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { grantAllows, readTokens, type IdentityVerdict } from './grant-access.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsContext, KmsRequest } from '../requests/request.js';
 
 /** A permission on a resource, to be decided. */
 export interface AccessCheck {

@@ -10,8 +10,8 @@ import type { Access } from './access-context.js';
 import { isGranted, policiesOn, toAccessRequest, type AccessCheck } from './authorize.js';
 import { simulatedChecks, type Operations } from './simulation.js';
 import { findKey, worksAcrossAccounts, type FoundKey } from '../keys/key-lookup.js';
-import { invalid } from '../facts/key-spec.js';
-import type { KmsCaller, KmsContext } from '../facts/request.js';
+import { invalid } from '../formats/key-spec.js';
+import type { KmsCaller, KmsContext } from '../requests/request.js';
 
 /**
  * Explains how policies and grants decide a request, without running it. If the request involves

@@ -5,11 +5,11 @@ import {
   isWithin,
   meetsConstraints,
   type ConstrainedRequest,
-} from '../facts/grant-constraints.js';
-import type { StoredGrant, GrantTerms } from '../facts/grant-records.js';
-import { comparablePrincipal } from '../facts/grant-terms.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
+} from '../grants/grant-constraints.js';
+import type { StoredGrant, GrantTerms } from '../records/grant-records.js';
+import { comparablePrincipal } from '../grants/grant-terms.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
 
 /** An operation that a grant may allow. */
 export interface GrantCheck {

@@ -10,7 +10,7 @@ import type { PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import type { AccessDetails } from './access-context.js';
 import { SimulationResult, aliasChecks, type AccessCheck } from './authorize.js';
 import type { FoundKey } from '../keys/key-lookup.js';
-import type { KmsCaller, KmsContext, KmsRequest, Operation } from '../facts/request.js';
+import type { KmsCaller, KmsContext, KmsRequest, Operation } from '../requests/request.js';
 
 /** Looks up the operation of an action; `undefined` if it is not supported. */
 export type Operations = (action: KmsAction) => Operation<KmsAction> | undefined;

@@ -8,8 +8,8 @@ import { authorizeAccount, authorizeAlias } from '../access/authorize.js';
 import { requireState } from '../keys/key.js';
 import { keyUnchanged } from '../keys/key-change.js';
 import { aliasNotFound, findKeyById } from '../keys/key-lookup.js';
-import { invalid, isSameType } from '../facts/key-spec.js';
-import type { PageRequest } from '../facts/facts.js';
+import { invalid, isSameType } from '../formats/key-spec.js';
+import type { PageRequest } from '../cache/record-cache.js';
 import { listedAliases, type ListedAlias } from './managed-keys.js';
 import { paginate, readMarker } from '../keys/pages.js';
 import {
@@ -17,8 +17,8 @@ import {
   encodeAlias,
   type StoredAlias,
   type StoredKey,
-} from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+} from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 
 const LIST_LIMIT = 50;
 const PREFIX = 'alias/';

@@ -1,15 +1,15 @@
 import { isPairSpec, type DataKey, type DataKeyPair } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { authorizeKey } from '../access/authorize.js';
-import { formatCiphertext } from '../facts/ciphertext.js';
+import { formatCiphertext } from '../formats/ciphertext.js';
 import { dryRun } from './dry-run.js';
 import { requireOrigin, requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
-import { invalid, unsupported, toVaultKeyKind } from '../facts/key-spec.js';
+import { invalid, unsupported, toVaultKeyKind } from '../formats/key-spec.js';
 import { requirePairVault } from '../keys/encryption.js';
 import { additionalData, currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import {
   verifyRecipient,
   secretField,

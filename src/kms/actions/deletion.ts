@@ -1,12 +1,12 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
-import { changeKeyPart } from '../facts/due-keys.js';
+import { changeKeyPart } from '../records/due-keys.js';
 import { requireState } from '../keys/key.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { daysAfter } from '../keys/rotation-schedule.js';
-import { simulatedSecondsAfter, type StoredKey, type KeyRecord } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import { simulatedSecondsAfter, type StoredKey, type KeyRecord } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 
 /**
  * From the returned date on, requests no longer find the key, and a job then removes it. A primary

@@ -1,8 +1,8 @@
 import { KeyspanError } from '../../core/errors.js';
 import { canEncapsulate, type KemVault } from '../../core/vault.js';
 import { authorizeKey } from '../access/authorize.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';

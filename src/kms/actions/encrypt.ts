@@ -3,11 +3,11 @@ import { KeyspanError } from '../../core/errors.js';
 import { formatUndisclosedDenial } from '../../iam/policies/denial.js';
 import { missingField, validationError } from '../../protocol/aws/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
-import { parseCiphertext, type ParsedCiphertext } from '../facts/ciphertext.js';
-import { wasConvertedToText } from '../facts/ciphertext-fault.js';
+import { parseCiphertext, type ParsedCiphertext } from '../formats/ciphertext.js';
+import { wasConvertedToText } from '../keys/ciphertext-fault.js';
 import { requireState, requireUse } from '../keys/key.js';
 import { findKey, type FoundKey, type LookupContext } from '../keys/key-lookup.js';
-import { invalid, isSymmetric } from '../facts/key-spec.js';
+import { invalid, isSymmetric } from '../formats/key-spec.js';
 import {
   reencryptData,
   open,
@@ -16,9 +16,9 @@ import {
   seal,
   sealTarget,
 } from '../keys/encryption.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
-import { invalidCiphertext } from '../facts/vault-errors.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { invalidCiphertext } from '../requests/vault-errors.js';
 import { verifyRecipient, secretField } from '../recipients/recipient.js';
 import { dryRun } from './dry-run.js';
 

@@ -1,13 +1,13 @@
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
-import type { StoredGrant } from '../facts/grant-records.js';
-import { readGrantPrincipal } from '../facts/grant-terms.js';
+import type { StoredGrant } from '../records/grant-records.js';
+import { readGrantPrincipal } from '../grants/grant-terms.js';
 import { findGrant } from './grants.js';
-import { invalid } from '../facts/key-spec.js';
+import { invalid } from '../formats/key-spec.js';
 import { paginate, readMarker } from '../keys/pages.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 
 const LIST_LIMIT = 50;
 

@@ -16,20 +16,20 @@ import {
   removeGrant,
   type StoredGrant,
   type GrantTerms,
-} from '../facts/grant-records.js';
+} from '../records/grant-records.js';
 import {
   conditionKeys,
   constraintType,
   getConstraintContext,
   readTerms,
   requireGrantable,
-} from '../facts/grant-terms.js';
+} from '../grants/grant-terms.js';
 import { requireState } from '../keys/key.js';
 import { keyUnchanged } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
-import { invalid } from '../facts/key-spec.js';
-import { simulatedSeconds, type StoredKey } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import { invalid } from '../formats/key-spec.js';
+import { simulatedSeconds, type StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 
 /** Returns the existing grant if one has the same name and terms. */
 export async function createGrant(

@@ -6,17 +6,17 @@ import { LIMITS } from '../../core/limits.js';
 import { canUnwrap, MODULUS_BYTES, type RsaSpec, type UnwrappedKey } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { findAuthorized } from '../access/authorize.js';
-import { ExplainedError } from '../facts/explained-error.js';
-import type { ImportTerms } from '../facts/import-tokens.js';
-import { invalid, isSymmetric, unsupported, toVaultKeyKind } from '../facts/key-spec.js';
+import { ExplainedError } from '../requests/explained-error.js';
+import type { ImportTerms } from '../tokens/import-tokens.js';
+import { invalid, isSymmetric, unsupported, toVaultKeyKind } from '../formats/key-spec.js';
 import {
   simulatedSeconds,
   simulatedSecondsAfter,
   isReplica,
   type StoredKey,
   type MaterialRecord,
-} from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+} from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import {
   changeMaterialPart,
   destroyMaterialPart,

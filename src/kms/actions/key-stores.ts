@@ -7,9 +7,9 @@ import { LIMITS } from '../../core/limits.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { QuotaItem } from '../../store/quotas.js';
 import { authorizeAccount } from '../access/authorize.js';
-import { invalid } from '../facts/key-spec.js';
-import { simulatedSeconds } from '../facts/records.js';
-import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
+import { invalid } from '../formats/key-spec.js';
+import { simulatedSeconds } from '../records/records.js';
+import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
 import { pageByName } from '../keys/pages.js';
 import {
   changeKeyStorePart,
@@ -18,7 +18,7 @@ import {
   deleteKeyStorePart,
   isSamePlace,
   type StoredKeyStore,
-} from '../facts/key-store-records.js';
+} from '../records/key-store-records.js';
 import { findKeyStore, requireConnection, unknownKeyStore } from '../stores/key-store-lookup.js';
 import { changedLocation, readLocation, type GivenLocation } from '../stores/key-store-params.js';
 

@@ -11,7 +11,7 @@ import {
 } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
-import type { KeyState } from '../../protocol/aws/kms-members.js';
+import type { KeyState } from '../../protocol/aws/kms-fields.js';
 import type { AccessDetails } from '../access/access-context.js';
 import {
   authorizeAccount,
@@ -21,16 +21,16 @@ import {
 } from '../access/authorize.js';
 import { requireQuota, type QuotaItem } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { createKeyPart } from '../facts/due-keys.js';
-import type { RecordCache } from '../facts/facts.js';
+import { createKeyPart } from '../records/due-keys.js';
+import type { RecordCache } from '../cache/record-cache.js';
 import { requireState } from '../keys/key.js';
-import { algorithmFields, readKeyKind } from '../facts/key-spec.js';
+import { algorithmFields, readKeyKind } from '../formats/key-spec.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKey, findKeyById } from '../keys/key-lookup.js';
 import { addMaterial, commitPrepared, NOTHING } from '../keys/materials.js';
 import { paginate, readMarker } from '../keys/pages.js';
 import { listReplicaRegions } from '../keys/related-keys.js';
-import { keyStoreUnchanged } from '../facts/key-store-records.js';
+import { keyStoreUnchanged } from '../records/key-store-records.js';
 import {
   findKeyStore,
   keyStoreFields,
@@ -38,9 +38,9 @@ import {
   unknownKeyStore,
 } from '../stores/key-store-lookup.js';
 import { bypassCondition, checkPolicy, defaultPolicy } from './policies.js';
-import { simulatedSeconds, isReplica, type KeyRecord } from '../facts/records.js';
-import type { KmsResponse, KmsContext } from '../facts/request.js';
-import type { KmsRequest } from '../facts/request.js';
+import { simulatedSeconds, isReplica, type KeyRecord } from '../records/records.js';
+import type { KmsResponse, KmsContext } from '../requests/request.js';
+import type { KmsRequest } from '../requests/request.js';
 import { readTags, requestTags } from './tags.js';
 
 const LIST_LIMIT = 100;

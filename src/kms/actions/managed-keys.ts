@@ -7,17 +7,17 @@ import { evaluate } from '../../iam/policies/evaluate.js';
 import { cachedPolicy } from '../../iam/policies/policy-document.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { policiesOn, toAccessRequest } from '../access/authorize.js';
-import type { PageRequest } from '../facts/facts.js';
-import { formatPolicy } from '../facts/policy-text.js';
+import type { PageRequest } from '../cache/record-cache.js';
+import { formatPolicy } from '../formats/policy-text.js';
 import { addMaterial } from '../keys/materials.js';
-import { createKeyPart } from '../facts/due-keys.js';
+import { createKeyPart } from '../records/due-keys.js';
 import {
   simulatedSeconds,
   encodeAlias,
   type StoredAlias,
   type KeyRecord,
-} from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+} from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { enabledAt } from '../keys/rotation-schedule.js';
 
 /**

@@ -13,11 +13,11 @@ import { AccessContext, type AccessDetails } from '../access/access-context.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
-import { invalid } from '../facts/key-spec.js';
+import { invalid } from '../formats/key-spec.js';
 import { pageByName } from '../keys/pages.js';
-import { formatPolicy } from '../facts/policy-text.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
+import { formatPolicy } from '../formats/policy-text.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
 
 /** The only supported key policy name. */
 const POLICY_NAME = 'default';

@@ -1,9 +1,9 @@
 import { KeyspanError } from '../../core/errors.js';
 import { detectPairSpec, extractPublicKeyBits } from '../../core/spki.js';
 import { authorizeKey } from '../access/authorize.js';
-import { ExplainedError } from '../facts/explained-error.js';
-import { algorithmFields } from '../facts/key-spec.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import { ExplainedError } from '../requests/explained-error.js';
+import { algorithmFields } from '../formats/key-spec.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requirePairVault } from '../keys/encryption.js';
 import { requireState, requireUse } from '../keys/key.js';
 import { findKey } from '../keys/key-lookup.js';

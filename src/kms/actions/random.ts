@@ -1,8 +1,8 @@
 import { authorizeAccount } from '../access/authorize.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Vault } from '../../core/vault.js';
-import { invalid } from '../facts/key-spec.js';
-import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../facts/request.js';
+import { invalid } from '../formats/key-spec.js';
+import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
 import { findKeyStore, requireConnection } from '../stores/key-store-lookup.js';
 import { verifyRecipient, secretField, withRecipient } from '../recipients/recipient.js';
 

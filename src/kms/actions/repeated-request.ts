@@ -7,7 +7,7 @@ import { grantResponse } from './grants.js';
 import { findKey } from '../keys/key-lookup.js';
 import { toKeyMetadata, requestedKey, withKeyStore } from './keys.js';
 import { repeatedReplication } from './replication.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 
 /**
  * Replays the result of a completed request whose response was lost. Most results are stored; long

@@ -5,10 +5,10 @@ import { completionPart, type CompletionResult } from '../../core/completion.js'
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
-import { changeKeyPart, createKeyPart } from '../facts/due-keys.js';
-import { invalid } from '../facts/key-spec.js';
-import { isReplica, type StoredKey, type KeyRecord } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import { changeKeyPart, createKeyPart } from '../records/due-keys.js';
+import { invalid } from '../formats/key-spec.js';
+import { isReplica, type StoredKey, type KeyRecord } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { requireState } from '../keys/key.js';
 import { commitPrepared } from '../keys/materials.js';
 import { relatedKeys, buildReplica, listReplicaRegions } from '../keys/related-keys.js';

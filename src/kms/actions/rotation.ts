@@ -6,9 +6,9 @@ import { KeyspanError } from '../../core/errors.js';
 import type { MaterialId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { AccessDetails } from '../access/access-context.js';
-import { duePath, type DueKey } from '../facts/due-keys.js';
-import { ExplainedError } from '../facts/explained-error.js';
-import { isSymmetric } from '../facts/key-spec.js';
+import { duePath, type DueKey } from '../records/due-keys.js';
+import { ExplainedError } from '../requests/explained-error.js';
+import { isSymmetric } from '../formats/key-spec.js';
 import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
 import { addMaterial } from '../keys/materials.js';
@@ -21,9 +21,9 @@ import {
   type StoredKey,
   type StoredMaterial,
   type SharedFields,
-} from '../facts/records.js';
+} from '../records/records.js';
 import { findAuthorized } from '../access/authorize.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { enabledAt, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
 import { expirationFields } from './keys.js';
 

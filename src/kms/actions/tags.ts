@@ -5,9 +5,9 @@ import type { AccessDetails } from '../access/access-context.js';
 import { requireState } from '../keys/key.js';
 import { changeKey } from '../keys/key-change.js';
 import { pageByName } from '../keys/pages.js';
-import type { StoredKey, Tag } from '../facts/records.js';
+import type { StoredKey, Tag } from '../records/records.js';
 import { findAuthorized } from '../access/authorize.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 
 const LIST_LIMIT = 50;
 

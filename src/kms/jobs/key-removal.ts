@@ -3,8 +3,8 @@ import type { Call } from '../../core/call.js';
 import { LIMITS } from '../../core/limits.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { withoutReplica } from '../actions/deletion.js';
-import { changeKeyPart, duePath, deleteKeyPart, type DueKey } from '../facts/due-keys.js';
-import type { RecordCache } from '../facts/facts.js';
+import { changeKeyPart, duePath, deleteKeyPart, type DueKey } from '../records/due-keys.js';
+import type { RecordCache } from '../cache/record-cache.js';
 import { grantRemovals } from '../actions/grants.js';
 import {
   isReplica,
@@ -12,8 +12,8 @@ import {
   type StoredAlias,
   type StoredKey,
   type StoredMaterial,
-} from '../facts/records.js';
-import type { KmsContext } from '../facts/request.js';
+} from '../records/records.js';
+import type { KmsContext } from '../requests/request.js';
 import { keyUnchanged } from '../keys/key-change.js';
 import { findPrimary, relatedKeys } from '../keys/related-keys.js';
 import { destroyHsmKey } from '../keys/materials.js';

@@ -1,7 +1,7 @@
 import type { Call } from '../../core/call.js';
-import { duePath, type DueKey } from '../facts/due-keys.js';
-import { simulatedSeconds } from '../facts/records.js';
-import type { KmsContext } from '../facts/request.js';
+import { duePath, type DueKey } from '../records/due-keys.js';
+import { simulatedSeconds } from '../records/records.js';
+import type { KmsContext } from '../requests/request.js';
 import { destroyMaterialPart, isUsable } from '../keys/imported-materials.js';
 
 /**

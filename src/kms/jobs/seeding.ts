@@ -15,10 +15,10 @@ import {
 } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { checkAliasName, putAlias } from '../actions/aliases.js';
-import { createKeyPart } from '../facts/due-keys.js';
-import { addGrant, type GrantRecord, type GrantTerms } from '../facts/grant-records.js';
-import { requireGrantable } from '../facts/grant-terms.js';
-import { readKeyKind, toVaultKeyKind } from '../facts/key-spec.js';
+import { createKeyPart } from '../records/due-keys.js';
+import { addGrant, type GrantRecord, type GrantTerms } from '../records/grant-records.js';
+import { requireGrantable } from '../grants/grant-terms.js';
+import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
 import { keyQuota, toKeyMetadata, newKey } from '../actions/keys.js';
 import { addReplica } from '../actions/replication.js';
 import { requireState } from '../keys/key.js';
@@ -29,8 +29,8 @@ import {
   importedPairId,
   putMaterial,
 } from '../keys/materials.js';
-import { simulatedSeconds, type KeyRecord, type MaterialRecord } from '../facts/records.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import { simulatedSeconds, type KeyRecord, type MaterialRecord } from '../records/records.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { enabledAt } from '../keys/rotation-schedule.js';
 
 /** A key with fixed id and material, for test fixtures. */

@@ -11,16 +11,16 @@ import {
   type Sealed,
   type Vault,
 } from '../../core/vault.js';
-import type { EncryptionAlgorithm } from '../../protocol/aws/kms-members.js';
+import type { EncryptionAlgorithm } from '../../protocol/aws/kms-fields.js';
 import {
   formatCiphertext,
   type EncryptionContext,
   type ParsedCiphertext,
-} from '../facts/ciphertext.js';
-import { invalid, unsupported } from '../facts/key-spec.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsContext } from '../facts/request.js';
-import { invalidCiphertext } from '../facts/vault-errors.js';
+} from '../formats/ciphertext.js';
+import { invalid, unsupported } from '../formats/key-spec.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsContext } from '../requests/request.js';
+import { invalidCiphertext } from '../requests/vault-errors.js';
 import {
   additionalData,
   currentMaterial,

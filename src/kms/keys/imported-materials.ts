@@ -1,7 +1,7 @@
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import type { MaterialId } from '../../core/ids.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { changeKeyPart } from '../facts/due-keys.js';
+import { changeKeyPart } from '../records/due-keys.js';
 import {
   simulatedSeconds,
   encodeMaterial,
@@ -10,8 +10,8 @@ import {
   type StoredKey,
   type KeyRecord,
   type MaterialRecord,
-} from '../facts/records.js';
-import type { KmsContext } from '../facts/request.js';
+} from '../records/records.js';
+import type { KmsContext } from '../requests/request.js';
 import { destroyHsmKey, NOTHING, putMaterial } from './materials.js';
 import { relatedKeys } from './related-keys.js';
 

@@ -1,7 +1,7 @@
 import type { CommitPart } from '../../core/commit.js';
-import { changeKeyPart } from '../facts/due-keys.js';
-import type { StoredKey, KeyRecord } from '../facts/records.js';
-import type { KmsContext, KmsRequest } from '../facts/request.js';
+import { changeKeyPart } from '../records/due-keys.js';
+import type { StoredKey, KeyRecord } from '../records/records.js';
+import type { KmsContext, KmsRequest } from '../requests/request.js';
 
 /**
  * Changes fields of a key, and returns once later requests can see the change.

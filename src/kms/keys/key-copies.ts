@@ -2,8 +2,8 @@ import { assert } from '../../core/assert.js';
 import type { Call } from '../../core/call.js';
 import { KeyspanError } from '../../core/errors.js';
 import { canCopy, type PreparedKey } from '../../core/vault.js';
-import type { MaterialRecord } from '../facts/records.js';
-import type { KmsContext } from '../facts/request.js';
+import type { MaterialRecord } from '../records/records.js';
+import type { KmsContext } from '../requests/request.js';
 
 /** An HSM key that another vault needs, too. */
 export interface WantedCopy {

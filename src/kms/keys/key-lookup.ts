@@ -2,9 +2,9 @@ import { aliasArn, isAccount, keyArn, parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKmsKeyId, type KmsKeyId } from '../../core/ids.js';
 import { formatUndisclosedDenial } from '../../iam/policies/denial.js';
-import type { RecordCache } from '../facts/facts.js';
-import type { StoredKey } from '../facts/records.js';
-import type { KmsCaller, KmsRequest } from '../facts/request.js';
+import type { RecordCache } from '../cache/record-cache.js';
+import type { StoredKey } from '../records/records.js';
+import type { KmsCaller, KmsRequest } from '../requests/request.js';
 
 /** A key, with the alias that named it. */
 export interface FoundKey {

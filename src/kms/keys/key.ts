@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
-import type { KeyState, KeyUsage, Origin } from '../../protocol/aws/kms-members.js';
-import { requireAlgorithm, type KeyKind } from '../facts/key-spec.js';
+import type { KeyState, KeyUsage, Origin } from '../../protocol/aws/kms-fields.js';
+import { requireAlgorithm, type KeyKind } from '../formats/key-spec.js';
 
 /** Actions that are refused in the same key states. */
 type StateGroup =

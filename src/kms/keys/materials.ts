@@ -14,8 +14,8 @@ import {
 import type { PreparedKey, UnwrappedKey, Vault, VaultKeyKind } from '../../core/vault.js';
 import type { QuotaItem } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { toVaultKeyKind } from '../facts/key-spec.js';
-import { authenticatedData, type EncryptionContext } from '../facts/ciphertext.js';
+import { toVaultKeyKind } from '../formats/key-spec.js';
+import { authenticatedData, type EncryptionContext } from '../formats/ciphertext.js';
 import {
   simulatedSeconds,
   encodeMaterial,
@@ -24,8 +24,8 @@ import {
   type KeyRecord,
   type StoredMaterial,
   type MaterialRecord,
-} from '../facts/records.js';
-import type { KmsContext, KmsRequest } from '../facts/request.js';
+} from '../records/records.js';
+import type { KmsContext, KmsRequest } from '../requests/request.js';
 import { copyKeys } from './key-copies.js';
 import { otherVaults } from './related-keys.js';
 

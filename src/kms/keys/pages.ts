@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { firstPage, readToken } from '../../protocol/aws/pages.js';
-import type { KmsResponse } from '../facts/request.js';
+import type { KmsResponse } from '../requests/request.js';
 
 /**
  * The name of the previous page's last item.

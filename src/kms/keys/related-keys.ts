@@ -1,8 +1,8 @@
 import { assert } from '../../core/assert.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
-import { changeKeyPart } from '../facts/due-keys.js';
-import type { RecordCache } from '../facts/facts.js';
-import type { StoredKey, KeyRecord, SharedFields } from '../facts/records.js';
+import { changeKeyPart } from '../records/due-keys.js';
+import type { RecordCache } from '../cache/record-cache.js';
+import type { StoredKey, KeyRecord, SharedFields } from '../records/records.js';
 
 type KeyReader = Pick<RecordCache, 'key' | 'storedKey'>;
 

@@ -1,4 +1,4 @@
-import type { KeyRecord } from '../facts/records.js';
+import type { KeyRecord } from '../records/records.js';
 
 /** The schedule of automatic rotation, as AWS documents it. Pure. */
 export type Rotation = NonNullable<KeyRecord['rotation']>;

@@ -4,10 +4,10 @@ import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RsaSpec, Vault } from '../../core/vault.js';
-import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../facts/due-keys.js';
-import { simulatedSecondsAfter } from '../facts/records.js';
-import type { KmsContext } from '../facts/request.js';
-import type { WrappingKey } from '../facts/wrapping-key-records.js';
+import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../records/due-keys.js';
+import { simulatedSecondsAfter } from '../records/records.js';
+import type { KmsContext } from '../requests/request.js';
+import type { WrappingKey } from '../records/wrapping-key-records.js';
 import { commitPrepared, destroyHsmKey } from './materials.js';
 
 /**

@@ -1,7 +1,7 @@
 import { formatBase64, formatHex, wipe } from '../../core/bytes.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
-import { invalid } from '../facts/key-spec.js';
-import type { KmsResponse, KmsContext, KmsRequest } from '../facts/request.js';
+import { invalid } from '../formats/key-spec.js';
+import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { verifyAttestation, type AttestedEnclave } from './attestation.js';
 import { envelop } from './enveloped-data.js';
 

@@ -1,13 +1,13 @@
 import { KeyspanError } from '../../core/errors.js';
 import { isKeyStoreId } from '../../core/ids.js';
-import type { RecordCache } from '../facts/facts.js';
+import type { RecordCache } from '../cache/record-cache.js';
 import {
   connectionState,
   type ConnectionState,
   type StoredKeyStore,
-} from '../facts/key-store-records.js';
-import type { KeyRecord } from '../facts/records.js';
-import type { KmsResponse, KmsCaller, KmsContext } from '../facts/request.js';
+} from '../records/key-store-records.js';
+import type { KeyRecord } from '../records/records.js';
+import type { KmsResponse, KmsCaller, KmsContext } from '../requests/request.js';
 
 export const unknownKeyStore = (given: string): KeyspanError =>
   new KeyspanError('CustomKeyStoreNotFoundException', `There is no custom key store ${given}.`);

@@ -5,7 +5,7 @@ import type {
   ProxyLocation,
 } from '../../core/key-stores/connector.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
-import { invalid } from '../facts/key-spec.js';
+import { invalid } from '../formats/key-spec.js';
 
 type NewKeyStore = KmsParams<'CreateCustomKeyStore'>;
 type KeyStoreChange = KmsParams<'UpdateCustomKeyStore'>;

@@ -11,7 +11,7 @@ import {
   text,
   tuple,
   type Infer,
-} from '../form.js';
+} from '../schema.js';
 
 /**
  * Attestation documents of Nitro enclaves: COSE_Sign1 (RFC 9052) of a CBOR map (AWS Nitro Enclaves

@@ -11,7 +11,7 @@ import {
   type Fields,
   type ParamsOf,
 } from './shapes.js';
-import * as member from './kms-members.js';
+import * as member from './kms-fields.js';
 
 const ENCAPSULATION_ALGORITHM = oneOf('ML_KEM');
 const USE = { GrantTokens: member.GRANT_TOKENS, DryRun: BOOLEAN };

@@ -12,7 +12,7 @@ import type {
   StringShape,
   StructureShape,
 } from './shapes.js';
-import { countFields } from '../form.js';
+import { countFields } from '../schema.js';
 
 /**
  * Parses requests according to the shapes of their fields. Errors have AWS's own messages, on every

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { list, mapOf, object, optional, orElse, text, type Infer } from '../form.js';
+import { list, mapOf, object, optional, orElse, text, type Infer } from '../schema.js';
 
 const value = text({ min: 0, max: LIMITS.kms_context_max_bytes });
 

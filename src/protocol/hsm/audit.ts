@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { printable } from '../../core/text/printable-text.js';
-import { accept, int, object, oneOf, optional, text, type Schema, type Infer } from '../form.js';
+import { accept, int, object, oneOf, optional, text, type Schema, type Infer } from '../schema.js';
 import type { HsmRole } from './frames.js';
 
 /**

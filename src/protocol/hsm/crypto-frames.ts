@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
-import { bytes, flag, int, object, oneOf, optional } from '../form.js';
-import { half, keyId, stamp } from './key-forms.js';
+import { bytes, flag, int, object, oneOf, optional } from '../schema.js';
+import { half, keyId, stamp } from './key-schemas.js';
 import { newKeyAttributes, type CreatedKey } from './key-frames.js';
 import { SECRET_LENGTH_MAX } from './objects.js';
 

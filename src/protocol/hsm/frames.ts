@@ -11,7 +11,7 @@ import {
 import type { ListedFault } from '../../core/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { faultRule } from '../fault.js';
-import { data, keyId, label, masked, stamp } from './key-forms.js';
+import { data, keyId, label, masked, stamp } from './key-schemas.js';
 import { cryptoFields, type CryptoResults } from './crypto-frames.js';
 import { keyFields, recordChange, type KeyResults } from './key-frames.js';
 import { MEMBER_FIELDS, type MemberResults } from './member-frames.js';
@@ -28,7 +28,7 @@ import {
   text,
   type Schema,
   type Infer,
-} from '../form.js';
+} from '../schema.js';
 import {
   QUORUM_FIELDS,
   approval,
@@ -36,7 +36,7 @@ import {
   hsmPassword,
   type QuorumResults,
 } from './quorum-frames.js';
-import { username, role } from './user-forms.js';
+import { username, role } from './user-schemas.js';
 import { vaultFields, type VaultResults } from './vault-frames.js';
 
 /**

@@ -14,8 +14,8 @@ import {
   optional,
   type Schema,
   type Infer,
-} from '../form.js';
-import { data, half, keyId, label, masked, stamp, keyReference } from './key-forms.js';
+} from '../schema.js';
+import { data, half, keyId, label, masked, stamp, keyReference } from './key-schemas.js';
 import { approval } from './quorum-frames.js';
 import {
   UNWRAP_KINDS,
@@ -25,7 +25,7 @@ import {
   signMechanism,
 } from './mechanisms.js';
 import { FLAGS_MAX, FLAG_NAMES, OBJECT_CLASSES, OBJECT_TYPES } from './objects.js';
-import { keyQuorum, userNames } from './user-forms.js';
+import { keyQuorum, userNames } from './user-schemas.js';
 
 /** The HSM's frames for users' keys with attributes. */
 const flags = int({ min: 0, max: FLAGS_MAX });

@@ -2,9 +2,9 @@ import { CURVE_NAMES } from '../../core/curves.js';
 import { HASH_NAMES } from '../../core/hashes.js';
 import { LIMITS } from '../../core/limits.js';
 import { ML_DSA_SETS, PARAMETER_SETS } from '../../core/post-quantum.js';
-import { bytes, int, object, oneOf, optional, type Schema, type Infer } from '../form.js';
+import { bytes, int, object, oneOf, optional, type Schema, type Infer } from '../schema.js';
 import { RSA_BITS, SECRET_LENGTH_MAX } from './objects.js';
-import type { BytesSchema } from './user-forms.js';
+import type { BytesSchema } from './user-schemas.js';
 
 /** CloudHSM's names of mechanisms that sign and wrap (CloudHSM CLI, `crypto`, `key wrap`). */
 export const SIGN_MECHANISMS = [

@@ -1,9 +1,9 @@
 import { isHsmId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { bytes, flag, id, int, list, object, optional, text } from '../form.js';
-import { maskingKeyId } from './key-forms.js';
+import { bytes, flag, id, int, list, object, optional, text } from '../schema.js';
+import { maskingKeyId } from './key-schemas.js';
 import { hsmPassword, sealedUsers } from './quorum-frames.js';
-import { username } from './user-forms.js';
+import { username } from './user-schemas.js';
 
 /** The frames by which an HSM becomes a member, and by which a damaged token is repaired. */
 

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
-import { bytes, flag, int, list, object, oneOf, optional } from '../form.js';
-import { keyId, stamp, keyReference } from './key-forms.js';
+import { bytes, flag, int, list, object, oneOf, optional } from '../schema.js';
+import { keyId, stamp, keyReference } from './key-schemas.js';
 import { newKeyAttributes, type KeyInfo, type CreatedKey } from './key-frames.js';
 
 /** The HSM's frames for PKCS #11 objects: keys, certificates and data. */

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { TOKEN_KEY_MAX_CHARS } from './token.js';
-import { bytes, flag, int, list, object, oneOf, optional, text } from '../form.js';
+import { bytes, flag, int, list, object, oneOf, optional, text } from '../schema.js';
 import {
   ADMIN_SERVICES,
   tokensSchema,
@@ -13,7 +13,7 @@ import {
   username,
   type AdminService,
   type QuorumService,
-} from './user-forms.js';
+} from './user-schemas.js';
 
 /** The HSM's frames for second factors, approvals, and copies of users. */
 

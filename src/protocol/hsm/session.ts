@@ -19,7 +19,7 @@ import {
   text,
   type Schema,
   type Infer,
-} from '../form.js';
+} from '../schema.js';
 import {
   keyQuorum,
   ADMIN_SERVICES,
@@ -32,8 +32,8 @@ import {
   role,
   type CliRole,
   type AdminService,
-} from './user-forms.js';
-import { keyReference, label } from './key-forms.js';
+} from './user-schemas.js';
+import { keyReference, label } from './key-schemas.js';
 
 export type { PairSpec, SecretSpec, SignMechanism, WrapMechanism } from './mechanisms.js';
 export type {
@@ -43,7 +43,7 @@ export type {
   KeyQuorum,
   QuorumService,
   SignedToken,
-} from './user-forms.js';
+} from './user-schemas.js';
 
 /**
  * The data plane: the actions of HSM users, over the WebSocket and the operator's socket.

@@ -1,5 +1,5 @@
 import { asBuffer } from '../../core/bytes.js';
-import type { QuorumService } from './user-forms.js';
+import type { QuorumService } from './user-schemas.js';
 
 /**
  * Tokens for quorum authentication and second factors: bytes from one HSM that a user's key signs

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
-import { bytes, flag, object, optional } from '../form.js';
+import { bytes, flag, object, optional } from '../schema.js';
 import { p11Mechanism } from './crypto-frames.js';
-import { data, keyId } from './key-forms.js';
+import { data, keyId } from './key-schemas.js';
 import { anyPairSpec } from './mechanisms.js';
 
 /** The HSM's frames that only KMS needs, besides those for AES-256-GCM. */

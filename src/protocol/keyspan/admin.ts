@@ -1,4 +1,4 @@
-import { anything, flag, id, int, list, object, optional, orElse, text } from '../form.js';
+import { anything, flag, id, int, list, object, optional, orElse, text } from '../schema.js';
 import type { ChainHead } from '../../core/audit-seal.js';
 import type { ListedFault } from '../../core/fault-rules.js';
 import { REGION } from '../../core/arn.js';

@@ -1,7 +1,7 @@
 import { formatBase64 } from '../../core/bytes.js';
 import { CborWriter, decodeCborItem, encodeCborItem } from '../../core/cbor.js';
 import type { Message } from './message-writer.js';
-import { SchemaError, int, object, optional, orElse, text, type Infer } from '../form.js';
+import { SchemaError, int, object, optional, orElse, text, type Infer } from '../schema.js';
 
 const requestNumber = int({ min: 0 });
 const requestName = text({ max: 64 });

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { SchemaError, base64, type Schema } from '../form.js';
+import { SchemaError, base64, type Schema } from '../schema.js';
 import { XKS_BOUNDS } from './bounds.js';
 
 /**

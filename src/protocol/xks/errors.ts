@@ -1,4 +1,4 @@
-import { accept, open, optional, text, type Infer } from '../form.js';
+import { accept, open, optional, text, type Infer } from '../schema.js';
 import { XKS_BOUNDS } from './bounds.js';
 
 /** The errors of the XKS proxy API, with their HTTP status. */

@@ -1,4 +1,4 @@
-import { oneOf, open, optional, text, type Infer } from '../form.js';
+import { oneOf, open, optional, text, type Infer } from '../schema.js';
 import { XKS_BOUNDS } from './bounds.js';
 import { ADDITIONAL_DATA, DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 

@@ -1,4 +1,4 @@
-import type { ConnectionSettings } from '../https-line.js';
+import type { ConnectionSettings } from '../https-connection.js';
 import { XksFailure } from '../failure.js';
 import type { ProxyAccess } from '../signed-request.js';
 import type { Clause } from './clause.js';

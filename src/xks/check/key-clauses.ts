@@ -1,5 +1,5 @@
 import { equalConstantTime } from '../../core/bytes.js';
-import type { XksResponses } from '../../protocol/xks/answers.js';
+import type { XksResponses } from '../../protocol/xks/responses.js';
 import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
 import { integrityValue } from '../../protocol/xks/integrity.js';
 import { REQUEST, type Clause } from './clause.js';

@@ -1,7 +1,7 @@
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn } from '../../core/deadline.js';
-import { SchemaError, type Schema } from '../../protocol/form.js';
-import { XKS_RESPONSES, type XksResponses } from '../../protocol/xks/answers.js';
+import { SchemaError, type Schema } from '../../protocol/schema.js';
+import { XKS_RESPONSES, type XksResponses } from '../../protocol/xks/responses.js';
 import { writeXksBody } from '../../protocol/xks/body.js';
 import { readXksError, XKS_ERRORS, type XksErrorName } from '../../protocol/xks/errors.js';
 import {
@@ -15,7 +15,7 @@ import {
   type HttpResponse,
   type HttpRequest,
   type ConnectionSettings,
-} from '../https-line.js';
+} from '../https-connection.js';
 import { parseJson } from '../proxy-client.js';
 import { signedRequest, type ProxyAccess } from '../signed-request.js';
 

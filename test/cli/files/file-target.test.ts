@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { useFakeInstallation } from '../../support/foreign-installation.js';
+import { useFakeInstallation } from '../../support/fake-installation.js';
 import { inShell } from '../../support/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -12,7 +12,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { smallDisk } from '../../support/full-disk.js';
-import { RunDirectory } from '../../support/run-place.js';
+import { RunDirectory } from '../../support/run-directory.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { atTerminal } from '../../support/terminal-dialogue.js';
 

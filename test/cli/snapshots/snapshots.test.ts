@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Outcome } from '../../support/command.js';
-import { useFakeInstallation } from '../../support/foreign-installation.js';
+import { useFakeInstallation } from '../../support/fake-installation.js';
 import { quickKeyspan } from '../../support/quick-command.js';
 
 const taken = { id: 'snapshot-1', created: '2030-01-01T00:00:00.000Z' };

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import type { Outcome } from '../../support/command.js';
-import { useFakeInstallation } from '../../support/foreign-installation.js';
+import { useFakeInstallation } from '../../support/fake-installation.js';
 import { quickKeyspan } from '../../support/quick-command.js';
 
 const SECRET = 'schöne Grüße';

@@ -11,7 +11,7 @@ import { expect, test } from 'vitest';
 import { unwrapPadded } from '../../../src/core/aes-key-wrap.js';
 import { BackupKey } from '../../../src/cluster/backups/backup-key.js';
 import { certifyBackupKey } from '../../../src/cluster/trust/certificates.js';
-import { newBackupsFixture } from '../../support/backup-shelf.js';
+import { newBackupsFixture } from '../../support/backups-fixture.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 
 const secret = { wrap: randomBytes(32), seal: randomBytes(32), auth: randomBytes(32) };

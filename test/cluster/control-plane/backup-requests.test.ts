@@ -7,7 +7,7 @@ import {
 import { writeContent } from '../../../src/cluster/backups/backups.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newBackupsFixture, type BackupsFixture } from '../../support/backup-shelf.js';
+import { newBackupsFixture, type BackupsFixture } from '../../support/backups-fixture.js';
 
 interface Scene extends BackupsFixture {
   readonly requests: BackupRequests;

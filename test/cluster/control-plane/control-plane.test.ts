@@ -6,7 +6,7 @@ import { Reservations } from '../../../src/cluster/records/reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
 import { clusterRecord } from '../../support/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
-import { BLOCK, emptyClusters } from '../../support/still-clusters.js';
+import { BLOCK, emptyClusters } from '../../support/empty-clusters.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const REGION = 'us-west-2';

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import { systemClock } from '../../../src/core/clock.js';
-import { AwsServer } from '../../../src/front/aws/json.js';
+import { AwsServer } from '../../../src/front/aws/server.js';
 import { isSilent } from '../../../src/protocol/aws/kms.js';
 import { awsRequest } from '../../support/aws-request.js';
 import { ACCOUNT, KmsFixture, REGION, ROOT } from '../../support/kms-fixture.js';

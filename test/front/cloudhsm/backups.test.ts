@@ -19,7 +19,7 @@ import { cloudHsmService } from '../../../src/front/cloudhsm/cloudhsm.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
 import { awsRequest } from '../../support/aws-request.js';
 import { backupContent, backupRecord } from '../../support/backup-content.js';
-import { newBackupsFixture } from '../../support/backup-shelf.js';
+import { newBackupsFixture } from '../../support/backups-fixture.js';
 import { CloudHsmAccount as Account, REGION } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { silentLog } from '../../support/silent-log.js';

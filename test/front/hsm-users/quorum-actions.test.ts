@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { QuorumClient, type WrittenApproval } from '../../support/quorum-desk.js';
+import { QuorumClient, type WrittenApproval } from '../../support/quorum-client.js';
 import { TokenSigner } from '../../support/token-signer.js';
 import { refused } from '../../support/refusal.js';
 

@@ -6,7 +6,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import type { AdminResults } from '../../../src/protocol/keyspan/admin.js';
 import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
 import { DaemonFixture, eventually } from '../../support/daemon-fixture.js';
-import type { RawSocket, Message } from '../../support/door-socket.js';
+import type { RawSocket, Message } from '../../support/raw-socket.js';
 
 let daemon: DaemonFixture;
 let urls: readonly string[];

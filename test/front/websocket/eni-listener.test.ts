@@ -16,7 +16,7 @@ import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 import { openStore } from '../../../src/store/open.js';
 import { Sealer, loadInstallationKey } from '../../../src/store/sealed.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
-import { refusedUpgrade } from '../../support/door-socket.js';
+import { refusedUpgrade } from '../../support/raw-socket.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;

@@ -6,7 +6,7 @@ import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/admin.js';
 import { DaemonFixture, eventually, signal } from '../../support/daemon-fixture.js';
-import { refusedUpgrade, type RawSocket, type Message } from '../../support/door-socket.js';
+import { refusedUpgrade, type RawSocket, type Message } from '../../support/raw-socket.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;

@@ -4,7 +4,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { readUserKey } from '../../../src/hsm/authority/user-factors.js';
 import { MachineFixture, PASSWORDS } from '../../support/hsm-machine.js';
 import { TokenSigner } from '../../support/token-signer.js';
-import type { SignedToken } from '../../../src/protocol/hsm/user-forms.js';
+import type { SignedToken } from '../../../src/protocol/hsm/user-schemas.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 import { refused } from '../../support/refusal.js';
 import { useDefaultPasswordCost } from '../../support/password-cost.js';

@@ -7,7 +7,7 @@ import { QuorumTokens } from '../../../src/hsm/authority/quorum-tokens.js';
 import { quorumValueError, replaceQuorumValues } from '../../../src/hsm/state/quorum-values.js';
 import { MachineFixture, PASSWORDS } from '../../support/hsm-machine.js';
 import { TokenSigner } from '../../support/token-signer.js';
-import type { SignedToken, Approval } from '../../../src/protocol/hsm/user-forms.js';
+import type { SignedToken, Approval } from '../../../src/protocol/hsm/user-schemas.js';
 import { refused } from '../../support/refusal.js';
 
 const PASSWORD = 'the-password-of-a-user';

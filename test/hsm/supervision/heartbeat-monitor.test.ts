@@ -5,7 +5,7 @@ import {
   type Beat,
   type Environment,
 } from '../../../src/hsm/supervision/heartbeat-monitor.js';
-import type { ProcessState, Verdict } from '../../../src/hsm/supervision/silence.js';
+import type { ProcessState, Verdict } from '../../../src/hsm/supervision/hang-detection.js';
 
 const STEP = LIMITS.heartbeat_interval_ms;
 const { heartbeat_missed_ms, heartbeat_first_ms, hsm_busy_max_ms, hung_restart_ms } = LIMITS;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { AccessContext, type AccessDetails } from '../../../src/kms/access/access-context.js';
-import type { KmsContext } from '../../../src/kms/facts/request.js';
+import type { KmsContext } from '../../../src/kms/requests/request.js';
 import { ALICE } from '../../support/kms-fixture.js';
 
 const kms = {

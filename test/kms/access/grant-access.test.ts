@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Identities } from '../../../src/iam/policies/identities.js';
 import { parsePolicy } from '../../../src/iam/policies/policy-document.js';
-import type { KmsCaller } from '../../../src/kms/facts/request.js';
+import type { KmsCaller } from '../../../src/kms/requests/request.js';
 import {
   ACCOUNT,
   ALICE,

@@ -5,7 +5,7 @@ import { parsePolicy, type PolicyDocument } from '../../../src/iam/policies/poli
 import { parsePrincipal } from '../../../src/iam/principal.js';
 import { defaultPolicy } from '../../../src/kms/actions/policies.js';
 import { isKmsAction, type KmsAction } from '../../../src/protocol/aws/kms.js';
-import type { KmsCaller } from '../../../src/kms/facts/request.js';
+import type { KmsCaller } from '../../../src/kms/requests/request.js';
 import { EXAMPLES, exampleRequest, setScene, type KeyScene } from '../../support/key-scene.js';
 import {
   ACCOUNT,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
-import { isSameType, type KeyKind } from '../../../src/kms/facts/key-spec.js';
+import { isSameType, type KeyKind } from '../../../src/kms/formats/key-spec.js';
 import {
   ACCOUNT,
   ALICE,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { KmsCaller } from '../../../src/kms/facts/request.js';
+import type { KmsCaller } from '../../../src/kms/requests/request.js';
 import {
   ACCOUNT,
   ALICE,

@@ -1,11 +1,11 @@
 import { describe, expect, test, vi } from 'vitest';
 import { systemClock } from '../../../src/core/clock.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { RecordCache } from '../../../src/kms/facts/facts.js';
+import { RecordCache } from '../../../src/kms/cache/record-cache.js';
 import { parsePolicy } from '../../../src/iam/policies/policy-document.js';
-import { GrantReader } from '../../../src/kms/facts/grant-index.js';
+import { GrantReader } from '../../../src/kms/grants/grant-index.js';
 import { grantRemovals } from '../../../src/kms/actions/grants.js';
-import type { KmsContext } from '../../../src/kms/facts/request.js';
+import type { KmsContext } from '../../../src/kms/requests/request.js';
 import {
   ACCOUNT,
   ALICE,

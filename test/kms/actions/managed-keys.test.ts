@@ -10,7 +10,7 @@ import {
   ROOT,
 } from '../../support/kms-fixture.js';
 import { parsePolicy } from '../../../src/iam/policies/policy-document.js';
-import type { KmsCaller } from '../../../src/kms/facts/request.js';
+import type { KmsCaller } from '../../../src/kms/requests/request.js';
 
 const via = (caller: KmsCaller, service: string, region = REGION): KmsCaller => ({
   ...caller,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { newHsmKeyId, newKmsKeyId, newMaterialId } from '../../../src/core/ids.js';
-import type { MaterialRecord } from '../../../src/kms/facts/records.js';
+import type { MaterialRecord } from '../../../src/kms/records/records.js';
 import { isUsable, summarizeImports } from '../../../src/kms/keys/imported-materials.js';
 
 const key = newKmsKeyId();

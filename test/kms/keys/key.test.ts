@@ -5,7 +5,7 @@ import {
   STATE_GROUPS,
   type StatefulAction,
 } from '../../../src/kms/keys/key.js';
-import { KEY_STATES, type KeyState } from '../../../src/protocol/aws/kms-members.js';
+import { KEY_STATES, type KeyState } from '../../../src/protocol/aws/kms-fields.js';
 
 const arn = 'arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab';
 

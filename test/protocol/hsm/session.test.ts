@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { SchemaError } from '../../../src/protocol/form.js';
+import { SchemaError } from '../../../src/protocol/schema.js';
 import { HSM_SESSION_ACTIONS, isHsmSessionAction } from '../../../src/protocol/hsm/session.js';
 
 describe('a request of the data plane', () => {

@@ -5,7 +5,7 @@ import {
   decodeMessage,
   encodeMessage,
 } from '../../../src/protocol/keyspan/client-frames.js';
-import { accept } from '../../../src/protocol/form.js';
+import { accept } from '../../../src/protocol/schema.js';
 
 const bytes = (encoded: Uint8Array | string): Uint8Array =>
   typeof encoded === 'string' ? Buffer.from(encoded) : encoded;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { XKS_RESPONSES } from '../../../src/protocol/xks/answers.js';
+import { XKS_RESPONSES } from '../../../src/protocol/xks/responses.js';
 import { writeXksBody } from '../../../src/protocol/xks/body.js';
 import { XKS_REQUESTS } from '../../../src/protocol/xks/requests.js';
 

@@ -1,0 +1,107 @@
+import { expect, test } from 'vitest';
+import { quoteJson, formatLoggedFields } from '../../src/audit/logged-fields.js';
+import { CLOUDHSM_REQUESTS } from '../../src/protocol/aws/cloudhsm.js';
+import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
+
+const shown = (members: Record<string, unknown>, action?: string): unknown =>
+  JSON.parse(formatLoggedFields(members, action));
+
+/** Fields that audit records must not contain: binary data and secrets. */
+const SECRET = new Set([
+  'AttestationDocument',
+  'Ciphertext',
+  'CiphertextBlob',
+  'EncryptedKeyMaterial',
+  'GrantToken',
+  'GrantTokens',
+  'ImportToken',
+  'KeyStorePassword',
+  'Mac',
+  'Message',
+  'Plaintext',
+  'PublicKey',
+  'Recipient',
+  'SharedSecretCiphertextBlob',
+  'Signature',
+  'XksProxyAuthenticationCredential',
+]);
+
+test('each field of each action is either logged or a known secret', () => {
+  const members = [KMS_ACTIONS, CLOUDHSM_REQUESTS].flatMap((actions) =>
+    Object.values(actions).flatMap((action: object) => Object.keys(action)),
+  );
+  const names = [...new Set(members)];
+  expect(names.length).toBeGreaterThan(40);
+  const isLogged = (name: string): boolean => formatLoggedFields({ [name]: 'x' }) !== 'null';
+  expect(names.filter((name) => isLogged(name) === SECRET.has(name))).toEqual([]);
+});
+
+test('fields have their CloudTrail names', () => {
+  const context = new Map([
+    ['Department', 'Engineering'],
+    ['quo"ted', 'é\n'],
+  ]);
+  // "Logging AWS KMS API calls with AWS CloudTrail", GenerateDataKey
+  expect(shown({ KeyId: '1234', KeySpec: 'AES_256', EncryptionContext: context })).toEqual({
+    keyId: '1234',
+    keySpec: 'AES_256',
+    encryptionContext: { Department: 'Engineering', 'quo"ted': 'é\n' },
+  });
+  expect(shown({})).toBe(null);
+  expect(shown({ Plaintext: Buffer.of(1), GrantTokens: ['t'], New: 'member' })).toBe(null);
+});
+
+test('the defaults of omitted fields are logged, as in AWS', () => {
+  expect(shown({ CiphertextBlob: Buffer.of(1) }, 'Decrypt')).toEqual({
+    encryptionAlgorithm: 'SYMMETRIC_DEFAULT',
+  });
+  const given = { KeyId: 'k', EncryptionAlgorithm: 'RSAES_OAEP_SHA_256' };
+  expect(shown(given, 'Encrypt')).toEqual({
+    keyId: 'k',
+    encryptionAlgorithm: 'RSAES_OAEP_SHA_256',
+  });
+  expect(shown({ Description: 'd' }, 'CreateKey')).toEqual({
+    description: 'd',
+    origin: 'AWS_KMS',
+    bypassPolicyLockoutSafetyCheck: false,
+    keySpec: 'SYMMETRIC_DEFAULT',
+    keyUsage: 'ENCRYPT_DECRYPT',
+  });
+});
+
+test('nested fields are renamed, dates are formatted, and secrets are omitted', () => {
+  const at = (text: string): number => Date.parse(text) / 1_000;
+  expect(
+    shown({
+      KeyMetadata: {
+        AWSAccountId: '111122223333',
+        CreationDate: at('2022-08-10T22:38:27Z'),
+        Enabled: false,
+        EncryptionAlgorithms: ['SYMMETRIC_DEFAULT'],
+        CustomKeyStoreId: undefined,
+      },
+      DeletionDate: at('2021-04-12T00:08:05Z'),
+      Tags: [{ TagKey: 'Team', TagValue: 'a' }],
+      AccessKey: { AccessKeyId: 'AKIA', SecretAccessKey: 'secret' },
+      User: { CreateDate: new Date('2014-03-25T21:19:18Z') },
+      Cluster: { ClusterId: 'cluster-1', PreCoPassword: 'password' },
+    }),
+  ).toEqual({
+    keyMetadata: {
+      AWSAccountId: '111122223333',
+      creationDate: 'Aug 10, 2022, 10:38:27 PM',
+      enabled: false,
+      encryptionAlgorithms: ['SYMMETRIC_DEFAULT'],
+    },
+    deletionDate: 'Apr 12, 2021, 12:08:05 AM',
+    tags: [{ tagKey: 'Team', tagValue: 'a' }],
+    accessKey: { accessKeyId: 'AKIA' },
+    user: { createDate: 'Mar 25, 2014, 9:19:18 PM' },
+    cluster: { clusterId: 'cluster-1' },
+  });
+});
+
+test('any string is quoted as valid JSON', () => {
+  const texts = ['', 'plain', '"', '\\', '\n', '\u2028', '\ud800', 'é', '[]!#$~ ', '\u007f'];
+  for (const text of texts) expect(quoteJson(text)).toBe(JSON.stringify(text));
+});
