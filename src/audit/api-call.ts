@@ -347,7 +347,8 @@ export class CallRecords {
     const { recipient } = event;
     const to = recipient === undefined ? '' : `"recipient":${JSON.stringify(recipient)},`;
     const extras = `,"additionalEventData":{${why}${to}${formatKeyMaterial(event.answer)}${means}`;
-    const ids = `},"requestID":"${event.requestId}","eventID":"${this.formatEventId(++this.#events)}`;
+    const eventId = this.formatEventId(++this.#events);
+    const ids = `},"requestID":"${event.requestId}","eventID":"${eventId}`;
     const head =
       start + time + place + (event.code === undefined ? '' : formatError(event)) + given;
     return (

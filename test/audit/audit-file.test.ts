@@ -42,17 +42,14 @@ test('finds the last seal when many unsealed lines follow it', async () => {
   expect(ending).toMatchObject({ head: { sequence: 4 }, sequence: 2_004, unsealedLines: 2_000 });
 });
 
-test(
-  'a file without seals starts the chain, ' + 'or continues from the seal that it names',
-  async () => {
-    expect(await readTail('')).toMatchObject({ head: CHAIN_BEGIN, unsealedLines: 0 });
-    const old = await readTail('{"time":"t","event":"request"}\n');
-    expect(old).toMatchObject({ head: CHAIN_BEGIN, sequence: 0, unsealedLines: 1 });
-    const first = `{"event":"audit.continued","previous":"${fakeHash(9)}","sequence":10}\n`;
-    const next = await readTail(first);
-    expect(next).toMatchObject({ head: { sequence: 9, hash: fakeHash(9) }, sequence: 10 });
-  },
-);
+test('a file without seals starts the chain, or continues from the seal that it names', async () => {
+  expect(await readTail('')).toMatchObject({ head: CHAIN_BEGIN, unsealedLines: 0 });
+  const old = await readTail('{"time":"t","event":"request"}\n');
+  expect(old).toMatchObject({ head: CHAIN_BEGIN, sequence: 0, unsealedLines: 1 });
+  const first = `{"event":"audit.continued","previous":"${fakeHash(9)}","sequence":10}\n`;
+  const next = await readTail(first);
+  expect(next).toMatchObject({ head: { sequence: 9, hash: fakeHash(9) }, sequence: 10 });
+});
 
 test('files grow by appending, and rotate', async () => {
   const directory = temporaryDirectory();

@@ -84,27 +84,23 @@ describe('keyspan aws', () => {
     ]);
   });
 
-  test(
-    'signs as the caller given by --as, ' + "and with the environment's credentials for --as env",
-    async () => {
-      const issued = { accessKeyId: 'ASIAEXAMPLE', secretAccessKey: 'own', sessionToken: 'sealed' };
-      installation.admin = (action, params) =>
-        action === 'IssueCredentials' ? issued : { params };
-      const script = '/usr/bin/env | /usr/bin/grep -E "^AWS_(PROFILE|.*_(KEY|ID|TOKEN))="';
-      const named = await run(`${script} | /usr/bin/sort`, ['aws', '--as', 'alice', 'kms', 'x']);
-      expect(splitLines(named)).toEqual([
-        'AWS_ACCESS_KEY_ID=ASIAEXAMPLE',
-        'AWS_SECRET_ACCESS_KEY=own',
-        'AWS_SESSION_TOKEN=sealed',
-      ]);
-      expect(installation.calls.at(-1)).toEqual({
-        action: 'IssueCredentials',
-        params: { principal: 'alice' },
-      });
-      const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
-      expect(splitLines(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
-    },
-  );
+  test("signs as the caller given by --as, and with the environment's credentials for --as env", async () => {
+    const issued = { accessKeyId: 'ASIAEXAMPLE', secretAccessKey: 'own', sessionToken: 'sealed' };
+    installation.admin = (action, params) => (action === 'IssueCredentials' ? issued : { params });
+    const script = '/usr/bin/env | /usr/bin/grep -E "^AWS_(PROFILE|.*_(KEY|ID|TOKEN))="';
+    const named = await run(`${script} | /usr/bin/sort`, ['aws', '--as', 'alice', 'kms', 'x']);
+    expect(splitLines(named)).toEqual([
+      'AWS_ACCESS_KEY_ID=ASIAEXAMPLE',
+      'AWS_SECRET_ACCESS_KEY=own',
+      'AWS_SESSION_TOKEN=sealed',
+    ]);
+    expect(installation.calls.at(-1)).toEqual({
+      action: 'IssueCredentials',
+      params: { principal: 'alice' },
+    });
+    const left = await run(`${script} | /usr/bin/sort`, ['aws', '--as=env', 'kms', 'x']);
+    expect(splitLines(left)).toEqual(['AWS_PROFILE=work', 'AWS_SESSION_TOKEN=token']);
+  });
 
   test('passes streams and the exit code through', async () => {
     const outcome = await run('cat; echo wrong >&2; exit 254', ['aws', 'x'], 'input');

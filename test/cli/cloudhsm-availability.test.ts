@@ -31,28 +31,24 @@ async function runAs(
   return JSON.parse(stdout.toString());
 }
 
-test(
-  "a customer's cluster with one HSM refuses new keys, unless the availability check is " +
-    'disabled',
-  async () => {
-    const { ClusterId: id } = await account.create();
-    await account.createHsm(id);
-    await account.initialize(id);
-    await account.activate(id, PASSWORD);
-    const on = `--cluster-id ${id}`;
-    const user = `user create --username alice --role crypto-user --password ${PASSWORD} ${on}`;
-    const admin = { role: 'admin', pin: `admin:${PASSWORD}` };
-    expect(await runAs(user, admin)).toMatchObject({ error_code: 0 });
-    const alice = { role: 'crypto-user', pin: `alice:${PASSWORD}` };
-    const pair = 'key generate-asymmetric-pair ec --curve prime256v1 --public-label p';
-    for (const line of [GENERATE, `${pair} --private-label q`]) {
-      expect(await runAs(`${line} ${on}`, alice)).toEqual(REFUSED);
-      for (const enough of ['--disable-key-availability-check', '--session']) {
-        expect(await runAs(`${line} ${on} ${enough}`, alice)).toMatchObject({ error_code: 0 });
-      }
+test("a customer's cluster with one HSM refuses new keys, unless the availability check is disabled", async () => {
+  const { ClusterId: id } = await account.create();
+  await account.createHsm(id);
+  await account.initialize(id);
+  await account.activate(id, PASSWORD);
+  const on = `--cluster-id ${id}`;
+  const user = `user create --username alice --role crypto-user --password ${PASSWORD} ${on}`;
+  const admin = { role: 'admin', pin: `admin:${PASSWORD}` };
+  expect(await runAs(user, admin)).toMatchObject({ error_code: 0 });
+  const alice = { role: 'crypto-user', pin: `alice:${PASSWORD}` };
+  const pair = 'key generate-asymmetric-pair ec --curve prime256v1 --public-label p';
+  for (const line of [GENERATE, `${pair} --private-label q`]) {
+    expect(await runAs(`${line} ${on}`, alice)).toEqual(REFUSED);
+    for (const enough of ['--disable-key-availability-check', '--session']) {
+      expect(await runAs(`${line} ${on} ${enough}`, alice)).toMatchObject({ error_code: 0 });
     }
-  },
-);
+  }
+});
 
 test('the cluster of `up --hsms 1` accepts new keys', async () => {
   const { cryptoUser } = await callAdmin(account.daemon.home, 'Credentials');

@@ -129,7 +129,7 @@ describe('a single command', () => {
   });
 
   test.each([
-    [{ CLOUDHSM_ROLE: 'admin' }, 'CLOUDHSM_ROLE and CLOUDHSM_PIN are needed together'],
+    [{ CLOUDHSM_ROLE: 'admin' }, 'CLOUDHSM_ROLE and CLOUDHSM_PIN must be set together'],
     [
       { CLOUDHSM_ROLE: 'root', CLOUDHSM_PIN: 'a:x' },
       'CLOUDHSM_ROLE must be one of: admin, crypto-user',
@@ -148,7 +148,7 @@ describe('a single command', () => {
   test('does not log in when only the PIN is set, as keyspan env sets it', async () => {
     const env = { CLOUDHSM_PIN: 'admin:x' };
     expect(await runInProcess(['user', 'list'], { env })).toMatchObject({ error_code: 0 });
-    const data = 'CLOUDHSM_ROLE and CLOUDHSM_PIN are needed together';
+    const data = 'CLOUDHSM_ROLE and CLOUDHSM_PIN must be set together';
     expect(await runInProcess(['key', 'list'], { env })).toEqual({ error_code: 1, data });
   });
 
@@ -218,7 +218,7 @@ describe('cluster activate', () => {
   });
 
   test.each(['1234567', 'x'.repeat(33), 'pass:word'])('refuses the password %j', async (bad) => {
-    const data = 'A password has 8 to 32 characters, and no colon among them';
+    const data = 'A password must have 8 to 32 characters and must not contain a colon';
     const args = ['cluster', 'activate', '--password', bad];
     expect(await runInProcess(args)).toEqual({ error_code: 1, data });
     const ask = callAdmin(daemon.home, 'ClusterActivate', { password: bad });
@@ -397,21 +397,18 @@ describe('when HSMs change state', () => {
     await daemon.allActive();
   });
 
-  test(
-    'a login expires when the daemon restarts, ' + 'and commands that need no login still work',
-    async () => {
-      const { username, password, role } = { ...credentials.admin, role: 'admin' };
-      const params = { username, password, role };
-      const { session } = await callAdmin(daemon.home, 'UserLogin', params);
-      await daemon.down();
-      await daemon.up();
-      for (const action of ['UserList', 'HsmInfo', 'UserLogout'] as const) {
-        const ask = callAdmin(daemon.home, action, { session });
-        await expect(ask).rejects.toMatchObject({ code: 'HsmNotLoggedIn' });
-      }
-      expect(await runInProcess(['user', 'list'])).toMatchObject({ error_code: 0 });
-    },
-  );
+  test('a login expires when the daemon restarts, and commands that need no login still work', async () => {
+    const { username, password, role } = { ...credentials.admin, role: 'admin' };
+    const params = { username, password, role };
+    const { session } = await callAdmin(daemon.home, 'UserLogin', params);
+    await daemon.down();
+    await daemon.up();
+    for (const action of ['UserList', 'HsmInfo', 'UserLogout'] as const) {
+      const ask = callAdmin(daemon.home, action, { session });
+      await expect(ask).rejects.toMatchObject({ code: 'HsmNotLoggedIn' });
+    }
+    expect(await runInProcess(['user', 'list'])).toMatchObject({ error_code: 0 });
+  });
 });
 
 test('the audit log contains the logins, and no file contains a password', async () => {

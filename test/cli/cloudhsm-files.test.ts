@@ -221,7 +221,7 @@ describe('filters and attributes', () => {
 
   test('unknown attributes are reported', () => {
     expect(() => readAttributes(['another=true'])).toThrow('Unknown attribute another');
-    expect(() => readAttributes(['sign'])).toThrow("'sign' is not name=value");
+    expect(() => readAttributes(['sign'])).toThrow("'sign' must have the format name=value");
   });
 });
 

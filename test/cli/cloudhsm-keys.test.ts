@@ -331,35 +331,35 @@ describe('several logins', () => {
       `key list --cluster-id ${b}`,
     ]);
     expect(sessions('KeyFind')).toEqual([`on ${b}`, 'on own', `on ${b}`, 'on own']);
-    expect(answers.at(-1)).toEqual({ error_code: 1, data: `The login is not on the cluster ${b}` });
+    expect(answers.at(-1)).toEqual({
+      error_code: 1,
+      data: `You are not logged in to the cluster ${b}`,
+    });
     // remaining logins are logged out on exit
     expect(sessions('UserLogout')).toEqual([`on ${b}`, 'on own']);
   });
 
-  test(
-    'are used for replication, with the ' + 'credentials in the environment as a fallback',
-    async () => {
-      const ends = `--source-cluster-id ${own} --destination-cluster-id ${b}`;
-      const line = `key replicate --filter attr.label=a ${ends}`;
-      expect(await runSession([line])).toEqual([
-        { error_code: 1, data: `You are not logged in on the cluster ${b}` },
-      ]);
-      await runSession([`${LOGIN} --cluster-id ${b}`, line]);
-      expect(sentParams('KeyReplicate')).toEqual([{ destination: `on ${b}`, key: ONE }]);
-      await runSession([line], {
-        DESTINATION_CLOUDHSM_ROLE: 'crypto-user',
-        DESTINATION_CLOUDHSM_PIN: 'cu2:password-2',
-      });
-      expect(sentParams('UserLogin').at(-1)).toEqual({
-        cluster: b,
-        username: 'cu2',
-        role: 'crypto-user',
-        password: 'password-2',
-      });
-      // the login that the command created is logged out when the command finishes
-      expect(sessions('UserLogout').filter((one) => one === `on ${b}`)).toHaveLength(2);
-    },
-  );
+  test('are used for replication, with the credentials in the environment as a fallback', async () => {
+    const ends = `--source-cluster-id ${own} --destination-cluster-id ${b}`;
+    const line = `key replicate --filter attr.label=a ${ends}`;
+    expect(await runSession([line])).toEqual([
+      { error_code: 1, data: `You are not logged in to the cluster ${b}` },
+    ]);
+    await runSession([`${LOGIN} --cluster-id ${b}`, line]);
+    expect(sentParams('KeyReplicate')).toEqual([{ destination: `on ${b}`, key: ONE }]);
+    await runSession([line], {
+      DESTINATION_CLOUDHSM_ROLE: 'crypto-user',
+      DESTINATION_CLOUDHSM_PIN: 'cu2:password-2',
+    });
+    expect(sentParams('UserLogin').at(-1)).toEqual({
+      cluster: b,
+      username: 'cu2',
+      role: 'crypto-user',
+      password: 'password-2',
+    });
+    // the login that the command created is logged out when the command finishes
+    expect(sessions('UserLogout').filter((one) => one === `on ${b}`)).toHaveLength(2);
+  });
 });
 
 describe('a second factor', () => {
@@ -413,9 +413,7 @@ describe('a second factor', () => {
     expect(await run(change, `password-2\npassword-2\n${signed}\n`)).toBe(
       'No public key was given',
     );
-    expect(await run(`${change} --deregister`, '')).toBe(
-      'Either --token or --deregister is needed',
-    );
+    expect(await run(`${change} --deregister`, '')).toBe('Give either --token or --deregister');
     await run(`user change-mfa token-sign ${user} --disable --change-password password-3`, '');
     expect(sentParams('UserChangeMfa').at(-1)).toEqual({
       username: 'alice',

@@ -54,21 +54,18 @@ test('an expired login is reported once, and later commands run without it', asy
   ]);
 });
 
-test(
-  'a login from the environment is logged ' + 'out after its command, even after an error',
-  async () => {
-    installation.admin = (action) => {
-      if (action === 'UserLogin') return { username: 'alice', role: 'admin', session: 'token' };
-      return action === 'UserLogout' ? {} : { error: { code: 'HsmBusy', message: 'busy' } };
-    };
-    const home = installation.home.root;
-    const env = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: `alice:${password}` };
-    const { code, stdout } = await cloudhsmCli(['user', 'list'], { home, env });
-    expect([code, JSON.parse(stdout.toString())]).toEqual([1, { error_code: 1, data: 'busy' }]);
-    expect(installation.calls.map(({ action }) => action)).toEqual([
-      'UserLogin',
-      'UserList',
-      'UserLogout',
-    ]);
-  },
-);
+test('a login from the environment is logged out after its command, even after an error', async () => {
+  installation.admin = (action) => {
+    if (action === 'UserLogin') return { username: 'alice', role: 'admin', session: 'token' };
+    return action === 'UserLogout' ? {} : { error: { code: 'HsmBusy', message: 'busy' } };
+  };
+  const home = installation.home.root;
+  const env = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: `alice:${password}` };
+  const { code, stdout } = await cloudhsmCli(['user', 'list'], { home, env });
+  expect([code, JSON.parse(stdout.toString())]).toEqual([1, { error_code: 1, data: 'busy' }]);
+  expect(installation.calls.map(({ action }) => action)).toEqual([
+    'UserLogin',
+    'UserList',
+    'UserLogout',
+  ]);
+});

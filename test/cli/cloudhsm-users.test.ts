@@ -147,7 +147,7 @@ describe('errors that are detected without contacting the HSMs', () => {
       `user delete ${named('alice')} --cluster-id cluster-abcdefghijk`,
     ];
     const [, refused] = await cloudhsmLines(lines, { home: daemon.home.root });
-    expect(refused).toEqual(failed('The login is not on the cluster cluster-abcdefghijk'));
+    expect(refused).toEqual(failed('You are not logged in to the cluster cluster-abcdefghijk'));
     expect(await listed('alice')).toBeDefined();
   });
 

@@ -11,17 +11,13 @@ import {
 import { findHome } from '../../src/core/system/home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-test(
-  'an ephemeral home is not mistaken for a persistent one while a daemon replaces its marker ' +
-    'file',
-  async () => {
-    const home = findHome(temporaryDirectory());
-    mkdirSync(home.store);
-    const checked = checkEphemeral(home);
-    writeFileSync(home.ephemeralMark, '');
-    await expect(checked).resolves.toBeUndefined();
-  },
-);
+test('an ephemeral home is not mistaken for a persistent one while a daemon replaces its marker file', async () => {
+  const home = findHome(temporaryDirectory());
+  mkdirSync(home.store);
+  const checked = checkEphemeral(home);
+  writeFileSync(home.ephemeralMark, '');
+  await expect(checked).resolves.toBeUndefined();
+});
 
 test('the daemon gets only the given options', () => {
   const home = findHome('/h');

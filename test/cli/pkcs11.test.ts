@@ -82,16 +82,13 @@ describe('keyspan pkcs11 config', () => {
     expect(readFileSync(file, 'utf8').trimEnd()).toBe(printed.trimEnd());
   });
 
-  test(
-    "gives p11-kit the module's path if " + 'the module can find the installation automatically',
-    async () => {
-      const home = join(folder, 'home');
-      const env = { HOME: home };
-      const words = ['pkcs11', 'config', 'p11-kit', '--home', join(home, '.keyspan')];
-      const { stdout } = await keyspan(words, { env });
-      expect(stdout.toString()).toMatch(/^module: \/.+\/libkeyspan_pkcs11\.so$/m);
-    },
-  );
+  test("gives p11-kit the module's path if the module can find the installation automatically", async () => {
+    const home = join(folder, 'home');
+    const env = { HOME: home };
+    const words = ['pkcs11', 'config', 'p11-kit', '--home', join(home, '.keyspan')];
+    const { stdout } = await keyspan(words, { env });
+    expect(stdout.toString()).toMatch(/^module: \/.+\/libkeyspan_pkcs11\.so$/m);
+  });
 
   test('refuses unknown tools', async () => {
     expect((await run('config', 'netscape')).code).toBe(252);

@@ -257,7 +257,9 @@ describe('authentication', () => {
       ...other.client,
       connectTimeoutMs: 60_000,
     });
-    await expect(connecting).rejects.toThrow("the server's certificate is not a cluster's");
+    await expect(connecting).rejects.toThrow(
+      "the server's certificate is not a cluster certificate",
+    );
   });
 
   test('accepts only the named cluster', async () => {

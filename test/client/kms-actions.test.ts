@@ -50,31 +50,27 @@ test('the plaintext for a recipient is empty', async () => {
   expect([Plaintext, CiphertextForRecipient]).toEqual([new Uint8Array(), bytes]);
 });
 
-test(
-  "shorthand calls return only the main value, and calls with AWS's parameters return the full " +
-    'result',
-  async () => {
-    const KeyMetadata = { KeyId: 'id', Arn: 'arn' };
-    const { kms, calls } = client({ KeyMetadata });
-    expect(await kms.describeKey('id')).toEqual(KeyMetadata);
-    expect(await kms.describeKey({ KeyId: 'id' })).toEqual({ KeyMetadata });
-    expect(await kms.createKey()).toEqual({ ...KeyMetadata, KeyMetadata });
-    expect(await kms.enableKey('id')).toBeUndefined();
-    await kms.deleteAlias('alias/a');
-    await kms.updateAlias({ name: 'alias/a', targetKeyId: 'id' });
-    await kms.updateAlias({ AliasName: 'alias/a', TargetKeyId: 'id' });
-    const target = { AliasName: 'alias/a', TargetKeyId: 'id' };
-    expect(calls.map(([action, params]) => [action, params])).toEqual([
-      ['DescribeKey', { KeyId: 'id' }],
-      ['DescribeKey', { KeyId: 'id' }],
-      ['CreateKey', {}],
-      ['EnableKey', { KeyId: 'id' }],
-      ['DeleteAlias', { AliasName: 'alias/a' }],
-      ['UpdateAlias', target],
-      ['UpdateAlias', target],
-    ]);
-  },
-);
+test("shorthand calls return only the main value, and calls with AWS's parameters return the full result", async () => {
+  const KeyMetadata = { KeyId: 'id', Arn: 'arn' };
+  const { kms, calls } = client({ KeyMetadata });
+  expect(await kms.describeKey('id')).toEqual(KeyMetadata);
+  expect(await kms.describeKey({ KeyId: 'id' })).toEqual({ KeyMetadata });
+  expect(await kms.createKey()).toEqual({ ...KeyMetadata, KeyMetadata });
+  expect(await kms.enableKey('id')).toBeUndefined();
+  await kms.deleteAlias('alias/a');
+  await kms.updateAlias({ name: 'alias/a', targetKeyId: 'id' });
+  await kms.updateAlias({ AliasName: 'alias/a', TargetKeyId: 'id' });
+  const target = { AliasName: 'alias/a', TargetKeyId: 'id' };
+  expect(calls.map(([action, params]) => [action, params])).toEqual([
+    ['DescribeKey', { KeyId: 'id' }],
+    ['DescribeKey', { KeyId: 'id' }],
+    ['CreateKey', {}],
+    ['EnableKey', { KeyId: 'id' }],
+    ['DeleteAlias', { AliasName: 'alias/a' }],
+    ['UpdateAlias', target],
+    ['UpdateAlias', target],
+  ]);
+});
 
 test('generateRandom accepts a plain number of bytes', async () => {
   const { kms, calls } = client({ Plaintext: bytes });

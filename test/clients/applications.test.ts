@@ -119,20 +119,14 @@ test('a C program receives the initialization vector that an HSM generated', () 
   expect(output).not.toContain('vector 0000');
 });
 
-test(
-  'p11-kit loads the module without any ' +
-    "environment variable, and finds the user's installation",
-  () => {
-    const bare = 'unset KEYSPAN_HOME KEYSPAN_PKCS11_SOCKET P11_KIT_SERVER_ADDRESS';
-    const own = `ln -s "$KEYSPAN_HOME" ~/.keyspan\n${bare}`;
-    const listed = 'cat ~/.config/pkcs11/modules/keyspan.module';
-    const output = folder.runAtHome(
-      `${own}\n${block('p11-kit, and all that it serves')}\n${listed}`,
-    );
-    expect(output).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
-    expect(output).toMatch(/Label: cluster-\w+/);
-  },
-);
+test("p11-kit loads the module without any environment variable, and finds the user's installation", () => {
+  const bare = 'unset KEYSPAN_HOME KEYSPAN_PKCS11_SOCKET P11_KIT_SERVER_ADDRESS';
+  const own = `ln -s "$KEYSPAN_HOME" ~/.keyspan\n${bare}`;
+  const listed = 'cat ~/.config/pkcs11/modules/keyspan.module';
+  const output = folder.runAtHome(`${own}\n${block('p11-kit, and all that it serves')}\n${listed}`);
+  expect(output).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
+  expect(output).toMatch(/Label: cluster-\w+/);
+});
 
 test('applications on another machine use a forwarded socket', () => {
   const [issue, forward] = [block('On another machine'), block('On another machine', 1)];

@@ -75,23 +75,20 @@ test('a keyring encrypts and decrypts, with a context', async () => {
   await expect(decryptMessage(message, strict(SECOND))).rejects.toThrow(/unencryptedDataKey/i);
 });
 
-test(
-  'a message encrypted under two keys can be ' + 'decrypted with either when the other is disabled',
-  async () => {
-    const message = await encryptMessage('dear bob', FIRST, [SECOND]);
-    await kms.disableKey({ KeyId: FIRST });
-    try {
-      expect((await decryptMessage(message, strict(FIRST, SECOND)))[0]).toBe('dear bob');
-      await expect(decryptMessage(message, strict(FIRST))).rejects.toThrow(
-        /DisabledException|is disabled/,
-      );
-      await expect(encryptMessage('dear bob', FIRST, [SECOND])).rejects.toThrow(/is disabled/);
-    } finally {
-      await kms.enableKey({ KeyId: FIRST });
-    }
-    expect((await decryptMessage(message, strict(FIRST)))[0]).toBe('dear bob');
-  },
-);
+test('a message encrypted under two keys can be decrypted with either when the other is disabled', async () => {
+  const message = await encryptMessage('dear bob', FIRST, [SECOND]);
+  await kms.disableKey({ KeyId: FIRST });
+  try {
+    expect((await decryptMessage(message, strict(FIRST, SECOND)))[0]).toBe('dear bob');
+    await expect(decryptMessage(message, strict(FIRST))).rejects.toThrow(
+      /DisabledException|is disabled/,
+    );
+    await expect(encryptMessage('dear bob', FIRST, [SECOND])).rejects.toThrow(/is disabled/);
+  } finally {
+    await kms.enableKey({ KeyId: FIRST });
+  }
+  expect((await decryptMessage(message, strict(FIRST)))[0]).toBe('dear bob');
+});
 
 test('a discovery keyring finds the key, within its filter', async () => {
   const message = await encryptMessage('dear bob', SECOND);

@@ -146,22 +146,19 @@ describe('IAM set up through the AWS CLI', () => {
     expect(await socket.refusal('ListKeys')).toBe('UnrecognizedClientException');
   });
 
-  test(
-    'with auth any, formerly known access keys ' + 'stay refused and unknown ones act as root',
-    async () => {
-      expect(await aws('sts get-caller-identity', [], alice)).toMatch(/\(InvalidClientTokenId\)/);
-      const wrong = { ...ROOT, SecretAccessKey: 'wrong' };
-      expect(await aws('sts get-caller-identity', [], wrong)).toMatch(/\(SignatureDoesNotMatch\)/);
-      for (const [AccessKeyId, Account] of [
-        ['made-up'.replace('-', '_'), ACCOUNT],
-        ['000000000007', '000000000007'],
-      ] as const) {
-        const who = { AccessKeyId, SecretAccessKey: 'whatever' };
-        expect(JSON.parse(await aws('sts get-caller-identity', [], who))).toMatchObject({
-          Arn: `arn:aws:iam::${Account}:root`,
-        });
-      }
-      expect(daemon.log()).toContain('auth is any');
-    },
-  );
+  test('with auth any, formerly known access keys stay refused and unknown ones act as root', async () => {
+    expect(await aws('sts get-caller-identity', [], alice)).toMatch(/\(InvalidClientTokenId\)/);
+    const wrong = { ...ROOT, SecretAccessKey: 'wrong' };
+    expect(await aws('sts get-caller-identity', [], wrong)).toMatch(/\(SignatureDoesNotMatch\)/);
+    for (const [AccessKeyId, Account] of [
+      ['made-up'.replace('-', '_'), ACCOUNT],
+      ['000000000007', '000000000007'],
+    ] as const) {
+      const who = { AccessKeyId, SecretAccessKey: 'whatever' };
+      expect(JSON.parse(await aws('sts get-caller-identity', [], who))).toMatchObject({
+        Arn: `arn:aws:iam::${Account}:root`,
+      });
+    }
+    expect(daemon.log()).toContain('auth is any');
+  });
 });

@@ -217,34 +217,31 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
     expect((await signing.ended).stdout).toBe('signing\nVerified OK\n');
   });
 
-  test(
-    'let an OpenSSL TLS server respond to every ' + 'client while each HSM is killed in turn',
-    async () => {
-      const port = await freePort();
-      const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
-      const [serve = ''] = block('OpenSSL 3, by its engine', 1).split('\n');
-      const command = serve.replace('8443', String(port)).replace(/ &$/, '');
-      const server = folder.start(`${before}\nexec ${command}`);
-      const connect = (): string =>
-        folder.run(
-          `echo | openssl s_client -connect 127.0.0.1:${port} -CAfile site.pem -brief ` +
-            '-verify_return_error -no_ticket',
-        );
-      try {
-        await expect.poll(() => attempt(connect), { timeout: 10_000 }).toContain('OK');
-        let answered = 0;
-        await killEach(async () => {
-          for (let i = 0; i < 4; i += 1) {
-            expect(connect()).toContain('Verification: OK');
-            answered += 1;
-          }
-        });
-        expect(answered).toBe(8);
-      } finally {
-        server.kill('SIGTERM');
-      }
-    },
-  );
+  test('let an OpenSSL TLS server respond to every client while each HSM is killed in turn', async () => {
+    const port = await freePort();
+    const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
+    const [serve = ''] = block('OpenSSL 3, by its engine', 1).split('\n');
+    const command = serve.replace('8443', String(port)).replace(/ &$/, '');
+    const server = folder.start(`${before}\nexec ${command}`);
+    const connect = (): string =>
+      folder.run(
+        `echo | openssl s_client -connect 127.0.0.1:${port} -CAfile site.pem -brief ` +
+          '-verify_return_error -no_ticket',
+      );
+    try {
+      await expect.poll(() => attempt(connect), { timeout: 10_000 }).toContain('OK');
+      let answered = 0;
+      await killEach(async () => {
+        for (let i = 0; i < 4; i += 1) {
+          expect(connect()).toContain('Verification: OK');
+          answered += 1;
+        }
+      });
+      expect(answered).toBe(8);
+    } finally {
+      server.kill('SIGTERM');
+    }
+  });
 });
 
 function attempt(work: () => string): string {

@@ -218,19 +218,15 @@ describe.each([
       expect(opened).toEqual(PLAINTEXT);
     });
 
-    test(
-      'is interchangeable between the keys imported from ' +
-        "it, and the caller's copy is unchanged",
-      async () => {
-        const before = Buffer.from(material);
-        const [one, two] = [await imported(), await imported()];
-        expect(one).not.toBe(two);
-        const made = await vault.encrypt(one, { plaintext: PLAINTEXT, aad: AAD }, call());
-        const opened = await vault.decrypt(two, { ...made, aad: AAD }, call());
-        expect(Buffer.from(opened)).toEqual(PLAINTEXT);
-        expect(material.equals(before)).toBe(true);
-      },
-    );
+    test("is interchangeable between the keys imported from it, and the caller's copy is unchanged", async () => {
+      const before = Buffer.from(material);
+      const [one, two] = [await imported(), await imported()];
+      expect(one).not.toBe(two);
+      const made = await vault.encrypt(one, { plaintext: PLAINTEXT, aad: AAD }, call());
+      const opened = await vault.decrypt(two, { ...made, aad: AAD }, call());
+      expect(Buffer.from(opened)).toEqual(PLAINTEXT);
+      expect(material.equals(before)).toBe(true);
+    });
 
     test('that was abandoned cannot be used', async () => {
       if (!canImport(vault)) return expect.unreachable();

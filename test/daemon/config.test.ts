@@ -62,7 +62,7 @@ describe('the configuration', () => {
       allowHsm1: true,
     });
     expect(await refused('timeScale: 2\n')).toBe(
-      'KeyspanConfig: The setting timeScale is not a number from 0 to 1.',
+      'KeyspanConfig: The setting timeScale must be a number from 0 to 1.',
     );
   });
 

@@ -107,25 +107,22 @@ describe('a permanent home', () => {
     }
   });
 
-  test(
-    "kills a paused HSM's process after kill -9 " + 'of the daemon, and does not restart that HSM',
-    async () => {
-      const daemon = await start();
-      const [paused] = await daemon.allActive();
-      const id = paused?.id ?? '';
-      await callAdmin(daemon.home, 'HsmPause', { id });
-      await daemon.hsm(id, 'PAUSED');
-      await daemon.kill();
-      await daemon.up();
-      await eventually(
-        async () => (daemon.processes().includes(paused?.pid ?? 0) ? undefined : true),
-        'the paused process ends',
-      );
-      expect((await daemon.hsms())[0]).toMatchObject({ id, state: 'STOPPED', pid: null });
-      await callAdmin(daemon.home, 'HsmResume', { id });
-      await daemon.hsm(id);
-    },
-  );
+  test("kills a paused HSM's process after kill -9 of the daemon, and does not restart that HSM", async () => {
+    const daemon = await start();
+    const [paused] = await daemon.allActive();
+    const id = paused?.id ?? '';
+    await callAdmin(daemon.home, 'HsmPause', { id });
+    await daemon.hsm(id, 'PAUSED');
+    await daemon.kill();
+    await daemon.up();
+    await eventually(
+      async () => (daemon.processes().includes(paused?.pid ?? 0) ? undefined : true),
+      'the paused process ends',
+    );
+    expect((await daemon.hsms())[0]).toMatchObject({ id, state: 'STOPPED', pid: null });
+    await callAdmin(daemon.home, 'HsmResume', { id });
+    await daemon.hsm(id);
+  });
 
   test('does not restart HSMs that the operator killed, even the last one', async () => {
     const daemon = await start();

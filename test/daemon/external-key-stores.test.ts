@@ -106,26 +106,23 @@ describe('KMS of one installation', () => {
     }, 'the store is connected');
   });
 
-  test(
-    "encrypts with a key on the other installation's " + 'HSMs, even when one of them is killed',
-    async () => {
-      const wanted = {
-        Origin: 'EXTERNAL_KEY_STORE',
-        CustomKeyStoreId,
-        XksKeyId: 'orders',
-      } as const;
-      ({ KeyId } = (await kms.send(new CreateKeyCommand(wanted))).KeyMetadata ?? {});
-      const blob = await encrypt();
-      expect(await decrypted(blob)).toBe('a plaintext');
-      const [first] = await theirs.hsms();
-      process.kill(first?.pid ?? expect.unreachable(), 'SIGKILL');
-      expect(await decrypted(blob)).toBe('a plaintext');
-      const own = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.KeyId;
-      const move = { CiphertextBlob: blob, DestinationKeyId: own };
-      const moved = await kms.send(new ReEncryptCommand(move));
-      expect(await decrypted(moved.CiphertextBlob)).toBe('a plaintext');
-    },
-  );
+  test("encrypts with a key on the other installation's HSMs, even when one of them is killed", async () => {
+    const wanted = {
+      Origin: 'EXTERNAL_KEY_STORE',
+      CustomKeyStoreId,
+      XksKeyId: 'orders',
+    } as const;
+    ({ KeyId } = (await kms.send(new CreateKeyCommand(wanted))).KeyMetadata ?? {});
+    const blob = await encrypt();
+    expect(await decrypted(blob)).toBe('a plaintext');
+    const [first] = await theirs.hsms();
+    process.kill(first?.pid ?? expect.unreachable(), 'SIGKILL');
+    expect(await decrypted(blob)).toBe('a plaintext');
+    const own = (await kms.send(new CreateKeyCommand({}))).KeyMetadata?.KeyId;
+    const move = { CiphertextBlob: blob, DestinationKeyId: own };
+    const moved = await kms.send(new ReEncryptCommand(move));
+    expect(await decrypted(moved.CiphertextBlob)).toBe('a plaintext');
+  });
 
   test('re-encrypts to an RSA key any data that the RSA key can encrypt', async () => {
     const wanted = { KeySpec: 'RSA_2048', KeyUsage: 'ENCRYPT_DECRYPT' } as const;

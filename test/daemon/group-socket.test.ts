@@ -65,5 +65,5 @@ test('an unknown group is refused before anything is created', async () => {
   });
   expect(readdirSync(daemon.home.hsms)).toEqual([]);
   writeFileSync(daemon.home.config, 'pkcs11Group: -x\n');
-  await expect(daemon.up()).rejects.toThrow('pkcs11Group is not the name or number of a group');
+  await expect(daemon.up()).rejects.toThrow('pkcs11Group must be the name or number of a group');
 });

@@ -191,7 +191,7 @@ test('the cluster keeps its last HSM', async () => {
 test('the daemon does not start with an unrelated or nonexistent cluster', async () => {
   const { ClusterId: other = '' } = await account.create();
   const { id: own } = (await account.daemon.status()).cluster;
-  const related = `was not made from a backup of the installation's cluster ${own}`;
+  const related = `was not created from a backup of the installation's cluster ${own}`;
   await expect(restart({ [IRELAND]: other })).rejects.toMatchObject({
     code: 'KeyspanConfig',
     message: `The setting regions.${IRELAND}: ${other} ${related}.`,

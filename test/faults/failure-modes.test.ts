@@ -12,40 +12,39 @@ const faults = [...page.matchAll(/^\| (?!fault \|)(.+?) \|/gm)].map(([, fault = 
  */
 const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'it dies (`kill -9`, a crash, `hsm crash`)': {
-    'faults/one-hsm': ['while HSM %i is killed', 'while one crashes by order'],
+    'faults/one-hsm': ['while HSM %i is killed', 'while one is crashed on request'],
     'faults/create-steps': ['when it is killed $when $operation'],
   },
-  'it crashes with secrets in its memory': { 'faults/secrets': ['leave no core'] },
+  'it crashes with secrets in its memory': { 'faults/secrets': ['cannot dump core'] },
   'it hangs (SIGSTOP, a hung module)': {
-    'faults/one-hsm': [
-      'while one stands still',
-      'an HSM that stands still for good is ended and started anew',
-    ],
+    'faults/one-hsm': ['while one hangs', 'an HSM that hangs permanently is killed and restarted'],
   },
   'all HSMs hang, on a busy or sleeping machine': {
     'daemon/cluster-enis': ['HSMs that all hang stay in service, and respond when they resume'],
   },
   'all HSMs die': {
-    'daemon/cluster-enis': ['clients wait for HSMs at each door while none serves'],
+    'daemon/cluster-enis': ['clients of each endpoint wait for an HSM while none is active'],
   },
   'two of three die at once': {
     'cluster/keys/replicator': ['a create succeeds if two of three HSMs were killed just before'],
   },
   'it is away while keys are made, unshared or destroyed': {
-    'faults/one-hsm': ['keys that are made while an HSM is away are on it when it serves again'],
-    'faults/old-copies': ['gets what it missed while it was away, and loses what was destroyed'],
-    'faults/key-deletion': ['while an HSM is away, and its copies go from every token'],
-    'cluster/repair/record-changes': ['gets it before it serves, even if no HSM has it'],
+    'faults/one-hsm': ['keys created while an HSM is down are on it when it becomes active again'],
+    'faults/old-copies': ['gets what it missed while it was down, and drops what was destroyed'],
+    'faults/key-deletion': ['while an HSM is down, and its copies are removed from every token'],
+    'cluster/repair/record-changes': [
+      'receives it before handling requests, even if no other HSM can provide it',
+    ],
   },
   'it dies while a key is made, changed or destroyed': {
     'faults/create-steps': [
       'when HSM $at is killed $when its insert',
-      'when its maker is killed $when $operation',
+      'when the creating HSM is killed $when $operation',
     ],
     'faults/key-pairs': ['when an HSM is killed $when $operation'],
     'faults/record-steps': [
-      'when HSM $at is killed $when it takes it up',
-      'when the HSM that decides it is killed %s that',
+      'when HSM $at is killed $when it applies the change',
+      'when the HSM that authorizes the change is killed %s it does so',
       'when HSM $at is killed $when it destroys its copy',
     ],
   },
@@ -56,31 +55,31 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   },
   'it hangs or crashes while users are changed': {
     'faults/changed-users': [
-      'an HSM that stands still has what changes of users before it serves again',
+      'an HSM that hung receives user changes before it handles requests again',
     ],
     'cluster/sessions/user-table': [
-      'an absent HSM gets every kind of change, even without other HSMs',
+      'an HSM that was down receives every kind of change, even if no other HSM is running',
     ],
   },
   'it dies while PKCS #11 applications work': {
     'faults/p11': [
-      'takes no signature of 8 MiB with it that is half-way',
-      'fails no signature of several applications',
+      'does not interrupt an 8 MiB signature that is half done',
+      'does not fail any signature of several concurrent applications',
     ],
   },
   'it dies, hangs or is wiped while a key store uses it': {
     'faults/key-stores': ['%s of each', '%s while the store connects'],
   },
   'it is stopped by you': {
-    'faults/one-hsm': ['while one is stopped and started by its operator'],
+    'faults/one-hsm': ['while one is stopped and started by the operator'],
   },
   'it is stopped by you while users are changed': {
     'faults/changed-users': [
-      'an HSM that its operator stopped is named, and does not let the user in',
+      'an HSM that the operator stopped is reported, and does not let the user in',
     ],
   },
   'it dies while a user is changed': {
-    'faults/users': ['of user create is made whole by the same command'],
+    'faults/users': ['of user create is repaired by repeating the command'],
   },
   'it cannot store a change of users': {
     'cluster/sessions/user-table': ['that fails to apply a missed change restarts'],
@@ -89,10 +88,10 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     'daemon/cluster-enis': ['HSMs that do not start do not delay the one that does'],
   },
   'it has session objects of a PKCS #11 application and dies': {
-    'faults/p11': ['takes its session objects, and nothing else'],
+    'faults/p11': ['loses its session objects, and nothing else'],
   },
   'two of three cannot store a new key': {
-    'faults/create-steps': ['when two of three HSMs do not take it'],
+    'faults/create-steps': ['when two of three HSMs fail to store the key'],
   },
   'files of keys are damaged, truncated or deleted': {
     'faults/token-files': [
@@ -133,34 +132,34 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   'its directory is an older copy': {
     'faults/old-copies': [
       'comes back from an older copy of its directory and resurrects nothing',
-      'keeps what nothing explains until the operator says that it is to go',
-      'comes back from an older copy of its directory and undoes no unshare',
+      'keeps unknown copies until the operator discards them',
+      'comes back from an older copy of its directory and does not undo an unshare',
     ],
   },
   'two copies of a key differ': {
-    'cluster/repair/upkeep': ['with another key in an intact file'],
+    'cluster/repair/upkeep': ['if its file is intact but holds a different key'],
   },
   'every token is gone': {
     'daemon/daemon': ['does not start, and creates nothing, when every token is gone'],
   },
   'the daemon is killed': {
     'faults/daemon': ['times, at any instant'],
-    'faults/repeated-requests': ['changes of KMS keys happen once'],
+    'faults/repeated-requests': ['changes to KMS keys are applied once'],
   },
   'it is killed while a key is made': {
     'faults/create-steps': ['when the daemon is killed at %s'],
     'faults/key-pairs': ['when the daemon is killed at %s'],
   },
   'it is killed while a key is shared or changed': {
-    'faults/record-steps': ['a change of a record is whole when the daemon is killed at %s: %s'],
+    'faults/record-steps': ['a record change is atomic when the daemon is killed at %s: %s'],
   },
   'it is killed while a key is destroyed': {
-    'faults/record-steps': ['when the daemon is killed while it is destroyed'],
+    'faults/record-steps': ['when the daemon is killed while the key is being destroyed'],
   },
   'it is killed while a KMS key is deleted on its day': { 'faults/key-deletion': ['at %s'] },
   'it is killed while a user is changed': {
     'faults/changed-users': [
-      'a daemon killed at %s of a deletion has it everywhere after the same command',
+      'repeating the command completes a deletion after the daemon was killed at %s',
     ],
   },
   'it is killed while a snapshot is restored': {
@@ -171,29 +170,29 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   },
   'it is killed while a multi-Region key changes': { 'faults/multi-region-keys': ['at %s'] },
   'it is killed while a key store is connected': {
-    'faults/key-stores': ['while it connects the store goes on: %s'],
+    'faults/key-stores': ['while it connects the store completes the connection: %s'],
   },
-  'it is killed while an HSM hangs': { 'faults/daemon': ['while one of its HSMs stands still'] },
+  'it is killed while an HSM hangs': { 'faults/daemon': ['while one of its HSMs hangs'] },
   'it is killed while an HSM is paused': {
-    'faults/daemon': ['while one of its HSMs is paused by its operator'],
+    'faults/daemon': ['while one of its HSMs is paused by the operator'],
   },
   'a second daemon starts on the home': {
-    'faults/daemon': ['a second daemon on the home is refused, and the first goes on'],
+    'faults/daemon': ['a second daemon on the same home is refused, and the first keeps working'],
   },
   'the store is older than the tokens': {
     'faults/old-copies': [
-      'decides nothing until it is adopted, says so, and serves what it knows',
-      'repairs nothing before its adoption, and all after it, restarts included',
-      'is known by what it was without any new key, and more than once',
+      'makes no decisions until it is adopted, reports this, and serves the keys it knows',
+      'repairs nothing before its adoption and everything after it, even across restarts',
+      'is detected even if no key was created since, and more than once',
     ],
   },
   'the store is from before a key was unshared': {
     'faults/old-copies': [
-      'gives back no right that was taken: before its adoption, after it, and later',
+      'does not restore a revoked share: before its adoption, after it, or later',
     ],
   },
   "a KMS key's deletion is due in an older store": {
-    'faults/key-deletion': ['a store that is an older copy removes no key before its adoption'],
+    'faults/key-deletion': ['an older copy of the store removes no key until it is adopted'],
   },
   'all ENIs that a client was given leave': {
     'daemon/cluster-enis': ['a client learns of new ENIs, and survives the loss of its own'],
@@ -215,16 +214,18 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     ],
   },
   'users are changed while an HSM joins': {
-    'faults/changed-users': ['an HSM that joins has what changes of users at %s'],
+    'faults/changed-users': ['a joining HSM receives user changes that happen at %s'],
   },
   'the daemon is killed while an HSM joins or is replaced': {
     'faults/membership-steps': [
-      'a daemon killed at %s of a join has the new HSM',
-      'a daemon killed in %s at %s has the new HSM alone',
+      'the new HSM is a member after the daemon is killed at %s of a join',
+      'only the new HSM remains after the daemon is killed in %s at %s',
     ],
   },
   'the daemon is killed while an HSM leaves': {
-    'faults/membership-steps': ['a daemon killed at %s of a leave has that HSM %s'],
+    'faults/membership-steps': [
+      'after the daemon is killed at %s of a removal, the cluster has that HSM %s',
+    ],
   },
   'the daemon is killed while a cluster is initialized': {
     'faults/ceremony': ['when the daemon is killed at %s'],
@@ -234,13 +235,13 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   },
   'the daemon is killed during a backup': { 'faults/backups': ['when the daemon is killed at %s'] },
   'the HSM that provides a backup is killed': {
-    'faults/backups': ['when the HSM that gives it is killed at %s, %s that'],
+    'faults/backups': ['when the source HSM is killed at %s, %s the operation'],
   },
   "the daemon is killed while a cluster's last HSM is deleted": {
     'faults/backups': ['when the daemon is killed at %s'],
   },
   'the daemon is killed while that HSM is restored': {
-    'faults/backups': ['when the daemon is killed at %s of its return'],
+    'faults/backups': ['when the daemon is killed at %s while a new HSM is restored'],
   },
   "a backup's file is damaged": {
     'front/cloudhsm/backups': ['create nothing if they are damaged'],

@@ -113,66 +113,56 @@ describe('a store that is an older copy', () => {
     for (let made = 0; made < count; made += 1) await scene.keep(client);
   };
 
-  test(
-    'makes no decisions until it is adopted, ' + 'reports this, and serves the keys it knows',
-    async () => {
-      await undo(makeKeys(3));
-      expect(await isBehind()).toBe(true);
-      expect(scene.daemon.log()).toContain('the store is behind this token');
-      // copies of keys created since then are kept, whatever the operator requests
-      await expect(callAdmin(scene.daemon.home, 'ClusterDiscardUnknown', {})).rejects.toMatchObject(
-        {
-          code: 'KeyspanRefused',
-        },
-      );
-      expect(await check()).toMatchObject({ clean: false, live: LIVE });
-      for (const hsm of (await check()).hsms) expect(hsm).toMatchObject({ unknown: 3, missing: 0 });
-      await using client = await scene.daemon.client();
-      for (const { CiphertextBlob } of known) {
-        expect(PLAINTEXT.equals((await client.kms.decrypt({ CiphertextBlob })).Plaintext)).toBe(
-          true,
-        );
-      }
-      const { CiphertextBlob = new Uint8Array() } = scene.kept.at(-1) ?? {};
-      await expect(client.kms.decrypt({ CiphertextBlob })).rejects.toMatchObject({
-        code: 'AccessDeniedException',
-      });
-      // new keys are new records, so creating them is safe
-      await scene.keep(client);
-    },
-  );
+  test('makes no decisions until it is adopted, reports this, and serves the keys it knows', async () => {
+    await undo(makeKeys(3));
+    expect(await isBehind()).toBe(true);
+    expect(scene.daemon.log()).toContain('the store is behind this token');
+    // copies of keys created since then are kept, whatever the operator requests
+    await expect(callAdmin(scene.daemon.home, 'ClusterDiscardUnknown', {})).rejects.toMatchObject({
+      code: 'KeyspanRefused',
+    });
+    expect(await check()).toMatchObject({ clean: false, live: LIVE });
+    for (const hsm of (await check()).hsms) expect(hsm).toMatchObject({ unknown: 3, missing: 0 });
+    await using client = await scene.daemon.client();
+    for (const { CiphertextBlob } of known) {
+      expect(PLAINTEXT.equals((await client.kms.decrypt({ CiphertextBlob })).Plaintext)).toBe(true);
+    }
+    const { CiphertextBlob = new Uint8Array() } = scene.kept.at(-1) ?? {};
+    await expect(client.kms.decrypt({ CiphertextBlob })).rejects.toMatchObject({
+      code: 'AccessDeniedException',
+    });
+    // new keys are new records, so creating them is safe
+    await scene.keep(client);
+  });
 
-  test(
-    'repairs nothing before its adoption and ' + 'everything after it, even across restarts',
-    async () => {
-      const { daemon } = scene;
-      await undo(makeKeys(2));
-      scene.kept.splice(0, Infinity, ...known);
-      const hsm = await scene.hsm(0);
-      await scene.whileStopped(hsm, () => rmSync(file));
-      await daemon.hsm(hsm.id);
-      expect((await check()).hsms[0]).toMatchObject({ missing: 1, unknown: 2 });
-      await adopt();
-      expect(await isBehind()).toBe(false);
-      for (const isRestarted of [false, true]) {
-        if (isRestarted) {
-          await daemon.down();
-          await up();
-        }
-        expect(await isBehind()).toBe(false);
-        const { live, hsms } = await check();
-        expect(live).toBe(LIVE);
-        for (const one of hsms) expect(one).toMatchObject({ missing: 0, unknown: 2, toDiscard: 0 });
+  test('repairs nothing before its adoption and everything after it, even across restarts', async () => {
+    const { daemon } = scene;
+    await undo(makeKeys(2));
+    scene.kept.splice(0, Infinity, ...known);
+    const hsm = await scene.hsm(0);
+    await scene.whileStopped(hsm, () => rmSync(file));
+    await daemon.hsm(hsm.id);
+    expect((await check()).hsms[0]).toMatchObject({ missing: 1, unknown: 2 });
+    await adopt();
+    expect(await isBehind()).toBe(false);
+    for (const isRestarted of [false, true]) {
+      if (isRestarted) {
+        await daemon.down();
+        await up();
       }
-      await scene.expectDecryptsEverywhere();
-      await callAdmin(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
-      expect(await check()).toMatchObject({ clean: true, live: LIVE });
-      await scene.expectDecryptsEverywhere();
-      const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
-      expect(audit.match(/"step":"discarded"/g)).toHaveLength(6);
-      expect(audit).toContain('"action":"cluster discard-unknown"');
-    },
-  );
+      expect(await isBehind()).toBe(false);
+      const { live, hsms } = await check();
+      expect(live).toBe(LIVE);
+      for (const one of hsms) expect(one).toMatchObject({ missing: 0, unknown: 2, toDiscard: 0 });
+    }
+    await scene.expectDecryptsEverywhere();
+    await callAdmin(daemon.home, 'ClusterDiscardUnknown', {}, LIMITS.join_timeout_ms);
+    expect(await check()).toMatchObject({ clean: true, live: LIVE });
+    await scene.expectDecryptsEverywhere();
+    const audit = readFileSync(join(daemon.home.audit, 'audit.jsonl'), 'utf8');
+    expect(audit.match(/"step":"discarded"/g)).toHaveLength(6);
+    expect(audit).toContain('"action":"cluster discard-unknown"');
+  });
 
   test('is detected even if no key was created since, and more than once', async () => {
     const { daemon } = scene;

@@ -117,46 +117,43 @@ test('changes to KMS keys are applied once', async () => {
   await expect(sendRequest(create, alice)).rejects.toMatchObject({ code: 'AccessDeniedException' });
 });
 
-test(
-  'changes to the keys of HSM users are ' + 'applied once, even when repeated under a new login',
-  async () => {
-    const generate = (label: string): RepeatableRequest => ({
-      action: 'KeyGenerate',
-      params: { session, spec: { type: 'aes', length: 32 }, key: { label } },
-      token: `generate ${label}`,
-    });
-    const pair = (): RepeatableRequest => ({
-      action: 'KeyGeneratePair',
-      params: {
-        session,
-        spec: { type: 'ec', curve: 'secp256r1' },
-        publicKey: { label: 'public' },
-        privateKey: { label: 'private' },
-      },
-      token: 'pair',
-    });
-    const made = (await sendRequest(generate('kept')))['key'] as DescribedKey;
-    const gone = (await sendRequest(generate('gone')))['key'] as DescribedKey;
-    const halves = await sendRequest(pair());
-    const [key, deleted] = [made['key-reference'], gone['key-reference']];
-    const changes = (): RepeatableRequest[] => [
-      { action: 'KeyShare', params: { session, key, username: 'bob' }, token: 'share' },
-      { action: 'KeyUnshare', params: { session, key, username: 'bob' }, token: 'unshare' },
-      { action: 'KeyDelete', params: { session, key: deleted }, token: 'delete key' },
-    ];
-    for (const one of changes()) expect(await sendRequest(one)).toEqual({});
-    const count = async (): Promise<unknown> =>
-      (await client.call('KeyFind', { session })).result['total'];
-    const before = await count();
-    await restartDaemon();
+test('changes to the keys of HSM users are applied once, even when repeated under a new login', async () => {
+  const generate = (label: string): RepeatableRequest => ({
+    action: 'KeyGenerate',
+    params: { session, spec: { type: 'aes', length: 32 }, key: { label } },
+    token: `generate ${label}`,
+  });
+  const pair = (): RepeatableRequest => ({
+    action: 'KeyGeneratePair',
+    params: {
+      session,
+      spec: { type: 'ec', curve: 'secp256r1' },
+      publicKey: { label: 'public' },
+      privateKey: { label: 'private' },
+    },
+    token: 'pair',
+  });
+  const made = (await sendRequest(generate('kept')))['key'] as DescribedKey;
+  const gone = (await sendRequest(generate('gone')))['key'] as DescribedKey;
+  const halves = await sendRequest(pair());
+  const [key, deleted] = [made['key-reference'], gone['key-reference']];
+  const changes = (): RepeatableRequest[] => [
+    { action: 'KeyShare', params: { session, key, username: 'bob' }, token: 'share' },
+    { action: 'KeyUnshare', params: { session, key, username: 'bob' }, token: 'unshare' },
+    { action: 'KeyDelete', params: { session, key: deleted }, token: 'delete key' },
+  ];
+  for (const one of changes()) expect(await sendRequest(one)).toEqual({});
+  const count = async (): Promise<unknown> =>
+    (await client.call('KeyFind', { session })).result['total'];
+  const before = await count();
+  await restartDaemon();
 
-    const again = (await sendRequest(generate('kept')))['key'] as DescribedKey;
-    expect(again).toEqual(made);
-    expect(await sendRequest(pair())).toEqual(halves);
-    for (const one of changes()) expect(await sendRequest(one)).toEqual({});
-    expect(await count()).toBe(before);
-  },
-);
+  const again = (await sendRequest(generate('kept')))['key'] as DescribedKey;
+  expect(again).toEqual(made);
+  expect(await sendRequest(pair())).toEqual(halves);
+  for (const one of changes()) expect(await sendRequest(one)).toEqual({});
+  expect(await count()).toBe(before);
+});
 
 test('a session key that expired with its login is created again', async () => {
   const generate = (): RepeatableRequest => ({

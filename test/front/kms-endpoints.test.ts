@@ -176,22 +176,19 @@ test('users may create grants only for AWS resources', async () => {
   expect(await ask('ListGrants', { KeyId }, keyuser, via)).toBe('ok');
 });
 
-test(
-  'an unsigned request is treated as the ' + 'account root when any credentials are accepted',
-  async () => {
-    const { KeyId } = await sceneOf();
-    const headers = { 'x-amz-target': 'TrentService.DescribeKey' };
-    const body = JSON.stringify({ KeyId });
-    const described = await fetch(endpoint, { method: 'POST', headers, body });
-    expect(await described.json()).toMatchObject({ KeyMetadata: { KeyId } });
-    const query = new URLSearchParams({ Action: 'GetCallerIdentity', Version: '2011-06-15' });
-    const identity = await fetch(endpoint, { method: 'POST', body: query });
-    expect(await identity.text()).toContain(iam('root'));
-    // but not if it comes from a web page, which the Origin header reveals
-    const foreign = { ...headers, origin: 'https://example.com' };
-    expect((await fetch(endpoint, { method: 'POST', headers: foreign, body })).status).toBe(400);
-  },
-);
+test('an unsigned request is treated as the account root when any credentials are accepted', async () => {
+  const { KeyId } = await sceneOf();
+  const headers = { 'x-amz-target': 'TrentService.DescribeKey' };
+  const body = JSON.stringify({ KeyId });
+  const described = await fetch(endpoint, { method: 'POST', headers, body });
+  expect(await described.json()).toMatchObject({ KeyMetadata: { KeyId } });
+  const query = new URLSearchParams({ Action: 'GetCallerIdentity', Version: '2011-06-15' });
+  const identity = await fetch(endpoint, { method: 'POST', body: query });
+  expect(await identity.text()).toContain(iam('root'));
+  // but not if it comes from a web page, which the Origin header reveals
+  const foreign = { ...headers, origin: 'https://example.com' };
+  expect((await fetch(endpoint, { method: 'POST', headers: foreign, body })).status).toBe(400);
+});
 
 test("a session has the permissions of its role's policies", async () => {
   const RoleName = 'Lister';
@@ -390,31 +387,28 @@ describe('the command line', () => {
     AWS_SECRET_ACCESS_KEY: secretAccessKey,
   });
 
-  test(
-    'calls KMS as the given principal, or ' + 'as the default principal if none is given',
-    async () => {
-      const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
-      const encrypt = ['call', 'Encrypt', JSON.stringify({ KeyId, Plaintext: 'Bw==' })];
-      const nobody = inEnvironment(users['nobody']);
-      const outcomes = await Promise.all([
-        run([...encrypt, '--as', 'keyuser']),
-        run([...encrypt, '--as', iam('user/nobody')]),
-        // credentials in the environment are used only with `--as env`
-        run(encrypt, nobody),
-        run([...encrypt, '--as', 'env'], nobody),
-        run([...encrypt, '--as', 'env'], { AWS_ACCESS_KEY_ID: '' }),
-        run([...encrypt, '--as', 'role/absent']),
-      ]);
-      expect(outcomes.map((text) => text.replace(/^\{[^]*/, 'done'))).toEqual([
-        'done',
-        '254 AccessDeniedException',
-        'done',
-        '254 AccessDeniedException',
-        '252 KeyspanUsage',
-        '252 KeyspanUsage',
-      ]);
-    },
-  );
+  test('calls KMS as the given principal, or as the default principal if none is given', async () => {
+    const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
+    const encrypt = ['call', 'Encrypt', JSON.stringify({ KeyId, Plaintext: 'Bw==' })];
+    const nobody = inEnvironment(users['nobody']);
+    const outcomes = await Promise.all([
+      run([...encrypt, '--as', 'keyuser']),
+      run([...encrypt, '--as', iam('user/nobody')]),
+      // credentials in the environment are used only with `--as env`
+      run(encrypt, nobody),
+      run([...encrypt, '--as', 'env'], nobody),
+      run([...encrypt, '--as', 'env'], { AWS_ACCESS_KEY_ID: '' }),
+      run([...encrypt, '--as', 'role/absent']),
+    ]);
+    expect(outcomes.map((text) => text.replace(/^\{[^]*/, 'done'))).toEqual([
+      'done',
+      '254 AccessDeniedException',
+      'done',
+      '254 AccessDeniedException',
+      '252 KeyspanUsage',
+      '252 KeyspanUsage',
+    ]);
+  });
 
   test('runs the AWS CLI in a role session, and with a profile', async () => {
     const trust = policyOf('sts:AssumeRole').replace('"Resource":"*"', '"Principal":"*"');

@@ -97,25 +97,22 @@ test('a changed record survives a clean stop', async () => {
   });
 });
 
-test(
-  'changes requested by a peer that ' + 'disconnected are included in the next manifest',
-  async () => {
-    // the connection closes while a copy is being written, just after it, or in between
-    for (let attempt = 0; attempt < 16; attempt += 1) {
-      const fields = { keyId: newHsmKeyId(), kind: 'aes-256', label: 'a key' };
-      const { masked } = await client.ask<'generate'>('generate', fields, { session: alice });
-      client.ask('insert', { masked }, { session: alice }).catch(() => undefined);
-      await client.ask('info', {});
-      client.end();
-      await client.closed;
-      await pause(attempt / 8);
-      await restart();
-      const noted = await listKeyIds(true);
-      await restart({ afresh: true });
-      expect(noted).toEqual(await listKeyIds(false));
-    }
-  },
-);
+test('changes requested by a peer that disconnected are included in the next manifest', async () => {
+  // the connection closes while a copy is being written, just after it, or in between
+  for (let attempt = 0; attempt < 16; attempt += 1) {
+    const fields = { keyId: newHsmKeyId(), kind: 'aes-256', label: 'a key' };
+    const { masked } = await client.ask<'generate'>('generate', fields, { session: alice });
+    client.ask('insert', { masked }, { session: alice }).catch(() => undefined);
+    await client.ask('info', {});
+    client.end();
+    await client.closed;
+    await pause(attempt / 8);
+    await restart();
+    const noted = await listKeyIds(true);
+    await restart({ afresh: true });
+    expect(noted).toEqual(await listKeyIds(false));
+  }
+});
 
 test('a response does not wait for slow requests queued behind it', async () => {
   const session = alice;

@@ -156,20 +156,16 @@ describe('an external key store', () => {
     return (await Promise.all(ranges)).flatMap((one) => one.entries.map(({ key }) => key));
   };
 
-  test(
-    'that is disconnected still deletes its keys when their waiting period ends, and can then ' +
-      'be deleted',
-    async () => {
-      const { keyStore: CustomKeyStoreId } = scene;
-      await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
-      await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-      at.time.simulated += 8 * DAY_MS;
-      expect(await entries()).toHaveLength(3);
-      await at.kms.jobs.run();
-      expect(await entries()).toEqual([]);
-      await at.call('DeleteCustomKeyStore', { CustomKeyStoreId });
-    },
-  );
+  test('that is disconnected still deletes its keys when their waiting period ends, and can then be deleted', async () => {
+    const { keyStore: CustomKeyStoreId } = scene;
+    await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId });
+    await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+    at.time.simulated += 8 * DAY_MS;
+    expect(await entries()).toHaveLength(3);
+    await at.kms.jobs.run();
+    expect(await entries()).toEqual([]);
+    await at.call('DeleteCustomKeyStore', { CustomKeyStoreId });
+  });
 
   test("fails to connect with the proxy's reason, and can be repaired", async () => {
     const { keyStore: CustomKeyStoreId, proxy } = scene;

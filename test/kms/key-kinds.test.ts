@@ -180,28 +180,25 @@ describe('encrypts and decrypts', () => {
     );
   });
 
-  test(
-    'but refuses an RSA ciphertext that is ' + 'damaged, too long or not below the modulus',
-    async () => {
-      const KeyId = await getSharedKey('RSA_2048', 'ENCRYPT_DECRYPT');
-      const EncryptionAlgorithm = 'RSAES_OAEP_SHA_256';
-      const request = { KeyId, EncryptionAlgorithm };
-      const blobs = [randomBytes(256).fill(0, 0, 1), randomBytes(255), Buffer.alloc(256, 0xff)];
-      for (const CiphertextBlob of blobs) {
-        expect(await at.refused('Decrypt', { ...request, CiphertextBlob })).toBe(
-          'InvalidCiphertextException: ',
-        );
-      }
-      const EncryptionContext = { a: 'b' };
-      expect(
-        await at.refused('Encrypt', { ...request, Plaintext: Buffer.of(1), EncryptionContext }),
-      ).toMatch(/^ValidationException: /);
-      expect(await at.refused('Encrypt', { KeyId, Plaintext: Buffer.of(1) })).toBe(
-        'InvalidKeyUsageException: ' +
-          'Algorithm SYMMETRIC_DEFAULT is incompatible with key spec RSA_2048.',
+  test('but refuses an RSA ciphertext that is damaged, too long or not below the modulus', async () => {
+    const KeyId = await getSharedKey('RSA_2048', 'ENCRYPT_DECRYPT');
+    const EncryptionAlgorithm = 'RSAES_OAEP_SHA_256';
+    const request = { KeyId, EncryptionAlgorithm };
+    const blobs = [randomBytes(256).fill(0, 0, 1), randomBytes(255), Buffer.alloc(256, 0xff)];
+    for (const CiphertextBlob of blobs) {
+      expect(await at.refused('Decrypt', { ...request, CiphertextBlob })).toBe(
+        'InvalidCiphertextException: ',
       );
-    },
-  );
+    }
+    const EncryptionContext = { a: 'b' };
+    expect(
+      await at.refused('Encrypt', { ...request, Plaintext: Buffer.of(1), EncryptionContext }),
+    ).toMatch(/^ValidationException: /);
+    expect(await at.refused('Encrypt', { KeyId, Plaintext: Buffer.of(1) })).toBe(
+      'InvalidKeyUsageException: ' +
+        'Algorithm SYMMETRIC_DEFAULT is incompatible with key spec RSA_2048.',
+    );
+  });
 
   test('from each kind of key to every other kind', async () => {
     const keys = [
@@ -448,27 +445,24 @@ describe.each([
   });
 });
 
-test(
-  'only key pairs have a public key, ' + 'which is available even while they are disabled',
-  async () => {
-    const KeyId = await getSharedKey('ECC_SECG_P256K1', 'SIGN_VERIFY');
-    await at.call('DisableKey', { KeyId });
-    const answer = await at.call('GetPublicKey', { KeyId });
-    expect(answer).toMatchObject({
-      KeySpec: 'ECC_SECG_P256K1',
-      CustomerMasterKeySpec: 'ECC_SECG_P256K1',
-      KeyUsage: 'SIGN_VERIFY',
-      SigningAlgorithms: ['ECDSA_SHA_256'],
-    });
-    const request = { KeyId, SigningAlgorithm: 'ECDSA_SHA_256', Message: Buffer.from('x') };
-    expect(await at.refused('Sign', request)).toMatch(/^DisabledException: /);
-    await at.call('EnableKey', { KeyId });
-    for (const [spec, usage] of [
-      ['SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'],
-      ['HMAC_256', 'GENERATE_VERIFY_MAC'],
-    ] as const) {
-      const refused = await at.refused('GetPublicKey', { KeyId: await getSharedKey(spec, usage) });
-      expect(refused).toMatch(/^UnsupportedOperationException: /);
-    }
-  },
-);
+test('only key pairs have a public key, which is available even while they are disabled', async () => {
+  const KeyId = await getSharedKey('ECC_SECG_P256K1', 'SIGN_VERIFY');
+  await at.call('DisableKey', { KeyId });
+  const answer = await at.call('GetPublicKey', { KeyId });
+  expect(answer).toMatchObject({
+    KeySpec: 'ECC_SECG_P256K1',
+    CustomerMasterKeySpec: 'ECC_SECG_P256K1',
+    KeyUsage: 'SIGN_VERIFY',
+    SigningAlgorithms: ['ECDSA_SHA_256'],
+  });
+  const request = { KeyId, SigningAlgorithm: 'ECDSA_SHA_256', Message: Buffer.from('x') };
+  expect(await at.refused('Sign', request)).toMatch(/^DisabledException: /);
+  await at.call('EnableKey', { KeyId });
+  for (const [spec, usage] of [
+    ['SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'],
+    ['HMAC_256', 'GENERATE_VERIFY_MAC'],
+  ] as const) {
+    const refused = await at.refused('GetPublicKey', { KeyId: await getSharedKey(spec, usage) });
+    expect(refused).toMatch(/^UnsupportedOperationException: /);
+  }
+});

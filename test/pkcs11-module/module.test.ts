@@ -122,56 +122,49 @@ describe('an application', () => {
     await fixture.daemon.allActive();
   });
 
-  test(
-    'keeps using its HSM while the daemon ' + 'hangs, and fails over when that HSM hangs',
-    async () => {
-      const before = await operations();
-      const running = start('counting');
-      const more = async (): Promise<void> => {
-        // wait for two lines, because the first may have been nearly due already
-        for (let i = 0; i < 2; i += 1) await running.saysMore();
-      };
+  test('keeps using its HSM while the daemon hangs, and fails over when that HSM hangs', async () => {
+    const before = await operations();
+    const running = start('counting');
+    const more = async (): Promise<void> => {
+      // wait for two lines, because the first may have been nearly due already
+      for (let i = 0; i < 2; i += 1) await running.saysMore();
+    };
+    await more();
+    signal(fixture.daemon.pid, 'SIGSTOP');
+    await more();
+    signal(fixture.daemon.pid, 'SIGCONT');
+    for (const { pid } of await fixture.daemon.hsms()) {
+      signal(pid, 'SIGSTOP');
       await more();
-      signal(fixture.daemon.pid, 'SIGSTOP');
-      await more();
-      signal(fixture.daemon.pid, 'SIGCONT');
-      for (const { pid } of await fixture.daemon.hsms()) {
-        signal(pid, 'SIGSTOP');
-        await more();
-        signal(pid, 'SIGCONT');
-        await fixture.daemon.allActive();
-      }
-      running.signal('SIGTERM');
-      const { code, output } = await running.ended;
-      expect({ code, output: output.replaceAll('a hundred\n', '') }).toEqual(GOOD);
-      // the daemon's metrics include operations that bypassed it
-      const hundreds = output.split('\n').length - 2;
-      expect((await operations()) - before).toBeGreaterThan(100 * hundreds);
-    },
-  );
-
-  test(
-    'can use triple DES, and gets the same ' +
-      'ML-DSA signatures as OpenSSL, even while an HSM dies',
-    async () => {
-      const vectors = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
-        mlDsa: { ML_DSA_44: { withContext: string; hashed: string } };
-      };
-      const { withContext, hashed } = vectors.mlDsa.ML_DSA_44;
-      const words = [await programs.program('mechanisms'), sanitized, fixture.pin];
-      const running = new RunningProgram(words, { KEYSPAN_PKCS11_SOCKET: fixture.socket });
-      await running.says('killing');
-      const [victim] = await fixture.daemon.hsms();
-      signal(victim?.pid, 'SIGKILL');
-      const { code, output } = await running.ended;
-      // compare signatures by their hashes, because they are long
-      const said = output
-        .split('\n')
-        .map((line) => (line.length < 1_000 ? line : sha256(Buffer.from(line, 'hex'))));
-      expect({ code, said }).toEqual({ code: 0, said: [withContext, hashed, 'killing', ''] });
+      signal(pid, 'SIGCONT');
       await fixture.daemon.allActive();
-    },
-  );
+    }
+    running.signal('SIGTERM');
+    const { code, output } = await running.ended;
+    expect({ code, output: output.replaceAll('a hundred\n', '') }).toEqual(GOOD);
+    // the daemon's metrics include operations that bypassed it
+    const hundreds = output.split('\n').length - 2;
+    expect((await operations()) - before).toBeGreaterThan(100 * hundreds);
+  });
+
+  test('can use triple DES, and gets the same ML-DSA signatures as OpenSSL, even while an HSM dies', async () => {
+    const vectors = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
+      mlDsa: { ML_DSA_44: { withContext: string; hashed: string } };
+    };
+    const { withContext, hashed } = vectors.mlDsa.ML_DSA_44;
+    const words = [await programs.program('mechanisms'), sanitized, fixture.pin];
+    const running = new RunningProgram(words, { KEYSPAN_PKCS11_SOCKET: fixture.socket });
+    await running.says('killing');
+    const [victim] = await fixture.daemon.hsms();
+    signal(victim?.pid, 'SIGKILL');
+    const { code, output } = await running.ended;
+    // compare signatures by their hashes, because they are long
+    const said = output
+      .split('\n')
+      .map((line) => (line.length < 1_000 ? line : sha256(Buffer.from(line, 'hex'))));
+    expect({ code, said }).toEqual({ code: 0, said: [withContext, hashed, 'killing', ''] });
+    await fixture.daemon.allActive();
+  });
 
   test('may fork, with or without C_Initialize in the child', async () => {
     expect(await start('fork').ended).toEqual(GOOD);
@@ -215,43 +208,36 @@ describe('an application', () => {
     expect({ code, output }).toEqual({ code: 0, output: 'signing\n' });
   });
 
-  test(
-    'reconnects to a daemon that was killed ' + 'and restarted, and keeps its sessions and keys',
-    async () => {
-      const running = start('loss');
-      await running.says('signing');
-      await fixture.daemon.kill();
-      await running.says('lost');
-      await fixture.daemon.up({ hsms: 2 });
-      expect(await running.ended).toEqual({ code: 0, output: 'signing\nlost\n' });
-    },
-  );
+  test('reconnects to a daemon that was killed and restarted, and keeps its sessions and keys', async () => {
+    const running = start('loss');
+    await running.says('signing');
+    await fixture.daemon.kill();
+    await running.says('lost');
+    await fixture.daemon.up({ hsms: 2 });
+    expect(await running.ended).toEqual({ code: 0, output: 'signing\nlost\n' });
+  });
 });
 
 describe('the daemon', () => {
   const slots = async (env: Readonly<Record<string, string>>): Promise<string> =>
     (await start('slots', '', env).ended).output;
 
-  test(
-    'is found through its socket, its home, ' +
-      "the user's default home, or the configuration file",
-    async () => {
-      const { root } = fixture.daemon.home;
-      expect(await slots({ KEYSPAN_PKCS11_SOCKET: fixture.socket })).toBe('1\n');
-      expect(await slots({ KEYSPAN_HOME: root })).toBe('1\n');
-      expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
-      const home = join(programs.folder, 'home');
-      mkdirSync(home);
-      expect(await slots({ HOME: home })).toBe('0\n');
-      symlinkSync(root, join(home, '.keyspan'));
-      expect(await slots({ HOME: home })).toBe('1\n');
-      writeFileSync(configuration, `# of this machine\nsocket = ${fixture.socket}  \n`);
-      expect(await slots({})).toBe('1\n');
-      expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
-      rmSync(configuration);
-      expect(await slots({})).toBe('0\n');
-    },
-  );
+  test("is found through its socket, its home, the user's default home, or the configuration file", async () => {
+    const { root } = fixture.daemon.home;
+    expect(await slots({ KEYSPAN_PKCS11_SOCKET: fixture.socket })).toBe('1\n');
+    expect(await slots({ KEYSPAN_HOME: root })).toBe('1\n');
+    expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
+    const home = join(programs.folder, 'home');
+    mkdirSync(home);
+    expect(await slots({ HOME: home })).toBe('0\n');
+    symlinkSync(root, join(home, '.keyspan'));
+    expect(await slots({ HOME: home })).toBe('1\n');
+    writeFileSync(configuration, `# of this machine\nsocket = ${fixture.socket}  \n`);
+    expect(await slots({})).toBe('1\n');
+    expect(await slots({ KEYSPAN_HOME: programs.folder })).toBe('0\n');
+    rmSync(configuration);
+    expect(await slots({})).toBe('0\n');
+  });
 });
 
 /** The reply to the greeting, followed by the reply to C_Initialize. */

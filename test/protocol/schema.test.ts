@@ -66,13 +66,13 @@ describe('an object', () => {
   });
 
   test('refuses invalid and missing fields', () => {
-    expect(() => form({ must: true, may: 1 })).toThrow('may is neither true nor false');
+    expect(() => form({ must: true, may: 1 })).toThrow('may must be true or false');
     expect(() => form({ must: true, else: -1 })).toThrow(/^else must be a whole number from 0/);
     expect(() => form({ may: true })).toThrow('must is missing');
   });
 
   test('is not fooled by properties of Object.prototype', () => {
-    expect(() => form({ must: true, toString: 1 })).toThrow('has a member of unknown name');
+    expect(() => form({ must: true, toString: 1 })).toThrow('has an unknown field');
     expect(() => form(JSON.parse('{"must":true,"__proto__":{"a":1}}'))).toThrow(SchemaError);
     expect(() => object({ constructor: flag })({})).toThrow(SchemaError);
   });

@@ -34,17 +34,14 @@ test('finds what a file loads, ignoring type imports', () => {
   expect(graph.loadedWith('src/hsm/c.ts').has('pkcs11js')).toBe(true);
 });
 
-test(
-  'selects the tests that a change affects, ' + 'even through a spawned program, nearest first',
-  () => {
-    const { run, left } = changedTests(graph, tests, ['src/core/a.ts']);
-    expect(run).toEqual(['test/core/a.test.ts', 'test/hsm/b.test.ts', 'test/faults/d.test.ts']);
-    expect(left).toEqual([]);
-    expect(changedTests(graph, tests, ['src/hsm/c.ts']).run).toEqual(['test/hsm/c.test.ts']);
-    expect(changedTests(graph, tests, ['docs/client.md']).run).toEqual(['test/hsm/c.test.ts']);
-    expect(changedTests(graph, tests, ['docs/errors.md']).run).toEqual([]);
-  },
-);
+test('selects the tests that a change affects, even through a spawned program, nearest first', () => {
+  const { run, left } = changedTests(graph, tests, ['src/core/a.ts']);
+  expect(run).toEqual(['test/core/a.test.ts', 'test/hsm/b.test.ts', 'test/faults/d.test.ts']);
+  expect(left).toEqual([]);
+  expect(changedTests(graph, tests, ['src/hsm/c.ts']).run).toEqual(['test/hsm/c.test.ts']);
+  expect(changedTests(graph, tests, ['docs/client.md']).run).toEqual(['test/hsm/c.test.ts']);
+  expect(changedTests(graph, tests, ['docs/errors.md']).run).toEqual([]);
+});
 
 test('skips tests that take too long, unless they were changed themselves', () => {
   const getSeconds = (path: string): number => (path.startsWith('test/faults') ? 1_000 : 1);

@@ -87,7 +87,7 @@ describe('the installation key', () => {
     const wrong = loadInstallationKey({ path: sealed, passphrase: 'wrong' });
     await expect(wrong).rejects.toMatchObject({
       code: 'KeyspanConfig',
-      message: `KEYSPAN_PASSPHRASE does not open the installation key in ${sealed}.`,
+      message: `KEYSPAN_PASSPHRASE does not decrypt the installation key in ${sealed}.`,
     });
     const missing = loadInstallationKey({ path: sealed });
     await expect(missing).rejects.toMatchObject({

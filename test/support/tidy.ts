@@ -155,6 +155,9 @@ function graph(files: readonly SourceFile[]): Map<string, string[]> {
 
 const columns = (line: string): number => Array.from(line).length;
 
+/** The formatter keeps a test's title on one line, where a search can find it. */
+const TEST_TITLE = /^\s*(?:test|describe)\(['"`]/;
+
 /** Files and lines that are too long. */
 export function sizeViolations(
   files: readonly SourceFile[],
@@ -163,7 +166,9 @@ export function sizeViolations(
   return files.flatMap(({ path, text }) => {
     const lines = text.replace(/\n$/, '').split('\n');
     const long = lines.flatMap((line, at) =>
-      columns(line) > bounds.columns ? [`${path}:${at + 1}: ${columns(line)} columns`] : [],
+      columns(line) > bounds.columns && !TEST_TITLE.test(line)
+        ? [`${path}:${at + 1}: ${columns(line)} columns`]
+        : [],
     );
     const tall = lines.length > bounds.lines && !bounds.exempt.includes(path);
     return tall ? [`${path}: ${lines.length} lines`, ...long] : long;

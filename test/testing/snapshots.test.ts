@@ -117,43 +117,40 @@ describe('a restore', () => {
     await isClean();
   });
 
-  test(
-    'undoes changes to aliases, tags and grants, ' + 'and a policy that locked everyone out',
-    async () => {
-      await kms.send(new UpdateAliasCommand({ AliasName: 'alias/letters', TargetKeyId: key }));
-      await kms.send(new CreateAliasCommand({ AliasName: 'alias/late', TargetKeyId: key }));
-      await kms.send(
-        new TagResourceCommand({ KeyId: SEEDED, Tags: [{ TagKey: 'team', TagValue: 'other' }] }),
-      );
-      const GranteePrincipal = `arn:aws:iam::${keyspan.accountId}:user/alice`;
-      await kms.send(
-        new CreateGrantCommand({ KeyId: key, GranteePrincipal, Operations: ['Decrypt'] }),
-      );
-      const Policy = JSON.stringify({
-        Version: '2012-10-17',
-        Statement: [
-          {
-            Effect: 'Allow',
-            Principal: { AWS: GranteePrincipal },
-            Action: 'kms:Sign',
-            Resource: '*',
-          },
-        ],
-      });
-      const locked = { KeyId: key, Policy, BypassPolicyLockoutSafetyCheck: true };
-      await kms.send(new PutKeyPolicyCommand(locked));
-      await expect(decrypt(letter)).rejects.toThrow('not authorized');
-      await keyspan.restore(snapshot);
-      expect(await decrypt(letter)).toBe('letter');
-      expect((await kms.send(new GetKeyPolicyCommand({ KeyId: key }))).Policy).toContain(':root');
-      expect((await kms.send(new ListGrantsCommand({ KeyId: key }))).Grants).toEqual([]);
-      const { Tags } = await kms.send(new ListResourceTagsCommand({ KeyId: SEEDED }));
-      expect(Tags).toEqual([{ TagKey: 'team', TagValue: 'post' }]);
-      const { Aliases } = await kms.send(new ListAliasesCommand());
-      const own = (Aliases ?? []).filter(({ AliasName }) => !AliasName?.startsWith('alias/aws/'));
-      expect(own).toMatchObject([{ AliasName: 'alias/letters', TargetKeyId: SEEDED }]);
-    },
-  );
+  test('undoes changes to aliases, tags and grants, and a policy that locked everyone out', async () => {
+    await kms.send(new UpdateAliasCommand({ AliasName: 'alias/letters', TargetKeyId: key }));
+    await kms.send(new CreateAliasCommand({ AliasName: 'alias/late', TargetKeyId: key }));
+    await kms.send(
+      new TagResourceCommand({ KeyId: SEEDED, Tags: [{ TagKey: 'team', TagValue: 'other' }] }),
+    );
+    const GranteePrincipal = `arn:aws:iam::${keyspan.accountId}:user/alice`;
+    await kms.send(
+      new CreateGrantCommand({ KeyId: key, GranteePrincipal, Operations: ['Decrypt'] }),
+    );
+    const Policy = JSON.stringify({
+      Version: '2012-10-17',
+      Statement: [
+        {
+          Effect: 'Allow',
+          Principal: { AWS: GranteePrincipal },
+          Action: 'kms:Sign',
+          Resource: '*',
+        },
+      ],
+    });
+    const locked = { KeyId: key, Policy, BypassPolicyLockoutSafetyCheck: true };
+    await kms.send(new PutKeyPolicyCommand(locked));
+    await expect(decrypt(letter)).rejects.toThrow('not authorized');
+    await keyspan.restore(snapshot);
+    expect(await decrypt(letter)).toBe('letter');
+    expect((await kms.send(new GetKeyPolicyCommand({ KeyId: key }))).Policy).toContain(':root');
+    expect((await kms.send(new ListGrantsCommand({ KeyId: key }))).Grants).toEqual([]);
+    const { Tags } = await kms.send(new ListResourceTagsCommand({ KeyId: SEEDED }));
+    expect(Tags).toEqual([{ TagKey: 'team', TagValue: 'post' }]);
+    const { Aliases } = await kms.send(new ListAliasesCommand());
+    const own = (Aliases ?? []).filter(({ AliasName }) => !AliasName?.startsWith('alias/aws/'));
+    expect(own).toMatchObject([{ AliasName: 'alias/letters', TargetKeyId: SEEDED }]);
+  });
 
   test('undoes a rotation', async () => {
     await kms.send(new RotateKeyOnDemandCommand({ KeyId: key }));
@@ -246,19 +243,16 @@ describe('a restore with failing HSMs', () => {
     },
   );
 
-  test(
-    'succeeds when an HSM is down from ' + 'before the deletion until after the restore',
-    async () => {
-      await keyspan.hsm('a').kill();
-      await destroy(key);
-      await keyspan.restore(snapshot);
-      await keyspan.hsm('a').start();
-      await keyspan.hsm('b').kill();
-      expect(await decrypt(letter)).toBe('letter');
-      await keyspan.hsm('b').start();
-      await isClean();
-    },
-  );
+  test('succeeds when an HSM is down from before the deletion until after the restore', async () => {
+    await keyspan.hsm('a').kill();
+    await destroy(key);
+    await keyspan.restore(snapshot);
+    await keyspan.hsm('a').start();
+    await keyspan.hsm('b').kill();
+    expect(await decrypt(letter)).toBe('letter');
+    await keyspan.hsm('b').start();
+    await isClean();
+  });
 
   test('succeeds when an HSM is paused, and leaves it paused', async () => {
     await destroy(key);
@@ -302,13 +296,13 @@ test('requests keep working during restores', async () => {
 
 test('an unknown snapshot, or too many snapshots, are refused with a clear message', async () => {
   await expect(keyspan.restore({ id: 'snapshot-0' })).rejects.toThrow(
-    'There is no snapshot snapshot-0. Snapshots end with the daemon that took them.',
+    'There is no snapshot snapshot-0. Snapshots are lost when the daemon stops.',
   );
   const taken: InstallationSnapshot[] = [];
   const taking = (async () => {
     for (;;) taken.push(await keyspan.snapshot());
   })();
-  await expect(taking).rejects.toThrow('There are 100 snapshots, the most that are possible.');
+  await expect(taking).rejects.toThrow('The limit of 100 snapshots has been reached.');
   expect(taken).toHaveLength(LIMITS.snapshots_max - 1);
   await Promise.all(taken.map((one) => one.delete()));
   await expect(keyspan.restore(taken[0] ?? snapshot)).rejects.toMatchObject({

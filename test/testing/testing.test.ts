@@ -105,26 +105,23 @@ test('accounts see only their own keys', async () => {
   expect((await client.kms.listKeys()).Keys).toHaveLength(1);
 });
 
-test(
-  'a global setup shares its cluster ' + 'with child processes, and restores the environment',
-  async () => {
-    const { KEYSPAN_HOME, AWS_PROFILE } = process.env;
-    process.env['AWS_PROFILE'] = 'other';
-    const leave = await Promise.all([shareKeyspan({ hsms: 1 }), shareKeyspan()]);
-    expect(process.env['AWS_PROFILE']).toBeUndefined();
-    const found = await connectKeyspan();
-    expect(found.home).toBe(process.env['KEYSPAN_HOME']);
-    await found.stop();
-    await leave[0]();
-    expect((await found.hsm('a').status()).state).toBe('ACTIVE');
-    await leave[1]();
-    expect(existsSync(found.home)).toBe(false);
-    expect(process.env['AWS_PROFILE']).toBe('other');
-    expect(process.env['KEYSPAN_HOME']).toBe(KEYSPAN_HOME);
-    delete process.env['AWS_PROFILE'];
-    if (AWS_PROFILE !== undefined) process.env['AWS_PROFILE'] = AWS_PROFILE;
-  },
-);
+test('a global setup shares its cluster with child processes, and restores the environment', async () => {
+  const { KEYSPAN_HOME, AWS_PROFILE } = process.env;
+  process.env['AWS_PROFILE'] = 'other';
+  const leave = await Promise.all([shareKeyspan({ hsms: 1 }), shareKeyspan()]);
+  expect(process.env['AWS_PROFILE']).toBeUndefined();
+  const found = await connectKeyspan();
+  expect(found.home).toBe(process.env['KEYSPAN_HOME']);
+  await found.stop();
+  await leave[0]();
+  expect((await found.hsm('a').status()).state).toBe('ACTIVE');
+  await leave[1]();
+  expect(existsSync(found.home)).toBe(false);
+  expect(process.env['AWS_PROFILE']).toBe('other');
+  expect(process.env['KEYSPAN_HOME']).toBe(KEYSPAN_HOME);
+  delete process.env['AWS_PROFILE'];
+  if (AWS_PROFILE !== undefined) process.env['AWS_PROFILE'] = AWS_PROFILE;
+});
 
 describe('a process that exits without calling stop leaves nothing behind', () => {
   const program = (end: string): string => `

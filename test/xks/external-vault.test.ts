@@ -86,23 +86,20 @@ describe('encrypted data', () => {
     await expectCode(hsms.decrypt(key, { ...inner, ciphertext }, call()), 'VaultDataInvalid');
   });
 
-  test(
-    'is sent to the proxy with the ' + 'caller and operation, but without the encryption context',
-    () => {
-      const { path, body } = proxy.seen.find((one) => one.path.endsWith('/encrypt')) ?? {};
-      expect(path).toBe('/tenant/kms/xks/v1/keys/external-1/encrypt');
-      expect(body).toMatchObject({
-        requestMetadata: {
-          awsPrincipalArn: ALICE,
-          kmsKeyArn: ARN,
-          kmsOperation: 'Encrypt',
-          kmsRequestId: 'a-request',
-          kmsViaService: 's3',
-        },
-        additionalAuthenticatedData: createHash('sha256').update(AAD).digest('base64'),
-      });
-    },
-  );
+  test('is sent to the proxy with the caller and operation, but without the encryption context', () => {
+    const { path, body } = proxy.seen.find((one) => one.path.endsWith('/encrypt')) ?? {};
+    expect(path).toBe('/tenant/kms/xks/v1/keys/external-1/encrypt');
+    expect(body).toMatchObject({
+      requestMetadata: {
+        awsPrincipalArn: ALICE,
+        kmsKeyArn: ARN,
+        kmsOperation: 'Encrypt',
+        kmsRequestId: 'a-request',
+        kmsViaService: 's3',
+      },
+      additionalAuthenticatedData: createHash('sha256').update(AAD).digest('base64'),
+    });
+  });
 
   test('may have 4096 bytes', async () => {
     const plaintext = Buffer.alloc(4_096, 7);
@@ -177,21 +174,18 @@ describe('a failure', () => {
     },
   );
 
-  test(
-    'to return the integrity value, or a ' + 'ciphertext of the right length, is detected',
-    async () => {
-      const change = (body: Record<string, unknown>): void => {
-        proxy.fault = (response, honest) => sendJson(response, 200, { ...honest.body, ...body });
-      };
-      const wrong = Buffer.alloc(32).toString('base64');
-      for (const value of [wrong, undefined]) {
-        change({ ciphertextDataIntegrityValue: value });
-        expect(await failureMessage(encrypt())).toMatch(/cannot interpret/);
-      }
-      change({ ciphertext: 'AA==' });
+  test('to return the integrity value, or a ciphertext of the right length, is detected', async () => {
+    const change = (body: Record<string, unknown>): void => {
+      proxy.fault = (response, honest) => sendJson(response, 200, { ...honest.body, ...body });
+    };
+    const wrong = Buffer.alloc(32).toString('base64');
+    for (const value of [wrong, undefined]) {
+      change({ ciphertextDataIntegrityValue: value });
       expect(await failureMessage(encrypt())).toMatch(/cannot interpret/);
-    },
-  );
+    }
+    change({ ciphertext: 'AA==' });
+    expect(await failureMessage(encrypt())).toMatch(/cannot interpret/);
+  });
 
   test("to decrypt with the right key never returns another key's data", async () => {
     const other = Buffer.alloc(PLAINTEXT.length).toString('base64');
@@ -209,14 +203,11 @@ describe('a failure', () => {
     expect(await failureMessage(decrypt({ tag: Buffer.alloc(16) }))).toMatch(/submitted/);
   });
 
-  test(
-    'of the HSMs, or a ciphertext that was ' + 'not encrypted here, keeps its vault error code',
-    async () => {
-      await expectCode(decrypt({ ciphertext: PLAINTEXT }), 'VaultDataInvalid');
-      await expectCode(encrypt(newHsmKeyId()), 'VaultKeyMissing');
-      hsms.failWith('VaultUnavailable');
-      await expectCode(encrypt(), 'VaultUnavailable');
-      hsms.failWith(undefined);
-    },
-  );
+  test('of the HSMs, or a ciphertext that was not encrypted here, keeps its vault error code', async () => {
+    await expectCode(decrypt({ ciphertext: PLAINTEXT }), 'VaultDataInvalid');
+    await expectCode(encrypt(newHsmKeyId()), 'VaultKeyMissing');
+    hsms.failWith('VaultUnavailable');
+    await expectCode(encrypt(), 'VaultUnavailable');
+    hsms.failWith(undefined);
+  });
 });

@@ -136,18 +136,15 @@ describe('a connection', () => {
     return await catchFault(other.health({ requestMetadata }));
   };
 
-  test(
-    'is made only to allowed addresses, even ' + 'when a host name resolves to another one',
-    async () => {
-      const addresses = new AllowedAddresses(['10.0.0.0/8']);
-      const before = proxy.seen.length;
-      expect(await reach({ addresses })).toBe('AddressRefused');
-      expect(await reach({ addresses }, `https://127.0.0.1:${proxy.port}`)).toBe('AddressRefused');
-      expect(await reach({ addresses }, `https://127.1:${proxy.port}`)).toBe('AddressRefused');
-      expect(proxy.seen).toHaveLength(before);
-      expect(await reach({}, `https://127.0.0.1:${proxy.port}`)).toBeUndefined();
-    },
-  );
+  test('is made only to allowed addresses, even when a host name resolves to another one', async () => {
+    const addresses = new AllowedAddresses(['10.0.0.0/8']);
+    const before = proxy.seen.length;
+    expect(await reach({ addresses })).toBe('AddressRefused');
+    expect(await reach({ addresses }, `https://127.0.0.1:${proxy.port}`)).toBe('AddressRefused');
+    expect(await reach({ addresses }, `https://127.1:${proxy.port}`)).toBe('AddressRefused');
+    expect(proxy.seen).toHaveLength(before);
+    expect(await reach({}, `https://127.0.0.1:${proxy.port}`)).toBeUndefined();
+  });
 
   test('needs a certificate from a known CA', async () => {
     expect(await reach({ ca: undefined })).toBe('TlsRefused');

@@ -49,19 +49,16 @@ describe('keyspan run', () => {
     expect(sandbox.left()).toEqual([]);
   });
 
-  test(
-    'passes the standard streams to the command, ' + 'and exits with its code or signal',
-    async () => {
-      const script = 'read line; echo "$line" "$2"; echo problem >&2; exit 7';
-      const command = sandbox.start([...ONE, 'sh', '-c', script, 'sh', '--home', 'a b']);
-      command.child.stdin?.end('typed\n');
-      const expected = { code: 7, signal: null, stdout: 'typed a b\n', stderr: 'problem\n' };
-      expect(await command.ended).toEqual(expected);
-      const killed = await sandbox.run([...ONE, 'sh', '-c', 'kill -TERM $$']);
-      expect(killed).toMatchObject({ code: null, signal: 'SIGTERM', stderr: '' });
-      expect(sandbox.left()).toEqual([]);
-    },
-  );
+  test('passes the standard streams to the command, and exits with its code or signal', async () => {
+    const script = 'read line; echo "$line" "$2"; echo problem >&2; exit 7';
+    const command = sandbox.start([...ONE, 'sh', '-c', script, 'sh', '--home', 'a b']);
+    command.child.stdin?.end('typed\n');
+    const expected = { code: 7, signal: null, stdout: 'typed a b\n', stderr: 'problem\n' };
+    expect(await command.ended).toEqual(expected);
+    const killed = await sandbox.run([...ONE, 'sh', '-c', 'kill -TERM $$']);
+    expect(killed).toMatchObject({ code: null, signal: 'SIGTERM', stderr: '' });
+    expect(sandbox.left()).toEqual([]);
+  });
 
   test('keeps the logs of a failed command', async () => {
     const logs = join(temporaryDirectory(), 'deep', 'logs');

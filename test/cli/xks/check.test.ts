@@ -34,18 +34,15 @@ afterAll(async () => {
 const check = (...args: string[]): Promise<Outcome> =>
   quickKeyspan(['xks', 'check', proxy.endpoint, '--credential', credential, ...args]);
 
-test(
-  'prints a line for each clause with its ' + 'request and response, and a line for the latency',
-  async () => {
-    const load = ['--rate', '5', '--seconds', '1'];
-    const { stdout } = await check('--key', 'external-1', '--ca', ca, ...load);
-    const text = stdout.toString();
-    expect(text).toMatch(/^passed {2}GetHealthStatus describes the proxy/);
-    expect(text).toMatch(/POST \/tenant\/kms\/xks\/v1\/health, \d+ bytes\n\s+200 in \d+ ms: \{/);
-    expect(text).toMatch(/5 Encrypt requests, 5 a second for 1 s/);
-    expect(text).toMatch(/half within [\d.]+ ms, 99 % within [\d.]+ ms, all within [\d.]+ ms/);
-  },
-);
+test('prints a line for each clause with its request and response, and a line for the latency', async () => {
+  const load = ['--rate', '5', '--seconds', '1'];
+  const { stdout } = await check('--key', 'external-1', '--ca', ca, ...load);
+  const text = stdout.toString();
+  expect(text).toMatch(/^passed {2}GetHealthStatus describes the proxy/);
+  expect(text).toMatch(/POST \/tenant\/kms\/xks\/v1\/health, \d+ bytes\n\s+200 in \d+ ms: \{/);
+  expect(text).toMatch(/5 Encrypt requests, 5 a second for 1 s/);
+  expect(text).toMatch(/half within [\d.]+ ms, 99 % within [\d.]+ ms, all within [\d.]+ ms/);
+});
 
 test('the exit code is 1 when a clause failed', async () => {
   proxy.fault = (response) => response.writeHead(200).end('hello');

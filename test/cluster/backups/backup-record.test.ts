@@ -63,19 +63,16 @@ describe('the backups of a cluster', () => {
 
   const days = (count: number) => (): number => count;
 
-  test(
-    'the retention policy expires old ones, ' + 'except the last, copies and never-expiring ones',
-    () => {
-      const old = made(1);
-      const kept = [made(2, { neverExpires: true }), made(3, { source }), made(4)];
-      const all = [old, ...kept];
-      const nowMs = 7 * DAY_MS + 1;
-      expect(expired(all, nowMs - 1, days(7))).toEqual([]);
-      expect(expired(all, nowMs, days(7))).toEqual([old]);
-      expect(expired(all, 400 * DAY_MS, days(7))).toEqual([old]);
-      expect(expired(all, nowMs, days(8))).toEqual([]);
-    },
-  );
+  test('the retention policy expires old ones, except the last, copies and never-expiring ones', () => {
+    const old = made(1);
+    const kept = [made(2, { neverExpires: true }), made(3, { source }), made(4)];
+    const all = [old, ...kept];
+    const nowMs = 7 * DAY_MS + 1;
+    expect(expired(all, nowMs - 1, days(7))).toEqual([]);
+    expect(expired(all, nowMs, days(7))).toEqual([old]);
+    expect(expired(all, 400 * DAY_MS, days(7))).toEqual([old]);
+    expect(expired(all, nowMs, days(8))).toEqual([]);
+  });
 
   test("a deleted cluster's last retention policy still applies", () => {
     const old = made(0, { retentionDays: 10 });

@@ -130,7 +130,7 @@ describe('a claim', () => {
     const late = claim(made.cluster, signed, claimed, Date.now());
     await expect(late).rejects.toMatchObject({
       ...INVALID,
-      message: `Cluster '${made.record.id}' is already initialized, or has another HSM now.`,
+      message: `Cluster '${made.record.id}' is already initialized, or its HSM has been replaced.`,
     });
     expect(made.record.certificate).toBeNull();
   });
@@ -141,7 +141,7 @@ describe('a claim', () => {
     const signed = await other.signed();
     await expect(claim(made.cluster, signed, claimed, Date.now())).rejects.toMatchObject({
       ...INVALID,
-      message: `Cluster '${made.record.id}' has no HSM yet whose certificate could be signed.`,
+      message: `Cluster '${made.record.id}' has no HSM yet, so there is no certificate to sign.`,
     });
     await prepareClaim(made.cluster, secrets);
     await expect(claim(made.cluster, signed, claimed, Date.now())).rejects.toMatchObject(INVALID);

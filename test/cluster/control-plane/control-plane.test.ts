@@ -68,7 +68,7 @@ describe('the HSM type', () => {
     const cluster = control.find(undefined);
     await control.changeType(cluster, HSM2);
     await expect(control.changeType(cluster, HSM2)).rejects.toMatchObject({
-      message: `Cluster '${cluster.id}' is of that HsmType.`,
+      message: `Cluster '${cluster.id}' already has that HsmType.`,
     });
     clock.nowMs += DAY_MS;
     await expect(control.changeType(cluster, HSM1)).rejects.toMatchObject({

@@ -126,16 +126,13 @@ const reconnect = async (): Promise<string> => {
 };
 
 describe('a connection fails', () => {
-  test(
-    'INVALID_CREDENTIALS: the password was changed, until ' + 'the store is given the new one',
-    async () => {
-      expect(await scene.connect(store)).toBe('FAILED INVALID_CREDENTIALS');
-      await scene.disconnect(store);
-      expect(await reconnect()).toBe('CONNECTED');
-      expect(await scene.decrypt(ciphertext)).toBe('dear bob');
-      await scene.disconnect(store);
-    },
-  );
+  test('INVALID_CREDENTIALS: the password was changed, until the store is given the new one', async () => {
+    expect(await scene.connect(store)).toBe('FAILED INVALID_CREDENTIALS');
+    await scene.disconnect(store);
+    expect(await reconnect()).toBe('CONNECTED');
+    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
+    await scene.disconnect(store);
+  });
 
   test('USER_LOCKED_OUT: five wrong passwords, until the admin sets a new one', async () => {
     for (let attempt = 0; attempt < 5; attempt += 1) {
@@ -194,38 +191,35 @@ describe('a connection fails', () => {
   });
 });
 
-test(
-  'CLUSTER_NOT_FOUND: the cluster was deleted, until ' + 'one restored from its backup takes over',
-  async () => {
-    const { account, cluster } = scene;
-    for (const { HsmId } of await account.active(cluster, 2)) {
-      await account.deleteHsm(cluster, { HsmId });
-    }
-    await eventually(async () => {
-      const { Hsms = [] } = await account.cluster(cluster);
-      return Hsms.length === 0 ? true : undefined;
-    }, 'the HSMs are gone');
-    // a connected store stays connected
-    expect(await scene.state(store)).toBe('CONNECTED');
-    expect(await getErrorName(scene.decrypt(ciphertext))).toBe('KMSInvalidStateException');
-    await account.delete(cluster);
-    await scene.disconnect(store);
-    expect(await scene.connect(store)).toBe('FAILED CLUSTER_NOT_FOUND');
-    await scene.disconnect(store);
-    const backups = await account.client.send(
-      new hsm.DescribeBackupsCommand({ SortAscending: false }),
-    );
-    const { ClusterId = '' } = await account.create({
-      SourceBackupId: backups.Backups?.[0]?.BackupId,
-    });
-    await scene.fill(ClusterId);
-    const moved = { CustomKeyStoreId: store, CloudHsmClusterId: ClusterId };
-    await scene.client.send(new kms.UpdateCustomKeyStoreCommand(moved));
-    expect(await scene.connect(store)).toBe('CONNECTED');
-    expect(await scene.decrypt(ciphertext)).toBe('dear bob');
-    scene.cluster = ClusterId;
-  },
-);
+test('CLUSTER_NOT_FOUND: the cluster was deleted, until one restored from its backup takes over', async () => {
+  const { account, cluster } = scene;
+  for (const { HsmId } of await account.active(cluster, 2)) {
+    await account.deleteHsm(cluster, { HsmId });
+  }
+  await eventually(async () => {
+    const { Hsms = [] } = await account.cluster(cluster);
+    return Hsms.length === 0 ? true : undefined;
+  }, 'the HSMs are gone');
+  // a connected store stays connected
+  expect(await scene.state(store)).toBe('CONNECTED');
+  expect(await getErrorName(scene.decrypt(ciphertext))).toBe('KMSInvalidStateException');
+  await account.delete(cluster);
+  await scene.disconnect(store);
+  expect(await scene.connect(store)).toBe('FAILED CLUSTER_NOT_FOUND');
+  await scene.disconnect(store);
+  const backups = await account.client.send(
+    new hsm.DescribeBackupsCommand({ SortAscending: false }),
+  );
+  const { ClusterId = '' } = await account.create({
+    SourceBackupId: backups.Backups?.[0]?.BackupId,
+  });
+  await scene.fill(ClusterId);
+  const moved = { CustomKeyStoreId: store, CloudHsmClusterId: ClusterId };
+  await scene.client.send(new kms.UpdateCustomKeyStoreCommand(moved));
+  expect(await scene.connect(store)).toBe('CONNECTED');
+  expect(await scene.decrypt(ciphertext)).toBe('dear bob');
+  scene.cluster = ClusterId;
+});
 
 test('a key whose material was deleted stays enabled but cannot be used', async () => {
   await scene.disconnect(store);

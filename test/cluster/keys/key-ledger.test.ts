@@ -65,20 +65,17 @@ describe('the lifecycle of a key', () => {
     await expectCode(ledger.createIntent(id, { epoch: 3, purpose: 'kms' }), 'StoreConflict');
   });
 
-  test(
-    'an abandoned key cannot become live, ' + "and the caller's writes are not committed",
-    async () => {
-      const intent = await intend();
-      expect(await ledger.abandon(intent.id)).toBe(true);
-      const callerWrites = { compares: [], writes: [putOp('kms/key', 'facts')] };
-      await expectCode(
-        store.commit(joinParts(ledger.live(intent, PROOF), callerWrites)),
-        'StoreConflict',
-      );
-      expect(await readState(intent)).toBe('abandoned');
-      expect(await store.get('kms/key')).toBeUndefined();
-    },
-  );
+  test("an abandoned key cannot become live, and the caller's writes are not committed", async () => {
+    const intent = await intend();
+    expect(await ledger.abandon(intent.id)).toBe(true);
+    const callerWrites = { compares: [], writes: [putOp('kms/key', 'facts')] };
+    await expectCode(
+      store.commit(joinParts(ledger.live(intent, PROOF), callerWrites)),
+      'StoreConflict',
+    );
+    expect(await readState(intent)).toBe('abandoned');
+    expect(await store.get('kms/key')).toBeUndefined();
+  });
 
   test('a live key cannot be abandoned', async () => {
     const intent = await live();

@@ -51,21 +51,18 @@ test('the duration of a step is scaled', () => {
   expect(dueAt('modifyType', NOW, 1, 3)).toBe(NOW + 3 * STEP_TIMES_MS.modifyType);
 });
 
-test(
-  'an HSM is being created until its due ' + 'time, and the first one until its certificates exist',
-  () => {
-    const active = clusterRecord({ certificate: 'x' });
-    expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW - 1)).toBe(true);
-    expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW)).toBe(false);
-    expect(isBeingCreated(clusterRecord(), hsmRecord(), NOW)).toBe(true);
-    const [csr, one, two, three] = ['csr', '1', '2', '3'];
-    const ceremony = {
-      csr,
-      hsmCertificate: one,
-      awsHardwareCertificate: two,
-      manufacturerHardwareCertificate: three,
-    };
-    expect(isBeingCreated(clusterRecord({ ceremony }), hsmRecord(), NOW)).toBe(false);
-    expect(isBeingCreated(clusterRecord({ origin: 'installation' }), hsmRecord(), NOW)).toBe(false);
-  },
-);
+test('an HSM is being created until its due time, and the first one until its certificates exist', () => {
+  const active = clusterRecord({ certificate: 'x' });
+  expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW - 1)).toBe(true);
+  expect(isBeingCreated(active, hsmRecord({ readyMs: NOW }), NOW)).toBe(false);
+  expect(isBeingCreated(clusterRecord(), hsmRecord(), NOW)).toBe(true);
+  const [csr, one, two, three] = ['csr', '1', '2', '3'];
+  const ceremony = {
+    csr,
+    hsmCertificate: one,
+    awsHardwareCertificate: two,
+    manufacturerHardwareCertificate: three,
+  };
+  expect(isBeingCreated(clusterRecord({ ceremony }), hsmRecord(), NOW)).toBe(false);
+  expect(isBeingCreated(clusterRecord({ origin: 'installation' }), hsmRecord(), NOW)).toBe(false);
+});

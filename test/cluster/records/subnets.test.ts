@@ -68,7 +68,7 @@ describe('subnets', () => {
     expect(c?.az).toBe('us-west-2a');
     await expect(subnets.of(HERE, [A, C])).rejects.toMatchObject({
       ...INVALID,
-      message: `${C} is the second subnet in us-west-2a: one in each zone.`,
+      message: `${C} is the second subnet in us-west-2a, but only one per zone is allowed.`,
     });
   });
 });
@@ -89,7 +89,7 @@ describe('an ENI', () => {
     const eni = await subnets.eni(HERE, A, [], wanted);
     expect(eni).toEqual({ ip: wanted, port: 2225 });
     const message = (ip: string): string =>
-      `This machine cannot listen on the IpAddress ${ip}, or an HSM has it.`;
+      `This machine cannot listen on the IpAddress ${ip}, or an HSM is already using it.`;
     await expect(subnets.eni(HERE, A, [eni], wanted)).rejects.toMatchObject({
       ...INVALID,
       message: message(wanted),

@@ -226,17 +226,14 @@ describe('an HSM that missed a change', () => {
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });
   });
 
-  test(
-    'does not count as a copy: the change ' + 'is refused when two of three HSMs are down',
-    async () => {
-      const key = await fixture.makeKeyEverywhere();
-      for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'kill');
-      await expectCode(change(key, { label: 'alone' }), 'VaultNotDurable');
-      for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'run');
-      await fixture.clean();
-      expect(await revisions(key)).toEqual([1, 1, 1]);
-    },
-  );
+  test('does not count as a copy: the change is refused when two of three HSMs are down', async () => {
+    const key = await fixture.makeKeyEverywhere();
+    for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'kill');
+    await expectCode(change(key, { label: 'alone' }), 'VaultNotDurable');
+    for (const other of [member(1), member(2)]) await fixture.cluster.setIntent(other.id, 'run');
+    await fixture.clean();
+    expect(await revisions(key)).toEqual([1, 1, 1]);
+  });
 
   test('does not prevent the change when it is the only one of three that was killed', async () => {
     const key = await fixture.makeKeyEverywhere();

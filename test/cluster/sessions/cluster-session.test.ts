@@ -109,22 +109,19 @@ describe('an operation runs', () => {
     expect(asked.servedBy).toBe(peers[0].member.id);
   });
 
-  test(
-    'on the HSM that has the other session keys ' + 'if it creates one, even if that HSM is busy',
-    async () => {
-      const make = async (): Promise<HsmId | undefined> => {
-        const asked = call(peers[1]);
-        const key = { keyId: newHsmKeyId(), reference: '0x1', label: '', given: {} };
-        const spec = { type: 'aes', length: 32 } as const;
-        await session.run('key-generate', { key, spec, isSession: true }, asked);
-        return asked.servedBy;
-      };
-      peers[1].inflight = 1;
-      expect(await make()).toBe(peers[0].member.id);
-      session.addSessionKey(newHsmKeyId(), peers[1].member.id);
-      expect(await make()).toBe(peers[1].member.id);
-    },
-  );
+  test('on the HSM that has the other session keys if it creates one, even if that HSM is busy', async () => {
+    const make = async (): Promise<HsmId | undefined> => {
+      const asked = call(peers[1]);
+      const key = { keyId: newHsmKeyId(), reference: '0x1', label: '', given: {} };
+      const spec = { type: 'aes', length: 32 } as const;
+      await session.run('key-generate', { key, spec, isSession: true }, asked);
+      return asked.servedBy;
+    };
+    peers[1].inflight = 1;
+    expect(await make()).toBe(peers[0].member.id);
+    session.addSessionKey(newHsmKeyId(), peers[1].member.id);
+    expect(await make()).toBe(peers[1].member.id);
+  });
 
   test("on the least busy HSM if the ENI's HSM is inactive", async () => {
     peers[1].active = false;

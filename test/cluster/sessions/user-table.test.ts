@@ -130,24 +130,21 @@ const CHANGES: readonly Change[] = [
   },
 ];
 
-test(
-  'an HSM that was down receives every kind ' + 'of change, even if no other HSM is running',
-  async () => {
-    const names = CHANGES.map((_, at) => `user_${at}`);
-    for (const name of names) await create(name);
-    const [away, ...others] = fixture.cluster.members;
-    if (!away) return expect.unreachable();
-    await whileHung(away, async () => {
-      for (const [at, { make }] of CHANGES.entries()) await make(names[at] ?? '');
-      await create('late');
-      await setIntents('stop', ...others);
-    });
-    await waitUntilActive(away);
-    for (const [at, { holds }] of CHANGES.entries()) await holds(away, names[at] ?? '');
-    await logIn(away, 'late', OLD);
-    await setIntents('run', ...others);
-  },
-);
+test('an HSM that was down receives every kind of change, even if no other HSM is running', async () => {
+  const names = CHANGES.map((_, at) => `user_${at}`);
+  for (const name of names) await create(name);
+  const [away, ...others] = fixture.cluster.members;
+  if (!away) return expect.unreachable();
+  await whileHung(away, async () => {
+    for (const [at, { make }] of CHANGES.entries()) await make(names[at] ?? '');
+    await create('late');
+    await setIntents('stop', ...others);
+  });
+  await waitUntilActive(away);
+  for (const [at, { holds }] of CHANGES.entries()) await holds(away, names[at] ?? '');
+  await logIn(away, 'late', OLD);
+  await setIntents('run', ...others);
+});
 
 test('an HSM that was down also receives quorum values', async () => {
   await createUser(admin, { username: 'second', role: 'admin', password: OLD });

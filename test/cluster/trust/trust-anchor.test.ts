@@ -154,10 +154,10 @@ describe('a chain', () => {
   test('must end with the root', async () => {
     const signedCert = under('c3');
     expect(await refusal({ signedCert, trustAnchor: chain.slice(2, 4).join('') })).toBe(
-      'Certificate 2 of TrustAnchor, the last, is not self-signed. The root must stand last.',
+      'Certificate 2 of TrustAnchor, the last, is not self-signed. The root must come last.',
     );
     expect(await refusal({ signedCert, trustAnchor: chain[2] ?? '' })).toBe(
-      'TrustAnchor is not self-signed. The root must stand last.',
+      'TrustAnchor is not self-signed. The root must come last.',
     );
   });
 
@@ -260,7 +260,7 @@ describe('the signed certificate', () => {
   test("must have the key of the cluster's CSR", async () => {
     const signedCert = openssl.certify('stranger', { key: 'RSA-2048', issuer: 'root' });
     expect(await refusal({ signedCert })).toBe(
-      "SignedCert has another public key than the cluster's CSR.",
+      "The public key of SignedCert does not match the cluster's CSR.",
     );
   });
 
@@ -285,7 +285,7 @@ describe('the signed certificate', () => {
 
   test('must be a single certificate', async () => {
     expect(await refusal({ signedCert: signed + root })).toBe(
-      "SignedCert has 2 certificates. It must be the cluster's alone.",
+      "SignedCert has 2 certificates. It must contain only the cluster's certificate.",
     );
   });
 });
@@ -299,7 +299,7 @@ describe('an input', () => {
     async (field) => {
       const name = field === 'signedCert' ? 'SignedCert' : 'TrustAnchor';
       const der = new X509Certificate(root).raw;
-      const unreadable = `${name} is not an X.509 certificate that can be read.`;
+      const unreadable = `${name} is not a valid X.509 certificate.`;
       const none = `${name} holds no certificate in PEM form.`;
       const damaged = `${name} has a damaged PEM block.`;
       const half = block('CERTIFICATE', der.subarray(0, 100).toString('base64'));

@@ -24,7 +24,7 @@ describe('errors name the problem and its position', () => {
     ['{"a": 1} {}', 'line 1, column 10: there is text after the end'],
     ['{"a": "b\n"}', 'line 1, column 9: a line break or control character within a string'],
     [String.raw`{"a": "C:\temp\x"}`, String.raw`line 1, column 15: unknown escape`],
-    ['{"a": "b', 'line 1, column 7: the string that begins here has no end'],
+    ['{"a": "b', 'line 1, column 7: the string that begins here is never closed'],
     ['[01]', 'line 1, column 2: a value or ] is missing'],
     ['[nul]', 'line 1, column 2: a value or ] is missing'],
   ])('%j', (text, message) => {

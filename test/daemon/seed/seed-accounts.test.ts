@@ -78,7 +78,7 @@ describe('errors name the location, and never quote values', () => {
     [{ users: [{ name: 'bob', path: 'team/' }] }, `${at}.users[0].path: must be a path`],
     [
       { users: [{ name: 'bob', rols: [] }] },
-      `${at}.users[0].rols: is unknown; valid members are name, path,`,
+      `${at}.users[0].rols: is unknown; valid fields are name, path,`,
     ],
     [
       { users: [{ name: 'bob', accessKeys: [{ id: 'AKIDBOB' }] }] },

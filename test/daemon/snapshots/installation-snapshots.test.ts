@@ -76,7 +76,7 @@ test('a deleted key store cannot be restored, and the restore then changes nothi
   await scene.disconnect(store);
   await scene.client.send(new DeleteCustomKeyStoreCommand({ CustomKeyStoreId: store }));
   await expect(restore(snapshot)).rejects.toThrow(
-    `The custom key store ${store}, which has keys of the snapshot, was deleted.`,
+    `The custom key store ${store}, which holds keys in the snapshot, was deleted.`,
   );
   expect((await scene.operate('ClockShow')).offsetMs).toBeGreaterThan(before.offsetMs);
 });

@@ -64,7 +64,7 @@ test("the operator's TLS files must match each other", async () => {
     );
   };
   expect(await refused({ xksPrivateKey: file('other.key', client.privateKey) })).toBe(
-    'KeyspanConfig: The private key of xksPrivateKey does not belong to xksCertificate.',
+    'KeyspanConfig: The private key in xksPrivateKey does not match xksCertificate.',
   );
   expect(await refused({ xksPrivateKey: xksCertificate })).toMatch(
     /^KeyspanConfig: The setting xksPrivateKey .* it holds no private key, but a certificate$/,

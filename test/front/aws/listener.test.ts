@@ -114,17 +114,14 @@ test.each(['127.0.0.2', '0.0.0.0', ...(other === undefined ? [] : [other])])(
   },
 );
 
-test(
-  'an address that this machine does not have is ' + 'named in the error, and the port stays free',
-  async () => {
-    const { listener } = await scene();
-    await listener[Symbol.asyncDispose]();
-    // an address reserved for documentation (RFC 5737)
-    const at = { port: 0, address: '203.0.113.7' };
-    await expect(listener.listen(at)).rejects.toThrow(
-      /^Cannot listen on port \d+ of 203\.0\.113\.7\.$/,
-    );
-    const port = await listener.listen({ port: 0 });
-    expect(await answerTo((answer) => get({ port, host: '127.0.0.1' }, answer))).toBe('http 0');
-  },
-);
+test('an address that this machine does not have is named in the error, and the port stays free', async () => {
+  const { listener } = await scene();
+  await listener[Symbol.asyncDispose]();
+  // an address reserved for documentation (RFC 5737)
+  const at = { port: 0, address: '203.0.113.7' };
+  await expect(listener.listen(at)).rejects.toThrow(
+    /^Cannot listen on port \d+ of 203\.0\.113\.7\.$/,
+  );
+  const port = await listener.listen({ port: 0 });
+  expect(await answerTo((answer) => get({ port, host: '127.0.0.1' }, answer))).toBe('http 0');
+});

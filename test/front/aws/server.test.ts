@@ -141,7 +141,7 @@ describe('a signed request', () => {
       413,
       {
         __type: 'RequestEntityTooLargeException',
-        message: 'A request has at most 262144 bytes.',
+        message: 'A request must not be larger than 262144 bytes.',
       },
     ]);
   });

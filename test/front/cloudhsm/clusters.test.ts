@@ -181,21 +181,18 @@ test('hides internal errors from callers', async () => {
   });
 });
 
-test(
-  'reports a request that cannot be performed ' + 'right now as invalid, with the reason',
-  async () => {
-    const service = cloudHsmService({
-      ...STUBS,
-      clusters: () => {
-        throw new KeyspanError('KeyspanRefused', 'Not now.');
-      },
-      tags: new ResourceTags(new MemoryStore()),
-      events: new Events(await AuditLog.open(temporaryDirectory()), systemClock()),
-      log: silentLog(),
-    });
-    await expect(ask(service, 'DescribeClusters', {})).rejects.toMatchObject({
-      code: 'CloudHsmInvalidRequestException',
-      message: 'Not now.',
-    });
-  },
-);
+test('reports a request that cannot be performed right now as invalid, with the reason', async () => {
+  const service = cloudHsmService({
+    ...STUBS,
+    clusters: () => {
+      throw new KeyspanError('KeyspanRefused', 'Not now.');
+    },
+    tags: new ResourceTags(new MemoryStore()),
+    events: new Events(await AuditLog.open(temporaryDirectory()), systemClock()),
+    log: silentLog(),
+  });
+  await expect(ask(service, 'DescribeClusters', {})).rejects.toMatchObject({
+    code: 'CloudHsmInvalidRequestException',
+    message: 'Not now.',
+  });
+});

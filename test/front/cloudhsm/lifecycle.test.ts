@@ -158,7 +158,8 @@ describe("a customer's cluster", () => {
     });
     await expect(account.createHsm(ClusterId, { IpAddress: '192.0.2.1' })).rejects.toMatchObject({
       ...INVALID,
-      message: 'This machine cannot listen on the IpAddress 192.0.2.1, or an HSM has it.',
+      message:
+        'This machine cannot listen on the IpAddress 192.0.2.1, or an HSM is already using it.',
     });
     expect((await account.cluster(ClusterId)).Hsms).toEqual([]);
   });
@@ -331,44 +332,41 @@ describe('a poller that works like Terraform', () => {
     }, 'the HSM is gone');
   }
 
-  test(
-    'creates a cluster with HSMs and ' + 'another from its backup, and deletes everything',
-    async () => {
-      await using account = await Account.open({ timeScale: 0.001 });
-      const { ClusterId: id } = await account.create();
-      await waitFor(account, id, 'UNINITIALIZED');
-      const enis = [await applyHsm(account, id, 'a')];
-      // initialization is manual, as the provider documents
-      await account.initialize(id);
-      await eventually(
-        async () => ((await account.cluster(id)).State === 'INITIALIZED' ? true : undefined),
-        'initialized',
-      );
-      await account.activate(id);
-      await eventually(
-        async () => ((await account.cluster(id)).State === 'ACTIVE' ? true : undefined),
-        'active',
-      );
-      enis.push(...(await Promise.all(['a', 'b'].map((zone) => applyHsm(account, id, zone)))));
-      const backup = await eventually(async () => {
-        const { Backups } = await account.client.send(new sdk.DescribeBackupsCommand({}));
-        return Backups?.find(({ BackupState }) => BackupState === 'READY');
-      }, 'a backup');
-      const { ClusterId: second } = await account.create({ SourceBackupId: backup.BackupId });
-      const restored = await waitFor(account, second, 'ACTIVE');
-      expect(restored.Certificates?.ClusterCertificate).toBe(
-        (await account.cluster(id)).Certificates?.ClusterCertificate,
-      );
-      enis.push(await applyHsm(account, second, 'b'));
-      await Promise.all(enis.map((eni) => destroyHsm(account, eni)));
-      for (const cluster of [id, second]) {
-        await account.delete(cluster);
-        await eventually(async () => {
-          const { State } = await account.cluster(cluster);
-          expect(['DELETE_IN_PROGRESS', 'DELETED', undefined]).toContain(State);
-          return State === undefined || State === 'DELETED' ? true : undefined;
-        }, 'the cluster is gone');
-      }
-    },
-  );
+  test('creates a cluster with HSMs and another from its backup, and deletes everything', async () => {
+    await using account = await Account.open({ timeScale: 0.001 });
+    const { ClusterId: id } = await account.create();
+    await waitFor(account, id, 'UNINITIALIZED');
+    const enis = [await applyHsm(account, id, 'a')];
+    // initialization is manual, as the provider documents
+    await account.initialize(id);
+    await eventually(
+      async () => ((await account.cluster(id)).State === 'INITIALIZED' ? true : undefined),
+      'initialized',
+    );
+    await account.activate(id);
+    await eventually(
+      async () => ((await account.cluster(id)).State === 'ACTIVE' ? true : undefined),
+      'active',
+    );
+    enis.push(...(await Promise.all(['a', 'b'].map((zone) => applyHsm(account, id, zone)))));
+    const backup = await eventually(async () => {
+      const { Backups } = await account.client.send(new sdk.DescribeBackupsCommand({}));
+      return Backups?.find(({ BackupState }) => BackupState === 'READY');
+    }, 'a backup');
+    const { ClusterId: second } = await account.create({ SourceBackupId: backup.BackupId });
+    const restored = await waitFor(account, second, 'ACTIVE');
+    expect(restored.Certificates?.ClusterCertificate).toBe(
+      (await account.cluster(id)).Certificates?.ClusterCertificate,
+    );
+    enis.push(await applyHsm(account, second, 'b'));
+    await Promise.all(enis.map((eni) => destroyHsm(account, eni)));
+    for (const cluster of [id, second]) {
+      await account.delete(cluster);
+      await eventually(async () => {
+        const { State } = await account.cluster(cluster);
+        expect(['DELETE_IN_PROGRESS', 'DELETED', undefined]).toContain(State);
+        return State === undefined || State === 'DELETED' ? true : undefined;
+      }, 'the cluster is gone');
+    }
+  });
 });

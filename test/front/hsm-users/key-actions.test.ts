@@ -212,29 +212,25 @@ describe("a crypto-user's key", () => {
   });
 });
 
-test(
-  'with one HSM left, keys cannot be created ' +
-    'or found unless the availability check is disabled',
-  async () => {
-    const key = await secret('before');
-    const [, ...away] = await daemon.hsms();
-    for (const { id } of away) await ask('HsmStop', { id });
-    for (const { id } of away) await daemon.hsm(id, 'STOPPED');
-    const making = { session: alice, spec: { type: 'aes', length: 32 }, key: { label: 'alone' } };
-    await expect(ask('KeyGenerate', making)).rejects.toEqual(refused('VaultNotDurable'));
-    const find = { session: alice, filter: { reference: key } };
-    await expect(ask('KeyFind', find)).rejects.toEqual(refused('VaultNotDurable'));
-    expect((await ask('KeyFind', { ...find, availabilityCheck: false })).total).toBe(1);
-    const made = await ask('KeyGenerate', { ...making, availabilityCheck: false });
-    for (const { id } of away) await ask('HsmStart', { id });
-    await daemon.allActive();
-    await expect
-      .poll(async () => (await describeKey(getReference(made.key)))?.['key-info'], {
-        timeout: 20_000,
-      })
-      .toMatchObject({ 'cluster-coverage': 'full' });
-  },
-);
+test('with one HSM left, keys cannot be created or found unless the availability check is disabled', async () => {
+  const key = await secret('before');
+  const [, ...away] = await daemon.hsms();
+  for (const { id } of away) await ask('HsmStop', { id });
+  for (const { id } of away) await daemon.hsm(id, 'STOPPED');
+  const making = { session: alice, spec: { type: 'aes', length: 32 }, key: { label: 'alone' } };
+  await expect(ask('KeyGenerate', making)).rejects.toEqual(refused('VaultNotDurable'));
+  const find = { session: alice, filter: { reference: key } };
+  await expect(ask('KeyFind', find)).rejects.toEqual(refused('VaultNotDurable'));
+  expect((await ask('KeyFind', { ...find, availabilityCheck: false })).total).toBe(1);
+  const made = await ask('KeyGenerate', { ...making, availabilityCheck: false });
+  for (const { id } of away) await ask('HsmStart', { id });
+  await daemon.allActive();
+  await expect
+    .poll(async () => (await describeKey(getReference(made.key)))?.['key-info'], {
+      timeout: 20_000,
+    })
+    .toMatchObject({ 'cluster-coverage': 'full' });
+});
 
 describe('attributes', () => {
   test('are changed by the owner, and some only in one direction', async () => {

@@ -84,19 +84,16 @@ describe('a second factor', () => {
     expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, quorum: [] });
   });
 
-  test(
-    'is required at login, and the error ' + 'does not reveal whether the password is correct',
-    async () => {
-      for (const password of [PASSWORD, 'wrong-password']) {
-        await expect(desk.logIn({ ...alice, password })).rejects.toEqual(refused('HsmMfaRequired'));
-      }
-      session = await desk.logIn(alice, await factors(one));
-      expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
-      await expect(desk.challenges('nobody', 'admin')).rejects.toEqual(
-        refused('HsmCredentialsRefused'),
-      );
-    },
-  );
+  test('is required at login, and the error does not reveal whether the password is correct', async () => {
+    for (const password of [PASSWORD, 'wrong-password']) {
+      await expect(desk.logIn({ ...alice, password })).rejects.toEqual(refused('HsmMfaRequired'));
+    }
+    session = await desk.logIn(alice, await factors(one));
+    expect(await desk.listed('alice')).toMatchObject({ locked: 'false' });
+    await expect(desk.challenges('nobody', 'admin')).rejects.toEqual(
+      refused('HsmCredentialsRefused'),
+    );
+  });
 
   test('cannot be replayed: the login does not extend to an HSM that rejoins', async () => {
     await desk.without(ids.slice(0, 1), async () => undefined);
@@ -120,21 +117,17 @@ describe('a second factor', () => {
     await expect(desk.logIn(alice, await factors(one))).rejects.toEqual(refused('HsmUserLocked'));
   });
 
-  test(
-    'is shown as inconsistent when one HSM missed ' +
-      'the change, and can be repaired as documented',
-    async () => {
-      await desk.without(ids.slice(0, 1), () => changeMfa(admin));
-      expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
-      // disable, change the password, enable again
-      await changeMfa(admin);
-      expect(await desk.listed('alice')).toMatchObject({ mfa: [] });
-      await desk.ask('UserChangePassword', { ...alice, session: admin });
-      session = await desk.logIn(alice);
-      await changeMfa(session, {}, two);
-      expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, locked: 'false' });
-    },
-  );
+  test('is shown as inconsistent when one HSM missed the change, and can be repaired as documented', async () => {
+    await desk.without(ids.slice(0, 1), () => changeMfa(admin));
+    expect(await desk.listed('alice')).toMatchObject({ mfa: INCONSISTENT });
+    // disable, change the password, enable again
+    await changeMfa(admin);
+    expect(await desk.listed('alice')).toMatchObject({ mfa: [] });
+    await desk.ask('UserChangePassword', { ...alice, session: admin });
+    session = await desk.logIn(alice);
+    await changeMfa(session, {}, two);
+    expect(await desk.listed('alice')).toMatchObject({ mfa: ENABLED, locked: 'false' });
+  });
 
   test('can be repaired the same way when an HSM died during the change', async () => {
     const action = { do: 'crash' };
@@ -258,7 +251,7 @@ describe('quorum approval', () => {
     await expect(approval()).rejects.toEqual(
       refused(
         'HsmAlreadyExists',
-        'The user has an active token of the service user. Delete it first',
+        'The user already has an active token for the service user. Delete it first',
       ),
     );
     await desk.ask('QuorumDelete', { session: admin, scope: 'all' });

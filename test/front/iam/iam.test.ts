@@ -135,35 +135,32 @@ describe('a user', () => {
 });
 
 describe('a role', () => {
-  test(
-    'can be created, read, updated and ' + 'deleted with the calls that Terraform makes',
-    async () => {
-      const made = await fixture.call('CreateRole', { ...createRole, Description: 'reads' });
-      expect(made).toMatchObject({
-        Role: {
-          RoleId: expect.stringMatching(/^AROA[A-Z2-7]{17}$/) as string,
-          AssumeRolePolicyDocument: encodeURIComponent(createRole.AssumeRolePolicyDocument),
-          MaxSessionDuration: 3_600,
-          Description: 'reads',
-        },
-      });
-      expect(await fixture.call('ListRolePolicies', role)).toMatchObject({ PolicyNames: [] });
-      expect(await fixture.call('ListAttachedRolePolicies', role)).toMatchObject({
-        AttachedPolicies: [],
-      });
-      expect(await fixture.call('ListInstanceProfilesForRole', role)).toMatchObject({
-        InstanceProfiles: [],
-      });
-      await fixture.call('UpdateRole', { ...role, MaxSessionDuration: 7_200 });
-      expect(await fixture.call('GetRole', role)).toMatchObject({
-        Role: { MaxSessionDuration: 7_200, Description: 'reads' },
-      });
-      await fixture.call('DeleteRole', role);
-      expect(await fixture.refused('GetRole', role)).toBe(
-        'NoSuchEntity: The role with name reader cannot be found.',
-      );
-    },
-  );
+  test('can be created, read, updated and deleted with the calls that Terraform makes', async () => {
+    const made = await fixture.call('CreateRole', { ...createRole, Description: 'reads' });
+    expect(made).toMatchObject({
+      Role: {
+        RoleId: expect.stringMatching(/^AROA[A-Z2-7]{17}$/) as string,
+        AssumeRolePolicyDocument: encodeURIComponent(createRole.AssumeRolePolicyDocument),
+        MaxSessionDuration: 3_600,
+        Description: 'reads',
+      },
+    });
+    expect(await fixture.call('ListRolePolicies', role)).toMatchObject({ PolicyNames: [] });
+    expect(await fixture.call('ListAttachedRolePolicies', role)).toMatchObject({
+      AttachedPolicies: [],
+    });
+    expect(await fixture.call('ListInstanceProfilesForRole', role)).toMatchObject({
+      InstanceProfiles: [],
+    });
+    await fixture.call('UpdateRole', { ...role, MaxSessionDuration: 7_200 });
+    expect(await fixture.call('GetRole', role)).toMatchObject({
+      Role: { MaxSessionDuration: 7_200, Description: 'reads' },
+    });
+    await fixture.call('DeleteRole', role);
+    expect(await fixture.refused('GetRole', role)).toBe(
+      'NoSuchEntity: The role with name reader cannot be found.',
+    );
+  });
 
   test('accepts action names in any case in its trust policy', async () => {
     const AssumeRolePolicyDocument = trusting(ACCOUNT, { Action: ['sts:assumerole'] });
@@ -247,44 +244,41 @@ describe('policies', () => {
     }
   });
 
-  test(
-    'a managed policy can be deleted only ' + 'with a single version and no attachments',
-    async () => {
-      const text = policy('kms:*');
-      const made = await fixture.call('CreatePolicy', { PolicyName: 'P', PolicyDocument: text });
-      const { Arn: PolicyArn } = made['Policy'] as unknown as { Arn: string };
-      await fixture.call('CreateRole', createRole);
-      const PermissionsBoundary = PolicyArn;
-      await fixture.call('PutRolePermissionsBoundary', { ...role, PermissionsBoundary });
-      await fixture.call('AttachRolePolicy', { ...role, PolicyArn });
-      expect(await fixture.call('GetPolicy', { PolicyArn })).toMatchObject({
-        Policy: { AttachmentCount: 1, PermissionsBoundaryUsageCount: 1, DefaultVersionId: 'v1' },
-      });
-      const conflict = 'DeleteConflict: Cannot delete a policy attached to entities.';
-      expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
-      await fixture.call('DetachRolePolicy', { ...role, PolicyArn });
-      expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
-      await fixture.call('DeleteRolePermissionsBoundary', role);
-      for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
-        await fixture.call('CreatePolicyVersion', { PolicyArn, PolicyDocument: text });
-      }
-      expect(
-        await fixture.refused('CreatePolicyVersion', { PolicyArn, PolicyDocument: text }),
-      ).toMatch(/^LimitExceededException/);
-      expect(await fixture.refused('DeletePolicy', { PolicyArn })).toMatch(/more than one version/);
-      expect(await fixture.refused('DeletePolicyVersion', { PolicyArn, VersionId: 'v1' })).toMatch(
-        /^DeleteConflict/,
-      );
-      for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
-        await fixture.call('DeletePolicyVersion', { PolicyArn, VersionId: `v${at}` });
-      }
-      await fixture.call('DeletePolicy', { PolicyArn });
-      expect(await fixture.refused('GetPolicy', { PolicyArn })).toMatch(/^NoSuchEntity/);
-      expect(await fixture.refused('AttachRolePolicy', { ...role, PolicyArn })).toBe(
-        `NoSuchEntity: Policy ${PolicyArn} does not exist or is not attachable.`,
-      );
-    },
-  );
+  test('a managed policy can be deleted only with a single version and no attachments', async () => {
+    const text = policy('kms:*');
+    const made = await fixture.call('CreatePolicy', { PolicyName: 'P', PolicyDocument: text });
+    const { Arn: PolicyArn } = made['Policy'] as unknown as { Arn: string };
+    await fixture.call('CreateRole', createRole);
+    const PermissionsBoundary = PolicyArn;
+    await fixture.call('PutRolePermissionsBoundary', { ...role, PermissionsBoundary });
+    await fixture.call('AttachRolePolicy', { ...role, PolicyArn });
+    expect(await fixture.call('GetPolicy', { PolicyArn })).toMatchObject({
+      Policy: { AttachmentCount: 1, PermissionsBoundaryUsageCount: 1, DefaultVersionId: 'v1' },
+    });
+    const conflict = 'DeleteConflict: Cannot delete a policy attached to entities.';
+    expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
+    await fixture.call('DetachRolePolicy', { ...role, PolicyArn });
+    expect(await fixture.refused('DeletePolicy', { PolicyArn })).toBe(conflict);
+    await fixture.call('DeleteRolePermissionsBoundary', role);
+    for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
+      await fixture.call('CreatePolicyVersion', { PolicyArn, PolicyDocument: text });
+    }
+    expect(
+      await fixture.refused('CreatePolicyVersion', { PolicyArn, PolicyDocument: text }),
+    ).toMatch(/^LimitExceededException/);
+    expect(await fixture.refused('DeletePolicy', { PolicyArn })).toMatch(/more than one version/);
+    expect(await fixture.refused('DeletePolicyVersion', { PolicyArn, VersionId: 'v1' })).toMatch(
+      /^DeleteConflict/,
+    );
+    for (let at = 2; at <= LIMITS.iam_policy_versions_max; at += 1) {
+      await fixture.call('DeletePolicyVersion', { PolicyArn, VersionId: `v${at}` });
+    }
+    await fixture.call('DeletePolicy', { PolicyArn });
+    expect(await fixture.refused('GetPolicy', { PolicyArn })).toMatch(/^NoSuchEntity/);
+    expect(await fixture.refused('AttachRolePolicy', { ...role, PolicyArn })).toBe(
+      `NoSuchEntity: Policy ${PolicyArn} does not exist or is not attachable.`,
+    );
+  });
 
   test('managed policies are listed by name, including AWS managed policies', async () => {
     const PolicyDocument = policy('*');

@@ -84,17 +84,14 @@ describe('AssumeRole', () => {
     });
   });
 
-  test(
-    'needs an identity-based permission if the ' + 'trust policy names only the account',
-    async () => {
-      await role(trusting(ACCOUNT));
-      expect(await fixture.refused('AssumeRole', assume, ALICE)).toBe(
-        `${denied(ALICE.arn)} because no identity-based policy allows the sts:AssumeRole action`,
-      );
-      await userPolicy(policy('sts:AssumeRole', { Resource: ROLE }));
-      expect((await assumed()).arn).toBe(SESSION);
-    },
-  );
+  test('needs an identity-based permission if the trust policy names only the account', async () => {
+    await role(trusting(ACCOUNT));
+    expect(await fixture.refused('AssumeRole', assume, ALICE)).toBe(
+      `${denied(ALICE.arn)} because no identity-based policy allows the sts:AssumeRole action`,
+    );
+    await userPolicy(policy('sts:AssumeRole', { Resource: ROLE }));
+    expect((await assumed()).arn).toBe(SESSION);
+  });
 
   test('from another account needs both policies', async () => {
     await fixture.call('CreateUser', { UserName: 'mallory' }, OTHER_ROOT);
@@ -163,27 +160,22 @@ describe('AssumeRole', () => {
     );
   });
 
-  test(
-    "limits the duration to the role's maximum, " + 'and to one hour when roles are chained',
-    async () => {
-      await role(trusting([ALICE.arn, ROLE]), { MaxSessionDuration: 7_200 });
-      const max =
-        'ValidationException: The requested DurationSeconds exceeds the MaxSessionDuration ' +
-        'set for this role.';
-      const seconds = (DurationSeconds: number): object => ({ ...assume, DurationSeconds });
-      expect(await fixture.refused('AssumeRole', seconds(7_201), ALICE)).toBe(max);
-      const principal = await assumed({ DurationSeconds: 7_200 });
-      expect(await fixture.refused('AssumeRole', seconds(3_601), principal)).toMatch(
-        /role chaining/,
+  test("limits the duration to the role's maximum, and to one hour when roles are chained", async () => {
+    await role(trusting([ALICE.arn, ROLE]), { MaxSessionDuration: 7_200 });
+    const max =
+      'ValidationException: The requested DurationSeconds exceeds the MaxSessionDuration ' +
+      'set for this role.';
+    const seconds = (DurationSeconds: number): object => ({ ...assume, DurationSeconds });
+    expect(await fixture.refused('AssumeRole', seconds(7_201), ALICE)).toBe(max);
+    const principal = await assumed({ DurationSeconds: 7_200 });
+    expect(await fixture.refused('AssumeRole', seconds(3_601), principal)).toMatch(/role chaining/);
+    expect((await assumed({ DurationSeconds: 3_600 }, principal)).arn).toBe(SESSION);
+    for (const wrong of [899, 43_201]) {
+      expect(await fixture.refused('AssumeRole', seconds(wrong), ALICE)).toMatch(
+        /^ValidationException: 1 validation error detected: Value '\d+' at 'durationSeconds'/,
       );
-      expect((await assumed({ DurationSeconds: 3_600 }, principal)).arn).toBe(SESSION);
-      for (const wrong of [899, 43_201]) {
-        expect(await fixture.refused('AssumeRole', seconds(wrong), ALICE)).toMatch(
-          /^ValidationException: 1 validation error detected: Value '\d+' at 'durationSeconds'/,
-        );
-      }
-    },
-  );
+    }
+  });
 });
 
 describe('GetSessionToken', () => {

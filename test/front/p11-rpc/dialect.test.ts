@@ -45,26 +45,23 @@ test('an Init call with options gets a response only if it fails', async () => {
   ]);
 });
 
-test(
-  'an object has the same handle in every ' + 'connection, and no other object gets that handle',
-  async () => {
-    const first = await fixture.open(own());
-    const label = template({ [0x1]: true, [0x3]: 'lasting' });
-    const value = Buffer.alloc(32, 7);
-    const made = await first.client.create(first.session, [...aesKey(value), ...label]);
-    const other = await first.client.create(first.session, aesKey(value));
-    expect(made).toBeGreaterThan(2 ** 20);
-    await first.client.close();
+test('an object has the same handle in every connection, and no other object gets that handle', async () => {
+  const first = await fixture.open(own());
+  const label = template({ [0x1]: true, [0x3]: 'lasting' });
+  const value = Buffer.alloc(32, 7);
+  const made = await first.client.create(first.session, [...aesKey(value), ...label]);
+  const other = await first.client.create(first.session, aesKey(value));
+  expect(made).toBeGreaterThan(2 ** 20);
+  await first.client.close();
 
-    const second = await fixture.open(own());
-    const [found] = await second.client.find(second.session, template({ [0x3]: 'lasting' }));
-    expect(found).toBe(made);
-    const third = await fixture.open(own());
-    expect(await third.client.label(third.session, made)).toBe('lasting');
-    // the session object was destroyed when its connection closed
-    const lost = await third.client.code('C_GetObjectSize', [third.session, other]);
-    expect(lost).toBe(CKR.OBJECT_HANDLE_INVALID);
-    const { client, session } = await fixture.open({ pin: fixture.pin });
-    expect((await client.find(session, template({ [0x3]: 'lasting' })))[0]).toBeLessThan(100);
-  },
-);
+  const second = await fixture.open(own());
+  const [found] = await second.client.find(second.session, template({ [0x3]: 'lasting' }));
+  expect(found).toBe(made);
+  const third = await fixture.open(own());
+  expect(await third.client.label(third.session, made)).toBe('lasting');
+  // the session object was destroyed when its connection closed
+  const lost = await third.client.code('C_GetObjectSize', [third.session, other]);
+  expect(lost).toBe(CKR.OBJECT_HANDLE_INVALID);
+  const { client, session } = await fixture.open({ pin: fixture.pin });
+  expect((await client.find(session, template({ [0x3]: 'lasting' })))[0]).toBeLessThan(100);
+});

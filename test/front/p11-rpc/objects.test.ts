@@ -312,23 +312,19 @@ describe('an object', () => {
     );
   });
 
-  test(
-    'that is a session object is destroyed ' +
-      'with its session and invisible to other applications',
-    async () => {
-      const opened = await fixture.open();
-      const { client, slot } = opened;
-      const second = await client.open(slot);
-      const key = await client.create(second, aesKey(randomBytes(16), { [CKA.LABEL]: 'passing' }));
-      expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([key]);
-      expect(await find(await fixture.open(), { [CKA.LABEL]: 'passing' })).toEqual([]);
-      await client.call('C_CloseSession', [second]);
-      expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([]);
-      expect(await client.code('C_GetObjectSize', [opened.session, key])).toBe(
-        CKR.OBJECT_HANDLE_INVALID,
-      );
-    },
-  );
+  test('that is a session object is destroyed with its session and invisible to other applications', async () => {
+    const opened = await fixture.open();
+    const { client, slot } = opened;
+    const second = await client.open(slot);
+    const key = await client.create(second, aesKey(randomBytes(16), { [CKA.LABEL]: 'passing' }));
+    expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([key]);
+    expect(await find(await fixture.open(), { [CKA.LABEL]: 'passing' })).toEqual([]);
+    await client.call('C_CloseSession', [second]);
+    expect(await find(opened, { [CKA.LABEL]: 'passing' })).toEqual([]);
+    expect(await client.code('C_GetObjectSize', [opened.session, key])).toBe(
+      CKR.OBJECT_HANDLE_INVALID,
+    );
+  });
 
   test('owned by another user is visible only while it is shared', async () => {
     const admin = await fixture.daemon.client();
@@ -352,19 +348,16 @@ describe('an object', () => {
     expect(await find(bob, { [CKA.LABEL]: 'shared' })).toEqual([]);
   });
 
-  test(
-    'can be created only after a login, and ' + 'on the token only in a read-write session',
-    async () => {
-      const nobody = await fixture.open({});
-      const key = aesKey(randomBytes(16));
-      expect(await refusal(nobody.client.create(nobody.session, key))).toBe(CKR.USER_NOT_LOGGED_IN);
-      const { client, slot } = await fixture.open();
-      const reading = await client.open(slot, CKF.SERIAL_SESSION);
-      const there = aesKey(randomBytes(16), onToken);
-      expect(await refusal(client.create(reading, there))).toBe(CKR.SESSION_READ_ONLY);
-      expect(await refusal(client.create(reading, key))).toBe(CKR.OK);
-    },
-  );
+  test('can be created only after a login, and on the token only in a read-write session', async () => {
+    const nobody = await fixture.open({});
+    const key = aesKey(randomBytes(16));
+    expect(await refusal(nobody.client.create(nobody.session, key))).toBe(CKR.USER_NOT_LOGGED_IN);
+    const { client, slot } = await fixture.open();
+    const reading = await client.open(slot, CKF.SERIAL_SESSION);
+    const there = aesKey(randomBytes(16), onToken);
+    expect(await refusal(client.create(reading, there))).toBe(CKR.SESSION_READ_ONLY);
+    expect(await refusal(client.create(reading, key))).toBe(CKR.OK);
+  });
 });
 
 test('the audit log records each key management call, without secrets', async () => {

@@ -53,21 +53,17 @@ const secret = (value: Uint8Array): Promise<number> =>
     }),
   );
 
-test(
-  "Keyspan's module sees all mechanisms of the HSMs, a stock client only those that its " +
-    'protocol supports',
-  async () => {
-    const { client, slot } = opened;
-    expect(await client.mechanisms(slot)).toEqual([...MECHANISMS.keys()]);
-    const stock = await fixture.connect();
-    const carried = await stock.mechanisms(slot);
-    expect(carried).toContain(CKM.AES_GCM);
-    expect(carried).toContain(CKM.RSA_X9_31_KEY_PAIR_GEN);
-    for (const type of [CKM.EDDSA, CKM.AES_KEY_WRAP, CKM.HKDF_DERIVE, CKM.CLOUDHSM_AES_GCM]) {
-      expect(carried).not.toContain(type);
-    }
-  },
-);
+test("Keyspan's module sees all mechanisms of the HSMs, a stock client only those that its protocol supports", async () => {
+  const { client, slot } = opened;
+  expect(await client.mechanisms(slot)).toEqual([...MECHANISMS.keys()]);
+  const stock = await fixture.connect();
+  const carried = await stock.mechanisms(slot);
+  expect(carried).toContain(CKM.AES_GCM);
+  expect(carried).toContain(CKM.RSA_X9_31_KEY_PAIR_GEN);
+  for (const type of [CKM.EDDSA, CKM.AES_KEY_WRAP, CKM.HKDF_DERIVE, CKM.CLOUDHSM_AES_GCM]) {
+    expect(carried).not.toContain(type);
+  }
+});
 
 describe('AES-GCM', () => {
   const aad = Buffer.from('header');
@@ -187,22 +183,19 @@ test('an unwrap template replaces defaults, and refuses what contradicts it', as
   expect(await refusal(unwrap({ [CKA.SIGN]: true }))).toBe(CKR.TEMPLATE_INCONSISTENT);
 });
 
-test(
-  'a search only counts the matches when ' + 'the application passes no buffer for handles',
-  async () => {
-    const { client, session } = opened;
-    for (let i = 0; i < 3; i += 1) {
-      await client.create(session, aesKey(randomBytes(16), { [CKA.LABEL]: 'counted' }));
-    }
-    await client.call('C_FindObjectsInit', [session, template({ [CKA.LABEL]: 'counted' })]);
-    expect(await client.call('C_FindObjects', [session, 0])).toEqual([3]);
-    expect(await client.call('C_FindObjects', [session, 2])).toEqual([
-      [expect.any(Number), expect.any(Number)],
-    ]);
-    expect(await client.call('C_FindObjects', [session, 0])).toEqual([1]);
-    await client.call('C_FindObjectsFinal', [session]);
-  },
-);
+test('a search only counts the matches when the application passes no buffer for handles', async () => {
+  const { client, session } = opened;
+  for (let i = 0; i < 3; i += 1) {
+    await client.create(session, aesKey(randomBytes(16), { [CKA.LABEL]: 'counted' }));
+  }
+  await client.call('C_FindObjectsInit', [session, template({ [CKA.LABEL]: 'counted' })]);
+  expect(await client.call('C_FindObjects', [session, 0])).toEqual([3]);
+  expect(await client.call('C_FindObjects', [session, 2])).toEqual([
+    [expect.any(Number), expect.any(Number)],
+  ]);
+  expect(await client.call('C_FindObjects', [session, 0])).toEqual([1]);
+  await client.call('C_FindObjectsFinal', [session]);
+});
 
 describe('a key', () => {
   const isAes = template({ [CKA.CLASS]: CKO.SECRET_KEY, [CKA.KEY_TYPE]: CKK.AES, ...OPEN });

@@ -15,28 +15,24 @@ const headers = (id: string, isResumed = false): Record<string, string> => ({
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(() => void vi.useRealTimers());
 
-test(
-  'a stream can be resumed only by its own ' +
-    'principal, and only while the server still knows it',
-  async () => {
-    const opened: ResumableStream[] = [];
-    const streams = new ApplicationStreams((stream) => opened.push(stream));
-    const id = randomBytes(32).toString('base64url');
-    expect(streams.find(headers(id, true), alice)).toBeUndefined();
-    expect(streams.find(headers('guessable'), alice)).toBeUndefined();
-    expect(streams.find({}, alice)).toBeUndefined();
-    expect(opened).toEqual([]);
-    expect(streams.find(headers(id), alice)).toBeTypeOf('function');
-    expect(streams.find(headers(id, true), bob)).toBeUndefined();
-    expect(streams.find(headers(id), bob)).toBeUndefined();
-    expect(streams.find(headers(id, true), alice)).toBeTypeOf('function');
-    expect(opened).toHaveLength(1);
-    vi.advanceTimersByTime(LIMITS.p11_resume_timeout_ms);
-    await new Promise((resolve) => setImmediate(resolve));
-    expect(opened[0]?.destroyed).toBe(true);
-    expect(streams.find(headers(id, true), alice)).toBeUndefined();
-  },
-);
+test('a stream can be resumed only by its own principal, and only while the server still knows it', async () => {
+  const opened: ResumableStream[] = [];
+  const streams = new ApplicationStreams((stream) => opened.push(stream));
+  const id = randomBytes(32).toString('base64url');
+  expect(streams.find(headers(id, true), alice)).toBeUndefined();
+  expect(streams.find(headers('guessable'), alice)).toBeUndefined();
+  expect(streams.find({}, alice)).toBeUndefined();
+  expect(opened).toEqual([]);
+  expect(streams.find(headers(id), alice)).toBeTypeOf('function');
+  expect(streams.find(headers(id, true), bob)).toBeUndefined();
+  expect(streams.find(headers(id), bob)).toBeUndefined();
+  expect(streams.find(headers(id, true), alice)).toBeTypeOf('function');
+  expect(opened).toHaveLength(1);
+  vi.advanceTimersByTime(LIMITS.p11_resume_timeout_ms);
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(opened[0]?.destroyed).toBe(true);
+  expect(streams.find(headers(id, true), alice)).toBeUndefined();
+});
 
 test('all streams are destroyed when their endpoint closes', () => {
   const opened: ResumableStream[] = [];

@@ -273,17 +273,14 @@ describe('invalid connections', () => {
     expect(await socket.closed()).toBeGreaterThan(1000);
   });
 
-  test(
-    'a client that disconnects in the middle ' + 'of a frame does not affect the daemon',
-    async () => {
-      await using socket = await daemon.socket({ url });
-      // the header announces 100 bytes, and 3 follow
-      rawStream(socket).write(Buffer.from('81e400000000616263', 'hex'));
-      rawStream(socket).destroySoon();
-      await socket.closed();
-      await expectServing();
-    },
-  );
+  test('a client that disconnects in the middle of a frame does not affect the daemon', async () => {
+    await using socket = await daemon.socket({ url });
+    // the header announces 100 bytes, and 3 follow
+    rawStream(socket).write(Buffer.from('81e400000000616263', 'hex'));
+    rawStream(socket).destroySoon();
+    await socket.closed();
+    await expectServing();
+  });
 });
 
 describe('principals', () => {
@@ -307,56 +304,49 @@ describe('a connection', () => {
     expect((await pong).toString()).toBe('echo');
   });
 
-  test(
-    'creates one key per idempotency token at any ENI, and refuses a different request with ' +
-      'that token',
-    async () => {
-      await using first = await daemon.socket({ url });
-      await using other = await daemon.socket({ url: second });
-      const params = { Description: 'once' };
-      const token = { token: 'the-same' };
-      const [one, two] = await Promise.all([
-        first.call('CreateKey', params, token),
-        other.call('CreateKey', params, token),
-      ]);
-      const getId = ({ result }: Message): string => getKeyMetadata(result).KeyId;
-      expect(getId(one)).toBe(getId(two));
-      expect(getId(await other.call('CreateKey', params, token))).toBe(getId(one));
-      expect(getId(await first.call('CreateKey', params, { token: 'other' }))).not.toBe(getId(one));
-      const misused = await first.call('CreateKey', { Description: 'twice' }, token);
-      expect(misused.error?.code).toBe('ValidationException');
-      const elsewhere = await first.call('DisableKey', { KeyId: keyId }, token);
-      expect(elsewhere.error?.code).toBe('ValidationException');
-    },
-  );
+  test('creates one key per idempotency token at any ENI, and refuses a different request with that token', async () => {
+    await using first = await daemon.socket({ url });
+    await using other = await daemon.socket({ url: second });
+    const params = { Description: 'once' };
+    const token = { token: 'the-same' };
+    const [one, two] = await Promise.all([
+      first.call('CreateKey', params, token),
+      other.call('CreateKey', params, token),
+    ]);
+    const getId = ({ result }: Message): string => getKeyMetadata(result).KeyId;
+    expect(getId(one)).toBe(getId(two));
+    expect(getId(await other.call('CreateKey', params, token))).toBe(getId(one));
+    expect(getId(await first.call('CreateKey', params, { token: 'other' }))).not.toBe(getId(one));
+    const misused = await first.call('CreateKey', { Description: 'twice' }, token);
+    expect(misused.error?.code).toBe('ValidationException');
+    const elsewhere = await first.call('DisableKey', { KeyId: keyId }, token);
+    expect(elsewhere.error?.code).toBe('ValidationException');
+  });
 
-  test(
-    'is throttled above the limit of requests ' + 'in flight, and the admitted requests complete',
-    async () => {
-      const [entry] = await daemon.allActive();
-      await using socket = await daemon.socket({ url });
-      const count = LIMITS.connection_inflight_max + 100;
-      // a stopped HSM process keeps its requests in flight
-      signal(entry?.pid, 'SIGSTOP');
-      const answers: Message[] = [];
-      const all = Array.from({ length: count }, async (_, id) => {
-        socket.send({ id, action: 'GenerateRandom', params: { NumberOfBytes: 16 } });
-        answers.push(await socket.until((message) => message.id === id));
-      });
-      await eventually(
-        async () => (socket.received.length >= 100 ? true : undefined),
-        'the refusals',
-      );
-      signal(entry?.pid, 'SIGCONT');
-      await Promise.all(all);
-      const refused = answers.filter(({ error }) => error);
-      expect(refused).toHaveLength(100);
-      expect(new Set(refused.map(({ error }) => error?.code))).toEqual(
-        new Set(['ThrottlingException']),
-      );
-      await daemon.allActive();
-    },
-  );
+  test('is throttled above the limit of requests in flight, and the admitted requests complete', async () => {
+    const [entry] = await daemon.allActive();
+    await using socket = await daemon.socket({ url });
+    const count = LIMITS.connection_inflight_max + 100;
+    // a stopped HSM process keeps its requests in flight
+    signal(entry?.pid, 'SIGSTOP');
+    const answers: Message[] = [];
+    const all = Array.from({ length: count }, async (_, id) => {
+      socket.send({ id, action: 'GenerateRandom', params: { NumberOfBytes: 16 } });
+      answers.push(await socket.until((message) => message.id === id));
+    });
+    await eventually(
+      async () => (socket.received.length >= 100 ? true : undefined),
+      'the refusals',
+    );
+    signal(entry?.pid, 'SIGCONT');
+    await Promise.all(all);
+    const refused = answers.filter(({ error }) => error);
+    expect(refused).toHaveLength(100);
+    expect(new Set(refused.map(({ error }) => error?.code))).toEqual(
+      new Set(['ThrottlingException']),
+    );
+    await daemon.allActive();
+  });
 
   test('closes with 1012 when its HSM stops, and subscribers elsewhere are notified', async () => {
     const [leaving] = await daemon.allActive();

@@ -53,24 +53,21 @@ describe('Encrypt and Decrypt', () => {
   const additionalAuthenticatedData = base64(aad);
   const plaintext = base64('Hello World!');
 
-  test(
-    'use AES-256-GCM with the key that ' + 'has the label, and round-trip the plaintext',
-    async () => {
-      const sealed = await kms.onKey('orders', 'encrypt', {
-        plaintext,
-        additionalAuthenticatedData,
-      });
-      expect(sealed.status).toBe(200);
-      expect(decryptLocally(sealed, orders, aad)).toBe('Hello World!');
-      expect(sealed.json).not.toHaveProperty('ciphertextDataIntegrityValue');
-      const back = await kms.onKey(
-        'orders',
-        'decrypt',
-        toDecrypt(sealed, { additionalAuthenticatedData }),
-      );
-      expect(back).toEqual({ status: 200, json: { plaintext } });
-    },
-  );
+  test('use AES-256-GCM with the key that has the label, and round-trip the plaintext', async () => {
+    const sealed = await kms.onKey('orders', 'encrypt', {
+      plaintext,
+      additionalAuthenticatedData,
+    });
+    expect(sealed.status).toBe(200);
+    expect(decryptLocally(sealed, orders, aad)).toBe('Hello World!');
+    expect(sealed.json).not.toHaveProperty('ciphertextDataIntegrityValue');
+    const back = await kms.onKey(
+      'orders',
+      'decrypt',
+      toDecrypt(sealed, { additionalAuthenticatedData }),
+    );
+    expect(back).toEqual({ status: 200, json: { plaintext } });
+  });
 
   test('uses the new key for all requests right after a rotation', async () => {
     const encryptAtOnce = (): Promise<XksResponse[]> =>

@@ -57,23 +57,20 @@ test('with a client CA, only a certificate with the configured name is accepted'
   }
 });
 
-test(
-  'the body of an oversized request does not ' + 'reach the proxy, and the next request works',
-  async () => {
-    const { ca, server } = createCertificates();
-    const seen: (number | undefined)[] = [];
-    const perform = async ({ body }: ReceivedRequest): Promise<{ plaintext: Uint8Array }> => {
-      seen.push(body?.length);
-      return { plaintext: Buffer.from('a') };
-    };
-    const url = await open(server, { perform });
-    using caller = new XksCaller(url, ANYBODY, { ca });
-    expect((await caller.call('/', 'a'.repeat(70_000))).status).toBe(200);
-    await expect(caller.call('/', 'a'.repeat(8 << 20))).rejects.toThrow();
-    expect((await caller.call('/', 'a')).json).toEqual({ plaintext: 'YQ==' });
-    expect(seen).toEqual([undefined, 1]);
-  },
-);
+test('the body of an oversized request does not reach the proxy, and the next request works', async () => {
+  const { ca, server } = createCertificates();
+  const seen: (number | undefined)[] = [];
+  const perform = async ({ body }: ReceivedRequest): Promise<{ plaintext: Uint8Array }> => {
+    seen.push(body?.length);
+    return { plaintext: Buffer.from('a') };
+  };
+  const url = await open(server, { perform });
+  using caller = new XksCaller(url, ANYBODY, { ca });
+  expect((await caller.call('/', 'a'.repeat(70_000))).status).toBe(200);
+  await expect(caller.call('/', 'a'.repeat(8 << 20))).rejects.toThrow();
+  expect((await caller.call('/', 'a')).json).toEqual({ plaintext: 'YQ==' });
+  expect(seen).toEqual([undefined, 1]);
+});
 
 test('an unexpected error does not reveal its cause', async () => {
   const { ca, server } = createCertificates();

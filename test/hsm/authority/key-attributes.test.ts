@@ -124,38 +124,31 @@ describe('attributes', () => {
   });
 });
 
-test(
-  'a copy accepts only attribute changes that ' + 'the original would accept, and is not trusted',
-  () => {
-    const making = { keyId: 'a'.repeat(32), reference: '0x0000000000000001', label: '' };
-    const copy = (record: KeyRecord, given: Record<string, boolean>, more = {}): unknown => {
-      const asked = { ...making, given, ...more } as Parameters<typeof flagsOfCopy>[1];
-      return flagsOfCopy(record.object as KeyObject, asked, true);
-    };
-    const trusted = objectRecord('secret-key', { trusted: true }).object as KeyObject;
-    const flags = withFlag(trusted.flags, 'trusted', false);
-    expect(copy(objectRecord('secret-key', { trusted: true }), {})).toEqual({ flags });
-    const no = { refuse: 'HsmAttributeRefused' };
-    for (const [name, value] of [
-      ['trusted', true],
-      ['token', false],
-      ['private', false],
-      ['local', false],
-    ] as const) {
-      expect(copy(objectRecord('secret-key', { local: true }), { [name]: value })).toMatchObject(
-        no,
-      );
-    }
-    expect(copy(objectRecord('data'), { private: false, destroyable: true })).toHaveProperty(
-      'flags',
-    );
-    const fixed = objectRecord('secret-key', { modifiable: false });
-    expect(copy(fixed, { destroyable: false })).toHaveProperty('flags');
-    expect(copy(fixed, { modifiable: true })).toMatchObject(no);
-    expect(copy(fixed, { wrap: true })).toMatchObject(no);
-    expect(copy(fixed, {}, { extra: { '1': Buffer.of(1) } })).toMatchObject(no);
-  },
-);
+test('a copy accepts only attribute changes that the original would accept, and is not trusted', () => {
+  const making = { keyId: 'a'.repeat(32), reference: '0x0000000000000001', label: '' };
+  const copy = (record: KeyRecord, given: Record<string, boolean>, more = {}): unknown => {
+    const asked = { ...making, given, ...more } as Parameters<typeof flagsOfCopy>[1];
+    return flagsOfCopy(record.object as KeyObject, asked, true);
+  };
+  const trusted = objectRecord('secret-key', { trusted: true }).object as KeyObject;
+  const flags = withFlag(trusted.flags, 'trusted', false);
+  expect(copy(objectRecord('secret-key', { trusted: true }), {})).toEqual({ flags });
+  const no = { refuse: 'HsmAttributeRefused' };
+  for (const [name, value] of [
+    ['trusted', true],
+    ['token', false],
+    ['private', false],
+    ['local', false],
+  ] as const) {
+    expect(copy(objectRecord('secret-key', { local: true }), { [name]: value })).toMatchObject(no);
+  }
+  expect(copy(objectRecord('data'), { private: false, destroyable: true })).toHaveProperty('flags');
+  const fixed = objectRecord('secret-key', { modifiable: false });
+  expect(copy(fixed, { destroyable: false })).toHaveProperty('flags');
+  expect(copy(fixed, { modifiable: true })).toMatchObject(no);
+  expect(copy(fixed, { wrap: true })).toMatchObject(no);
+  expect(copy(fixed, {}, { extra: { '1': Buffer.of(1) } })).toMatchObject(no);
+});
 
 describe('quorum values', () => {
   test.each([

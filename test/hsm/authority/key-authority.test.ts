@@ -160,20 +160,16 @@ describe('keys created by KMS', () => {
     ]);
   });
 
-  test(
-    'can be used only as their attributes allow, without revealing those attributes to other ' +
-      'users',
-    () => {
-      const usage = { encrypt: true, decrypt: false };
-      expect(checkUse(owner, kmsKey({ usage }), 'encrypt')).toBeUndefined();
-      expect(checkUse(owner, kmsKey({ usage }), 'decrypt')).toMatchObject({
-        refuse: 'HsmUsageRefused',
-      });
-      expect(checkUse(stranger, kmsKey({ usage }), 'decrypt')).toEqual({
-        refuse: 'HsmKeyNotFound',
-      });
-    },
-  );
+  test('can be used only as their attributes allow, without revealing those attributes to other users', () => {
+    const usage = { encrypt: true, decrypt: false };
+    expect(checkUse(owner, kmsKey({ usage }), 'encrypt')).toBeUndefined();
+    expect(checkUse(owner, kmsKey({ usage }), 'decrypt')).toMatchObject({
+      refuse: 'HsmUsageRefused',
+    });
+    expect(checkUse(stranger, kmsKey({ usage }), 'decrypt')).toEqual({
+      refuse: 'HsmKeyNotFound',
+    });
+  });
 
   test('can be changed only by their owner', () => {
     expect(checkChange(owner, kmsKey(), { label: 'x' })).toBeUndefined();

@@ -45,22 +45,15 @@ const ECB = { type: CKM.AES_ECB, parameter: undefined };
 const BLOCK = Buffer.alloc(16, 3);
 
 describe('an application with a ticket', () => {
-  test(
-    'gets the same ciphertext as through the ' + 'daemon, with a different parameter each time',
-    async () => {
-      using application = await connect({ mechanism: CKM.AES_GCM });
-      for (const iv of [randomBytes(12), randomBytes(12)]) {
-        const gcm = { kind: 'gcm', iv, ivBits: 96, aad: DATA, tagBits: 128 } as const;
-        const made = await application.run(
-          'C_Encrypt',
-          { type: CKM.AES_GCM, parameter: gcm },
-          DATA,
-        );
-        const mechanism = { type: CKM.AES_GCM, iv, aad: DATA, tagBits: 128 };
-        expect(made).toEqual(await crypto.cipher(aes, 'encrypt', mechanism, DATA));
-      }
-    },
-  );
+  test('gets the same ciphertext as through the daemon, with a different parameter each time', async () => {
+    using application = await connect({ mechanism: CKM.AES_GCM });
+    for (const iv of [randomBytes(12), randomBytes(12)]) {
+      const gcm = { kind: 'gcm', iv, ivBits: 96, aad: DATA, tagBits: 128 } as const;
+      const made = await application.run('C_Encrypt', { type: CKM.AES_GCM, parameter: gcm }, DATA);
+      const mechanism = { type: CKM.AES_GCM, iv, aad: DATA, tagBits: 128 };
+      expect(made).toEqual(await crypto.cipher(aes, 'encrypt', mechanism, DATA));
+    }
+  });
 
   test('is not read from while it reads no replies, and eventually receives them all', async () => {
     using idle = await connect();
@@ -143,23 +136,20 @@ describe('an application with a ticket', () => {
     expect((await application.reply()).rv).toBe(CKR.FUNCTION_REJECTED);
   });
 
-  test(
-    'loses access to a key when the key ' + 'changes, and to all keys when its login ends',
-    async () => {
-      const { fixture } = crypto;
-      using application = await connect();
-      const change = { usage: { decrypt: false } };
-      await crypto.alice('record-prepare', { keyId: aes, change });
-      expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
-      await permit({});
-      expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
-      const { count } = fixture.machine.directUses;
-      expect((await fixture.ask<'info'>('info', {})).direct).toBe(count);
-      await crypto.alice('logout', {});
-      expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
-      fixture.sessions['alice'] = await fixture.login('alice', initialPassword('alice'));
-    },
-  );
+  test('loses access to a key when the key changes, and to all keys when its login ends', async () => {
+    const { fixture } = crypto;
+    using application = await connect();
+    const change = { usage: { decrypt: false } };
+    await crypto.alice('record-prepare', { keyId: aes, change });
+    expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
+    await permit({});
+    expect(await application.run('C_Encrypt', ECB, BLOCK)).toEqual(expect.any(Buffer));
+    const { count } = fixture.machine.directUses;
+    expect((await fixture.ask<'info'>('info', {})).direct).toBe(count);
+    await crypto.alice('logout', {});
+    expect(await application.run('C_Encrypt', ECB, BLOCK)).toBe(CKR.FUNCTION_REJECTED);
+    fixture.sessions['alice'] = await fixture.login('alice', initialPassword('alice'));
+  });
 });
 
 describe('the socket', () => {

@@ -107,24 +107,21 @@ describe('a search', () => {
     }
   });
 
-  test(
-    'for keys excludes certificates and data objects, ' + 'which cannot be used as keys either',
-    async () => {
-      const filter = { attributes: {} };
-      const keys = await client.ask<'key-find'>(
-        'key-find',
-        { filter, limit: 100, verbose: false },
-        as('alice'),
-      );
-      expect(keys.keys.map(({ id }) => id)).toEqual([ids['secret']]);
-      const keyId = ids['certificate'];
-      const sign = { keyId, mechanism: { name: 'ecdsa' }, data: Buffer.of(1), digested: false };
-      expect(await getErrorCode(client.ask('key-sign', sign, as('alice')))).toBe('HsmUsageRefused');
-      const mechanism = { name: 'aes-zero-pad' };
-      const wrap = { payloadId: keyId, wrappingId: ids['secret'], mechanism };
-      expect(await getErrorCode(client.ask('key-wrap', wrap, as('alice')))).toBe('HsmUsageRefused');
-    },
-  );
+  test('for keys excludes certificates and data objects, which cannot be used as keys either', async () => {
+    const filter = { attributes: {} };
+    const keys = await client.ask<'key-find'>(
+      'key-find',
+      { filter, limit: 100, verbose: false },
+      as('alice'),
+    );
+    expect(keys.keys.map(({ id }) => id)).toEqual([ids['secret']]);
+    const keyId = ids['certificate'];
+    const sign = { keyId, mechanism: { name: 'ecdsa' }, data: Buffer.of(1), digested: false };
+    expect(await getErrorCode(client.ask('key-sign', sign, as('alice')))).toBe('HsmUsageRefused');
+    const mechanism = { name: 'aes-zero-pad' };
+    const wrap = { payloadId: keyId, wrappingId: ids['secret'], mechanism };
+    expect(await getErrorCode(client.ask('key-wrap', wrap, as('alice')))).toBe('HsmUsageRefused');
+  });
 });
 
 describe('pages', () => {

@@ -166,32 +166,29 @@ describe('an operation that needs M of N approvals', () => {
     await expect(late).rejects.toEqual(WRONG);
   });
 
-  test(
-    'can be any change to a user by an ' + "admin, except a change of the admin's own password",
-    async () => {
-      const bob = { username: 'bob', role: 'crypto-user' };
-      const own = { username: 'admin2', role: 'admin', password: PASSWORD };
-      await expect(asAdmin('user-delete', bob)).rejects.toEqual(REQUIRED);
-      const change = { ...bob, password: PASSWORD };
-      await expect(asAdmin('user-change-password', change)).rejects.toEqual(REQUIRED);
-      await expect(asAdmin('user-change-mfa', bob)).rejects.toEqual(REQUIRED);
-      const as = { session: sessions.admin2 };
-      expect(await fixture.ask('user-change-password', own, as)).toEqual({});
-      for (const more of [{ deregisterMfa: true }, { deregisterQuorum: true }]) {
-        const weaker = fixture.ask('user-change-password', { ...own, ...more }, as);
-        await expect(weaker).rejects.toEqual(REQUIRED);
-      }
-      const user = { session: sessions.bob };
-      expect(await fixture.ask('user-change-password', change, user)).toEqual({});
-      const data = await newToken('admin', { service: 'user' });
-      const approval = approvedBy(data, 'admin', 'admin2');
-      // a request that fails for another reason does not use the token up
-      const missing = { username: 'nobody', role: 'admin', approval };
-      await expect(asAdmin('user-delete', missing)).rejects.toEqual(refused('HsmUserNotFound'));
-      expect(await asAdmin('user-change-password', { ...change, approval })).toEqual({});
-      sessions.bob = await fixture.login('bob', PASSWORD);
-    },
-  );
+  test("can be any change to a user by an admin, except a change of the admin's own password", async () => {
+    const bob = { username: 'bob', role: 'crypto-user' };
+    const own = { username: 'admin2', role: 'admin', password: PASSWORD };
+    await expect(asAdmin('user-delete', bob)).rejects.toEqual(REQUIRED);
+    const change = { ...bob, password: PASSWORD };
+    await expect(asAdmin('user-change-password', change)).rejects.toEqual(REQUIRED);
+    await expect(asAdmin('user-change-mfa', bob)).rejects.toEqual(REQUIRED);
+    const as = { session: sessions.admin2 };
+    expect(await fixture.ask('user-change-password', own, as)).toEqual({});
+    for (const more of [{ deregisterMfa: true }, { deregisterQuorum: true }]) {
+      const weaker = fixture.ask('user-change-password', { ...own, ...more }, as);
+      await expect(weaker).rejects.toEqual(REQUIRED);
+    }
+    const user = { session: sessions.bob };
+    expect(await fixture.ask('user-change-password', change, user)).toEqual({});
+    const data = await newToken('admin', { service: 'user' });
+    const approval = approvedBy(data, 'admin', 'admin2');
+    // a request that fails for another reason does not use the token up
+    const missing = { username: 'nobody', role: 'admin', approval };
+    await expect(asAdmin('user-delete', missing)).rejects.toEqual(refused('HsmUserNotFound'));
+    expect(await asAdmin('user-change-password', { ...change, approval })).toEqual({});
+    sessions.bob = await fixture.login('bob', PASSWORD);
+  });
 });
 
 describe('tokens', () => {

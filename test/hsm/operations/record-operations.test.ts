@@ -147,27 +147,24 @@ test('a changed record is transferred with the key, and appears in the inventory
   await client.encrypt(sessions.bob, keyId, 'x');
 });
 
-test(
-  'an earlier record can be restored under ' + 'a later revision, with or without the key',
-  async () => {
-    const { keyId } = await client.newKey(sessions.alice);
-    const as = { session: sessions.appliance };
-    const { masked } = await client.ask<'extract'>('extract', { keyId }, as);
-    await changeKey(keyId, { share: ['bob'], label: 'changed' });
-    const renew = (fields: object): Promise<HsmResults['key-renew']> =>
-      client.ask<'key-renew'>('key-renew', { masked, revision: 3, ...fields }, as);
-    const { record, masked: whole } = await renew({});
-    expect(await apply(record)).toEqual({ revision: 3, digest: record.digest });
-    expect(await findLabel(keyId, sessions.alice)).toBe('a key');
-    expect(await findLabel(keyId, sessions.bob)).toBeUndefined();
-    await client.ask('discard', { keyId }, as);
-    expect(await client.ask('insert', { masked: whole }, as)).toMatchObject({ keyId, revision: 3 });
-    await expect(renew({ revision: 1 })).rejects.toEqual(refused('HsmRecordStale'));
-    const forged = Buffer.from(masked);
-    forged[20] = (forged[20] ?? 0) ^ 1;
-    await expect(renew({ masked: forged })).rejects.toEqual(refused('HsmBadRecord'));
-  },
-);
+test('an earlier record can be restored under a later revision, with or without the key', async () => {
+  const { keyId } = await client.newKey(sessions.alice);
+  const as = { session: sessions.appliance };
+  const { masked } = await client.ask<'extract'>('extract', { keyId }, as);
+  await changeKey(keyId, { share: ['bob'], label: 'changed' });
+  const renew = (fields: object): Promise<HsmResults['key-renew']> =>
+    client.ask<'key-renew'>('key-renew', { masked, revision: 3, ...fields }, as);
+  const { record, masked: whole } = await renew({});
+  expect(await apply(record)).toEqual({ revision: 3, digest: record.digest });
+  expect(await findLabel(keyId, sessions.alice)).toBe('a key');
+  expect(await findLabel(keyId, sessions.bob)).toBeUndefined();
+  await client.ask('discard', { keyId }, as);
+  expect(await client.ask('insert', { masked: whole }, as)).toMatchObject({ keyId, revision: 3 });
+  await expect(renew({ revision: 1 })).rejects.toEqual(refused('HsmRecordStale'));
+  const forged = Buffer.from(masked);
+  forged[20] = (forged[20] ?? 0) ^ 1;
+  await expect(renew({ masked: forged })).rejects.toEqual(refused('HsmBadRecord'));
+});
 
 test('an applied record survives kill -9', async () => {
   const { keyId } = await client.newKey(sessions.alice);
@@ -180,21 +177,16 @@ test('an applied record survives kill -9', async () => {
   expect(await findLabel(keyId, sessions.bob)).toBe('changed');
 });
 
-test(
-  'KMS operations work on AES keys with ' + 'attributes, and do not destroy protected keys',
-  async () => {
-    const given = { encrypt: true, decrypt: true, destroyable: false };
-    const key = { keyId: newHsmKeyId(), reference: '0x0000000000000001', label: '', given };
-    const fields = { key, spec: { type: 'aes', length: 32 } };
-    const alice = { session: sessions.alice };
-    const { masked } = await client.ask<'key-generate'>('key-generate', fields, alice);
-    await client.ask('insert', { masked }, alice);
-    const { keyId } = key;
-    expect((await client.encrypt(sessions.alice, keyId, 'x')).iv).toHaveLength(12);
-    await expect(client.encrypt(sessions.bob, keyId, 'x')).rejects.toEqual(
-      refused('HsmKeyNotFound'),
-    );
-    const end = client.ask('destroy', { keyId }, alice);
-    await expect(end).rejects.toEqual(refused('HsmUsageRefused'));
-  },
-);
+test('KMS operations work on AES keys with attributes, and do not destroy protected keys', async () => {
+  const given = { encrypt: true, decrypt: true, destroyable: false };
+  const key = { keyId: newHsmKeyId(), reference: '0x0000000000000001', label: '', given };
+  const fields = { key, spec: { type: 'aes', length: 32 } };
+  const alice = { session: sessions.alice };
+  const { masked } = await client.ask<'key-generate'>('key-generate', fields, alice);
+  await client.ask('insert', { masked }, alice);
+  const { keyId } = key;
+  expect((await client.encrypt(sessions.alice, keyId, 'x')).iv).toHaveLength(12);
+  await expect(client.encrypt(sessions.bob, keyId, 'x')).rejects.toEqual(refused('HsmKeyNotFound'));
+  const end = client.ask('destroy', { keyId }, alice);
+  await expect(end).rejects.toEqual(refused('HsmUsageRefused'));
+});

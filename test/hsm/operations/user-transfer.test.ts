@@ -102,35 +102,32 @@ describe('a user from a related cluster', () => {
     await target.ask('user-delete', { ...alice, role: 'admin' }, { session });
   });
 
-  test(
-    'is refused if modified, or encrypted ' + 'for another purpose or an unrelated cluster',
-    async () => {
-      const sealed = await extract();
-      const changed = Buffer.from(sealed);
-      changed[20] = (changed[20] ?? 0) ^ 1;
-      const appliance = await source.login('app_user', PASSWORDS.appUser);
-      const joining = host.newHsm();
-      await joining.start();
-      const client = await joining.connect();
-      const { publicKey } = await client.ask<'identity'>('identity', {});
-      const certificates = await host.certify(joining.id, publicKey);
-      const offer = await client.ask<'join-offer'>('join-offer', {});
-      const asked = { hsm: joining.id, certificates, ...offer };
-      const as = { session: appliance };
-      const { users } = await source.ask<'handover'>('handover', asked, as);
-      for (const wrong of [changed, users]) {
-        await expect(target.ask('user-insert', { sealed: wrong }, { session })).rejects.toEqual(
-          refused('HsmDataInvalid'),
-        );
-      }
-      const foreign = await host.newHsm(newClusterId()).start();
-      const connection = await foreign.connect();
-      const there = await host.found(foreign, connection);
-      await expect(connection.ask('user-insert', { sealed }, { session: there })).rejects.toEqual(
+  test('is refused if modified, or encrypted for another purpose or an unrelated cluster', async () => {
+    const sealed = await extract();
+    const changed = Buffer.from(sealed);
+    changed[20] = (changed[20] ?? 0) ^ 1;
+    const appliance = await source.login('app_user', PASSWORDS.appUser);
+    const joining = host.newHsm();
+    await joining.start();
+    const client = await joining.connect();
+    const { publicKey } = await client.ask<'identity'>('identity', {});
+    const certificates = await host.certify(joining.id, publicKey);
+    const offer = await client.ask<'join-offer'>('join-offer', {});
+    const asked = { hsm: joining.id, certificates, ...offer };
+    const as = { session: appliance };
+    const { users } = await source.ask<'handover'>('handover', asked, as);
+    for (const wrong of [changed, users]) {
+      await expect(target.ask('user-insert', { sealed: wrong }, { session })).rejects.toEqual(
         refused('HsmDataInvalid'),
       );
-    },
-  );
+    }
+    const foreign = await host.newHsm(newClusterId()).start();
+    const connection = await foreign.connect();
+    const there = await host.found(foreign, connection);
+    await expect(connection.ask('user-insert', { sealed }, { session: there })).rejects.toEqual(
+      refused('HsmDataInvalid'),
+    );
+  });
 
   test('can be copied only by an admin, and the appliance user cannot be copied', async () => {
     const crypto = await logIn(source);

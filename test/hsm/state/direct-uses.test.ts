@@ -23,18 +23,15 @@ test('a login has one ticket, which expires when the login ends', () => {
   expect(uses.find(2, use(1))).toBeDefined();
 });
 
-test(
-  'changing a key revokes its direct uses ' + 'for all logins, and leaves other keys unaffected',
-  () => {
-    const uses = new DirectUses();
-    const key = newHsmKeyId();
-    for (const session of [1, 2]) uses.permit(session, use(1, key));
-    uses.permit(1, use(2));
-    uses.endKey(key);
-    expect([uses.find(1, use(1)), uses.find(2, use(1))]).toEqual([undefined, undefined]);
-    expect(uses.find(1, use(2))).toBeDefined();
-  },
-);
+test('changing a key revokes its direct uses for all logins, and leaves other keys unaffected', () => {
+  const uses = new DirectUses();
+  const key = newHsmKeyId();
+  for (const session of [1, 2]) uses.permit(session, use(1, key));
+  uses.permit(1, use(2));
+  uses.endKey(key);
+  expect([uses.find(1, use(1)), uses.find(2, use(1))]).toEqual([undefined, undefined]);
+  expect(uses.find(1, use(2))).toBeDefined();
+});
 
 test('the oldest use is evicted at the limit', () => {
   const uses = new DirectUses();

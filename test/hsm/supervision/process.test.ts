@@ -159,7 +159,7 @@ describe('the leftover process of a killed daemon', () => {
   async function killParent(parent: ChildProcess): Promise<void> {
     const exit = once(parent, 'exit');
     parent.kill('SIGKILL');
-    await soon(exit, 'the end of the daemon');
+    await soon(exit, "the daemon's exit");
   }
 
   test('exits', async () => {

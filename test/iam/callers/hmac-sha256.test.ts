@@ -26,5 +26,5 @@ test('matches OpenSSL for consecutive strings of any length', () => {
 });
 
 test('refuses a key that is longer than a block', () => {
-  expect(() => new HmacSha256(Buffer.alloc(65))).toThrow('a longer key would be hashed first');
+  expect(() => new HmacSha256(Buffer.alloc(65))).toThrow('the key must fit into one block');
 });

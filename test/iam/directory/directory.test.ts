@@ -101,46 +101,43 @@ describe('the permissions of a principal', () => {
     expect(may(iamPrincipal('user/team/alice', '444455556666'), 'kms:Encrypt')).toBe(false);
   });
 
-  test(
-    'of a session are those of its role, ' + 'whatever the path, limited by its session policies',
-    async () => {
-      await fixture.call('CreateRole', {
-        RoleName: 'reader',
-        Path: '/deep/down/',
-        AssumeRolePolicyDocument: trusting(ACCOUNT),
-        Tags: [
-          { Key: 'a', Value: 'role' },
-          { Key: 'b', Value: 'role' },
-        ],
-      });
-      await fixture.call('PutRolePolicy', {
-        RoleName: 'reader',
-        PolicyName: 'p',
-        PolicyDocument: policy(['kms:Encrypt', 'kms:Decrypt']),
-      });
-      const { directory } = fixture;
-      const of = directory.role(ACCOUNT, 'reader')?.id ?? '';
-      expect(directory.of(SESSION)).toMatchObject({
-        userId: `${of}:one`,
-        arn: `arn:aws:iam::${ACCOUNT}:role/deep/down/reader`,
-      });
-      const policyArns = [await managed('narrow', policy('kms:Decrypt'))];
-      const tags = new Map([['A', 'session']]);
-      const session = { of, policies: [], policyArns, tags, issuedAtMs: 0 };
-      const narrowed: Principal = { ...SESSION, session };
-      const actions = ['kms:Encrypt', 'kms:Decrypt', 'kms:Sign'];
-      expect(actions.map((one) => may(SESSION, one))).toEqual([true, true, false]);
-      expect(actions.map((one) => may(narrowed, one))).toEqual([false, true, false]);
-      expect(directory.of(narrowed).tags).toEqual(
-        new Map([
-          ['b', 'role'],
-          ['A', 'session'],
-        ]),
-      );
-      const gone: Principal = { ...SESSION, session: { ...session, policyArns: [`${of}x`] } };
-      expect(actions.map((one) => may(gone, one))).toEqual([false, false, false]);
-    },
-  );
+  test('of a session are those of its role, whatever the path, limited by its session policies', async () => {
+    await fixture.call('CreateRole', {
+      RoleName: 'reader',
+      Path: '/deep/down/',
+      AssumeRolePolicyDocument: trusting(ACCOUNT),
+      Tags: [
+        { Key: 'a', Value: 'role' },
+        { Key: 'b', Value: 'role' },
+      ],
+    });
+    await fixture.call('PutRolePolicy', {
+      RoleName: 'reader',
+      PolicyName: 'p',
+      PolicyDocument: policy(['kms:Encrypt', 'kms:Decrypt']),
+    });
+    const { directory } = fixture;
+    const of = directory.role(ACCOUNT, 'reader')?.id ?? '';
+    expect(directory.of(SESSION)).toMatchObject({
+      userId: `${of}:one`,
+      arn: `arn:aws:iam::${ACCOUNT}:role/deep/down/reader`,
+    });
+    const policyArns = [await managed('narrow', policy('kms:Decrypt'))];
+    const tags = new Map([['A', 'session']]);
+    const session = { of, policies: [], policyArns, tags, issuedAtMs: 0 };
+    const narrowed: Principal = { ...SESSION, session };
+    const actions = ['kms:Encrypt', 'kms:Decrypt', 'kms:Sign'];
+    expect(actions.map((one) => may(SESSION, one))).toEqual([true, true, false]);
+    expect(actions.map((one) => may(narrowed, one))).toEqual([false, true, false]);
+    expect(directory.of(narrowed).tags).toEqual(
+      new Map([
+        ['b', 'role'],
+        ['A', 'session'],
+      ]),
+    );
+    const gone: Principal = { ...SESSION, session: { ...session, policyArns: [`${of}x`] } };
+    expect(actions.map((one) => may(gone, one))).toEqual([false, false, false]);
+  });
 
   test('cannot be read once the cache can no longer be trusted', async () => {
     await fixture.call('CreateUser', { UserName: 'alice' });

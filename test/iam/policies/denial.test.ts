@@ -26,18 +26,14 @@ test.each<[DenyReason, string]>([
   );
 });
 
-test(
-  'the message for a request without a resource, and for a resource whose existence is not ' +
-    'revealed',
-  () => {
-    const request = { principal: { arn: 'arn:x' }, action: 'kms:TagResource' };
-    const who = 'User: arn:x is not authorized to perform: kms:TagResource';
-    expect(formatRefusal(request, '', 'no identity-based policy')).toBe(
-      `${who} because no identity-based policy allows the kms:TagResource action`,
-    );
-    expect(formatUndisclosedDenial(request)).toBe(
-      `${who} on this resource because the resource does not exist in this Region, no ` +
-        'resource-based policies allow access, or a resource-based policy explicitly denies access',
-    );
-  },
-);
+test('the message for a request without a resource, and for a resource whose existence is not revealed', () => {
+  const request = { principal: { arn: 'arn:x' }, action: 'kms:TagResource' };
+  const who = 'User: arn:x is not authorized to perform: kms:TagResource';
+  expect(formatRefusal(request, '', 'no identity-based policy')).toBe(
+    `${who} because no identity-based policy allows the kms:TagResource action`,
+  );
+  expect(formatUndisclosedDenial(request)).toBe(
+    `${who} on this resource because the resource does not exist in this Region, no ` +
+      'resource-based policies allow access, or a resource-based policy explicitly denies access',
+  );
+});

@@ -295,41 +295,37 @@ describe('evaluate', () => {
     expect(evaluate(request, { identity: documents, session: [] }).allowed).toBe(true);
   });
 
-  test(
-    "evaluates a trust policy within the role's account, and requires both sides across " +
-      'accounts',
-    () => {
-      const trust = JSON.stringify({
-        Statement: [
-          {
-            Effect: 'Allow',
-            Principal: { AWS: [root(OWN), user(OTHER)] },
-            Action: 'sts:AssumeRole',
-          },
-        ],
-      });
-      const resource = { document: parsePolicy(trust, 'trust'), account: OWN };
-      const may = parsePolicy(
-        JSON.stringify({ Statement: [{ ...identityAllow, Action: 'sts:*', Resource: role }] }),
-        'identity',
-      );
-      const asked = (arn: string, identity: PolicyDocument[]): boolean => {
-        const principal = parsePrincipal(arn);
-        const request = {
-          principal,
-          action: 'sts:AssumeRole',
-          resource: role,
-          context: () => new Map(),
-        };
-        return evaluate(request, { resource, identity }).allowed;
+  test("evaluates a trust policy within the role's account, and requires both sides across accounts", () => {
+    const trust = JSON.stringify({
+      Statement: [
+        {
+          Effect: 'Allow',
+          Principal: { AWS: [root(OWN), user(OTHER)] },
+          Action: 'sts:AssumeRole',
+        },
+      ],
+    });
+    const resource = { document: parsePolicy(trust, 'trust'), account: OWN };
+    const may = parsePolicy(
+      JSON.stringify({ Statement: [{ ...identityAllow, Action: 'sts:*', Resource: role }] }),
+      'identity',
+    );
+    const asked = (arn: string, identity: PolicyDocument[]): boolean => {
+      const principal = parsePrincipal(arn);
+      const request = {
+        principal,
+        action: 'sts:AssumeRole',
+        resource: role,
+        context: () => new Map(),
       };
-      expect(asked(user(OWN), [])).toBe(false);
-      expect(asked(user(OWN), [may])).toBe(true);
-      expect(asked(user(OTHER), [])).toBe(false);
-      expect(asked(user(OTHER), [may])).toBe(true);
-      expect(asked(user(OTHER, 'bob'), [may])).toBe(false);
-    },
-  );
+      return evaluate(request, { resource, identity }).allowed;
+    };
+    expect(asked(user(OWN), [])).toBe(false);
+    expect(asked(user(OWN), [may])).toBe(true);
+    expect(asked(user(OTHER), [])).toBe(false);
+    expect(asked(user(OTHER), [may])).toBe(true);
+    expect(asked(user(OTHER, 'bob'), [may])).toBe(false);
+  });
 
   test('does not request the context when there are no conditions', () => {
     const statements = JSON.stringify({ Statement: DELEGATING });

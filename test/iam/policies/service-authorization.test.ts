@@ -129,24 +129,20 @@ describe('what policies are evaluated against', () => {
     return await fixture.refused(action, params, ALICE);
   };
 
-  test(
-    'creating a resource with tags needs permission to tag it, and passing a role needs ' +
-      'iam:PassRole',
-    async () => {
-      const denied = (action: string, resource: string): string =>
-        `AccessDeniedException: User: ${ALICE.arn} is not authorized to perform: ${action} on ` +
-        `resource: arn:aws:iam::${ACCOUNT}:${resource} because no identity-based policy allows ` +
-        `the ${action} action`;
-      expect(await refusals('CreateRole', { ...create, Tags }, 'iam:CreateRole')).toBe(
-        denied('iam:TagRole', 'role/new'),
-      );
-      await fixture.call('CreateRole', create, ALICE);
-      const adding = 'iam:AddRoleToInstanceProfile';
-      expect(await refusals('AddRoleToInstanceProfile', add, adding)).toBe(
-        denied('iam:PassRole', 'role/reader'),
-      );
-    },
-  );
+  test('creating a resource with tags needs permission to tag it, and passing a role needs iam:PassRole', async () => {
+    const denied = (action: string, resource: string): string =>
+      `AccessDeniedException: User: ${ALICE.arn} is not authorized to perform: ${action} on ` +
+      `resource: arn:aws:iam::${ACCOUNT}:${resource} because no identity-based policy allows ` +
+      `the ${action} action`;
+    expect(await refusals('CreateRole', { ...create, Tags }, 'iam:CreateRole')).toBe(
+      denied('iam:TagRole', 'role/new'),
+    );
+    await fixture.call('CreateRole', create, ALICE);
+    const adding = 'iam:AddRoleToInstanceProfile';
+    expect(await refusals('AddRoleToInstanceProfile', add, adding)).toBe(
+      denied('iam:PassRole', 'role/reader'),
+    );
+  });
 
   test.each([
     ['iam:PassedToService', 'ec2.amazonaws.com'],
@@ -170,19 +166,16 @@ describe('what policies are evaluated against', () => {
     await fixture.call('AddRoleToInstanceProfile', add, ALICE);
   });
 
-  test(
-    "a new user's ARN uses the path in " + 'the request, even if the name is already taken',
-    async () => {
-      const PolicyDocument = policy('iam:CreateUser', {
-        Resource: `arn:aws:iam::${ACCOUNT}:user/team/*`,
-      });
-      await fixture.call('PutUserPolicy', {
-        UserName: 'alice',
-        PolicyName: 'deny',
-        PolicyDocument,
-      });
-      const bob = { UserName: 'bob', Path: '/team/' };
-      expect(await fixture.refused('CreateUser', bob, ALICE)).toMatch(/^EntityAlreadyExists/);
-    },
-  );
+  test("a new user's ARN uses the path in the request, even if the name is already taken", async () => {
+    const PolicyDocument = policy('iam:CreateUser', {
+      Resource: `arn:aws:iam::${ACCOUNT}:user/team/*`,
+    });
+    await fixture.call('PutUserPolicy', {
+      UserName: 'alice',
+      PolicyName: 'deny',
+      PolicyDocument,
+    });
+    const bob = { UserName: 'bob', Path: '/team/' };
+    expect(await fixture.refused('CreateUser', bob, ALICE)).toMatch(/^EntityAlreadyExists/);
+  });
 });

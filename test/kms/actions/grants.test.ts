@@ -396,25 +396,21 @@ describe('with eventual consistency', () => {
     expect(await at.refused('Encrypt', use([GrantToken]), ALICE)).toMatch(/^AccessDenied/);
   });
 
-  test(
-    'a name can be reused immediately, and ' + 'revoked grants are deleted with the next change',
-    async () => {
-      await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs });
-      const { KeyId } = await at.createKey();
-      const named = { KeyId, ...base, Name: 'a' };
-      const first = await at.call('CreateGrant', named);
-      await at.call('RevokeGrant', { KeyId, GrantId: first.GrantId });
-      const second = await at.call('CreateGrant', named);
-      expect(second.GrantId).not.toBe(first.GrantId);
-      const stored = async (): Promise<number> =>
-        (await at.store.range('kms/grant/')).entries.length;
-      expect(await stored()).toBe(2);
-      at.time.simulated += grantDelayMs;
-      await at.call('CreateGrant', { KeyId, ...base });
-      expect(await stored()).toBe(2);
-      expect((await at.call('CreateGrant', named)).GrantId).toBe(second.GrantId);
-    },
-  );
+  test('a name can be reused immediately, and revoked grants are deleted with the next change', async () => {
+    await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs });
+    const { KeyId } = await at.createKey();
+    const named = { KeyId, ...base, Name: 'a' };
+    const first = await at.call('CreateGrant', named);
+    await at.call('RevokeGrant', { KeyId, GrantId: first.GrantId });
+    const second = await at.call('CreateGrant', named);
+    expect(second.GrantId).not.toBe(first.GrantId);
+    const stored = async (): Promise<number> => (await at.store.range('kms/grant/')).entries.length;
+    expect(await stored()).toBe(2);
+    at.time.simulated += grantDelayMs;
+    await at.call('CreateGrant', { KeyId, ...base });
+    expect(await stored()).toBe(2);
+    expect((await at.call('CreateGrant', named)).GrantId).toBe(second.GrantId);
+  });
 });
 
 test('the grants of a deleted key are deleted in batches, with their names', async () => {
@@ -448,7 +444,7 @@ test('a key has a quota of grants', async () => {
   try {
     count.mockReturnValue(LIMITS.kms_grants_per_key_max);
     expect(await at.refused('CreateGrant', { KeyId, ...base })).toBe(
-      `LimitExceededException: A KMS key has at most 50000 grants: ${Arn}`,
+      `LimitExceededException: A KMS key can have at most 50000 grants: ${Arn}`,
     );
     count.mockReturnValue(LIMITS.kms_grants_per_key_max - 1);
     await at.call('CreateGrant', { KeyId, ...base });

@@ -75,29 +75,26 @@ describe('a key for imported material', () => {
     expect((await at.call('ListKeys')).Keys).toHaveLength(1);
   });
 
-  test(
-    'is compatible with the ciphertexts of a seeded ' + 'key that has the same id and material',
-    async () => {
-      await using one = await KmsFixture.open();
-      await using other = await KmsFixture.open();
-      const { KeyId } = await emptyKey(one);
-      const material = randomBytes(32);
-      await importInto(one, KeyId, material);
-      const { CiphertextBlob } = await one.call('Encrypt', { KeyId, Plaintext: Plaintext() });
-      const seed = {
-        id: KeyId as KmsKeyId,
-        account: ACCOUNT,
-        region: REGION,
-        isEnabled: true,
-        materials: [material],
-        aliases: [],
-        grants: [],
-        params: {},
-      };
-      await other.kms.seedKey(seed, newCall());
-      expect(text((await other.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
-    },
-  );
+  test('is compatible with the ciphertexts of a seeded key that has the same id and material', async () => {
+    await using one = await KmsFixture.open();
+    await using other = await KmsFixture.open();
+    const { KeyId } = await emptyKey(one);
+    const material = randomBytes(32);
+    await importInto(one, KeyId, material);
+    const { CiphertextBlob } = await one.call('Encrypt', { KeyId, Plaintext: Plaintext() });
+    const seed = {
+      id: KeyId as KmsKeyId,
+      account: ACCOUNT,
+      region: REGION,
+      isEnabled: true,
+      materials: [material],
+      aliases: [],
+      grants: [],
+      params: {},
+    };
+    await other.kms.seedKey(seed, newCall());
+    expect(text((await other.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
+  });
 
   test('is the only kind of key that accepts imported material', async () => {
     await using at = await KmsFixture.open();
@@ -115,57 +112,49 @@ describe('a key for imported material', () => {
 });
 
 describe('GetParametersForImport', () => {
-  test(
-    'returns a token valid for a day, and uses ' + 'one wrapping key for all requests of a day',
-    async () => {
-      await using at = await KmsFixture.open();
-      const [one, two] = [await emptyKey(at), await emptyKey(at)];
-      const all = await Promise.all(
-        [one, two, one].map(({ KeyId }) =>
-          at.call('GetParametersForImport', { KeyId, ...WRAPPING }),
-        ),
-      );
-      expect(all.map(({ KeyId }) => KeyId)).toEqual([one.Arn, two.Arn, one.Arn]);
-      expect(all[0]?.ParametersValidTo).toBe((at.time.simulated + DAY_MS) / 1_000);
-      expect(new Set(all.map(({ PublicKey }) => Buffer.from(PublicKey).toString('hex'))).size).toBe(
-        1,
-      );
-      expect(at.vault.asked).toEqual(['createKey']);
-      at.time.simulated += DAY_MS + 1;
-      await at.call('GetParametersForImport', { KeyId: one.KeyId, ...WRAPPING });
-      expect(at.vault.asked).toEqual(['createKey', 'createKey']);
-      expect(await ledgerSize(at)).toBe(2);
-      // the last token for the first wrapping key expires
-      at.time.simulated += DAY_MS;
-      await at.kms.jobs.run();
-      expect(await ledgerSize(at)).toBe(1);
-      at.time.simulated += DAY_MS;
-      await at.kms.jobs.run();
-      expect(await ledgerSize(at)).toBe(0);
-      expect((await at.store.range(KEYSPACE.kmsDue)).entries).toEqual([]);
-      await importInto(at, one.KeyId, randomBytes(32));
-    },
-  );
+  test('returns a token valid for a day, and uses one wrapping key for all requests of a day', async () => {
+    await using at = await KmsFixture.open();
+    const [one, two] = [await emptyKey(at), await emptyKey(at)];
+    const all = await Promise.all(
+      [one, two, one].map(({ KeyId }) => at.call('GetParametersForImport', { KeyId, ...WRAPPING })),
+    );
+    expect(all.map(({ KeyId }) => KeyId)).toEqual([one.Arn, two.Arn, one.Arn]);
+    expect(all[0]?.ParametersValidTo).toBe((at.time.simulated + DAY_MS) / 1_000);
+    expect(new Set(all.map(({ PublicKey }) => Buffer.from(PublicKey).toString('hex'))).size).toBe(
+      1,
+    );
+    expect(at.vault.asked).toEqual(['createKey']);
+    at.time.simulated += DAY_MS + 1;
+    await at.call('GetParametersForImport', { KeyId: one.KeyId, ...WRAPPING });
+    expect(at.vault.asked).toEqual(['createKey', 'createKey']);
+    expect(await ledgerSize(at)).toBe(2);
+    // the last token for the first wrapping key expires
+    at.time.simulated += DAY_MS;
+    await at.kms.jobs.run();
+    expect(await ledgerSize(at)).toBe(1);
+    at.time.simulated += DAY_MS;
+    await at.kms.jobs.run();
+    expect(await ledgerSize(at)).toBe(0);
+    expect((await at.store.range(KEYSPACE.kmsDue)).entries).toEqual([]);
+    await importInto(at, one.KeyId, randomBytes(32));
+  });
 
-  test(
-    'finds the wrapping key on a retry ' + 'after the first attempt stopped waiting for it',
-    async () => {
-      await using at = await KmsFixture.open();
-      const { KeyId } = await emptyKey(at);
-      let release = (): void => undefined;
-      const gate = new Promise<void>((resolve) => (release = resolve));
-      at.vault.whileCreating = () => gate;
-      const params = { KeyId, ...WRAPPING };
-      const hasty = { ...newCall(), deadline: deadlineIn(50) };
-      await expect(
-        at.kms.perform('GetParametersForImport', params, 'cbor', ROOT, hasty, 'test'),
-      ).rejects.toMatchObject({ code: 'DependencyTimeoutException' });
-      const second = at.call('GetParametersForImport', params);
-      release();
-      expect((await second).PublicKey).toHaveLength(294);
-      expect(at.vault.asked).toEqual(['createKey']);
-    },
-  );
+  test('finds the wrapping key on a retry after the first attempt stopped waiting for it', async () => {
+    await using at = await KmsFixture.open();
+    const { KeyId } = await emptyKey(at);
+    let release = (): void => undefined;
+    const gate = new Promise<void>((resolve) => (release = resolve));
+    at.vault.whileCreating = () => gate;
+    const params = { KeyId, ...WRAPPING };
+    const hasty = { ...newCall(), deadline: deadlineIn(50) };
+    await expect(
+      at.kms.perform('GetParametersForImport', params, 'cbor', ROOT, hasty, 'test'),
+    ).rejects.toMatchObject({ code: 'DependencyTimeoutException' });
+    const second = at.call('GetParametersForImport', params);
+    release();
+    expect((await second).PublicKey).toHaveLength(294);
+    expect(at.vault.asked).toEqual(['createKey']);
+  });
 
   test.each([
     [{ WrappingAlgorithm: 'RSAES_PKCS1_V1_5' }, 'WrappingAlgorithm RSAES_PKCS1_V1_5'],

@@ -134,7 +134,7 @@ describe('a custom key store', () => {
     await using scene = await Scene.open();
     const id = await scene.create();
     expect(await scene.create()).toBe(id);
-    const inUse = 'CustomKeyStoreNameInUseException: A custom key store is named ours.';
+    const inUse = 'CustomKeyStoreNameInUseException: A custom key store named ours. already exists';
     const other = { ...CLUSTER, KeyStorePassword: 'another1' };
     expect(await scene.at.refused('CreateCustomKeyStore', other)).toBe(inUse);
     await scene.at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
@@ -205,28 +205,25 @@ describe('connecting', () => {
     expect(await scene.state(id)).toBe('DISCONNECTED');
   });
 
-  test(
-    'keeps the newest secret, and also ' + 'passes the previous one after an interruption',
-    async () => {
-      await using scene = await Scene.open();
-      const { at, peers } = scene;
-      const id = await scene.create();
-      peers.failure = 'USER_LOGGED_IN';
+  test('keeps the newest secret, and also passes the previous one after an interruption', async () => {
+    await using scene = await Scene.open();
+    const { at, peers } = scene;
+    const id = await scene.create();
+    peers.failure = 'USER_LOGGED_IN';
+    await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+    expect(await scene.settled(id)).toBe('FAILED USER_LOGGED_IN');
+    const failed = await at.refused('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+    expect(failed).toMatch(/^CustomKeyStoreInvalidStateException: .* is FAILED/);
+    await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
+    expect(await scene.state(id)).toBe('DISCONNECTED');
+    peers.failure = undefined;
+    for (let round = 0; round < 2; round += 1) {
       await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-      expect(await scene.settled(id)).toBe('FAILED USER_LOGGED_IN');
-      const failed = await at.refused('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-      expect(failed).toMatch(/^CustomKeyStoreInvalidStateException: .* is FAILED/);
+      expect(await scene.settled(id)).toBe('CONNECTED');
       await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
-      expect(await scene.state(id)).toBe('DISCONNECTED');
-      peers.failure = undefined;
-      for (let round = 0; round < 2; round += 1) {
-        await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-        expect(await scene.settled(id)).toBe('CONNECTED');
-        await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
-      }
-      expect(peers.secrets).toEqual(['kmsPswd1', 'kmsPswd1+,kmsPswd1', 'kmsPswd1++']);
-    },
-  );
+    }
+    expect(peers.secrets).toEqual(['kmsPswd1', 'kmsPswd1+,kmsPswd1', 'kmsPswd1++']);
+  });
 
   test('leaves the store disconnected when the initial check finds a problem', async () => {
     await using scene = await Scene.open();
@@ -267,35 +264,30 @@ describe('connecting', () => {
 });
 
 describe('a change', () => {
-  test(
-    'of the name is allowed while the ' + 'store is connected, but other changes are not',
-    async () => {
-      await using scene = await Scene.open();
-      const { at } = scene;
-      const id = await scene.connected();
-      await scene.create(PROXY);
-      const change = (params: object): Promise<object> =>
-        at.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, ...params });
-      await change({ NewCustomKeyStoreName: 'renamed' });
-      await expect(change({ KeyStorePassword: 'another1' })).rejects.toThrow(
-        /must be DISCONNECTED/,
-      );
-      await expect(change({ NewCustomKeyStoreName: 'theirs' })).rejects.toThrow(/is named theirs/);
-      await expect(change({ XksProxyUriPath: '/kms/xks/v1' })).rejects.toThrow(/not valid/);
-      await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
-      await change({ KeyStorePassword: 'another1', CloudHsmClusterId: 'cluster-hijklmn2345' });
-      await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-      expect(await scene.settled(id)).toBe('CONNECTED');
-      expect(scene.peers.secrets).toEqual(['kmsPswd1', 'another1']);
-      const { CustomKeyStores } = await at.call('DescribeCustomKeyStores', {
-        CustomKeyStoreId: id,
-      });
-      expect(CustomKeyStores?.[0]).toMatchObject({
-        CustomKeyStoreName: 'renamed',
-        CloudHsmClusterId: 'cluster-hijklmn2345',
-      });
-    },
-  );
+  test('of the name is allowed while the store is connected, but other changes are not', async () => {
+    await using scene = await Scene.open();
+    const { at } = scene;
+    const id = await scene.connected();
+    await scene.create(PROXY);
+    const change = (params: object): Promise<object> =>
+      at.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, ...params });
+    await change({ NewCustomKeyStoreName: 'renamed' });
+    await expect(change({ KeyStorePassword: 'another1' })).rejects.toThrow(/must be DISCONNECTED/);
+    await expect(change({ NewCustomKeyStoreName: 'theirs' })).rejects.toThrow(/is named theirs/);
+    await expect(change({ XksProxyUriPath: '/kms/xks/v1' })).rejects.toThrow(/not valid/);
+    await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
+    await change({ KeyStorePassword: 'another1', CloudHsmClusterId: 'cluster-hijklmn2345' });
+    await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
+    expect(await scene.settled(id)).toBe('CONNECTED');
+    expect(scene.peers.secrets).toEqual(['kmsPswd1', 'another1']);
+    const { CustomKeyStores } = await at.call('DescribeCustomKeyStores', {
+      CustomKeyStoreId: id,
+    });
+    expect(CustomKeyStores?.[0]).toMatchObject({
+      CustomKeyStoreName: 'renamed',
+      CloudHsmClusterId: 'cluster-hijklmn2345',
+    });
+  });
 
   test('of the name does not contact the proxy', async () => {
     await using scene = await Scene.open();

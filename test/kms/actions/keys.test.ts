@@ -67,7 +67,7 @@ describe('CreateKey', () => {
       'a spec that is not built',
       { KeySpec: 'SM2', KeyUsage: 'SIGN_VERIFY' },
       'UnsupportedOperationException: KeySpec SM2 is not supported by Keyspan: ' +
-        'SoftHSM does not have it.',
+        'SoftHSM does not implement it.',
     ],
     [
       'the origin of a custom key store without one',
@@ -127,7 +127,7 @@ describe('CreateKey', () => {
     [
       'a policy over its bound',
       { Policy: ' '.repeat(LIMITS.kms_policy_max_bytes + 1) },
-      'LimitExceededException: A key policy has at most 32768 bytes.',
+      'LimitExceededException: A key policy must not exceed 32768 bytes.',
     ],
     [
       'a policy that locks the caller out',

@@ -67,7 +67,7 @@ describe('PutKeyPolicy', () => {
     [
       'over its quota',
       ' '.repeat(LIMITS.kms_policy_max_bytes + 1),
-      'LimitExceededException: A key policy has at most 32768 bytes.',
+      'LimitExceededException: A key policy must not exceed 32768 bytes.',
     ],
     ['that is no JSON', '{', 'MalformedPolicyDocumentException: Syntax errors in policy.'],
     [
@@ -84,29 +84,23 @@ describe('PutKeyPolicy', () => {
     expect(await at.call('GetKeyPolicy', { KeyId })).toEqual(before);
   });
 
-  test(
-    'accepts only the default policy name, works on ' +
-      'a disabled key, and only within the account',
-    async () => {
-      await using at = await KmsFixture.open();
-      const { KeyId, Arn } = await at.createKey();
-      const named = { KeyId, PolicyName: 'other', Policy: OWN };
-      expect(await at.refused('PutKeyPolicy', named)).toBe(
-        'NotFoundException: No such policy exists',
+  test('accepts only the default policy name, works on a disabled key, and only within the account', async () => {
+    await using at = await KmsFixture.open();
+    const { KeyId, Arn } = await at.createKey();
+    const named = { KeyId, PolicyName: 'other', Policy: OWN };
+    expect(await at.refused('PutKeyPolicy', named)).toBe(
+      'NotFoundException: No such policy exists',
+    );
+    await at.call('DisableKey', { KeyId });
+    const Everyone = makePolicy(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
+    await at.call('PutKeyPolicy', { KeyId, Policy: Everyone });
+    for (const action of ['PutKeyPolicy', 'GetKeyPolicy', 'ListKeyPolicies'] as const) {
+      const params = { KeyId: Arn, ...(action === 'PutKeyPolicy' && { Policy: OWN }) };
+      expect(await at.refused(action, params, OTHER_ROOT)).toMatch(
+        new RegExp(`^AccessDeniedException: .*kms:${action} on this resource because the resource`),
       );
-      await at.call('DisableKey', { KeyId });
-      const Everyone = makePolicy(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));
-      await at.call('PutKeyPolicy', { KeyId, Policy: Everyone });
-      for (const action of ['PutKeyPolicy', 'GetKeyPolicy', 'ListKeyPolicies'] as const) {
-        const params = { KeyId: Arn, ...(action === 'PutKeyPolicy' && { Policy: OWN }) };
-        expect(await at.refused(action, params, OTHER_ROOT)).toMatch(
-          new RegExp(
-            `^AccessDeniedException: .*kms:${action} on this resource because the resource`,
-          ),
-        );
-      }
-    },
-  );
+    }
+  });
 
   test('succeeds for both of two concurrent requests on two daemons', async () => {
     await using at = await KmsFixture.open();

@@ -31,91 +31,84 @@ async function replicated(at: KmsFixture, ...regions: string[]): Promise<string>
 }
 
 describe('ReplicateKey', () => {
-  test(
-    "returns a replica that is being created, without the primary key's region-specific " +
-      'properties',
-    async () => {
-      await using at = await KmsFixture.open();
-      const primary = await at.createKey({
-        MultiRegion: true,
-        Description: 'mine',
-        Tags: [{ TagKey: 'a', TagValue: 'b' }],
-        Policy: makePolicy(allow(ROOT.principal.arn)),
-      });
-      const { KeyId } = primary;
-      expect(KeyId).toMatch(/^mrk-[0-9a-f]{32}$/);
-      expect(primary).toMatchObject({
-        MultiRegion: true,
-        MultiRegionConfiguration: {
-          MultiRegionKeyType: 'PRIMARY',
-          PrimaryKey: named(REGION, KeyId),
-          ReplicaKeys: [],
-        },
-      });
-      const untagged = await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
-      expect(untagged).not.toHaveProperty('ReplicaTags');
-      at.time.simulated += 5_000;
-      const Tags = [{ TagKey: 'c', TagValue: 'd' }];
-      const made = await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO, Tags });
-      const { ReplicaKeyMetadata: replica, ...own } = made;
-      const MultiRegionConfiguration = {
-        MultiRegionKeyType: 'REPLICA',
+  test("returns a replica that is being created, without the primary key's region-specific properties", async () => {
+    await using at = await KmsFixture.open();
+    const primary = await at.createKey({
+      MultiRegion: true,
+      Description: 'mine',
+      Tags: [{ TagKey: 'a', TagValue: 'b' }],
+      Policy: makePolicy(allow(ROOT.principal.arn)),
+    });
+    const { KeyId } = primary;
+    expect(KeyId).toMatch(/^mrk-[0-9a-f]{32}$/);
+    expect(primary).toMatchObject({
+      MultiRegion: true,
+      MultiRegionConfiguration: {
+        MultiRegionKeyType: 'PRIMARY',
         PrimaryKey: named(REGION, KeyId),
-        ReplicaKeys: [named(TOKYO, KeyId), named(OHIO, KeyId)],
-      };
-      const { CurrentKeyMaterialId, ...shared } = primary;
-      expect(replica).toEqual({
-        ...shared,
-        Arn: arnIn(TOKYO, KeyId),
-        CreationDate: 1_800_000_005.123,
-        Description: '',
-        Enabled: false,
-        KeyState: 'Creating',
-        MultiRegionConfiguration,
-      });
-      expect(own.ReplicaTags).toEqual(Tags);
-      const { Policy } = await at.call('GetKeyPolicy', { KeyId }, IN_TOKYO);
-      expect(own.ReplicaPolicy).toBe(Policy);
-      expect(JSON.parse(Policy)).toMatchObject({ Id: 'key-default-1' });
-      expect((await at.call('DescribeKey', { KeyId }, IN_TOKYO)).KeyMetadata).toEqual({
-        ...replica,
-        Enabled: true,
-        KeyState: 'Enabled',
-        CurrentKeyMaterialId,
-      });
-      const { KeyMetadata } = await at.call('DescribeKey', { KeyId }, IN_OHIO);
-      expect(KeyMetadata.MultiRegionConfiguration).toEqual(MultiRegionConfiguration);
-    },
-  );
+        ReplicaKeys: [],
+      },
+    });
+    const untagged = await at.call('ReplicateKey', { KeyId, ReplicaRegion: OHIO });
+    expect(untagged).not.toHaveProperty('ReplicaTags');
+    at.time.simulated += 5_000;
+    const Tags = [{ TagKey: 'c', TagValue: 'd' }];
+    const made = await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO, Tags });
+    const { ReplicaKeyMetadata: replica, ...own } = made;
+    const MultiRegionConfiguration = {
+      MultiRegionKeyType: 'REPLICA',
+      PrimaryKey: named(REGION, KeyId),
+      ReplicaKeys: [named(TOKYO, KeyId), named(OHIO, KeyId)],
+    };
+    const { CurrentKeyMaterialId, ...shared } = primary;
+    expect(replica).toEqual({
+      ...shared,
+      Arn: arnIn(TOKYO, KeyId),
+      CreationDate: 1_800_000_005.123,
+      Description: '',
+      Enabled: false,
+      KeyState: 'Creating',
+      MultiRegionConfiguration,
+    });
+    expect(own.ReplicaTags).toEqual(Tags);
+    const { Policy } = await at.call('GetKeyPolicy', { KeyId }, IN_TOKYO);
+    expect(own.ReplicaPolicy).toBe(Policy);
+    expect(JSON.parse(Policy)).toMatchObject({ Id: 'key-default-1' });
+    expect((await at.call('DescribeKey', { KeyId }, IN_TOKYO)).KeyMetadata).toEqual({
+      ...replica,
+      Enabled: true,
+      KeyState: 'Enabled',
+      CurrentKeyMaterialId,
+    });
+    const { KeyMetadata } = await at.call('DescribeKey', { KeyId }, IN_OHIO);
+    expect(KeyMetadata.MultiRegionConfiguration).toEqual(MultiRegionConfiguration);
+  });
 
-  test(
-    'creates a key that decrypts ciphertexts from ' + 'other regions, with one HSM key for all',
-    async () => {
-      await using at = await KmsFixture.open();
-      const { KeyId } = await at.createKey({ MultiRegion: true });
-      const EncryptionContext = new Map([['to', 'bob']]);
-      const seal = async (caller = ROOT): Promise<Uint8Array> =>
-        (await at.call('Encrypt', { KeyId, Plaintext: Plaintext(), EncryptionContext }, caller))
-          .CiphertextBlob;
-      const early = await seal();
-      await at.call('RotateKeyOnDemand', { KeyId });
-      for (const ReplicaRegion of [OHIO, TOKYO]) {
-        await at.call('ReplicateKey', { KeyId, ReplicaRegion });
+  test('creates a key that decrypts ciphertexts from other regions, with one HSM key for all', async () => {
+    await using at = await KmsFixture.open();
+    const { KeyId } = await at.createKey({ MultiRegion: true });
+    const EncryptionContext = new Map([['to', 'bob']]);
+    const seal = async (caller = ROOT): Promise<Uint8Array> =>
+      (await at.call('Encrypt', { KeyId, Plaintext: Plaintext(), EncryptionContext }, caller))
+        .CiphertextBlob;
+    const early = await seal();
+    await at.call('RotateKeyOnDemand', { KeyId });
+    for (const ReplicaRegion of [OHIO, TOKYO]) {
+      await at.call('ReplicateKey', { KeyId, ReplicaRegion });
+    }
+    const blobs = [early, await seal(), await seal(IN_OHIO), await seal(IN_TOKYO)];
+    for (const caller of [ROOT, IN_OHIO, IN_TOKYO]) {
+      for (const CiphertextBlob of blobs) {
+        const opened = await at.call('Decrypt', { CiphertextBlob, EncryptionContext }, caller);
+        expect(text(opened.Plaintext)).toBe('secret');
+        expect(opened.KeyId).toBe(arnIn(caller.region, KeyId));
       }
-      const blobs = [early, await seal(), await seal(IN_OHIO), await seal(IN_TOKYO)];
-      for (const caller of [ROOT, IN_OHIO, IN_TOKYO]) {
-        for (const CiphertextBlob of blobs) {
-          const opened = await at.call('Decrypt', { CiphertextBlob, EncryptionContext }, caller);
-          expect(text(opened.Plaintext)).toBe('secret');
-          expect(opened.KeyId).toBe(arnIn(caller.region, KeyId));
-        }
-      }
-      const elsewhere = inRegion(ROOT, 'us-west-2');
-      const foreign = { CiphertextBlob: early, EncryptionContext };
-      expect(await at.refused('Decrypt', foreign, elsewhere)).toMatch(/^AccessDeniedException: /);
-      expect(at.vault.states()).toEqual(['live', 'live']);
-    },
-  );
+    }
+    const elsewhere = inRegion(ROOT, 'us-west-2');
+    const foreign = { CiphertextBlob: early, EncryptionContext };
+    expect(await at.refused('Decrypt', foreign, elsewhere)).toMatch(/^AccessDeniedException: /);
+    expect(at.vault.states()).toEqual(['live', 'live']);
+  });
 
   test('leaves each region its own state, aliases, tags, grants and description', async () => {
     await using at = await KmsFixture.open();
@@ -306,28 +299,25 @@ describe('rotation', () => {
     }
   });
 
-  test(
-    'that is automatic happens once for ' + "all regions, on the primary key's schedule",
-    async () => {
-      await using at = await KmsFixture.open();
-      const KeyId = await replicated(at, OHIO);
-      await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
-      await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO });
-      const status = { KeyRotationEnabled: true, RotationPeriodInDays: 90 };
-      expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_OHIO)).toMatchObject(status);
-      expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_TOKYO)).toMatchObject(status);
-      await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
-      const [before] = await materials(at, KeyId);
-      at.time.simulated += 90 * DAY_MS;
-      await at.kms.jobs.run();
-      const after = await materials(at, KeyId);
-      expect(new Set(after).size).toBe(1);
-      expect(after).not.toContain(before);
-      expect(at.vault.states()).toEqual(['live', 'live']);
-      const events = await at.serviceEvents('RotateKey');
-      expect(events).toMatchObject([{ awsRegion: OHIO }]);
-    },
-  );
+  test("that is automatic happens once for all regions, on the primary key's schedule", async () => {
+    await using at = await KmsFixture.open();
+    const KeyId = await replicated(at, OHIO);
+    await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
+    await at.call('ReplicateKey', { KeyId, ReplicaRegion: TOKYO });
+    const status = { KeyRotationEnabled: true, RotationPeriodInDays: 90 };
+    expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_OHIO)).toMatchObject(status);
+    expect(await at.call('GetKeyRotationStatus', { KeyId }, IN_TOKYO)).toMatchObject(status);
+    await at.call('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO });
+    const [before] = await materials(at, KeyId);
+    at.time.simulated += 90 * DAY_MS;
+    await at.kms.jobs.run();
+    const after = await materials(at, KeyId);
+    expect(new Set(after).size).toBe(1);
+    expect(after).not.toContain(before);
+    expect(at.vault.states()).toEqual(['live', 'live']);
+    const events = await at.serviceEvents('RotateKey');
+    expect(events).toMatchObject([{ awsRegion: OHIO }]);
+  });
 });
 
 describe('deletion', () => {
@@ -353,50 +343,47 @@ describe('deletion', () => {
     expect(text((await at.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
   });
 
-  test(
-    'a primary key waits until its replicas ' + 'are deleted, and then for the requested period',
-    async () => {
-      await using at = await KmsFixture.open();
-      const KeyId = await replicated(at, OHIO, TOKYO);
-      const Arn = arnIn(REGION, KeyId);
-      const start = at.time.simulated / 1_000;
-      expect(await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 10 })).toEqual({
-        KeyId: Arn,
-        KeyState: 'PendingReplicaDeletion',
-        PendingWindowInDays: 10,
-      });
-      const waits = await pending(at, KeyId);
-      expect(waits).toMatchObject({
-        KeyState: 'PendingReplicaDeletion',
-        PendingDeletionWindowInDays: 10,
-      });
-      expect(waits).not.toHaveProperty('DeletionDate');
-      for (const action of ['EnableKey', 'ScheduleKeyDeletion', 'RotateKeyOnDemand']) {
-        expect(await at.refused(action, { KeyId })).toBe(
-          `KMSInvalidStateException: ${Arn} is pending replica deletion.`,
-        );
-      }
-      await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, IN_OHIO);
-      await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 20 }, IN_OHIO);
-      await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, IN_TOKYO);
-      // both deletion dates pass while no job runs
-      at.time.simulated += 25 * DAY_MS;
-      await at.kms.jobs.run();
-      const goes = await pending(at, KeyId);
-      expect(goes).toMatchObject({ KeyState: 'PendingDeletion' });
-      expect(goes).not.toHaveProperty('PendingDeletionWindowInDays');
-      const { DeletionDate } = goes as { DeletionDate: number };
-      expect(DeletionDate).toBeCloseTo(start + 30 * 86_400, 2);
-      expect(at.vault.states()).toEqual(['live']);
-      const { entries } = await at.store.range('kms/material/');
-      expect(entries).toHaveLength(1);
-      at.time.simulated += 5 * DAY_MS;
-      await at.kms.jobs.run();
-      for (const prefix of ['kms/', 'kms-due/', 'ledger/']) {
-        expect((await at.store.range(prefix)).entries).toEqual([]);
-      }
-    },
-  );
+  test('a primary key waits until its replicas are deleted, and then for the requested period', async () => {
+    await using at = await KmsFixture.open();
+    const KeyId = await replicated(at, OHIO, TOKYO);
+    const Arn = arnIn(REGION, KeyId);
+    const start = at.time.simulated / 1_000;
+    expect(await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 10 })).toEqual({
+      KeyId: Arn,
+      KeyState: 'PendingReplicaDeletion',
+      PendingWindowInDays: 10,
+    });
+    const waits = await pending(at, KeyId);
+    expect(waits).toMatchObject({
+      KeyState: 'PendingReplicaDeletion',
+      PendingDeletionWindowInDays: 10,
+    });
+    expect(waits).not.toHaveProperty('DeletionDate');
+    for (const action of ['EnableKey', 'ScheduleKeyDeletion', 'RotateKeyOnDemand']) {
+      expect(await at.refused(action, { KeyId })).toBe(
+        `KMSInvalidStateException: ${Arn} is pending replica deletion.`,
+      );
+    }
+    await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, IN_OHIO);
+    await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 20 }, IN_OHIO);
+    await at.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, IN_TOKYO);
+    // both deletion dates pass while no job runs
+    at.time.simulated += 25 * DAY_MS;
+    await at.kms.jobs.run();
+    const goes = await pending(at, KeyId);
+    expect(goes).toMatchObject({ KeyState: 'PendingDeletion' });
+    expect(goes).not.toHaveProperty('PendingDeletionWindowInDays');
+    const { DeletionDate } = goes as { DeletionDate: number };
+    expect(DeletionDate).toBeCloseTo(start + 30 * 86_400, 2);
+    expect(at.vault.states()).toEqual(['live']);
+    const { entries } = await at.store.range('kms/material/');
+    expect(entries).toHaveLength(1);
+    at.time.simulated += 5 * DAY_MS;
+    await at.kms.jobs.run();
+    for (const prefix of ['kms/', 'kms-due/', 'ledger/']) {
+      expect((await at.store.range(prefix)).entries).toEqual([]);
+    }
+  });
 
   test('a primary key whose deletion is cancelled is disabled', async () => {
     await using at = await KmsFixture.open();

@@ -196,23 +196,20 @@ describe('a key can have grants', () => {
     );
   });
 
-  test(
-    'with an encryption context constraint only ' + 'if the key supports an encryption context',
-    () => {
-      const terms = { grantee: ALICE, operations: ['DescribeKey'] as const };
-      const [hmac, symmetric] = [
-        fakeKey('HMAC_256', 'GENERATE_VERIFY_MAC'),
-        fakeKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
-      ];
-      for (const constraints of [{ equals: [pair] }, { subset: [pair] }]) {
-        expect(() => requireGrantable(hmac, { ...terms, constraints })).toThrow(
-          expect.objectContaining({ code: 'ValidationException' }),
-        );
-        requireGrantable(symmetric, { ...terms, constraints });
-      }
-      requireGrantable(hmac, { ...terms, constraints: { sourceArn: TABLE } });
-    },
-  );
+  test('with an encryption context constraint only if the key supports an encryption context', () => {
+    const terms = { grantee: ALICE, operations: ['DescribeKey'] as const };
+    const [hmac, symmetric] = [
+      fakeKey('HMAC_256', 'GENERATE_VERIFY_MAC'),
+      fakeKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'),
+    ];
+    for (const constraints of [{ equals: [pair] }, { subset: [pair] }]) {
+      expect(() => requireGrantable(hmac, { ...terms, constraints })).toThrow(
+        expect.objectContaining({ code: 'ValidationException' }),
+      );
+      requireGrantable(symmetric, { ...terms, constraints });
+    }
+    requireGrantable(hmac, { ...terms, constraints: { sourceArn: TABLE } });
+  });
 });
 
 test('the encryption context of a grant is that of its constraint', () => {

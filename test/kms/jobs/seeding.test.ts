@@ -311,17 +311,14 @@ test('two daemons that seed one store concurrently create one key', async () => 
   expect([...at.vault.states()].sort()).toEqual(['abandoned', 'live']);
 });
 
-test(
-  'the material id of a key pair is ' + 'derived from its public key, and differs between keys',
-  () => {
-    const { publicKey } = generateKeyPairSync('ed25519');
-    const spki = publicKey.export({ format: 'der', type: 'spki' });
-    const hash = createHash('sha256').update(`keyspan material v1\0${ID}`).update(spki);
-    expect(importedPairId(ID, spki)).toBe(hash.digest('hex'));
-    const other = '00000000-0000-4000-8000-000000000000' as KmsKeyId;
-    expect(importedPairId(other, spki)).not.toBe(importedPairId(ID, spki));
-  },
-);
+test('the material id of a key pair is derived from its public key, and differs between keys', () => {
+  const { publicKey } = generateKeyPairSync('ed25519');
+  const spki = publicKey.export({ format: 'der', type: 'spki' });
+  const hash = createHash('sha256').update(`keyspan material v1\0${ID}`).update(spki);
+  expect(importedPairId(ID, spki)).toBe(hash.digest('hex'));
+  const other = '00000000-0000-4000-8000-000000000000' as KmsKeyId;
+  expect(importedPairId(other, spki)).not.toBe(importedPairId(ID, spki));
+});
 
 test('the id of a material is an HMAC keyed with it, and differs between keys', () => {
   const expected = createHmac('sha256', NEW).update(`keyspan material v1\0${ID}`).digest('hex');

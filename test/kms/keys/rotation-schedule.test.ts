@@ -18,14 +18,11 @@ describe('the next rotation is due', () => {
     expect(rotatedAt(year.next + DAY - 1, year)).toEqual(second);
   });
 
-  test(
-    'one period after this one if its due date ' + 'was missed, by a day or by several periods',
-    () => {
-      for (const lateDays of [1, 40, 3 * 365]) {
-        const made = year.next + lateDays * DAY;
-        const { periodDays, next } = rotatedAt(made, year);
-        expect([periodDays, Math.round((next - made) / DAY)]).toEqual([365, 365]);
-      }
-    },
-  );
+  test('one period after this one if its due date was missed, by a day or by several periods', () => {
+    for (const lateDays of [1, 40, 3 * 365]) {
+      const made = year.next + lateDays * DAY;
+      const { periodDays, next } = rotatedAt(made, year);
+      expect([periodDays, Math.round((next - made) / DAY)]).toEqual([365, 365]);
+    }
+  });
 });

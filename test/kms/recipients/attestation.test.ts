@@ -56,7 +56,7 @@ test('its content cannot be changed', () => {
     { nonce: null },
     { pcrs: { 0: Buffer.alloc(48) } },
   ]) {
-    expect(() => verified(changed(members))).toThrow('its signature is wrong');
+    expect(() => verified(changed(members))).toThrow('its signature is invalid');
   }
 });
 
@@ -72,7 +72,7 @@ test('it needs an RSA key of at least 2,048 bits', async () => {
 });
 
 test.each([
-  ['nothing', Buffer.alloc(0), 'the item ends early'],
+  ['nothing', Buffer.alloc(0), 'the item is truncated'],
   ['text', encodeCborItem('document'), 'is not a list of 4 items'],
   ['a shorter list', encodeCborItem([1, 2]), 'is not a list of 4 items'],
   ['16,385 bytes', Buffer.alloc(16_385), 'it has more than 16384 bytes'],
@@ -86,7 +86,7 @@ test.each([
   ['no root', { cabundle: [] }, 'cabundle is not a list of 1 to 8 items'],
   ['too many certificates', { cabundle: Array(9).fill(Buffer.of(1)) }, 'list of 1 to 8 items'],
   ['no enclave', { module_id: null }, 'module_id is missing'],
-  ['a foreign member', { other: 1 }, 'has a member of unknown name'],
+  ['a foreign member', { other: 1 }, 'has an unknown field'],
 ])('a document with %s is refused', (_, members, why) => {
   expect(() => verified(changed(members))).toThrow(why);
 });

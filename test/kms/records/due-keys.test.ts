@@ -124,29 +124,26 @@ describe('the index', () => {
     await shows([[numberedKeyId(1), 500_500]]);
   });
 
-  test(
-    'is updated in the same commit as ' + 'each change to a key, including its deletion',
-    async () => {
-      await store.commit(createKeyPart(plain(1)));
-      await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
-      await shows([[numberedKeyId(1), 500_500]]);
-      const pending = { rotation, state: 'PendingDeletion', deletionDate: 700 } as const;
-      await store.commit(changeKeyPart(await read(1), plain(1, pending)));
-      await shows([[numberedKeyId(1), 700_000]]);
-      await store.commit(changeKeyPart(await read(1), plain(1, { rotation, state: 'Disabled' })));
-      await shows([]);
-      await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
-      await shows([[numberedKeyId(1), 500_500]]);
-      const stale = await read(1);
-      await store.commit(changeKeyPart(stale, plain(1, { rotation, description: 'new' })));
-      await expect(store.commit(deleteKeyPart(stale))).rejects.toMatchObject({
-        code: 'StoreConflict',
-      });
-      const last = await read(1);
-      expect(duePath(last)).toBe(KEYSPACE.kmsDueKey(500_500, ACCOUNT, REGION, numberedKeyId(1)));
-      await store.commit(deleteKeyPart(last));
-      await shows([]);
-      expect((await store.range('')).entries).toEqual([]);
-    },
-  );
+  test('is updated in the same commit as each change to a key, including its deletion', async () => {
+    await store.commit(createKeyPart(plain(1)));
+    await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
+    await shows([[numberedKeyId(1), 500_500]]);
+    const pending = { rotation, state: 'PendingDeletion', deletionDate: 700 } as const;
+    await store.commit(changeKeyPart(await read(1), plain(1, pending)));
+    await shows([[numberedKeyId(1), 700_000]]);
+    await store.commit(changeKeyPart(await read(1), plain(1, { rotation, state: 'Disabled' })));
+    await shows([]);
+    await store.commit(changeKeyPart(await read(1), plain(1, { rotation })));
+    await shows([[numberedKeyId(1), 500_500]]);
+    const stale = await read(1);
+    await store.commit(changeKeyPart(stale, plain(1, { rotation, description: 'new' })));
+    await expect(store.commit(deleteKeyPart(stale))).rejects.toMatchObject({
+      code: 'StoreConflict',
+    });
+    const last = await read(1);
+    expect(duePath(last)).toBe(KEYSPACE.kmsDueKey(500_500, ACCOUNT, REGION, numberedKeyId(1)));
+    await store.commit(deleteKeyPart(last));
+    await shows([]);
+    expect((await store.range('')).entries).toEqual([]);
+  });
 });

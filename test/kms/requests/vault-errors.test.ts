@@ -27,17 +27,14 @@ describe('toKmsError', () => {
     expect(error.cause).toMatchObject({ code });
   });
 
-  test(
-    'data that cannot be decrypted is an ' + 'invalid ciphertext only for actions that decrypt',
-    () => {
-      const cause = new KeyspanError('VaultDataInvalid');
-      for (const action of ['Decrypt', 'ReEncrypt']) {
-        const error = toKmsError(cause, { ...context, action });
-        expect(error).toMatchObject({ code: 'InvalidCiphertextException', message: '' });
-      }
-      expect(toKmsError(cause, context)).toMatchObject({ code: 'KMSInternalException' });
-    },
-  );
+  test('data that cannot be decrypted is an invalid ciphertext only for actions that decrypt', () => {
+    const cause = new KeyspanError('VaultDataInvalid');
+    for (const action of ['Decrypt', 'ReEncrypt']) {
+      const error = toKmsError(cause, { ...context, action });
+      expect(error).toMatchObject({ code: 'InvalidCiphertextException', message: '' });
+    }
+    expect(toKmsError(cause, context)).toMatchObject({ code: 'KMSInternalException' });
+  });
 
   test('no internal error code or cause is exposed', () => {
     for (const code of Object.keys(ERRORS) as ErrorCode[]) {

@@ -51,14 +51,14 @@ describe('an examination', () => {
           ? { ciphertextDataIntegrityValue: Buffer.alloc(32).toString('base64') }
           : {},
       ),
-      ['Encrypt answers the right integrity value when asked for it'],
+      ['Encrypt returns the correct integrity value when requested'],
     ],
     [
       'no details of its key managers',
       change((body) => ('ekmVendor' in body ? { ekmFleetDetails: [] } : {})),
       [
         'GetHealthStatus describes the proxy and its key managers',
-        'GetHealthStatus takes operations, request ids and members that it does not know',
+        'GetHealthStatus accepts unknown operations, request ids and fields',
       ],
     ],
     [
