@@ -18,7 +18,7 @@ import type { Sealer } from '../store/sealed.js';
 import type { Entry, Store } from '../store/store.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-fault.js';
-import { ExplainedError } from './requests/explained-error.js';
+import { ExplainedError } from './explained-error.js';
 import { createAlias, deleteAlias, listAliases, updateAlias } from './actions/aliases.js';
 import {
   generateDataKey,

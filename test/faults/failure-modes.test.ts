@@ -19,6 +19,12 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   'it hangs (SIGSTOP, a hung module)': {
     'faults/one-hsm': ['while one hangs', 'an HSM that hangs permanently is killed and restarted'],
   },
+  'it hangs while a right is revoked': {
+    'faults/direct-revocation': [
+      'an HSM that hung while %s signs nothing for a direct connection afterwards',
+    ],
+  },
+  'it is slow to receive a new key': { 'faults/read-after-write': ['its owner finds it'] },
   'all HSMs hang, on a busy or sleeping machine': {
     'daemon/cluster-enis': ['HSMs that all hang stay in service, and respond when they resume'],
   },
@@ -68,7 +74,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     ],
   },
   'it dies, hangs or is wiped while a key store uses it': {
-    'faults/key-stores': ['%s of each', '%s while the store connects'],
+    'faults/key-stores': ['%s of each HSM in turn', '%s while the store connects'],
   },
   'it is stopped by you': {
     'faults/one-hsm': ['while one is stopped and started by the operator'],

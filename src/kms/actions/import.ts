@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { canUnwrap, MODULUS_BYTES, type RsaSpec, type UnwrappedKey } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { findAuthorized } from '../access/authorize.js';
-import { ExplainedError } from '../requests/explained-error.js';
+import { ExplainedError } from '../explained-error.js';
 import type { ImportTerms } from '../tokens/import-tokens.js';
 import { invalid, isSymmetric, unsupported, toVaultKeyKind } from '../formats/key-spec.js';
 import {

@@ -7,7 +7,7 @@ import type { MaterialId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { AccessDetails } from '../access/access-context.js';
 import { duePath, type DueKey } from '../records/due-keys.js';
-import { ExplainedError } from '../requests/explained-error.js';
+import { ExplainedError } from '../explained-error.js';
 import { isSymmetric } from '../formats/key-spec.js';
 import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';

@@ -4,7 +4,7 @@ import { id, number, object, oneOf, text, type Infer } from '../../protocol/sche
 import { WRAPPING_ALGORITHMS } from '../../protocol/aws/kms-fields.js';
 import type { Sealer } from '../../store/sealed.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
-import { ExplainedError } from '../requests/explained-error.js';
+import { ExplainedError } from '../explained-error.js';
 import type { StoredKey } from '../records/records.js';
 import { SealedTokens } from './sealed-tokens.js';
 

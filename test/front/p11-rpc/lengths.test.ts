@@ -187,7 +187,7 @@ describe('an update call', () => {
   });
 
   test.each([true, false])(
-    'with an empty output buffer consumes the data, as the oldest clients expect (equal pieces: %s)',
+    'with an empty output buffer consumes the data, as old clients expect (equal pieces: %s)',
     async (areEqual) => {
       const { client, session } = await fixture.open({ offer: 0, pin: fixture.pin });
       const key = await client.create(session, aesKey(AES));
