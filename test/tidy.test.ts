@@ -7,6 +7,7 @@ import {
   barrels,
   crowded,
   cycles,
+  includeCycles,
   listImports,
   brokenReferences,
   nameViolations,
@@ -98,6 +99,12 @@ describe('the project', () => {
   test('has no import cycles', () => {
     expect(cycles(source)).toEqual([]);
     expect(subfolderCycles(source)).toEqual([]);
+  });
+
+  test('has no include cycles in its C code', () => {
+    const files = everything.filter(({ path }) => /^src\/.+\.[ch]$/.test(path));
+    expect(files.length).toBeGreaterThan(10);
+    expect(includeCycles(files)).toEqual([]);
   });
 
   test('has no folder with too many files', () => {
@@ -214,6 +221,16 @@ describe('the checks', () => {
       file('src/b/four.ts', "import './three.js';"),
     ];
     expect(cycles(files)).toEqual(['src/a/one.ts > src/a/two.ts > src/b/three.ts > src/a/one.ts']);
+  });
+
+  test('find an include cycle between C modules', () => {
+    const files = [
+      file('src/a/one.c', '#include "one.h"\n#include "two.h"'),
+      file('src/a/two.c', '#include "two.h"\n#include <one.h>'),
+    ];
+    expect(includeCycles(files)).toEqual([]);
+    const header = file('src/b/two.h', '#include "one.h"');
+    expect(includeCycles([...files, header])).toEqual(['one > two > one']);
   });
 
   test('find a cycle between subfolders, but none through files outside them', () => {

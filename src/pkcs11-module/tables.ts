@@ -37,7 +37,7 @@ export function tablesHeader(version: string): string {
     NOTICE,
     '#ifndef TABLES_H',
     '#define TABLES_H',
-    '#include "forms.h"',
+    '#include "formats.h"',
     define('VERSION_MAJOR', major),
     define('VERSION_MINOR', minor),
     define('DIALECT', P11_DIALECT),
@@ -72,7 +72,7 @@ export function tablesSource(): string {
     NOTICE,
     '#include <stddef.h>',
     '#include "tables.h"\n',
-    'const struct call_form CALL_FORMS[] = {',
+    'const struct call_format CALL_FORMATS[] = {',
     ...NAMES.map(formatCall),
     '};\n',
     ...attributeTable(),
@@ -93,10 +93,10 @@ const byNumber = ([a]: readonly [number, unknown], [b]: readonly [number, unknow
 function attributeTable(): string[] {
   const rows = [...ATTRIBUTE_KINDS].sort(byNumber);
   return [
-    'const struct attribute_form ATTRIBUTE_FORMS[] = {',
+    'const struct attribute_format ATTRIBUTE_FORMATS[] = {',
     ...rows.map(([type, kind]) => `  {${hex(type)}, ATTRIBUTE_${kind.toUpperCase()}},`),
     '};',
-    `const size_t ATTRIBUTE_FORMS_COUNT = ${rows.length};\n`,
+    `const size_t ATTRIBUTE_FORMATS_COUNT = ${rows.length};\n`,
   ];
 }
 
@@ -106,7 +106,7 @@ function parameterTables(): string[] {
   const rows = kinds.flatMap((kind) => {
     const { code, members } = PARAMETER_FORMATS[kind];
     return LAYOUTS[kind].map((layout) => {
-      const name = `${layoutName(layout) || kind}_MEMBERS`;
+      const name = `${layoutName(layout) || kind}_FIELDS`;
       return `  ${layoutRow({ layout, members, code, name }, declared)},`;
     });
   });
@@ -118,10 +118,10 @@ function parameterTables(): string[] {
     '};',
     `const size_t PARAMETER_LAYOUTS_COUNT = ${rows.length};\n`,
     `const unsigned char PARAMETER_BYTES = ${PARAMETER_FORMATS.bytes.code};`,
-    'const struct mechanism_form MECHANISM_FORMS[] = {',
+    'const struct mechanism_format MECHANISM_FORMATS[] = {',
     ...mechanisms.map(([type, kind]) => `  {${hex(type)}, ${PARAMETER_FORMATS[kind].code}},`),
     '};',
-    `const size_t MECHANISM_FORMS_COUNT = ${mechanisms.length};\n`,
+    `const size_t MECHANISM_FORMATS_COUNT = ${mechanisms.length};\n`,
   ];
 }
 
@@ -134,14 +134,14 @@ interface Row {
 
 /** Generates one `struct layout`. The tables that it refers to are added to `declared`. */
 function layoutRow({ layout, members, code, name }: Row, declared: string[]): string {
-  const places = layout.members.split(' ');
-  const zeros = places.filter((place) => place.startsWith('!'));
-  const own = places.filter((place) => !place.startsWith('!'));
+  const specs = layout.members.split(' ');
+  const zeros = specs.filter((spec) => spec.startsWith('!'));
+  const own = specs.filter((spec) => !spec.startsWith('!'));
   if (own.length !== members.length)
     throw new Error(`the layout ${name} does not have the fields of its parameter`);
-  const rows = own.map((place, i) => memberRow(layout, members[i] as P11Field, place, declared));
-  rows.push(...zeros.map((place) => `{MEMBER_ZERO, ${offset(layout, place.slice(1))}, 0, NULL}`));
-  const text = `static const struct member ${name}[] = {\n  ${rows.join(',\n  ')}};\n`;
+  const rows = own.map((spec, i) => fieldRow(layout, members[i] as P11Field, spec, declared));
+  rows.push(...zeros.map((spec) => `{FIELD_ZERO, ${offset(layout, spec.slice(1))}, 0, NULL}`));
+  const text = `static const struct field ${name}[] = {\n  ${rows.join(',\n  ')}};\n`;
   if (!declared.includes(text)) declared.push(text);
   const size = layout.struct ? `sizeof(${layout.struct})` : '0';
   const number = 'number' in layout ? layout.number : 0;
@@ -159,48 +159,48 @@ const offset = ({ struct }: Layout | ItemLayout, member: string): string =>
   struct ? `offsetof(${struct}, ${member})` : '0';
 
 /**
- * Generates one `struct member`: its kind, its offset, the offset of its length, and the layout
+ * Generates one `struct field`: its kind, its offset, the offset of its length, and the layout
  * that it refers to.
  */
-function memberRow(
+function fieldRow(
   layout: Layout | ItemLayout,
-  member: P11Field,
-  place: string,
+  field: P11Field,
+  spec: string,
   declared: string[],
 ): string {
   const row = (format: string, ...rest: (string | number)[]): string =>
-    `{MEMBER_${format}, ${[...rest, 0, 0].slice(0, 2).join(', ')}, ${String(rest[2] ?? 'NULL')}}`;
-  const [at = '', length = ''] = place.replace('~', '').split(':');
-  if (place === '-') return row(member.as === 'flag' ? 'NO_FLAG' : 'NO_ULONG');
-  if (place === '*') return row('WHOLE');
-  if (place.endsWith('[]')) {
+    `{FIELD_${format}, ${[...rest, 0, 0].slice(0, 2).join(', ')}, ${String(rest[2] ?? 'NULL')}}`;
+  const [at = '', length = ''] = spec.replace('~', '').split(':');
+  if (spec === '-') return row(field.as === 'flag' ? 'NO_FLAG' : 'NO_ULONG');
+  if (spec === '*') return row('WHOLE');
+  if (spec.endsWith('[]')) {
     const name = at.slice(0, -2);
     return row('INLINE', offset(layout, name), `sizeof(((${layout.struct} *)0)->${name})`);
   }
-  const places = [offset(layout, at), length ? offset(layout, length) : 0];
-  switch (member.as) {
+  const offsets = [offset(layout, at), length ? offset(layout, length) : 0];
+  switch (field.as) {
     case 'ulong':
-      return row('ULONG', ...places);
+      return row('ULONG', ...offsets);
     case 'flag':
-      return row('FLAG', ...places);
+      return row('FLAG', ...offsets);
     case 'choice':
-      return row('CHOICE', offset(layout, at), member.of.length);
+      return row('CHOICE', offset(layout, at), field.of.length);
     case 'bytes':
     case 'bytesOrNull':
-      return row(place.endsWith('~') ? 'RETURNED' : 'BYTES', ...places);
+      return row(spec.endsWith('~') ? 'RETURNED' : 'BYTES', ...offsets);
     case 'struct':
-      return row('STRUCT', ...places, innerTable(layout as Layout, member.of, declared));
+      return row('STRUCT', ...offsets, innerTable(layout as Layout, field.of, declared));
     case 'list': {
       const format = (layout as Layout).isLabelled ? 'LABELLED' : 'LIST';
-      return row(format, ...places, itemTable(layout as Layout, member.of, declared));
+      return row(format, ...offsets, itemTable(layout as Layout, field.of, declared));
     }
   }
 }
 
 function innerTable({ inner }: Layout, members: readonly P11Field[], declared: string[]): string {
-  if (!inner) throw new Error('a member points to a struct that has no layout');
+  if (!inner) throw new Error('a field points to a struct that has no layout');
   const row = layoutRow(
-    { layout: inner, members, code: 0, name: `${inner.struct}_MEMBERS` },
+    { layout: inner, members, code: 0, name: `${inner.struct}_FIELDS` },
     declared,
   );
   return declare(`${inner.struct}_INNER`, [row], declared);
@@ -212,7 +212,7 @@ function itemTable(layout: Layout, variants: readonly P11Variant[], declared: st
     const variant = variants.find(({ type }) => type === item.type);
     if (!variant) throw new Error(`${layout.struct} has no item ${item.type}`);
     const { code, members } = variant;
-    const name = `${item.struct ?? 'ITEM_BYTES'}_MEMBERS`;
+    const name = `${item.struct ?? 'ITEM_BYTES'}_FIELDS`;
     return layoutRow({ layout: item, members, code, name }, declared);
   });
   return declare(`${layoutName(layout)}_ITEMS`, [...rows, '{0, 0, 0, 0, NULL}'], declared);

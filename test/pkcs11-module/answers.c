@@ -31,14 +31,14 @@ static bool answer(struct values *values, const unsigned char *signature, uint32
 
 int main(void) {
   struct values values;
-  CK_BYTE data[32] = {1}, signature[64] = {2}, *room = malloc(14);
+  CK_BYTE data[32] = {1}, signature[64] = {2}, *output = malloc(14);
   CK_ULONG length = 14;
-  CHECK(CKR_OK, take(&values, (CK_ULONG)1, data, sizeof data, room, &length));
+  CHECK(CKR_OK, take(&values, (CK_ULONG)1, data, sizeof data, output, &length));
   CHECK(true, answer(&values, NULL, sizeof signature));
   CHECK(sizeof signature, length);
   CHECK(false, answer(&values, signature, sizeof signature));
   CHECK(true, answer(&values, signature, 14));
   CHECK(14, length);
-  free(room);
+  free(output);
   return 0;
 }

@@ -215,7 +215,7 @@ static void run_operations(void) {
 }
 
 /* Reads a number from /proc/self/status. */
-static CK_ULONG status_of(const char *name) {
+static CK_ULONG read_status(const char *name) {
   char line[256];
   unsigned long found = 0;
   FILE *file = fopen("/proc/self/status", "r");
@@ -228,14 +228,14 @@ static CK_ULONG status_of(const char *name) {
 
 /* Checks that the module adds less than 1 MB and no thread to a process. */
 static void run_size(const char *path) {
-  CK_ULONG before = status_of("VmRSS:");
+  CK_ULONG before = read_status("VmRSS:");
   CHECK(1, before > 0);
   p11 = load(path, 0);
   CK_SESSION_HANDLE session = start(0);
   CK_BYTE digest[32] = {1}, signature[64];
   for (int i = 0; i < 100; i++) CHECK(CKR_OK, sign(p11, session, secret_key, digest, signature));
-  CHECK(1, status_of("Threads:"));
-  CHECK(1, status_of("VmRSS:") - before < 1024);
+  CHECK(1, read_status("Threads:"));
+  CHECK(1, read_status("VmRSS:") - before < 1024);
 }
 
 /* Prints how many slots there are. */
@@ -327,7 +327,7 @@ static void run_copies(const char *other) {
   CHECK(CKR_OK, second->C_GenerateRandom(own, noise, sizeof noise));
 }
 
-static CK_RV mutex_of(CK_VOID_PTR *mutex) {
+static CK_RV create_mutex(CK_VOID_PTR *mutex) {
   *mutex = NULL;
   return CKR_OK;
 }
@@ -348,7 +348,7 @@ static void run_initialize(void) {
   CK_C_INITIALIZE_ARGS all[] = {{0},
                                 {.flags = CKF_OS_LOCKING_OK},
                                 {.flags = 1},
-                                {mutex_of, mutex, mutex, mutex, 0, NULL}};
+                                {create_mutex, mutex, mutex, mutex, 0, NULL}};
   for (int i = 0; i < 4; i++) {
     CHECK(CKR_OK, p11->C_Initialize(all + i));
     CHECK(CKR_CRYPTOKI_ALREADY_INITIALIZED, p11->C_Initialize(NULL));

@@ -31,14 +31,14 @@ static void *data(CK_ULONG *length) {
   *length = roll(&dice, 100);
   unsigned char *bytes = make(*length);
   for (CK_ULONG i = 0; i < *length; i++) bytes[i] = (unsigned char)roll(&dice, 256);
-  uint32_t way = roll(&dice, 16);
-  if (way < 2) *length = HUGE[roll(&dice, 6)];
-  if (way == 2) *length = 0;
-  return way == 1 || way == 3 ? NULL : bytes;
+  uint32_t choice = roll(&dice, 16);
+  if (choice < 2) *length = HUGE[roll(&dice, 6)];
+  if (choice == 2) *length = 0;
+  return choice == 1 || choice == 3 ? NULL : bytes;
 }
 
 /* Returns an output buffer. The pointer to its length may be NULL. */
-static void *room(CK_ULONG_PTR *length) {
+static void *output_buffer(CK_ULONG_PTR *length) {
   CK_ULONG size = roll(&dice, 100);
   *length = roll(&dice, 32) == 0 ? NULL : make(sizeof **length);
   if (*length != NULL) **length = size;
@@ -71,30 +71,30 @@ static CK_ATTRIBUTE *template(CK_ULONG *length, bool is_filled, int depth) {
 
 static void *parameter(const struct layout *layout, CK_ULONG *length);
 
-static void fill_member(unsigned char *base, const struct member *member) {
+static void fill_field(unsigned char *base, const struct field *field) {
   CK_ULONG length = roll(&dice, 4);
   void *pointer = NULL;
   CK_PRF_DATA_PARAM *items;
-  bool is_labelled = member->form == MEMBER_LABELLED && roll(&dice, 4) != 0;
+  bool is_labelled = field->format == FIELD_LABELLED && roll(&dice, 4) != 0;
   if (is_labelled) length = 4;
-  switch (member->form) {
-    case MEMBER_ULONG:
-    case MEMBER_CHOICE:
-      memcpy(base + member->at, &length, sizeof length);
+  switch (field->format) {
+    case FIELD_ULONG:
+    case FIELD_CHOICE:
+      memcpy(base + field->at, &length, sizeof length);
       return;
-    case MEMBER_BYTES:
-    case MEMBER_RETURNED:
+    case FIELD_BYTES:
+    case FIELD_RETURNED:
       pointer = data(&length);
       break;
-    case MEMBER_STRUCT:
-      if (roll(&dice, 8) != 0) pointer = parameter(member->of, &length);
-      memcpy(base + member->at, &pointer, sizeof pointer);
+    case FIELD_STRUCT:
+      if (roll(&dice, 8) != 0) pointer = parameter(field->of, &length);
+      memcpy(base + field->at, &pointer, sizeof pointer);
       return;
-    case MEMBER_LIST:
-    case MEMBER_LABELLED:
+    case FIELD_LIST:
+    case FIELD_LABELLED:
       pointer = items = make(length * sizeof *items);
       for (CK_ULONG i = 0; i < length; i++) {
-        const struct layout *kind = member->of + (is_labelled ? i : roll(&dice, 3));
+        const struct layout *kind = field->of + (is_labelled ? i : roll(&dice, 3));
         items[i].type = kind->number;
         items[i].pValue = kind->size == 0 ? data(&items[i].ulValueLen)
                                           : parameter(kind, &items[i].ulValueLen);
@@ -104,14 +104,14 @@ static void fill_member(unsigned char *base, const struct member *member) {
     default:
       return;
   }
-  memcpy(base + member->at, &pointer, sizeof pointer);
-  memcpy(base + member->more, &length, sizeof length);
+  memcpy(base + field->at, &pointer, sizeof pointer);
+  memcpy(base + field->more, &length, sizeof length);
 }
 
 static void *parameter(const struct layout *layout, CK_ULONG *length) {
   if (layout->size == 0) return data(length);
   unsigned char *base = make(layout->size);
-  for (unsigned i = 0; i < layout->count; i++) fill_member(base, layout->members + i);
+  for (unsigned i = 0; i < layout->count; i++) fill_field(base, layout->fields + i);
   *length = layout->size;
   return base;
 }
@@ -119,12 +119,12 @@ static void *parameter(const struct layout *layout, CK_ULONG *length) {
 static CK_MECHANISM *mechanism(void) {
   if (roll(&dice, 20) == 0) return NULL;
   CK_MECHANISM *made = make(sizeof *made);
-  uint32_t forms = (uint32_t)MECHANISM_FORMS_COUNT;
-  const struct mechanism_form *form = MECHANISM_FORMS + roll(&dice, forms);
-  made->mechanism = roll(&dice, 3) == 0 ? CKR_OK + roll(&dice, 4) : form->type;
+  uint32_t formats = (uint32_t)MECHANISM_FORMATS_COUNT;
+  const struct mechanism_format *format = MECHANISM_FORMATS + roll(&dice, formats);
+  made->mechanism = roll(&dice, 3) == 0 ? CKR_OK + roll(&dice, 4) : format->type;
   const struct layout *layout = PARAMETER_LAYOUTS;
-  while (layout->code != form->code) layout++;
-  if (made->mechanism == form->type && roll(&dice, 8) != 0) {
+  while (layout->code != format->code) layout++;
+  if (made->mechanism == format->type && roll(&dice, 8) != 0) {
     made->pParameter = parameter(layout, &made->ulParameterLen);
   }
   if (roll(&dice, 20) == 0) made->ulParameterLen = HUGE[roll(&dice, 6)];
@@ -150,7 +150,7 @@ static CK_RV repeat(CK_FUNCTION_LIST *p11, CK_BYTE *data, CK_ULONG length) {
 static CK_RV one_call(CK_FUNCTION_LIST *p11) {
   CK_ULONG a, b, t, u;
   CK_ULONG_PTR out;
-  void *first = data(&a), *second = data(&b), *into = room(&out);
+  void *first = data(&a), *second = data(&b), *into = output_buffer(&out);
   CK_ATTRIBUTE *given = template(&t, false, 0), *other = template(&u, true, 0);
   CK_MECHANISM *how = mechanism();
   CK_ULONG *made = roll(&dice, 20) == 0 ? NULL : make(sizeof *made);

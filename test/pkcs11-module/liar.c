@@ -14,7 +14,7 @@ static _Thread_local struct dice dice;
 static _Atomic uint64_t seeds;
 static int listener;
 _Atomic unsigned long answers, direct_answers;
-static struct sockaddr_un place = {.sun_family = AF_UNIX};
+static struct sockaddr_un endpoint = {.sun_family = AF_UNIX};
 /* the number of threads that are waiting for a connection */
 static _Atomic int idle = 1;
 static _Thread_local unsigned char request[REQUEST_MAX];
@@ -37,19 +37,19 @@ static uint64_t number(void) {
 }
 
 /* Writes the requested attributes, with lengths and values that may not fit the buffers. */
-static void put_attributes(struct buffer *to, struct reader *rooms) {
-  uint32_t count = get_u32(rooms);
+static void put_attributes(struct buffer *to, struct reader *capacities) {
+  uint32_t count = get_u32(capacities);
   put_u32(to, count);
-  for (uint32_t i = 0; i < count && !rooms->is_bad; i++) {
-    uint32_t type = get_u32(rooms), room = get_u32(rooms);
-    uint32_t length = roll(&dice, 4) == 0 ? (uint32_t)number() : room;
+  for (uint32_t i = 0; i < count && !capacities->is_bad; i++) {
+    uint32_t type = get_u32(capacities), capacity = get_u32(capacities);
+    uint32_t length = roll(&dice, 4) == 0 ? (uint32_t)number() : capacity;
     put_u32(to, type);
     put_u8(to, roll(&dice, 8) != 0);
     put_u32(to, length);
     if (length > 4096) length = 4096;
     if (type >= 0x40000211 && type <= 0x40000213) {
-      if (room == 0) put_u32(to, 0);
-      else put_attributes(to, rooms);
+      if (capacity == 0) put_u32(to, 0);
+      else put_attributes(to, capacities);
     } else if (type == 0x40000600) {
       put_u32(to, length / 8);
       put_noise(to, length / 8 * 8);
@@ -68,17 +68,17 @@ static void put_attributes(struct buffer *to, struct reader *rooms) {
  * Writes a result for each token of the reply's signature. Results with a length sometimes exceed
  * the caller's buffer.
  */
-static void put_results(struct buffer *to, const struct call_form *form, struct reader body) {
-  const unsigned char *size = form->text_sizes;
-  uint32_t room = (uint32_t)number();
-  for (const char *at = form->reply; *at != '\0'; at++) {
+static void put_results(struct buffer *to, const struct call_format *format, struct reader body) {
+  const unsigned char *size = format->text_sizes;
+  uint32_t capacity = (uint32_t)number();
+  for (const char *at = format->reply; *at != '\0'; at++) {
     if (*at == 'u') put_u64(to, number());
     if (*at == 'v') put_noise(to, 2);
     if (*at == 's') {
       put_u32(to, *size);
       /* direct the module to this socket, which also acts as a fake HSM */
-      if (form == &CALL_FORMS[CALL_C_DirectUse] && at == form->reply && roll(&dice, 8) != 0) {
-        put_bytes(to, place.sun_path, *size++);
+      if (format == &CALL_FORMATS[CALL_C_DirectUse] && at == format->reply && roll(&dice, 8) != 0) {
+        put_bytes(to, endpoint.sun_path, *size++);
       } else {
         put_noise(to, *size++);
       }
@@ -93,7 +93,7 @@ static void put_results(struct buffer *to, const struct call_form *form, struct 
       put_noise(to, 12);
     } else {
       bool has_value = roll(&dice, 4) != 0;
-      uint32_t count = room > 4096 ? 4096 : room;
+      uint32_t count = capacity > 4096 ? 4096 : capacity;
       put_u8(to, has_value);
       put_u32(to, count);
       if (has_value) put_noise(to, count * (*at == 'u' ? 8 : 1));
@@ -118,19 +118,19 @@ static bool put_reply(struct buffer *to, uint32_t code, struct reader body) {
     put_u64(to, number());
   } else {
     put_u32(to, id);
-    put_array(to, CALL_FORMS[id].reply, strlen(CALL_FORMS[id].reply));
-    put_results(to, &CALL_FORMS[id], body);
+    put_array(to, CALL_FORMATS[id].reply, strlen(CALL_FORMATS[id].reply));
+    put_results(to, &CALL_FORMATS[id], body);
   }
   set_u32(to->bytes + 8, (uint32_t)to->length - 12);
   /* corrupt the reply: change a few random bytes, or truncate it */
-  bool is_whole = roll(&dice, 100) != 0;
+  bool is_single_part = roll(&dice, 100) != 0;
   for (uint32_t i = roll(&dice, 18); i < 3; i++) {
     uint32_t at = roll(&dice, (uint32_t)to->length);
     to->bytes[at] = (unsigned char)roll(&dice, 256);
-    if (at < 12) is_whole = false;
+    if (at < 12) is_single_part = false;
   }
-  if (!is_whole) to->length = roll(&dice, (uint32_t)to->length) + 1;
-  return is_whole;
+  if (!is_single_part) to->length = roll(&dice, (uint32_t)to->length) + 1;
+  return is_single_part;
 }
 
 static bool read_all(int peer, unsigned char *into, size_t count) {
@@ -205,10 +205,10 @@ static void *serve(void *unused) {
 }
 
 void start_liar(const char *path, uint64_t seed) {
-  strncpy(place.sun_path, path, sizeof place.sun_path - 1);
+  strncpy(endpoint.sun_path, path, sizeof endpoint.sun_path - 1);
   seeds = seed;
   listener = socket(AF_UNIX, SOCK_STREAM, 0);
-  bind(listener, (struct sockaddr *)&place, sizeof place);
+  bind(listener, (struct sockaddr *)&endpoint, sizeof endpoint);
   listen(listener, 8);
   pthread_t thread;
   pthread_create(&thread, NULL, serve, NULL);

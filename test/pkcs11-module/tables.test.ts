@@ -21,7 +21,7 @@ test('the tables have signatures, attribute kinds and the offsets of struct memb
     '  [60] = {"uMuufy", "ayaP", {0}, true},',
     '  {0x162UL, ATTRIBUTE_BYTE},',
     '  {0x80001087UL, 6},',
-    '  {MEMBER_RETURNED, offsetof(CK_GCM_PARAMS, pIv), offsetof(CK_GCM_PARAMS, ulIvLen), NULL},',
+    '  {FIELD_RETURNED, offsetof(CK_GCM_PARAMS, pIv), offsetof(CK_GCM_PARAMS, ulIvLen), NULL},',
   ]) {
     expect(lines).toContain(line);
   }

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, normalize } from 'node:path';
+import { basename, dirname, join, normalize } from 'node:path';
 
 /** A file by its path from the project's root, with forward slashes. */
 export interface SourceFile {
@@ -96,6 +96,17 @@ export function importRuleViolations(
 
 /** Finds import cycles. Each is reported once, as the paths along it. */
 export const cycles = (files: readonly SourceFile[]): string[] => findCycles(graph(files));
+
+/** Finds include cycles between C modules. `name.c` and `name.h` count as one module. */
+export function includeCycles(files: readonly SourceFile[]): string[] {
+  const edges = new Map<string, string[]>();
+  for (const { path, text } of files) {
+    const name = basename(path).replace(/\.[ch]$/, '');
+    const included = [...text.matchAll(/^#include "(.+)\.h"/gm)].map((match) => match[1] ?? '');
+    edges.set(name, [...(edges.get(name) ?? []), ...included.filter((one) => one !== name)]);
+  }
+  return findCycles(edges);
+}
 
 function findCycles(edges: ReadonlyMap<string, readonly string[]>): string[] {
   const state = new Map<string, 'open' | 'done'>();

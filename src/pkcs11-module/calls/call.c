@@ -1,7 +1,7 @@
 #include "call.h"
 #include "direct.h"
 #include "inits.h"
-#include "line.h"
+#include "connection.h"
 #include "request.h"
 
 #define ATTEMPTS 3
@@ -9,19 +9,20 @@
 bool is_initialized;
 
 /* Sends C_OpenSession or C_CloseSession to the daemon. */
-static CK_RV open_remote(struct line *line, const struct session *session, CK_ULONG *remote) {
+static CK_RV open_remote(struct connection *connection, const struct session *session,
+                         CK_ULONG *remote) {
   struct request open = {.id = CALL_C_OpenSession, .operation = NO_OPERATION};
-  open.values.form = &CALL_FORMS[open.id];
+  open.values.format = &CALL_FORMATS[open.id];
   open.values.arguments[0].number = session->slot;
   open.values.arguments[1].number = session->flags;
   open.values.results[0] = remote;
-  return request_exchange(line, &open, 0, NULL, 0);
+  return request_exchange(connection, &open, 0, NULL, 0);
 }
 
-static void close_remote(struct line *line, CK_ULONG remote) {
+static void close_remote(struct connection *connection, CK_ULONG remote) {
   struct request close = {.id = CALL_C_CloseSession, .operation = NO_OPERATION};
-  close.values.form = &CALL_FORMS[close.id];
-  request_exchange(line, &close, remote, NULL, 0);
+  close.values.format = &CALL_FORMATS[close.id];
+  request_exchange(connection, &close, remote, NULL, 0);
 }
 
 /* Copies a session. Returns false for an unknown handle. */
@@ -34,23 +35,23 @@ static bool look_up(CK_SESSION_HANDLE handle, struct session *into) {
 }
 
 /* Finds the daemon's handle for a session, reopening the session if the connection was lost. */
-static CK_RV enter(struct line *line, CK_SESSION_HANDLE handle, CK_ULONG *remote) {
+static CK_RV enter(struct connection *connection, CK_SESSION_HANDLE handle, CK_ULONG *remote) {
   struct session found;
   if (!look_up(handle, &found)) return CKR_SESSION_HANDLE_INVALID;
   *remote = found.remote;
-  if (found.line == line_number(line)) return CKR_OK;
+  if (found.connection == connection_number(connection)) return CKR_OK;
 
   CK_ULONG opened;
-  CK_RV rv = open_remote(line, &found, &opened);
+  CK_RV rv = open_remote(connection, &found, &opened);
   if (rv != CKR_OK) return rv;
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(handle);
-  bool is_first = session != NULL && session->line != line_number(line);
-  if (is_first) session_opened(session, line_number(line), opened);
+  bool is_first = session != NULL && session->connection != connection_number(connection);
+  if (is_first) session_opened(session, connection_number(connection), opened);
   *remote = session == NULL ? 0 : session->remote;
   pthread_mutex_unlock(&module_lock);
   /* another thread opened or closed the session first; an extra session would keep a login alive */
-  if (!is_first) close_remote(line, opened);
+  if (!is_first) close_remote(connection, opened);
   return *remote == 0 ? CKR_SESSION_HANDLE_INVALID : CKR_OK;
 }
 
@@ -82,7 +83,7 @@ static CK_RV explain(CK_SESSION_HANDLE handle, CK_RV rv) {
     case CKR_WRAPPING_KEY_HANDLE_INVALID:
     case CKR_UNWRAPPING_KEY_HANDLE_INVALID:
     case CKR_OPERATION_NOT_INITIALIZED:
-      if (session != NULL && session_lost_login(session, session->line)) {
+      if (session != NULL && session_lost_login(session, session->connection)) {
         return CKR_USER_NOT_LOGGED_IN;
       }
       return rv;
@@ -92,14 +93,14 @@ static CK_RV explain(CK_SESSION_HANDLE handle, CK_RV rv) {
 }
 
 static CK_RV try_once(struct request *request) {
-  struct line *line = line_take();
-  if (line == NULL) return CKR_NO_DAEMON;
+  struct connection *connection = connection_take();
+  if (connection == NULL) return CKR_NO_DAEMON;
   CK_SESSION_HANDLE handle = request->values.arguments[0].number;
-  bool in_session = request->values.form->in_session;
+  bool in_session = request->values.format->in_session;
   CK_ULONG remote = 0;
   struct buffer *init = NULL;
   uint32_t init_code = 0;
-  CK_RV rv = in_session ? enter(line, handle, &remote) : CKR_OK;
+  CK_RV rv = in_session ? enter(connection, handle, &remote) : CKR_OK;
   if (rv == CKR_OK && request->operation != NO_OPERATION) {
     pthread_mutex_lock(&module_lock);
     struct session *session = session_find(handle);
@@ -111,7 +112,7 @@ static CK_RV try_once(struct request *request) {
     }
     pthread_mutex_unlock(&module_lock);
   }
-  if (rv == CKR_OK) rv = request_exchange(line, request, remote, init, init_code);
+  if (rv == CKR_OK) rv = request_exchange(connection, request, remote, init, init_code);
   buffer_free(init);
   if (in_session && rv != CKR_UNSENT) {
     pthread_mutex_lock(&module_lock);
@@ -119,7 +120,7 @@ static CK_RV try_once(struct request *request) {
     rv = explain(handle, rv);
     pthread_mutex_unlock(&module_lock);
   }
-  line_release(line);
+  connection_release(connection);
   return rv;
 }
 
@@ -142,11 +143,11 @@ static CK_RV perform(struct request *request) {
 CK_RV call_open(CK_SESSION_HANDLE session) {
   CK_RV rv = CKR_UNSENT;
   for (int i = 0; i < ATTEMPTS && rv == CKR_UNSENT; i++) {
-    struct line *line = is_ready() ? line_take() : NULL;
-    if (line == NULL) break;
+    struct connection *connection = is_ready() ? connection_take() : NULL;
+    if (connection == NULL) break;
     CK_ULONG remote;
-    rv = enter(line, session, &remote);
-    line_release(line);
+    rv = enter(connection, session, &remote);
+    connection_release(connection);
   }
   return rv == CKR_UNSENT ? CKR_DEVICE_ERROR : rv;
 }
@@ -161,13 +162,31 @@ CK_RV call(enum call_id id, ...) {
   return rv == CKR_NO_DAEMON && request.id != CALL_C_GetSlotList ? CKR_DEVICE_ERROR : rv;
 }
 
+/* Asks the daemon whether calls after this Init may go directly to an HSM, and connects if so. */
+static bool request_direct(const struct request *init) {
+  CK_SESSION_HANDLE handle = init->values.arguments[0].number;
+  const CK_MECHANISM *mechanism = init->values.arguments[1].data;
+  char path[DIRECT_PATH_BYTES + 1], ticket[TICKET_CHARS];
+  path[DIRECT_PATH_BYTES] = '\0';
+  CK_SLOT_ID slot;
+  if (!direct_is_available(handle, &slot)) return false;
+  CK_RV rv = call(CALL_C_DirectUse, handle, (CK_ULONG)init->id, mechanism->mechanism,
+                  init->values.arguments[2].number, path, ticket);
+  return rv == CKR_OK && direct_open(slot, path, ticket);
+}
+
 CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...) {
   struct request request = {.id = id, .operation = operation, .part = part};
   va_list list;
   va_start(list, id);
   CK_RV rv = take_values(&request.values, id, list);
   va_end(list);
-  if (rv != CKR_OK || (part == INIT && answer_init(&request, &rv))) return rv;
+  if (rv != CKR_OK) return rv;
+  bool is_frequent = false;
+  if (part == INIT && answer_init(&request, &rv, &is_frequent)) {
+    if (is_frequent) set_init_route(&request, request_direct(&request));
+    return rv;
+  }
   if (part == LAST && direct_call(&request)) return CKR_OK;
   rv = perform(&request);
   return rv == CKR_NO_DAEMON ? CKR_DEVICE_ERROR : rv;

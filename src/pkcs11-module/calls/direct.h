@@ -7,11 +7,11 @@
 #define DIRECT_H
 #include "request.h"
 
-/*
- * Asks the daemon whether calls after this Init may go directly to an HSM, and connects if so.
- * Returns whether they may.
- */
-bool direct_ask(const struct request *init);
+/* Finds a session's slot. Returns false if the direct connection is in use for another slot. */
+bool direct_is_available(CK_SESSION_HANDLE handle, CK_SLOT_ID *slot);
+
+/* Makes sure that the direct connection uses this ticket, connecting if needed. */
+bool direct_open(CK_SLOT_ID slot, char *path, const char *ticket);
 
 /*
  * Tries to run a single-part operation, whose Init is held, directly on the HSM. Returns false if

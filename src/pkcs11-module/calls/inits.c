@@ -1,45 +1,45 @@
 #include "inits.h"
 #include <stdlib.h>
 #include <string.h>
-#include "direct.h"
-#include "line.h"
+#include "connection.h"
 #include "mechanism.h"
 
 #define KNOWN_INITS 64
 
 struct known_init {
-  unsigned long line;
+  unsigned long connection;
   CK_SLOT_ID slot;
   enum operation operation;
   CK_MECHANISM_TYPE mechanism;
   CK_OBJECT_HANDLE key;
   /* how often this Init has been repeated, and whether its operations may bypass the daemon */
   unsigned uses;
-  enum { UNASKED, DIRECT, REFUSED } way;
+  enum { UNDECIDED, DIRECT, REFUSED } route;
 };
 
 static struct known_init known_inits[KNOWN_INITS];
 
-static struct known_init init_of(const struct request *request, const struct session *session) {
+static struct known_init describe_init(const struct request *request,
+                                       const struct session *session) {
   const CK_MECHANISM *mechanism = request->values.arguments[1].data;
   CK_OBJECT_HANDLE key = request->operation == DIGEST ? 0 : request->values.arguments[2].number;
-  return (struct known_init){session->line, session->slot, request->operation,
-                             mechanism->mechanism, key, 0, UNASKED};
+  return (struct known_init){session->connection, session->slot, request->operation,
+                             mechanism->mechanism, key, 0, UNDECIDED};
 }
 
 static bool is_same(const struct known_init *a, const struct known_init *b) {
-  return a->line == b->line && a->slot == b->slot && a->operation == b->operation &&
+  return a->connection == b->connection && a->slot == b->slot && a->operation == b->operation &&
          a->mechanism == b->mechanism && a->key == b->key;
 }
 
-static struct known_init *place_of(const struct known_init *init) {
+static struct known_init *find_entry(const struct known_init *init) {
   CK_ULONG mixed = init->key * 31 + init->mechanism * 7 + init->operation;
   return known_inits + (mixed ^ mixed >> 17) % KNOWN_INITS;
 }
 
 void remember_init(const struct request *request, const struct session *session) {
-  struct known_init init = init_of(request, session);
-  struct known_init *known = place_of(&init);
+  struct known_init init = describe_init(request, session);
+  struct known_init *known = find_entry(&init);
   if (!is_same(known, &init)) *known = init;
 }
 
@@ -52,26 +52,22 @@ void forget_inits(void) {
 void forget_direct(void) {
   for (size_t i = 0; i < KNOWN_INITS; i++) {
     known_inits[i].uses = 0;
-    known_inits[i].way = UNASKED;
+    known_inits[i].route = UNDECIDED;
   }
 }
 
-/*
- * Holds back an Init that is known to succeed, if no operation is active. Sets `is_frequent` when
- * the Init has been repeated often enough to request a direct connection. The caller holds the
- * lock.
- */
+/* Holds back an Init that is known to succeed, if no operation is active. Needs the lock. */
 static bool hold_init(const struct request *request, struct session *session, bool *is_frequent) {
   const CK_MECHANISM *mechanism = request->values.arguments[1].data;
   if (session->states[request->operation] != IDLE || is_chosen_by_hsm(mechanism)) return false;
-  struct known_init init = init_of(request, session);
-  struct known_init *known = place_of(&init);
+  struct known_init init = describe_init(request, session);
+  struct known_init *known = find_entry(&init);
   if (!is_same(known, &init)) return false;
   struct buffer *held = malloc(sizeof *held);
   if (held == NULL) return false;
   buffer_begin(held);
   size_t reply_max;
-  uint32_t code = line_next_code();
+  uint32_t code = connection_next_code();
   if (request_put(held, request, code, session->remote, true, &reply_max) != CKR_OK) {
     buffer_free(held);
     return false;
@@ -80,31 +76,29 @@ static bool hold_init(const struct request *request, struct session *session, bo
   session->held_codes[request->operation] = code;
   session->states[request->operation] = HELD;
   /* closing the last session logs the user out, which the HSM may not know yet */
-  session->is_direct[request->operation] = known->way == DIRECT && session->user != 0;
-  *is_frequent = ++known->uses == DIRECT_AFTER && known->way == UNASKED && init.key != 0;
+  session->is_direct[request->operation] = known->route == DIRECT && session->user != 0;
+  *is_frequent = ++known->uses == DIRECT_AFTER && known->route == UNDECIDED && init.key != 0;
   return true;
 }
 
-/* Requests a direct HSM connection for later operations. */
-static void ask_direct(const struct request *request) {
-  bool is_direct = direct_ask(request);
+void set_init_route(const struct request *request, bool is_direct) {
   pthread_mutex_lock(&module_lock);
   const struct session *session = session_find(request->values.arguments[0].number);
   if (session != NULL) {
-    struct known_init init = init_of(request, session);
-    struct known_init *known = place_of(&init);
-    if (is_same(known, &init)) known->way = is_direct ? DIRECT : REFUSED;
+    struct known_init init = describe_init(request, session);
+    struct known_init *known = find_entry(&init);
+    if (is_same(known, &init)) known->route = is_direct ? DIRECT : REFUSED;
   }
   pthread_mutex_unlock(&module_lock);
 }
 
-bool answer_init(const struct request *request, CK_RV *rv) {
-  bool is_answered = false, is_frequent = false;
+bool answer_init(const struct request *request, CK_RV *rv, bool *is_frequent) {
+  bool is_answered = false;
   *rv = CKR_OK;
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(request->values.arguments[0].number);
   /* state from a lost connection, or from the parent process, is no longer valid */
-  if (session == NULL || session->line != line_current()) {
+  if (session == NULL || session->connection != connection_current()) {
     pthread_mutex_unlock(&module_lock);
     return false;
   }
@@ -117,9 +111,8 @@ bool answer_init(const struct request *request, CK_RV *rv) {
       *rv = CKR_OPERATION_ACTIVE;
     }
   } else if (request->values.arguments[1].data != NULL) {
-    is_answered = hold_init(request, session, &is_frequent);
+    is_answered = hold_init(request, session, is_frequent);
   }
   pthread_mutex_unlock(&module_lock);
-  if (is_frequent) ask_direct(request);
   return is_answered;
 }

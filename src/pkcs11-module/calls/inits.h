@@ -6,8 +6,14 @@
 #define INITS_H
 #include "request.h"
 
-/* Answers an Init locally, if possible. */
-bool answer_init(const struct request *request, CK_RV *rv);
+/*
+ * Answers an Init locally, if possible. Sets `is_frequent` when the Init has just been repeated
+ * often enough to request a direct connection.
+ */
+bool answer_init(const struct request *request, CK_RV *rv, bool *is_frequent);
+
+/* Records whether the operations that follow this Init may go directly to an HSM. */
+void set_init_route(const struct request *request, bool is_direct);
 
 /* Records that the daemon accepted an Init. The caller holds the lock. */
 void remember_init(const struct request *request, const struct session *session);

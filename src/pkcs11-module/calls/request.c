@@ -1,6 +1,6 @@
 #include "request.h"
 #include <string.h>
-#include "line.h"
+#include "connection.h"
 
 /* the maximum size of a reply, not counting output buffers */
 #define REPLY_BYTES 4096
@@ -9,16 +9,16 @@
 
 CK_RV request_put(struct buffer *to, const struct request *request, uint32_t code, CK_ULONG remote,
                   bool is_quiet, size_t *reply_max) {
-  const struct call_form *form = request->values.form;
+  const struct call_format *format = request->values.format;
   struct values values = request->values;
-  if (form->in_session) values.arguments[0].number = remote;
+  if (format->in_session) values.arguments[0].number = remote;
   put_u32(to, code);
   put_u32(to, is_quiet ? 1 : 0);
   put_u32(to, 0);
   if (is_quiet) put_u8(to, QUIET);
   size_t body = to->length;
   put_u32(to, request->id);
-  put_array(to, form->request, strlen(form->request));
+  put_array(to, format->request, strlen(format->request));
   *reply_max = REPLY_BYTES;
   CK_RV rv = put_arguments(to, &values, reply_max);
   if (*reply_max > BODY_MAX) *reply_max = BODY_MAX;
@@ -27,10 +27,11 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
 }
 
 /* Reads the reply. A reply that does not match this call closes the connection. */
-static CK_RV get_reply(struct line *line, const struct buffer *reply, struct request *request) {
+static CK_RV get_reply(struct connection *connection, const struct buffer *reply,
+                       struct request *request) {
   struct reader from = {reply->bytes, reply->bytes + reply->length, false};
   uint32_t id = get_u32(&from);
-  const char *expected = id == 0 ? "u" : request->values.form->reply;
+  const char *expected = id == 0 ? "u" : request->values.format->reply;
   size_t count;
   const unsigned char *signature = get_array(&from, &count);
   bool is_expected = (id == 0 || id == request->id) && signature != NULL &&
@@ -39,24 +40,24 @@ static CK_RV get_reply(struct line *line, const struct buffer *reply, struct req
   if (is_expected) rv = id == 0 ? get_ulong(&from) : get_results(&from, &request->values);
   bool is_code = rv <= UINT32_MAX && (id != 0 || rv != CKR_OK);
   if (is_expected && !from.is_bad && is_code) return rv;
-  line_break(line);
+  connection_break(connection);
   return CKR_DEVICE_ERROR;
 }
 
-CK_RV request_exchange(struct line *line, struct request *request, CK_ULONG remote,
+CK_RV request_exchange(struct connection *connection, struct request *request, CK_ULONG remote,
                        const struct buffer *init, uint32_t init_code) {
   struct buffer message;
   struct exchange exchange;
   buffer_begin(&message);
   buffer_begin(&exchange.reply);
-  exchange.code = line_code(line);
+  exchange.code = connection_code(connection);
   exchange.init_code = init_code;
   CK_RV rv = request_put(&message, request, exchange.code, remote, false, &exchange.reply_max);
-  if (rv == CKR_OK) rv = line_exchange(line, &exchange, init, &message);
+  if (rv == CKR_OK) rv = connection_exchange(connection, &exchange, init, &message);
   if (rv == CKR_OK) {
     /* if the Init failed, the daemon has rejected the call too */
     rv = exchange.init_rv != CKR_OK ? exchange.init_rv
-                                    : get_reply(line, &exchange.reply, request);
+                                    : get_reply(connection, &exchange.reply, request);
   }
   buffer_end(&message);
   buffer_end(&exchange.reply);

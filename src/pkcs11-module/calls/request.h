@@ -21,7 +21,7 @@ struct request {
   struct values values;
 };
 
-struct line;
+struct connection;
 
 /* Writes the message. A quiet one is answered only if it fails. */
 CK_RV request_put(struct buffer *to, const struct request *request, uint32_t code, CK_ULONG remote,
@@ -31,7 +31,7 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
  * Sends the call to the daemon's session `remote`, after the message `init` if there is one, and
  * reads the reply.
  */
-CK_RV request_exchange(struct line *line, struct request *request, CK_ULONG remote,
+CK_RV request_exchange(struct connection *connection, struct request *request, CK_ULONG remote,
                        const struct buffer *init, uint32_t init_code);
 
 #endif

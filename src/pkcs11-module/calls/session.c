@@ -3,7 +3,7 @@
 #include <string.h>
 
 /* The low bits of a handle are the index in the session table. The other bits are a use counter. */
-#define PLACE_BITS 20
+#define INDEX_BITS 20
 #define FIRST_COUNT 16
 
 static struct session *sessions;
@@ -11,17 +11,17 @@ static CK_ULONG capacity;
 static CK_ULONG uses;
 
 struct session *session_find(CK_SESSION_HANDLE handle) {
-  CK_ULONG place = handle & ((1UL << PLACE_BITS) - 1);
-  if (handle == 0 || place >= capacity || sessions[place].handle != handle) return NULL;
-  return sessions + place;
+  CK_ULONG index = handle & ((1UL << INDEX_BITS) - 1);
+  if (handle == 0 || index >= capacity || sessions[index].handle != handle) return NULL;
+  return sessions + index;
 }
 
-static struct session *free_place(void) {
+static struct session *find_free_entry(void) {
   for (CK_ULONG i = 0; i < capacity; i++) {
     if (sessions[i].handle == 0) return sessions + i;
   }
   CK_ULONG count = capacity == 0 ? FIRST_COUNT : 2 * capacity;
-  if (count > 1UL << PLACE_BITS) return NULL;
+  if (count > 1UL << INDEX_BITS) return NULL;
   struct session *grown = realloc(sessions, count * sizeof *grown);
   if (grown == NULL) return NULL;
   memset(grown + capacity, 0, (count - capacity) * sizeof *grown);
@@ -32,18 +32,18 @@ static struct session *free_place(void) {
 }
 
 struct session *session_add(CK_SLOT_ID slot, CK_FLAGS flags) {
-  struct session *session = free_place();
+  struct session *session = find_free_entry();
   if (session == NULL) return NULL;
   memset(session, 0, sizeof *session);
   for (CK_ULONG i = 0; i < capacity; i++) {
     if (sessions[i].handle == 0 || sessions[i].slot != slot) continue;
     session->user = sessions[i].user;
-    session->user_line = sessions[i].user_line;
+    session->user_connection = sessions[i].user_connection;
     break;
   }
   session->slot = slot;
   session->flags = flags;
-  session->handle = ++uses << PLACE_BITS | (CK_ULONG)(session - sessions);
+  session->handle = ++uses << INDEX_BITS | (CK_ULONG)(session - sessions);
   return session;
 }
 
@@ -75,23 +75,23 @@ void session_remove_all(CK_SLOT_ID slot, bool every) {
   capacity = 0;
 }
 
-void session_opened(struct session *session, unsigned long line, CK_ULONG remote) {
+void session_opened(struct session *session, unsigned long connection, CK_ULONG remote) {
   drop_all(session);
-  session->line = line;
+  session->connection = connection;
   session->remote = remote;
 }
 
-void session_logged(CK_SLOT_ID slot, CK_ULONG user, unsigned long line) {
+void session_set_login(CK_SLOT_ID slot, CK_ULONG user, unsigned long connection) {
   for (CK_ULONG i = 0; i < capacity; i++) {
     struct session *one = sessions + i;
     if (one->handle == 0 || one->slot != slot) continue;
     one->user = user;
-    one->user_line = line;
+    one->user_connection = connection;
     /* a logout cancels all operations */
     if (user == 0) drop_all(one);
   }
 }
 
-bool session_lost_login(const struct session *session, unsigned long line) {
-  return session->user != 0 && session->user_line != line;
+bool session_lost_login(const struct session *session, unsigned long connection) {
+  return session->user != 0 && session->user_connection != connection;
 }

@@ -25,11 +25,11 @@ struct session {
   CK_SLOT_ID slot;
   CK_FLAGS flags;
   /* the connection on which the daemon knows this session as `remote` */
-  unsigned long line;
+  unsigned long connection;
   CK_ULONG remote;
   /* who is logged in, as CK_USER_TYPE + 1, and the connection on which the login was made */
   CK_ULONG user;
-  unsigned long user_line;
+  unsigned long user_connection;
   enum operation_state states[OPERATIONS];
   struct buffer *held[OPERATIONS];
   uint32_t held_codes[OPERATIONS];
@@ -48,13 +48,13 @@ void session_remove(struct session *session);
 void session_remove_all(CK_SLOT_ID slot, bool every);
 
 /* Records that the daemon has opened the session on this connection, with no active operations. */
-void session_opened(struct session *session, unsigned long line, CK_ULONG remote);
+void session_opened(struct session *session, unsigned long connection, CK_ULONG remote);
 
 /* Records a login (user + 1) or a logout (0) for all sessions of a slot. */
-void session_logged(CK_SLOT_ID slot, CK_ULONG user, unsigned long line);
+void session_set_login(CK_SLOT_ID slot, CK_ULONG user, unsigned long connection);
 
 /* Whether the session had a login that was lost with its connection. */
-bool session_lost_login(const struct session *session, unsigned long line);
+bool session_lost_login(const struct session *session, unsigned long connection);
 
 /* Forgets an Init that was not sent. */
 void session_drop(struct session *session, enum operation operation);

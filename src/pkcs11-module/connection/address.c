@@ -55,14 +55,14 @@ static bool append(struct address *address, const char *text, size_t count) {
 
 /* Reads the socket's folder from a running daemon's record: {"v":1,...,"runtime":"FOLDER"}. */
 static void read_record(const char *home, struct address *address) {
-  static const char MEMBER[] = "\"runtime\":\"";
+  static const char PREFIX[] = "\"runtime\":\"";
   char path[FILE_MAX], text[FILE_MAX];
   int length = snprintf(path, sizeof path, "%s/daemon.json", home);
   if (length < 0 || length >= (int)sizeof path) return;
   if (!read_file(path, text, &address->owner)) return;
-  const char *at = strstr(text, MEMBER);
+  const char *at = strstr(text, PREFIX);
   if (at == NULL) return;
-  for (at += sizeof MEMBER - 1; *at != '"'; at++) {
+  for (at += sizeof PREFIX - 1; *at != '"'; at++) {
     if (*at == '\\') at++;
     /* any other escape is a control character, which these paths never contain */
     if (*at == '\0' || (at[-1] == '\\' && strchr("\\\"/", *at) == NULL)) {

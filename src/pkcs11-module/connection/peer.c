@@ -108,7 +108,7 @@ static bool receive(int socket, void *into, size_t count, int64_t deadline) {
 static bool greet(int socket) {
   static const unsigned char REPLY[] = {0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8,
                                         0, 0, 0, CALL_C_Initialize, 0, 0, 0, 0};
-  const char *signature = CALL_FORMS[CALL_C_Initialize].request;
+  const char *signature = CALL_FORMATS[CALL_C_Initialize].request;
   unsigned char version = 0, reply[sizeof REPLY];
   struct buffer hello;
   buffer_begin(&hello);
@@ -133,8 +133,8 @@ static bool greet(int socket) {
 
 /* Returns a connected socket, or -1. */
 static int open_socket(const struct address *address) {
-  struct sockaddr_un place = {.sun_family = AF_UNIX};
-  memcpy(place.sun_path, address->path, strlen(address->path) + 1);
+  struct sockaddr_un endpoint = {.sun_family = AF_UNIX};
+  memcpy(endpoint.sun_path, address->path, strlen(address->path) + 1);
 #ifdef SOCK_CLOEXEC
   int found = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 #else
@@ -149,7 +149,8 @@ static int open_socket(const struct address *address) {
   /* without a timeout, connect would block once a daemon stops accepting and its backlog is full */
   struct timeval timeout = {GREETING_TIMEOUT_MS / 1000, GREETING_TIMEOUT_MS % 1000 * 1000};
   setsockopt(found, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-  if (connect(found, (struct sockaddr *)&place, sizeof place) == 0 && is_trusted(found, address)) {
+  if (connect(found, (struct sockaddr *)&endpoint, sizeof endpoint) == 0 && is_trusted(found,
+      address)) {
     return found;
   }
   close(found);

@@ -40,10 +40,10 @@ EXPORTED CK_RV C_GetFunctionList(CK_FUNCTION_LIST **list) {
 
 EXPORTED CK_RV C_GetInterfaceList(CK_INTERFACE *list, CK_ULONG_PTR count) {
   if (count == NULL) return CKR_ARGUMENTS_BAD;
-  CK_ULONG room = *count;
+  CK_ULONG capacity = *count;
   *count = INTERFACES;
   if (list == NULL) return CKR_OK;
-  if (room < INTERFACES) return CKR_BUFFER_TOO_SMALL;
+  if (capacity < INTERFACES) return CKR_BUFFER_TOO_SMALL;
   memcpy(list, interfaces, sizeof interfaces);
   return CKR_OK;
 }

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "call.h"
 #include "direct.h"
-#include "line.h"
+#include "connection.h"
 
 static bool is_inherited;
 static bool has_fork_handlers;
@@ -16,7 +16,7 @@ static void after_fork(void) { pthread_mutex_unlock(&module_lock); }
 static void in_child(void) {
   static const pthread_cond_t UNUSED = PTHREAD_COND_INITIALIZER;
   finalized = UNUSED;
-  line_forked();
+  connection_forked();
   direct_forked();
   is_inherited = is_initialized;
   pthread_mutex_unlock(&module_lock);
@@ -49,11 +49,11 @@ CK_RV C_Finalize(CK_VOID_PTR reserved) {
   CK_RV rv = is_initialized ? CKR_OK : CKR_CRYPTOKI_NOT_INITIALIZED;
   is_initialized = is_inherited = false;
   session_remove_all(0, true);
-  line_end();
+  connection_end();
   direct_end();
   pthread_cond_broadcast(&finalized);
   pthread_mutex_unlock(&module_lock);
-  line_forget();
+  connection_forget();
   return rv;
 }
 

@@ -2,7 +2,7 @@
 #include "call.h"
 #include "direct.h"
 #include "inits.h"
-#include "line.h"
+#include "connection.h"
 
 /* CK_SESSION_INFO.state */
 enum { RO_PUBLIC, RO_USER, RW_PUBLIC, RW_USER, RW_SO };
@@ -35,7 +35,7 @@ CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK
 CK_RV C_CloseSession(CK_SESSION_HANDLE handle) {
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(handle);
-  bool is_known = session != NULL && session->line == line_current();
+  bool is_known = session != NULL && session->connection == connection_current();
   CK_RV rv = is_initialized ? CKR_SESSION_HANDLE_INVALID : CKR_CRYPTOKI_NOT_INITIALIZED;
   pthread_mutex_unlock(&module_lock);
   if (session == NULL) return rv;
@@ -56,9 +56,11 @@ CK_RV C_CloseAllSessions(CK_SLOT_ID slot) {
   return rv;
 }
 
-static CK_ULONG state_of(const struct session *session, unsigned long line) {
+static CK_ULONG get_state(const struct session *session, unsigned long connection) {
   bool is_writing = (session->flags & CKF_RW_SESSION) != 0;
-  if (session->user == 0 || session->user_line != line) return is_writing ? RW_PUBLIC : RO_PUBLIC;
+  if (session->user == 0 || session->user_connection != connection) {
+    return is_writing ? RW_PUBLIC : RO_PUBLIC;
+  }
   if (session->user == SECURITY_OFFICER + 1) return RW_SO;
   return is_writing ? RW_USER : RO_USER;
 }
@@ -75,7 +77,7 @@ CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
     info->slotID = session->slot;
     info->flags = session->flags;
     info->ulDeviceError = 0;
-    info->state = state_of(session, line_current());
+    info->state = get_state(session, connection_current());
     rv = CKR_OK;
   }
   pthread_mutex_unlock(&module_lock);
@@ -88,7 +90,7 @@ static void note_login(CK_SESSION_HANDLE handle, CK_ULONG user) {
   pthread_mutex_lock(&module_lock);
   direct_end();
   const struct session *session = session_find(handle);
-  if (session != NULL) session_logged(session->slot, user, session->line);
+  if (session != NULL) session_set_login(session->slot, user, session->connection);
   pthread_mutex_unlock(&module_lock);
 }
 

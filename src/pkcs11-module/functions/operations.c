@@ -1,9 +1,9 @@
 /* Cryptographic operations, digests and random numbers. */
 #include "call.h"
-#include "line.h"
+#include "connection.h"
 
 /* The functions of an operation that turns data into a result. */
-#define WHOLE(name, operation) \
+#define SINGLE_PART(name, operation) \
   CK_RV name(CK_SESSION_HANDLE session, CK_BYTE_PTR data, CK_ULONG length, CK_BYTE_PTR result, \
              CK_ULONG_PTR result_length) { \
     return call_part(operation, LAST, CALL_##name, session, data, length, result, result_length); \
@@ -28,12 +28,12 @@
   }
 
 KEY_INIT(C_EncryptInit, ENCRYPT)
-WHOLE(C_Encrypt, ENCRYPT)
+SINGLE_PART(C_Encrypt, ENCRYPT)
 STREAM(C_EncryptUpdate, ENCRYPT)
 FINAL(C_EncryptFinal, ENCRYPT)
 
 KEY_INIT(C_DecryptInit, DECRYPT)
-WHOLE(C_Decrypt, DECRYPT)
+SINGLE_PART(C_Decrypt, DECRYPT)
 STREAM(C_DecryptUpdate, DECRYPT)
 FINAL(C_DecryptFinal, DECRYPT)
 
@@ -41,7 +41,7 @@ CK_RV C_DigestInit(CK_SESSION_HANDLE session, CK_MECHANISM *mechanism) {
   return call_part(DIGEST, INIT, CALL_C_DigestInit, session, mechanism);
 }
 
-WHOLE(C_Digest, DIGEST)
+SINGLE_PART(C_Digest, DIGEST)
 ABSORB(C_DigestUpdate, DIGEST)
 
 CK_RV C_DigestKey(CK_SESSION_HANDLE session, CK_OBJECT_HANDLE key) {
@@ -51,7 +51,7 @@ CK_RV C_DigestKey(CK_SESSION_HANDLE session, CK_OBJECT_HANDLE key) {
 FINAL(C_DigestFinal, DIGEST)
 
 KEY_INIT(C_SignInit, SIGN)
-WHOLE(C_Sign, SIGN)
+SINGLE_PART(C_Sign, SIGN)
 ABSORB(C_SignUpdate, SIGN)
 FINAL(C_SignFinal, SIGN)
 
@@ -70,26 +70,26 @@ CK_RV C_VerifyFinal(CK_SESSION_HANDLE session, CK_BYTE_PTR signature, CK_ULONG l
 }
 
 /* The daemon rejects the following functions, so they need no state here. */
-#undef WHOLE
+#undef SINGLE_PART
 #undef KEY_INIT
 #define KEY_INIT(name) \
   CK_RV name(CK_SESSION_HANDLE session, CK_MECHANISM *mechanism, CK_OBJECT_HANDLE key) { \
     return call(CALL_##name, session, mechanism, key); \
   }
-#define WHOLE(name) \
+#define SINGLE_PART(name) \
   CK_RV name(CK_SESSION_HANDLE session, CK_BYTE_PTR data, CK_ULONG length, CK_BYTE_PTR result, \
              CK_ULONG_PTR result_length) { \
     return call(CALL_##name, session, data, length, result, result_length); \
   }
 
 KEY_INIT(C_SignRecoverInit)
-WHOLE(C_SignRecover)
+SINGLE_PART(C_SignRecover)
 KEY_INIT(C_VerifyRecoverInit)
-WHOLE(C_VerifyRecover)
-WHOLE(C_DigestEncryptUpdate)
-WHOLE(C_DecryptDigestUpdate)
-WHOLE(C_SignEncryptUpdate)
-WHOLE(C_DecryptVerifyUpdate)
+SINGLE_PART(C_VerifyRecover)
+SINGLE_PART(C_DigestEncryptUpdate)
+SINGLE_PART(C_DecryptDigestUpdate)
+SINGLE_PART(C_SignEncryptUpdate)
+SINGLE_PART(C_DecryptVerifyUpdate)
 
 CK_RV C_GetOperationState(CK_SESSION_HANDLE session, CK_BYTE_PTR state, CK_ULONG_PTR length) {
   return call(CALL_C_GetOperationState, session, state, length);

@@ -6,9 +6,9 @@
 /* the maximum size of a parameter that is sent as plain bytes */
 #define PLAIN_MAX 65536
 
-static unsigned char code_of(CK_MECHANISM_TYPE type) {
-  for (size_t i = 0; i < MECHANISM_FORMS_COUNT; i++) {
-    if (MECHANISM_FORMS[i].type == type) return MECHANISM_FORMS[i].code;
+static unsigned char find_parameter_code(CK_MECHANISM_TYPE type) {
+  for (size_t i = 0; i < MECHANISM_FORMATS_COUNT; i++) {
+    if (MECHANISM_FORMATS[i].type == type) return MECHANISM_FORMATS[i].code;
   }
   return PARAMETER_BYTES;
 }
@@ -37,13 +37,13 @@ static CK_PRF_DATA_PARAM item_at(const unsigned char *base, CK_ULONG index) {
   return item;
 }
 
-/* Returns NULL for an unknown type. The array of layouts ends with one whose `members` is NULL. */
+/* Returns NULL for an unknown type. The array of layouts ends with one whose `fields` is NULL. */
 static const struct layout *item_layout(const struct layout *items, CK_ULONG type) {
-  while (items->members != NULL && items->number != type) items++;
-  return items->members == NULL ? NULL : items;
+  while (items->fields != NULL && items->number != type) items++;
+  return items->fields == NULL ? NULL : items;
 }
 
-static bool has_known_items(const struct member *list, const unsigned char *base) {
+static bool has_known_items(const struct field *list, const unsigned char *base) {
   const unsigned char *items = pointer_at(base, list->at);
   CK_ULONG count = ulong_at(base, list->more);
   /* put_items will reject this */
@@ -54,28 +54,28 @@ static bool has_known_items(const struct member *list, const unsigned char *base
   return true;
 }
 
-static bool is_layout_of(const struct layout *layout, const CK_MECHANISM *mechanism) {
+static bool matches_layout(const struct layout *layout, const CK_MECHANISM *mechanism) {
   if (layout->size != 0 && layout->size != mechanism->ulParameterLen) return false;
   for (unsigned i = 0; i < layout->count; i++) {
-    const struct member *member = layout->members + i;
-    bool is_list = member->form == MEMBER_LIST || member->form == MEMBER_LABELLED;
-    if (is_list && !has_known_items(member, mechanism->pParameter)) return false;
+    const struct field *field = layout->fields + i;
+    bool is_list = field->format == FIELD_LIST || field->format == FIELD_LABELLED;
+    if (is_list && !has_known_items(field, mechanism->pParameter)) return false;
   }
   return true;
 }
 
 /* Finds the parameter's layout by its size and items. Returns NULL if none matches. */
-static const struct layout *layout_of(const CK_MECHANISM *mechanism) {
-  unsigned char code = code_of(mechanism->mechanism);
+static const struct layout *find_layout(const CK_MECHANISM *mechanism) {
+  unsigned char code = find_parameter_code(mechanism->mechanism);
   for (size_t i = 0; i < PARAMETER_LAYOUTS_COUNT; i++) {
     const struct layout *one = PARAMETER_LAYOUTS + i;
-    if (one->code == code && is_layout_of(one, mechanism)) return one;
+    if (one->code == code && matches_layout(one, mechanism)) return one;
   }
   return NULL;
 }
 
-static CK_RV put_members(struct buffer *to, const struct layout *layout, const unsigned char *base,
-                         size_t length);
+static CK_RV put_fields(struct buffer *to, const struct layout *layout, const unsigned char *base,
+                        size_t length);
 
 /* Writes a list item, whose type determines the layout of its value. */
 static CK_RV put_item(struct buffer *to, const struct layout *items, CK_PRF_DATA_PARAM item) {
@@ -85,7 +85,7 @@ static CK_RV put_item(struct buffer *to, const struct layout *items, CK_PRF_DATA
     return CKR_MECHANISM_PARAM_INVALID;
   }
   put_u8(to, one->code);
-  return put_members(to, one, item.pValue, item.ulValueLen);
+  return put_fields(to, one, item.pValue, item.ulValueLen);
 }
 
 static CK_RV put_items(struct buffer *to, const struct layout *items, const unsigned char *base,
@@ -100,7 +100,7 @@ static CK_RV put_items(struct buffer *to, const struct layout *items, const unsi
 static CK_RV put_labelled(struct buffer *to, const struct layout *items, const unsigned char *base,
                           CK_ULONG count) {
   CK_ULONG wanted = 0;
-  while (items[wanted].members != NULL) wanted++;
+  while (items[wanted].fields != NULL) wanted++;
   if (count != wanted || base == NULL) return CKR_MECHANISM_PARAM_INVALID;
   put_u32(to, (uint32_t)count + 1);
   for (CK_ULONG i = 0; i < wanted; i++) {
@@ -115,59 +115,59 @@ static CK_RV put_labelled(struct buffer *to, const struct layout *items, const u
   return CKR_OK;
 }
 
-static CK_RV put_member(struct buffer *to, const struct member *member, const unsigned char *base,
-                        size_t length) {
-  if (member->form == MEMBER_WHOLE) return put_data(to, base, length);
+static CK_RV put_field(struct buffer *to, const struct field *field, const unsigned char *base,
+                       size_t length) {
+  if (field->format == FIELD_WHOLE) return put_data(to, base, length);
   if (base == NULL) {
     /* an item without a value, such as the counter in a feedback mode: only its position matters */
     static const unsigned char NOTHING[sizeof(CK_HKDF_PARAMS)];
     base = NOTHING;
   }
   CK_ULONG number;
-  switch (member->form) {
-    case MEMBER_ULONG:
-      put_ulong(to, ulong_at(base, member->at));
+  switch (field->format) {
+    case FIELD_ULONG:
+      put_ulong(to, ulong_at(base, field->at));
       return CKR_OK;
-    case MEMBER_FLAG:
-      put_u8(to, base[member->at] != CK_FALSE);
+    case FIELD_FLAG:
+      put_u8(to, base[field->at] != CK_FALSE);
       return CKR_OK;
-    case MEMBER_BYTES:
-    case MEMBER_RETURNED:
-      return put_data(to, pointer_at(base, member->at), ulong_at(base, member->more));
-    case MEMBER_INLINE:
-      return put_data(to, base + member->at, member->more);
-    case MEMBER_CHOICE:
-      number = ulong_at(base, member->at);
-      if (number == 0 || number > member->more) return CKR_MECHANISM_PARAM_INVALID;
+    case FIELD_BYTES:
+    case FIELD_RETURNED:
+      return put_data(to, pointer_at(base, field->at), ulong_at(base, field->more));
+    case FIELD_INLINE:
+      return put_data(to, base + field->at, field->more);
+    case FIELD_CHOICE:
+      number = ulong_at(base, field->at);
+      if (number == 0 || number > field->more) return CKR_MECHANISM_PARAM_INVALID;
       put_u8(to, (unsigned)number);
       return CKR_OK;
-    case MEMBER_STRUCT:
-      if (pointer_at(base, member->at) == NULL) return CKR_MECHANISM_PARAM_INVALID;
-      return put_members(to, member->of, pointer_at(base, member->at), member->of->size);
-    case MEMBER_LIST:
-      return put_items(to, member->of, pointer_at(base, member->at), ulong_at(base, member->more));
-    case MEMBER_LABELLED:
-      return put_labelled(to, member->of, pointer_at(base, member->at),
-                          ulong_at(base, member->more));
-    case MEMBER_NO_ULONG:
+    case FIELD_STRUCT:
+      if (pointer_at(base, field->at) == NULL) return CKR_MECHANISM_PARAM_INVALID;
+      return put_fields(to, field->of, pointer_at(base, field->at), field->of->size);
+    case FIELD_LIST:
+      return put_items(to, field->of, pointer_at(base, field->at), ulong_at(base, field->more));
+    case FIELD_LABELLED:
+      return put_labelled(to, field->of, pointer_at(base, field->at),
+                          ulong_at(base, field->more));
+    case FIELD_NO_ULONG:
       put_ulong(to, 0);
       return CKR_OK;
-    case MEMBER_NO_FLAG:
+    case FIELD_NO_FLAG:
       put_u8(to, 0);
       return CKR_OK;
-    case MEMBER_ZERO:
-      return ulong_at(base, member->at) == 0 ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
-    case MEMBER_WHOLE:
+    case FIELD_ZERO:
+      return ulong_at(base, field->at) == 0 ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
+    case FIELD_WHOLE:
       break;
   }
   return CKR_GENERAL_ERROR;
 }
 
-static CK_RV put_members(struct buffer *to, const struct layout *layout, const unsigned char *base,
-                         size_t length) {
+static CK_RV put_fields(struct buffer *to, const struct layout *layout, const unsigned char *base,
+                        size_t length) {
   CK_RV rv = CKR_OK;
   for (unsigned i = 0; i < layout->count && rv == CKR_OK; i++) {
-    rv = put_member(to, layout->members + i, base, length);
+    rv = put_field(to, layout->fields + i, base, length);
   }
   return rv;
 }
@@ -187,30 +187,30 @@ CK_RV put_mechanism(struct buffer *to, const CK_MECHANISM *mechanism) {
     put_u8(to, 0);
     return mechanism->ulParameterLen == 0 ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
   }
-  const struct layout *layout = layout_of(mechanism);
+  const struct layout *layout = find_layout(mechanism);
   bool is_plain = layout != NULL && layout->size == 0;
   if (layout == NULL || (is_plain && mechanism->ulParameterLen > PLAIN_MAX)) {
     return CKR_MECHANISM_PARAM_INVALID;
   }
   put_u8(to, layout->code);
-  return put_members(to, layout, mechanism->pParameter, mechanism->ulParameterLen);
+  return put_fields(to, layout, mechanism->pParameter, mechanism->ulParameterLen);
 }
 
-/* The member that the HSM may choose, if any. */
-static const struct member *returned_of(const CK_MECHANISM *mechanism) {
+/* The field that the HSM may choose, if any. */
+static const struct field *find_returned_field(const CK_MECHANISM *mechanism) {
   if (mechanism == NULL || !has_parameter(mechanism)) return NULL;
-  const struct layout *layout = layout_of(mechanism);
+  const struct layout *layout = find_layout(mechanism);
   for (unsigned i = 0; layout != NULL && i < layout->count; i++) {
-    if (layout->members[i].form == MEMBER_RETURNED) return layout->members + i;
+    if (layout->fields[i].format == FIELD_RETURNED) return layout->fields + i;
   }
   return NULL;
 }
 
 bool is_chosen_by_hsm(const CK_MECHANISM *mechanism) {
-  const struct member *member = returned_of(mechanism);
-  if (member == NULL) return false;
-  const unsigned char *bytes = pointer_at(mechanism->pParameter, member->at);
-  CK_ULONG count = ulong_at(mechanism->pParameter, member->more);
+  const struct field *field = find_returned_field(mechanism);
+  if (field == NULL) return false;
+  const unsigned char *bytes = pointer_at(mechanism->pParameter, field->at);
+  CK_ULONG count = ulong_at(mechanism->pParameter, field->more);
   if (bytes == NULL || count > BODY_MAX) return true;
   for (CK_ULONG i = 0; i < count; i++) {
     if (bytes[i] != 0) return false;
@@ -222,9 +222,9 @@ void get_parameter(struct reader *from, const CK_MECHANISM *mechanism) {
   size_t count;
   const unsigned char *bytes = get_array(from, &count);
   if (bytes == NULL) return;
-  const struct member *member = returned_of(mechanism);
-  unsigned char *into = member == NULL ? NULL : pointer_at(mechanism->pParameter, member->at);
-  if (into == NULL || count > ulong_at(mechanism->pParameter, member->more)) {
+  const struct field *field = find_returned_field(mechanism);
+  unsigned char *into = field == NULL ? NULL : pointer_at(mechanism->pParameter, field->at);
+  if (into == NULL || count > ulong_at(mechanism->pParameter, field->more)) {
     from->is_bad = true;
     return;
   }

@@ -14,12 +14,12 @@ struct budget {
   unsigned depth;
 };
 
-static enum attribute_kind kind_of(CK_ATTRIBUTE_TYPE type) {
-  size_t low = 0, high = ATTRIBUTE_FORMS_COUNT;
+static enum attribute_kind find_kind(CK_ATTRIBUTE_TYPE type) {
+  size_t low = 0, high = ATTRIBUTE_FORMATS_COUNT;
   while (low < high) {
     size_t middle = (low + high) / 2;
-    if (ATTRIBUTE_FORMS[middle].type == type) return ATTRIBUTE_FORMS[middle].kind;
-    if (ATTRIBUTE_FORMS[middle].type < type) {
+    if (ATTRIBUTE_FORMATS[middle].type == type) return ATTRIBUTE_FORMATS[middle].kind;
+    if (ATTRIBUTE_FORMATS[middle].type < type) {
       low = middle + 1;
     } else {
       high = middle;
@@ -64,7 +64,7 @@ static CK_RV put_nested(struct buffer *to, const CK_ATTRIBUTE *attribute, struct
 static CK_RV put_value(struct buffer *to, const CK_ATTRIBUTE *attribute, struct budget *budget) {
   CK_ULONG length = attribute->ulValueLen;
   CK_ULONG number = 0;
-  switch (kind_of(attribute->type)) {
+  switch (find_kind(attribute->type)) {
     case ATTRIBUTE_BYTE:
       if (length > 1) return CKR_ATTRIBUTE_VALUE_INVALID;
       put_u8(to, length == 0 ? 0 : *(const CK_BBOOL *)attribute->pValue);
@@ -116,35 +116,36 @@ CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG c
 /*
  * The capacity of an attribute's buffer: 0 without a buffer, and never more than a reply can hold.
  */
-static uint32_t room_of(const CK_ATTRIBUTE *attribute) {
+static uint32_t get_capacity(const CK_ATTRIBUTE *attribute) {
   if (attribute->pValue == NULL || attribute->ulValueLen == CK_UNAVAILABLE_INFORMATION) return 0;
   return attribute->ulValueLen > BODY_MAX ? BODY_MAX : (uint32_t)attribute->ulValueLen;
 }
 
-static CK_RV put_rooms_within(struct buffer *to, const CK_ATTRIBUTE *all, CK_ULONG count,
-                              struct budget *budget, size_t *room) {
+static CK_RV put_capacities_within(struct buffer *to, const CK_ATTRIBUTE *all, CK_ULONG count,
+                                   struct budget *budget, size_t *capacity) {
   if (!spend(budget, count)) return CKR_TEMPLATE_INCONSISTENT;
   put_u32(to, (uint32_t)count);
   for (const CK_ATTRIBUTE *one = all; one < all + count; one++) {
-    uint32_t own = room_of(one);
+    uint32_t own = get_capacity(one);
     put_u32(to, (uint32_t)one->type);
     put_u32(to, own);
-    *room += ATTRIBUTE_HEAD + own;
-    if (own == 0 || kind_of(one->type) != ATTRIBUTE_TEMPLATES) continue;
+    *capacity += ATTRIBUTE_HEAD + own;
+    if (own == 0 || find_kind(one->type) != ATTRIBUTE_TEMPLATES) continue;
     budget->depth++;
-    CK_RV rv = put_rooms_within(to, one->pValue, own / sizeof(CK_ATTRIBUTE), budget, room);
+    CK_RV rv = put_capacities_within(to, one->pValue, own / sizeof(CK_ATTRIBUTE), budget, capacity);
     budget->depth--;
     if (rv != CKR_OK) return rv;
   }
   return CKR_OK;
 }
 
-CK_RV put_rooms(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count, size_t *room) {
+CK_RV put_capacities(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count,
+                     size_t *capacity) {
   struct budget budget = {ATTRIBUTES_MAX, 0};
   for (CK_ULONG i = 0; i < count && count <= ATTRIBUTES_MAX; i++) {
     if (attributes[i].type > UINT32_MAX) return CKR_ATTRIBUTE_TYPE_INVALID;
   }
-  return put_rooms_within(to, attributes, count, &budget, room);
+  return put_capacities_within(to, attributes, count, &budget, capacity);
 }
 
 static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG count, unsigned depth);
@@ -154,7 +155,7 @@ static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG coun
  * length.
  */
 static void fill(struct reader *from, const CK_ATTRIBUTE *into, const void *value, size_t length) {
-  if (room_of(into) == 0 || value == NULL) return;
+  if (get_capacity(into) == 0 || value == NULL) return;
   if (length > into->ulValueLen) {
     from->is_bad = true;
     return;
@@ -167,7 +168,7 @@ static void get_mechanisms(struct reader *from, const CK_ATTRIBUTE *into) {
   unsigned char *at = into->pValue;
   for (CK_ULONG i = 0; i < count && !from->is_bad; i++) {
     CK_MECHANISM_TYPE type = get_ulong(from);
-    if ((i + 1) * sizeof type > room_of(into)) {
+    if ((i + 1) * sizeof type > get_capacity(into)) {
       from->is_bad = true;
       return;
     }
@@ -178,7 +179,7 @@ static void get_mechanisms(struct reader *from, const CK_ATTRIBUTE *into) {
 static void get_nested(struct reader *from, const CK_ATTRIBUTE *into, unsigned depth) {
   CK_ULONG count = get_u32(from);
   if (count == 0) return;
-  if (depth >= TEMPLATE_DEPTH_MAX || count > room_of(into) / sizeof(CK_ATTRIBUTE)) {
+  if (depth >= TEMPLATE_DEPTH_MAX || count > get_capacity(into) / sizeof(CK_ATTRIBUTE)) {
     from->is_bad = true;
     return;
   }
@@ -191,7 +192,7 @@ static void get_value(struct reader *from, const CK_ATTRIBUTE *into, size_t leng
   CK_ULONG number;
   size_t count;
   const unsigned char *bytes;
-  switch (kind_of(into->type)) {
+  switch (find_kind(into->type)) {
     case ATTRIBUTE_BYTE:
       flag = get_u8(from);
       fill(from, into, &flag, sizeof flag);
@@ -232,7 +233,7 @@ static void get_attributes(struct reader *from, CK_ATTRIBUTE *all, CK_ULONG coun
     }
     size_t length = get_u32(from);
     /* the application trusts this length, so it must not exceed the buffer */
-    if (room_of(one) != 0 && length > one->ulValueLen) from->is_bad = true;
+    if (get_capacity(one) != 0 && length > one->ulValueLen) from->is_bad = true;
     get_value(from, one, length, depth);
     if (!from->is_bad) one->ulValueLen = length;
   }

@@ -9,9 +9,10 @@ CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG c
 
 /*
  * Writes the types and buffer sizes of attributes to be read. Adds the largest possible result to
- * `room`.
+ * `capacity`.
  */
-CK_RV put_rooms(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count, size_t *room);
+CK_RV put_capacities(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count,
+                     size_t *capacity);
 
 /*
  * Fills in the requested attributes. Returns CKR_OK or CKR_BUFFER_TOO_SMALL. Sets `from->is_bad` if

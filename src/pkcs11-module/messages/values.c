@@ -44,14 +44,14 @@ CK_RV take_values(struct values *values, enum call_id call, va_list given) {
   CK_RV rv = CKR_OK;
   va_list list;
   va_copy(list, given);
-  values->form = &CALL_FORMS[call];
+  values->format = &CALL_FORMATS[call];
   values->is_complete = true;
   struct argument *argument = values->arguments;
-  for (const char *at = values->form->request; *at != '\0' && rv == CKR_OK;) {
+  for (const char *at = values->format->request; *at != '\0' && rv == CKR_OK;) {
     rv = take_argument(argument++, next_token(&at), &list);
   }
   void **result = values->results;
-  for (const char *at = values->form->reply; *at != '\0' && rv == CKR_OK;) {
+  for (const char *at = values->format->reply; *at != '\0' && rv == CKR_OK;) {
     int token = next_token(&at);
     /* the attributes are followed by the call's own return value */
     if (token == TWO('a', 'A')) break;
@@ -64,14 +64,14 @@ CK_RV take_values(struct values *values, enum call_id call, va_list given) {
 }
 
 /* Encodes the size of a buffer: 0 if there is none, and all bits set for an empty one. */
-static uint32_t room_word(const struct argument *argument) {
+static uint32_t capacity_word(const struct argument *argument) {
   if (argument->data == NULL) return 0;
   if (argument->number == 0) return UINT32_MAX;
   return argument->number > BODY_MAX ? BODY_MAX : (uint32_t)argument->number;
 }
 
 static CK_RV put_argument(struct buffer *to, const struct argument *argument, int token,
-                          const unsigned char **text_size, size_t *room) {
+                          const unsigned char **text_size, size_t *capacity) {
   uint32_t word;
   switch (token) {
     case 'u':
@@ -93,28 +93,28 @@ static CK_RV put_argument(struct buffer *to, const struct argument *argument, in
     case TWO('a', 'A'):
       return put_template(to, argument->data, argument->number);
     case TWO('f', 'A'):
-      return put_rooms(to, argument->data, argument->number, room);
+      return put_capacities(to, argument->data, argument->number, capacity);
     case TWO('f', 'y'):
-      word = room_word(argument);
+      word = capacity_word(argument);
       put_u32(to, word);
-      *room += word == UINT32_MAX ? 0 : word;
+      *capacity += word == UINT32_MAX ? 0 : word;
       return CKR_OK;
     case TWO('f', 'u'):
-      word = room_word(argument);
+      word = capacity_word(argument);
       if (word == UINT32_MAX) word = 0;
       put_u32(to, word);
-      *room += (size_t)word * sizeof(uint64_t);
+      *capacity += (size_t)word * sizeof(uint64_t);
       return CKR_OK;
     default:
       return CKR_GENERAL_ERROR;
   }
 }
 
-CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *room) {
+CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *capacity) {
   const struct argument *argument = values->arguments;
-  const unsigned char *text_size = values->form->text_sizes;
-  for (const char *at = values->form->request; *at != '\0';) {
-    CK_RV rv = put_argument(to, argument++, next_token(&at), &text_size, room);
+  const unsigned char *text_size = values->format->text_sizes;
+  for (const char *at = values->format->request; *at != '\0';) {
+    CK_RV rv = put_argument(to, argument++, next_token(&at), &text_size, capacity);
     if (rv != CKR_OK) return rv;
   }
   return to->is_full ? CKR_HOST_MEMORY : CKR_OK;
@@ -125,7 +125,7 @@ CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *room
  */
 static struct argument *filled_by(struct values *values, int token) {
   struct argument *argument = values->arguments, *found = argument;
-  for (const char *at = values->form->request; *at != '\0'; argument++) {
+  for (const char *at = values->format->request; *at != '\0'; argument++) {
     if (next_token(&at) == token) found = argument;
   }
   return found;
@@ -194,8 +194,8 @@ static CK_RV get_attributes_result(struct reader *from, struct values *values) {
 CK_RV get_results(struct reader *from, struct values *values) {
   CK_RV rv = CKR_OK;
   void **result = values->results;
-  const unsigned char *text_size = values->form->text_sizes;
-  for (const char *at = values->form->reply; *at != '\0' && !from->is_bad;) {
+  const unsigned char *text_size = values->format->text_sizes;
+  for (const char *at = values->format->reply; *at != '\0' && !from->is_bad;) {
     switch (next_token(&at)) {
       case 'u':
         *(CK_ULONG *)*result++ = get_ulong(from);

@@ -19,7 +19,7 @@ struct argument {
 };
 
 struct values {
-  const struct call_form *form;
+  const struct call_format *format;
   struct argument arguments[ARGUMENTS_MAX];
   void *results[RESULTS_MAX];
   /* whether the reply had the result itself, not just its length */
@@ -39,8 +39,8 @@ struct values {
  */
 CK_RV take_values(struct values *values, enum call_id call, va_list list);
 
-/* Writes the request's arguments. Adds the length of the result to `room`. */
-CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *room);
+/* Writes the request's arguments. Adds the length of the result to `capacity`. */
+CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *capacity);
 
 /* Reads the reply's results. Sets `from->is_bad` if they differ from what was requested. */
 CK_RV get_results(struct reader *from, struct values *values);

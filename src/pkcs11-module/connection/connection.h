@@ -2,8 +2,8 @@
  * The connection to the daemon, which all threads share. There is no reader thread: one of the
  * threads that wait for a reply reads for all of them.
  */
-#ifndef LINE_H
-#define LINE_H
+#ifndef CONNECTION_H
+#define CONNECTION_H
 #include <pthread.h>
 #include "bytes.h"
 #include "pkcs11.h"
@@ -15,7 +15,7 @@
 /* No daemon is reachable. */
 #define CKR_NO_DAEMON (2UL << 32)
 
-struct line;
+struct connection;
 
 /* A call in flight. */
 struct exchange {
@@ -41,51 +41,51 @@ struct exchange {
 extern pthread_mutex_t module_lock;
 
 /* Returns the connection to the daemon, connecting if needed. NULL if there is no daemon. */
-struct line *line_take(void);
-void line_release(struct line *line);
+struct connection *connection_take(void);
+void connection_release(struct connection *connection);
 
 /* The connection's number within this process, starting at 1. */
-unsigned long line_number(const struct line *line);
+unsigned long connection_number(const struct connection *connection);
 
 /* The number of the current connection, or 0 if there is none. The caller holds the lock. */
-unsigned long line_current(void);
+unsigned long connection_current(void);
 
 /*
  * Creates a private connection on a connected socket, with a timeout for its calls. Returns NULL on
  * failure.
  */
-struct line *line_open(int socket, int timeout_ms);
+struct connection *connection_open(int socket, int timeout_ms);
 /*
- * Starts using a private connection, until line_release. Returns false if it is busy or broken. The
- * caller holds the lock, here and in the next functions.
+ * Starts using a private connection, until connection_release. Returns false if it is busy or
+ * broken. The caller holds the lock, here and in the next functions.
  */
-bool line_enter(struct line *line);
-bool line_is_broken(const struct line *line);
+bool connection_enter(struct connection *connection);
+bool connection_is_broken(const struct connection *connection);
 /* Closes a private connection, either now or when its last call finishes. */
-void line_drop(struct line *line);
+void connection_drop(struct connection *connection);
 /* In a child process: abandons a connection that belongs to the parent. */
-void line_leave(struct line *line);
+void connection_leave(struct connection *connection);
 
 /* Returns a new code to identify a call. */
-uint32_t line_code(struct line *line);
-/* Like line_code, for the current connection. The caller holds the lock. */
-uint32_t line_next_code(void);
+uint32_t connection_code(struct connection *connection);
+/* Like connection_code, for the current connection. The caller holds the lock. */
+uint32_t connection_next_code(void);
 
 /*
  * Sends a message, preceded by an Init's message if there is one, and waits for the reply. Returns
  * CKR_OK, CKR_UNSENT or CKR_DEVICE_ERROR.
  */
-CK_RV line_exchange(struct line *line, struct exchange *exchange, const struct buffer *init,
-                    const struct buffer *message);
+CK_RV connection_exchange(struct connection *connection, struct exchange *exchange,
+                          const struct buffer *init, const struct buffer *message);
 
 /* Close a connection whose daemon violates the protocol, or that is no longer needed. */
-void line_break(struct line *line);
-void line_end(void);
+void connection_break(struct connection *connection);
+void connection_end(void);
 
 /* Forgets the daemon's address, so that the next connection may go to a different daemon. */
-void line_forget(void);
+void connection_forget(void);
 
 /* Called in the child process after fork, so that it gets its own connection. */
-void line_forked(void);
+void connection_forked(void);
 
 #endif

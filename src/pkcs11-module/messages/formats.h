@@ -1,6 +1,6 @@
 /* The row types of the tables in tables.c, which are generated from the protocol's definitions. */
-#ifndef FORMS_H
-#define FORMS_H
+#ifndef FORMATS_H
+#define FORMATS_H
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -9,7 +9,7 @@
 #define TEXTS_MAX 5
 
 /* A call's signatures: sequences of the protocol's tokens. */
-struct call_form {
+struct call_format {
   const char *request, *reply;
   unsigned char text_sizes[TEXTS_MAX];
   bool in_session;
@@ -24,70 +24,70 @@ enum attribute_kind {
   ATTRIBUTE_TEMPLATES
 };
 
-struct attribute_form {
+struct attribute_format {
   CK_ATTRIBUTE_TYPE type;
   enum attribute_kind kind;
 };
 
-enum member_form {
-  MEMBER_ULONG,
-  MEMBER_FLAG,
+enum field_format {
+  FIELD_ULONG,
+  FIELD_FLAG,
   /* a pointer at `at`, the length at `more` */
-  MEMBER_BYTES,
-  /* like MEMBER_BYTES, but the HSM may choose the value if it is absent or zero */
-  MEMBER_RETURNED,
+  FIELD_BYTES,
+  /* like FIELD_BYTES, but the HSM may choose the value if it is absent or zero */
+  FIELD_RETURNED,
   /* `more` bytes within the struct */
-  MEMBER_INLINE,
+  FIELD_INLINE,
   /* the whole parameter */
-  MEMBER_WHOLE,
+  FIELD_WHOLE,
   /* a number from 1 to `more` */
-  MEMBER_CHOICE,
+  FIELD_CHOICE,
   /* a pointer to `of` */
-  MEMBER_STRUCT,
+  FIELD_STRUCT,
   /* a pointer to `more` CK_PRF_DATA_PARAM, whose values are one of `of` */
-  MEMBER_LIST,
+  FIELD_LIST,
   /*
-   * like MEMBER_LIST, with each of `of` exactly once; sent in their order, with a zero byte after
+   * like FIELD_LIST, with each of `of` exactly once; sent in their order, with a zero byte after
    * the second
    */
-  MEMBER_LABELLED,
+  FIELD_LABELLED,
   /* a field that this struct lacks */
-  MEMBER_NO_ULONG,
-  MEMBER_NO_FLAG,
+  FIELD_NO_ULONG,
+  FIELD_NO_FLAG,
   /* not sent, and must be 0 */
-  MEMBER_ZERO
+  FIELD_ZERO
 };
 
 struct layout;
 
-struct member {
-  enum member_form form;
+struct field {
+  enum field_format format;
   unsigned short at, more;
   const struct layout *of;
 };
 
-/* A struct, and how its members are encoded. */
+/* A struct, and how its fields are encoded. */
 struct layout {
   /* for a list item: its type */
   CK_ULONG number;
   /* 0 for bytes of any length */
   size_t size;
   unsigned char code, count;
-  const struct member *members;
+  const struct field *fields;
 };
 
-struct mechanism_form {
+struct mechanism_format {
   CK_MECHANISM_TYPE type;
   unsigned char code;
 };
 
-extern const struct call_form CALL_FORMS[];
-extern const struct attribute_form ATTRIBUTE_FORMS[];
-extern const size_t ATTRIBUTE_FORMS_COUNT;
+extern const struct call_format CALL_FORMATS[];
+extern const struct attribute_format ATTRIBUTE_FORMATS[];
+extern const size_t ATTRIBUTE_FORMATS_COUNT;
 extern const struct layout PARAMETER_LAYOUTS[];
 extern const size_t PARAMETER_LAYOUTS_COUNT;
-extern const struct mechanism_form MECHANISM_FORMS[];
-extern const size_t MECHANISM_FORMS_COUNT;
+extern const struct mechanism_format MECHANISM_FORMATS[];
+extern const size_t MECHANISM_FORMATS_COUNT;
 /* the code of a parameter that is sent as plain bytes */
 extern const unsigned char PARAMETER_BYTES;
 
