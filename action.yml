@@ -1,13 +1,13 @@
 name: Keyspan
-description: A CloudHSM and a KMS for the steps of a job
+description: Runs an emulated CloudHSM cluster and KMS for the steps of a job
 inputs:
   options:
-    description: Options of `keyspan up`, such as --seed seed.yaml, on one line or several
+    description: Options for `keyspan up`, such as --seed seed.yaml, on one or more lines
     default: ''
   run:
     description: >-
-      Commands that use it. Afterwards it stops, and its log is shown if they failed. Without them it serves
-      the steps that follow.
+      Commands to run against Keyspan. Keyspan stops afterwards, and its log is shown if they failed. If you
+      give no commands, Keyspan keeps running for the steps that follow.
     default: ''
 runs:
   using: composite
@@ -17,7 +17,7 @@ runs:
       working-directory: ${{ github.action_path }}
       run: |
         sources=$(find src scripts package*.json tsconfig.json -type f | LC_ALL=C sort | xargs cat | sha256sum | cut -c 1-32)
-        # the path of a local action has a "./" in it, which actions/cache refuses
+        # the path of a local action contains "./", which actions/cache rejects
         echo "root=$(pwd -P)" >> "$GITHUB_OUTPUT"
         echo "key=keyspan-$RUNNER_OS-$RUNNER_ARCH-$(node --version)-$sources" >> "$GITHUB_OUTPUT"
     - id: compiled
@@ -34,10 +34,10 @@ runs:
         IS_COMPILED: ${{ steps.compiled.outputs.cache-hit }}
       run: |
         source scripts/lib.sh
-        # the checkout is newer than what was compiled from the same sources
+        # the cached build matches these sources, but has older timestamps than the fresh checkout
         [[ $IS_COMPILED != true ]] || touch node_modules/.package-lock.json "$BUILT"
         ensure_ready
-        # not node_modules/.bin, whose tsc and vitest would hide those of the job
+        # do not add node_modules/.bin to the PATH: its tsc and vitest would shadow the job's own
         commands=$RUNNER_TEMP/keyspan-bin
         mkdir -p "$commands"
         for name in keyspan cloudhsm-cli; do ln -sf "$PWD/dist/cli/$name.cjs" "$commands/$name"; done

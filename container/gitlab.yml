@@ -1,4 +1,4 @@
-# For jobs of a project that has Keyspan as a dependency (docs/ci.md), on Debian's images of Node.js:
+# A job template for projects that depend on Keyspan (docs/ci.md). It needs a Debian-based Node.js image.
 #
 #   include: { project: GROUP/keyspan, file: container/gitlab.yml }
 #   test:
@@ -8,7 +8,7 @@
   image: node:22-bookworm
   variables:
     KEYSPAN_HOME: /tmp/keyspan
-    # options of `keyspan up`, such as --seed seed.yaml
+    # options for `keyspan up`, such as --seed seed.yaml
     KEYSPAN_OPTIONS: ''
   cache:
     key:

@@ -22,7 +22,7 @@ metadata:
   name: keyspan
 spec:
   serviceName: keyspan
-  # a home belongs to one daemon
+  # only one daemon can use a home at a time
   replicas: 1
   selector:
     matchLabels: { app: keyspan }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# Sourced by scripts/up and scripts/test: brings the machine and the checkout to where they can
-# run. Nothing is installed unless it is missing, and nothing at all without root or a sudo that
-# asks no password.
+# Sourced by scripts/up and scripts/test: installs dependencies and builds the checkout.
+# It installs only what is missing, and installs system packages only as root or with
+# passwordless sudo.
 
 NODE_MAJOR=20
 NODE_MINOR=19
@@ -38,7 +38,7 @@ package_manager() {
   done
 }
 
-# The package of a tool, where it is not the tool's own name.
+# package_of MANAGER TOOL: prints the name of the package that provides the tool.
 package_of() {
   case "$1:$2" in
     apt-get:softhsm2-util) printf softhsm2 ;;
@@ -81,26 +81,26 @@ package_of() {
   esac
 }
 
-# The module counts, not the tool beside it, as distributions part them.
+# An explicit module is enough, because distributions package the module and the tool separately.
 have_softhsm() {
   [[ -n ${KEYSPAN_HSM_MODULE:-} ]] && return 0
   have softhsm2-util
 }
 
-# Tests read AWS's models where Debian's package has them, and another `aws` has none there.
+# Tests read AWS's API models from Debian's awscli package, so any other `aws` is not enough.
 have_aws_cli() {
   if have apt-get; then [[ -x /usr/bin/aws ]]; else have aws; fi
 }
 
-# The system's python counts: tests run no other that may come first on the path.
+# Tests always use the system's Python, even if another one comes first on the PATH.
 have_python() { /usr/bin/python3 -c "import $1" >/dev/null 2>&1; }
 
-# Libraries that have no program: whether a file whose path ends so is where distributions put it.
+# Checks whether the system library directories contain a file whose path ends with $1.
 have_library() {
   [[ -n $(find /usr/lib /usr/lib64 -path "*/$1" -print -quit 2>/dev/null) ]]
 }
 
-# `java` alone may be a runtime, which can neither make keys nor compile what it is given.
+# `java` alone may be only a runtime, which can neither generate keys nor compile source files.
 have_jdk() { have java && have javac && have keytool; }
 
 missing_tools() {
@@ -122,15 +122,16 @@ missing_tools() {
   done
 }
 
-# install_tools TOOL...: those that are missing, or the command that would install them and exit 1.
+# install_tools TOOL...: installs the missing tools. If it lacks the privileges, it prints the
+# command that would install them and exits with 1.
 install_tools() {
   local manager tool missing
-  # never empty, as older shells call an empty array unset
+  # `prefix` is never empty, because older versions of bash treat an empty array as unset
   local -a packages=() install=() prefix=(env DEBIAN_FRONTEND=noninteractive)
   missing=$(missing_tools "$@")
   [[ -z $missing ]] && return 0
   manager=$(package_manager)
-  [[ -n $manager ]] || die "Install these, and start again: $missing"
+  [[ -n $manager ]] || die "Install these tools, then try again: $missing"
   for tool in $missing; do packages+=("$(package_of "$manager" "$tool")"); done
   case $manager in
     apt-get) install=(apt-get install -y --no-install-recommends "${packages[@]}") ;;
@@ -139,7 +140,7 @@ install_tools() {
     brew) install=(brew install "${packages[@]}") ;;
   esac
   if [[ $manager != brew && $(id -u) -ne 0 ]]; then
-    have sudo && sudo -n true 2>/dev/null || die "Run this, and start again: sudo ${install[*]}"
+    have sudo && sudo -n true 2>/dev/null || die "Run this command, then try again: sudo ${install[*]}"
     prefix=(sudo -n "${prefix[@]}")
   fi
   if [[ $manager == apt-get ]]; then
@@ -153,7 +154,8 @@ install_tools() {
   quietly "installing ${packages[*]}" "${prefix[@]}" "${install[@]}"
 }
 
-# install_backport PACKAGE PREFIX...: from Debian's backports, which no later command reads.
+# install_backport PACKAGE PREFIX...: installs a package from Debian's backports, without adding
+# them to the system's package sources.
 install_backport() {
   local package=$1 place codename
   shift
@@ -171,7 +173,7 @@ install_backport() {
   "$@" rm -rf "$place"
 }
 
-# quietly WHAT COMMAND...: says what happens, and shows the output only of what fails.
+# quietly WHAT COMMAND...: prints WHAT, runs the command, and shows its output only if it fails.
 quietly() {
   local what=$1 log
   shift
@@ -180,12 +182,12 @@ quietly() {
   if ! "$@" >"$log" 2>&1 </dev/null; then
     cat "$log" >&2
     rm -f "$log"
-    die "keyspan: this failed: $*"
+    die "keyspan: this command failed: $*"
   fi
   rm -f "$log"
 }
 
-# The packages to compile: the second is needed where Node has no SQLite itself.
+# Lists the packages to compile. better-sqlite3 is needed only if Node has no built-in SQLite.
 native_packages() {
   printf 'pkcs11js\n'
   node -e 'process.exit(require("node:module").isBuiltin("node:sqlite") ? 0 : 1)' ||
@@ -199,13 +201,13 @@ install_modules() {
   if [[ ! -f $stamp || package-lock.json -nt $stamp ]]; then
     quietly "installing packages" npm ci --ignore-scripts --no-audit --no-fund
     while read -r name; do native+=("$name"); done < <(native_packages)
-    # to optimize SQLite takes a minute more, and it waits for the disk anyway
+    # full optimization of SQLite takes another minute and gains little, as it waits for the disk
     quietly "compiling ${native[*]}" env CFLAGS=-O1 CXXFLAGS=-O1 \
       MAKEFLAGS="-j$(getconf _NPROCESSORS_ONLN)" \
       npm rebuild --ignore-scripts=false "${native[@]}"
     touch "$stamp"
   fi
-  # so that npx finds the commands in a checkout, whatever its npm can do
+  # link the commands, so that npx finds them in a checkout with any version of npm
   mkdir -p node_modules/.bin
   ln -sf ../../dist/cli/keyspan.cjs node_modules/.bin/keyspan
   ln -sf ../../dist/cli/cloudhsm-cli.cjs node_modules/.bin/cloudhsm-cli
@@ -213,7 +215,7 @@ install_modules() {
 
 BUILT=node_modules/.cache/keyspan/built
 
-# Compiled code is older than a source.
+# Succeeds if there is no build, or if a source file is newer than the build.
 build_is_stale() {
   [[ -x dist/cli/keyspan.cjs && -f $BUILT ]] || return 0
   local sources=(src package.json tsconfig.json scripts/pack*.mjs)
@@ -223,13 +225,13 @@ build_is_stale() {
 build() {
   build_is_stale || return 0
   mkdir -p "$(dirname "$BUILT")"
-  # a source that changes while the compiler runs is newer than this
+  # take the timestamp first, so that a file edited during compilation counts as newer
   touch "$BUILT.next"
   quietly "compiling" npm run --silent build
   mv "$BUILT.next" "$BUILT"
 }
 
-# What every script that runs the product needs.
+# Installs and builds everything that is needed to run Keyspan.
 ensure_ready() {
   check_node
   install_tools softhsm2-util python3 make g++

@@ -1,10 +1,10 @@
-# Copy this folder to .devcontainer of your project.
+# Copy this folder to .devcontainer in your project.
 services:
   workspace:
     image: mcr.microsoft.com/devcontainers/javascript-node:22
     command: sleep infinity
     volumes: ['..:/workspace']
-    # so that Keyspan is at 127.0.0.1
+    # share Keyspan's network, so that it is reachable at 127.0.0.1
     network_mode: service:keyspan
 
   keyspan:

@@ -1,4 +1,4 @@
-"""A fixture for pytest: a CloudHSM cluster and a KMS that live as long as the tests."""
+"""pytest fixtures that run a CloudHSM cluster and a KMS for the duration of the tests."""
 
 import json
 import shutil
@@ -8,9 +8,9 @@ import sys
 import boto3
 import pytest
 
-# an installed command, or the project's own copy; --no keeps npx from downloading anything
+# use the installed command, or else the project's copy; --no stops npx from downloading anything
 KEYSPAN = ["keyspan"] if shutil.which("keyspan") else ["npx", "--no", "keyspan"]
-# runs inside `keyspan run`: it hands the variables over, and waits until the tests are done
+# runs inside `keyspan run`: prints the environment, then waits until the tests are done
 HOLD = "import json, os, sys; print(json.dumps(dict(os.environ)), flush=True); sys.stdin.read()"
 
 
@@ -26,7 +26,7 @@ class Keyspan:
         self.env = json.loads(line)
 
     def client(self, service):
-        """A client of boto3, as the account's root."""
+        """Returns a boto3 client with the root user's credentials."""
         return boto3.client(
             service,
             endpoint_url=self.env["AWS_ENDPOINT_URL"],
@@ -36,7 +36,7 @@ class Keyspan:
         )
 
     def __call__(self, *words):
-        """A command on this cluster, with its answer: keyspan("hsm", "list")."""
+        """Runs a command on this cluster and returns its result: keyspan("hsm", "list")."""
         answer = subprocess.run([*KEYSPAN, *words, "--json"], env=self.env, check=True, stdout=-1)
         return json.loads(answer.stdout)
 
@@ -47,7 +47,7 @@ class Keyspan:
 
 @pytest.fixture(scope="session")
 def keyspan():
-    """One cluster for all tests. It also ends when pytest is killed."""
+    """Starts one cluster for all tests. It stops even if pytest is killed."""
     cluster = Keyspan("--faults")
     yield cluster
     cluster.stop()
@@ -55,7 +55,7 @@ def keyspan():
 
 @pytest.fixture
 def undone(keyspan):
-    """Undoes what the test changes: keys, policies, users and the clock."""
+    """Undoes the test's changes to keys, policies, users and the clock."""
     snapshot = keyspan("snapshot", "take")["id"]
     yield
     keyspan("snapshot", "restore", snapshot)

@@ -1,4 +1,4 @@
-"""Letters that only KMS can open: each is encrypted under a data key of its own."""
+"""Envelope encryption: each letter is encrypted under its own data key from KMS."""
 
 import os
 

@@ -12,14 +12,14 @@ def key_id(kms):
     return kms.create_key()["KeyMetadata"]["KeyId"]
 
 
-def test_a_letter_opens_for_whom_it_was_written(kms, key_id):
+def test_a_letter_decrypts_for_its_recipient(kms, key_id):
     letter = seal(kms, key_id, "carol", "Come at eight.")
     assert open_letter(kms, letter) == "Come at eight."
     with pytest.raises(kms.exceptions.InvalidCiphertextException):
         open_letter(kms, {**letter, "to": "mallory"})
 
 
-def test_a_letter_is_closed_when_its_key_is_deleted(keyspan, kms, key_id, undone):
+def test_a_letter_is_unreadable_when_its_key_is_deleted(keyspan, kms, key_id, undone):
     letter = seal(kms, key_id, "carol", "Forget me.")
     kms.schedule_key_deletion(KeyId=key_id, PendingWindowInDays=7)
     keyspan("clock", "advance", "8d")
@@ -27,9 +27,9 @@ def test_a_letter_is_closed_when_its_key_is_deleted(keyspan, kms, key_id, undone
         open_letter(kms, letter)
 
 
-def test_no_letter_is_lost_when_an_hsm_dies_in_the_middle(keyspan, kms, key_id):
+def test_no_letter_is_lost_when_an_hsm_dies_mid_request(keyspan, kms, key_id):
     first = keyspan("hsm", "list")[0]
-    # it has made the third data key, and dies before it answers
+    # the HSM dies after it generates the third data key, but before it responds
     fault = ["--operation", "data-key", "--when", "after", "--nth", "3", "--crash"]
     keyspan("fault", "add", "--hsm", first["id"], *fault)
     texts = [f"letter {number}" for number in range(20)]

@@ -5,7 +5,7 @@ const ALGORITHM = 'aes-256-gcm';
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
-/** Encrypts a text under a data key of its own, which only KMS can open again. */
+/** Encrypts a string under a new data key, which only KMS can decrypt. */
 export async function seal(kms, { keyId, to, text }) {
   const EncryptionContext = { to };
   const { Plaintext, CiphertextBlob } = await kms.send(

@@ -8,22 +8,22 @@ let kms;
 let keyId;
 beforeAll(async () => {
   keyspan = await connectKeyspan();
-  // an account for this file: no other test sees its keys
+  // this file gets its own account, so other tests cannot see its keys
   kms = new KMSClient((await keyspan.account()).aws);
   keyId = (await kms.send(new CreateKeyCommand())).KeyMetadata.KeyId;
 });
 afterAll(() => keyspan.stop());
 
-test('a letter opens for whom it was written', async () => {
+test('a letter decrypts for its recipient', async () => {
   const letter = await seal(kms, { keyId, to: 'carol', text: 'Come at eight.' });
   expect(await open(kms, letter)).toBe('Come at eight.');
   await expect(open(kms, { ...letter, to: 'mallory' })).rejects.toThrow();
 });
 
-test('no letter is lost when an HSM dies in the middle', async () => {
+test('no letter is lost when an HSM dies mid-request', async () => {
   const hsm = keyspan.hsm('a');
   const { pid } = await hsm.status();
-  // it has made the third data key, and dies before it answers
+  // the HSM dies after it generates the third data key, but before it responds
   const nth = 3;
   await keyspan.fault({ hsm: 'a', operation: 'data-key', when: 'after', nth, crash: true });
   const texts = Array.from({ length: 20 }, (_, number) => `letter ${number}`);

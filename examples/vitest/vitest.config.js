@@ -1,4 +1,4 @@
 import { defineConfig } from 'vitest/config';
 
-// one cluster for all tests; its variables are in the environment of each worker
+// starts one cluster for all tests, and sets its variables in each worker's environment
 export default defineConfig({ test: { globalSetup: 'keyspan/testing/setup' } });

@@ -9,7 +9,7 @@ import { RecipeFolder, blocksByHeading, loadRecipes } from '../support/recipes.j
 /** Tests the recipes in docs/pkcs11.md that need Keyspan's own module, or a separate page. */
 const PAGE = 'docs/pkcs11.md';
 const block = loadRecipes(PAGE);
-const ENGINE = 'OpenSSL 3, by its engine';
+const ENGINE = 'OpenSSL 3 with the engine';
 
 let daemon: DaemonFixture;
 let folder: RecipeFolder;
@@ -24,7 +24,7 @@ afterAll(async () => {
 });
 
 test('OpenSSL signs through the provider', () => {
-  const output = folder.run(block('OpenSSL 3, by its provider'));
+  const output = folder.run(block('OpenSSL 3 with the provider'));
   expect(output).toContain('Verified OK');
   expect(output).toContain('provider.pem: OK');
 });
@@ -123,7 +123,7 @@ test("p11-kit loads the module without any environment variable, and finds the u
   const bare = 'unset KEYSPAN_HOME KEYSPAN_PKCS11_SOCKET P11_KIT_SERVER_ADDRESS';
   const own = `ln -s "$KEYSPAN_HOME" ~/.keyspan\n${bare}`;
   const listed = 'cat ~/.config/pkcs11/modules/keyspan.module';
-  const output = folder.runAtHome(`${own}\n${block('p11-kit, and all that it serves')}\n${listed}`);
+  const output = folder.runAtHome(`${own}\n${block('Applications that use p11-kit')}\n${listed}`);
   expect(output).toMatch(/^module: .+libkeyspan_pkcs11\.so$/m);
   expect(output).toMatch(/Label: cluster-\w+/);
 });

@@ -40,8 +40,8 @@ const JAVA_OPERATIONS: readonly (readonly [string, string])[] = [
   ['AES-CMAC', 'mac:AESCMAC'],
   ['HMAC', 'mac:HmacSHA256'],
   ['digests', 'digest:SHA-512'],
-  ['wrapping by RSA PKCS #1', 'wrap:RSA/ECB/PKCS1Padding'],
-  ['wrapping by AES-KEY-WRAP', 'wrap:AESWrap'],
+  ['wrapping with RSA PKCS #1', 'wrap:RSA/ECB/PKCS1Padding'],
+  ['wrapping with AES-KEY-WRAP', 'wrap:AESWrap'],
 ];
 
 const TRY = `

@@ -35,7 +35,7 @@ describe("the page's commands, run in order,", () => {
   });
 
   test('encrypt and decrypt', () => {
-    const output = outputs.get('KMS: the same as AWS, different, refused');
+    const output = outputs.get('KMS');
     expect(output).toBe('dear bob\n');
   });
 
@@ -51,9 +51,9 @@ describe("the page's commands, run in order,", () => {
   });
 
   test('explain a decision with the output that the page shows', () => {
-    const output = outputs.get('Why, in each statement') ?? '';
+    const output = outputs.get('Explaining a decision') ?? '';
     expect(output).toMatch(/^ALLOWED: /m);
-    const [, text = ''] = /The second one ends with\n\n((?: {4}.*\n|\n)+)/.exec(page()) ?? [];
+    const [, text = ''] = /command ends with:\n\n((?: {4}.*\n|\n)+)/.exec(page()) ?? [];
     const wanted = text.replace(/^ {4}/gm, '').trimEnd().replace(/…$/, '');
     expect(wanted).toMatch(/^DENIED: /m);
     expect(output).toContain(wanted);
@@ -86,5 +86,5 @@ test('the table of actions has every action once', () => {
   const table = section.split('\n\n').find((part) => part.startsWith('|')) ?? '';
   const listed = [...table.matchAll(/`(\w+)`/g)].map(([, name = '']) => name);
   expect(listed.sort()).toEqual(Object.keys(KMS_ACTIONS).sort());
-  expect(page()).toContain(`All ${listed.length} actions of the API are built.`);
+  expect(page()).toContain(`All ${listed.length} actions of the API are implemented.`);
 });

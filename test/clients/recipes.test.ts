@@ -92,26 +92,26 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for OpenSSL create requests and certificates, and serve TLS', async () => {
-    const made = folder.run(block('OpenSSL 3, by its engine'));
+    const made = folder.run(block('OpenSSL 3 with the engine'));
     expect(made).toContain('site.pem: OK');
     expect(made).toContain('Certificate Object');
     const port = await freePort();
-    const server = block('OpenSSL 3, by its engine', 1).replaceAll('8443', String(port));
-    const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
+    const server = block('OpenSSL 3 with the engine', 1).replaceAll('8443', String(port));
+    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 3).join('\n');
     const output = folder.run(`${before}\n${server}`);
     expect(output).toMatch(/Verification: OK/);
   });
 
   test('for OpenSSL provide keys to servers that do not initialize the engine', () => {
     folder.write('load.py', LOAD_KEY);
-    const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
+    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 3).join('\n');
     expect(folder.run(`${before}\npython3 load.py "$KEY"`)).toContain('a private key');
   });
 
   test('for nginx serve TLS, including from new workers', async () => {
     const port = await freePort();
     folder.write('nginx.conf', nginxSettings(PAGE, port));
-    const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 2).join('\n');
+    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 2).join('\n');
     const ask = `curl -sS --max-time 20 --retry 5 --retry-connrefused --cacert site.pem $SITE`;
     const output = folder.run(`${before}
       SITE=https://localhost:${port}
@@ -146,7 +146,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test('for p11-kit make the cluster visible to all of its clients', async () => {
-    const output = folder.runAtHome(block('p11-kit, and all that it serves'));
+    const output = folder.runAtHome(block('Applications that use p11-kit'));
     const { cluster } = await daemon.status();
     expect(output).toContain(`token: ${cluster.id}`);
     expect(output).toContain(`Label: ${cluster.id}`);
@@ -219,8 +219,8 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
 
   test('let an OpenSSL TLS server respond to every client while each HSM is killed in turn', async () => {
     const port = await freePort();
-    const before = block('OpenSSL 3, by its engine').split('\n').slice(1, 3).join('\n');
-    const [serve = ''] = block('OpenSSL 3, by its engine', 1).split('\n');
+    const before = block('OpenSSL 3 with the engine').split('\n').slice(1, 3).join('\n');
+    const [serve = ''] = block('OpenSSL 3 with the engine', 1).split('\n');
     const command = serve.replace('8443', String(port)).replace(/ &$/, '');
     const server = folder.start(`${before}\nexec ${command}`);
     const connect = (): string =>

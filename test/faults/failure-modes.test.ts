@@ -19,7 +19,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   'it hangs (SIGSTOP, a hung module)': {
     'faults/one-hsm': ['while one hangs', 'an HSM that hangs permanently is killed and restarted'],
   },
-  'it hangs while a right is revoked': {
+  'it hangs while a permission is revoked': {
     'faults/direct-revocation': [
       'an HSM that hung while %s signs nothing for a direct connection afterwards',
     ],
@@ -31,10 +31,10 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   'all HSMs die': {
     'daemon/cluster-enis': ['clients of each endpoint wait for an HSM while none is active'],
   },
-  'two of three die at once': {
+  'two of three HSMs die at the same time': {
     'cluster/keys/replicator': ['a create succeeds if two of three HSMs were killed just before'],
   },
-  'it is away while keys are made, unshared or destroyed': {
+  'it is down while keys are created, unshared or destroyed': {
     'faults/one-hsm': ['keys created while an HSM is down are on it when it becomes active again'],
     'faults/old-copies': ['gets what it missed while it was down, and drops what was destroyed'],
     'faults/key-deletion': ['while an HSM is down, and its copies are removed from every token'],
@@ -42,7 +42,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'receives it before handling requests, even if no other HSM can provide it',
     ],
   },
-  'it dies while a key is made, changed or destroyed': {
+  'it dies while a key is being created, changed or destroyed': {
     'faults/create-steps': [
       'when HSM $at is killed $when its insert',
       'when the creating HSM is killed $when $operation',
@@ -54,7 +54,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'when HSM $at is killed $when it destroys its copy',
     ],
   },
-  'it cannot store a change of a key': {
+  'it cannot store a change to a key': {
     'cluster/repair/record-changes': [
       'is not used for the key until it has the change, and is reported',
     ],
@@ -67,7 +67,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'an HSM that was down receives every kind of change, even if no other HSM is running',
     ],
   },
-  'it dies while PKCS #11 applications work': {
+  'it dies while PKCS #11 applications are using it': {
     'faults/p11': [
       'does not interrupt an 8 MiB signature that is half done',
       'does not fail any signature of several concurrent applications',
@@ -76,30 +76,30 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   'it dies, hangs or is wiped while a key store uses it': {
     'faults/key-stores': ['%s of each HSM in turn', '%s while the store connects'],
   },
-  'it is stopped by you': {
+  'you stop it': {
     'faults/one-hsm': ['while one is stopped and started by the operator'],
   },
-  'it is stopped by you while users are changed': {
+  'users are changed while you have it stopped': {
     'faults/changed-users': [
       'an HSM that the operator stopped is reported, and does not let the user in',
     ],
   },
-  'it dies while a user is changed': {
+  'it dies while a user is being changed': {
     'faults/users': ['of user create is repaired by repeating the command'],
   },
-  'it cannot store a change of users': {
+  'it cannot store a change to users': {
     'cluster/sessions/user-table': ['that fails to apply a missed change restarts'],
   },
-  'it does not start with the daemon': {
+  'it fails to start with the daemon': {
     'daemon/cluster-enis': ['HSMs that do not start do not delay the one that does'],
   },
-  'it has session objects of a PKCS #11 application and dies': {
+  "it dies while it holds a PKCS #11 application's session objects": {
     'faults/p11': ['loses its session objects, and nothing else'],
   },
-  'two of three cannot store a new key': {
+  'two of three HSMs cannot store a new key': {
     'faults/create-steps': ['when two of three HSMs fail to store the key'],
   },
-  'files of keys are damaged, truncated or deleted': {
+  'key files are damaged, truncated or deleted': {
     'faults/token-files': [
       'while it is stopped',
       'while it is killed',
@@ -112,30 +112,30 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'gets its users and certificates from the store',
     ],
   },
-  'its masking keys are lost or damaged': {
+  "the HSM's masking keys are lost or damaged": {
     'faults/token-repair': ['waits for another HSM when it has lost its masking keys'],
   },
-  'files are damaged while the HSM runs': {
+  'files are damaged while the HSM is running': {
     'faults/token-repair': ['is reported and repaired when it is damaged while its HSM runs'],
   },
-  'the same happens to the last HSM that serves': {
+  'files are damaged on the last HSM in service': {
     'faults/token-repair': ['is not restarted, and hands over what it has in memory'],
   },
-  'its token does not load, even from `token.copy`': {
+  'the token does not load, even from `token.copy`': {
     'faults/token-files': [
       'an HSM whose token does not load is wiped, and a new one takes its place',
     ],
   },
-  'its directory is gone': {
+  "the token's directory is gone": {
     'cluster/repair/membership': ['replaces one that was wiped under load'],
   },
-  'its directory is read-only': {
+  "the token's directory is read-only": {
     'faults/token-files': ['the directory of one HSM becomes read-only'],
   },
-  'its disk is full (less than 1 MiB or 64 files left)': {
+  "the token's disk is full (less than 1 MiB or 64 files left)": {
     'faults/token-files': ['the disk of one HSM is full'],
   },
-  'its directory is an older copy': {
+  "the token's directory is replaced with an older copy": {
     'faults/old-copies': [
       'comes back from an older copy of its directory and resurrects nothing',
       'keeps unknown copies until the operator discards them',
@@ -152,37 +152,41 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     'faults/daemon': ['times, at any instant'],
     'faults/repeated-requests': ['changes to KMS keys are applied once'],
   },
-  'it is killed while a key is made': {
+  'it is killed while a key is being created': {
     'faults/create-steps': ['when the daemon is killed at %s'],
     'faults/key-pairs': ['when the daemon is killed at %s'],
   },
-  'it is killed while a key is shared or changed': {
+  'it is killed while a key is being shared or changed': {
     'faults/record-steps': ['a record change is atomic when the daemon is killed at %s: %s'],
   },
-  'it is killed while a key is destroyed': {
+  'it is killed while a key is being destroyed': {
     'faults/record-steps': ['when the daemon is killed while the key is being destroyed'],
   },
-  'it is killed while a KMS key is deleted on its day': { 'faults/key-deletion': ['at %s'] },
-  'it is killed while a user is changed': {
+  'it is killed while deleting a KMS key whose waiting period has ended': {
+    'faults/key-deletion': ['at %s'],
+  },
+  'it is killed while a user is being changed': {
     'faults/changed-users': [
       'repeating the command completes a deletion after the daemon was killed at %s',
     ],
   },
-  'it is killed while a snapshot is restored': {
+  'it is killed while restoring a snapshot': {
     'faults/snapshots': ['the daemon is killed in the middle of a restore: %s'],
   },
-  'it is killed while key material is imported or expires': {
+  'it is killed while key material is being imported or is expiring': {
     'faults/key-import': ['when the daemon is killed at %s'],
   },
-  'it is killed while a multi-Region key changes': { 'faults/multi-region-keys': ['at %s'] },
-  'it is killed while a key store is connected': {
+  'it is killed while a multi-Region key is being changed': {
+    'faults/multi-region-keys': ['at %s'],
+  },
+  'it is killed while connecting a key store': {
     'faults/key-stores': ['while it connects the store completes the connection: %s'],
   },
   'it is killed while an HSM hangs': { 'faults/daemon': ['while one of its HSMs hangs'] },
   'it is killed while an HSM is paused': {
     'faults/daemon': ['while one of its HSMs is paused by the operator'],
   },
-  'a second daemon starts on the home': {
+  'a second daemon is started on the same home': {
     'faults/daemon': ['a second daemon on the same home is refused, and the first keeps working'],
   },
   'the store is older than the tokens': {
@@ -192,7 +196,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'is detected even if no key was created since, and more than once',
     ],
   },
-  'the store is from before a key was unshared': {
+  'the store dates from before a key was unshared': {
     'faults/old-copies': [
       'does not restore a revoked share: before its adoption, after it, or later',
     ],
@@ -200,16 +204,16 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   "a KMS key's deletion is due in an older store": {
     'faults/key-deletion': ['an older copy of the store removes no key until it is adopted'],
   },
-  'all ENIs that a client was given leave': {
+  'all the ENIs that a client was given are removed': {
     'daemon/cluster-enis': ['a client learns of new ENIs, and survives the loss of its own'],
   },
-  'an HSM leaves under load': {
+  'an HSM is removed under load': {
     'cluster/repair/membership': ['an HSM can leave under load, and its directory is deleted'],
   },
-  'an HSM leaves whose keys others lack': {
+  'you remove an HSM that has keys the others lack': {
     'cluster/repair/membership': ['only if the others have every key'],
   },
-  "an HSM leaves that alone has a user, or a user's last change": {
+  "you remove the only HSM that has a user or a user's latest change": {
     'faults/token-repair': [
       'keeps missed changes missed, and the only HSM that has them cannot leave',
     ],
@@ -228,28 +232,28 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'only the new HSM remains after the daemon is killed in %s at %s',
     ],
   },
-  'the daemon is killed while an HSM leaves': {
+  'the daemon is killed while an HSM is being removed': {
     'faults/membership-steps': [
       'after the daemon is killed at %s of a removal, the cluster has that HSM %s',
     ],
   },
-  'the daemon is killed while a cluster is initialized': {
+  'the daemon is killed while a cluster is being initialized': {
     'faults/ceremony': ['when the daemon is killed at %s'],
   },
-  'an HSM is killed while its cluster is initialized': {
+  'an HSM is killed while its cluster is being initialized': {
     'faults/ceremony': ['when its HSM is killed at %s'],
   },
   'the daemon is killed during a backup': { 'faults/backups': ['when the daemon is killed at %s'] },
   'the HSM that provides a backup is killed': {
     'faults/backups': ['when the source HSM is killed at %s, %s the operation'],
   },
-  "the daemon is killed while a cluster's last HSM is deleted": {
+  "the daemon is killed while deleting a cluster's last HSM": {
     'faults/backups': ['when the daemon is killed at %s'],
   },
-  'the daemon is killed while that HSM is restored': {
+  'the daemon is killed while restoring a cluster that had no HSMs': {
     'faults/backups': ['when the daemon is killed at %s while a new HSM is restored'],
   },
-  "a backup's file is damaged": {
+  'a backup file is damaged': {
     'front/cloudhsm/backups': ['create nothing if they are damaged'],
   },
 };

@@ -65,7 +65,7 @@ test('the image shows its options and its version', () => {
 });
 
 test.each([
-  ['nobody said who may call', ENTRY, 'Say who may call: --auth any for everybody'],
+  ['no credentials are configured', ENTRY, 'No credentials are configured. Set KEYSPAN_'],
   [
     '/data belongs to somebody else',
     `chmod 500 /data; ${ENTRY} --auth any`,
