@@ -9,7 +9,7 @@ import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
 import type { VaultDirectory } from '../core/vault.js';
-import { isKmsAction, isMutating, parseKmsRequest, type KmsAction } from '../protocol/aws/kms.js';
+import { isKmsAction, isMutating, parseKmsRequest } from '../protocol/aws/kms.js';
 import type { Encoding } from '../protocol/aws/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../protocol/aws/policy-explanation.js';
 import { parsePrincipal } from '../iam/principal.js';
@@ -19,76 +19,28 @@ import type { Entry, Store } from '../store/store.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-fault.js';
 import { ExplainedError } from './explained-error.js';
-import { createAlias, deleteAlias, listAliases, updateAlias } from './actions/aliases.js';
-import {
-  generateDataKey,
-  generateDataKeyPair,
-  generateDataKeyPairWithoutPlaintext,
-  generateDataKeyWithoutPlaintext,
-} from './actions/data-keys.js';
-import { decapsulate, encapsulate } from './actions/encapsulation.js';
-import { decrypt, encrypt, reEncrypt } from './actions/encrypt.js';
 import { explainAccess } from './access/explanation.js';
-import { cancelKeyDeletion, scheduleKeyDeletion } from './actions/deletion.js';
 import { RecordCache } from './cache/record-cache.js';
-import { listGrants, listRetirableGrants } from './actions/grant-lists.js';
 import { GrantTokens } from './tokens/grant-tokens.js';
-import { createGrant, retireGrant, revokeGrant } from './actions/grants.js';
-import {
-  deleteImportedKeyMaterial,
-  getParametersForImport,
-  importKeyMaterial,
-} from './actions/import.js';
 import { ImportTokens } from './tokens/import-tokens.js';
 import { KeyJobs, type KeyJobsOptions } from './jobs/key-jobs.js';
 import { KeyUsage, trackingStart } from './cache/last-use.js';
-import {
-  createKey,
-  describeKey,
-  disableKey,
-  enableKey,
-  getKeyLastUsage,
-  listKeys,
-  updateKeyDescription,
-} from './actions/keys.js';
-import { generateMac, verifyMac } from './actions/macs.js';
 import { createManagedKeys, mayNeedManagedKey } from './actions/managed-keys.js';
-import {
-  connectCustomKeyStore,
-  createCustomKeyStore,
-  deleteCustomKeyStore,
-  describeCustomKeyStores,
-  disconnectCustomKeyStore,
-  updateCustomKeyStore,
-} from './actions/key-stores.js';
-import { getKeyPolicy, listKeyPolicies, putKeyPolicy } from './actions/policies.js';
-import { deriveSharedSecret, getPublicKey } from './actions/public-keys.js';
-import { generateRandom } from './actions/random.js';
 import type {
   KmsResponse,
   KmsCaller,
   KmsContext,
   KmsRequest,
   KmsSettings,
-  Operation,
   RelatedCall,
 } from './requests/request.js';
 import { repeatResult } from './actions/repeated-request.js';
-import { replicateKey, updatePrimaryRegion } from './actions/replication.js';
 import { RequestQuotas } from './requests/request-quotas.js';
-import {
-  disableKeyRotation,
-  enableKeyRotation,
-  getKeyRotationStatus,
-  listKeyRotations,
-  rotateKeyOnDemand,
-} from './actions/rotation.js';
-import { sign, verify } from './actions/signatures.js';
-import { listResourceTags, tagResource, untagResource } from './actions/tags.js';
 import { isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
 import { toKmsError } from './requests/vault-errors.js';
 import { WrappingKeyRecords } from './records/wrapping-key-records.js';
+import { findOperation } from './action-table.js';
 
 export interface KmsDependencies {
   readonly store: Store;
@@ -121,70 +73,6 @@ type KmsArrival = Arrival<KmsCaller, KmsRequest>;
 
 /** Only account roots exist. */
 const ROOTS_ONLY: Identities = { of: () => ({ policies: [], tags: new Map() }) };
-
-/** The supported actions. */
-const OPERATIONS: { readonly [A in KmsAction]?: Operation<A> } = {
-  CancelKeyDeletion: cancelKeyDeletion,
-  ConnectCustomKeyStore: connectCustomKeyStore,
-  CreateAlias: createAlias,
-  CreateCustomKeyStore: createCustomKeyStore,
-  CreateGrant: createGrant,
-  CreateKey: createKey,
-  Decapsulate: decapsulate,
-  Decrypt: decrypt,
-  DeleteAlias: deleteAlias,
-  DeleteCustomKeyStore: deleteCustomKeyStore,
-  DeleteImportedKeyMaterial: deleteImportedKeyMaterial,
-  DeriveSharedSecret: deriveSharedSecret,
-  DescribeCustomKeyStores: describeCustomKeyStores,
-  DescribeKey: describeKey,
-  DisableKey: disableKey,
-  DisableKeyRotation: disableKeyRotation,
-  DisconnectCustomKeyStore: disconnectCustomKeyStore,
-  EnableKey: enableKey,
-  EnableKeyRotation: enableKeyRotation,
-  Encapsulate: encapsulate,
-  Encrypt: encrypt,
-  GenerateDataKey: generateDataKey,
-  GenerateDataKeyPair: generateDataKeyPair,
-  GenerateDataKeyPairWithoutPlaintext: generateDataKeyPairWithoutPlaintext,
-  GenerateDataKeyWithoutPlaintext: generateDataKeyWithoutPlaintext,
-  GenerateMac: generateMac,
-  GenerateRandom: generateRandom,
-  GetKeyLastUsage: getKeyLastUsage,
-  GetKeyPolicy: getKeyPolicy,
-  GetKeyRotationStatus: getKeyRotationStatus,
-  GetParametersForImport: getParametersForImport,
-  GetPublicKey: getPublicKey,
-  ImportKeyMaterial: importKeyMaterial,
-  ListAliases: listAliases,
-  ListGrants: listGrants,
-  ListKeyPolicies: listKeyPolicies,
-  ListKeyRotations: listKeyRotations,
-  ListKeys: listKeys,
-  ListResourceTags: listResourceTags,
-  ListRetirableGrants: listRetirableGrants,
-  PutKeyPolicy: putKeyPolicy,
-  ReEncrypt: reEncrypt,
-  ReplicateKey: replicateKey,
-  RetireGrant: retireGrant,
-  RevokeGrant: revokeGrant,
-  RotateKeyOnDemand: rotateKeyOnDemand,
-  ScheduleKeyDeletion: scheduleKeyDeletion,
-  Sign: sign,
-  TagResource: tagResource,
-  UntagResource: untagResource,
-  UpdateAlias: updateAlias,
-  UpdateCustomKeyStore: updateCustomKeyStore,
-  UpdateKeyDescription: updateKeyDescription,
-  UpdatePrimaryRegion: updatePrimaryRegion,
-  Verify: verify,
-  VerifyMac: verifyMac,
-};
-
-/** The cast is safe, because a request's action and params are parsed together. */
-const findOperation = (action: KmsAction): Operation<KmsAction> | undefined =>
-  OPERATIONS[action] as unknown as Operation<KmsAction> | undefined;
 
 /** KMS's in-memory state that is not in the store yet, or not in effect yet. */
 export interface KmsMemory {

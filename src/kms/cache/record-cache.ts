@@ -16,12 +16,11 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Entry, Store } from '../../store/store.js';
 import type { ConsistencyDelay } from './consistency-delay.js';
-import { GrantReader, GrantIndex } from '../grants/grant-index.js';
+import { GrantReader } from '../grants/grant-index.js';
 import type { StoredKeyStore } from '../records/key-store-records.js';
 import {
   decodeRecord,
   isPendingDeletion,
-  isReplica,
   keyAt,
   materialScope,
   type StoredAlias,
@@ -29,132 +28,14 @@ import {
   type StoredKey,
   type StoredMaterial,
 } from '../records/records.js';
+import { inForce, recordChange } from './delayed-records.js';
+import { RecordIndex, type Cached } from './record-index.js';
 
 /** One page of a sorted list. */
 export interface PageRequest {
   /** the last name of the previous page */
   readonly after: string | undefined;
   readonly limit: number;
-}
-
-/** A lookup result, valid for one revision of the cache. */
-interface Cached<T> {
-  revision: number;
-  record: T | undefined;
-}
-
-interface KeyLocation {
-  readonly account: string;
-  readonly region: string;
-  /** the same multi-Region key in another region */
-  readonly next: KeyLocation | undefined;
-  readonly path: string;
-  readonly key: Cached<StoredKey>;
-  readonly material: Cached<StoredMaterial>;
-}
-
-const emptyCache = <T>(): Cached<T> => ({ revision: -1, record: undefined });
-
-/** An indexed key or alias. */
-type Indexed =
-  | { readonly kind: 'key'; readonly place: string }
-  | { readonly kind: 'alias'; readonly targetPath: string };
-
-const GRANTS = 'kms/grant/';
-
-/**
- * Indexes for lookups that the store's key order does not support. They may contain deleted values.
- */
-class RecordIndex {
-  readonly #locations = new Map<KmsKeyId, KeyLocation>();
-  readonly #keysByRegion = new Map<string, Set<string>>();
-  readonly #aliasesByKey = new Map<string, Set<string>>();
-  readonly #entries = new Map<string, Indexed>();
-  readonly grants = new GrantIndex();
-
-  put(entry: Entry): void {
-    const { key: path } = entry;
-    const [, kind, account = '', region = '', id = ''] = path.split('/');
-    // most values are materials, which are not indexed
-    if (kind === 'material') return;
-    if (kind === 'grant') return this.grants.put(entry);
-    this.remove(path);
-    if (kind === 'key') {
-      const place = `${account}/${region}`;
-      this.#entries.set(path, { kind, place });
-      this.#putKey(id as KmsKeyId, account, region, path);
-      addTo(this.#keysByRegion, place, path);
-    } else if (kind === 'alias') {
-      this.#putAlias(entry);
-    }
-  }
-
-  #putKey(id: KmsKeyId, account: string, region: string, path: string): void {
-    if (this.place(id, region)) return;
-    const next = this.#locations.get(id);
-    const [key, material] = [emptyCache<StoredKey>(), emptyCache<StoredMaterial>()];
-    // no object spread: every request reads these objects
-    this.#locations.set(id, { account, region, path, next, key, material });
-  }
-
-  /** Indexes an alias by its target. An unreadable alias is skipped. */
-  #putAlias(entry: Entry): void {
-    try {
-      const record = decodeRecord(entry);
-      if (record.kind !== 'alias') return;
-      this.#entries.set(entry.key, { kind: 'alias', targetPath: record.targetPath });
-      addTo(this.#aliasesByKey, record.targetPath, entry.key);
-    } catch (error) {
-      if (!isKeyspanError(error)) throw error;
-    }
-  }
-
-  remove(path: string): void {
-    if (path.startsWith(GRANTS)) return this.grants.remove(path);
-    const record = this.#entries.get(path);
-    if (!record) return;
-    this.#entries.delete(path);
-    if (record.kind === 'key') this.#keysByRegion.get(record.place)?.delete(path);
-    else removeFrom(this.#aliasesByKey, record.targetPath, path);
-  }
-
-  /** The location of the existing or deleted key with this id in a region. */
-  place(id: KmsKeyId, region: string): KeyLocation | undefined {
-    let place = this.#locations.get(id);
-    while (place && place.region !== region) place = place.next;
-    return place;
-  }
-
-  /**
-   * The account of the existing or deleted keys with this id. An id belongs to one account forever.
-   */
-  findAccount(id: KmsKeyId): string | undefined {
-    return this.#locations.get(id)?.account;
-  }
-
-  keyCount(account: string, region: string): number {
-    return this.#keysByRegion.get(`${account}/${region}`)?.size ?? 0;
-  }
-
-  hasKey(path: string): boolean {
-    return this.#entries.has(path);
-  }
-
-  aliasPaths(key: StoredKey): string[] {
-    return [...(this.#aliasesByKey.get(key.path) ?? [])].sort();
-  }
-}
-
-function addTo(sets: Map<string, Set<string>>, name: string, member: string): void {
-  const set = sets.get(name);
-  if (set) set.add(member);
-  else sets.set(name, new Set([member]));
-}
-
-function removeFrom(sets: Map<string, Set<string>>, name: string, member: string): void {
-  const set = sets.get(name);
-  set?.delete(member);
-  if (set?.size === 0) sets.delete(name);
 }
 
 /**
@@ -429,38 +310,6 @@ export class RecordCache implements AsyncDisposable {
     const options = after === undefined ? { limit } : { limit, after: prefix + after };
     return this.#cache.entries(prefix, options).map(({ value }) => value);
   }
-}
-
-const AWS_ALIAS = /^kms\/alias\/[^/]+\/[^/]+\/alias\/aws\//;
-
-/** Delays changes to policies and aliases. Other kinds of records take effect immediately. */
-function recordChange(
-  delay: ConsistencyDelay<Entry>,
-  entry: Entry,
-  { isFirst }: { readonly isFirst: boolean },
-): void {
-  if (!/^kms\/(key|alias)\//.test(entry.key)) return;
-  // aliases of AWS managed keys appear on their first use, without a delay
-  if (isFirst || AWS_ALIAS.test(entry.key)) delay.setInitial(entry.key, entry);
-  else if (delay.current(entry.key)?.modRevision !== entry.modRevision) {
-    delay.change(entry.key, entry);
-  }
-}
-
-/**
- * Returns the key with the policy that is currently in effect. A new key's policy takes effect
- * immediately. During the delay, a new replica shows as Creating, and a key that becomes or stops
- * being the primary shows as Updating.
- */
-function inForce(key: StoredKey, delay: ConsistencyDelay<Entry>): StoredKey {
-  if (!delay.isPending(key.path)) return key;
-  const entry = delay.inForce(key.path);
-  if (!entry) return isReplica(key) ? { ...key, transition: 'Creating' } : key;
-  const former = decodeRecord(entry);
-  if (former.kind !== 'key') return key;
-  const transition = isReplica(former) === isReplica(key) ? undefined : 'Updating';
-  if (!transition && former.policy === key.policy) return key;
-  return { ...key, document: former.document, transition };
 }
 
 /** Whether a path was deleted. An unreadable entry still exists. */
