@@ -1,21 +1,13 @@
 import { join } from 'node:path';
-import { deadlineIn, hasPassed, within } from '../core/deadline.js';
+import { deadlineIn, within } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
-import { hsmAuditPath, type Home } from '../core/system/home.js';
-import {
-  newBootId,
-  type BackupId,
-  type ClusterId,
-  type HsmId,
-  type HsmKeyId,
-} from '../core/ids.js';
+import type { Home } from '../core/system/home.js';
+import type { BackupId, ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import { Condition } from '../core/tasks/condition.js';
 import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
-import type { Channel } from '../hsm/supervision/channel.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
-import type { Launch } from '../hsm/supervision/launch.js';
 import { killLeftover } from '../hsm/supervision/process.js';
 import { Supervisor } from '../hsm/supervision/supervisor.js';
 import type { ClusterCheck, HsmState, HsmStatus } from '../protocol/keyspan/admin.js';
@@ -24,14 +16,15 @@ import { FaultInjector, type StepName } from './records/fault-injector.js';
 import { getFamily, type ClusterRecord, type HsmRecord } from './records/cluster.js';
 import { makeClusterKey, readClusterKey, type ClusterKeyAlgorithm } from './keys/cluster-key.js';
 import { ClusterRecords } from './records/cluster-records.js';
-import type { ClusterSession, UserLogin } from './sessions/cluster-session.js';
+import type { ClusterSession } from './sessions/cluster-session.js';
+import type { UserLogin } from './sessions/session-logins.js';
 import { ClusterVault } from './sessions/cluster-vault.js';
 import { Logins } from './sessions/logins.js';
 import { KeyLedger } from './keys/key-ledger.js';
 import { KeyReferences } from './keys/key-references.js';
 import { Lease } from './repair/lease.js';
 import { USERS } from './records/new-cluster.js';
-import { Member, formatReasons, fetchHsmStatus } from './records/member.js';
+import { Member, fetchHsmStatus } from './records/member.js';
 import { Membership, type MembershipOptions } from './repair/membership.js';
 import type { Eni } from './records/network.js';
 import { RecordChanges } from './repair/record-changes.js';
@@ -46,9 +39,11 @@ import { Upkeep } from './repair/upkeep.js';
 import { UserKeys } from './users/user-keys.js';
 import { UserTable } from './sessions/user-table.js';
 import { UserObjects } from './users/user-objects.js';
-
-/** How many times longer startup waits when too few HSMs are active to create keys. */
-const TOO_FEW_HSMS_WAIT_FACTOR = 3;
+import { CopyDiscarder } from './keys/copy-discarder.js';
+import { MissingCopies } from './keys/missing-copies.js';
+import { prepareLaunch } from './startup/launch.js';
+import { waitUntilReady, type ReadyOptions } from './startup/readiness.js';
+import { KeyCreator } from './users/key-creator.js';
 
 export interface RunningClusterOptions {
   readonly home: Home;
@@ -86,14 +81,16 @@ export class RunningCluster implements AsyncDisposable {
   readonly vault: ClusterVault;
   readonly clusterRecords: ClusterRecords;
   readonly #options: RunningClusterOptions;
-  readonly #log: Logger;
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly missingCopies: MissingCopies;
+  readonly #discarder: CopyDiscarder;
   readonly #startup: MemberStartup;
   readonly membership: Membership;
   readonly records: RecordChanges;
   readonly unknown: UnknownCopies;
   readonly keys: UserKeys;
+  readonly keyCreator: KeyCreator;
   readonly users: UserTable;
   readonly logins: Logins;
   readonly objects: UserObjects;
@@ -119,76 +116,62 @@ export class RunningCluster implements AsyncDisposable {
       kms: string | null;
     },
   ) {
+    const { clusterRecords, ledger } = parts;
+    const { id } = parts.record;
     this.#options = options;
-    this.#log = options.log;
     this.#record = parts.record;
-    this.id = parts.record.id;
-    this.clusterRecords = parts.clusterRecords;
-    this.ledger = parts.ledger;
+    this.id = id;
+    this.clusterRecords = clusterRecords;
+    this.ledger = ledger;
     const members = (): readonly Member[] => this.#members;
     const report = (member: Member, reason: string): void => this.#upkeep.report(member, reason);
     const faults = options.faults ? new FaultInjector(members) : undefined;
     this.faults = faults;
     const step = faults && ((name: StepName): Promise<void> => faults.step(name));
-    const { id } = this;
-    const { clusterRecords: store, ledger } = parts;
-    const { home, secrets, log, repaired, freeEni, syncMs } = options;
+    const { store, log, joinQueue = new KeyedMutex() } = options;
     const record = (): ClusterRecord => this.#record;
     const needed = (): number => this.#record.availability;
     const epoch = (): number => this.#record.epoch;
-    const common = {
-      id,
-      clusterRecords: store,
-      secrets,
-      ledger,
-      members,
-      record,
-      log,
-      step,
-      syncMs,
-    };
-    const replicator = new Replicator({ ...common, needed, epoch, repair: report });
+    const missingCopies = new MissingCopies(ledger, members);
+    this.missingCopies = missingCopies;
+    const discarder = new CopyDiscarder({ ledger, members, step });
+    this.#discarder = discarder;
+    const age = new StoreAge({ store, record, log });
+    this.#age = age;
+    const watermarkAt = (revision: number): number => age.watermarkAt(revision);
+    this.watermarkAt = watermarkAt;
+    // each part picks what it needs from these
+    const state = { id, clusterRecords, ledger, members, record, needed, epoch, age, watermarkAt };
+    const common = { ...options, ...state, missingCopies, discarder, step, repair: report };
+    const replicator = new Replicator(common);
+    this.replicator = replicator;
+    const users = new UserTable(common);
+    this.users = users;
+    const repairing = { ...common, replicator, users, progress: this.#progress };
+    const tokens = new TokenRepair({ ...repairing, isLoggedIn: (name) => this.logins.has(name) });
     const changed = (now: ClusterRecord): void => void (this.#record = now);
-    this.#age = new StoreAge({ store: options.store, record, log });
-    const age = this.#age;
     const source = new RestoreSource(() => this.#record.restoreFrom, options.openBackup);
     const backup = (): Promise<OpenedBackup | undefined> => source.open();
-    const users = new UserTable({ ...common, store: options.store, age });
-    this.users = users;
-    const repairing = { ...common, users, age, progress: this.#progress };
-    const tokens = new TokenRepair({ ...repairing, isLoggedIn: (name) => this.logins.has(name) });
-    const starting = { ...repairing, replicator, tokens };
-    const startup = new MemberStartup({ ...starting, changed, repaired, backup });
-    const shared = { ...starting, startup };
-    const records = new RecordChanges({ ...shared, needed, repair: report });
+    this.#startup = new MemberStartup({ ...repairing, tokens, changed, backup });
+    const shared = { ...repairing, tokens, startup: this.#startup };
+    const records = new RecordChanges(shared);
     this.records = records;
-    const references = new KeyReferences(options.store, id, record);
-    const watermarkAt = (revision: number): number => age.watermarkAt(revision);
-    this.keys = new UserKeys({ ...shared, references, records, store: options.store, watermarkAt });
-    this.objects = new UserObjects({ ...shared, records, keys: this.keys });
+    const keys = new UserKeys({ ...shared, records });
+    this.keys = keys;
+    const references = new KeyReferences(store, id, record);
+    this.keyCreator = new KeyCreator({ ...shared, keys, references });
+    this.objects = new UserObjects({ ...shared, records, keys, keyCreator: this.keyCreator });
     this.unknown = new UnknownCopies(shared);
-    const lease = new Lease(options.store, id);
-    this.replicator = replicator;
-    this.#startup = startup;
-    this.#upkeep = new Upkeep({ ...shared, records, lease, needed });
+    this.#upkeep = new Upkeep({ ...shared, records, lease: new Lease(store, id) });
     const applyChange: MembershipOptions['applyChange'] = (change) => this.#changeMembers(change);
-    const { membersChanged, joinQueue = new KeyedMutex() } = options;
-    this.membership = new Membership({
-      ...shared,
-      home,
-      freeEni,
-      joinQueue,
-      applyChange,
-      membersChanged,
-    });
+    this.membership = new Membership({ ...shared, joinQueue, applyChange });
     const hsmsWithout = (key: HsmKeyId): ReadonlySet<HsmId> | undefined =>
-      replicator.hsmsWithout(key);
-    const hsmsBehind = (): ReadonlySet<HsmId> => new Set(replicator.missingKeys().keys());
+      missingCopies.hsmsWithout(key);
+    const hsmsBehind = (): ReadonlySet<HsmId> => new Set(missingCopies.missingKeys().keys());
     this.logins = new Logins({ users, members, hsmsWithout, hsmsBehind, report, log });
     const session = this.logins.open(USERS.kms, parts.kms ?? '');
     this.holdsKmsKeys = parts.kms !== null;
     if (!this.holdsKmsKeys) this.logins.logout(session);
-    this.watermarkAt = watermarkAt;
     this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt });
   }
 
@@ -249,47 +232,9 @@ export class RunningCluster implements AsyncDisposable {
     await Promise.all(resting.map(({ id }) => killLeftover(join(home.hsms, id))));
   }
 
-  /**
-   * Waits until every HSM that should be running is active, or for at most `settleMs` once enough
-   * are. HSMs that fail repeatedly are not waited for. It returns even if too few HSMs are active
-   * to create keys, because existing keys are still usable.
-   * @throws KeyspanError KeyspanDeadlineExceeded if no HSM is active by the deadline;
-   * KeyspanRefused if all fail repeatedly or `signal` is aborted
-   */
-  async ready(options: {
-    timeoutMs: number;
-    settleMs: number;
-    signal: AbortSignal;
-  }): Promise<void> {
-    const { timeoutMs, settleMs, signal } = options;
-    const deadline = deadlineIn(timeoutMs);
-    let settled = Infinity;
-    for (;;) {
-      const wanted = this.#members.filter(({ supervisor }) => supervisor.intent === 'run');
-      const active = wanted.filter((member) => member.channel).length;
-      if (active === wanted.length) return;
-      const hasTooFew = active < this.#record.availability;
-      const isHopeless = ({ supervisor }: Member): boolean =>
-        supervisor.failures >= HOPELESS_FAILURES;
-      // a cluster that has no key yet must generate one, which requires enough HSMs
-      if (active > 0 && !(hasTooFew && this.#record.clusterKey === null)) {
-        if (wanted.every((member) => member.channel ?? isHopeless(member))) return;
-        const waitMs = hasTooFew ? TOO_FEW_HSMS_WAIT_FACTOR * settleMs : settleMs;
-        settled = Math.min(settled, deadlineIn(waitMs));
-        if (hasPassed(settled)) return;
-      }
-      if (wanted.every(isHopeless)) {
-        throw new KeyspanError(
-          'KeyspanRefused',
-          `No HSM could be brought into service. ${formatReasons(wanted)} ${NO_NEW_KEYS}`,
-        );
-      }
-      if (hasPassed(deadline)) {
-        throw new KeyspanError('KeyspanDeadlineExceeded', 'the HSMs did not come up in time');
-      }
-      await this.#progress.wait(LIMITS.hsm_recheck_ms);
-      if (signal.aborted) throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');
-    }
+  /** Waits until the HSMs are active; see `waitUntilReady`. */
+  ready(options: ReadyOptions): Promise<void> {
+    return waitUntilReady(this, this.#progress, options);
   }
 
   #changeMembers(change: { record: ClusterRecord; join?: HsmRecord; leave?: HsmId }): void {
@@ -299,7 +244,7 @@ export class RunningCluster implements AsyncDisposable {
     for (const member of this.#members) member.epoch = record.epoch;
     if (leave) {
       this.logins.detach(leave);
-      this.replicator.removeMember(leave);
+      this.missingCopies.removeMember(leave);
       this.#options.changed(leave, undefined);
     }
     if (!joiner) return;
@@ -312,10 +257,11 @@ export class RunningCluster implements AsyncDisposable {
     member.supervisor = new Supervisor({
       id: member.id,
       intent: member.record.intent,
-      log: this.#log,
-      launch: () => this.#launch(member),
+      log: this.#options.log,
+      launch: () => prepareLaunch(this, member, this.#options),
       tokenCreated: (serial) => this.#storeSerial(member, serial),
-      prepare: (channel) => this.#prepare(member, channel),
+      prepare: (channel) =>
+        this.#startup.start(member, channel, () => this.logins.attach(member, channel)),
       joined: () => member.record.joined,
       hasOther: () => this.#members.some((one) => one !== member && one.supervisor.isHealthy),
       changed: (state) => {
@@ -331,35 +277,9 @@ export class RunningCluster implements AsyncDisposable {
     return member;
   }
 
-  async #launch(member: Member): Promise<Launch> {
-    const { home, secrets } = this.#options;
-    const { soPin, userPin } = await secrets.pins(this.id, member.id);
-    const { founder, founded, origin } = this.#record;
-    const makesCsr = member.id === founder && !founded && origin !== 'installation';
-    return {
-      hsm: member.id,
-      cluster: getFamily(this.#record),
-      boot: newBootId(),
-      directory: join(home.hsms, member.id),
-      socket: join(home.runtime, `${member.id}.sock`),
-      log: join(home.logs, `${member.id}.log`),
-      audit: hsmAuditPath(home, member.id),
-      serial: member.record.serial,
-      ...(makesCsr && { makesCsr }),
-      ...(this.#record.mode === 'FIPS' && { fips: true }),
-      ...(this.faults && { faults: this.faults.takeNext() }),
-      soPin: soPin.toString('base64'),
-      userPin: userPin.toString('base64'),
-    };
-  }
-
   async #storeSerial(member: Member, serial: string): Promise<void> {
     if (member.record.serial === serial) return;
     member.record = await this.clusterRecords.changeHsm(member.id, (hsm) => ({ ...hsm, serial }));
-  }
-
-  #prepare(member: Member, channel: Channel): Promise<void> {
-    return this.#startup.start(member, channel, () => this.logins.attach(member, channel));
   }
 
   /**
@@ -368,7 +288,7 @@ export class RunningCluster implements AsyncDisposable {
    * @returns a function that ends this, after which the hidden copies are destroyed
    */
   withhold(keys: ReadonlyMap<HsmKeyId, unknown>): () => void {
-    const { snapshots } = this.replicator;
+    const { snapshots } = this.#discarder;
     snapshots.add(keys);
     return () => {
       snapshots.delete(keys);
@@ -433,8 +353,8 @@ export class RunningCluster implements AsyncDisposable {
   /** Generates the key of the cluster's certificate. */
   async makeClusterKey(algorithm: ClusterKeyAlgorithm): Promise<HsmKeyId> {
     const { store } = this.#options;
-    const place = { members: this.#members, replicator: this.replicator, store };
-    return await makeClusterKey(place, algorithm);
+    const parts = { members: this.#members, replicator: this.replicator, store };
+    return await makeClusterKey(parts, algorithm);
   }
 
   /** Reads the cluster's private key (PKCS #8). The caller wipes it. */
@@ -487,8 +407,3 @@ export class RunningCluster implements AsyncDisposable {
     await this.ledger[Symbol.asyncDispose]();
   }
 }
-
-/** After this many consecutive failures, startup no longer waits for an HSM. */
-const HOPELESS_FAILURES = 3;
-
-const NO_NEW_KEYS = 'Keyspan will not regenerate the masking keys of an existing cluster.';

@@ -107,9 +107,9 @@ export class ClusterFixture implements AsyncDisposable {
   async clean(): Promise<ClusterCheck> {
     return await eventually(async () => {
       const check = await this.cluster.check(false);
-      const { members, replicator } = this.cluster;
+      const { members, missingCopies } = this.cluster;
       const isPassedOver = members.some(
-        ({ id, supervisor }) => supervisor.isLate || replicator.keysMissingOn(id).length > 0,
+        ({ id, supervisor }) => supervisor.isLate || missingCopies.keysMissingOn(id).length > 0,
       );
       const isClean = check.clean && check.hsms.every(({ answered }) => answered);
       return isClean && !isPassedOver ? check : undefined;

@@ -1,4 +1,3 @@
-import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { newEniId, type BackupId, type ClusterId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -8,10 +7,9 @@ import { shownBackupState, type BackupRecord } from '../backups/backup-record.js
 import type { BackupJobs } from './backup-jobs.js';
 import type { Backups } from '../backups/backups.js';
 import { claim, prepareClaim, type Claim } from './claiming.js';
-import { ROLLBACK_MS, dueAt, isActivated, shownState } from '../records/cluster-states.js';
+import { dueAt, isActivated, shownState } from '../records/cluster-states.js';
 import type { Clusters } from '../clusters.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
-import { unfounded } from '../records/new-cluster.js';
 import { createCallerCluster, createFromBackup } from './creation.js';
 import type { Member } from '../records/member.js';
 import { newHsm } from '../repair/membership.js';
@@ -19,6 +17,9 @@ import type { OpenedBackup } from '../backups/restoring.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 import type { AccountRegion, Subnets } from '../records/subnets.js';
+import { removeHsmWhenDue } from './hsm-removal.js';
+import { HSM1, changeHsmType, checkHsmType } from './hsm-types.js';
+import { refused, wrongState } from './refusals.js';
 
 /** An account's limits in one region (CloudHSM User Guide, quotas). */
 export interface Quotas {
@@ -57,11 +58,6 @@ export interface NewClusterRequest extends AccountRegion {
   readonly networkType: 'IPV4' | 'DUALSTACK';
 }
 
-const HSM1 = 'hsm1.medium';
-const HSM2 = 'hsm2m.medium';
-/** the longest single sleep, because the simulated clock can be moved */
-const POLL_MS = 500;
-
 /** Manages the lifecycle of clusters and HSMs for the CloudHSM API. */
 export class ControlPlane implements AsyncDisposable {
   readonly #options: ControlPlaneOptions;
@@ -75,7 +71,7 @@ export class ControlPlane implements AsyncDisposable {
     this.#options = options;
     for (const cluster of options.clusters.all) {
       for (const { id, record } of cluster.members) {
-        if (record.leaveMs !== null) this.#begin(id, () => this.#remove(cluster, id));
+        if (record.leaveMs !== null) this.#beginRemoval(cluster, id);
       }
     }
   }
@@ -162,8 +158,8 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    const { clusters, subnets, store, secrets, quotas } = this.#options;
-    this.#checkType(wanted);
+    const { clusters, subnets, store, secrets, quotas, simulated, timeScale } = this.#options;
+    checkHsmType(wanted, this.#options.allowsHsm1);
     const { source } = wanted;
     const opened = source && (await this.#openSourceBackup(wanted, source));
     if (this.#counted(wanted).length >= quotas.clusters) {
@@ -172,7 +168,6 @@ export class ControlPlane implements AsyncDisposable {
       );
     }
     const found = await subnets.of(wanted, wanted.subnetIds);
-    const { simulated, timeScale } = this.#options;
     const nowMs = simulated();
     const { account, region, hsmType, mode = 'FIPS', networkType, retentionDays } = wanted;
     const of = {
@@ -222,14 +217,6 @@ export class ControlPlane implements AsyncDisposable {
       if (!isKeyspanError(error, 'KeyspanBackupRefused')) throw error;
       throw refused(`Backup '${id}' cannot be restored: ${error.message}.`, error);
     }
-  }
-
-  #checkType({ hsmType, mode, networkType }: NewClusterRequest): void {
-    const known = hsmType === HSM2 || (hsmType === HSM1 && this.#options.allowsHsm1);
-    if (!known) throw refused('Provided HsmType is not supported.');
-    if (hsmType === HSM2) return;
-    if (mode === 'NON_FIPS') throw refused(`Mode NON_FIPS needs the HsmType ${HSM2}.`);
-    if (networkType === 'DUALSTACK') throw refused(`DUALSTACK needs the HsmType ${HSM2}.`);
   }
 
   /** Lists the clusters that count towards an account's quotas. */
@@ -306,7 +293,7 @@ export class ControlPlane implements AsyncDisposable {
     if (staying.length === 1) this.#checkLast(cluster);
     const leaveMs = dueAt('deleteHsm', simulated(), timeScale);
     member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({ ...hsm, leaveMs }));
-    this.#begin(id, () => this.#remove(cluster, id));
+    this.#beginRemoval(cluster, id);
   }
 
   #checkLast(cluster: RunningCluster): void {
@@ -317,63 +304,6 @@ export class ControlPlane implements AsyncDisposable {
     }
     if (!backsKms(cluster)) return;
     throw refused(`Cluster '${record.id}' backs KMS keys: its last HSM cannot be deleted.`);
-  }
-
-  async #remove(cluster: RunningCluster, id: HsmId): Promise<void> {
-    const leaveMs = cluster.member(id).record.leaveMs ?? 0;
-    if (!(await this.#waitUntil(leaveMs))) return;
-    const deadline = deadlineIn(LIMITS.join_timeout_ms);
-    for (;;) {
-      try {
-        return await this.#removeNow(cluster, id);
-      } catch (error) {
-        if (!cluster.members.some((member) => member.id === id)) return;
-        // retry until the deadline, because other HSMs may be restarting or still missing keys
-        if (hasPassed(deadline)) return await this.#cancelRemoval(cluster, id, error);
-        await pause(POLL_MS, this.#closing.signal);
-        if (this.#closing.signal.aborted) return;
-      }
-    }
-  }
-
-  async #removeNow(cluster: RunningCluster, id: HsmId): Promise<void> {
-    const { membership, members, record } = cluster;
-    if (!isActivated(record)) return await this.#removeFirst(cluster, id);
-    if (members.length > 1) return await membership.remove(id);
-    const { restoreFrom } = record;
-    // an HSM that never joined has no keys that the backup lacks
-    const isEmpty = !cluster.member(id).record.joined;
-    const save = (): Promise<BackupId> => this.#options.jobs.takeComplete(cluster);
-    await membership.retire(id, isEmpty && restoreFrom ? async () => restoreFrom : save);
-  }
-
-  async #cancelRemoval(cluster: RunningCluster, id: HsmId, error: unknown): Promise<void> {
-    this.#options.log.warn(
-      { err: error, hsm: id },
-      'an HSM could not be deleted and remains in the cluster',
-    );
-    const member = cluster.member(id);
-    member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({
-      ...hsm,
-      leaveMs: null,
-    }));
-  }
-
-  /**
-   * Removes the first HSM of an unactivated cluster. The cluster's key goes with it, so the cluster
-   * must be claimed again.
-   */
-  async #removeFirst(cluster: RunningCluster, id: HsmId): Promise<void> {
-    const { clusterKey } = cluster.record;
-    const reset = (record: ClusterRecord): ClusterRecord => ({
-      ...record,
-      state: 'UNINITIALIZED',
-      dueMs: null,
-      ...unfounded(),
-    });
-    await cluster.membership.removeLast(id, reset);
-    if (clusterKey === null || cluster.record.clusterKey === clusterKey) return;
-    await this.#options.store.commit(cluster.ledger.tombstone(clusterKey));
   }
 
   /** @throws KeyspanError CloudHsmInvalidRequestException while the cluster has HSMs */
@@ -400,43 +330,14 @@ export class ControlPlane implements AsyncDisposable {
     await cluster.changeRecord((record) => ({ ...record, retentionDays }));
   }
 
-  /**
-   * Upgrades a cluster to the newer HSM type, or rolls that back within a day.
-   * @throws KeyspanError CloudHsmInvalidRequestException
-   */
-  async changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
-    const { simulated, timeScale } = this.#options;
-    const { record, members } = cluster;
-    const nowMs = simulated();
-    const state = shownState(record, nowMs);
-    if (state !== 'ACTIVE') throw wrongState(record, state);
-    if (hsmType === record.hsmType)
-      throw refused(`Cluster '${record.id}' already has that HsmType.`);
-    const isRollback = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
-    const isUpgrade = record.hsmType === HSM1 && hsmType === HSM2;
-    if (!isRollback && !isUpgrade) throw refused('Provided HsmType is not supported.');
-    if (members.length >= LIMITS.hsms_per_cluster_max) {
-      throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
-    }
-    const dueMs = dueAt('modifyType', nowMs, timeScale, Math.max(1, members.length));
-    await cluster.changeRecord((now) => ({
-      ...now,
-      hsmType,
-      dueMs,
-      state: isRollback ? 'ROLLBACK_IN_PROGRESS' : 'MODIFY_IN_PROGRESS',
-      formerHsmType: isRollback ? null : now.hsmType,
-      rollbackUntilMs: isRollback ? null : Math.floor(nowMs + ROLLBACK_MS),
-    }));
+  /** See `changeHsmType`. */
+  changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
+    return changeHsmType(cluster, hsmType, this.#options.simulated(), this.#options.timeScale);
   }
 
-  async #waitUntil(timeMs: number): Promise<boolean> {
+  #beginRemoval(cluster: RunningCluster, id: HsmId): void {
     const { signal } = this.#closing;
-    for (;;) {
-      if (signal.aborted) return false;
-      const leftMs = timeMs - this.#options.simulated();
-      if (leftMs <= 0) return true;
-      await pause(Math.min(leftMs, POLL_MS), signal);
-    }
+    this.#begin(id, () => removeHsmWhenDue(cluster, id, { ...this.#options, signal }));
   }
 
   #serialize<T>(work: () => Promise<T>): Promise<T> {
@@ -463,9 +364,3 @@ export class ControlPlane implements AsyncDisposable {
 const backsKms = ({ record, ledger, holdsKmsKeys }: RunningCluster): boolean =>
   holdsKmsKeys &&
   [...ledger.all()].some(([id, { state }]) => state === 'live' && id !== record.clusterKey);
-
-const refused = (message: string, cause?: unknown): KeyspanError =>
-  new KeyspanError('CloudHsmInvalidRequestException', message, { cause });
-
-const wrongState = ({ id }: { id: ClusterId }, state: string): KeyspanError =>
-  refused(`Cluster '${id}' is in state ${state}.`);

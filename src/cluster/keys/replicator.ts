@@ -10,9 +10,11 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import type { PreparedKey } from '../../core/vault.js';
 import { channelLost } from '../../hsm/supervision/channel.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
-import type { StepName } from '../records/fault-injector.js';
+import type { Step } from '../records/fault-injector.js';
 import type { Intent, KeyLedger, LedgerEntry } from './key-ledger.js';
 import type { Member } from '../records/member.js';
+import type { CopyDiscarder } from './copy-discarder.js';
+import type { MissingCopies } from './missing-copies.js';
 
 /** A newly generated key in masked form. */
 type MaskedKey = HsmResults['generate'];
@@ -52,11 +54,10 @@ interface Attempt extends Pick<CreateRequest, 'purpose'> {
   readonly returning?: ReadonlyMap<HsmKeyId, LedgerEntry> | undefined;
 }
 
-/** A hook for injecting a fault after a step of the daemon's work. */
-export type Step = (name: StepName) => Promise<void>;
-
 export interface ReplicatorOptions {
   readonly ledger: KeyLedger;
+  readonly missingCopies: MissingCopies;
+  readonly discarder: CopyDiscarder;
   readonly members: () => readonly Member[];
   /** how many HSMs must have a key before it is acknowledged */
   readonly needed: () => number;
@@ -103,11 +104,6 @@ interface PendingCreate {
 export class Replicator {
   readonly #options: ReplicatorOptions;
   readonly #pending = new Map<HsmKeyId, PendingCreate>();
-  /** for each key, the HSMs that may lack it */
-  readonly #missing = new Map<HsmKeyId, Set<HsmId>>();
-  readonly #abandoning = new Set<HsmKeyId>();
-  /** the keys in each existing snapshot */
-  readonly snapshots = new Set<ReadonlyMap<HsmKeyId, unknown>>();
   readonly #queue = new TaskQueue({
     concurrent: LIMITS.replicate_concurrent_max,
     waiting: LIMITS.create_concurrent_max,
@@ -123,55 +119,10 @@ export class Replicator {
     return this.#queue.depth;
   }
 
-  /**
-   * Returns the HSMs that lack this key or its newest record and so must not be used for it.
-   * Returns undefined for most keys.
-   */
-  hsmsWithout(id: HsmKeyId): ReadonlySet<HsmId> | undefined {
-    return this.#missing.get(id);
-  }
-
-  /** Lists the keys that this HSM may lack, excluding keys that are still being created. */
-  keysMissingOn(member: HsmId): HsmKeyId[] {
-    return [...this.#missing]
-      .filter(([id, without]) => without.has(member) && !this.#pending.has(id))
-      .map(([id]) => id);
-  }
-
-  /** The live keys that each HSM may lack, without HSMs that lack none. */
-  missingKeys(): ReadonlyMap<HsmId, readonly HsmKeyId[]> {
-    const { members, ledger } = this.#options;
-    const isLive = (id: HsmKeyId): boolean => ledger.get(id)?.state === 'live';
-    const all = members().map(({ id }) => [id, this.keysMissingOn(id).filter(isLive)] as const);
-    return new Map(all.filter(([, keys]) => keys.length > 0));
-  }
-
-  /** Records that an HSM now has these keys. */
-  markPresent(member: HsmId, ids: readonly HsmKeyId[]): void {
-    for (const id of ids) this.#markPresent(id, member);
-  }
-
-  /** Records that an HSM lacks these keys, so that it is not used for them. */
-  markMissing(member: HsmId, ids: readonly HsmKeyId[]): void {
-    for (const id of ids) {
-      const without = this.#missing.get(id);
-      if (without) without.add(member);
-      else this.#missing.set(id, new Set([member]));
-    }
-  }
-
   /** Waits for all pending creates. */
   async settled(deadline: Deadline): Promise<void> {
     const all = [...this.#pending.values()].map(({ ended }) => ended);
     await within(Promise.all(all), deadline, 'creates in flight');
-  }
-
-  /** Forgets an HSM that left the cluster. */
-  removeMember(member: HsmId): void {
-    for (const [id, without] of this.#missing) {
-      without.delete(member);
-      if (without.size === 0) this.#missing.delete(id);
-    }
   }
 
   /** Waits for pending creates that started before this HSM was reachable. */
@@ -193,11 +144,11 @@ export class Replicator {
 
   /** Like `create`, for several keys that become live together. */
   createAll(what: CreateRequest, generate: GenerateAll, call: Call): Promise<PreparedKeys> {
-    const { count, oneCopyIsEnough } = what;
+    const { purpose, count, oneCopyIsEnough } = what;
     const wanted = oneCopyIsEnough ? 'one' : 'rule';
     const attempt = (): Promise<PreparedKeys> =>
       this.#attempt(
-        { ...what, wanted },
+        { purpose, wanted },
         Array.from({ length: count }, newHsmKeyId),
         generate,
         call,
@@ -219,12 +170,8 @@ export class Replicator {
   importKey(id: HsmKeyId, made: MaskedKey, purpose: string, call: Call): Promise<PreparedKeys> {
     return this.#queue.run(async () => {
       await this.waitForEnough(call);
-      return await this.#attempt(
-        { purpose, wanted: 'rule' },
-        [id],
-        () => Promise.resolve([made]),
-        call,
-      );
+      const what = { purpose, wanted: 'rule' } as const;
+      return await this.#attempt(what, [id], () => Promise.resolve([made]), call);
     });
   }
 
@@ -271,11 +218,10 @@ export class Replicator {
     generate: GenerateAll,
     call: Call,
   ): Promise<PreparedKeys> {
-    const { epoch } = this.#options;
+    const { epoch, ledger } = this.#options;
     const making = generate(ids);
     // prevents an unhandled rejection while the intents are written
     making.catch(() => undefined);
-    const { ledger } = this.#options;
     const intents = await this.#writeIntents(ids, (id) => {
       const entry = returning?.get(id);
       if (!entry) return ledger.createIntent(id, { epoch: epoch(), purpose });
@@ -339,10 +285,9 @@ export class Replicator {
     });
     const targets = new Set(reachable.map((member) => member.id));
     const leaving = this.#options.members().filter((member) => member.isLeaving);
-    const what = { id, revision, wanted };
-    const create: PendingCreate = { ...what, targets, copies: [], ended, end };
+    const create: PendingCreate = { id, revision, wanted, targets, copies: [], ended, end };
     this.#pending.set(id, create);
-    this.#missing.set(id, new Set([...create.targets, ...leaving.map((member) => member.id)]));
+    this.#options.missingCopies.beginCreate(id, [...reachable, ...leaving]);
     return create;
   }
 
@@ -391,7 +336,7 @@ export class Replicator {
       if (!isRight || !equalConstantTime(answer.proof, made.proof)) {
         throw new KeyspanError('HsmKeyUnproven');
       }
-      this.#markPresent(create.id, member.id);
+      this.#options.missingCopies.markPresent(member.id, [create.id]);
       return 'held';
     } catch (error) {
       this.#options.log.warn({ err: error, hsm: member.id, key: create.id }, 'a copy failed');
@@ -402,77 +347,26 @@ export class Replicator {
     }
   }
 
-  #markPresent(id: HsmKeyId, member: HsmId): void {
-    const without = this.#missing.get(id);
-    without?.delete(member);
-    if (without?.size === 0) this.#missing.delete(id);
-  }
-
   #prepared(create: PendingCreate, part: CommitPart): PreparedKey {
     return {
       id: create.id,
       part,
-      committed: () => this.#end(create),
+      committed: () => this.#end(create, 'committed'),
       abandon: () => this.#abandon(create),
     };
   }
 
-  #end(create: PendingCreate): void {
+  #end(create: PendingCreate, outcome: 'committed' | 'abandoned'): void {
+    this.#options.missingCopies.endCreate(create.id, outcome);
     this.#pending.delete(create.id);
     create.end();
   }
 
   #abandon(create: PendingCreate): void {
-    this.#end(create);
-    this.#missing.delete(create.id);
-    this.#discardAbandoned(create).catch((error: unknown) => {
+    this.#end(create, 'abandoned');
+    this.#options.discarder.abandon(create.id, create.copies).catch((error: unknown) => {
       this.#options.log.warn({ err: error, key: create.id }, 'a key could not be abandoned');
     });
-  }
-
-  async #discardAbandoned({ id, copies }: PendingCreate): Promise<void> {
-    this.#abandoning.add(id);
-    try {
-      if (!(await this.#options.ledger.abandon(id))) return;
-      // wait for pending copies, because one written after the discard would be left as an unknown
-      // copy
-      await Promise.allSettled(copies);
-    } finally {
-      this.#abandoning.delete(id);
-    }
-    await this.discardCopies(id);
-  }
-
-  /**
-   * Whether a snapshot contains the key, in which case HSMs hide their copies instead of destroying
-   * them.
-   */
-  isWithheld(id: HsmKeyId): boolean {
-    return [...this.snapshots].some((keys) => keys.has(id));
-  }
-
-  /**
-   * Destroys the copies of an abandoned or deleted key, and removes its ledger entry once every
-   * member has confirmed. Skips a key that is still being abandoned or has been restored in the
-   * meantime.
-   */
-  async discardCopies(id: HsmKeyId): Promise<void> {
-    if (this.#abandoning.has(id) || this.#options.ledger.isWanted(id)) return;
-    const members = this.#options.members();
-    const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    const withhold = this.isWithheld(id);
-    const fields = { keyId: id, ...(withhold && { withhold }) };
-    const confirmed = await Promise.allSettled(
-      members.map((member) => member.ask('discard', fields, deadline)),
-    );
-    await this.#options.step?.('bury.discarded');
-    // keep the entry, so that the copies are destroyed once the snapshot is gone
-    if (withhold) return;
-    // keep the entry until all HSMs have confirmed, so that the request is repeated for those that
-    // did not
-    if (confirmed.every(({ status }) => status === 'fulfilled')) {
-      await this.#options.ledger.removeEntry(id);
-    }
   }
 }
 

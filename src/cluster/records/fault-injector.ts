@@ -61,6 +61,9 @@ export const STEPS = [
 ] as const;
 export type StepName = (typeof STEPS)[number];
 
+/** A hook for injecting a fault after a step of the daemon's work. */
+export type Step = (name: StepName) => Promise<void>;
+
 /**
  * Injects faults for tests. It exists only in a daemon started with `--faults`. A fault is lost
  * when its process exits.

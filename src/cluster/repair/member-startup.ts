@@ -9,7 +9,9 @@ import { USERS } from '../records/new-cluster.js';
 import { Member } from '../records/member.js';
 import { compare, type Differences } from '../keys/reconcile.js';
 import { sendRecord, adoptNewerRecord } from '../keys/record-repair.js';
-import type { Replicator, Step } from '../keys/replicator.js';
+import type { MissingCopies } from '../keys/missing-copies.js';
+import type { Replicator } from '../keys/replicator.js';
+import type { Step } from '../records/fault-injector.js';
 import { readInventory, type InventoryOptions } from './inventory.js';
 import type { StoreAge } from '../keys/store-age.js';
 import { Joining, type JoiningOptions } from './joining.js';
@@ -34,6 +36,7 @@ export interface Repair {
 export interface MemberStartupOptions extends JoiningOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly missingCopies: MissingCopies;
   readonly age: StoreAge;
   /** called after a repair, and when unexpected copies are found */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
@@ -118,9 +121,9 @@ export class MemberStartup {
   }
 
   async #bringUpToDate(member: Member, options: InventoryOptions): Promise<ReadonlySet<HsmKeyId>> {
-    const { replicator, age, ledger } = this.#options;
+    const { replicator, missingCopies, age, ledger } = this.#options;
     await replicator.settledFor(member.id, deadlineIn(2 * STEP_MS));
-    const lacked = replicator.keysMissingOn(member.id);
+    const lacked = missingCopies.keysMissingOn(member.id);
     const revisions = new Map(lacked.map((id) => [id, ledger.get(id)?.revision]));
     const { held, differences } = await this.examine(member, options);
     const { missing, damaged, superseded, ahead, discard } = differences;
@@ -135,8 +138,8 @@ export class MemberStartup {
       : await this.#repair(member, differences);
     // if a key's record changed in the meantime, that change updates the HSM
     const isSettled = (id: HsmKeyId): boolean => ledger.get(id)?.revision === revisions.get(id);
-    replicator.markPresent(member.id, lacked.filter(isSettled));
-    replicator.markMissing(member.id, [...failed, ...unexpected]);
+    missingCopies.markPresent(member.id, lacked.filter(isSettled));
+    missingCopies.markMissing(member.id, [...failed, ...unexpected]);
     for (const id of wanted) held.add(id);
     for (const id of failed) held.delete(id);
     return held;
@@ -183,11 +186,12 @@ export class MemberStartup {
    * have that record.
    */
   async #adoptNewer(member: Member, id: HsmKeyId): Promise<void> {
-    const { ledger, replicator, members, log } = this.#options;
+    const { ledger, missingCopies, members, log } = this.#options;
     try {
       if (!(await adoptNewerRecord(member, id, ledger))) return;
       log.warn({ hsm: member.id, key: id }, 'a record that the store had lost was committed again');
-      for (const other of members()) if (other !== member) replicator.markMissing(other.id, [id]);
+      for (const other of members())
+        if (other !== member) missingCopies.markMissing(other.id, [id]);
     } catch (error) {
       if (!member.isReachable) throw error;
       log.warn({ err: error, key: id, hsm: member.id }, 'a newer record could not be committed');

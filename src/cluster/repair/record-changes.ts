@@ -12,7 +12,9 @@ import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import { requestFromAnyHsm, type Member } from '../records/member.js';
 import { sendRecord } from '../keys/record-repair.js';
-import type { Replicator, Step } from '../keys/replicator.js';
+import type { MissingCopies } from '../keys/missing-copies.js';
+import type { Replicator } from '../keys/replicator.js';
+import type { Step } from '../records/fault-injector.js';
 import type { MemberStartup } from './member-startup.js';
 import type { StoreAge } from '../keys/store-age.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
@@ -20,6 +22,7 @@ import type { Approval } from '../../protocol/hsm/user-schemas.js';
 export interface RecordChangesOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly missingCopies: MissingCopies;
   readonly startup: MemberStartup;
   readonly age: StoreAge;
   readonly members: () => readonly Member[];
@@ -165,7 +168,7 @@ export class RecordChanges {
   }
 
   async #distribute(id: HsmKeyId, record: AuthenticatedRecord, call: Call): Promise<void> {
-    const { ledger, members, replicator, needed } = this.#options;
+    const { ledger, members, missingCopies, needed } = this.#options;
     const having = new Set<HsmId>();
     const targets = members().filter((member) => member.isReachable);
     let enough = (): void => undefined;
@@ -184,11 +187,10 @@ export class RecordChanges {
     if (ledger.get(id)?.state !== 'live') return;
     // mark them before responding, so that no HSM uses the old record
     const behind = members().filter((member) => !having.has(member.id) && isServing(member));
-    for (const member of behind) replicator.markMissing(member.id, [id]);
+    for (const member of behind) missingCopies.markMissing(member.id, [id]);
     const active = members().filter((member) => member.channel && having.has(member.id)).length;
     if (active >= needed()) return;
-    const message =
-      `the change is committed, but only ${active} ` + `of ${needed()} HSMs have it so far`;
+    const message = `the change is committed, but only ${active} of ${needed()} HSMs have it so far`;
     throw new KeyspanError('VaultNotDurable', message);
   }
 
@@ -198,10 +200,10 @@ export class RecordChanges {
     record: AuthenticatedRecord,
     call: Call,
   ): Promise<boolean> {
-    const { ledger, replicator, repair, log } = this.#options;
+    const { ledger, missingCopies, repair, log } = this.#options;
     try {
       await sendRecord(member, id, ledger, call.requestId);
-      if (ledger.get(id)?.revision === record.revision) replicator.markPresent(member.id, [id]);
+      if (ledger.get(id)?.revision === record.revision) missingCopies.markPresent(member.id, [id]);
       return true;
     } catch (error) {
       log.warn({ err: error, hsm: member.id, key: id }, 'an HSM did not apply a changed record');

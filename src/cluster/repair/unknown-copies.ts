@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { DiscardedCopies } from '../../protocol/keyspan/admin.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import type { Member } from '../records/member.js';
+import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
 import type { StoreAge } from '../keys/store-age.js';
@@ -12,6 +13,7 @@ import type { StoreAge } from '../keys/store-age.js';
 export interface UnknownCopiesOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly missingCopies: MissingCopies;
   readonly startup: MemberStartup;
   readonly age: StoreAge;
   readonly members: () => readonly Member[];
@@ -83,6 +85,6 @@ export class UnknownCopies {
   async #discardOne(member: Member, key: HsmKeyId): Promise<void> {
     this.#refuseBehind();
     await member.ask('discard', { keyId: key }, deadlineIn(LIMITS.request_timeout_ms));
-    this.#options.replicator.markPresent(member.id, [key]);
+    this.#options.missingCopies.markPresent(member.id, [key]);
   }
 }

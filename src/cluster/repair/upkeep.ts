@@ -13,6 +13,8 @@ import type { KeyLedger, LedgerEntry } from '../keys/key-ledger.js';
 import type { Lease } from './lease.js';
 import type { Member } from '../records/member.js';
 import type { RecordChanges } from './record-changes.js';
+import type { CopyDiscarder } from '../keys/copy-discarder.js';
+import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
 import type { StoreAge } from '../keys/store-age.js';
@@ -22,6 +24,8 @@ export interface UpkeepOptions {
   readonly members: () => readonly Member[];
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly missingCopies: MissingCopies;
+  readonly discarder: CopyDiscarder;
   readonly startup: MemberStartup;
   readonly tokens: TokenRepair;
   readonly age: StoreAge;
@@ -130,17 +134,17 @@ export class Upkeep implements AsyncDisposable {
   }
 
   #discardDeleted(id: HsmKeyId): void {
-    const { replicator, log } = this.#options;
-    replicator.discardCopies(id).catch((error: unknown) => {
+    const { discarder, log } = this.#options;
+    discarder.discard(id).catch((error: unknown) => {
       log.warn({ err: error, key: id }, 'copies of a deleted key could not be discarded');
     });
   }
 
   /** Repairs HSMs that lack keys. Called after an HSM starts, because it may have those keys. */
   repairMissing(): void {
-    const { members, replicator, log } = this.#options;
+    const { members, missingCopies, log } = this.#options;
     for (const member of members()) {
-      const lacks = member.channel && replicator.keysMissingOn(member.id).length > 0;
+      const lacks = member.channel && missingCopies.keysMissingOn(member.id).length > 0;
       if (lacks) this.report(member, 'lacks keys');
     }
     this.#discardAll().catch((error: unknown) => {
@@ -152,11 +156,11 @@ export class Upkeep implements AsyncDisposable {
    * Discards the copies of all deleted keys, provided that every member is reachable to confirm it.
    */
   async #discardAll(): Promise<void> {
-    const { members, ledger, replicator, age } = this.#options;
+    const { members, ledger, discarder, age } = this.#options;
     if (age.isBehind || !members().every((member) => member.isReachable)) return;
     for (const [id, { state }] of ledger.all()) {
       const isDeleted = state === 'abandoned' || state === 'tombstone';
-      if (isDeleted && !replicator.isWithheld(id)) await replicator.discardCopies(id);
+      if (isDeleted && !discarder.isWithheld(id)) await discarder.discard(id);
     }
   }
 
@@ -177,10 +181,10 @@ export class Upkeep implements AsyncDisposable {
   }
 
   async #inspect(): Promise<ClusterInspection> {
-    const { members, ledger, replicator } = this.#options;
+    const { members, ledger, discarder } = this.#options;
     const examined = await Promise.all(members().map((member) => this.#inspectMember(member)));
     const isShown = ([id, { state }]: readonly [HsmKeyId, LedgerEntry]): boolean =>
-      state !== 'tombstone' || !replicator.isWithheld(id);
+      state !== 'tombstone' || !discarder.isWithheld(id);
     return { members: examined, ledger: new Map([...ledger.all()].filter(isShown)) };
   }
 

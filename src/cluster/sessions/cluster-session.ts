@@ -2,29 +2,19 @@ import type { Call } from '../../core/call.js';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import type { BootId, HsmId, HsmKeyId } from '../../core/ids.js';
+import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
-import type { SignedToken } from '../../protocol/hsm/session.js';
-import { readTokenHsmId } from '../../protocol/hsm/token.js';
-import type { Channel } from '../../hsm/supervision/channel.js';
+import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import { waitWhileExpected } from './wait-for-hsm.js';
-import { Member, type HsmLogin } from '../records/member.js';
+import { Member } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './placement.js';
-import type { ChangeOutcome, UserTable, AffectedUser } from './user-table.js';
+import type { ChangeOutcome, AffectedUser } from './user-table.js';
 import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
+import { SessionLogins, type SessionLoginsOptions } from './session-logins.js';
 
-export interface ClusterSessionOptions {
-  readonly username: string;
-  /** kept in memory until logout, to log in on HSMs that restart */
-  readonly password: string;
-  /**
-   * signed challenges for a second factor. Each is valid for one login, so the session cannot use
-   * HSMs that restart later
-   */
-  readonly mfa?: readonly SignedToken[] | undefined;
+export interface ClusterSessionOptions extends SessionLoginsOptions {
   /** see `selectHsm`; applies to the shortest operations */
   readonly fillTo?: number | undefined;
   readonly members: () => readonly Member[];
@@ -41,12 +31,7 @@ export interface ClusterSessionOptions {
   readonly ownsKeys?: boolean | undefined;
   /** all sessions of the cluster */
   readonly sessions?: (() => readonly ClusterSession[]) | undefined;
-  /** distributes user changes to offline HSMs, which would otherwise miss them */
-  readonly users?: Pick<UserTable, 'change' | 'missedBy'> | undefined;
 }
-
-/** The arguments of a login. With `mfa` (signed challenges), HSMs that start later are not used. */
-export type UserLogin = [username: string, password: string, mfa?: readonly SignedToken[]];
 
 /** The same fields for all HSMs, or a function that returns the fields for each. */
 type FieldsOrFactory<Op extends HsmOperation> = HsmFields<Op> | ((hsm: HsmId) => HsmFields<Op>);
@@ -80,82 +65,18 @@ const ENDS_LOGINS: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'user-change-mfa',
 ]);
 
-/** Login errors that do not depend on the password. */
-const isInconclusive = (error: unknown): boolean =>
-  isKeyspanError(error, 'KeyspanConnection') || isKeyspanError(error, 'HsmBusy');
-
 /**
  * A user's session on all HSMs of a cluster. An operation that fails on one HSM is retried on
  * another.
  */
-export class ClusterSession {
+export class ClusterSession extends SessionLogins {
   readonly #options: ClusterSessionOptions;
-  readonly #logins = new Map<HsmId, MemberLogin>();
-  /**
-   * the boot of each HSM that rejected the password; it is not retried there, to avoid locking the
-   * user out
-   */
-  readonly #refused = new Map<HsmId, BootId | undefined>();
-  /** logins that are being renewed */
-  readonly #renewals = new Map<HsmId, Promise<void>>();
-  #order: readonly MemberLogin[] = [];
-  /** the HSM that holds each session key */
-  readonly #sessionKeys = new Map<HsmKeyId, HsmId>();
   /** a cache of key ids by reference */
   readonly #ids = new Map<string, HsmKeyId>();
-  #isLoggedOut = false;
-  #password: string;
-  readonly #factors: Map<string | undefined, SignedToken>;
 
   constructor(options: ClusterSessionOptions) {
+    super(options);
     this.#options = options;
-    this.#factors = new Map((options.mfa ?? []).map((one) => [readTokenHsmId(one.token), one]));
-    this.#password = options.password;
-  }
-
-  get username(): string {
-    return this.#options.username;
-  }
-
-  get isLoggedOut(): boolean {
-    return this.#isLoggedOut;
-  }
-
-  /** Sets a new password, to be used on HSMs that start later or rejected the old one. */
-  setPassword(password: string): void {
-    this.#password = password;
-    this.#refused.clear();
-  }
-
-  /** The HSM that holds this session's session keys, if it has any. */
-  get sessionKeyHsm(): HsmId | undefined {
-    const [home] = this.#sessionKeys.values();
-    return home;
-  }
-
-  /** Records a new session key. */
-  addSessionKey(id: HsmKeyId, on: HsmId): void {
-    this.#sessionKeys.set(id, on);
-  }
-
-  /** Returns the HSM that holds a session key. */
-  hsmOfSessionKey(id: HsmKeyId): HsmId | undefined {
-    return this.#sessionKeys.get(id);
-  }
-
-  /** Lists the session keys held by HSMs other than `hsm`. */
-  sessionKeysElsewhere(hsm: HsmId | undefined): HsmKeyId[] {
-    return [...this.#sessionKeys].filter(([, home]) => home !== hsm).map(([id]) => id);
-  }
-
-  /** Whether a key is a session key of this session. */
-  isSessionKey(id: HsmKeyId): boolean {
-    return this.#sessionKeys.has(id);
-  }
-
-  /** Forgets a session key. */
-  removeSessionKey(id: HsmKeyId): void {
-    this.#sessionKeys.delete(id);
   }
 
   cachedId(reference: string): HsmKeyId | undefined {
@@ -170,76 +91,6 @@ export class ClusterSession {
 
   uncacheId(reference: string): void {
     this.#ids.delete(reference);
-  }
-
-  /** the user's role; undefined if not logged in */
-  get role(): HsmRole | undefined {
-    return this.#order[0]?.role;
-  }
-
-  /** the number of active HSMs on which the user is logged in */
-  get size(): number {
-    return this.#serving().length;
-  }
-
-  /** Whether the user is logged in on the HSM process behind this channel. */
-  isOn = (channel: Channel): boolean => this.#order.some((login) => login.channel === channel);
-
-  /**
-   * Logs in on one HSM.
-   * @throws KeyspanError the HSM's refusal, for example if the user does not exist there
-   */
-  async attach(member: Member, channel: Channel): Promise<void> {
-    const { boot } = channel.peer;
-    if (this.#isLoggedOut || this.#refused.get(member.id) === boot) return;
-    const { username, users } = this.#options;
-    // the HSM missed a change to this user
-    if (users?.missedBy(username).includes(member.id)) {
-      throw new KeyspanError('HsmCredentialsRefused');
-    }
-    const password = this.#password;
-    const mfa = this.#factors.get(member.id);
-    this.#factors.delete(member.id);
-    const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    try {
-      this.#addLogin(member, await Member.login(channel, { username, password, mfa }, deadline));
-    } catch (error) {
-      // an inconclusive login may be retried
-      if (!isInconclusive(error)) this.#refused.set(member.id, boot);
-      throw error;
-    }
-  }
-
-  /** Logs out on all HSMs. An unreachable HSM drops the login when its connection closes. */
-  logout(): void {
-    this.#isLoggedOut = true;
-    const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    for (const { channel, session } of this.#logins.values()) {
-      const request = { operation: 'logout', fields: {}, session, deadline } as const;
-      channel.request(request).catch(() => undefined);
-    }
-    this.#logins.clear();
-    this.#order = [];
-  }
-
-  /** Forgets an HSM that left the cluster. */
-  detach(id: HsmId): void {
-    this.#logins.delete(id);
-    this.#refused.delete(id);
-    this.#order = [...this.#logins.values()];
-  }
-
-  #addLogin(member: Member, hsmLogin: HsmLogin): void {
-    // the session keys of the previous login on this HSM no longer exist
-    for (const [id, home] of this.#sessionKeys)
-      if (home === member.id) this.#sessionKeys.delete(id);
-    this.#logins.set(member.id, new MemberLogin(member, hsmLogin));
-    if (this.#isLoggedOut) return this.logout();
-    this.#order = [...this.#logins.values()];
-  }
-
-  #serving(): readonly MemberLogin[] {
-    return this.#order.filter(({ isActive }) => isActive);
   }
 
   /**
@@ -261,11 +112,11 @@ export class ClusterSession {
     let avoid = operation === 'key-find' ? this.#hsmsBehind() : this.#hsmsWithout(key, second);
     let failed: MemberLogin[] | undefined;
     const only = this.#pinned(operation, key, second);
-    const isFree = usesLeastBusyHsm(operation, fields, this.#sessionKeys.size > 0);
+    const isFree = usesLeastBusyHsm(operation, fields, this.sessionKeys.size > 0);
     for (let attempt = 0; attempt < LIMITS.attempts_max; attempt += 1) {
       let login = this.#selectLogin(isFree, only, call, avoid);
-      if (!login && ended) [login, ended] = [await this.#renew(ended), undefined];
-      if (!login && only === undefined && !this.#isLoggedOut && isUnanswered(failure)) {
+      if (!login && ended) [login, ended] = [await this.renew(ended), undefined];
+      if (!login && only === undefined && !this.isLoggedOut && isUnanswered(failure)) {
         const left = (): ReadonlySet<HsmId> | undefined =>
           union(this.#hsmsWithout(key, second), getActiveIds(failed));
         login = await this.#waitForLogin(call, left);
@@ -275,10 +126,7 @@ export class ClusterSession {
       const begin = monotonic();
       call.vaultAskedAt ??= begin;
       try {
-        const { channel, session, member } = login;
-        const { deadline, requestId } = call;
-        const request = { operation, fields, deadline, session, epoch: member.epoch, requestId };
-        const result = await channel.request(request);
+        const result = await login.request(operation, fields, call);
         call.servedBy = login.id;
         // this HSM had the key, so the one that could not find it needs repair
         if (without) this.#options.report(without.member, 'HsmKeyNotFound', call.requestId);
@@ -290,7 +138,7 @@ export class ClusterSession {
         failure = this.#options.ownsKeys ? error : moreDecisive(failure, error);
         if (!this.#canRetryElsewhere(error, login, call)) throw failure;
         if (isKeyspanError(error, 'HsmKeyNotFound')) without ??= login;
-        if (isKeyspanError(error, 'HsmNotLoggedIn')) void this.#renew((ended = login));
+        if (isKeyspanError(error, 'HsmNotLoggedIn')) void this.renew((ended = login));
         avoid = new Set([...(avoid ?? []), login.id]);
         (failed ??= []).push(login);
       } finally {
@@ -298,7 +146,7 @@ export class ClusterSession {
       }
     }
     if (hasPassed(call.deadline) && !isRefusal(failure)) throw new KeyspanError('VaultTimeout');
-    if (this.#isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
+    if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
     throw failure ?? new KeyspanError('VaultUnavailable');
   }
 
@@ -313,10 +161,10 @@ export class ClusterSession {
     avoid?: ReadonlySet<HsmId>,
   ): MemberLogin | undefined {
     if (only === undefined) {
-      if (isFree) return selectFreeHsm(this.#order, call.entry, avoid);
-      return selectHsm(this.#order, call.entry, avoid, this.#options.fillTo);
+      if (isFree) return selectFreeHsm(this.order, call.entry, avoid);
+      return selectHsm(this.order, call.entry, avoid, this.#options.fillTo);
     }
-    const login = this.#logins.get(only);
+    const login = this.logins.get(only);
     if (!login?.isActive) throw sessionKeysLost(only);
     return login;
   }
@@ -330,7 +178,7 @@ export class ClusterSession {
   /** HSMs that may lack any key, unless there are no others. */
   #hsmsBehind(): ReadonlySet<HsmId> | undefined {
     const behind = this.#options.hsmsBehind?.();
-    return this.#serving().some(({ id }) => !behind?.has(id)) ? behind : undefined;
+    return this.serving().some(({ id }) => !behind?.has(id)) ? behind : undefined;
   }
 
   /** Waits for a starting HSM, if no other can run the operation. */
@@ -340,42 +188,24 @@ export class ClusterSession {
   ): Promise<MemberLogin | undefined> {
     let login: MemberLogin | undefined;
     const hasLogin = (): boolean =>
-      (login = selectHsm(this.#order, call.entry, avoid())) !== undefined;
+      (login = selectHsm(this.order, call.entry, avoid())) !== undefined;
     await waitWhileExpected(this.#options.members, hasLogin, call.deadline);
     return login;
   }
 
-  /**
-   * Logs in again on an HSM that dropped the login when it received changed users.
-   * @returns the new login
-   */
-  async #renew(login: MemberLogin): Promise<MemberLogin | undefined> {
-    const { id, member, channel } = login;
-    if (this.#logins.get(id) === login && !this.#isLoggedOut) {
-      // share one attempt among all waiting operations, because each rejection counts as a wrong
-      // password
-      const renewal = this.#renewals.get(id) ?? this.attach(member, channel).catch(() => undefined);
-      this.#renewals.set(id, renewal);
-      await renewal;
-      this.#renewals.delete(id);
-    }
-    const now = this.#logins.get(id);
-    return now === login ? undefined : now;
-  }
-
   /** Lists the active HSMs that have this key. */
   hsmsWith(key: HsmKeyId): HsmId[] {
-    const home = this.#sessionKeys.get(key);
+    const home = this.sessionKeys.get(key);
     const without = this.#hsmsWithout(key);
-    const able = this.#serving().filter(({ id }) => (home ? id === home : !without?.has(id)));
+    const able = this.serving().filter(({ id }) => (home ? id === home : !without?.has(id)));
     return able.map(({ id }) => id);
   }
 
   /** Signals that an operation with this key is coming, so that the HSM starts polling for it. */
   wakeUp(key: HsmKeyId): void {
-    const home = this.#sessionKeys.get(key);
-    const login = home && this.#logins.get(home);
-    (login ?? selectHsm(this.#order, undefined, this.#options.hsmsWithout(key)))?.channel.wakeUp();
+    const home = this.sessionKeys.get(key);
+    const login = home && this.logins.get(home);
+    (login ?? selectHsm(this.order, undefined, this.#options.hsmsWithout(key)))?.channel.wakeUp();
   }
 
   /**
@@ -388,24 +218,21 @@ export class ClusterSession {
     fields: HsmFields<Op>,
     call: Call,
   ): Promise<HsmResults[Op]> {
-    const login = this.#logins.get(hsm);
+    const login = this.logins.get(hsm);
     if (!login?.isActive) throw sessionKeysLost(hsm);
-    const { channel, session, member } = login;
-    const { deadline, requestId } = call;
-    const { epoch } = member;
-    return await channel.request({ operation, fields, deadline, session, epoch, requestId });
+    return await login.request(operation, fields, call);
   }
 
   /** If the operation uses session keys, returns the only HSM that can run it. */
   #pinned(operation: HsmOperation, key?: HsmKeyId, second?: HsmKeyId): HsmId | undefined {
-    if (this.#sessionKeys.size === 0) return undefined;
+    if (this.sessionKeys.size === 0) return undefined;
     // if the HSM with the session keys is not active, any other can search the cluster's keys
-    if (operation === 'key-find')
-      return this.#logins.get(this.sessionKeyHsm as HsmId)?.isActive
-        ? this.sessionKeyHsm
-        : undefined;
+    if (operation === 'key-find') {
+      const { hsm } = this.sessionKeys;
+      return hsm && this.logins.get(hsm)?.isActive ? hsm : undefined;
+    }
     for (const id of [key, second]) {
-      const home = id && this.#sessionKeys.get(id);
+      const home = id && this.sessionKeys.get(id);
       if (home !== undefined) return home;
     }
     return undefined;
@@ -416,7 +243,7 @@ export class ClusterSession {
     const approved: Approved = fields;
     for (const name of APPROVALS) {
       const among = approved[name]?.data;
-      if (among && !this.#isLoggedOut)
+      if (among && !this.isLoggedOut)
         await this.runOnEach('token-delete', { scope: 'user', among });
     }
   }
@@ -444,24 +271,22 @@ export class ClusterSession {
     affected: AffectedUser,
   ): Promise<ChangeOutcome<Op>[]> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    const isReady = (): boolean => this.size > 0 || this.#isLoggedOut;
+    const isReady = (): boolean => this.size > 0 || this.isLoggedOut;
     await waitWhileExpected(this.#options.members, isReady, deadline);
     // also after the wait for its turn: an earlier change of the user may have ended the login
-    if (this.#isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
+    if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
     if (operation === 'user-change-quorum') affected.username = this.username;
-    const logins = this.#serving();
+    const logins = this.serving();
     const hung = new Set<MemberLogin>();
     const requests = logins.map(async (login) => {
       const fields =
         typeof fieldsOrFactory === 'function' ? fieldsOrFactory(login.id) : fieldsOrFactory;
       if ('username' in fields) affected.username = fields.username.toLowerCase();
-      const ask = ({ channel, session, member: { epoch } }: MemberLogin): Promise<HsmResults[Op]> =>
-        channel.request({ operation, fields, deadline, session, epoch });
-      return await ask(login).catch(async (error: unknown) => {
+      return await login.request(operation, fields, { deadline }).catch(async (error: unknown) => {
         if (login.member.supervisor.state === 'HUNG') hung.add(login);
-        const renewed = isKeyspanError(error, 'HsmNotLoggedIn') && (await this.#renew(login));
+        const renewed = isKeyspanError(error, 'HsmNotLoggedIn') && (await this.renew(login));
         if (!renewed) throw error;
-        return await ask(renewed);
+        return await renewed.request(operation, fields, { deadline });
       });
     });
     const outcomes = await Promise.allSettled(requests);

@@ -6,7 +6,8 @@ import type { Logger } from '../../core/system/log.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import type { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
-import { ClusterSession, type ClusterSessionOptions, type UserLogin } from './cluster-session.js';
+import { ClusterSession, type ClusterSessionOptions } from './cluster-session.js';
+import type { UserLogin } from './session-logins.js';
 import { mostDecisive } from './failures.js';
 import type { UserTable } from './user-table.js';
 import { waitForAnyHsm } from './wait-for-hsm.js';
@@ -52,19 +53,14 @@ export class Logins {
 
   /** Opens a session that logs in on every HSM that starts from now on, until `logout`. */
   open(...[username, password, mfa]: UserLogin): ClusterSession {
-    const { users, members, hsmsWithout, hsmsBehind, report } = this.#options;
     const session = new ClusterSession({
+      ...this.#options,
       username,
       password,
       mfa,
       fillTo: LIMITS.vault_inflight_per_hsm_max,
       ownsKeys: username === USERS.kms,
-      users,
       sessions: () => this.#sessions,
-      members,
-      hsmsWithout,
-      hsmsBehind,
-      report,
     });
     this.#sessions.push(session);
     return session;

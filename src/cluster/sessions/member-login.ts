@@ -1,6 +1,7 @@
+import type { Deadline } from '../../core/deadline.js';
 import type { HsmId } from '../../core/ids.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
-import type { HsmRole } from '../../protocol/hsm/frames.js';
+import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import type { HsmLogin, Member } from '../records/member.js';
 import type { Candidate } from './placement.js';
 
@@ -30,5 +31,22 @@ export class MemberLogin implements HsmLogin, Candidate {
 
   get inflight(): number {
     return this.channel.inflight;
+  }
+
+  /** Runs an operation as this user. */
+  request<Op extends HsmOperation>(
+    operation: Op,
+    fields: HsmFields<Op>,
+    { deadline, requestId }: { readonly deadline: Deadline; readonly requestId?: string },
+  ): Promise<HsmResults[Op]> {
+    const { channel, session, member } = this;
+    return channel.request({
+      operation,
+      fields,
+      deadline,
+      session,
+      epoch: member.epoch,
+      requestId,
+    });
   }
 }

@@ -14,7 +14,7 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import type { Member } from '../records/member.js';
-import type { Step } from '../keys/replicator.js';
+import type { Step } from '../records/fault-injector.js';
 import type { StoreAge } from '../keys/store-age.js';
 
 /** The result of a change on one HSM. */

@@ -63,7 +63,7 @@ export function liveKeysIn(image: StateImage, cluster: ClusterId): Map<HsmKeyId,
  * @throws KeyspanError VaultUnavailable if no HSM is active
  */
 export async function copyKeys(
-  { members, replicator }: RunningCluster,
+  { members, missingCopies }: RunningCluster,
   live: ReadonlyMap<HsmKeyId, LiveKey>,
   known: ReadonlyMap<HsmKeyId, SavedKey>,
 ): Promise<{ keys: Map<HsmKeyId, SavedKey>; isNew: boolean }> {
@@ -75,7 +75,7 @@ export async function copyKeys(
     else wanted.push(id);
   }
   // prefer complete HSMs, because one that lacks some keys may have old records of others
-  const lacks = new Map(members.map(({ id }) => [id, replicator.keysMissingOn(id).length]));
+  const lacks = new Map(members.map(({ id }) => [id, missingCopies.keysMissingOn(id).length]));
   const sources = members
     .filter(({ channel }) => channel)
     .sort((a, b) => (lacks.get(a.id) ?? 0) - (lacks.get(b.id) ?? 0));

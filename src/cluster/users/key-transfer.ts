@@ -4,11 +4,16 @@ import type { ClusterRecord } from '../records/cluster.js';
 import { getFamily } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyView } from '../keys/key-views.js';
+import type { KeyCreator } from './key-creator.js';
 import type { UserKeys } from './user-keys.js';
 
 /** A cluster and a user's session on it. */
 export interface ClusterLogin {
-  readonly cluster: { readonly record: ClusterRecord; readonly keys: UserKeys };
+  readonly cluster: {
+    readonly record: ClusterRecord;
+    readonly keys: UserKeys;
+    readonly keyCreator: KeyCreator;
+  };
   readonly session: ClusterSession;
 }
 
@@ -41,7 +46,7 @@ export async function replicateKey(
   if (answers.length === 0) throw new KeyspanError('VaultUnavailable');
   if (refusals.length > 0) throw combineRefusals(refusals, answers.length);
   const isHere = answers.every((one) => one.status === 'fulfilled' && one.value.isHere);
-  if (!isHere) await to.cluster.keys.importKey(known.id, made, call);
+  if (!isHere) await to.cluster.keyCreator.importKey(known.id, made, call);
   return await to.cluster.keys.describe(to.session, reference);
 }
 

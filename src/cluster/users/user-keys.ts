@@ -1,90 +1,33 @@
-import { assert } from '../../core/assert.js';
-import { copyOutcome, type Call } from '../../core/call.js';
-import { joinParts, type CommitPart } from '../../core/commit.js';
-import { completionPart, type CompletionResult } from '../../core/completion.js';
-import { deadlineIn, within } from '../../core/deadline.js';
+import type { Call } from '../../core/call.js';
+import { joinParts } from '../../core/commit.js';
+import { completionPart } from '../../core/completion.js';
+import { within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import { newHsmKeyId, type HsmKeyId } from '../../core/ids.js';
+import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
-import type { KeyInfo, CreatedKey, RecordChange } from '../../protocol/hsm/key-frames.js';
+import type { KeyInfo, RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { Approval } from '../../protocol/hsm/session.js';
 import type { Store } from '../../store/store.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mergeKeys, type KeyView } from '../keys/key-views.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
-import type { KeyReferences } from '../keys/key-references.js';
 import type { RecordChanges } from '../repair/record-changes.js';
-import type { PreparedKeys, Replicator } from '../keys/replicator.js';
+import type { Replicator } from '../keys/replicator.js';
 import { mostDecisive } from '../sessions/failures.js';
-
-/** The ledger's purpose value for the keys of HSM users. */
-const PURPOSE = 'user';
+import type { CopyDiscarder } from '../keys/copy-discarder.js';
+import type { MissingCopies } from '../keys/missing-copies.js';
 
 export interface UserKeysOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly missingCopies: MissingCopies;
+  readonly discarder: CopyDiscarder;
   readonly records: RecordChanges;
-  readonly references: KeyReferences;
   readonly store: Store;
-  /** converts a store revision to a watermark, for key records */
-  readonly watermarkAt: (revision: number) => number;
 }
 
-type NewKeyAttributes = HsmFields<'key-generate'>['key'];
-/** A new key's attributes, before it has an id and a reference. */
-export type UnnamedKey = Omit<NewKeyAttributes, 'keyId' | 'reference'>;
-export interface UnnamedPair {
-  readonly privateKey: UnnamedKey;
-  readonly publicKey: UnnamedKey;
-}
 type Filter = HsmFields<'key-find'>['filter'];
-
-/** Operations that create one object. */
-export type CreateOperation =
-  | 'key-generate'
-  | 'key-import'
-  | 'key-unwrap'
-  | 'object-create'
-  | 'object-copy'
-  | 'p11-derive';
-
-/** The fields that the caller supplies for a create operation. */
-export type CreateFields<Op extends CreateOperation | 'key-pair-generate'> = Omit<
-  HsmFields<Op>,
-  'key' | 'publicKey' | 'privateKey' | 'stamp'
-> & {
-  /** whether it is a session object, which exists on one HSM until the session ends */
-  readonly isSession?: boolean | undefined;
-  /** whether a copy on one HSM is enough */
-  readonly oneCopyIsEnough?: boolean | undefined;
-};
-
-/** An object to create. */
-export interface ObjectRequest<Op extends CreateOperation> {
-  readonly key: UnnamedKey;
-  readonly fields: CreateFields<Op>;
-  /** the ledger's purpose value; set for certificates and data objects */
-  readonly purpose?: string | undefined;
-}
-
-/** The identifiers of a new object. */
-export interface ObjectIds {
-  readonly keyId: HsmKeyId;
-  readonly reference: string;
-}
-
-/** Options for creating objects. */
-interface CreateOptions {
-  readonly isSession: boolean;
-  readonly count: number;
-  readonly oneCopyIsEnough?: boolean | undefined;
-  readonly purpose?: string | undefined;
-  /** returns an additional part for the same commit */
-  readonly done?: ((ids: readonly HsmKeyId[]) => CommitPart) | undefined;
-}
-
-type Make = (names: readonly ObjectIds[], stamp: number, call: Call) => Promise<CreatedKey[]>;
 
 /** A change to an existing key. */
 export interface KeyChange {
@@ -100,7 +43,8 @@ export interface FoundKeys {
 }
 
 /**
- * The keys of a cluster's HSM users. The HSMs check permissions; this class replicates and commits.
+ * Finds, uses, changes and deletes the keys of a cluster's HSM users. The HSMs check permissions.
+ * `KeyCreator` creates the keys.
  */
 export class UserKeys {
   readonly #options: UserKeysOptions;
@@ -123,8 +67,8 @@ export class UserKeys {
     page: { readonly filter: Filter; readonly after?: string | undefined; readonly limit: number },
     call: Call,
   ): Promise<HsmResults['key-find']> {
-    const home = session.sessionKeyHsm;
-    if (!home || !this.#options.replicator.missingKeys().has(home)) {
+    const home = session.sessionKeys.hsm;
+    if (!home || !this.#options.missingCopies.missingKeys().has(home)) {
       return await session.run('key-find', { ...page, verbose: false }, call);
     }
     // only one HSM has the session keys, and it lacks keys that the others have
@@ -147,7 +91,7 @@ export class UserKeys {
     if (answers.length === 0) throw mostDecisive(outcomes) ?? new KeyspanError('VaultUnavailable');
     const lists = answers.map(({ keys }) => keys.filter(hasAllAttributes));
     return {
-      keys: mergeKeys(lists, (id) => session.isSessionKey(id)).slice(0, page.limit),
+      keys: mergeKeys(lists, (id) => session.sessionKeys.has(id)).slice(0, page.limit),
       total: Math.max(...answers.map(({ total }) => total)),
       more: answers.some(({ more }) => more),
     };
@@ -164,181 +108,6 @@ export class UserKeys {
     return key;
   }
 
-  /** Creates a key. */
-  async create<Op extends 'key-generate' | 'key-import' | 'key-unwrap'>(
-    session: ClusterSession,
-    operation: Op,
-    what: ObjectRequest<Op>,
-    call: Call,
-  ): Promise<KeyView> {
-    const { reference } = await this.createOne(session, operation, what, call);
-    return await this.describe(session, reference);
-  }
-
-  /** Generates a key pair. Both keys become live together. */
-  async generatePair(
-    session: ClusterSession,
-    halves: UnnamedPair,
-    fields: CreateFields<'key-pair-generate'>,
-    call: Call,
-  ): Promise<{ readonly publicKey: KeyView; readonly privateKey: KeyView }> {
-    const made = await this.createPair(session, halves, fields, call);
-    const [publicKey, privateKey] = await Promise.all([
-      this.describe(session, made.publicKey.reference),
-      this.describe(session, made.privateKey.reference),
-    ]);
-    return { publicKey, privateKey };
-  }
-
-  /** Creates one object. */
-  async createOne<Op extends CreateOperation>(
-    session: ClusterSession,
-    operation: Op,
-    what: ObjectRequest<Op>,
-    call: Call,
-  ): Promise<ObjectIds> {
-    const { key, purpose } = what;
-    const { oneCopyIsEnough = false, isSession = false, ...rest } = what.fields;
-    const from = listSourceKeys(rest);
-    const options = { isSession, count: 1, oneCopyIsEnough, purpose };
-    const make: Make = async ([name], stamp, own) => {
-      const fields = { ...rest, isSession, key: { ...key, ...name }, stamp };
-      return [await session.run(operation, fields as unknown as HsmFields<Op>, own, ...from)];
-    };
-    const [made] = await this.#createNamed(session, options, make, call);
-    return made as ObjectIds;
-  }
-
-  /** Creates a key pair. */
-  async createPair(
-    session: ClusterSession,
-    halves: UnnamedPair,
-    fields: CreateFields<'key-pair-generate'>,
-    call: Call,
-  ): Promise<{ readonly publicKey: ObjectIds; readonly privateKey: ObjectIds }> {
-    const { oneCopyIsEnough = false, ...rest } = fields;
-    const make: Make = async ([a, b], stamp, own) => {
-      const publicKey = { ...halves.publicKey, ...(a as ObjectIds) };
-      const privateKey = { ...halves.privateKey, ...(b as ObjectIds) };
-      const fields = { ...rest, publicKey, privateKey, stamp };
-      const made = await session.run('key-pair-generate', fields, own);
-      assert(made.publicKey, 'both halves of the pair were requested');
-      return [made.publicKey, made.privateKey];
-    };
-    const options = { isSession: fields.isSession === true, count: 2, oneCopyIsEnough };
-    const [publicKey, privateKey] = await this.#createNamed(session, options, make, call);
-    return { publicKey: publicKey as ObjectIds, privateKey: privateKey as ObjectIds };
-  }
-
-  /** Creates objects with new references. Each attempt uses new ids. */
-  async #createNamed(
-    session: ClusterSession,
-    options: CreateOptions,
-    make: Make,
-    call: Call,
-  ): Promise<readonly ObjectIds[]> {
-    // a retried request whose first response was lost: return the existing objects
-    const kept = options.isSession ? undefined : call.completion?.result;
-    if (kept) return fromCompletionResult(kept);
-    const references = await this.#options.references.allocate(options.count);
-    const withReferences = (ids: readonly HsmKeyId[]): ObjectIds[] =>
-      ids.map((keyId, at) => ({ keyId, reference: references[at] ?? '' }));
-    // keep all session keys of a login on the same HSM
-    const entry = options.isSession ? session.sessionKeyHsm : undefined;
-    const own: Call = entry ? { ...call, entry } : call;
-    const work = (ids: readonly HsmKeyId[]): Promise<CreatedKey[]> =>
-      make(withReferences(ids), this.#nextWatermark(), own);
-    try {
-      const done = (ids: readonly HsmKeyId[]): CommitPart =>
-        completionPart(call, toCompletionResult(withReferences(ids)));
-      return withReferences(await this.#create(session, { ...options, done }, work, own));
-    } finally {
-      if (own !== call) copyOutcome(call, own);
-    }
-  }
-
-  /** The watermark for a new key. Its intent will have a higher revision than the current one. */
-  #nextWatermark(): number {
-    const { watermarkAt, ledger } = this.#options;
-    return watermarkAt(ledger.revision + 1);
-  }
-
-  async #create(
-    session: ClusterSession,
-    options: CreateOptions,
-    make: (ids: readonly HsmKeyId[]) => Promise<CreatedKey[]>,
-    call: Call,
-  ): Promise<readonly HsmKeyId[]> {
-    const { count, oneCopyIsEnough = false, purpose = PURPOSE } = options;
-    if (options.isSession) {
-      const ids = Array.from({ length: count }, newHsmKeyId);
-      await make(ids);
-      const { servedBy } = call;
-      if (servedBy !== undefined) for (const id of ids) session.addSessionKey(id, servedBy);
-      return ids;
-    }
-    const masked = async (ids: readonly HsmKeyId[]): Promise<HsmResults['generate'][]> =>
-      (await make(ids)).map(asMasked);
-    const prepared = await this.#options.replicator.createAll(
-      { purpose, count, oneCopyIsEnough },
-      masked,
-      call,
-    );
-    const ids = prepared.keys.map(({ id }) => id);
-    await this.#commit(prepared, () => options.done?.(ids));
-    return ids;
-  }
-
-  /** Commits the keys and waits briefly for slower HSMs to get them too. */
-  async #commit(
-    { keys, settled }: PreparedKeys,
-    done?: () => CommitPart | undefined,
-  ): Promise<void> {
-    const { store, ledger } = this.#options;
-    let revision = 0;
-    try {
-      const parts = [...keys.map(({ part }) => part), done?.() ?? NOTHING];
-      revision = await store.commit(joinParts(...parts));
-    } catch (error) {
-      for (const key of keys) key.abandon();
-      throw error;
-    }
-    for (const key of keys) key.committed();
-    const shown = Promise.all([settled, ledger.reached(revision)]);
-    await within(shown, deadlineIn(LIMITS.key_settle_ms), 'copies').catch(() => undefined);
-  }
-
-  /**
-   * Imports a key from a cluster of the same family.
-   * @throws KeyspanError KeyspanRefused for a key that was deleted here
-   */
-  async importKey(id: HsmKeyId, made: HsmResults['generate'], call: Call): Promise<void> {
-    const { ledger, replicator } = this.#options;
-    await ledger.refresh();
-    const state = ledger.get(id)?.state;
-    // already here; repair copies it to any HSMs that lack it
-    if (state === 'live') return;
-    if (state !== undefined) {
-      throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
-    }
-    await this.#commit(await replicator.importKey(id, made, PURPOSE, call));
-  }
-
-  /** Turns a session key into a persistent key of the cluster. */
-  async keepSessionKey(session: ClusterSession, reference: string, call: Call): Promise<void> {
-    if (call.completion?.result) return;
-    const fromId = await this.resolve(session, reference, call);
-    const make = async ([keyId]: readonly HsmKeyId[]): Promise<CreatedKey[]> => {
-      const fields = { fromId, keyId: keyId as HsmKeyId, stamp: this.#nextWatermark() };
-      return [await session.run('key-keep', fields, call, fromId)];
-    };
-    const done = (): CommitPart => completionPart(call);
-    await this.#create(session, { isSession: false, count: 1, done }, make, call);
-    await session.run('key-drop', { keyId: fromId }, call, fromId);
-    session.removeSessionKey(fromId);
-    session.uncacheId(reference);
-  }
-
   /** Deletes a key on all HSMs. */
   async delete(session: ClusterSession, reference: string, call: Call): Promise<void> {
     if (call.completion?.result) return;
@@ -348,10 +117,11 @@ export class UserKeys {
   }
 
   async deleteById(session: ClusterSession, id: HsmKeyId, call: Call): Promise<void> {
-    const { ledger, records, replicator, store } = this.#options;
-    if (session.isSessionKey(id)) {
+    const { ledger, records, discarder, store } = this.#options;
+    if (session.sessionKeys.has(id)) {
       await session.run('key-drop', { keyId: id }, call, id);
-      return session.removeSessionKey(id);
+      session.sessionKeys.delete(id);
+      return;
     }
     let revision = 0;
     const commit = async (): Promise<void> => {
@@ -368,7 +138,7 @@ export class UserKeys {
       }
     };
     await records.inTurn(id, commit).catch(asKeyNotFound);
-    const discarded = ledger.reached(revision).then(() => replicator.discardCopies(id));
+    const discarded = ledger.reached(revision).then(() => discarder.discard(id));
     await within(discarded, call.deadline, 'the deletion of copies').catch(() => undefined);
   }
 
@@ -389,7 +159,7 @@ export class UserKeys {
     { change, approval }: KeyChange,
     call: Call,
   ): Promise<void> {
-    if (!session.isSessionKey(id)) {
+    if (!session.sessionKeys.has(id)) {
       return await this.#options.records
         .change(session, id, change, call, approval)
         .catch(asKeyNotFound);
@@ -454,27 +224,5 @@ function asKeyNotFound(error: unknown): never {
   throw new KeyspanError('HsmKeyNotFound', undefined, { cause: error });
 }
 
-/** Lists the existing keys that an operation uses, which the HSM must have. */
-function listSourceKeys(fields: object): [HsmKeyId?, HsmKeyId?] {
-  const { wrappingId, baseId, fromId, hkdf } = fields as Readonly<
-    Record<'wrappingId' | 'baseId' | 'fromId', HsmKeyId | undefined>
-  > &
-    Pick<HsmFields<'p11-derive'>, 'hkdf'>;
-  return [wrappingId ?? baseId ?? fromId, hkdf?.saltId];
-}
-
-const NOTHING: CommitPart = { compares: [], writes: [] };
-
-/** Converts the identifiers of new objects to the result that is stored for retried requests. */
-const toCompletionResult = (names: readonly ObjectIds[]): CompletionResult =>
-  Object.fromEntries(names.map(({ keyId, reference }) => [reference, keyId]));
-const fromCompletionResult = (kept: CompletionResult): ObjectIds[] =>
-  Object.entries(kept).map(([reference, keyId]) => ({ reference, keyId: keyId as HsmKeyId }));
-
 /** Whether the HSM returned all attributes. Admins get only references and labels. */
 const hasAllAttributes = (key: object): key is KeyInfo => 'object' in key;
-
-function asMasked({ masked, proof }: CreatedKey): HsmResults['generate'] {
-  if (!masked) throw new KeyspanError('HsmProtocol');
-  return { masked, proof };
-}

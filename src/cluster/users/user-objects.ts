@@ -8,22 +8,26 @@ import { ClusterSession } from '../sessions/cluster-session.js';
 import type { OperationRunner } from '../sessions/public-session.js';
 import { OBJECT_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
 import type { RecordChanges } from '../repair/record-changes.js';
+import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
+import type { KeyChange, UserKeys } from './user-keys.js';
 import type {
+  KeyCreator,
   CreateFields,
-  KeyChange,
   CreateOperation,
   UnnamedKey,
   UnnamedPair,
-  UserKeys,
   ObjectRequest,
-} from './user-keys.js';
+} from './key-creator.js';
+import type { SessionKeys } from '../sessions/session-keys.js';
 
 export interface UserObjectsOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly missingCopies: MissingCopies;
   readonly records: RecordChanges;
   readonly keys: UserKeys;
+  readonly keyCreator: KeyCreator;
 }
 
 /** A page of objects, sorted by reference. */
@@ -39,8 +43,8 @@ export interface PageRequest {
 }
 
 /** The session keys of a login; public access has none. */
-const sessionKeys = (session: OperationRunner): ClusterSession | undefined =>
-  session instanceof ClusterSession ? session : undefined;
+const sessionKeys = (session: OperationRunner): SessionKeys | undefined =>
+  session instanceof ClusterSession ? session.sessionKeys : undefined;
 
 const NONE: ObjectPage = { objects: [], more: false };
 
@@ -104,20 +108,20 @@ export class UserObjects {
   }
 
   #isLive(session: OperationRunner, id: HsmKeyId): boolean {
-    if (sessionKeys(session)?.isSessionKey(id)) return true;
+    if (sessionKeys(session)?.has(id)) return true;
     return this.#options.ledger.get(id)?.state === 'live';
   }
 
   async #findAll(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage[]> {
-    const entry = call.entry ?? sessionKeys(session)?.sessionKeyHsm;
+    const entry = call.entry ?? sessionKeys(session)?.hsm;
     const own: Call = entry ? { ...call, entry } : { ...call };
     // read first, because a copy may arrive just after the HSM has answered without it
-    const missing = this.#options.replicator.missingKeys();
+    const missing = this.#options.missingCopies.missingKeys();
     const first = await session.run('object-find', page, own);
     copyOutcome(call, own);
     const { servedBy } = own;
     const lacked = (servedBy && missing.get(servedBy)) ?? [];
-    const elsewhere = [...lacked, ...(sessionKeys(session)?.sessionKeysElsewhere(servedBy) ?? [])];
+    const elsewhere = [...lacked, ...(sessionKeys(session)?.notOn(servedBy) ?? [])];
     if (elsewhere.length === 0) return [first];
     return [first, ...(await this.#findByIds(session, elsewhere, page, call))];
   }
@@ -146,8 +150,8 @@ export class UserObjects {
 
   /** Returns a string that identifies the set of HSMs that have a key. */
   #getLocationKey(session: OperationRunner, id: HsmKeyId): string {
-    const lacking = this.#options.replicator.hsmsWithout(id);
-    return sessionKeys(session)?.hsmOfSessionKey(id) ?? [...(lacking ?? [])].sort().join(' ');
+    const lacking = this.#options.missingCopies.hsmsWithout(id);
+    return sessionKeys(session)?.get(id) ?? [...(lacking ?? [])].sort().join(' ');
   }
 
   async #findPart(
@@ -157,7 +161,7 @@ export class UserObjects {
     call: Call,
   ): Promise<ObjectPage> {
     const [one] = ids;
-    const isOwn = one !== undefined && sessionKeys(session)?.isSessionKey(one);
+    const isOwn = one !== undefined && sessionKeys(session)?.has(one);
     try {
       return await session.run('object-find', { ...page, ids }, call, one);
     } catch (error) {
@@ -174,7 +178,7 @@ export class UserObjects {
     what: ObjectRequest<Op>,
     call: Call,
   ): Promise<HsmKeyId> {
-    return (await this.#options.keys.createOne(session, operation, what, call)).keyId;
+    return (await this.#options.keyCreator.createOne(session, operation, what, call)).keyId;
   }
 
   /** Generates a key pair. Both keys become live together. */
@@ -184,7 +188,7 @@ export class UserObjects {
     fields: CreateFields<'key-pair-generate'>,
     call: Call,
   ): Promise<{ readonly publicKey: HsmKeyId; readonly privateKey: HsmKeyId }> {
-    const made = await this.#options.keys.createPair(session, halves, fields, call);
+    const made = await this.#options.keyCreator.createPair(session, halves, fields, call);
     return { publicKey: made.publicKey.keyId, privateKey: made.privateKey.keyId };
   }
 

@@ -9,7 +9,7 @@ import { LIMITS } from '../../core/limits.js';
 import { replicateKey } from '../../cluster/users/key-transfer.js';
 import type { KeyView } from '../../cluster/keys/key-views.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import type { UnnamedKey } from '../../cluster/users/user-keys.js';
+import type { UnnamedKey } from '../../cluster/users/key-creator.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { FlagTemplate, RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { GivenAttributes, KeyQuorum } from '../../protocol/hsm/session.js';
@@ -224,7 +224,7 @@ function creation(context: UserContext): CreationActions {
         const asked = { spec, ...creationOptions(params) };
         const what = { key: newKeyAttributes(key), fields: asked };
         const work = (own: Call): Promise<KeyView> =>
-          cluster.keys.create(session, 'key-generate', what, own);
+          cluster.keyCreator.create(session, 'key-generate', what, own);
         return { key: (await withKeyTimeout(call, work)).described };
       }),
     KeyGeneratePair: (params, call) =>
@@ -236,7 +236,7 @@ function creation(context: UserContext): CreationActions {
         };
         const asked = { spec, ...creationOptions(params) };
         const made = await withKeyTimeout(call, (own) =>
-          cluster.keys.generatePair(session, halves, asked, own),
+          cluster.keyCreator.generatePair(session, halves, asked, own),
         );
         return { publicKey: made.publicKey.described, privateKey: made.privateKey.described };
       }),
@@ -246,7 +246,7 @@ function creation(context: UserContext): CreationActions {
         const asked = { der: derFromPem(pem), type, ...creationOptions(params) };
         const what = { key: newKeyAttributes(key), fields: asked };
         const work = (own: Call): Promise<KeyView> =>
-          cluster.keys.create(session, 'key-import', what, own);
+          cluster.keyCreator.create(session, 'key-import', what, own);
         return { key: (await withKeyTimeout(call, work)).described };
       }),
     KeyUnwrap: (params, call) =>
@@ -256,7 +256,7 @@ function creation(context: UserContext): CreationActions {
         const asked = { wrappingId, mechanism, data, kind, approval, ...creationOptions(params) };
         const what = { key: newKeyAttributes(key), fields: asked };
         const work = (own: Call): Promise<KeyView> =>
-          cluster.keys.create(session, 'key-unwrap', what, own);
+          cluster.keyCreator.create(session, 'key-unwrap', what, own);
         return { key: (await withKeyTimeout(call, work)).described };
       }),
   };
@@ -311,7 +311,7 @@ function attributeChanges(context: UserContext): ChangeActions {
       if (!flagValue(name, value)) {
         throw new KeyspanError('HsmAttributeRefused', cannotSetMessage(name, value));
       }
-      await withKeyTimeout(call, (own) => cluster.keys.keepSessionKey(session, key, own));
+      await withKeyTimeout(call, (own) => cluster.keyCreator.keepSessionKey(session, key, own));
       return {};
     },
     KeyShare: async (params, call) => {

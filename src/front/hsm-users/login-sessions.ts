@@ -5,7 +5,10 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 
-type LoginCluster = Pick<RunningCluster, 'id' | 'record' | 'login' | 'logout' | 'keys'>;
+type LoginCluster = Pick<
+  RunningCluster,
+  'id' | 'record' | 'login' | 'logout' | 'keys' | 'keyCreator'
+>;
 
 /** The owner of a login session. */
 export interface LoginOwner {

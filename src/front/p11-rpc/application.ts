@@ -137,7 +137,7 @@ export class Application {
       clusterSession
         .run('key-drop', { keyId: object.id }, call, object.id)
         .catch(() => undefined)
-        .finally(() => clusterSession.removeSessionKey(object.id));
+        .finally(() => clusterSession.sessionKeys.delete(object.id));
     }
   }
 

@@ -15,7 +15,7 @@ import {
   type FlagName,
   type ObjectClass,
 } from '../../protocol/hsm/objects.js';
-import type { UnnamedKey } from '../../cluster/users/user-keys.js';
+import type { UnnamedKey } from '../../cluster/users/key-creator.js';
 import { encodeExtra } from './attribute-values.js';
 import { fail } from './failure.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';

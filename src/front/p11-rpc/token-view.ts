@@ -50,7 +50,7 @@ export class TokenView {
     this.#catalogs = catalogs;
     this.#public = new PublicSession(
       () => cluster.members,
-      (key) => cluster.replicator.hsmsWithout(key),
+      (key) => cluster.missingCopies.hsmsWithout(key),
     );
     this.#publicCatalog = catalogs.open(cluster.id, undefined);
   }

@@ -1,0 +1,87 @@
+import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import type { BackupId, HsmId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import type { Store } from '../../store/store.js';
+import type { BackupJobs } from './backup-jobs.js';
+import { isActivated } from '../records/cluster-states.js';
+import type { ClusterRecord } from '../records/cluster.js';
+import { unfounded } from '../records/new-cluster.js';
+import type { RunningCluster } from '../running-cluster.js';
+
+/** the longest single sleep, because the simulated clock can be moved */
+const POLL_MS = 500;
+
+interface RemovalOptions {
+  readonly jobs: Pick<BackupJobs, 'takeComplete'>;
+  readonly store: Store;
+  /** simulated time, in milliseconds since 1970 */
+  readonly simulated: () => number;
+  readonly log: Logger;
+  /** aborted when the daemon stops; the next daemon resumes the removal */
+  readonly signal: AbortSignal;
+}
+
+/** Removes an HSM whose deletion is scheduled, once it is due. If that fails, the HSM stays. */
+export async function removeHsmWhenDue(
+  cluster: RunningCluster,
+  id: HsmId,
+  options: RemovalOptions,
+): Promise<void> {
+  const { simulated, signal, log } = options;
+  const leaveMs = cluster.member(id).record.leaveMs ?? 0;
+  for (let nowMs = simulated(); nowMs < leaveMs && !signal.aborted; nowMs = simulated()) {
+    await pause(Math.min(leaveMs - nowMs, POLL_MS), signal);
+  }
+  const deadline = deadlineIn(LIMITS.join_timeout_ms);
+  while (!signal.aborted) {
+    try {
+      return await removeNow(cluster, id, options);
+    } catch (error) {
+      if (!cluster.members.some((member) => member.id === id)) return;
+      // retry until the deadline, because other HSMs may be restarting or still missing keys
+      if (hasPassed(deadline)) {
+        log.warn({ err: error, hsm: id }, 'an HSM could not be deleted and remains in the cluster');
+        return await cancelRemoval(cluster, id);
+      }
+      await pause(POLL_MS, signal);
+    }
+  }
+}
+
+async function removeNow(
+  cluster: RunningCluster,
+  id: HsmId,
+  options: RemovalOptions,
+): Promise<void> {
+  const { membership, members, record } = cluster;
+  if (!isActivated(record)) return await removeFirst(cluster, id, options.store);
+  if (members.length > 1) return await membership.remove(id);
+  const { restoreFrom } = record;
+  // an HSM that never joined has no keys that the backup lacks
+  const isEmpty = !cluster.member(id).record.joined;
+  const save = (): Promise<BackupId> => options.jobs.takeComplete(cluster);
+  await membership.retire(id, isEmpty && restoreFrom ? async () => restoreFrom : save);
+}
+
+async function cancelRemoval(cluster: RunningCluster, id: HsmId): Promise<void> {
+  const member = cluster.member(id);
+  member.record = await cluster.clusterRecords.changeHsm(id, (hsm) => ({ ...hsm, leaveMs: null }));
+}
+
+/**
+ * Removes the first HSM of an unactivated cluster. The cluster's key goes with it, so the cluster
+ * must be claimed again.
+ */
+async function removeFirst(cluster: RunningCluster, id: HsmId, store: Store): Promise<void> {
+  const { clusterKey } = cluster.record;
+  const reset = (record: ClusterRecord): ClusterRecord => ({
+    ...record,
+    state: 'UNINITIALIZED',
+    dueMs: null,
+    ...unfounded(),
+  });
+  await cluster.membership.removeLast(id, reset);
+  if (clusterKey === null || cluster.record.clusterKey === clusterKey) return;
+  await store.commit(cluster.ledger.tombstone(clusterKey));
+}

@@ -1,0 +1,9 @@
+import { KeyspanError } from '../../core/errors.js';
+import type { ClusterId } from '../../core/ids.js';
+
+/** The CloudHSM API's error for a request that is well-formed but cannot be carried out. */
+export const refused = (message: string, cause?: unknown): KeyspanError =>
+  new KeyspanError('CloudHsmInvalidRequestException', message, { cause });
+
+export const wrongState = ({ id }: { id: ClusterId }, state: string): KeyspanError =>
+  refused(`Cluster '${id}' is in state ${state}.`);

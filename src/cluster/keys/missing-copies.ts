@@ -1,0 +1,75 @@
+import type { HsmId, HsmKeyId } from '../../core/ids.js';
+import type { KeyLedger } from './key-ledger.js';
+import type { Member } from '../records/member.js';
+
+/** Tracks which HSMs may lack which keys, so that requests avoid them and repair finds them. */
+export class MissingCopies {
+  readonly #ledger: KeyLedger;
+  readonly #members: () => readonly Member[];
+  /** for each key, the HSMs that may lack it */
+  readonly #missing = new Map<HsmKeyId, Set<HsmId>>();
+  readonly #creating = new Set<HsmKeyId>();
+
+  constructor(ledger: KeyLedger, members: () => readonly Member[]) {
+    this.#ledger = ledger;
+    this.#members = members;
+  }
+
+  /**
+   * Returns the HSMs that lack this key or its newest record and so must not be used for it.
+   * Returns undefined for most keys.
+   */
+  hsmsWithout(id: HsmKeyId): ReadonlySet<HsmId> | undefined {
+    return this.#missing.get(id);
+  }
+
+  /** Lists the keys that this HSM may lack, excluding keys that are still being created. */
+  keysMissingOn(member: HsmId): HsmKeyId[] {
+    return [...this.#missing]
+      .filter(([id, without]) => without.has(member) && !this.#creating.has(id))
+      .map(([id]) => id);
+  }
+
+  /** The live keys that each HSM may lack, without HSMs that lack none. */
+  missingKeys(): ReadonlyMap<HsmId, readonly HsmKeyId[]> {
+    const isLive = (id: HsmKeyId): boolean => this.#ledger.get(id)?.state === 'live';
+    const all = this.#members().map(
+      ({ id }) => [id, this.keysMissingOn(id).filter(isLive)] as const,
+    );
+    return new Map(all.filter(([, keys]) => keys.length > 0));
+  }
+
+  /** Records that an HSM now has these keys. */
+  markPresent(member: HsmId, ids: readonly HsmKeyId[]): void {
+    for (const id of ids) {
+      const without = this.#missing.get(id);
+      without?.delete(member);
+      if (without?.size === 0) this.#missing.delete(id);
+    }
+  }
+
+  /** Records that an HSM lacks these keys, so that it is not used for them. */
+  markMissing(member: HsmId, ids: readonly HsmKeyId[]): void {
+    for (const id of ids) {
+      const without = this.#missing.get(id);
+      if (without) without.add(member);
+      else this.#missing.set(id, new Set([member]));
+    }
+  }
+
+  /** Forgets an HSM that left the cluster. */
+  removeMember(member: HsmId): void {
+    this.markPresent(member, [...this.#missing.keys()]);
+  }
+
+  /** Records a new key, which none of these HSMs has yet. */
+  beginCreate(id: HsmKeyId, members: readonly Member[]): void {
+    this.#creating.add(id);
+    this.#missing.set(id, new Set(members.map((member) => member.id)));
+  }
+
+  endCreate(id: HsmKeyId, outcome: 'committed' | 'abandoned'): void {
+    this.#creating.delete(id);
+    if (outcome === 'abandoned') this.#missing.delete(id);
+  }
+}

@@ -1,0 +1,156 @@
+import { deadlineIn } from '../../core/deadline.js';
+import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import type { BootId, HsmId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { HsmRole } from '../../protocol/hsm/frames.js';
+import type { SignedToken } from '../../protocol/hsm/session.js';
+import { readTokenHsmId } from '../../protocol/hsm/token.js';
+import type { Channel } from '../../hsm/supervision/channel.js';
+import { Member, type HsmLogin } from '../records/member.js';
+import { MemberLogin } from './member-login.js';
+import type { UserTable } from './user-table.js';
+import { SessionKeys } from './session-keys.js';
+
+export interface SessionLoginsOptions {
+  readonly username: string;
+  /** kept in memory until logout, to log in on HSMs that restart */
+  readonly password: string;
+  /**
+   * signed challenges for a second factor. Each is valid for one login, so the session cannot use
+   * HSMs that restart later
+   */
+  readonly mfa?: readonly SignedToken[] | undefined;
+  /** distributes user changes to offline HSMs, which would otherwise miss them */
+  readonly users?: Pick<UserTable, 'change' | 'missedBy'> | undefined;
+}
+
+/** The arguments of a login. With `mfa` (signed challenges), HSMs that start later are not used. */
+export type UserLogin = [username: string, password: string, mfa?: readonly SignedToken[]];
+
+/** Login errors that do not depend on the password. */
+const isInconclusive = (error: unknown): boolean =>
+  isKeyspanError(error, 'KeyspanConnection') || isKeyspanError(error, 'HsmBusy');
+
+/** A user's logins, one on each HSM of a cluster. `ClusterSession` runs operations on them. */
+export class SessionLogins {
+  readonly username: string;
+  readonly sessionKeys = new SessionKeys();
+  protected readonly logins = new Map<HsmId, MemberLogin>();
+  /** the same logins as an array, from which each request selects one */
+  protected order: readonly MemberLogin[] = [];
+  readonly #users: SessionLoginsOptions['users'];
+  /**
+   * the boot of each HSM that rejected the password; it is not retried there, to avoid locking the
+   * user out
+   */
+  readonly #refused = new Map<HsmId, BootId | undefined>();
+  /** logins that are being renewed */
+  readonly #renewals = new Map<HsmId, Promise<void>>();
+  #isLoggedOut = false;
+  #password: string;
+  readonly #factors: Map<string | undefined, SignedToken>;
+
+  constructor(options: SessionLoginsOptions) {
+    this.username = options.username;
+    this.#users = options.users;
+    this.#factors = new Map((options.mfa ?? []).map((one) => [readTokenHsmId(one.token), one]));
+    this.#password = options.password;
+  }
+
+  get isLoggedOut(): boolean {
+    return this.#isLoggedOut;
+  }
+
+  /** Sets a new password, to be used on HSMs that start later or rejected the old one. */
+  setPassword(password: string): void {
+    this.#password = password;
+    this.#refused.clear();
+  }
+
+  /** the user's role; undefined if not logged in */
+  get role(): HsmRole | undefined {
+    return this.order[0]?.role;
+  }
+
+  /** the number of active HSMs on which the user is logged in */
+  get size(): number {
+    return this.serving().length;
+  }
+
+  /** Whether the user is logged in on the HSM process behind this channel. */
+  isOn = (channel: Channel): boolean => this.order.some((login) => login.channel === channel);
+
+  /**
+   * Logs in on one HSM.
+   * @throws KeyspanError the HSM's refusal, for example if the user does not exist there
+   */
+  async attach(member: Member, channel: Channel): Promise<void> {
+    const { boot } = channel.peer;
+    if (this.#isLoggedOut || this.#refused.get(member.id) === boot) return;
+    const { username } = this;
+    // the HSM missed a change to this user
+    if (this.#users?.missedBy(username).includes(member.id)) {
+      throw new KeyspanError('HsmCredentialsRefused');
+    }
+    const password = this.#password;
+    const mfa = this.#factors.get(member.id);
+    this.#factors.delete(member.id);
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    try {
+      this.#addLogin(member, await Member.login(channel, { username, password, mfa }, deadline));
+    } catch (error) {
+      // an inconclusive login may be retried
+      if (!isInconclusive(error)) this.#refused.set(member.id, boot);
+      throw error;
+    }
+  }
+
+  /** Logs out on all HSMs. An unreachable HSM drops the login when its connection closes. */
+  logout(): void {
+    this.#isLoggedOut = true;
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    for (const { channel, session } of this.logins.values()) {
+      const request = { operation: 'logout', fields: {}, session, deadline } as const;
+      channel.request(request).catch(() => undefined);
+    }
+    this.logins.clear();
+    this.order = [];
+  }
+
+  /** Forgets an HSM that left the cluster. */
+  detach(id: HsmId): void {
+    this.logins.delete(id);
+    this.#refused.delete(id);
+    this.order = [...this.logins.values()];
+  }
+
+  #addLogin(member: Member, hsmLogin: HsmLogin): void {
+    // the session keys of the previous login on this HSM no longer exist
+    for (const [id, hsm] of this.sessionKeys) if (hsm === member.id) this.sessionKeys.delete(id);
+    this.logins.set(member.id, new MemberLogin(member, hsmLogin));
+    if (this.#isLoggedOut) return this.logout();
+    this.order = [...this.logins.values()];
+  }
+
+  protected serving(): readonly MemberLogin[] {
+    return this.order.filter(({ isActive }) => isActive);
+  }
+
+  /**
+   * Logs in again on an HSM that dropped the login when it received changed users.
+   * @returns the new login
+   */
+  protected async renew(login: MemberLogin): Promise<MemberLogin | undefined> {
+    const { id, member, channel } = login;
+    if (this.logins.get(id) === login && !this.#isLoggedOut) {
+      // share one attempt among all waiting operations, because each rejection counts as a wrong
+      // password
+      const renewal = this.#renewals.get(id) ?? this.attach(member, channel).catch(() => undefined);
+      this.#renewals.set(id, renewal);
+      await renewal;
+      this.#renewals.delete(id);
+    }
+    const now = this.logins.get(id);
+    return now === login ? undefined : now;
+  }
+}

@@ -1,0 +1,40 @@
+import { join } from 'node:path';
+import { hsmAuditPath, type Home } from '../../core/system/home.js';
+import { newBootId } from '../../core/ids.js';
+import type { Launch } from '../../hsm/supervision/launch.js';
+import type { FaultInjector } from '../records/fault-injector.js';
+import { getFamily, type ClusterRecord } from '../records/cluster.js';
+import type { Member } from '../records/member.js';
+import type { Secrets } from '../records/secrets.js';
+
+/** The parts of a cluster that determine how its HSM processes are launched. */
+interface LaunchingCluster {
+  readonly record: ClusterRecord;
+  readonly faults: FaultInjector | undefined;
+}
+
+/** Collects the paths, PINs and settings for one start of an HSM's process. */
+export async function prepareLaunch(
+  cluster: LaunchingCluster,
+  member: Member,
+  { home, secrets }: { readonly home: Home; readonly secrets: Secrets },
+): Promise<Launch> {
+  const { soPin, userPin } = await secrets.pins(cluster.record.id, member.id);
+  const { founder, founded, origin } = cluster.record;
+  const makesCsr = member.id === founder && !founded && origin !== 'installation';
+  return {
+    hsm: member.id,
+    cluster: getFamily(cluster.record),
+    boot: newBootId(),
+    directory: join(home.hsms, member.id),
+    socket: join(home.runtime, `${member.id}.sock`),
+    log: join(home.logs, `${member.id}.log`),
+    audit: hsmAuditPath(home, member.id),
+    serial: member.record.serial,
+    ...(makesCsr && { makesCsr }),
+    ...(cluster.record.mode === 'FIPS' && { fips: true }),
+    ...(cluster.faults && { faults: cluster.faults.takeNext() }),
+    soPin: soPin.toString('base64'),
+    userPin: userPin.toString('base64'),
+  };
+}

@@ -1,0 +1,62 @@
+import { deadlineIn, hasPassed } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { type Condition } from '../../core/tasks/condition.js';
+import type { ClusterRecord } from '../records/cluster.js';
+import { type Member, formatReasons } from '../records/member.js';
+
+/** How many times longer startup waits when too few HSMs are active to create keys. */
+const TOO_FEW_HSMS_WAIT_FACTOR = 3;
+
+/** After this many consecutive failures, startup no longer waits for an HSM. */
+const HOPELESS_FAILURES = 3;
+
+const NO_NEW_KEYS = 'Keyspan will not regenerate the masking keys of an existing cluster.';
+
+export interface ReadyOptions {
+  readonly timeoutMs: number;
+  readonly settleMs: number;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Waits until every HSM that should be running is active, or for at most `settleMs` once enough
+ * are. HSMs that fail repeatedly are not waited for. It returns even if too few HSMs are active
+ * to create keys, because existing keys are still usable.
+ * @throws KeyspanError KeyspanDeadlineExceeded if no HSM is active by the deadline;
+ * KeyspanRefused if all fail repeatedly or `signal` is aborted
+ */
+export async function waitUntilReady(
+  cluster: { readonly members: readonly Member[]; readonly record: ClusterRecord },
+  progress: Condition,
+  { timeoutMs, settleMs, signal }: ReadyOptions,
+): Promise<void> {
+  const deadline = deadlineIn(timeoutMs);
+  let settled = Infinity;
+  for (;;) {
+    const wanted = cluster.members.filter(({ supervisor }) => supervisor.intent === 'run');
+    const active = wanted.filter((member) => member.channel).length;
+    if (active === wanted.length) return;
+    const hasTooFew = active < cluster.record.availability;
+    const isHopeless = ({ supervisor }: Member): boolean =>
+      supervisor.failures >= HOPELESS_FAILURES;
+    // a cluster that has no key yet must generate one, which requires enough HSMs
+    if (active > 0 && !(hasTooFew && cluster.record.clusterKey === null)) {
+      if (wanted.every((member) => member.channel ?? isHopeless(member))) return;
+      const waitMs = hasTooFew ? TOO_FEW_HSMS_WAIT_FACTOR * settleMs : settleMs;
+      settled = Math.min(settled, deadlineIn(waitMs));
+      if (hasPassed(settled)) return;
+    }
+    if (wanted.every(isHopeless)) {
+      throw new KeyspanError(
+        'KeyspanRefused',
+        `No HSM could be brought into service. ${formatReasons(wanted)} ${NO_NEW_KEYS}`,
+      );
+    }
+    if (hasPassed(deadline)) {
+      throw new KeyspanError('KeyspanDeadlineExceeded', 'the HSMs did not come up in time');
+    }
+    await progress.wait(LIMITS.hsm_recheck_ms);
+    if (signal.aborted) throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');
+  }
+}
