@@ -6,7 +6,7 @@ import { refused, wrongState } from './refusals.js';
 export const HSM1 = 'hsm1.medium';
 const HSM2 = 'hsm2m.medium';
 
-/** @throws KeyspanError CloudHsmInvalidRequestException if no new cluster can have these settings */
+/** @throws KeyspanError CloudHsmInvalidRequestException if these settings are not allowed */
 export function checkHsmType(
   {
     hsmType,

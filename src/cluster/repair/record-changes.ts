@@ -190,7 +190,8 @@ export class RecordChanges {
     for (const member of behind) missingCopies.markMissing(member.id, [id]);
     const active = members().filter((member) => member.channel && having.has(member.id)).length;
     if (active >= needed()) return;
-    const message = `the change is committed, but only ${active} of ${needed()} HSMs have it so far`;
+    const count = `${active} of ${needed()}`;
+    const message = `the change is committed, but only ${count} HSMs have it so far`;
     throw new KeyspanError('VaultNotDurable', message);
   }
 

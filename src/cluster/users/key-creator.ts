@@ -83,7 +83,7 @@ interface CreateOptions {
 
 type Make = (names: readonly ObjectIds[], stamp: number, call: Call) => Promise<CreatedKey[]>;
 
-/** Creates the keys and other objects of a cluster's HSM users, then replicates and commits them. */
+/** Creates, replicates and commits the keys and other objects of a cluster's HSM users. */
 export class KeyCreator {
   readonly #options: KeyCreatorOptions;
 
