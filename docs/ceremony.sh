@@ -1,27 +1,27 @@
 #!/usr/bin/env bash
-# The initialization ceremony of a CloudHSM cluster as AWS's User Guide has it, typed against Keyspan:
+# Runs the cluster initialization steps from the AWS CloudHSM User Guide against Keyspan:
 #
 #     npx keyspan up --no-cluster --detach
 #     eval "$(npx keyspan env)"
 #     bash docs/ceremony.sh          # `npx keyspan ceremony rehearse` does the same
 #
-# It asks what openssl asks: a pass phrase for the CA's key, and the CA's name. Files go to the
-# folder that it is started in. What AWS has at other places is marked with "here:".
+# openssl prompts for a pass phrase for the CA's key, and for the CA's name. Files are written to
+# the current folder. Comments that start with "Keyspan:" mark the steps that differ from AWS.
 set -euo pipefail
 
-# the programs of the package that this file is in, wherever that is installed
+# Use the programs from the package that contains this script, wherever it is installed.
 package=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 if [ -f "$package/dist/cli/keyspan.cjs" ]; then
   cloudhsm-cli() { node "$package/dist/cli/cloudhsm-cli.cjs" "$@"; }
 fi
 
 for program in aws curl openssl; do
-  command -v "$program" > /dev/null || { echo "$program is needed, and not installed" >&2 && exit 1; }
+  command -v "$program" > /dev/null || { echo "$program is required but not installed" >&2 && exit 1; }
 done
-: "${AWS_ENDPOINT_URL:?is not set: eval \"\$(npx keyspan env)\" first}"
+: "${AWS_ENDPOINT_URL:?is not set: run eval \"\$(npx keyspan env)\" first}"
 
 export AWS_PAGER=
-# here: AWS CLIs before 2.13 do not read AWS_ENDPOINT_URL
+# Keyspan: versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL
 aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }
 
 say() { printf '\n# %s\n' "$*"; }
@@ -35,7 +35,7 @@ await() { until [ "$(describe "$1" "${3:-}")" = "$2" ]; do sleep 0.2; done; }
 # `keyspan ceremony rehearse` shows each command before it runs
 [ -z "${SHOW:-}" ] || set -v
 
-say 'Create a cluster, and its first HSM'
+say 'Create a cluster and its first HSM'
 ID=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium \
   --subnet-ids subnet-0aaaaaaaaaaaaaaaa subnet-0bbbbbbbbbbbbbbbb subnet-0cccccccccccccccc \
   --query Cluster.ClusterId --output text)
@@ -51,12 +51,12 @@ describe 'Clusters[].Certificates.ManufacturerHardwareCertificate' \
   > "${ID}_ManufacturerHardwareCertificate.crt"
 
 say 'Get the root certificates'
-# here: they are emulated ones of this installation, under the names that AWS and the maker use
+# Keyspan: the roots are emulated, but have the file names that AWS and the manufacturer use
 for root in AWS_CloudHSM_Root-G1.crt liquid_security_certificate.crt; do
   curl --silent --show-error --fail --output "$root" "$AWS_ENDPOINT_URL/public/$root"
 done
 
-say 'Verify that AWS and the maker of the hardware speak for the HSM'
+say 'Verify the HSM certificate against the AWS and manufacturer roots'
 cat "${ID}_AwsHardwareCertificate.crt" AWS_CloudHSM_Root-G1.crt > "${ID}_AWS_chain.crt"
 openssl verify -CAfile "${ID}_AWS_chain.crt" "${ID}_HsmCertificate.crt"
 cat "${ID}_ManufacturerHardwareCertificate.crt" liquid_security_certificate.crt \
@@ -68,7 +68,7 @@ openssl x509 -in "${ID}_HsmCertificate.crt" -pubkey -noout > "${ID}_HsmCertifica
 openssl req -in "${ID}_ClusterCsr.csr" -pubkey -noout > "${ID}_ClusterCsr.pub"
 diff "${ID}_HsmCertificate.pub" "${ID}_ClusterCsr.pub"
 
-say 'Make a CA and sign the CSR'
+say 'Create a CA and sign the CSR'
 openssl genrsa -aes256 -out customerCA.key 2048
 openssl req -new -x509 -days 3652 -key customerCA.key -out customerCA.crt
 openssl x509 -req -days 3652 -in "${ID}_ClusterCsr.csr" \
@@ -82,22 +82,22 @@ aws cloudhsmv2 initialize-cluster --cluster-id "$ID" \
   --trust-anchor file://customerCA.crt
 await 'Clusters[].State' INITIALIZED
 
-say 'Activate it: the admin gets a password'
+say 'Activate the cluster by setting the admin password'
 cloudhsm-cli cluster activate --cluster-id "$ID" --password "${ADMIN_PASSWORD:-changeme-please}"
 await 'Clusters[].State' ACTIVE
 
-say 'Two more HSMs'
+say 'Add two more HSMs'
 aws cloudhsmv2 create-hsm --cluster-id "$ID" --availability-zone "${AWS_REGION}b"
 aws cloudhsmv2 create-hsm --cluster-id "$ID" --availability-zone "${AWS_REGION}c"
 await 'length(Clusters[].Hsms[?State==`ACTIVE`][])' 3
 
-say 'The first one goes, and the cluster serves on'
+say 'Delete the first HSM: the cluster keeps serving'
 FIRST=$(describe "Clusters[].Hsms[?AvailabilityZone=='${AWS_REGION}a'][].HsmId")
 aws cloudhsmv2 delete-hsm --cluster-id "$ID" --hsm-id "$FIRST"
 await 'length(Clusters[].Hsms[])' 2
 cloudhsm-cli user list --cluster-id "$ID"
 
-say 'All HSMs go: the cluster stays active, and what it held is in its latest backup'
+say 'Delete all HSMs: the cluster stays active, and a new HSM restores its latest backup'
 for hsm in $(describe 'Clusters[].Hsms[].HsmId'); do
   aws cloudhsmv2 delete-hsm --cluster-id "$ID" --hsm-id "$hsm"
 done
@@ -106,7 +106,7 @@ aws cloudhsmv2 create-hsm --cluster-id "$ID" --availability-zone "${AWS_REGION}b
 await 'Clusters[].Hsms[].State' ACTIVE
 cloudhsm-cli user list --cluster-id "$ID"
 
-say 'A second cluster is made from a backup: it has the same certificate, users and keys'
+say 'Create a second cluster from a backup: it has the same certificate, users and keys'
 aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY
 BACKUP=$(aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY \
   --query 'Backups[0].BackupId' --output text)

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# An operator's day with the users and keys of a cluster, with the commands of AWS CloudHSM:
+# Common tasks with a cluster's users and keys, using the commands of AWS CloudHSM:
 #
 #     npx keyspan up --detach
 #     eval "$(npx keyspan env)"
-#     bash docs/operators.sh                         # on the cluster that `up` made
-#     ADMIN_PASSWORD=… bash docs/operators.sh ID     # on one that you made, as docs/ceremony.sh does
+#     bash docs/operators.sh                         # on the cluster that `up` created
+#     ADMIN_PASSWORD=… bash docs/operators.sh ID     # on your own, such as one from docs/ceremony.sh
 #
-# Files go to the folder that it is started in. docs/operators.md tells of it step by step.
+# Files are written to the current folder. docs/operators.md explains each task.
 set -euo pipefail
 
-# the programs of the package that this file is in, wherever that is installed
+# Use the programs from the package that contains this script, wherever it is installed.
 package=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 if [ -f "$package/dist/cli/keyspan.cjs" ]; then
   keyspan() { node "$package/dist/cli/keyspan.cjs" "$@"; }
@@ -17,12 +17,12 @@ if [ -f "$package/dist/cli/keyspan.cjs" ]; then
 fi
 
 for program in aws jq openssl; do
-  command -v "$program" > /dev/null || { echo "$program is needed, and not installed" >&2 && exit 1; }
+  command -v "$program" > /dev/null || { echo "$program is required but not installed" >&2 && exit 1; }
 done
-: "${AWS_ENDPOINT_URL:?is not set: eval \"\$(npx keyspan env)\" first}"
+: "${AWS_ENDPOINT_URL:?is not set: run eval \"\$(npx keyspan env)\" first}"
 
 export AWS_PAGER=
-# AWS CLIs before 2.13 do not read AWS_ENDPOINT_URL
+# Versions of the AWS CLI before 2.13 do not read AWS_ENDPOINT_URL
 aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }
 say() { printf '\n# %s\n' "$*"; }
 fail() { printf '%s\n' "$*" >&2 && exit 1; }
@@ -33,8 +33,8 @@ ADMIN_PASSWORD=${ADMIN_PASSWORD:-$(keyspan credentials --json | jq -r .admin.pas
 ALICE_PASSWORD=alice-has-this-one
 BOB_PASSWORD=bob-has-another
 
-# One command of a user. Passwords go by the environment and by pipes: a command line can be read
-# by everybody on the machine.
+# These run one command as a user. Passwords are passed through the environment and pipes, because
+# every user of the machine can read command lines.
 admin() { CLOUDHSM_ROLE=admin CLOUDHSM_PIN="admin:$ADMIN_PASSWORD" cloudhsm-cli "$@"; }
 alice() { CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN="alice:$ALICE_PASSWORD" cloudhsm-cli "$@"; }
 bob() { CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN="bob:$BOB_PASSWORD" cloudhsm-cli "$@"; }
@@ -49,7 +49,7 @@ await_active() { until [ "$(active "${2:-$ID}")" = "$1" ]; do sleep 0.2; done; }
 describe() {
   aws cloudhsmv2 describe-clusters --filters "clusterIds=$1" --output text --query "$2"
 }
-# add_hsms CLUSTER COUNT: each in another zone
+# add_hsms CLUSTER COUNT: adds each HSM in a different zone
 add_hsms() {
   local zone
   for zone in $(describe "$1" "keys(Clusters[0].SubnetMapping)[:$2]"); do
@@ -57,20 +57,20 @@ add_hsms() {
   done
 }
 
-say 'A cluster of at least two HSMs: what follows needs one that can be away'
+say 'Make sure that the cluster has at least two HSMs, because one is stopped later'
 if [ "$(active)" -lt 2 ]; then
   add_hsms "$ID" 2
   await_active 3
 fi
 HSMS=$(active)
 
-say 'Two crypto-users'
+say 'Create two crypto-users'
 create_user alice crypto-user "$ALICE_PASSWORD"
 create_user bob crypto-user "$BOB_PASSWORD"
 cloudhsm-cli user list --cluster-id "$ID" |
   jq -r '.data.users[] | [.username, .role, .["cluster-coverage"]] | @tsv'
 
-say 'Alice makes a key and shares it with Bob, who signs with it'
+say 'Alice creates a key and shares it with Bob, who signs with it'
 on alice key generate-asymmetric-pair rsa --modulus-size-bits 2048 --public-exponent 65537 \
   --public-label signing-public --public-attributes verify=true \
   --private-label signing --private-attributes sign=true | jq -c '.data.private_key."key-info"'
@@ -79,16 +79,16 @@ printf 'an order for 100 pieces\n' > order.txt
 on bob crypto sign rsa-pkcs --key-filter attr.label=signing --hash-function sha256 \
   --data-path order.txt | jq -r .data.signature | openssl base64 -d -A > order.sig
 
-say 'Anybody verifies the signature with OpenSSL'
+say 'Anyone can verify the signature with OpenSSL'
 on alice key generate-file --encoding pem --path signing.pem --filter attr.label=signing-public
 openssl dgst -sha256 -verify signing.pem -signature order.sig order.txt
 
-say 'Alice takes the key back: Bob cannot even see it'
+say 'Alice unshares the key, and Bob can no longer see it'
 on alice key unshare --filter attr.label=signing --username bob --role crypto-user
 seen=$(on bob key list --filter attr.label=signing | jq .data.total_key_count)
 [ "$seen" = 0 ] || fail "Bob sees $seen keys"
 
-say 'A key that leaves the cluster under a trusted key alone'
+say 'Export a key that only a trusted key may wrap'
 on alice key generate-symmetric aes --label kek --key-length-bytes 32 \
   --attributes wrap=true unwrap=true > kek.json
 on alice key generate-symmetric aes --label payload --key-length-bytes 32 \
@@ -97,12 +97,12 @@ wrap() {
   on alice key wrap aes-gcm --tag-length-bits 128 --payload-filter attr.label=payload \
     --wrapping-filter attr.label=kek --path payload.wrapped
 }
-if wrap; then fail 'a key that nobody trusts has wrapped'; fi
+if wrap; then fail 'wrapping with an untrusted key succeeded'; fi
 KEK=$(jq -r '.data.key."key-reference"' kek.json)
 on admin key set-attribute --filter "key-reference=$KEK" --name trusted --value true
 IV=$(wrap | jq -r .data.iv)
 
-say 'A related cluster, from a backup: it has the same masking keys'
+say 'Create a related cluster from a backup: it has the same masking keys'
 BACKUP=$(aws cloudhsmv2 describe-backups --filters "clusterIds=$ID,states=READY" \
   --query 'Backups[0].BackupId' --output text)
 RELATED=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --source-backup-id "$BACKUP" \
@@ -112,12 +112,12 @@ until [ "$(describe "$RELATED" 'Clusters[].State')" = ACTIVE ]; do sleep 0.2; do
 add_hsms "$RELATED" 2
 await_active 2 "$RELATED"
 
-say 'Alice and the trusted key go there; the payload comes wrapped'
+say 'Replicate Alice and the trusted key to it, and unwrap the exported key there'
 to_related() {
   DESTINATION_CLOUDHSM_ROLE=admin DESTINATION_CLOUDHSM_PIN="admin:$ADMIN_PASSWORD" \
     admin "$@" --source-cluster-id "$ID" --destination-cluster-id "$RELATED"
 }
-# a backup that was taken after Alice came has her already
+# Alice is already there if the backup was taken after she was created.
 names() { cloudhsm-cli user list --cluster-id "$RELATED" | jq -r '.data.users[].username'; }
 if ! names | grep -qx alice; then
   to_related user replicate --username alice --role crypto-user
@@ -127,26 +127,26 @@ alice key unwrap aes-gcm --tag-length-bits 128 --iv "$IV" --filter attr.label=ke
   --data-path payload.wrapped --label payload --key-type-class aes --cluster-id "$RELATED" \
   > unwrapped.json
 check_value() { jq -r '.data.key.attributes."check-value"' "$1"; }
-[ "$(check_value payload.json)" = "$(check_value unwrapped.json)" ] || fail 'another key came'
+[ "$(check_value payload.json)" = "$(check_value unwrapped.json)" ] || fail 'the unwrapped key differs'
 
-say 'A user is made while an HSM is away, and is not on it'
-AWAY=$(cloudhsm-cli cluster hsm-info --cluster-id "$ID" | jq -r '.data.hsms[-1]."hsm-id"')
+say 'Create a user while an HSM is stopped, so that the HSM misses it'
+STOPPED=$(cloudhsm-cli cluster hsm-info --cluster-id "$ID" | jq -r '.data.hsms[-1]."hsm-id"')
 coverage() {
   cloudhsm-cli user list --cluster-id "$ID" |
     jq -r --arg user "$1" '.data.users[] | select(.username == $user) | .["cluster-coverage"]'
 }
-keyspan hsm stop "$AWAY"
+keyspan hsm stop "$STOPPED"
 await_active $((HSMS - 1))
 create_user erin crypto-user erin-came-later
-keyspan hsm start "$AWAY"
+keyspan hsm start "$STOPPED"
 await_active "$HSMS"
-[ "$(coverage erin)" = inconsistent ] || fail 'the HSM has heard of the user'
+[ "$(coverage erin)" = inconsistent ] || fail 'the stopped HSM has the user'
 
-say 'The same command repairs it'
+say 'Repeat the command to repair the user'
 create_user erin crypto-user erin-came-later
-[ "$(coverage erin)" = full ] || fail 'the user is not repaired'
+[ "$(coverage erin)" = full ] || fail 'the user was not repaired'
 
-# A dialogue: tokens of approvals are good within one login.
+# Approval tokens are valid only within one login, so these functions drive an interactive session.
 begin() {
   mkfifo questions answers
   cloudhsm-cli interactive --cluster-id "$ID" < questions > answers &
@@ -154,7 +154,7 @@ begin() {
   rm questions answers
   ask "login --username $1 --role admin" "$2"
 }
-# ask COMMAND [LINE…]: also what the command asks for
+# ask COMMAND [LINE…]: sends a command and the answers to its prompts
 ask() {
   local line answer=
   printf '%s\n' "$@" >&3
@@ -171,13 +171,13 @@ end() {
   wait
 }
 
-# What a person does with a key that is their own: signs the hash that the file shows.
+# sign USER: signs the token on standard input with that approver's private key
 sign() {
   openssl base64 -d -A > token.bin
   openssl pkeyutl -sign -inkey "$1.key" -pkeyopt digest:sha256 -in token.bin | openssl base64 -A
 }
 
-say 'Two more admins, each with a key of their own to approve with'
+say 'Create two more admins, and register an approval key for each'
 for user in carol dave; do
   create_user "$user" admin "$user-approves"
   openssl genrsa -out "$user.key" 2048
@@ -194,7 +194,7 @@ for user in carol dave; do
   end
 done
 
-# approve FILE USER…: each signs
+# approve FILE USER…: adds each user's signature to the token file
 approve() {
   local user
   for user in "${@:2}"; do
@@ -204,7 +204,7 @@ approve() {
   done
 }
 
-say 'From now on two admins approve what is done with users'
+say 'Require two approvals for user management'
 begin admin "$ADMIN_PASSWORD"
 ask 'quorum token-sign set-quorum-value --service quorum --value 2'
 ask 'quorum token-sign generate --service quorum --token change-quorum.json'
@@ -212,13 +212,13 @@ approve change-quorum.json carol dave
 ask 'quorum token-sign set-quorum-value --service user --value 2 --approval change-quorum.json'
 ask 'quorum token-sign list-quorum-values'
 
-say "Bob's password is changed: not by one admin alone, but with the approval of two others"
+say "Change Bob's password: this fails without approvals, and succeeds with two"
 CHANGE='user change-password --username bob --role crypto-user'
-if (ask "$CHANGE" bob-starts-anew bob-starts-anew); then fail 'one admin was enough'; fi
+if (ask "$CHANGE" bobs-new-password bobs-new-password); then fail 'one admin was enough'; fi
 ask 'quorum token-sign generate --service user --token change-password.json'
 approve change-password.json carol dave
-ask "$CHANGE --approval change-password.json" bob-starts-anew bob-starts-anew
+ask "$CHANGE --approval change-password.json" bobs-new-password bobs-new-password
 end
-BOB_PASSWORD=bob-starts-anew
+BOB_PASSWORD=bobs-new-password
 on bob key list | jq -c .error_code
 say 'Done'

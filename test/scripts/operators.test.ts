@@ -9,7 +9,10 @@ import { awsCli } from '../support/aws-cli.js';
 import { keyspan } from '../support/command.js';
 import { CloudHsmAccount } from '../support/cloudhsm-account.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
+import { outputIn } from '../support/installed-project.js';
+import { withoutNpm } from '../support/manual-examples.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { expectWalkthrough } from '../support/walkthrough.js';
 
 const run = promisify(execFile);
 const SCRIPT = packageFile('docs/operators.sh');
@@ -28,14 +31,14 @@ async function operate(home: Home, env: object, ...args: readonly string[]): Pro
 
 /** Strings that must appear in the output, in this order. */
 const MARKS = [
-  '# Two crypto-users',
+  '# Create two crypto-users',
   'bob\tcrypto-user\tfull',
   'Verified OK',
-  '# Alice takes the key back',
+  '# Alice unshares the key',
   // the attempt to wrap with an untrusted key
   '"error_code": 1',
   'Successfully replicated key',
-  '# The same command repairs it',
+  '# Repeat the command to repair the user',
   '"user": 2',
   'Quorum approval is required for this operation',
   '# Done',
@@ -73,12 +76,18 @@ describe("the operator's walkthrough", () => {
   }, 120_000);
 });
 
-test("the page quotes the script's commands verbatim", () => {
-  const script = readFileSync(SCRIPT, 'utf8').split('\n');
-  const page = readFileSync(packageFile('docs/operators.md'), 'utf8');
-  const blocks = [...page.matchAll(/^```operators\n([\s\S]*?)^```$/gm)].map(
-    ([, block = '']) => block,
+test('the examples in the guide run as printed', async () => {
+  await using daemon = await DaemonFixture.start({ hsms: 3, port: 0 });
+  const env = { ...withoutNpm(), KEYSPAN_HOME: daemon.home.root };
+  await expectWalkthrough(['docs/operators.md'], (script) =>
+    outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
   );
-  expect(blocks.length).toBeGreaterThan(4);
-  for (const line of blocks.join('').trimEnd().split('\n')) expect(script).toContain(line);
+}, 120_000);
+
+test('the guide lists every metric', () => {
+  const findNames = (path: string, pattern: RegExp): Set<string> =>
+    new Set(readFileSync(packageFile(path), 'utf8').match(pattern));
+  const declared = findNames('src/audit/metrics.ts', /\bkeyspan_\w+/g);
+  expect(declared).toContain('keyspan_requests_total');
+  expect(findNames('docs/operators.md', /(?<=^\| `)keyspan_\w+/gm)).toEqual(declared);
 });

@@ -11,6 +11,7 @@ import { eventually } from '../support/daemon-fixture.js';
 import { Installation } from '../support/installation.js';
 import { blocks, withNpmOnce, withoutNpm } from '../support/manual-examples.js';
 import { useDefaultPasswordCost } from '../support/password-cost.js';
+import { outputPattern, readSteps } from '../support/walkthrough.js';
 
 useDefaultPasswordCost();
 
@@ -66,23 +67,21 @@ const until = (hsm: number, state: string): Promise<true> =>
   eventually(async () => (await hsms())[hsm]?.state === state || undefined, `HSM ${hsm} ${state}`);
 
 describe('the README', () => {
-  const [block = '', byAws = ''] = blocks('README.md', 'sh');
-
-  test('has a runnable code block', () => expect(block).toContain('keyspan decrypt'));
+  const [killDemo, awsDemo] = readSteps('README.md');
 
   test('works with the AWS CLI as described', async () => {
-    expect(byAws).toContain('aws kms decrypt');
     const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
-    expect((await installation.shell(byAws, { PATH })).stdout).toBe('hello\n');
+    const { stdout } = await installation.shell(awsDemo?.commands ?? '', { PATH });
+    expect(stdout).toMatch(outputPattern(awsDemo?.output ?? 'missing'));
   });
 
-  test.each([0, 1, 2])('keeps its promise whichever HSM is lost: %i', async (lost) => {
+  test.each([0, 1, 2])('prints the output shown, whichever HSM is killed: %i', async (lost) => {
     const hsm = (await hsms())[lost];
-    const script = block.replace('.cluster.hsms[0].id', `.cluster.hsms[${lost}].id`);
+    const script = killDemo?.commands.replace('.hsms[0].id', `.hsms[${lost}].id`) ?? '';
     try {
       const path = lost === 0 ? withNpmOnce() : withoutNpm();
       const { stdout } = await installation.shell(script, path);
-      expect(stdout).toMatch(/^hsm-\w+ is \w+\nthe same\n$/);
+      expect(stdout).toMatch(outputPattern(killDemo?.output ?? 'missing'));
       await until(lost, 'KILLED');
     } finally {
       expect((await installation.keyspan('hsm', 'start', hsm?.id ?? '')).code).toBe(0);

@@ -7,6 +7,7 @@ import { InstalledPackage, outputIn } from '../support/installed-project.js';
 import { installTool } from '../support/npm-tool.js';
 import { blocksByHeading } from '../support/recipes.js';
 import { isUnreachable } from '../support/registry.js';
+import { expectWalkthrough } from '../support/walkthrough.js';
 
 /** Runs the recipes of docs/ci.md verbatim, in projects that have Keyspan installed. */
 const PAGE = 'docs/ci.md';
@@ -51,13 +52,9 @@ async function runScript(script: string, path = installed.withoutNpm.PATH): Prom
 }
 
 describe('a pipeline', () => {
-  test('can be set up with one line', async () => {
-    const line = /^ {4}(.+)$/m.exec(readFileSync(packageFile(PAGE), 'utf8'))?.[1] ?? '';
-    // this test uses the real npx to find the program
-    const told = await runScript(line, process.env['PATH']);
-    expect(told).toContain('apt-get install -y softhsm2');
-    expect(told).toContain('tested with 8 bytes');
-  });
+  test('can be set up by following the tutorial', async () => {
+    await expectWalkthrough(['docs/tutorial-ci.md'], runScript);
+  }, 120_000);
 
   test('on GitHub runs the tests', async () => {
     const { jobs } = parse(blockIn('GitHub Actions', 'yaml')) as {
@@ -65,7 +62,9 @@ describe('a pipeline', () => {
     };
     const lines = jobs.test.steps.flatMap(({ run }) => run ?? []);
     expect(lines.length).toBe(3);
-    expect(await runScript(lines.join('\n'))).toContain('tested with 8 bytes');
+    // this test uses the real npx to find the program
+    const output = await runScript(lines.join('\n'), process.env['PATH']);
+    expect(output).toContain('tested with 8 bytes');
   });
 
   test('on GitLab runs the tests', async () => {
@@ -159,7 +158,7 @@ test('faults fire as the page describes', async () => {
   const program = `cat > fault.mjs <<'END'\n${source}\nEND\nnode fault.mjs`;
   const told = await runScript(`${start}\n${program}\n${end}`);
   expect(told).toContain('Removed all faults.');
-  const [, dead, other] = /(hsm-\w+) died, (hsm-\w+) did it/.exec(told) ?? [];
+  const [, dead, other] = /(hsm-\w+) died, (hsm-\w+) took over/.exec(told) ?? [];
   expect(other).toBeDefined();
   expect(other).not.toBe(dead);
 });
