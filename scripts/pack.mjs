@@ -36,6 +36,8 @@ async function pack({ dir, input, chunks, prologue }, external) {
     input,
     platform: 'node',
     external,
+    // this package's main file is UMD, whose imports a bundler cannot follow
+    resolve: { alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' } },
     // treat every warning as an error
     onwarn: (warning) => {
       throw new Error(warning.message);

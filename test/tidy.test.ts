@@ -45,7 +45,7 @@ const rule = (ours: string, packages = ''): ImportRule => ({
 
 /** Which folder may know which (src/ARCHITECTURE.md, "Folders and walls"). */
 const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
-  core: rule('', 'pino'),
+  core: rule('', 'pino jsonc-parser'),
   protocol: rule('core'),
   store: rule('core', 'better-sqlite3'),
   iam: rule('core protocol store'),
@@ -61,7 +61,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   daemon: rule('core protocol store iam audit hsm/supervision cluster xks kms front', 'yaml'),
   client: rule('core protocol', 'ws'),
   'pkcs11-module': rule('core protocol'),
-  cli: rule('core protocol xks client pkcs11-module', 'commander @peculiar/x509 reflect-metadata'),
+  cli: rule('core protocol xks client pkcs11-module', 'commander'),
   testing: rule('core protocol client cli'),
   console: rule('protocol', 'preact uplot'),
 };

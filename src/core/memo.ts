@@ -1,23 +1,32 @@
-/**
- * Caches values computed from strings. The cache is cleared when it reaches `max` entries. Errors
- * thrown by `make` are not cached.
- */
-export class Memo<T extends object> {
-  readonly #make: (text: string) => T;
+/** A map that holds at most `max` entries. To make room, it evicts the oldest one. */
+export class BoundedMap<T> extends Map<string, T> {
   readonly #max: number;
-  readonly #known = new Map<string, T>();
 
-  constructor(make: (text: string) => T, max: number) {
-    this.#make = make;
+  constructor(max: number) {
+    super();
     this.#max = max;
   }
 
-  get(text: string): T {
-    const known = this.#known.get(text);
-    if (known) return known;
-    const made = this.#make(text);
-    if (this.#known.size >= this.#max) this.#known.clear();
-    this.#known.set(text, made);
-    return made;
+  override set(key: string, value: T): this {
+    super.set(key, value);
+    if (this.size > this.#max) this.delete(this.keys().next().value as string);
+    return this;
+  }
+
+  /** Returns the value for `key`, creating it if it is missing. Errors are not cached. */
+  getOrCreate(key: string, create: (key: string) => T): T {
+    let value = this.get(key);
+    if (value === undefined) this.set(key, (value = create(key)));
+    return value;
+  }
+}
+
+/** Caches the results of a function of one string, for at most `max` strings. */
+export class Memo<T> {
+  readonly get: (text: string) => T;
+
+  constructor(compute: (text: string) => T, max: number) {
+    const known = new BoundedMap<T>(max);
+    this.get = (text) => known.getOrCreate(text, compute);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Memo } from '../../src/core/memo.js';
+import { BoundedMap, Memo } from '../../src/core/memo.js';
 
 test('computes the value for each string once, until the cache is full', () => {
   const made: string[] = [];
@@ -24,4 +24,10 @@ test('does not cache failures', () => {
   expect(() => memo.get('a')).toThrow('a');
   isBroken = false;
   expect(memo.get('a')).toEqual({ text: 'a' });
+});
+
+test('a full map evicts its oldest entry, but not when a value is replaced', () => {
+  const map = new BoundedMap<number>(2).set('a', 1).set('b', 2).set('b', 3);
+  expect(Object.fromEntries(map)).toEqual({ a: 1, b: 3 });
+  expect(Object.fromEntries(map.set('c', 4))).toEqual({ b: 3, c: 4 });
 });

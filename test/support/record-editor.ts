@@ -21,7 +21,14 @@ function bundle(): string {
   const options = JSON.stringify({
     input: packageFile('test/support/record-editor.mjs'),
     platform: 'node',
-    external: ['bufferutil', 'utf-8-validate', '@peculiar/x509', 'yaml', 'prom-client'],
+    external: [
+      'bufferutil',
+      'utf-8-validate',
+      '@peculiar/x509',
+      'jsonc-parser',
+      'yaml',
+      'prom-client',
+    ],
     output: { file, format: 'cjs', codeSplitting: false, banner: PROLOGUE, comments: false },
   });
   // bundle in another process: rolldown retains 170 MB, which every later fork of this process

@@ -6,6 +6,7 @@ import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { LIMITS } from '../../core/limits.js';
+import { unlessMissing } from '../../core/text/input-file.js';
 import { printable } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
 import { verifyChain, type AuditText, type ChainReport } from '../audit-chain.js';
@@ -58,7 +59,7 @@ function readFiles({ audit }: Home): ReadFile[] {
   const files: ReadFile[] = [];
   for (let age = 0; age < LIMITS.audit_files_max; age += 1) {
     const name = formatFileName(age);
-    const file = openIfExists(join(audit, name));
+    const file = unlessMissing(() => openSync(join(audit, name), 'r'));
     if (file === undefined) continue;
     try {
       const { ino } = fstatSync(file);
@@ -75,15 +76,6 @@ function readFiles({ audit }: Home): ReadFile[] {
 function requireSome(files: readonly ReadFile[], { audit }: Home): void {
   if (files.length > 0) return;
   throw new KeyspanError('KeyspanUsage', `there is no audit log in ${audit}`);
-}
-
-function openIfExists(path: string): number | undefined {
-  try {
-    return openSync(path, 'r');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 const lines = (count: number): string => `${count} ${count === 1 ? 'line' : 'lines'}`;

@@ -3,6 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome, hsmAuditPath } from '../../core/system/home.js';
 import { isHsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { unlessMissing } from '../../core/text/input-file.js';
 import {
   auditFile,
   formatAuditEntry,
@@ -38,22 +39,13 @@ function readAuditLog(path: string): Read {
   // read newest first, so that a concurrent rotation makes a file appear twice instead of being
   // missed
   const ages = Array.from({ length: LIMITS.hsm_audit_files_max }, (_, age) => age);
-  const texts = ages.map((age) => readText(auditFile(path, age)));
+  const texts = ages.map((age) => unlessMissing(() => readFileSync(auditFile(path, age), 'utf8')));
   if (texts.every((text) => text === undefined)) {
     throw new KeyspanError('KeyspanUsage', `there is no audit log ${path}`);
   }
   const lines = new Set(texts.reverse().flatMap((text) => wholeLines(text ?? '')));
   const entries = [...lines].map(readAuditLine).filter((entry) => entry !== undefined);
   return { entries, damaged: lines.size - entries.length };
-}
-
-function readText(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 /** Splits text into lines, dropping the incomplete text after the last newline. */

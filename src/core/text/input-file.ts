@@ -140,3 +140,13 @@ export function readInputFile(
     throw new InputError(message, { cause: error });
   }
 }
+
+/** Runs a file operation, and returns undefined if the file does not exist. */
+export function unlessMissing<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}

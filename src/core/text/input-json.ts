@@ -1,14 +1,9 @@
+import { visit, type JSONVisitor } from 'jsonc-parser';
 import { LIMITS } from '../limits.js';
 import { decodeText, positionIn, InputError, normalizeLineEnds } from './input-text.js';
 
-const GAP = /[ \t\n\r]*/y;
-const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
-const WORD = /(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)(?![\w.+-])/y;
-
-/** What the grammar allows next. */
-type Next = 'value' | 'value or end' | 'name' | 'name or end' | 'colon' | 'comma or end' | 'end';
-
-const WANTED: Readonly<Record<Next, string>> = {
+/** What the grammar allows next, and the error if something else follows. */
+const WANTED = {
   value: 'a value is missing',
   'value or end': 'a value or ] is missing',
   name: 'a name in double quotes is missing',
@@ -20,129 +15,78 @@ const WANTED: Readonly<Record<Next, string>> = {
 
 /** Common mistakes. */
 const HINTS: readonly (readonly [RegExp, string])[] = [
-  [/'/y, "strings need double quotes, not '"],
-  [/[\u2018-\u201f\u00ab\u00bb]/y, 'these are typographic quotes: JSON needs "'],
-  [/\u00a0/y, 'this is a no-break space: JSON allows only plain spaces'],
-  [/\/[/*]|#/y, 'JSON has no comments'],
-  [/```/y, 'this is Markdown, not JSON'],
+  [/^'/, "strings need double quotes, not '"],
+  [/^[\u2018-\u201f\u00ab\u00bb]/, 'these are typographic quotes: JSON needs "'],
+  [/^\u00a0/, 'this is a no-break space: JSON allows only plain spaces'],
+  [/^(?:\/[/*]|#)/, 'JSON has no comments'],
+  [/^```/, 'this is Markdown, not JSON'],
 ];
 
-/** For an open object, the field names seen so far; undefined for an array. */
-type Container = Set<string> | undefined;
+/** Matches a valid escape, or a single character that a string must not contain. */
+const ESCAPE_OR_INVALID = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})|\\|[^ -\uffff]/g;
 
-/**
- * Finds the first position where a string is not valid JSON (RFC 8259) or an object repeats a name.
- * It is not recursive, so deeply nested input cannot overflow the stack.
- */
-class JsonValidator {
-  readonly #text: string;
-  readonly #open: Container[] = [];
-  #next: Next = 'value';
-  #at = 0;
+const errorAt = (text: string, at: number, problem: string): InputError =>
+  new InputError(`${positionIn(text, at)}: ${problem}`);
 
-  constructor(text: string) {
-    this.#text = text;
+function explainString(text: string, start: number): InputError {
+  for (const { 0: found, index } of text.slice(start).matchAll(ESCAPE_OR_INVALID)) {
+    const at = start + index;
+    if (found === '\\') return errorAt(text, at, 'unknown escape: write \\\\ for a backslash');
+    if (found < ' ') return errorAt(text, at, 'a line break or control character within a string');
   }
+  return errorAt(text, start, 'the string that begins here is never closed');
+}
 
-  /** @throws InputError */
-  run(): void {
-    for (;;) {
-      this.#match(GAP);
-      if (this.#at === this.#text.length) break;
-      this.#step(this.#text[this.#at] ?? '');
+function explainToken(text: string, at: number, next: keyof typeof WANTED): InputError {
+  if (text.trim() === '') return new InputError('it is empty');
+  const rest = text.slice(at);
+  if (rest === '') return errorAt(text, at, 'it ends too early');
+  if (rest.startsWith('"') && /^(?:name|value)/.test(next)) return explainString(text, at);
+  const isTrailingComma = /^[\]}]/.test(rest) && text.slice(0, at).trimEnd().endsWith(',');
+  const hint = HINTS.find(([pattern]) => pattern.test(rest))?.[1];
+  return errorAt(text, at, isTrailingComma ? 'nothing follows the comma' : (hint ?? WANTED[next]));
+}
+
+/** Throws at the first position that is not JSON (RFC 8259), repeats a name or is nested too deep. */
+function validate(text: string): void {
+  // for an open object, the names seen so far; undefined for an array
+  const open: (Set<string> | undefined)[] = [];
+  let next: keyof typeof WANTED = 'value';
+  const begin = (at: number, names?: Set<string>): void => {
+    if (open.push(names) > LIMITS.input_nesting_max) {
+      throw errorAt(text, at, `it is nested more than ${LIMITS.input_nesting_max} deep`);
     }
-    if (this.#next === 'end') return;
-    throw this.#text.trim() === ''
-      ? new InputError('it is empty')
-      : this.#fault('it ends too early');
-  }
-
-  #step(character: string): void {
-    const next = this.#next;
-    const isValue = next === 'value' || next === 'value or end';
-    if (isValue && (character === '{' || character === '[')) return this.#begin(character);
-    if (next.endsWith('or end') && character === this.#closing()) return this.#close();
-    if (next === 'colon' && character === ':') return this.#pass('value');
-    if (next === 'comma or end' && character === ',') {
-      return this.#pass(this.#open.at(-1) ? 'name' : 'value');
-    }
-    if (next.startsWith('name') && character === '"') return this.#name();
-    if (isValue && (character === '"' ? this.#string() : this.#match(WORD))) {
-      this.#next = this.#open.length === 0 ? 'end' : 'comma or end';
-      return;
-    }
-    const isSpare = (next === 'name' || next === 'value') && character === this.#closing();
-    throw this.#fault(isSpare ? 'nothing follows the comma' : (this.#hint() ?? WANTED[next]));
-  }
-
-  #pass(next: Next): void {
-    this.#at += 1;
-    this.#next = next;
-  }
-
-  #begin(bracket: string): void {
-    if (this.#open.length === LIMITS.input_nesting_max) {
-      throw this.#fault(`it is nested more than ${LIMITS.input_nesting_max} deep`);
-    }
-    const isObject = bracket === '{';
-    this.#open.push(isObject ? new Set() : undefined);
-    this.#pass(isObject ? 'name or end' : 'value or end');
-  }
-
-  #closing(): string {
-    return this.#open.at(-1) ? '}' : ']';
-  }
-
-  #close(): void {
-    this.#open.pop();
-    this.#pass(this.#open.length === 0 ? 'end' : 'comma or end');
-  }
-
-  #name(): void {
-    const from = this.#at;
-    this.#string();
-    const name = JSON.parse(this.#text.slice(from, this.#at)) as string;
-    const names = this.#open.at(-1);
-    if (names?.has(name)) throw this.#fault('this name is already used in the object', from);
-    names?.add(name);
-    this.#next = 'colon';
-  }
-
-  #string(): true {
-    const from = this.#at;
-    this.#at += 1;
-    for (;;) {
-      const code = this.#text.charCodeAt(this.#at);
-      if (Number.isNaN(code))
-        throw this.#fault('the string that begins here is never closed', from);
-      if (code < 0x20) throw this.#fault('a line break or control character within a string');
-      if (code === 0x5c) {
-        if (!this.#match(ESCAPE)) throw this.#fault('unknown escape: write \\\\ for a backslash');
-        continue;
-      }
-      this.#at += 1;
-      if (code === 0x22) return true;
-    }
-  }
-
-  /** @returns whether anything matched */
-  #match(pattern: RegExp): boolean {
-    pattern.lastIndex = this.#at;
-    const found = pattern.exec(this.#text)?.[0] ?? '';
-    this.#at += found.length;
-    return found !== '';
-  }
-
-  #hint(): string | undefined {
-    return HINTS.find(([pattern]) => {
-      pattern.lastIndex = this.#at;
-      return pattern.test(this.#text);
-    })?.[1];
-  }
-
-  #fault(what: string, at = this.#at): InputError {
-    return new InputError(`${positionIn(this.#text, at)}: ${what}`);
-  }
+    next = names ? 'name or end' : 'value or end';
+  };
+  const end = (): void => {
+    open.pop();
+    next = open.length === 0 ? 'end' : 'comma or end';
+  };
+  const visitor: JSONVisitor = {
+    onObjectBegin: (at) => begin(at, new Set()),
+    onArrayBegin: (at) => begin(at),
+    onObjectEnd: end,
+    onArrayEnd: end,
+    onObjectProperty(name, at) {
+      if (open.at(-1)?.has(name))
+        throw errorAt(text, at, 'this name is already used in the object');
+      open.at(-1)?.add(name);
+      next = 'colon';
+    },
+    onSeparator(separator) {
+      next = separator === ',' && open.at(-1) ? 'name' : 'value';
+    },
+    onLiteralValue(value, at, length) {
+      // the parser would read 01 or 1.2.3 as a number followed by something else
+      const isCut = typeof value === 'number' && /[\w.+-]/.test(text.charAt(at + length));
+      if (isCut) throw explainToken(text, at, next);
+      next = open.length === 0 ? 'end' : 'comma or end';
+    },
+    onError(_code, at) {
+      throw explainToken(text, at, next);
+    },
+  };
+  visit(text, visitor, { disallowComments: true });
 }
 
 /**
@@ -151,7 +95,7 @@ class JsonValidator {
  * @throws InputError with line and column
  */
 export function parseInputJson(text: string): unknown {
-  new JsonValidator(text).run();
+  validate(text);
   return JSON.parse(text) as unknown;
 }
 

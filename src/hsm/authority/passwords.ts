@@ -3,6 +3,7 @@ import { asBuffer, equalConstantTime } from '../../core/bytes.js';
 import { hasPassed, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import { PASSWORD_COST } from '../../core/system/password-cost.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { UserRecord } from './records.js';
@@ -34,7 +35,7 @@ const isStretched = ({ role, random }: PasswordOwner): boolean =>
  */
 export class Passwords {
   readonly #bootKey = randomBytes(32);
-  readonly #verified = new Map<string, { salt: Uint8Array; mac: Buffer }>();
+  readonly #verified = new BoundedMap<{ salt: Uint8Array; mac: Buffer }>(LIMITS.hsm_users_max);
   readonly #decoySalt = randomBytes(16);
   readonly #cost: number;
   readonly #queue = new TaskQueue({
@@ -63,7 +64,7 @@ export class Passwords {
     const parameters = { salt: randomBytes(16), ...(isCheaper && { cost: this.#cost }) };
     const salted = { ...user, ...parameters };
     const hash = await this.#stretch(password, salted, Infinity);
-    this.#remember(salted, this.#mac(salted, password));
+    this.#verified.set(user.username, { salt: salted.salt, mac: this.#mac(salted, password) });
     return { ...parameters, hash };
   }
 
@@ -87,14 +88,8 @@ export class Passwords {
     }
     const hash = await this.#stretch(password, user, deadline);
     const isCorrect = equalConstantTime(hash, user.hash);
-    if (isCorrect) this.#remember(user, mac);
+    if (isCorrect) this.#verified.set(user.username, { salt: user.salt, mac });
     return isCorrect;
-  }
-
-  #remember(user: SaltedUser, mac: Buffer): void {
-    // users are added again at their next login
-    if (this.#verified.size >= LIMITS.hsm_users_max) this.#verified.clear();
-    this.#verified.set(user.username, { salt: user.salt, mac });
   }
 
   #mac(user: SaltedUser, password: string): Buffer {

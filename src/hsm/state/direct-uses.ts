@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 
 /** What an application may do with a key on this HSM without going through the daemon. */
@@ -35,16 +36,13 @@ export class DirectUses {
    */
   permit(session: number, use: DirectUse): string {
     const permit = this.#bySession.get(session) ?? this.#open(session);
-    const { uses } = permit;
-    const [oldest = ''] = uses.keys();
-    if (uses.size >= LIMITS.direct_uses_max) uses.delete(oldest);
-    uses.set(toMapKey(use), use);
+    permit.uses.set(toMapKey(use), use);
     return permit.ticket;
   }
 
   #open(session: number): Permit {
     const ticket = randomBytes(LIMITS.direct_ticket_chars / 2).toString('hex');
-    const permit = { session, ticket, uses: new Map<string, DirectUse>() };
+    const permit = { session, ticket, uses: new BoundedMap<DirectUse>(LIMITS.direct_uses_max) };
     this.#bySession.set(session, permit);
     this.#byTicket.set(ticket, permit);
     return permit;

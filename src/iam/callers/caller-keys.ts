@@ -1,5 +1,6 @@
 import { isAccount, rootArn } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import type { StoredAccessKeys } from './access-keys.js';
 import type { AccessKey, AccessKeys, Signer } from './credentials.js';
 import { parsePrincipal } from '../principal.js';
@@ -31,7 +32,7 @@ const UNSIGNED = 'unsigned';
  */
 export class PermissiveKeys extends CallerKeys {
   readonly #account: string;
-  readonly #unknownKeys = new Map<string, AccessKey>();
+  readonly #unknownKeys = new BoundedMap<AccessKey>(LIMITS.unknown_access_keys_max);
   readonly unsigned: Signer;
 
   constructor(
@@ -45,13 +46,9 @@ export class PermissiveKeys extends CallerKeys {
   }
 
   unknownKey(id: string): AccessKey {
-    const known = this.#unknownKeys.get(id);
-    if (known) return known;
-    const account = isAccount(id) ? id : this.#account;
-    const principal = parsePrincipal(rootArn(account));
-    const created = { id, secret: new Uint8Array(), principal };
-    if (this.#unknownKeys.size >= LIMITS.unknown_access_keys_max) this.#unknownKeys.clear();
-    this.#unknownKeys.set(id, created);
-    return created;
+    return this.#unknownKeys.getOrCreate(id, () => {
+      const principal = parsePrincipal(rootArn(isAccount(id) ? id : this.#account));
+      return { id, secret: new Uint8Array(), principal };
+    });
   }
 }

@@ -2,6 +2,7 @@ import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { newSecretAccessKey, newSessionKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import {
   accept,
   bytes,
@@ -74,12 +75,11 @@ export interface SessionsOptions {
 export class Sessions {
   readonly #options: SessionsOptions;
   /** a cache of decrypted tokens, by access key id */
-  readonly #known = new Map<string, KnownSession>();
+  readonly #known = new BoundedMap<KnownSession>(LIMITS.session_cache_max);
   /** the latest session that this daemon has seen, by role session ARN */
-  readonly #latest = new Map<
-    string,
+  readonly #latest = new BoundedMap<
     Pick<KnownSession, 'expiresAtMs'> & { principal: SessionPrincipal }
-  >();
+  >(LIMITS.session_cache_max);
 
   constructor(options: SessionsOptions) {
     this.#options = options;
@@ -165,7 +165,6 @@ export class Sessions {
     const session: Session = { ...settled, transitive, sourceIdentity };
     const key = { id, secret, principal: { ...principal, session } };
     const opened = { token, expiresAtMs, key };
-    if (this.#known.size >= LIMITS.session_cache_max) this.#known.clear();
     this.#known.set(id, opened);
     this.#note(key.principal, expiresAtMs);
     return opened;
@@ -176,7 +175,6 @@ export class Sessions {
     const known = this.#latest.get(arn);
     const isOlder = known && known.principal.session.issuedAtMs > session.issuedAtMs;
     if (type !== 'AssumedRole' || isOlder) return;
-    if (this.#latest.size >= LIMITS.session_cache_max) this.#latest.clear();
     this.#latest.set(arn, { principal, expiresAtMs });
   }
 

@@ -15,7 +15,7 @@ import {
 } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
-import { decodeValue, encodeValue } from '../../store/value.js';
+import { pickFields, decodeValue, encodeValue } from '../../store/value.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 
 /**
@@ -159,7 +159,7 @@ type RecordName = Pick<UserRecord, 'account' | 'name'>;
 const putter =
   <T extends RecordName>(
     toStoreKey: (account: string, name: string) => string,
-    fields: readonly (keyof T)[],
+    fields: readonly (keyof T & string)[],
   ) =>
   (record: T): Put => ({
     op: 'put',
@@ -194,10 +194,3 @@ export const putPrincipal = (principal: StoredPrincipal, change: PrincipalChange
   principal.kind === 'user'
     ? putUser({ ...principal, ...change })
     : putRole({ ...principal, ...change });
-
-/** Omits fields that are not part of the stored record. */
-function pickFields<T extends object>(record: T, names: readonly (keyof T)[]): Partial<T> {
-  const fields: Partial<T> = {};
-  for (const name of names) if (record[name] !== undefined) fields[name] = record[name];
-  return fields;
-}

@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import { Memo } from '../../core/memo.js';
 import type { Identity } from './identities.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { ConditionContext } from './policy-variables.js';
@@ -164,17 +165,8 @@ export function getDocuments(policies: Policies, type: PolicyType): readonly Pol
 
 const NONE: readonly PolicyDocument[] = [];
 
-const lowerCased = new Map<string, string>();
-
 /** Cached, because lookups by the same string object are faster. */
-function lowerCase(action: string): string {
-  const known = lowerCased.get(action);
-  if (known !== undefined) return known;
-  if (lowerCased.size >= LIMITS.policy_action_names_max) lowerCased.clear();
-  const lower = action.toLowerCase();
-  lowerCased.set(action, lower);
-  return lower;
-}
+const lowerCased = new Memo((action) => action.toLowerCase(), LIMITS.policy_action_names_max);
 
 /** Searches the policies' indexes, only as far as needed. */
 class IndexedMatches implements PolicyMatches {
@@ -192,7 +184,7 @@ class IndexedMatches implements PolicyMatches {
     this.#request = request;
     this.#policies = policies;
     this.#subject = toPolicySubject(principal, policies);
-    this.#action = lowerCase(request.action);
+    this.#action = lowerCased.get(request.action);
     this.#names = [...this.#subject.names, principal.root];
   }
 
@@ -223,7 +215,7 @@ class IndexedMatches implements PolicyMatches {
     let found = false;
     const { resource } = this.#request;
     for (const { index } of getDocuments(this.#policies, type)) {
-      index.of(this.#action)[effect].each(this.#names, resource, (statement) => {
+      index.get(this.#action)[effect].each(this.#names, resource, (statement) => {
         const naming = matchLevel(statement, this.#subject);
         found = naming !== 'none' && this.#applies(statement) && isEnough(naming);
         return !found;

@@ -1,9 +1,10 @@
-import { isIPv4, isIPv6 } from 'node:net';
+import { isIP } from 'node:net';
+import { parseIpAddress } from '../../core/text/ip-address.js';
 
 /** A range of addresses in CIDR notation (RFC 4632, RFC 4291). */
 export interface IpRange {
   /** 4 or 16 bytes */
-  readonly bytes: readonly number[];
+  readonly bytes: Uint8Array;
   /** prefix length in bits */
   readonly bits: number;
 }
@@ -30,24 +31,8 @@ export function isInRange(range: IpRange, address: string): boolean {
 
 const MAPPED = /^::ffff:(?=\d+\.)/i;
 
-function addressBytes(text: string): number[] | undefined {
+function addressBytes(text: string): Uint8Array | undefined {
   // dual-stack sockets report IPv4 addresses in this form
   const plain = text.replace(MAPPED, '');
-  if (isIPv4(plain)) return plain.split('.').map(Number);
-  return isIPv6(plain) ? ipv6Bytes(plain) : undefined;
-}
-
-function ipv6Bytes(text: string): number[] {
-  const address = text.replace(/%.*$/, '').replace(/[\d.]+$/, (tail) => {
-    if (!tail.includes('.')) return tail;
-    const [a = 0, b = 0, c = 0, d = 0] = tail.split('.').map(Number);
-    return `${((a << 8) | b).toString(16)}:${((c << 8) | d).toString(16)}`;
-  });
-  const [head = '', tail] = address.split('::');
-  const groups = (part: string): number[] =>
-    part === '' ? [] : part.split(':').map((group) => Number.parseInt(group, 16));
-  const first = groups(head);
-  const last = tail === undefined ? [] : groups(tail);
-  const gap = Array.from({ length: 8 - first.length - last.length }, () => 0);
-  return [...first, ...gap, ...last].flatMap((group) => [group >> 8, group & 0xff]);
+  return isIP(plain) ? parseIpAddress(plain) : undefined;
 }

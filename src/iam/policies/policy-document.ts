@@ -1,8 +1,11 @@
 import { isAccount, rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
+import { parseInputJson } from '../../core/text/input-json.js';
+import { explainInput } from '../../core/text/input-text.js';
 import { readCondition, type Condition } from './condition.js';
-import { PolicyIndex } from './policy-index.js';
+import { indexStatements, type PolicyIndex } from './policy-index.js';
 import { readTemplate } from './policy-variables.js';
 import { isFederatedUser, readPrincipal, withoutPath } from '../principal.js';
 import type { PatternMatch, PrincipalMatch, Statement } from './statement.js';
@@ -65,32 +68,16 @@ const hasWildcardService = (text: string): boolean =>
  */
 export function parseSeededPolicy(text: string, kind: PolicyKind): PolicyDocument {
   const document = readPolicy(text, kind);
-  if (hasDuplicateField(text)) throw malformed(SYNTAX);
+  // refuses duplicate fields, of which JSON.parse would keep the last and so drop a condition
+  explainInput(
+    () => parseInputJson(text),
+    () => malformed(SYNTAX),
+  );
   validateDocument(document, kind);
   return document;
 }
 
 const SYNTAX = 'Syntax errors in policy.';
-const TOKENS = /("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g;
-
-/**
- * Whether any object has a duplicate field, which the policy grammar forbids. JSON.parse would keep
- * the last one and silently drop a condition.
- * @param json well-formed JSON
- */
-function hasDuplicateField(json: string): boolean {
-  const objects: Set<string>[] = [];
-  for (const [token, text, colon] of json.matchAll(TOKENS)) {
-    if (token === '{') objects.push(new Set());
-    else if (token === '}') objects.pop();
-    if (text === undefined || colon === undefined) continue;
-    const fields = objects.at(-1);
-    const name = JSON.parse(text) as string;
-    if (fields?.has(name)) return true;
-    fields?.add(name);
-  }
-  return false;
-}
 
 /**
  * Parses a stored policy. This function must never become stricter, because stored policies must
@@ -114,7 +101,7 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
   const list: readonly unknown[] = Array.isArray(given) ? given : [given];
   if (list.length === 0) throw malformed('The policy must have a statement.');
   const statements = list.map((one) => readStatement(one, { kind, version }));
-  return { statements, index: new PolicyIndex(statements) };
+  return { statements, index: indexStatements(statements) };
 }
 
 /** Single-valued keys, for which ForAllValues would match requests without the key. */
@@ -153,7 +140,7 @@ function validateDocument({ statements }: PolicyDocument, kind: PolicyKind): voi
   }
 }
 
-const cache = new Map<string, PolicyDocument>();
+const cache = new BoundedMap<PolicyDocument>(LIMITS.policy_cache_max);
 
 /**
  * Parses a stored policy, cached by text: all keys with an account's default policy share one
@@ -161,18 +148,7 @@ const cache = new Map<string, PolicyDocument>();
  * @throws MalformedPolicyDocumentException
  */
 export function cachedPolicy(text: string, kind: PolicyKind): PolicyDocument {
-  const name = `${kind}\n${text}`;
-  const known = cache.get(name);
-  if (known) return known;
-  const document = readPolicy(text, kind);
-  if (cache.size >= LIMITS.policy_cache_max) {
-    for (const oldest of cache.keys()) {
-      cache.delete(oldest);
-      break;
-    }
-  }
-  cache.set(name, document);
-  return document;
+  return cache.getOrCreate(`${kind}\n${text}`, () => readPolicy(text, kind));
 }
 
 interface PolicyContext {

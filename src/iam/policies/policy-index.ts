@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import { Memo } from '../../core/memo.js';
 import { matchesElement, type Statement } from './statement.js';
 
 /** The statements of one effect that can apply to an action. */
@@ -8,7 +9,14 @@ class Candidates {
   /** statements for everyone, or with NotPrincipal */
   readonly #others: Statement[] = [];
   /** `#others` filtered by resource, cached */
-  readonly #byResource = new Map<string, readonly Statement[]>();
+  readonly #byResource = new Memo(
+    (resource) =>
+      this.#others.filter(
+        ({ resources }) =>
+          resources.hasVariables || matchesElement(resources, resource, noVariables),
+      ),
+    LIMITS.policy_resources_max,
+  );
 
   constructor(statements: readonly Statement[]) {
     for (const statement of statements) {
@@ -34,18 +42,7 @@ class Candidates {
       }
     }
     if (this.#others.length === 0) return;
-    for (const statement of this.#forResource(resource)) if (!visit(statement)) return;
-  }
-
-  #forResource(resource: string): readonly Statement[] {
-    const known = this.#byResource.get(resource);
-    if (known) return known;
-    const found = this.#others.filter(
-      ({ resources }) => resources.hasVariables || matchesElement(resources, resource, noVariables),
-    );
-    if (this.#byResource.size >= LIMITS.policy_resources_max) this.#byResource.clear();
-    this.#byResource.set(resource, found.length > 0 ? found : NONE);
-    return found;
+    for (const statement of this.#byResource.get(resource)) if (!visit(statement)) return;
   }
 }
 
@@ -62,30 +59,18 @@ export interface Selection {
   readonly Deny: Candidates;
 }
 
-/** Finds a policy's statements by action, cached per action. */
-export class PolicyIndex {
-  readonly #statements: readonly Statement[];
-  readonly #selections = new Map<string, Selection>();
+/** A policy's statements by action, which must be in lower case. */
+export type PolicyIndex = Memo<Selection>;
 
-  constructor(statements: readonly Statement[]) {
-    this.#statements = statements;
-  }
-
-  /** @param action in lower case */
-  of(action: string): Selection {
-    const known = this.#selections.get(action);
-    if (known) return known;
-    const matching = this.#statements.filter(({ actions }) =>
+export const indexStatements = (statements: readonly Statement[]): PolicyIndex =>
+  new Memo((action) => {
+    const matching = statements.filter(({ actions }) =>
       matchesElement(actions, action, noVariables),
     );
-    const of = (effect: Statement['effect']): Candidates =>
+    const select = (effect: Statement['effect']): Candidates =>
       new Candidates(matching.filter((statement) => statement.effect === effect));
-    const selection = { Allow: of('Allow'), Deny: of('Deny') };
-    if (this.#selections.size >= LIMITS.policy_actions_max) this.#selections.clear();
-    this.#selections.set(action, selection);
-    return selection;
-  }
-}
+    return { Allow: select('Allow'), Deny: select('Deny') };
+  }, LIMITS.policy_actions_max);
 
 /** A context without values: statements with variables are not filtered here. */
 const noVariables = (): { get(): undefined } => NO_VARIABLES;

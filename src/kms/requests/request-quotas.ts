@@ -1,5 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import { isKmsAction } from '../../protocol/aws/kms.js';
 import { THROTTLED } from './vault-errors.js';
 
@@ -87,7 +88,7 @@ interface Bucket {
 export class RequestQuotas {
   readonly #overrides: Readonly<Record<string, number>>;
   readonly #monotonic: () => number;
-  readonly #buckets = new Map<string, Bucket>();
+  readonly #buckets = new BoundedMap<Bucket>(LIMITS.kms_request_buckets_max);
 
   constructor(settings: Exclude<QuotaSettings, false>, monotonic: () => number) {
     this.#overrides = settings === true ? {} : settings;
@@ -138,19 +139,8 @@ export class RequestQuotas {
    * refilled by now.
    */
   #bucket(name: string, fresh: { readonly capacity: number; readonly now: number }): Bucket {
-    const known = this.#buckets.get(name);
-    if (known) {
-      this.#buckets.delete(name);
-      this.#buckets.set(name, known);
-      return known;
-    }
-    if (this.#buckets.size >= LIMITS.kms_request_buckets_max) {
-      for (const oldest of this.#buckets.keys()) {
-        this.#buckets.delete(oldest);
-        break;
-      }
-    }
-    const bucket = { tokens: fresh.capacity, at: fresh.now };
+    const bucket = this.#buckets.get(name) ?? { tokens: fresh.capacity, at: fresh.now };
+    this.#buckets.delete(name);
     this.#buckets.set(name, bucket);
     return bucket;
   }

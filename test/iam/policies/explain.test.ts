@@ -7,7 +7,7 @@ import {
   type PolicyDocument,
   type PolicyKind,
 } from '../../../src/iam/policies/policy-document.js';
-import { PolicyIndex } from '../../../src/iam/policies/policy-index.js';
+import { indexStatements } from '../../../src/iam/policies/policy-index.js';
 import { parsePrincipal } from '../../../src/iam/principal.js';
 
 const OWN = '111122223333';
@@ -240,7 +240,7 @@ describe('every decision', () => {
         ];
         if (resource) {
           const statements = [...resource.document.statements, ...key.statements];
-          const joined = { statements, index: new PolicyIndex(statements) };
+          const joined = { statements, index: indexStatements(statements) };
           more.push({ ...given, resource: { ...resource, document: joined } });
         }
         for (const one of more) expect(evaluate(asked, one).allowed).toBe(false);

@@ -14,7 +14,7 @@ function found(
 ): (string | undefined)[] {
   const sids: (string | undefined)[] = [];
   const { action, names = [], resource = '*' } = asked;
-  document.index.of(action).Allow.each(names, resource, ({ sid }) => {
+  document.index.get(action).Allow.each(names, resource, ({ sid }) => {
     sids.push(sid);
     return true;
   });

@@ -8,8 +8,9 @@ import {
   octetString,
   sequence,
   encodePem,
-} from '../../core/der.js';
-import { computeKeyIdentifier } from '../../core/spki.js';
+} from '../core/der.js';
+import { computeKeyIdentifier } from '../core/spki.js';
+import { parseIpAddress } from '../core/text/ip-address.js';
 
 /**
  * Writes X.509 certificates (RFC 5280) and certificate requests (PKCS #10, RFC 2986). A new
@@ -18,6 +19,7 @@ import { computeKeyIdentifier } from '../../core/spki.js';
  */
 const BOOLEAN_TRUE = Buffer.of(0x01, 0x01, 0xff);
 const ECDSA_SHA256 = sequence(objectId('2a8648ce3d040302'));
+const ECDSA_SHA384 = sequence(objectId('2a8648ce3d040303'));
 const RSA_SHA256 = sequence(objectId('2a864886f70d01010b'), Buffer.of(0x05, 0x00));
 
 const ATTRIBUTES = {
@@ -77,21 +79,7 @@ function alternativeName(kind: 'host' | 'uri', name: string): Buffer {
   // look for a colon, which DNS names never have, because Node's first IPv6 check takes
   // milliseconds
   const isAddress = name.includes(':') || isIPv4(name);
-  return isAddress ? der(0x87, addressBytes(name)) : der(0x82, Buffer.from(name));
-}
-
-function addressBytes(address: string): Buffer {
-  if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));
-  // the URL parser normalizes an address to its shortest form, without an embedded IPv4 part
-  const short = new URL(`http://[${address.replace(/%.*/, '')}]`).hostname.slice(1, -1);
-  const [head = [], tail = []] = short
-    .split('::')
-    .map((part) => part.split(':').filter((group) => group !== ''));
-  const zeros = Array.from({ length: 8 - head.length - tail.length }, () => '0');
-  return Buffer.from(
-    [...head, ...zeros, ...tail].map((group) => group.padStart(4, '0')).join(''),
-    'hex',
-  );
+  return isAddress ? der(0x87, parseIpAddress(name)) : der(0x82, Buffer.from(name));
 }
 
 /** Encodes a time as RFC 5280 requires: UTCTime through 2049, GeneralizedTime after that. */
@@ -100,23 +88,31 @@ function encodeTime(ms: number): Buffer {
   return digits < '2050' ? der(0x17, Buffer.from(digits.slice(2))) : der(0x18, Buffer.from(digits));
 }
 
-const signedBy = (key: KeyObject, content: Buffer): Buffer => {
-  const algorithm = key.asymmetricKeyType === 'ec' ? ECDSA_SHA256 : RSA_SHA256;
-  return sequence(content, algorithm, bitString(sign('sha256', content, key)));
-};
+function chooseAlgorithm(key: KeyObject): { readonly hash: string; readonly id: Buffer } {
+  if (key.asymmetricKeyDetails?.namedCurve === 'secp384r1')
+    return { hash: 'sha384', id: ECDSA_SHA384 };
+  return { hash: 'sha256', id: key.asymmetricKeyType === 'ec' ? ECDSA_SHA256 : RSA_SHA256 };
+}
 
-/** The issuer of a certificate: its EC private key, and its name and public key in DER. */
+function signedBy(key: KeyObject, content: Buffer): Buffer {
+  const { hash, id } = chooseAlgorithm(key);
+  return sequence(content, id, bitString(sign(hash, content, key)));
+}
+
+/** The issuer of a certificate: its private key, and its name and public key in DER. */
 export interface Issuer {
   readonly name: Uint8Array;
-  readonly spki: Uint8Array;
+  /** omit it for a user's own CA, which may compute its key identifier differently */
+  readonly spki?: Uint8Array;
   readonly key: KeyObject;
 }
 
 /** Extracts the subject of a certificate in DER. */
 export function readSubject({ raw }: X509Certificate): Buffer {
   const [content = raw] = splitElements(raw);
-  // version, serial number, algorithm, issuer, validity, subject
-  return splitElements(content)[5] ?? sequence();
+  // version (absent in version 1), serial number, algorithm, issuer, validity, subject
+  const fields = splitElements(content);
+  return fields[fields[0]?.[0] === 0xa0 ? 5 : 4] ?? sequence();
 }
 
 /** @returns PEM */
@@ -130,7 +126,7 @@ export function writeCertificate(options: {
 }): string {
   const { subject, spki, issuer, notBeforeMs, notAfterMs, extensions } = options;
   // strict clients such as Python need both identifiers (RFC 5280 §4.2.1)
-  const identifiers = [
+  const identifiers = issuer.spki && [
     extension('551d0e', false, octetString(computeKeyIdentifier(spki))),
     extension('551d23', false, sequence(der(0x80, computeKeyIdentifier(issuer.spki)))),
   ];
@@ -140,12 +136,12 @@ export function writeCertificate(options: {
   const content = sequence(
     der(0xa0, der(0x02, Buffer.of(2))),
     der(0x02, serial),
-    ECDSA_SHA256,
+    chooseAlgorithm(issuer.key).id,
     issuer.name,
     sequence(encodeTime(notBeforeMs), encodeTime(notAfterMs)),
     subject,
     spki,
-    der(0xa3, sequence(...extensions, ...identifiers)),
+    der(0xa3, sequence(...extensions, ...(identifiers ?? []))),
   );
   return encodePem('CERTIFICATE', signedBy(issuer.key, content));
 }
