@@ -1,7 +1,7 @@
 import { KeyspanError } from '../core/errors.js';
 import type { ClusterId, HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
-import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
 import { KEYSPACE } from '../store/keyspace.js';
 import type { ClusterView } from './records/description.js';
@@ -28,7 +28,7 @@ export interface ClustersOptions extends Pick<
 export class Clusters implements AsyncDisposable {
   readonly #options: ClustersOptions;
   readonly #running = new Map<ClusterId, RunningCluster>();
-  readonly #joinQueue = new KeyedMutex();
+  readonly #joinQueue = new KeyedQueue();
 
   private constructor(options: ClustersOptions) {
     this.#options = options;

@@ -6,7 +6,7 @@ import type { BackupId, ClusterId, HsmId, HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import { Condition } from '../core/tasks/condition.js';
-import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
 import { killLeftover } from '../hsm/supervision/process.js';
 import { Supervisor } from '../hsm/supervision/supervisor.js';
@@ -65,7 +65,7 @@ export interface RunningClusterOptions {
   /** finds a free ENI */
   readonly freeEni: (taken: readonly Eni[]) => Promise<Eni>;
   /** shared with other clusters */
-  readonly joinQueue?: KeyedMutex | undefined;
+  readonly joinQueue?: KeyedQueue | undefined;
   /**
    * whether this cluster also holds KMS keys; it was restored from a backup of the installation's
    * own cluster
@@ -128,7 +128,7 @@ export class RunningCluster implements AsyncDisposable {
     const faults = options.faults ? new FaultInjector(members) : undefined;
     this.faults = faults;
     const step = faults && ((name: StepName): Promise<void> => faults.step(name));
-    const { store, log, joinQueue = new KeyedMutex() } = options;
+    const { store, log, joinQueue = new KeyedQueue() } = options;
     const record = (): ClusterRecord => this.#record;
     const needed = (): number => this.#record.availability;
     const epoch = (): number => this.#record.epoch;

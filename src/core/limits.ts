@@ -143,6 +143,8 @@ export const LIMITS = {
   request_size_max_bytes: 262_144,
   connection_inflight_max: 1_024,
   daemon_inflight_max: 8_192,
+  /** tasks that may wait for one key of a KeyedQueue by default */
+  keyed_queue_waiting_max: 16_384,
   connections_max: 2_048,
   handshake_timeout_ms: 10_000,
   ping_interval_ms: 15_000,

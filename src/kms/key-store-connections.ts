@@ -12,7 +12,7 @@ import type {
 } from '../core/key-stores/connector.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
-import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { Vault, VaultDirectory } from '../core/vault.js';
 import type { Sealer } from '../store/sealed.js';
 import { unsupported } from './formats/key-spec.js';
@@ -63,7 +63,7 @@ export class Connections implements AsyncDisposable {
   readonly #options: ConnectionsOptions;
   readonly #vaults = new Map<string, Vault>();
   /** serializes connection attempts per key store, and changes across all key stores */
-  readonly #mutex = new KeyedMutex();
+  readonly #queue = new KeyedQueue();
   readonly #work = new Set<Promise<void>>();
   readonly #closing = new AbortController();
 
@@ -103,7 +103,7 @@ export class Connections implements AsyncDisposable {
 
   /** Runs changes that depend on other key stores one at a time. */
   runExclusive<T>(change: () => Promise<T>): Promise<T> {
-    return this.#mutex.run('', change);
+    return this.#queue.run('', change);
   }
 
   /** The simulated time at which a step that begins now will complete. */
@@ -126,7 +126,7 @@ export class Connections implements AsyncDisposable {
 
   /** Connects a store in the background. */
   begin(id: KeyStoreId, place: Pick<StoredKeyStore, 'account' | 'region'>): void {
-    const work = this.#mutex
+    const work = this.#queue
       .run(id, () => this.#connect(id, place))
       .catch((error: unknown) => {
         this.#options.log.error(

@@ -7,7 +7,7 @@ import { pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
-import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { VaultDirectory } from '../core/vault.js';
 import { isKmsAction, isMutating, parseKmsRequest } from '../protocol/aws/kms.js';
 import type { Encoding } from '../protocol/aws/parser.js';
@@ -95,7 +95,7 @@ export class Kms implements AsyncDisposable {
   readonly #parts: KmsContext;
   readonly #service: AuditedService<KmsCaller, KmsRequest, KmsResponse>;
   readonly #quotas: RequestQuotas | undefined;
-  readonly #conflicts = new KeyedMutex();
+  readonly #conflicts = new KeyedQueue();
 
   /** runs scheduled key deletions and rotations, once started */
   readonly jobs: KeyJobs;

@@ -1,10 +1,10 @@
 import { KeyspanError, isKeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { KeyedMutex } from '../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { Entry, Store } from './store.js';
 
 /** Serializes this daemon's changes of a value, so that they do not conflict with each other. */
-const mutexes = new WeakMap<Store, KeyedMutex>();
+const queues = new WeakMap<Store, KeyedQueue>();
 
 /**
  * Changes one value in a conditional commit, and retries if another daemon changed it in the
@@ -18,9 +18,9 @@ export function changeValue(
   key: string,
   to: (entry: Entry | undefined) => Uint8Array,
 ): Promise<number> {
-  const mutex = mutexes.get(store) ?? new KeyedMutex();
-  mutexes.set(store, mutex);
-  return mutex.run(key, () => change(store, key, to));
+  const queue = queues.get(store) ?? new KeyedQueue();
+  queues.set(store, queue);
+  return queue.run(key, () => change(store, key, to));
 }
 
 async function change(

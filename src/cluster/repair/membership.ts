@@ -14,7 +14,7 @@ import {
 import { LIMITS } from '../../core/limits.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { Logger } from '../../core/system/log.js';
-import type { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
+import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import { killLeftover } from '../../hsm/supervision/process.js';
 import { getApplicationSocket } from '../../hsm/supervision/launch.js';
@@ -48,7 +48,7 @@ export interface MembershipOptions {
   /** finds a free ENI */
   readonly freeEni: (taken: readonly Eni[]) => Promise<Eni>;
   /** serializes adding HSMs across all clusters, because they share limits and addresses */
-  readonly joinQueue: KeyedMutex;
+  readonly joinQueue: KeyedQueue;
   /** applies a change to the running cluster */
   readonly applyChange: (change: {
     record: ClusterRecord;

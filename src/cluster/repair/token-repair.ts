@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import type { Condition } from '../../core/tasks/condition.js';
-import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { StoreAge } from '../keys/store-age.js';
 import type { ClusterRecord } from '../records/cluster.js';
@@ -33,7 +33,7 @@ type Lost = HsmResults['users-restore'];
 export class TokenRepair {
   readonly #options: TokenRepairOptions;
   /** HSMs restart one at a time */
-  readonly #restarts = new KeyedMutex();
+  readonly #restarts = new KeyedQueue();
   /** the store has no users yet, or older ones than a token, as an adopted old copy may */
   #isStoreOutdated = false;
 

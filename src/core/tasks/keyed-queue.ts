@@ -1,12 +1,20 @@
 import type { ErrorCode } from '../errors.js';
+import { LIMITS } from '../limits.js';
 import { TaskQueue } from './queue.js';
 
+interface Bounds {
+  readonly waiting: number;
+  readonly refusal: ErrorCode;
+}
+
+const DEFAULT: Bounds = { waiting: LIMITS.keyed_queue_waiting_max, refusal: 'ThrottlingException' };
+
 /** Runs tasks with the same key sequentially, and lets at most `waiting` of them queue up. */
-export class KeyedQueue<Key> {
-  readonly #options: { readonly waiting: number; readonly refusal: ErrorCode };
+export class KeyedQueue<Key = string> {
+  readonly #options: Bounds;
   readonly #queues = new Map<Key, TaskQueue>();
 
-  constructor(options: { readonly waiting: number; readonly refusal: ErrorCode }) {
+  constructor(options = DEFAULT) {
     this.#options = options;
   }
 

@@ -4,7 +4,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { FaultRules } from '../../core/fault-rules.js';
 import type { BootId, ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import type { HsmPhase, HsmRole } from '../../protocol/hsm/frames.js';
 import { hasWorkingIdentity } from '../../token/cryptography/identity.js';
@@ -96,7 +96,7 @@ export class Machine {
   readonly token: Token;
   readonly passwords: Passwords;
   /** serializes logins per user name */
-  readonly logins = new KeyedMutex();
+  readonly logins = new KeyedQueue();
   /** tokens for approvals and second factors */
   readonly tokens: QuorumTokens;
   readonly install: Install;

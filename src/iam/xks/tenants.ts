@@ -3,7 +3,7 @@ import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newXksAccessKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Sealer } from '../../store/sealed.js';
 import { WatchCache } from '../../store/watch-cache.js';
@@ -54,7 +54,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
   readonly #store: Store;
   readonly #sealer: Sealer;
   readonly #cache: WatchCache<XksTenant>;
-  readonly #changes = new KeyedMutex();
+  readonly #changes = new KeyedQueue();
   /** the credentials by id, as of one revision of the cache */
   #keys: ReadonlyMap<string, XksKey> = new Map();
   #revision = -1;

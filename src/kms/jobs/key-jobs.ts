@@ -4,7 +4,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { Store } from '../../store/store.js';
 import { DueKeys, duePath, type Due, type DueKey } from '../records/due-keys.js';
 import { removeKey } from './key-removal.js';
@@ -50,7 +50,7 @@ export class KeyJobs implements AsyncDisposable {
   readonly #options: KeyJobsOptions;
   readonly #closing = new AbortController();
   /** Serializes the regions of one key, because each removal changes the primary key. */
-  readonly #mutex = new KeyedMutex();
+  readonly #queue = new KeyedQueue();
   #due!: DueKeys;
   #wakeUp = new AbortController();
   /** the delay after a pass with failures, which grows each time */
@@ -122,7 +122,7 @@ export class KeyJobs implements AsyncDisposable {
     try {
       for (let due = this.#take(pass); due; due = this.#take(pass)) {
         const current = due;
-        const isDone = await this.#mutex.run('id' in due ? due.id : due.path, () =>
+        const isDone = await this.#queue.run('id' in due ? due.id : due.path, () =>
           this.#process(current, pass),
         );
         if (!isDone) pass.failures += 1;

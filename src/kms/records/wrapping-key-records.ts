@@ -1,7 +1,7 @@
 import type { CommitPart } from '../../core/commit.js';
 import { within, type Deadline } from '../../core/deadline.js';
 import { isHsmKeyId, type HsmKeyId } from '../../core/ids.js';
-import { KeyedMutex } from '../../core/tasks/keyed-mutex.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { RsaSpec } from '../../core/vault.js';
 import { bytes, id, number, object, oneOf, type Infer } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -36,7 +36,7 @@ const toStorePath = ({ vault, spec }: WrappingKeyLocation): string =>
  */
 export class WrappingKeyRecords {
   readonly #store: Store;
-  readonly #mutex = new KeyedMutex();
+  readonly #queue = new KeyedQueue();
 
   constructor(store: Store) {
     this.#store = store;
@@ -74,7 +74,7 @@ export class WrappingKeyRecords {
     work: () => Promise<T>,
   ): Promise<T> {
     return await within(
-      this.#mutex.run(toStorePath(place), work),
+      this.#queue.run(toStorePath(place), work),
       deadline,
       'waiting for the wrapping key',
     );
