@@ -11,6 +11,7 @@ import type { Home } from '../core/system/home.js';
 import { isPermanent } from '../core/system/home-contents.js';
 import { LIMITS } from '../core/limits.js';
 import type { StatusDocument } from '../protocol/keyspan/admin.js';
+import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';
 import { DaemonFile } from './files/daemon-file.js';
 import { loadModules } from './requirements.js';
 
@@ -20,37 +21,6 @@ const READY_FD = 3;
 const LIFELINE_FD = 4;
 const POLL_MS = 50;
 const CHECK_AFTER_MS = 3_000;
-
-export interface DaemonOptions {
-  readonly hsms?: number;
-  readonly ephemeral?: boolean;
-  /** allow injected faults */
-  readonly faults?: boolean;
-  readonly region?: string;
-  readonly account?: string;
-  readonly eniMode?: string;
-  readonly bind?: string;
-  /** additional names for the daemon's certificates */
-  readonly name?: readonly string[];
-  /** port of the AWS endpoint */
-  readonly port?: number;
-  /** absolute path of the seed */
-  readonly seed?: string;
-  /** `any` accepts unknown access keys */
-  readonly auth?: string;
-  /** key policies may contain only existing users and roles */
-  readonly checkPrincipals?: boolean;
-  /** port of the metrics endpoint */
-  readonly metrics?: number;
-  /** port of the XKS proxy */
-  readonly xksPort?: number;
-  /** the group that may use the PKCS #11 socket */
-  readonly pkcs11Group?: string;
-  /** false to start without the installation's own cluster */
-  readonly cluster?: boolean;
-  /** duration of CloudHSM operations relative to AWS: 0 (default) to 1 */
-  readonly timeScale?: number;
-}
 
 export interface StartOptions extends DaemonOptions {
   /** how long the start may take, in seconds */
@@ -157,24 +127,8 @@ async function checkWhenSlow<T>(ready: Promise<T>): Promise<T> {
 
 /** The daemon's command line. */
 export function daemonArgs(home: Home, options: DaemonOptions): string[] {
-  const { hsms, ephemeral, faults, region, account, eniMode, bind, port, metrics } = options;
-  const { name, cluster, timeScale, auth, checkPrincipals, seed, pkcs11Group, xksPort } = options;
-  const places = { region, account, 'eni-mode': eniMode, bind, name, port, auth, metrics, seed };
-  const named = { 'time-scale': timeScale, 'pkcs11-group': pkcs11Group, 'xks-port': xksPort };
-  const valued = { hsms, ...places, ...named };
-  return [
-    '--home',
-    home.root,
-    ...(ephemeral ? ['--ephemeral'] : []),
-    ...(faults ? ['--faults'] : []),
-    ...(checkPrincipals ? ['--check-principals'] : []),
-    ...(cluster === false ? ['--no-cluster'] : []),
-    ...Object.entries(valued).flatMap(([name, value]) =>
-      value === undefined ? [] : [value].flat().flatMap((one) => [`--${name}`, String(one)]),
-    ),
-    '--ready-fd',
-    String(READY_FD),
-  ];
+  const flags = FLAGS.flatMap((flag) => formatFlag(flag, options[flag.option]));
+  return ['--home', home.root, ...flags, '--ready-fd', String(READY_FD)];
 }
 
 /** Waits until the daemon reports its status, or exits without doing so. */

@@ -91,3 +91,6 @@ export const isGrantId = (text: string): text is GrantId => HEX_64.test(text);
 export const isKeyStoreId = (text: string): text is KeyStoreId => KEY_STORE_ID.test(text);
 export const isBootId = (text: string): text is BootId => HEX_32.test(text);
 export const isMaskingKeyId = (text: string): text is MaskingKeyId => HEX_32.test(text);
+
+export const isAccessKeyId = (text: string): boolean => /^\w{3,128}$/.test(text);
+export const isSecretAccessKey = (text: string): boolean => /^[!-~]{1,128}$/.test(text);

@@ -65,7 +65,7 @@ function watchLifeline(end: () => void): void {
 }
 
 async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<void> {
-  const [{ Daemon }, { openLog }] = await Promise.all([
+  const [{ startDaemon }, { openLog }] = await Promise.all([
     import('./daemon.js'),
     import('../core/system/log.js'),
   ]);
@@ -74,14 +74,14 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   const end = (): void => ending.abort();
   process.once('SIGTERM', end).once('SIGINT', end);
   watchLifeline(end);
-  const daemon = await Daemon.start(config, log, ending, opening);
+  const daemon = await startDaemon(config, log, ending, await opening);
   const status = await daemon.status();
   report({ ready: status });
   dismiss();
   log.info({ cluster: status.cluster?.id, endpoints: status.endpoints }, 'the daemon is ready');
   if (!ending.signal.aborted) await once(ending.signal, 'abort');
   log.info('the daemon is stopping');
-  await daemon[Symbol.asyncDispose]();
+  await daemon.stop();
 }
 
 async function main(): Promise<number> {

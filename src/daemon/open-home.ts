@@ -4,18 +4,18 @@ import { removeHome } from '../core/system/home-contents.js';
 import { openStore } from '../store/open.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
+import { Cleanup } from './cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { Seed } from './seed/seed-file.js';
-import { openGroupFolder, removeGroupFolder } from './group-socket.js';
-import { prepareHome, recordDaemon } from './installation.js';
+import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
+import { prepareHome, recordDaemon } from './home/installation.js';
 
 /** The result of opening a home (its parts or an error), and the functions that close it. */
 export interface OpenedHome {
   readonly parts:
     | { readonly key: InstallationKey; readonly store: Store; readonly seed: Seed | undefined }
     | { readonly error: unknown };
-  /** in the order of creation */
-  readonly cleanup: readonly (() => PromiseLike<void> | void)[];
+  readonly cleanup: Cleanup;
 }
 
 /**
@@ -23,14 +23,14 @@ export interface OpenedHome {
  * disk, so the daemon loads the rest of its code in the meantime. It never rejects.
  */
 export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
-  const cleanup: (() => PromiseLike<void> | void)[] = [];
+  const cleanup = new Cleanup();
   try {
     await prepareHome(config);
-    if (config.ephemeral) cleanup.push(() => void removeHome(config.home));
+    if (config.ephemeral) cleanup.defer(() => void removeHome(config.home));
     // read the seed first, so that an invalid one leaves nothing behind
     const seed = config.seed === undefined ? undefined : await loadSeed(config.seed);
     const opened = await open(config, cleanup);
-    cleanup.push(() => removeGroupFolder(config.home));
+    cleanup.defer(() => removeGroupFolder(config.home));
     openGroupFolder(config);
     return { parts: { ...opened, seed }, cleanup };
   } catch (error) {
@@ -47,7 +47,7 @@ const loadSeed = async (path: string): Promise<Seed> =>
  */
 async function open(
   { home, ephemeral }: DaemonConfig,
-  cleanup: (() => PromiseLike<void> | void)[],
+  cleanup: Cleanup,
 ): Promise<{ key: InstallationKey; store: Store }> {
   const passphrase = readVariable('KEYSPAN_PASSPHRASE');
   const [key, store] = await Promise.allSettled([
@@ -55,10 +55,10 @@ async function open(
     openStore(ephemeral ? { kind: 'memory' } : { kind: 'sqlite', directory: home.store }),
   ]);
   if (store.status === 'fulfilled') {
-    cleanup.push(() => store.value[Symbol.asyncDispose]());
+    cleanup.use(store.value);
     // only the owner of the store may remove the sockets
-    cleanup.push(() => rmSync(home.runtime, { recursive: true, force: true }));
-    cleanup.push(() => rmSync(home.daemonRecord, { force: true }));
+    cleanup.defer(() => rmSync(home.runtime, { recursive: true, force: true }));
+    cleanup.defer(() => rmSync(home.daemonRecord, { force: true }));
     recordDaemon(home);
   }
   if (store.status === 'rejected') throw store.reason;

@@ -1,43 +1,32 @@
 import { shownState } from '../cluster/records/cluster-states.js';
-import { USERS } from '../cluster/records/new-cluster.js';
-import type { Secrets } from '../cluster/records/secrets.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
-import type {
-  ClusterStatus,
-  CredentialsDocument,
-  HsmStatus,
-  InstallationStatus,
-} from '../protocol/keyspan/admin.js';
-import type { DaemonConfig } from './config.js';
-
-export interface StatusSources {
-  readonly config: DaemonConfig;
-  readonly version: string;
-  /** the state of the daemon itself */
-  readonly state: 'STARTING' | 'READY' | 'STOPPING';
-  /** the cluster that backs KMS */
-  readonly own: RunningCluster | undefined;
-  /** all clusters */
-  readonly clusters: readonly RunningCluster[];
-  readonly endpoints: InstallationStatus['endpoints'];
-  /** that of the home, which keeps the mode of its first start */
-  readonly eniMode: DaemonConfig['eniMode'];
-  /** simulated time, in milliseconds since 1970 */
-  readonly nowMs: number;
-}
+import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/admin.js';
+import { ALL_SETTINGS } from '../settings/settings.js';
+import type { HsmServices } from './clusters/startup.js';
+import type { DaemonContext, DaemonState } from './context.js';
+import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
 
 /** Collects the data that `keyspan status` shows. */
-export async function collectStatus(parts: StatusSources): Promise<InstallationStatus> {
-  const { config, version, own, nowMs, endpoints, eniMode } = parts;
-  const others = parts.clusters.filter((one) => one !== own);
+export async function collectStatus(
+  context: DaemonContext,
+  hsms: HsmServices,
+): Promise<InstallationStatus> {
+  const { config, version } = context;
+  const { own } = hsms.clusters;
+  const [state, nowMs] = [context.state(), context.simulated()];
+  // the first two are empty while the daemon starts
+  const endpoints = { websocket: [], aws: '', pkcs11: getPkcs11SocketPath(config) };
+  for (const { urls } of context.endpoints) Object.assign(endpoints, urls);
+  const others = hsms.control.present().filter((one) => one !== own);
   const [cluster, clusters] = await Promise.all([
     own && clusterStatus(own, nowMs),
     Promise.all(others.map((one) => clusterStatus(one, nowMs))),
   ]);
-  const { faults, timeScale, bind, names, auth, pkcs11Group } = config;
-  const checkPrincipals = config.kms.checkPrincipals ?? false;
+  // a home keeps the ENI mode of its first start
+  const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
+  const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
   return {
-    state: computeState(parts.state, cluster?.hsms),
+    state: computeState(state, cluster?.hsms),
     version,
     home: config.home.root,
     pid: process.pid,
@@ -46,7 +35,7 @@ export async function collectStatus(parts: StatusSources): Promise<InstallationS
     account: cluster?.account ?? config.account,
     ...(own && cluster && { cluster: { ...cluster, ...describeHealth(own) } }),
     clusters,
-    settings: { faults, timeScale, eniMode, bind, names, auth, checkPrincipals, pkcs11Group },
+    settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
     endpoints,
   };
 }
@@ -65,23 +54,11 @@ const describeHealth = (
 });
 
 export function computeState(
-  state: StatusSources['state'],
+  state: DaemonState,
   hsms: readonly Pick<HsmStatus, 'state'>[] | undefined,
 ): InstallationStatus['state'] {
   if (state !== 'READY' || !hsms) return state;
   const active = hsms.filter((hsm) => hsm.state === 'ACTIVE').length;
   if (active === 0) return 'UNAVAILABLE';
   return active === hsms.length ? 'READY' : 'DEGRADED';
-}
-
-/** The users that `up` created on the installation's own cluster. */
-export async function ownUsers(
-  { id }: RunningCluster,
-  secrets: Pick<Secrets, 'getPassword'>,
-): Promise<Pick<CredentialsDocument, 'admin' | 'cryptoUser'>> {
-  const of = async (username: string): Promise<{ username: string; password: string }> => ({
-    username,
-    password: await secrets.getPassword(id, username),
-  });
-  return { admin: await of(USERS.admin), cryptoUser: await of(USERS.cryptoUser) };
 }

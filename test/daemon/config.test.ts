@@ -28,7 +28,7 @@ describe('the configuration', () => {
       region: 'us-east-1',
       account: '123456789012',
       bind: '127.0.0.1',
-      startTimeoutMs: 60_000,
+      startTimeoutSeconds: 60,
     });
     expect(await read('')).toMatchObject({ hsms: 3 });
     expect(await read('# nothing\n')).toMatchObject({ hsms: 3 });
@@ -86,11 +86,10 @@ describe('the configuration', () => {
   });
 
   test('can require that principals in key policies exist', async () => {
-    expect((await read(undefined)).kms.checkPrincipals).toBeUndefined();
+    expect((await read(undefined)).checkPrincipals).toBe(false);
     const yaml = 'checkPrincipals: true\nkms:\n  consistencyDelayMs: 7\n';
-    const kms = { checkPrincipals: true, consistencyDelayMs: 7 };
-    expect(await read(yaml)).toMatchObject({ kms });
-    expect(await read('', '--check-principals')).toMatchObject({ kms: { checkPrincipals: true } });
+    expect(await read(yaml)).toMatchObject({ checkPrincipals: true });
+    expect(await read('', '--check-principals')).toMatchObject({ checkPrincipals: true });
     expect(await refused('checkPrincipals: maybe\n')).toMatch(/^KeyspanConfig: .*checkPrincipals/);
   });
 
@@ -110,7 +109,7 @@ describe('the configuration', () => {
   test('prefers the command line to the file', async () => {
     const config = await read('hsms: 2\nregion: eu-west-1\n', '--hsms', '5', '--ephemeral');
     expect(config).toMatchObject({ hsms: 5, region: 'eu-west-1', ephemeral: true });
-    expect(await read(undefined, '--start-timeout', '7')).toMatchObject({ startTimeoutMs: 7_000 });
+    expect(await read(undefined, '--start-timeout', '7')).toMatchObject({ startTimeoutSeconds: 7 });
   });
 });
 
@@ -120,7 +119,7 @@ describe('an error names the setting', () => {
     ['hsms: 29', /^KeyspanConfig: .*\bhsms\b/],
     ['hsms: two', /^KeyspanConfig: .*\bhsms\b/],
     ['hsms: 1.5', /^KeyspanConfig: .*\bhsms\b/],
-    ['region: nowhere', /^KeyspanConfig: .*\bregion\b.*not a region/],
+    ['region: nowhere', /^KeyspanConfig: .*\bregion\b.*must be a region/],
     ['account: 123456789012', /^KeyspanConfig: .*\baccount\b/],
     ["account: '12'", /^KeyspanConfig: .*\baccount\b.*twelve digits/],
     ['eniMode: magic', /^KeyspanConfig: .*\beniMode\b/],
@@ -129,6 +128,7 @@ describe('an error names the setting', () => {
     ['secretAccessKey: x', /^KeyspanConfig: .*only valid together\.$/],
     ['accessKeyId: a b\nsecretAccessKey: x', /^KeyspanConfig: .*\baccessKeyId\b/],
     ['accessKeyId: abc\nsecretAccessKey: a b', /^KeyspanConfig: .*\bsecretAccessKey\b.*visible/],
+    ['faults: true', /^KeyspanConfig: Unknown setting faults\.$/],
     ['hsm: 3', /^KeyspanConfig: Unknown setting hsm\.$/],
     ['- 1\n- 2\n', /^KeyspanConfig: .*keyspan\.yaml must contain settings/],
     ['just words', /^KeyspanConfig: .*keyspan\.yaml/],

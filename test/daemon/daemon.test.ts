@@ -2,7 +2,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { exists } from '../../src/daemon/installation.js';
+import { exists } from '../../src/daemon/home/installation.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import {
   DaemonFixture,

@@ -26,10 +26,12 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   },
   'it is slow to receive a new key': { 'faults/read-after-write': ['its owner finds it'] },
   'all HSMs hang, on a busy or sleeping machine': {
-    'daemon/cluster-enis': ['HSMs that all hang stay in service, and respond when they resume'],
+    'daemon/enis/cluster-enis': [
+      'HSMs that all hang stay in service, and respond when they resume',
+    ],
   },
   'all HSMs die': {
-    'daemon/cluster-enis': ['clients of each endpoint wait for an HSM while none is active'],
+    'daemon/enis/cluster-enis': ['clients of each endpoint wait for an HSM while none is active'],
   },
   'two of three HSMs die at the same time': {
     'cluster/keys/replicator': ['a create succeeds if two of three HSMs were killed just before'],
@@ -91,7 +93,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     'cluster/sessions/user-table': ['that fails to apply a missed change restarts'],
   },
   'it fails to start with the daemon': {
-    'daemon/cluster-enis': ['HSMs that do not start do not delay the one that does'],
+    'daemon/enis/cluster-enis': ['HSMs that do not start do not delay the one that does'],
   },
   "it dies while it holds a PKCS #11 application's session objects": {
     'faults/p11': ['loses its session objects, and nothing else'],
@@ -205,7 +207,7 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
     'faults/key-deletion': ['an older copy of the store removes no key until it is adopted'],
   },
   'all the ENIs that a client was given are removed': {
-    'daemon/cluster-enis': ['a client learns of new ENIs, and survives the loss of its own'],
+    'daemon/enis/cluster-enis': ['a client learns of new ENIs, and survives the loss of its own'],
   },
   'an HSM is removed under load': {
     'cluster/repair/membership': ['an HSM can leave under load, and its directory is deleted'],

@@ -1,6 +1,6 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import type { DaemonOptions } from '../../src/cli/daemon-process.js';
+import type { DaemonOptions } from '../../src/settings/flags.js';
 import { DaemonFixture, eventually } from './daemon-fixture.js';
 import { OpensslAuthorities } from './openssl-authorities.js';
 

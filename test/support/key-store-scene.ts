@@ -1,6 +1,6 @@
 import * as kms from '@aws-sdk/client-kms';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import type { DaemonOptions } from '../../src/cli/daemon-process.js';
+import type { DaemonOptions } from '../../src/settings/flags.js';
 import type { AdminAction, AdminResults } from '../../src/protocol/keyspan/admin.js';
 import { CloudHsmAccount, REGION } from './cloudhsm-account.js';
 import { eventually } from './daemon-fixture.js';

@@ -7,10 +7,14 @@ import { Secrets } from '../../src/cluster/records/secrets.js';
 import type { Call } from '../../src/core/call.js';
 import { deadlineIn } from '../../src/core/deadline.js';
 import { newRequestId } from '../../src/core/ids.js';
-import { openClusterServices, type ClusterServices } from '../../src/daemon/cluster-services.js';
+import { Cleanup } from '../../src/daemon/cleanup.js';
+import {
+  openClusterServices,
+  type ClusterServices,
+} from '../../src/daemon/clusters/cluster-services.js';
 import { readConfig, type DaemonConfig } from '../../src/daemon/config.js';
-import { prepareHome } from '../../src/daemon/installation.js';
-import { loadClusterTls } from '../../src/daemon/tls.js';
+import { prepareHome } from '../../src/daemon/home/installation.js';
+import { loadClusterTls } from '../../src/daemon/server-certificates.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import { eventually } from './daemon-fixture.js';
@@ -29,7 +33,7 @@ export class PartsFixture implements AsyncDisposable {
   /** simulated time */
   readonly clock = { nowMs: Date.now() };
   parts!: ClusterServices;
-  #cleanup: (() => PromiseLike<void> | void)[] = [];
+  readonly #cleanup = new Cleanup();
 
   private constructor(config: DaemonConfig) {
     this.config = config;
@@ -58,20 +62,18 @@ export class PartsFixture implements AsyncDisposable {
     const nothing = (): void => undefined;
     // make the store look as if the daemon had just opened it
     Object.assign(store, { openedAt: (await store.range('', { limit: 1 })).revision });
-    this.parts = await openClusterServices(
-      {
-        config,
-        store,
-        secrets,
-        sealer,
-        log: silentLog(),
-        simulated: () => this.clock.nowMs,
-        claimed: nothing,
-        changed: nothing,
-        repaired: nothing,
-      },
-      this.#cleanup,
-    );
+    this.parts = await openClusterServices({
+      config,
+      store,
+      secrets,
+      sealer,
+      log: silentLog(),
+      simulated: () => this.clock.nowMs,
+      claimed: nothing,
+      changed: nothing,
+      repaired: nothing,
+      cleanup: this.#cleanup,
+    });
     const { clusters } = this.parts;
     await Promise.all(clusters.all.map((cluster) => cluster.start()));
     const { signal } = new AbortController();
@@ -83,7 +85,9 @@ export class PartsFixture implements AsyncDisposable {
   }
 
   async close(): Promise<void> {
-    for (const step of this.#cleanup.splice(0).reverse()) await step();
+    await this.#cleanup.run((error) => {
+      throw error;
+    });
   }
 
   get own(): RunningCluster {

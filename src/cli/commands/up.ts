@@ -23,7 +23,7 @@ import {
 } from '../terminal/output.js';
 import { ownCommand, shellWord } from '../own-command.js';
 import { checkRequirements } from '../requirements.js';
-import { describeIgnoredOptions } from '../ignored-options.js';
+import { describeIgnoredFlags, describeIgnoredSettings } from '../ignored-options.js';
 import type { DaemonFile } from '../files/daemon-file.js';
 import type { SharedOptions } from '../global-options.js';
 import { statusText } from '../status-text.js';
@@ -52,6 +52,7 @@ export async function up(given: UpOptions): Promise<number> {
     const running = await awaitRunning(home, deadline);
     if (running) {
       if (seed) await applySeed(home, seed);
+      for (const warning of await describeIgnoredSettings(home, options, running)) note(warning);
       announce(home, running, { ...options, already: true });
       return EXIT.ok;
     }
@@ -171,7 +172,7 @@ function announce(
   status: InstallationStatus,
   options: UpOptions & { readonly already?: boolean },
 ): void {
-  for (const warning of describeIgnoredOptions(options, status)) note(warning);
+  for (const warning of describeIgnoredFlags(options, status)) note(warning);
   if (options.json) {
     printJson(status);
     return;

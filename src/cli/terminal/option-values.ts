@@ -2,12 +2,6 @@ import { InvalidArgumentError } from 'commander';
 
 /** Parsers for option values. Each throws an error with a message for the user. */
 
-export const fraction = (text: string): number => {
-  const value = Number(text);
-  if (text.trim() !== '' && value >= 0 && value <= 1) return value;
-  throw new InvalidArgumentError('It must be a number from 0 to 1.');
-};
-
 export const integer =
   (min: number, max: number) =>
   (text: string): number => {
@@ -24,8 +18,31 @@ export const checked =
     throw new InvalidArgumentError(`It must be ${what}.`);
   };
 
-/** Collects the values of a repeatable option whose default is `[]`. */
-export const each = (text: string, before: readonly string[]): readonly string[] => [
-  ...before,
-  text,
-];
+/** Collects the values of a repeatable option. */
+export const each = (text: string, before: readonly string[] = []): string[] => [...before, text];
+
+/** An option parser that collects name=value pairs, allowing one value per name. */
+export function onePair(
+  text: string,
+  before: Readonly<Record<string, string>>,
+): Record<string, string> {
+  const [name, value] = pair(text);
+  if (Object.hasOwn(before, name)) throw new InvalidArgumentError(`${name} is given twice.`);
+  return { ...before, [name]: value };
+}
+
+/** An option parser that collects name=value pairs, allowing several values per name. */
+export function severalPairs(
+  text: string,
+  before: Readonly<Record<string, readonly string[]>>,
+): Record<string, readonly string[]> {
+  const [name, value] = pair(text);
+  const values = Object.hasOwn(before, name) ? (before[name] ?? []) : [];
+  return { ...before, [name]: [...values, value] };
+}
+
+function pair(text: string): [string, string] {
+  const at = text.indexOf('=');
+  if (at < 1) throw new InvalidArgumentError('It must be name=value.');
+  return [text.slice(0, at), text.slice(at + 1)];
+}

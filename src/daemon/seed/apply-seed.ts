@@ -11,7 +11,7 @@ import { seedPrincipals } from '../../iam/directory/seed.js';
 import type { Kms } from '../../kms/kms.js';
 import { simulatedSeconds } from '../../kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/admin.js';
-import type { Callers } from '../callers.js';
+import type { Callers } from '../kms/callers.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './seed-accounts.js';
 import type { SeededKey } from './seed-keys.js';
@@ -24,10 +24,10 @@ interface AccountRegion {
 
 /** The installation that receives a seed. */
 export interface SeedTarget {
-  /** undefined until the daemon is ready */
-  readonly served:
-    | { readonly kms: Pick<Kms, 'seedKey'>; readonly callers: Pick<Callers, 'directory'> }
-    | undefined;
+  readonly served: {
+    readonly kms: Pick<Kms, 'seedKey'>;
+    readonly callers: Pick<Callers, 'directory'>;
+  };
   /** the cluster that backs KMS, if there is one */
   readonly own: AccountRegion | undefined;
   readonly config: AccountRegion;
@@ -39,9 +39,9 @@ export interface SeedTarget {
 }
 
 /** The admin handler that applies a seed to a running daemon. */
-export const seedHandlers = (target: () => SeedTarget): Pick<AdminHandlers, 'Seed'> => ({
+export const seedHandlers = (target: SeedTarget): Pick<AdminHandlers, 'Seed'> => ({
   Seed: async ({ path }) =>
-    applySeed(await (await import('./seed-file.js')).readSeed(path), target()),
+    applySeed(await (await import('./seed-file.js')).readSeed(path), target),
 });
 
 /**
@@ -77,7 +77,6 @@ async function seedAccounts(
   { served, clock }: SeedTarget,
 ): Promise<void> {
   if (Object.values(accounts).every((kind) => kind.length === 0)) return;
-  if (!served) throw notReady();
   try {
     await seedPrincipals(served.callers.directory, accounts, simulatedSeconds(clock));
   } catch (error) {
@@ -131,7 +130,6 @@ async function seedKey(
   { replicaRegions = [], ...key }: SeededKey,
   { served, own, config }: SeedTarget,
 ): Promise<'made' | 'present'> {
-  if (!served) throw notReady();
   const { account, region } = own ?? config;
   const primary = { account, region, ...key };
   const replicas = replicaRegions.map((one) => ({
@@ -147,9 +145,6 @@ async function seedKey(
   }
   return outcome;
 }
-
-const notReady = (): KeyspanError =>
-  new KeyspanError('KeyspanRefused', 'The installation is not ready yet.');
 
 function withPath(error: unknown, at: string): unknown {
   if (!isKeyspanError(error)) return error;

@@ -1,6 +1,6 @@
 import { isAccount } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
-import { isAccessKeyId, isSecretAccessKey } from '../../iam/callers/credentials.js';
+import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
 import { parseSeededPolicy } from '../../iam/policies/policy-document.js';
 import {
   SchemaError,

@@ -3,7 +3,7 @@ import { FileError, readInputBytes } from '../../core/text/input-file.js';
 import { decodeText, InputError } from '../../core/text/input-text.js';
 import { LIMITS } from '../../core/limits.js';
 import { SchemaError, orElse } from '../../protocol/schema.js';
-import { parseInputYaml } from './input-yaml.js';
+import { parseInputYaml } from '../../core/text/input-yaml.js';
 import { readAccounts, type SeededAccounts } from './seed-accounts.js';
 import { strictObject } from './seed-schemas.js';
 import { readKeys, type SeededKey } from './seed-keys.js';

@@ -10,7 +10,7 @@ import {
 } from '../../core/text/input-keys.js';
 import type { XksTls } from '../../front/xks/server.js';
 import type { DaemonConfig } from '../config.js';
-import { newServerIdentity, type ServerNames } from '../tls.js';
+import { newServerIdentity, type ServerNames } from '../server-certificates.js';
 
 type Settings = ServerNames &
   Pick<DaemonConfig, 'xksCertificate' | 'xksPrivateKey' | 'xksClientCa' | 'xksClientName'>;

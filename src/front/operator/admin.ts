@@ -25,13 +25,13 @@ const isAction = (name: string): name is AdminAction => Object.hasOwn(ADMIN_ACTI
 
 /** The operator's API server: HTTP on a unix socket that only the daemon's user can open. */
 export class AdminServer {
-  readonly #handlers: AdminHandlers;
+  readonly #handlers: Partial<AdminHandlers>;
   readonly #log: Logger;
   readonly #metrics: Metrics;
   readonly #server: Server;
 
-  constructor(options: { handlers: AdminHandlers; metrics: Metrics; log: Logger }) {
-    this.#handlers = options.handlers;
+  constructor(options: { handlers: Partial<AdminHandlers>; metrics: Metrics; log: Logger }) {
+    this.#handlers = { ...options.handlers };
     this.#metrics = options.metrics;
     this.#log = options.log;
     const serve = limitPipelining(
@@ -40,6 +40,11 @@ export class AdminServer {
     );
     this.#server = createServer(HTTP_TIMEOUTS, serve);
     this.#server.maxConnections = LIMITS.admin_connections_max;
+  }
+
+  /** Adds the actions of a service that has just started. Until then they are refused. */
+  add(handlers: Partial<AdminHandlers>): void {
+    Object.assign(this.#handlers, handlers);
   }
 
   async listen(path: string): Promise<void> {
@@ -73,7 +78,9 @@ export class AdminServer {
 
   async #perform(name: AdminAction, body: string): Promise<object> {
     const params = readParams(name, parseJson(body));
-    return await (this.#handlers[name] as (params: unknown) => Promise<object>)(params);
+    const handler = this.#handlers[name];
+    if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
+    return await (handler as (params: unknown) => Promise<object>)(params);
   }
 }
 

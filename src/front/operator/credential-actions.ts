@@ -1,16 +1,17 @@
 import type { Events } from '../../audit/events.js';
+import type { Clusters } from '../../cluster/clusters.js';
+import { USERS } from '../../cluster/records/new-cluster.js';
+import type { Secrets } from '../../cluster/records/secrets.js';
 import { KeyspanError } from '../../core/errors.js';
 import { lastPart } from '../../core/arn.js';
+import type { AccessKeyPair } from '../../iam/callers/access-keys.js';
 import type { Directory } from '../../iam/directory/directory.js';
 import { parsePrincipal, readPrincipal, type Principal } from '../../iam/principal.js';
 import type { Sessions } from '../../iam/callers/sessions.js';
 import type { AdminHandlers } from './admin.js';
 
 interface CredentialOptions {
-  /** returns undefined while the daemon is starting */
-  readonly callers: () =>
-    | { readonly directory: Directory; readonly sessions: Sessions }
-    | undefined;
+  readonly callers: { readonly directory: Directory; readonly sessions: Sessions };
   /** the account in which user and role names are looked up */
   readonly account: string;
   readonly events: Events;
@@ -28,9 +29,7 @@ export function credentialHandlers(
 ): Pick<AdminHandlers, 'IssueCredentials'> {
   return {
     IssueCredentials: async ({ principal: given, seconds: durationSeconds }) => {
-      const callers = parts.callers();
-      if (!callers) throw new KeyspanError('KeyspanRefused', 'IAM is still starting.');
-      const { directory, sessions } = callers;
+      const { directory, sessions } = parts.callers;
       const principal = findPrincipal(directory, parts.account, given);
       const of = principal && directory.findId(principal);
       if (!principal || of === undefined) {
@@ -43,6 +42,27 @@ export function credentialHandlers(
       parts.events.operatorEvent({ action: 'credentials issue', target: acting.arn });
       const { accessKeyId, secretAccessKey, sessionToken } = issued;
       return { accessKeyId, secretAccessKey, sessionToken };
+    },
+  };
+}
+
+/** Shows the root's access key and the HSM users that `up` created on the own cluster. */
+export function rootCredentialHandlers(
+  clusters: Clusters,
+  secrets: Secrets,
+  callers: { rootAccessKey(): AccessKeyPair },
+): Pick<AdminHandlers, 'Credentials'> {
+  return {
+    Credentials: async () => {
+      const { own } = clusters;
+      const rootAccessKey = callers.rootAccessKey();
+      if (!own) return { rootAccessKey };
+      const user = async (username: string): Promise<{ username: string; password: string }> => ({
+        username,
+        password: await secrets.getPassword(own.id, username),
+      });
+      const [admin, cryptoUser] = [await user(USERS.admin), await user(USERS.cryptoUser)];
+      return { admin, cryptoUser, rootAccessKey };
     },
   };
 }

@@ -1,8 +1,13 @@
+import type { Clusters } from '../../cluster/clusters.js';
+import type { FaultInjector } from '../../cluster/records/fault-injector.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { FaultRule, ListedFault } from '../../core/fault-rules.js';
 import type { Principal } from '../../iam/principal.js';
-import { faultRule } from '../../protocol/fault.js';
+import { faultRule, readFaultRule } from '../../protocol/fault.js';
 import { SchemaError, object, text } from '../../protocol/schema.js';
+import type { AdminHandlers } from './admin.js';
+import { requireOwnCluster } from './cluster-actions.js';
 
 /** Fault injection (needs `up --faults`). */
 export interface FaultControl {
@@ -49,4 +54,29 @@ async function addFault(control: FaultControl, params: unknown): Promise<{ Id: n
     if (isSchemaError || isUsage) throw new KeyspanError('ValidationException', error.message);
     throw error;
   }
+}
+
+/** The actions of `keyspan fault`. The own cluster holds the faults for `daemon` and `next`. */
+export function faultHandlers(
+  clusters: Clusters,
+): Pick<AdminHandlers, 'FaultAdd' | 'FaultList' | 'FaultClear'> {
+  const requireInjector = ({ faults }: RunningCluster): FaultInjector => {
+    if (faults) return faults;
+    throw new KeyspanError('KeyspanRefused', 'Fault injection needs `keyspan up --faults`.');
+  };
+  const injectors = (): FaultInjector[] => clusters.all.map(requireInjector);
+  return {
+    FaultAdd: async ({ hsm, rule }) => {
+      const injector = requireInjector(clusters.withHsm(hsm) ?? requireOwnCluster(clusters));
+      return { id: await injector.add(hsm, readFaultRule(rule)) };
+    },
+    FaultList: async () => {
+      const lists = await Promise.all(injectors().map((injector) => injector.list()));
+      return { faults: lists.flat() };
+    },
+    FaultClear: async () => {
+      await Promise.all(injectors().map((injector) => injector.clear()));
+      return {};
+    },
+  };
 }

@@ -4,7 +4,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { awsManagedPolicy } from '../policies/aws-managed.js';
-import { isAccessKeyId, isSecretAccessKey } from '../callers/credentials.js';
+import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
 import type { Directory } from './directory.js';
 import { parseSeededPolicy } from '../policies/policy-document.js';
 import { parsePrincipal } from '../principal.js';

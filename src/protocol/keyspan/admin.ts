@@ -68,17 +68,8 @@ export interface StatusDocument {
   };
   /** clusters created with CreateCluster */
   readonly clusters: readonly ClusterStatus[];
-  /** the options of `up` that no other field shows; absent up to 0.2.0 */
-  readonly settings?: {
-    readonly faults: boolean;
-    readonly timeScale: number;
-    readonly eniMode: string;
-    readonly bind: string;
-    readonly names: readonly string[];
-    readonly auth: string;
-    readonly checkPrincipals: boolean;
-    readonly pkcs11Group?: string | undefined;
-  };
+  /** the settings that the daemon started with, except secrets; absent up to 0.2.0 */
+  readonly settings?: Readonly<Record<string, unknown>>;
   readonly endpoints: {
     readonly websocket: readonly string[];
     /** the endpoint for all AWS services; empty while the daemon starts */

@@ -37,11 +37,11 @@ const NO_KEYS: Pick<KmsFixture['kms'], 'seedKey'> = {
 const NONE = { roots: [], policies: [], users: [], roles: [] };
 const buildSeed = (keys: readonly SeededKey[]): Seed => ({ accounts: NONE, keys });
 
-type Kms = NonNullable<SeedTarget['served']>['kms'];
+type Kms = SeedTarget['served']['kms'];
 
 /** A seed target with this KMS, and without principals unless given. */
-const buildTarget = (kms: Kms | undefined, changes: Partial<SeedTarget> = {}): SeedTarget => ({
-  served: kms && { kms, callers: { directory: undefined as unknown as Directory } },
+const buildTarget = (kms: Kms, changes: Partial<SeedTarget> = {}): SeedTarget => ({
+  served: { kms, callers: { directory: undefined as unknown as Directory } },
   own: { account: ACCOUNT, region: REGION },
   config: { account: OTHER_ACCOUNT, region: 'us-east-1' },
   clock: systemClock(),
@@ -145,13 +145,11 @@ describe('a seed', () => {
   });
 
   test('needs a cluster only for keys', async () => {
-    const target = buildTarget(undefined, { own: undefined });
+    const target = buildTarget(NO_KEYS, { own: undefined });
     await expect(applySeed(buildSeed(many(1)), target)).rejects.toMatchObject({
       code: 'KeyspanConfig',
     });
     expect(await applySeed(buildSeed([]), target)).toEqual({ made: 0, present: 0 });
-    const early = applySeed(buildSeed(many(1)), buildTarget(undefined));
-    await expect(early).rejects.toMatchObject({ code: 'KeyspanRefused' });
   });
 
   test('creates principals, even without a cluster', async () => {
@@ -163,7 +161,7 @@ describe('a seed', () => {
       users: [{ account: ACCOUNT, name: 'bob', accessKeys: [{ id: 'AKIDBOB', secret: 's' }] }],
     };
     const served = { kms: NO_KEYS, callers: { directory } };
-    const target = buildTarget(undefined, { own: undefined, served });
+    const target = buildTarget(NO_KEYS, { own: undefined, served });
     await applySeed({ accounts, keys: [] }, target);
     expect(directory.keys.stored('AKIDROOT')?.value.principal.arn).toMatch(/^arn:.*:root$/);
     const bob = directory.user(ACCOUNT, 'bob');
@@ -177,14 +175,12 @@ describe('a seed', () => {
     const { directory } = at;
     const accessKeys = [{ id: 'AKIDBOB', secret: 'secret' }];
     const users = ['bob', 'carol'].map((name) => ({ account: ACCOUNT, name, accessKeys }));
-    const target = buildTarget(undefined, { served: { kms: NO_KEYS, callers: { directory } } });
+    const target = buildTarget(NO_KEYS, { served: { kms: NO_KEYS, callers: { directory } } });
     const accounts = { ...NONE, users };
     await applySeed({ accounts: { ...NONE, users: users.slice(0, 1) }, keys: [] }, target);
     await expect(applySeed({ accounts, keys: many(1) }, target)).rejects.toMatchObject({
       code: 'EntityAlreadyExists',
       message: expect.stringMatching(/^The seed cannot be used: accounts: /) as string,
     });
-    const early = applySeed({ accounts, keys: [] }, buildTarget(undefined));
-    await expect(early).rejects.toMatchObject({ code: 'KeyspanRefused' });
   });
 });

@@ -21,22 +21,14 @@ async function explain(
   action: string,
   more: { readonly key?: string; readonly conditions?: Record<string, string[]> } = {},
 ): Promise<string> {
-  const served = { kms: at.kms, callers: accounts };
+  const handlers = policyHandlers(at.kms, accounts.sessions, REGION);
   const question = { principal, action, encryptionContext: {}, conditions: {}, ...more };
-  const { allowed, reason } = await policyHandlers(() => served, REGION).PolicyExplain(question);
+  const { allowed, reason } = await handlers.PolicyExplain(question);
   return allowed ? 'allowed' : reason.replace(/^.* (?=because|with)/, '');
 }
 
-test('policies can be explained only once KMS is running', async () => {
+test('explains a request without a key', async () => {
   expect(await explain(ALICE.principal.arn, 'kms:ListKeys')).toMatch(/^because no identity-based/);
-  const question = {
-    principal: ALICE.principal.arn,
-    action: 'kms:ListKeys',
-    encryptionContext: {},
-    conditions: {},
-  };
-  const early = policyHandlers(() => undefined, REGION).PolicyExplain(question);
-  await expect(early).rejects.toMatchObject({ code: 'KeyspanRefused' });
 });
 
 describe('a role session', () => {

@@ -1,9 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { isAccessKeyId, isSecretAccessKey } from '../../../src/core/ids.js';
 import {
   decodeAccessKey,
   encodeAccessKey,
-  isAccessKeyId,
-  isSecretAccessKey,
   signerFor,
   type AccessKey,
 } from '../../../src/iam/callers/credentials.js';

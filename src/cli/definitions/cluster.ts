@@ -1,0 +1,33 @@
+import type { Command } from 'commander';
+import { withShared, type Act } from './shared-options.js';
+
+export function addCluster(program: Command, act: Act): void {
+  const cluster = withShared(program.command('cluster')).description('the cluster as a whole');
+  withShared(cluster.command('check'))
+    .description(
+      'list keys that HSMs lack or should not have; exit code 1 if anything needs repair',
+    )
+    .option('--repair', 'repair first')
+    .action(async (_: unknown, command: Command) => {
+      const { checkCluster } = await import('../commands/cluster.js');
+      await act(() => checkCluster(command.optsWithGlobals()));
+    });
+  withShared(cluster.command('discard-unknown'))
+    .description('destroy copies of keys that are not in the ledger')
+    .argument('[key...]', 'ids from cluster check')
+    .option('--all', 'all unknown copies')
+    .action(async (keys: string[], _: unknown, command: Command) => {
+      const { discardUnknown } = await import('../commands/cluster.js');
+      await act(() => discardUnknown({ ...command.optsWithGlobals(), keys }));
+    });
+}
+
+export function addStore(program: Command, act: Act): void {
+  const store = withShared(program.command('store')).description("the installation's database");
+  withShared(store.command('adopt'))
+    .description('accept a store that is older than its tokens')
+    .action(async (_: unknown, command: Command) => {
+      const { adoptStore } = await import('../commands/store.js');
+      await act(() => adoptStore(command.optsWithGlobals()));
+    });
+}

@@ -1,0 +1,56 @@
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import { FLAGS } from '../../settings/flags.js';
+import type { SettingType } from '../../settings/setting-types.js';
+import type { RunOptions } from '../run/run.js';
+import { each, integer } from '../terminal/option-values.js';
+import { withShared, type Act } from './shared-options.js';
+
+/** `keyspan up` */
+export function addUp(program: Command, act: Act): void {
+  const up = withShared(program.command('up'))
+    .description('start the installation, or print its status if it is already running')
+    .option('--detach', 'return when it is ready, and leave it running');
+  withStartOptions(up, FLAGS).action(async (_: unknown, command: Command) => {
+    await act(async () => (await import('../commands/up.js')).up(command.optsWithGlobals()));
+  });
+}
+
+/** `keyspan run`: all arguments after its own options belong to the command. */
+export function addRun(program: Command, act: Act): void {
+  const run = program
+    .command('run')
+    .description('run a command with a temporary cluster: keyspan run -- npm test')
+    .argument('<command...>', 'the command with its arguments, after --')
+    .option('--home <path>', 'home of the cluster; by default a temporary folder')
+    .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
+    .passThroughOptions();
+  // the installation of `run` is always ephemeral
+  const flags = FLAGS.filter(({ name }) => name !== 'ephemeral');
+  withStartOptions(run, flags).action(async (words: string[], _: unknown, command: Command) => {
+    const { run: runCommand } = await import('../run/run.js');
+    await act(() => runCommand({ ...command.opts<RunOptions>(), command: words }));
+  });
+}
+
+/** Adds the options that `up` and `run` pass to the daemon. */
+function withStartOptions(command: Command, flags: typeof FLAGS): Command {
+  for (const { flag, help, type } of flags) {
+    if (help === undefined) continue;
+    const option = new Option(flag, help);
+    if (type.choices) option.choices(type.choices);
+    else if (type.range) option.argParser(integer(...type.range));
+    else if (type.kind === 'list') option.argParser(each);
+    else if (type.expected) option.argParser((text) => parseValue(type, text));
+    command.addOption(option);
+  }
+  const help = 'how long to wait until it is ready; 60 by default';
+  return command.option('--timeout <seconds>', help, integer(1, 3600));
+}
+
+function parseValue({ schema, expected }: SettingType, text: string): unknown {
+  try {
+    return schema(text);
+  } catch {
+    throw new InvalidArgumentError(`It must be ${expected}.`);
+  }
+}

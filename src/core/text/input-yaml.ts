@@ -1,0 +1,77 @@
+import type * as Yaml from 'yaml';
+import { LIMITS } from '../limits.js';
+import { parseInputJson } from './input-json.js';
+import { positionIn, InputError, normalizeLineEnds } from './input-text.js';
+
+/** Messages for common mistakes, by the YAML parser's error codes. */
+const YAML_ERRORS: Readonly<Record<string, string>> = {
+  DUPLICATE_KEY: 'this name is already used in the object',
+  TAB_AS_INDENT: 'indented with a tab; YAML needs spaces',
+};
+
+const SPACE = 'a no-break space, where YAML needs a plain one';
+
+const lineAt = (text: string, at: number): string =>
+  text.slice(text.lastIndexOf('\n', at - 1) + 1).split('\n', 1)[0] ?? '';
+
+/**
+ * Parses JSON or YAML from a user. JSON is tried first, because the YAML parser is slow. The
+ * parsers' messages are not shown, because they quote the input, which may be secret.
+ * @throws InputError with line and column
+ */
+export async function parseInputYaml(given: string): Promise<unknown> {
+  const text = normalizeLineEnds(given);
+  let fault: unknown;
+  if (text.trimStart().startsWith('{')) {
+    try {
+      return parseInputJson(text);
+    } catch (error) {
+      fault = error;
+    }
+  }
+  try {
+    return await parseYaml(text);
+  } catch (error) {
+    // report the JSON error for input that starts like JSON
+    throw /^\s*\{\s*"/.test(text) ? fault : error;
+  }
+}
+
+/** Besides the nesting levels, the parser's stack holds the document and a scalar. */
+const STACK_MAX = LIMITS.input_nesting_max + 2;
+
+/**
+ * Tokenizes YAML and stops as soon as it is nested too deeply, because the parser would spend
+ * seconds on the rest.
+ */
+function* tokenize(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml.CST.Token> {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    yield* parser.next(lexeme);
+    if (parser.stack.length > STACK_MAX) {
+      throw new InputError(`${positionIn(text, parser.offset)}: too many levels`);
+    }
+  }
+  yield* parser.end();
+}
+
+async function parseYaml(text: string): Promise<unknown> {
+  const yaml = await import('yaml');
+  const composer = new yaml.Composer({ logLevel: 'error', merge: true });
+  const [document, second] = composer.compose(tokenize(text, yaml), true, text.length);
+  const wrong = document?.errors[0];
+  if (wrong) {
+    const [at] = wrong.pos;
+    const unknown = lineAt(text, at).includes('\u00a0') ? SPACE : 'it is neither JSON nor YAML';
+    const what = YAML_ERRORS[wrong.code] ?? `${unknown} (${wrong.code})`;
+    throw new InputError(`${positionIn(text, at)}: ${what}`);
+  }
+  if (second) {
+    throw new InputError(`${positionIn(text, second.range[0])}: only one document is allowed`);
+  }
+  try {
+    return document?.toJS({ maxAliasCount: LIMITS.seed_keys_max }) as unknown;
+  } catch {
+    throw new InputError('too many YAML aliases, or an undefined one');
+  }
+}

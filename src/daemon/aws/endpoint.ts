@@ -1,0 +1,117 @@
+import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
+import { hostname } from 'node:os';
+import { isKeyspanError } from '../../core/errors.js';
+import type { Logger } from '../../core/system/log.js';
+import { isWildcardAddress, isLoopback, originAt } from '../../core/system/server.js';
+import { AwsServer } from '../../front/aws/server.js';
+import { KNOWN_ACCESS_KEY } from '../../iam/callers/access-keys.js';
+import { int, object, oneOf } from '../../protocol/schema.js';
+import { KEYSPACE } from '../../store/keyspace.js';
+import type { Store } from '../../store/store.js';
+import { decodeValue, encodeValue } from '../../store/value.js';
+import { describeEndpoint, type Endpoint } from '../context.js';
+import { newServerIdentity } from '../server-certificates.js';
+import { createAwsServices, type AwsOptions } from './services.js';
+
+/** The default port. Another installation may already be using it. */
+const DEFAULT_PORT = 4_599;
+
+/**
+ * Opens the installation's AWS endpoint, with all its services.
+ * @throws KeyspanError KeyspanConfig when the configured port is unavailable
+ */
+export async function openAwsEndpoint(options: AwsOptions): Promise<void> {
+  const { config, store, callers, hsms, clock, events, log } = options;
+  if (callers.acceptsAny) {
+    log.warn(
+      'auth is any: anyone who can reach the AWS endpoint can act as the root of any account',
+    );
+  }
+  const server = new AwsServer({
+    ...createAwsServices(options),
+    keys: callers.keys,
+    trustServiceHeader: config.trustServiceHeader,
+    publicDirectory: config.home.public,
+    isReady: () => options.state() === 'READY' && hsms.clusters.own?.isServing !== false,
+    identity: () => newServerIdentity(config, options.secrets),
+    clock,
+    events,
+    log,
+  });
+  const reach = await decideReach(options);
+  const listenOn = (wanted: number): Promise<string> => server.listen(wanted, reach.address);
+  const { port } = config;
+  const aws = await (port === undefined ? listenOnAnyPort(listenOn, store, log) : listenOn(port));
+  options.cleanup.use(server);
+  options.endpoints.push(describeEndpoint(server, { aws, ...describeRemoteAccess(reach, aws) }));
+}
+
+/** Who can reach the endpoint: always this machine, and other machines through `address`. */
+interface Reach {
+  readonly address?: string;
+  readonly notice?: string;
+}
+
+/**
+ * Decides whether the AWS endpoint listens on `bind`. It is not exposed to other machines while the
+ * root has the well-known default access key. The HSMs and the XKS proxy have separate credentials
+ * and listen on `bind` regardless.
+ */
+async function decideReach({ config: { bind }, callers, log }: AwsOptions): Promise<Reach> {
+  const address = isIP(bind) === 0 ? await resolveAddress(bind) : bind;
+  if (isLoopback(address)) return { address };
+  const { secretAccessKey } = callers.rootAccessKey();
+  if (secretAccessKey === KNOWN_ACCESS_KEY.secretAccessKey && !callers.acceptsAny) {
+    log.warn({ bind }, NOTICE);
+    return { notice: NOTICE };
+  }
+  log.warn({ bind }, 'the AWS endpoint is reachable from other machines');
+  return { address };
+}
+
+const NOTICE =
+  'Other machines cannot reach the AWS endpoint, because it uses the well-known default ' +
+  'access key: set accessKeyId and secretAccessKey, or start with --auth any.';
+
+/**
+ * Resolves a host name. An unknown name is returned as it is, so that listening on it fails with a
+ * clear message.
+ */
+const resolveAddress = async (name: string): Promise<string> =>
+  await lookup(name).then(
+    ({ address }) => address,
+    () => name,
+  );
+
+function describeRemoteAccess({ address, notice }: Reach, url: string): Endpoint['urls'] {
+  if (notice !== undefined) return { awsNotice: notice };
+  if (address === undefined || isLoopback(address)) return {};
+  const host = isWildcardAddress(address) ? hostname() : address;
+  return { awsRemote: originAt('http', host, Number(new URL(url).port)) };
+}
+
+const portSchema = object({ v: oneOf(1), port: int({ min: 1, max: 65_535 }) });
+
+/**
+ * Listens on the saved or default port, or on any free one if that is taken, so that several
+ * installations can run side by side. The new port is saved, and `keyspan env` prints it.
+ */
+async function listenOnAnyPort(
+  listenOn: (port: number) => Promise<string>,
+  store: Store,
+  log: Logger,
+): Promise<string> {
+  const kept = await store.get(KEYSPACE.awsPort);
+  const port = kept ? decodeValue(kept.value, portSchema).port : DEFAULT_PORT;
+  try {
+    return await listenOn(port);
+  } catch (error) {
+    if (!isKeyspanError(error, 'KeyspanConfig')) throw error;
+    log.warn({ port }, 'the port is in use; the AWS endpoint listens on another one instead');
+  }
+  const url = await listenOn(0);
+  const value = encodeValue(1, { port: Number(new URL(url).port) });
+  await store.commit({ compares: [], writes: [{ op: 'put', key: KEYSPACE.awsPort, value }] });
+  return url;
+}

@@ -1,0 +1,84 @@
+import { toClusterView } from '../../cluster/clusters.js';
+import type { ClusterView } from '../../cluster/records/description.js';
+import { operationsAt } from '../../front/aws/audited-operations.js';
+import type { AwsOperations, AwsQueryService, AwsService } from '../../front/aws/service.js';
+import type { Kms } from '../../kms/kms.js';
+import { isSilent } from '../../protocol/aws/kms.js';
+import { isSlow } from '../../protocol/aws/slow-requests.js';
+import type { HsmServices } from '../clusters/startup.js';
+import type { DaemonContext } from '../context.js';
+import type { ClientServices } from '../kms/kms-services.js';
+
+export interface AwsOptions extends DaemonContext, ClientServices {
+  readonly hsms: HsmServices;
+}
+
+/** The services of the AWS endpoint. All but KMS are loaded at their first request. */
+export const createAwsServices = (
+  options: AwsOptions,
+): { services: AwsService[]; queryServices: AwsQueryService[] } => ({
+  services: [createKmsService(options.kms), createCloudHsmService(options)],
+  queryServices: [createStsService(options), createIamService(options)],
+});
+
+function createKmsService(kms: Kms): AwsService {
+  const operations = operationsAt('aws', kms);
+  return {
+    target: 'TrentService',
+    signingName: 'kms',
+    keepsDeadlines: true,
+    isSilent,
+    isSlow,
+    load: () => operations,
+  };
+}
+
+function createCloudHsmService(options: AwsOptions): AwsService {
+  const { store, callers, simulated, events, log } = options;
+  const { control, backups } = options.hsms;
+  const open = async (): Promise<AwsOperations> => {
+    const [{ cloudHsmService }, { ResourceTags }] = await Promise.all([
+      import('../../front/cloudhsm/cloudhsm.js'),
+      import('../../cluster/records/resource-tags.js'),
+    ]);
+    const clusters = (): ClusterView[] =>
+      control.present().map((cluster) => toClusterView(cluster));
+    const tags = new ResourceTags(store);
+    const identities = callers.directory;
+    const parts = { clusters, control, backups, simulated, tags, identities };
+    return cloudHsmService({ ...parts, events, log });
+  };
+  return { target: 'BaldrApiService', signingName: 'cloudhsm', load: once(open) };
+}
+
+function createStsService({ callers, simulated, events, log }: AwsOptions): AwsQueryService {
+  const open = async (): Promise<AwsOperations> => {
+    const { stsService } = await import('../../front/iam/sts.js');
+    const { directory, sessions, acceptsAny: rootMayAssume } = callers;
+    return stsService({ directory, sessions, simulated, rootMayAssume }, { events, log });
+  };
+  return {
+    version: '2011-06-15',
+    namespace: 'https://sts.amazonaws.com/doc/2011-06-15/',
+    signingName: 'sts',
+    load: once(open),
+  };
+}
+
+function createIamService({ callers, simulated, events, log }: AwsOptions): AwsQueryService {
+  const open = async (): Promise<AwsOperations> => {
+    const { iamService } = await import('../../front/iam/iam.js');
+    return iamService({ directory: callers.directory, simulated }, { events, log });
+  };
+  return {
+    version: '2010-05-08',
+    namespace: 'https://iam.amazonaws.com/doc/2010-05-08/',
+    signingName: 'iam',
+    load: once(open),
+  };
+}
+
+function once(open: () => Promise<AwsOperations>): AwsService['load'] {
+  let loaded: Promise<AwsOperations> | undefined;
+  return () => (loaded ??= open());
+}

@@ -1,0 +1,121 @@
+import { BackupJobs } from '../../cluster/control-plane/backup-jobs.js';
+import { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
+import { Backups } from '../../cluster/backups/backups.js';
+import { Clusters, type ClustersOptions } from '../../cluster/clusters.js';
+import { ControlPlane } from '../../cluster/control-plane/control-plane.js';
+import { createCluster } from '../../cluster/records/new-cluster.js';
+import type { Block } from '../../cluster/records/network.js';
+import { Reservations } from '../../cluster/records/reservations.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { Secrets } from '../../cluster/records/secrets.js';
+import { Subnets } from '../../cluster/records/subnets.js';
+import type { ClusterId } from '../../core/ids.js';
+import type { Logger } from '../../core/system/log.js';
+import type { Sealer } from '../../store/sealed.js';
+import type { Store } from '../../store/store.js';
+import type { Cleanup } from '../cleanup.js';
+import type { DaemonConfig } from '../config.js';
+import { loadAddressBlock, ensureAuthorities } from '../home/installation.js';
+import { requireRelated } from './region-clusters.js';
+
+export interface ClusterServicesOptions extends Pick<ClustersOptions, 'changed' | 'repaired'> {
+  readonly config: DaemonConfig;
+  readonly store: Store;
+  readonly secrets: Secrets;
+  readonly sealer: Sealer;
+  /** simulated time, in milliseconds since 1970 */
+  readonly simulated: () => number;
+  /** called when a cluster receives its certificate */
+  readonly claimed: (cluster: ClusterId) => void;
+  readonly log: Logger;
+  readonly cleanup: Cleanup;
+}
+
+/** The services for clusters and backups, including CloudHSM's control plane. */
+export interface ClusterServices {
+  readonly block: Block;
+  readonly clusters: Clusters;
+  readonly control: ControlPlane;
+  readonly backups: BackupRequests;
+  readonly jobs: BackupJobs;
+}
+
+/**
+ * Opens these services. Creates the installation's own cluster if it is
+ * configured and missing.
+ */
+export async function openClusterServices(
+  options: ClusterServicesOptions,
+): Promise<ClusterServices> {
+  const { config, store, secrets, sealer, simulated, log, cleanup } = options;
+  const { home, faults, timeScale } = config;
+  await ensureAuthorities(store, secrets, config);
+  const reservations = new Reservations(home.secrets);
+  const block = await loadAddressBlock(store, config, reservations);
+  const subnets = new Subnets(store, block, home.root, reservations);
+  await subnets.renewReservations();
+  const backups = cleanup.use(await Backups.open({ home, store, secrets, sealer, simulated }));
+  const wanted: { jobs?: BackupJobs } = {};
+  await requireRelated(store, config.regions);
+  const clusters = cleanup.use(
+    await Clusters.open({
+      home,
+      store,
+      secrets,
+      log,
+      syncMs: config.keySyncSeconds * 1_000,
+      faults,
+      block,
+      regional: new Set(Object.values(config.regions)),
+      changed: options.changed,
+      repaired: options.repaired,
+      openBackup: (id) => backups.read(id),
+      membersChanged: (id) => wanted.jobs?.request(id),
+    }),
+  );
+  await ensureOwn(clusters, block, options);
+  const all = (): readonly RunningCluster[] => clusters.all;
+  const jobs = cleanup.use(
+    new BackupJobs({ backups, store, secrets, simulated, timeScale, log, clusters: all }),
+  );
+  wanted.jobs = jobs;
+  const { clustersPerRegion, hsmsPerRegion, allowHsm1 } = config;
+  const control = cleanup.use(
+    new ControlPlane({
+      clusters,
+      backups,
+      jobs,
+      store,
+      secrets,
+      simulated,
+      timeScale,
+      log,
+      subnets,
+      quotas: { clusters: clustersPerRegion, hsms: hsmsPerRegion },
+      allowsHsm1: allowHsm1,
+      claimed: options.claimed,
+    }),
+  );
+  const present = (): readonly RunningCluster[] => control.present();
+  const requests = new BackupRequests({ backups, simulated, timeScale, clusters: present });
+  return { block, clusters, control, backups: requests, jobs };
+}
+
+async function ensureOwn(
+  clusters: Clusters,
+  block: Block,
+  { config, store, secrets, simulated, log }: ClusterServicesOptions,
+): Promise<void> {
+  const { account, region, hsms, hsmsGiven, ownCluster } = config;
+  const { own } = clusters;
+  if (own && hsmsGiven && hsms !== own.members.length) {
+    log.warn(
+      { hsms: own.members.length },
+      'the cluster already exists, so its number of HSMs is left unchanged',
+    );
+  }
+  if (own || !ownCluster) return;
+  clusters.checkCapacity(hsms);
+  const wanted = { account, region, hsms, block, nowMs: simulated() };
+  await clusters.openCluster(await createCluster(store, secrets, wanted));
+}

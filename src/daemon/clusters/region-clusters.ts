@@ -1,0 +1,38 @@
+import { getFamily, type ClusterRecord } from '../../cluster/records/cluster.js';
+import { listClusterRecords } from '../../cluster/records/cluster-records.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { Store } from '../../store/store.js';
+
+/**
+ * Checks the clusters configured to hold a region's KMS keys. It must be possible to copy keys to
+ * them from the installation's own cluster.
+ * @param regions the setting, which maps regions to cluster ids
+ * @throws KeyspanError KeyspanConfig
+ */
+export async function requireRelated(
+  store: Store,
+  regions: Readonly<Record<string, string>>,
+): Promise<void> {
+  const given = Object.entries(regions);
+  if (given.length === 0) return;
+  const records = await listClusterRecords(store);
+  const own = records.find(({ origin }) => origin === 'installation');
+  for (const [region, id] of given) {
+    const fault = findProblem(
+      records.find((record) => record.id === id),
+      own,
+    );
+    if (fault === undefined) continue;
+    throw new KeyspanError('KeyspanConfig', `The setting regions.${region}: ${id} ${fault}.`);
+  }
+}
+
+function findProblem(
+  cluster: ClusterRecord | undefined,
+  own: ClusterRecord | undefined,
+): string | undefined {
+  if (!cluster) return 'does not exist';
+  if (own && getFamily(cluster) === getFamily(own)) return undefined;
+  const whose = own ? `cluster ${own.id}` : 'own cluster, which does not exist';
+  return `was not created from a backup of the installation's ${whose}`;
+}

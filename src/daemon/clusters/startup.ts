@@ -1,0 +1,67 @@
+import { EventEmitter } from 'node:events';
+import type { Clusters } from '../../cluster/clusters.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ClusterId, HsmId } from '../../core/ids.js';
+import { isLoopback } from '../../core/system/server.js';
+import type { HsmState } from '../../protocol/keyspan/admin.js';
+import type { DaemonContext } from '../context.js';
+import { openClusterServices, type ClusterServices } from './cluster-services.js';
+
+/** How long `up` waits for the remaining HSMs once enough are active. */
+const SETTLE_MS = 5_000;
+
+/** The clusters and their services, as the other parts of the daemon use them. */
+export interface HsmServices extends ClusterServices {
+  /** those of the installation's own cluster, or else the configured ones */
+  readonly account: string;
+  readonly region: string;
+  readonly changes: EventEmitter<{
+    /** an HSM changed its state, which is undefined if it left the cluster */
+    hsm: [cluster: ClusterId, hsm: HsmId, state: HsmState | undefined];
+    /** a cluster received its certificate */
+    claimed: [cluster: ClusterId];
+  }>;
+}
+
+/** Opens the clusters without starting them, and records their changes in the audit log. */
+export async function openClusters(context: DaemonContext): Promise<HsmServices> {
+  const { config, events, log } = context;
+  if (config.eniMode === 'ports' && !isLoopback(config.bind)) {
+    log.warn({ bind: config.bind }, 'the HSMs are reachable from other machines');
+  }
+  const changes: HsmServices['changes'] = new EventEmitter();
+  const services = await openClusterServices({
+    ...context,
+    claimed: (cluster) => changes.emit('claimed', cluster),
+    changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
+    repaired: (cluster, hsm, repair) => events.repairEvent({ cluster, hsm, ...repair }),
+  });
+  const previous = new Map<HsmId, HsmState>();
+  changes.on('hsm', (cluster, hsm, state) => {
+    events.hsmStateEvent({ cluster, hsm, from: previous.get(hsm) ?? '', to: state ?? 'REMOVED' });
+    if (state) previous.set(hsm, state);
+    else previous.delete(hsm);
+    if (state === 'ACTIVE') services.control.hsmActive(cluster);
+  });
+  const { account, region } = services.clusters.own?.record ?? config;
+  return { ...services, account, region, changes };
+}
+
+export async function waitForCluster(
+  { config, ending }: DaemonContext,
+  cluster: RunningCluster,
+): Promise<void> {
+  const timeoutMs = config.startTimeoutSeconds * 1_000;
+  await cluster.ready({ timeoutMs, settleMs: SETTLE_MS, signal: ending.signal });
+  await cluster.abandonLeftIntents();
+}
+
+/** Waits for all clusters but the installation's own. Their failures do not prevent startup. */
+export async function waitForOtherClusters(
+  context: DaemonContext,
+  { all, own }: Clusters,
+): Promise<void> {
+  const warn = (err: unknown): void => context.log.warn({ err }, 'a cluster is not ready yet');
+  const others = all.filter((cluster) => cluster !== own);
+  await Promise.all(others.map((cluster) => waitForCluster(context, cluster).catch(warn)));
+}

@@ -1,0 +1,49 @@
+import type { Events } from '../audit/events.js';
+import type { Secrets } from '../cluster/records/secrets.js';
+import type { Logger } from '../core/system/log.js';
+import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { Sealer } from '../store/sealed.js';
+import type { Store } from '../store/store.js';
+import type { Cleanup } from './cleanup.js';
+import type { DaemonConfig } from './config.js';
+import type { OperatorClock } from './operator-clock.js';
+
+/** What an endpoint contributes to `keyspan status` and to the metrics. */
+export interface Endpoint {
+  readonly urls?: Partial<InstallationStatus['endpoints']>;
+  /** requests in progress */
+  readonly inflight?: number;
+}
+
+export const describeEndpoint = (
+  server: { inflight: number },
+  urls: Endpoint['urls'],
+): Endpoint => ({
+  urls,
+  get inflight() {
+    return server.inflight;
+  },
+});
+
+export type DaemonState = 'STARTING' | 'READY' | 'STOPPING';
+
+/** The parts that every service is built from. */
+export interface DaemonContext {
+  readonly config: DaemonConfig;
+  readonly version: string;
+  readonly log: Logger;
+  readonly store: Store;
+  readonly sealer: Sealer;
+  readonly secrets: Secrets;
+  readonly clock: OperatorClock;
+  /** simulated time, in milliseconds since 1970 */
+  readonly simulated: () => number;
+  readonly events: Events;
+  readonly state: () => DaemonState;
+  /** aborted to stop the daemon */
+  readonly ending: AbortController;
+  /** a service registers here what must be closed when the daemon stops */
+  readonly cleanup: Cleanup;
+  /** a service adds its endpoint here */
+  readonly endpoints: Endpoint[];
+}

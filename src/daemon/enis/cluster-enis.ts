@@ -1,0 +1,197 @@
+import type { Events } from '../../audit/events.js';
+import { isExpected } from '../../cluster/sessions/wait-for-hsm.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { HsmId } from '../../core/ids.js';
+import { monotonic } from '../../core/clock.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import { isWildcardAddress } from '../../core/system/server.js';
+import { Broadcast } from '../../front/websocket/broadcast.js';
+import { EniListener, type TlsIdentity } from '../../front/websocket/eni-listener.js';
+import type { DataPlane } from '../../front/hsm-users/data-plane.js';
+import { Idempotency } from '../../front/websocket/idempotency.js';
+import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
+import { WebSocketEndpoint } from '../../front/websocket/websocket.js';
+import type { HsmState } from '../../protocol/keyspan/admin.js';
+import { ENDPOINTS_EVENT } from '../../protocol/keyspan/client-frames.js';
+import type { ClientServices } from '../kms/kms-services.js';
+import { computeState } from '../status.js';
+
+export interface ClusterEnisOptions {
+  readonly cluster: RunningCluster;
+  readonly served: ClientServices;
+  readonly dataPlane: DataPlane;
+  readonly pkcs11: P11Endpoint;
+  readonly events: Events;
+  readonly tls: TlsIdentity;
+  readonly log: Logger;
+}
+
+/**
+ * The ENIs of a cluster. Each listens only while its HSM is active, just as the ENI of a failed HSM
+ * on AWS would not respond. While no HSM is active, the ENIs of starting HSMs accept clients and
+ * make them wait.
+ */
+export class ClusterEnis implements AsyncDisposable {
+  readonly #options: ClusterEnisOptions;
+  readonly #broadcast = new Broadcast();
+  readonly #endpoint: WebSocketEndpoint;
+  readonly #listeners = new Map<HsmId, EniListener>();
+  readonly #connections = { count: 0 };
+  /** serializes opening and closing per ENI */
+  readonly #turns = new Map<HsmId, Promise<void>>();
+  /** the ENIs that were last published */
+  #published: string;
+  /** the `cluster` event that was last published, as JSON */
+  #health: string;
+  #closing = false;
+
+  constructor(options: ClusterEnisOptions) {
+    this.#options = options;
+    this.#published = this.urls().join();
+    this.#health = JSON.stringify(describeHealth(options.cluster));
+    const { served, dataPlane, pkcs11, events, log, cluster } = options;
+    this.#endpoint = new WebSocketEndpoint({
+      kms: served.kms,
+      callers: served.callers,
+      dataPlane,
+      cluster: cluster.id,
+      events,
+      log,
+      broadcast: this.#broadcast,
+      faults: cluster.faults,
+      idempotency: new Idempotency(monotonic, served.completions),
+      region: cluster.record.region,
+      endpoints: (host) => this.urls(host),
+      pkcs11: (stream) => pkcs11.accept(stream, cluster.id),
+    });
+  }
+
+  /** requests in progress */
+  get inflight(): number {
+    return this.#endpoint.inflight;
+  }
+
+  async open(): Promise<void> {
+    const { members } = this.#options.cluster;
+    await Promise.all(members.map((member) => this.#follow(member.id)));
+  }
+
+  /** Opens or closes the ENI of an HSM whose state changed, and notifies subscribers. */
+  changed(hsm: HsmId, state: HsmState | undefined): void {
+    this.#broadcast.publish('hsm', { id: hsm, state: state ?? 'REMOVED' });
+    this.#publishHealth();
+    this.#publishEndpoints();
+    this.#follow(hsm).catch((error: unknown) => {
+      this.#options.log.error({ err: error, hsm }, 'could not open an ENI');
+      // retry, because the address may become free
+      setTimeout(() => this.#retry(hsm), LIMITS.eni_retry_ms).unref();
+    });
+    // update the other ENIs too, because this may have been the last active HSM or the first to
+    // come back
+    for (const { id } of this.#options.cluster.members) {
+      if (id !== hsm) this.#follow(id).catch(() => undefined);
+    }
+  }
+
+  /** Publishes the cluster's health if it changed. */
+  #publishHealth(): void {
+    const data = describeHealth(this.#options.cluster);
+    const health = JSON.stringify(data);
+    if (health === this.#health) return;
+    this.#health = health;
+    this.#broadcast.publish('cluster', data);
+  }
+
+  /** Publishes the ENIs if HSMs were added or removed. */
+  #publishEndpoints(): void {
+    const urls = this.urls().join();
+    if (urls === this.#published) return;
+    this.#published = urls;
+    // the event has no data here: each connection fills in the URLs with the host that its client
+    // uses
+    this.#broadcast.publish(ENDPOINTS_EVENT, {});
+  }
+
+  #retry(hsm: HsmId): void {
+    this.#follow(hsm).catch(() => {
+      if (!this.#closing) setTimeout(() => this.#retry(hsm), LIMITS.eni_retry_ms).unref();
+    });
+  }
+
+  #follow(hsm: HsmId): Promise<void> {
+    const turn = (this.#turns.get(hsm) ?? Promise.resolve())
+      .catch(() => undefined)
+      .then(() => this.#settle(hsm));
+    this.#turns.set(hsm, turn);
+    return turn;
+  }
+
+  async #settle(hsm: HsmId): Promise<void> {
+    const listener = this.#listeners.get(hsm);
+    const isOpen = this.#shouldBeOpen(hsm);
+    if (isOpen && !listener && !this.#closing) await this.#openEni(hsm);
+    if (isOpen || !listener) return;
+    this.#listeners.delete(hsm);
+    listener.close();
+    await this.#endpoint.leave(hsm);
+    listener.destroy();
+  }
+
+  #shouldBeOpen(hsm: HsmId): boolean {
+    const { members } = this.#options.cluster;
+    const member = members.find(({ id }) => id === hsm);
+    if (!member || member.channel) return member !== undefined;
+    return isExpected(member) && !members.some(({ channel }) => channel);
+  }
+
+  async #openEni(hsm: HsmId): Promise<void> {
+    const { cluster, tls, log } = this.#options;
+    const { eniIp: ip, eniPort: port } = cluster.member(hsm).record;
+    const listener = new EniListener({
+      ip,
+      port,
+      tls,
+      log,
+      connections: this.#connections,
+      upgrade: (request, socket, head) => this.#endpoint.upgrade(hsm, request, socket, head),
+    });
+    try {
+      await listener.listen();
+    } catch (cause) {
+      const reason = (cause as NodeJS.ErrnoException).code ?? 'unknown';
+      const message = `The ENI of ${hsm} cannot listen on ${ip}:${port} (${reason}).`;
+      throw new KeyspanError('KeyspanConfig', message, { cause });
+    }
+    this.#listeners.set(hsm, listener);
+  }
+
+  /**
+   * Lists the URLs for clients, including those of HSMs that are not currently active.
+   * @param host the host through which a client reached this machine; it replaces a wildcard listen
+   * address
+   */
+  urls(host?: string): string[] {
+    const { members, record } = this.#options.cluster;
+    return members.map(({ record: { eniIp, eniPort } }) => {
+      const address = host !== undefined && isWildcardAddress(eniIp) ? host : eniIp;
+      return `wss://${address}:${eniPort}/v1/${record.region}`;
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing = true;
+    await Promise.allSettled(this.#turns.values());
+    for (const listener of this.#listeners.values()) listener.close();
+    await this.#endpoint[Symbol.asyncDispose]();
+    for (const listener of this.#listeners.values()) listener.destroy();
+  }
+}
+
+/** The data of the `cluster` event. */
+function describeHealth({ id, members }: RunningCluster): Record<string, unknown> {
+  const hsms = members.map(({ supervisor }) => ({ state: supervisor.state }));
+  const activeHsms = hsms.filter(({ state }) => state === 'ACTIVE').length;
+  return { id, state: computeState('READY', hsms), hsms: hsms.length, activeHsms };
+}

@@ -1,0 +1,111 @@
+import type { Events } from '../../audit/events.js';
+import type { Clusters } from '../../cluster/clusters.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { Secrets } from '../../cluster/records/secrets.js';
+import type { ClusterId, HsmId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Logger } from '../../core/system/log.js';
+import type { DataPlane } from '../../front/hsm-users/data-plane.js';
+import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
+import type { HsmState } from '../../protocol/keyspan/admin.js';
+import { ClusterEnis } from './cluster-enis.js';
+import type { ClientServices } from '../kms/kms-services.js';
+import { loadClusterTls } from '../server-certificates.js';
+
+export interface CustomerEnisOptions {
+  readonly clusters: Clusters;
+  readonly secrets: Secrets;
+  readonly served: ClientServices;
+  readonly dataPlane: DataPlane;
+  readonly pkcs11: P11Endpoint;
+  readonly events: Events;
+  readonly log: Logger;
+}
+
+/**
+ * The ENIs of customer-created clusters. They need the certificate that the customer signs, so they
+ * open only once it exists.
+ */
+export class CustomerEnis implements AsyncDisposable {
+  readonly #options: CustomerEnisOptions;
+  readonly #enis = new Map<ClusterId, Promise<ClusterEnis | undefined>>();
+  readonly #opened = new Set<ClusterEnis>();
+  #isClosing = false;
+
+  constructor(options: CustomerEnisOptions) {
+    this.#options = options;
+    for (const { id } of options.clusters.all) this.#follow(id);
+  }
+
+  /** requests in progress */
+  get inflight(): number {
+    return [...this.#opened].reduce((sum, { inflight }) => sum + inflight, 0);
+  }
+
+  /** Called when a cluster receives its certificate. */
+  claimed(id: ClusterId): void {
+    this.#follow(id);
+  }
+
+  /** Opens or closes the ENI of an HSM whose state changed. */
+  changed(id: ClusterId, hsm: HsmId, state: HsmState | undefined): void {
+    this.#follow(id);
+    void this.#enis.get(id)?.then((enis) => enis?.changed(hsm, state));
+  }
+
+  #follow(id: ClusterId): void {
+    const cluster = this.#options.clusters.get(id);
+    if (!cluster) return this.#forget(id);
+    const { origin, certificate } = cluster.record;
+    const isClaimed = origin === 'caller' && certificate !== null;
+    if (!isClaimed) return this.#forget(id);
+    const serves = cluster.members.some(({ channel }) => channel);
+    if (!serves || this.#enis.has(id)) return;
+    this.#enis.set(id, this.#open(cluster));
+  }
+
+  /**
+   * Closes the ENIs of a cluster that was deleted, or that lost its key when its only HSM was
+   * removed.
+   */
+  #forget(id: ClusterId): void {
+    const enis = this.#enis.get(id);
+    this.#enis.delete(id);
+    void enis?.then((opened) => this.#close(opened));
+  }
+
+  async #open(cluster: RunningCluster): Promise<ClusterEnis | undefined> {
+    const { secrets, served, dataPlane, pkcs11, events, log } = this.#options;
+    let enis: ClusterEnis | undefined;
+    try {
+      const tls = await loadClusterTls(cluster, secrets, []);
+      enis = new ClusterEnis({ cluster, served, dataPlane, pkcs11, events, tls, log });
+      this.#opened.add(enis);
+      await enis.open();
+      return enis;
+    } catch (error) {
+      await this.#close(enis);
+      log.error({ err: error, cluster: cluster.id }, 'could not open the ENIs of a cluster');
+      this.#enis.delete(cluster.id);
+      // retry, because the address may become free or the HSM may come back
+      setTimeout(() => this.#again(cluster.id), LIMITS.eni_retry_ms).unref();
+      return undefined;
+    }
+  }
+
+  async #close(enis: ClusterEnis | undefined): Promise<void> {
+    if (!enis) return;
+    this.#opened.delete(enis);
+    await enis[Symbol.asyncDispose]();
+  }
+
+  #again(id: ClusterId): void {
+    if (!this.#isClosing) this.#follow(id);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosing = true;
+    const opened = await Promise.all(this.#enis.values());
+    await Promise.all(opened.map((enis) => this.#close(enis)));
+  }
+}

@@ -1,0 +1,41 @@
+import { DataPlane } from '../../front/hsm-users/data-plane.js';
+import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
+import type { HsmServices } from '../clusters/startup.js';
+import type { DaemonContext } from '../context.js';
+import type { ClientServices } from '../kms/kms-services.js';
+import { CustomerEnis } from './customer-enis.js';
+import { InstallationEnis } from './installation-enis.js';
+
+/** The ENIs of all clusters. */
+export interface Enis {
+  readonly dataPlane: DataPlane;
+  /** Starts accepting clients on the ENIs of all active HSMs, without waiting for the others. */
+  admit(served: ClientServices, pkcs11: P11Endpoint): void;
+  /** Waits until the ENIs of the installation's own cluster are open. */
+  open(): Promise<void>;
+}
+
+/** Call this before the HSMs start, so that the first active one can supply the TLS key. */
+export function prepareEnis(context: DaemonContext, hsms: HsmServices): Enis {
+  const { secrets, events, cleanup, endpoints } = context;
+  const { clusters, control, block, changes } = hsms;
+  const dataPlane = new DataPlane({
+    findCluster: (id) => control.find(id),
+    activated: (id) => control.activated(id),
+    secrets,
+    events,
+  });
+  const own = new InstallationEnis({ ...context, cluster: () => clusters.own, block, dataPlane });
+  endpoints.push(own);
+  changes.on('hsm', (cluster, hsm, state) => {
+    if (cluster === clusters.own?.id) own.changed(hsm, state);
+  });
+  const admit: Enis['admit'] = (served, pkcs11) => {
+    cleanup.use(own).admit({ served, pkcs11 });
+    const customers = new CustomerEnis({ ...context, clusters, served, dataPlane, pkcs11 });
+    endpoints.push(cleanup.use(customers));
+    changes.on('claimed', (cluster) => customers.claimed(cluster));
+    changes.on('hsm', (cluster, hsm, state) => customers.changed(cluster, hsm, state));
+  };
+  return { dataPlane, admit, open: () => own.open() };
+}

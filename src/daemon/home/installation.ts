@@ -1,0 +1,228 @@
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { rootArn } from '../../core/arn.js';
+import { joinParts } from '../../core/commit.js';
+import { KeyspanError } from '../../core/errors.js';
+import { createExclusively } from '../../core/system/exclusive-file.js';
+import { ownUserId, type Home } from '../../core/system/home.js';
+import { isPermanent, removeState } from '../../core/system/home-contents.js';
+import { isRunning, ownIdentity, readIdentity } from '../../core/system/process-identity.js';
+import { blockName, claimBlock, type Block } from '../../cluster/records/network.js';
+import type { Reservations } from '../../cluster/records/reservations.js';
+import type { Secrets } from '../../cluster/records/secrets.js';
+import { certifyClient, makeAuthority, privateKeyPem } from '../../cluster/trust/certificates.js';
+import { killLeftover } from '../../hsm/supervision/process.js';
+import { accept, int, object, oneOf, text } from '../../protocol/schema.js';
+import { KEYSPACE } from '../../store/keyspace.js';
+import type { Store } from '../../store/store.js';
+import { decodeValue, encodeValue } from '../../store/value.js';
+import type { DaemonConfig } from '../config.js';
+
+/**
+ * The permanent properties of an installation: its addresses, certificate authorities and
+ * directories.
+ */
+const VERSION = 1;
+const addresses = object({ mode: oneOf('addresses'), prefix: text({ max: 64 }) });
+const ports = object({
+  mode: oneOf('ports'),
+  bind: text({ max: 256 }),
+  firstPort: int({ min: 0, max: 65_535 }),
+});
+const schema = object({
+  v: oneOf(VERSION),
+  block: (value: unknown): Block => accept(addresses, value) ?? ports(value),
+});
+
+const YEARS_10_DAYS = 3652;
+const AWS_ROOT = 'Emulated AWS CloudHSM root';
+
+/**
+ * Creates the home's directories. An ephemeral home is emptied first.
+ * @throws KeyspanError KeyspanConfig, or StoreInUse if another daemon is using the home
+ */
+export async function prepareHome(config: DaemonConfig): Promise<void> {
+  const { home, ephemeral } = config;
+  const marked = exists(home.ephemeralMark);
+  if (ephemeral && !marked && exists(home.store)) {
+    // if it is not persistent after all, another daemon has just replaced the marker file
+    if (!(await isPermanent(home))) throw inUse(home);
+    const message = `${home.root} contains a permanent installation. Choose another --home.`;
+    throw new KeyspanError('KeyspanConfig', message);
+  }
+  mkdirSync(home.root, { recursive: true, mode: 0o700 });
+  if (marked) removeStaleMark(home);
+  // do this first, because the marker tells other processes that the home is ephemeral
+  if (marked || ephemeral) markEphemeral(home);
+  if (marked) await clearLeftovers(home);
+  if (marked && !ephemeral) rmSync(home.ephemeralMark);
+  const directories = [home.secrets, home.store, home.hsms, home.logs, home.audit, home.backups];
+  for (const path of directories) mkdirSync(path, { recursive: true, mode: 0o700 });
+  mkdirSync(home.public, { recursive: true, mode: 0o755 });
+  prepareRuntime(home);
+}
+
+/**
+ * Writes the marker file. It names its daemon, because the in-memory store of an ephemeral home
+ * cannot be locked.
+ */
+function markEphemeral(home: Home): void {
+  if (!createExclusively(home.ephemeralMark, JSON.stringify(ownIdentity()))) throw inUse(home);
+}
+
+/**
+ * Removes the marker file of a killed daemon. If several daemons start concurrently, only one
+ * succeeds; the others find either no marker or that of a running daemon.
+ * @throws KeyspanError StoreInUse
+ */
+function removeStaleMark(home: Home): void {
+  const left = readIdentity(home.ephemeralMark);
+  if (left && isRunning(left)) throw inUse(home);
+  const taken = `${home.ephemeralMark}.${process.pid}`;
+  try {
+    renameSync(home.ephemeralMark, taken);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw inUse(home);
+    throw error;
+  }
+  const found = readIdentity(taken);
+  if (!found || !isRunning(found)) return rmSync(taken);
+  // a running daemon created this marker in the meantime, so put it back
+  renameSync(taken, home.ephemeralMark);
+  throw inUse(home);
+}
+
+/** Removes the files and HSM processes of a killed daemon, including stopped processes. */
+async function clearLeftovers(home: Home): Promise<void> {
+  if (exists(home.hsms)) {
+    await Promise.all(readdirSync(home.hsms).map((hsm) => killLeftover(join(home.hsms, hsm))));
+  }
+  removeState(home);
+}
+
+const inUse = (home: Home): KeyspanError =>
+  new KeyspanError(
+    'StoreInUse',
+    `Another Keyspan daemon uses ${home.root}. ` +
+      'Stop it with `keyspan down`, or choose another home with --home.',
+  );
+
+/**
+ * Records the running daemon and its sockets in the home. Only the owner of the store may do this.
+ * The socket directory is recreated, because a previous daemon may just have removed it.
+ */
+export function recordDaemon(home: Home): void {
+  prepareRuntime(home);
+  const content = JSON.stringify({ v: 1, ...ownIdentity(), runtime: home.runtime });
+  try {
+    writeFileSync(`${home.daemonRecord}.new`, content, { mode: 0o600 });
+    renameSync(`${home.daemonRecord}.new`, home.daemonRecord);
+  } catch {
+    // the disk may be full: at least remove the outdated record
+    rmSync(home.daemonRecord, { force: true });
+  }
+}
+
+/**
+ * Creates the socket directory and checks that it is ours and private, because someone else could
+ * have created it first.
+ */
+function prepareRuntime(home: Home): void {
+  mkdirSync(home.runtime, { recursive: true, mode: 0o700 });
+  const { uid, mode } = statSync(home.runtime);
+  if (uid !== ownUserId() || (mode & 0o077) !== 0) {
+    const message = `${home.runtime} belongs to another user or is open to others. Remove it.`;
+    throw new KeyspanError('KeyspanConfig', message);
+  }
+}
+
+export function exists(path: string): boolean {
+  try {
+    statSync(path);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Loads the installation's address block, choosing one on the first start. */
+export async function loadAddressBlock(
+  store: Store,
+  config: DaemonConfig,
+  reservations: Reservations,
+): Promise<Block> {
+  const entry = await store.get(KEYSPACE.installation);
+  if (entry) {
+    const { block } = decodeValue(entry.value, schema);
+    reservations.renew(blockName(block));
+    return block;
+  }
+  const { home, eniMode: mode, bind, hsms } = config;
+  const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
+  await store.commit({
+    compares: [{ key: KEYSPACE.installation, modRevision: null }],
+    writes: [{ op: 'put', key: KEYSPACE.installation, value: encodeValue(VERSION, { block }) }],
+  });
+  return block;
+}
+
+/**
+ * Creates whichever of these are missing: the emulated AWS and manufacturer roots, the hardware CA
+ * under the manufacturer root, the operator's CA (`customerCA.crt`), the client CA, and the root
+ * principal's client certificate. Publishes both roots.
+ */
+export async function ensureAuthorities(
+  store: Store,
+  secrets: Secrets,
+  config: DaemonConfig,
+): Promise<void> {
+  const [clients, aws] = await Promise.all(
+    ['clients', 'aws'].map((name) => store.get(KEYSPACE.authority(name))),
+  );
+  if (!clients) await makeAuthorities(store, secrets, config);
+  else if (!aws) await makeAwsRoot(store, secrets);
+  await publishRoots(secrets, config.home, { overwrite: !clients || !aws });
+}
+
+async function makeAuthorities(
+  store: Store,
+  secrets: Secrets,
+  config: DaemonConfig,
+): Promise<void> {
+  const aws = makeAuthority(AWS_ROOT);
+  const manufacturer = makeAuthority('Emulated manufacturer root');
+  const operator = makeAuthority('Operator of this installation');
+  const clients = makeAuthority('Clients of this installation');
+  const hardware = makeAuthority('Emulated hardware', manufacturer);
+  const principal = rootArn(config.account);
+  const root = certifyClient({ authority: clients, principal, days: YEARS_10_DAYS });
+  const { home } = config;
+  writeFileSync(home.customerCa, operator.certificate, { mode: 0o644 });
+  writeFileSync(home.clientCertificate, root.certificate, { mode: 0o644 });
+  writeFileSync(home.clientKey, privateKeyPem(root.privateKey), { mode: 0o600 });
+  const authorities = { aws, manufacturer, hardware, operator, clients };
+  const parts = Object.entries(authorities).map(([name, made]) => secrets.newAuthority(name, made));
+  await store.commit(joinParts(...parts));
+}
+
+/** Adds the emulated AWS root to an installation created before that root existed. */
+async function makeAwsRoot(store: Store, secrets: Secrets): Promise<void> {
+  const aws = makeAuthority(AWS_ROOT);
+  await store.commit(secrets.newAuthority('aws', aws));
+}
+
+/** Publishes the roots under the file names used in CloudHSM's documentation. */
+async function publishRoots(
+  secrets: Secrets,
+  home: Home,
+  options: { readonly overwrite: boolean },
+): Promise<void> {
+  const roots = { aws: home.awsRoot, manufacturer: home.manufacturerRoot };
+  for (const [name, path] of Object.entries(roots)) {
+    if (!options.overwrite && exists(path)) continue;
+    const { certificate } = await secrets.authority(name);
+    // write atomically, because an existing file is never rewritten
+    writeFileSync(`${path}.new`, certificate, { mode: 0o644 });
+    renameSync(`${path}.new`, path);
+  }
+}

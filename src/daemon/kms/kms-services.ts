@@ -1,0 +1,75 @@
+import type { Clusters } from '../../cluster/clusters.js';
+import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { Vault, VaultDirectory } from '../../core/vault.js';
+import { Kms } from '../../kms/kms.js';
+import type { HsmServices } from '../clusters/startup.js';
+import type { DaemonConfig } from '../config.js';
+import type { DaemonContext } from '../context.js';
+import { readAttestationRoots } from './attestation-roots.js';
+import { Callers } from './callers.js';
+import { Completions } from './completed-requests.js';
+import { openExternalKeyStores } from './external-key-stores.js';
+
+/** The services offered on a cluster's ENIs and on the AWS endpoint. */
+export interface ClientServices {
+  readonly kms: Kms;
+  readonly callers: Callers;
+  readonly completions: Completions;
+}
+
+/**
+ * Opens KMS, with its callers and its connectors for each type of custom key store.
+ * @throws KeyspanError KeyspanConfig
+ */
+export async function openKmsServices(
+  context: DaemonContext,
+  { clusters, control, account, region }: HsmServices,
+): Promise<ClientServices> {
+  const { config, store, sealer, secrets, clock, simulated, events, log, cleanup } = context;
+  const vaults = createVaultDirectory(clusters, config);
+  const { certificate: ownCa } = await secrets.authority('operator');
+  const external = openExternalKeyStores(config, { store, vaults, ownCa, log });
+  cleanup.defer(() => external[Symbol.dispose]());
+  const cloudHsm = new CloudHsmConnector({ clusters: () => control.present(), simulated });
+  // read it once now, so that an unreadable file fails startup
+  readAttestationRoots(config.attestationRoots);
+  const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };
+  const callers = cleanup.use(await Callers.open(callerOptions));
+  const kms = await Kms.open({
+    store,
+    sealer,
+    clock,
+    events,
+    log,
+    vaults: external.directory(vaults),
+    identities: callers.directory,
+    settings: { ...config.kms, checkPrincipals: config.checkPrincipals },
+    grantDelayMs: config.grantDelayMs,
+    attestationRoots: () => readAttestationRoots(config.attestationRoots),
+    keyStores: {
+      connectors: { AWS_CLOUDHSM: cloudHsm, EXTERNAL_KEY_STORE: external },
+      timeScale: config.timeScale,
+      isStarted: () => context.state() === 'READY',
+    },
+    jobs: { isHeld: () => clusters.all.some((one) => one.holdsKmsKeys && one.isStoreBehind) },
+    step: async (name) => await clusters.own?.faults?.step(name),
+  });
+  cleanup.use(kms);
+  return { kms, callers, completions: cleanup.use(await Completions.open(context)) };
+}
+
+/** New keys go to their region's cluster if it has one, or else to the installation's own. */
+function createVaultDirectory(clusters: Clusters, { regions }: DaemonConfig): VaultDirectory {
+  const byId = (id: string): Vault => {
+    const cluster = clusters.get(id);
+    if (cluster?.holdsKmsKeys) return cluster.vault;
+    throw new KeyspanError('VaultUnavailable', `unknown vault ${id}`);
+  };
+  const own = (region: string): Vault => {
+    const id = regions[region] ?? clusters.own?.id;
+    if (id !== undefined) return byId(id);
+    throw new KeyspanError('VaultUnavailable', 'this installation has no cluster of its own');
+  };
+  return { own, byId };
+}

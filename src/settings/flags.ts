@@ -1,0 +1,30 @@
+import { ALL_SETTINGS, type SETTINGS, type SettingName, type SettingValue } from './settings.js';
+
+type CamelCase<S> = S extends `${infer A}-${infer B}` ? `${A}${Capitalize<CamelCase<B>>}` : S;
+type OptionName<Row> = Row extends { flag: `--${infer Flag}`; help: string }
+  ? CamelCase<Flag extends `no-${infer N}` | `${infer N} <${string}` ? N : Flag>
+  : never;
+
+/** The flags of `keyspan up` as options: `--xks-port` is `xksPort`, `--no-cluster` is `cluster`. */
+export type DaemonOptions = {
+  readonly [N in SettingName as OptionName<(typeof SETTINGS)[N]>]?: SettingValue<N> extends string
+    ? string
+    : SettingValue<N>;
+};
+
+/** The settings that have a flag. `long` is the bare flag, and `option` its name as an option. */
+export const FLAGS = ALL_SETTINGS.flatMap(({ flag, ...setting }) => {
+  if (flag === undefined) return [];
+  const long = flag.replace(/^--| .*/g, '');
+  const option = long.replace(/^no-/, '').replaceAll(/-./g, (dash) => dash.slice(1).toUpperCase());
+  return [{ ...setting, flag, long, option: option as keyof DaemonOptions }];
+});
+
+type Flag = (typeof FLAGS)[number];
+
+/** The command-line arguments that give a setting this value. */
+export function formatFlag({ long, type, default: unset }: Flag, value: unknown): string[] {
+  if (value === undefined) return [];
+  if (type.kind === 'switch') return Boolean(value) === unset ? [] : [`--${long}`];
+  return [value].flat().flatMap((item) => [`--${long}`, String(item)]);
+}

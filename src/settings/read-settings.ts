@@ -1,0 +1,79 @@
+import { resolve } from 'node:path';
+import { KeyspanError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import { readVariable } from '../core/system/environment.js';
+import type { Home } from '../core/system/home.js';
+import { FileError, readInputBytes } from '../core/text/input-file.js';
+import { decodeText } from '../core/text/input-text.js';
+import { SchemaError } from '../protocol/schema.js';
+import { ALL_SETTINGS, type Setting, type SettingName, type Settings } from './settings.js';
+
+type Values = Partial<Record<SettingName, unknown>>;
+
+/** Where a value came from. */
+export type Source = 'flag' | 'variable' | 'file' | 'default';
+
+/**
+ * Reads all settings. Flags and environment variables override the home's `keyspan.yaml`, which
+ * overrides the defaults. Paths are resolved against the home.
+ * @throws KeyspanError KeyspanConfig with a message that names the setting
+ */
+export async function readSettings(
+  home: Home,
+  flags: Values,
+): Promise<{ settings: Settings; sources: Partial<Record<SettingName, Source>> }> {
+  const file: Values = await readFile(home.config);
+  const unknown = Object.keys(file).filter(
+    (key) => !ALL_SETTINGS.some(({ name, flagOnly }) => name === key && !flagOnly),
+  );
+  if (unknown.length > 0) throw invalid(`Unknown setting ${unknown.join(', ')}.`);
+  const settings: Values = {};
+  const sources: Partial<Record<SettingName, Source>> = {};
+  for (const setting of ALL_SETTINGS) {
+    const { name, variable } = setting;
+    const candidates = [
+      ['flag', flags[name]],
+      ['variable', variable && readVariable(variable)],
+      ['file', file[name]],
+      ['default', setting.default],
+    ] as const;
+    const [source, value] = candidates.find(([, given]) => given !== undefined) ?? [];
+    if (source === undefined) continue;
+    settings[name] = parseValue(name, setting, value, home);
+    sources[name] = source;
+  }
+  for (const { name, pairedWith } of ALL_SETTINGS) {
+    if (pairedWith === undefined || name in settings === pairedWith in settings) continue;
+    throw invalid(`The settings ${name} and ${pairedWith} are only valid together.`);
+  }
+  return { settings: settings as Settings, sources };
+}
+
+const invalid = (message: string, cause?: unknown): KeyspanError =>
+  new KeyspanError('KeyspanConfig', message, { cause });
+
+function parseValue(name: string, { type }: Setting, value: unknown, home: Home): unknown {
+  try {
+    const parsed = type.schema(value);
+    return type.kind === 'path' ? resolve(home.root, parsed as string) : parsed;
+  } catch (error) {
+    if (!(error instanceof SchemaError)) throw error;
+    throw invalid(`The setting ${error.within(name).message}.`);
+  }
+}
+
+/** The YAML parser is only loaded if the file exists. */
+async function readFile(path: string): Promise<object> {
+  let value: unknown;
+  try {
+    const bytes = readInputBytes(path, LIMITS.settings_file_max_bytes);
+    value = await (await import('../core/text/input-yaml.js')).parseInputYaml(decodeText(bytes));
+  } catch (cause) {
+    if (cause instanceof FileError && cause.code === 'ENOENT') return {};
+    const why = cause instanceof FileError ? cause.reason : (cause as Error).message;
+    throw invalid(`${path} cannot be read: ${why}`, cause);
+  }
+  if (value === null || value === undefined) return {};
+  if (typeof value === 'object' && !Array.isArray(value)) return value;
+  throw invalid(`${path} must contain settings as NAME: VALUE.`);
+}

@@ -1,0 +1,72 @@
+import { isIP } from 'node:net';
+import { flag, int, list, oneOf, SchemaError, text, type Schema } from '../protocol/schema.js';
+
+/** The values that a setting accepts. */
+export interface SettingType<T = unknown> {
+  readonly schema: Schema<T>;
+  /** a switch takes no value, a list's flag is repeatable, and a path is relative to the home */
+  readonly kind?: 'switch' | 'list' | 'path';
+  /** with one of these three, the CLI rejects an invalid flag before it starts the daemon */
+  readonly range?: readonly [min: number, max: number];
+  readonly choices?: readonly string[];
+  readonly expected?: string;
+}
+
+export const boolean: SettingType<boolean> = { schema: flag, kind: 'switch' };
+export const path: SettingType<string> = { schema: text({ max: 4_096 }), kind: 'path' };
+export const string = (max: number): SettingType<string> => ({ schema: text({ max }) });
+
+/** Numbers arrive as strings on the command line. */
+const toNumber = (value: unknown): unknown =>
+  typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
+
+export function integer(min: number, max: number): SettingType<number> {
+  return { schema: (value) => int({ min, max })(toNumber(value)), range: [min, max] };
+}
+
+export const port = integer(0, 65_535);
+
+export const fraction: SettingType<number> = {
+  expected: 'a number from 0 to 1',
+  schema: (value) => {
+    const number = toNumber(value);
+    if (typeof number === 'number' && number >= 0 && number <= 1) return number;
+    throw new SchemaError('must be a number from 0 to 1');
+  },
+};
+
+export function choice<const T extends string>(...choices: readonly T[]): SettingType<T> {
+  return { schema: oneOf(...choices), choices };
+}
+
+/** @param what completes the message "must be …" */
+export function matching(check: (value: string) => boolean, what: string): SettingType<string> {
+  const schema = (value: unknown): string => {
+    if (typeof value === 'string' && check(value)) return value;
+    throw new SchemaError(`must be ${what}`);
+  };
+  return { schema };
+}
+
+export function listOf<T>(item: SettingType<T>, max: number): SettingType<readonly T[]> {
+  return { schema: list(item.schema, { max }), kind: 'list' };
+}
+
+const groupName = matching(
+  (name) => /^\w[^\s:/]{0,255}$/.test(name),
+  'the name or number of a group',
+);
+
+/** An operating system group. In YAML it may be a number. */
+export const group: SettingType<string> = {
+  schema: (value) => groupName.schema(typeof value === 'number' ? String(value) : value),
+};
+
+const isHostname = (name: string): boolean =>
+  name.length <= 253 && /^[a-z\d](?:[a-z\d-]*[a-z\d])?(?:\.[a-z\d-]+)*$/i.test(name);
+
+export const hostname = matching(isHostname, 'a DNS name');
+export const serverName = matching(
+  (name) => isIP(name) !== 0 || isHostname(name),
+  'a DNS name or an address',
+);

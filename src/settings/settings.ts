@@ -1,0 +1,221 @@
+import { isAccount, isRegion } from '../core/arn.js';
+import { isAccessKeyId, isClusterId, isSecretAccessKey } from '../core/ids.js';
+import { LIMITS } from '../core/limits.js';
+import { int, mapOf, number, object, optional, SchemaError } from '../protocol/schema.js';
+import { XKS_BOUNDS } from '../protocol/xks/bounds.js';
+import { isAddressRange, LOOPBACK } from '../xks/allowed-addresses.js';
+import * as types from './setting-types.js';
+
+/** One row of the table below. Its name is the key in `keyspan.yaml`. */
+export interface Setting {
+  readonly type: types.SettingType;
+  readonly default?: unknown;
+  /** as `--help` shows it; in camel case, it is also an option of `startKeyspan` */
+  readonly flag?: string;
+  /** a flag without a help text is only known to the daemon */
+  readonly help?: string;
+  readonly variable?: string;
+  /** applies to one start, so `keyspan.yaml` cannot set it */
+  readonly flagOnly?: true;
+  /** never shown in the status or in a warning */
+  readonly secret?: true;
+  /** another setting that must be set along with this one */
+  readonly pairedWith?: string;
+}
+
+function clustersByRegion(value: unknown): Readonly<Record<string, string>> {
+  const clusters = mapOf(types.matching(isClusterId, 'a cluster id').schema)(value);
+  const unexpected = Object.keys(clusters).find((name) => !isRegion(name));
+  if (unexpected === undefined) return clusters;
+  throw new SchemaError(`names ${unexpected}, which is not a region`);
+}
+
+/** The settings under `kms:`. The daemon checks the names of the actions in `requestQuotas`. */
+export const KMS_SETTINGS = {
+  consistencyDelayMs: optional(int({ min: 0, max: LIMITS.kms_consistency_delay_max_ms })),
+  requestQuotas: optional((value) => (typeof value === 'boolean' ? value : mapOf(number)(value))),
+};
+
+/**
+ * Every setting of an installation. The flags of `up` and `run`, the options of `startKeyspan`, the
+ * daemon's arguments and `keyspan.yaml` all derive from this table. docs/configuration.md explains
+ * each setting, and a test checks that page against the table.
+ */
+export const SETTINGS = {
+  // one start
+  ephemeral: {
+    type: types.boolean,
+    default: false,
+    flag: '--ephemeral',
+    help: 'delete the home when it stops',
+    flagOnly: true,
+  },
+  ownCluster: {
+    type: types.boolean,
+    default: true,
+    flag: '--no-cluster',
+    help: 'start without a cluster; create one through the CloudHSM API',
+    flagOnly: true,
+  },
+  faults: {
+    type: types.boolean,
+    default: false,
+    flag: '--faults',
+    help: 'allow injected faults, for tests',
+    flagOnly: true,
+  },
+
+  // cluster
+  hsms: {
+    type: types.integer(1, LIMITS.hsms_per_cluster_max),
+    default: 3,
+    flag: '--hsms <n>',
+    help: 'number of HSMs of a new cluster',
+  },
+  region: {
+    type: { ...types.matching(isRegion, 'a region'), expected: 'a region' },
+    default: 'us-east-1',
+    flag: '--region <name>',
+    help: 'the AWS region',
+  },
+  regions: { type: { schema: clustersByRegion }, default: {} },
+  account: {
+    type: { ...types.matching(isAccount, 'twelve digits, in quotes'), expected: '12 digits' },
+    default: '123456789012',
+    flag: '--account <id>',
+    help: 'the AWS account',
+  },
+  eniMode: {
+    type: types.choice('addresses', 'ports'),
+    // only Linux can listen on every address in 127/8
+    default: process.platform === 'linux' ? 'addresses' : 'ports',
+    flag: '--eni-mode <mode>',
+    help: 'give each HSM its own address or its own port',
+  },
+  bind: {
+    type: types.string(256),
+    default: '127.0.0.1',
+    flag: '--bind <address>',
+    help: 'an address for other machines, or 0.0.0.0 for all',
+  },
+  names: {
+    type: types.listOf(types.serverName, 64),
+    default: [],
+    flag: '--name <name>',
+    help: 'an additional name for the HTTPS certificate; repeatable',
+  },
+  seed: {
+    type: types.path,
+    flag: '--seed <file>',
+    help: 'create accounts and keys from a JSON or YAML file (docs/ci.md)',
+  },
+  keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
+  startTimeoutSeconds: { type: types.integer(1, 3_600), default: 60, flag: '--start-timeout <s>' },
+  metricsPort: {
+    type: types.port,
+    flag: '--metrics <port>',
+    help: 'serve http://127.0.0.1:PORT/metrics; 0 is any free port',
+  },
+
+  // AWS endpoint
+  port: {
+    type: types.port,
+    flag: '--port <port>',
+    help: 'port of the AWS endpoint; 0 is any free port (up: 4599 unless it is taken)',
+  },
+  accessKeyId: {
+    type: types.matching(isAccessKeyId, '3 to 128 letters and digits'),
+    variable: 'KEYSPAN_ACCESS_KEY_ID',
+    secret: true,
+    pairedWith: 'secretAccessKey',
+  },
+  secretAccessKey: {
+    type: types.matching(isSecretAccessKey, '1 to 128 visible characters'),
+    variable: 'KEYSPAN_SECRET_ACCESS_KEY',
+    secret: true,
+  },
+  auth: {
+    type: types.choice('verify', 'any'),
+    default: 'verify',
+    flag: '--auth <mode>',
+    help: 'verify: accept only known access keys; any: treat unknown keys as root (for CI)',
+  },
+  trustServiceHeader: { type: types.boolean, default: false },
+
+  // KMS
+  checkPrincipals: {
+    type: types.boolean,
+    default: false,
+    flag: '--check-principals',
+    help: 'refuse key policies with unknown users or roles',
+  },
+  grantDelayMs: { type: types.integer(0, LIMITS.kms_grant_delay_max_ms), default: 0 },
+  attestationRoots: { type: types.path, default: 'attestation-root.pem' },
+  kms: { type: { schema: object(KMS_SETTINGS) }, default: {} },
+
+  // XKS proxy
+  xksPort: {
+    type: types.port,
+    flag: '--xks-port <port>',
+    help: 'serve the XKS proxy API, for external key stores of AWS KMS; 0 is any free port',
+  },
+  xksHostname: { type: types.hostname },
+  xksCertificate: { type: types.path, pairedWith: 'xksPrivateKey' },
+  xksPrivateKey: { type: types.path },
+  xksClientCa: { type: types.path },
+  xksClientName: { type: types.string(256) },
+
+  // external key stores
+  keyStoreAddresses: {
+    type: types.listOf(
+      types.matching(isAddressRange, 'an address or a block such as 10.0.0.0/8'),
+      256,
+    ),
+    default: LOOPBACK,
+  },
+  keyStoreCa: { type: types.path },
+  keyStoreCertificate: { type: types.path, pairedWith: 'keyStorePrivateKey' },
+  keyStorePrivateKey: { type: types.path },
+  keyStoreTimeoutMs: { type: types.integer(1, 10_000), default: XKS_BOUNDS.answer_ms },
+
+  // CloudHSM API
+  timeScale: {
+    type: types.fraction,
+    default: 0,
+    flag: '--time-scale <factor>',
+    help: 'duration of CloudHSM operations: 0 is instant (default), 1 is as long as on AWS',
+  },
+  clustersPerRegion: { type: types.integer(0, 1_000), default: 4 },
+  hsmsPerRegion: { type: types.integer(0, 1_000), default: 6 },
+  allowHsm1: { type: types.boolean, default: false },
+
+  // PKCS #11
+  pkcs11Profile: { type: types.choice('pkcs11', 'cloudhsm'), default: 'pkcs11' },
+  pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
+  pkcs11Group: {
+    type: types.group,
+    flag: '--pkcs11-group <name>',
+    help: 'let the members of a group use the PKCS #11 socket',
+  },
+} as const satisfies Record<string, Setting>;
+
+export type SettingName = keyof typeof SETTINGS;
+export type SettingValue<N extends SettingName> = ReturnType<
+  (typeof SETTINGS)[N]['type']['schema']
+>;
+type WithDefault = {
+  [N in SettingName]: (typeof SETTINGS)[N] extends { default: unknown } ? N : never;
+}[SettingName];
+
+/** The value of each setting. Those without a default may be unset. */
+export type Settings = { readonly [N in WithDefault]: SettingValue<N> } & {
+  readonly [N in Exclude<SettingName, WithDefault>]?: SettingValue<N>;
+};
+
+/** The table as a list. */
+export const ALL_SETTINGS = Object.entries(SETTINGS).map(
+  ([name, setting]): Setting & { readonly name: SettingName } => ({
+    ...setting,
+    name: name as SettingName,
+  }),
+);

@@ -1,0 +1,69 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { expect, test } from 'vitest';
+import { diagnose } from '../../../src/cli/pkcs11/doctor.js';
+import { formatSocketAddress, applicationSocket } from '../../../src/cli/pkcs11/module.js';
+import { DaemonFixture } from '../../support/daemon-fixture.js';
+import { P11Client } from '../../support/p11-client.js';
+
+const isRoot = process.getuid?.() === 0;
+/** a group that the daemon is allowed to assign files to */
+const group = isRoot ? 54_321 : (process.getgid?.() ?? 0);
+const STRANGER = 54_322;
+
+const GREET = `
+  const socket = require('node:net').createConnection(process.argv[1]);
+  socket.on('error', ({ code }) => console.log(code));
+  socket.on('data', () => { console.log('lets in'); socket.destroy(); });
+  socket.write(Buffer.of(0));`;
+
+/** Connects to a socket from another user's process, and returns the outcome. */
+function connectAsStranger(socket: string, of: { readonly gid: number }): string {
+  const options = { uid: STRANGER, gid: of.gid, cwd: '/', encoding: 'utf8' } as const;
+  return spawnSync(process.execPath, ['-e', GREET, socket], options).stdout.trim();
+}
+
+test('a group can use the PKCS #11 socket, and nothing else', async () => {
+  await using daemon = DaemonFixture.prepare();
+  const { home } = daemon;
+  const { endpoints } = await daemon.up({ hsms: 1, pkcs11Group: String(group) });
+  const { pkcs11: socket } = endpoints;
+  expect([applicationSocket(home), dirname(socket)]).toEqual([
+    socket,
+    expect.not.stringContaining(home.runtime) as string,
+  ]);
+  expect(statSync(socket)).toMatchObject({ gid: group });
+  expect(statSync(socket).mode & 0o777).toBe(0o660);
+  expect(statSync(dirname(socket)).mode & 0o777).toBe(0o710);
+  expect(statSync(home.runtime).mode & 0o777).toBe(0o700);
+  if (isRoot) {
+    expect(connectAsStranger(socket, { gid: group })).toBe('lets in');
+    expect(connectAsStranger(socket, { gid: STRANGER })).toBe('EACCES');
+    for (const path of [home.adminSocket, home.pkcs11Socket]) {
+      expect(connectAsStranger(path, { gid: group })).toBe('EACCES');
+    }
+  }
+  // the original address still works for the daemon's own user
+  expect(await (await P11Client.connect(home.pkcs11Socket)).slots()).toHaveLength(1);
+  const [, found, address] = await diagnose(home, {
+    P11_KIT_SERVER_ADDRESS: formatSocketAddress(socket),
+  });
+  expect(found?.what).toBe(`${socket} is accessible to you and group ${group}, and responds`);
+  expect(address?.isFine).toBe(true);
+
+  await daemon.down();
+  expect(existsSync(dirname(socket))).toBe(false);
+});
+
+test('an unknown group is refused before anything is created', async () => {
+  await using daemon = DaemonFixture.prepare();
+  const starting = daemon.up({ hsms: 1, pkcs11Group: 'no-such-group' });
+  await expect(starting).rejects.toMatchObject({
+    code: 'KeyspanConfig',
+    message: expect.stringContaining('to the group no-such-group') as string,
+  });
+  expect(readdirSync(daemon.home.hsms)).toEqual([]);
+  writeFileSync(daemon.home.config, 'pkcs11Group: -x\n');
+  await expect(daemon.up()).rejects.toThrow('pkcs11Group must be the name or number of a group');
+});
