@@ -45,7 +45,7 @@ const rule = (ours: string, packages = ''): ImportRule => ({
 
 /** Which folder may know which (src/ARCHITECTURE.md, "Folders and walls"). */
 const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
-  core: rule('', 'pino jsonc-parser'),
+  core: rule('', 'yaml pino jsonc-parser'),
   protocol: rule('core'),
   store: rule('core', 'better-sqlite3'),
   iam: rule('core protocol store'),
@@ -56,12 +56,13 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   hsm: rule('core protocol audit token'),
   cluster: rule('core protocol store hsm/supervision audit', '@peculiar/x509 reflect-metadata'),
   xks: rule('core protocol store'),
+  settings: rule('core protocol xks'),
   kms: rule('core protocol store iam audit'),
   front: rule('core protocol iam kms cluster audit', 'ws'),
-  daemon: rule('core protocol store iam audit hsm/supervision cluster xks kms front', 'yaml'),
+  daemon: rule('core protocol store iam audit hsm/supervision cluster xks settings kms front'),
   client: rule('core protocol', 'ws'),
   'pkcs11-module': rule('core protocol'),
-  cli: rule('core protocol xks client pkcs11-module', 'commander'),
+  cli: rule('core protocol xks settings client pkcs11-module', 'commander'),
   testing: rule('core protocol client cli'),
   console: rule('protocol', 'preact uplot'),
 };
