@@ -140,7 +140,7 @@ install_tools() {
     brew) install=(brew install "${packages[@]}") ;;
   esac
   if [[ $manager != brew && $(id -u) -ne 0 ]]; then
-    have sudo && sudo -n true 2>/dev/null || die "Run this command, then try again: sudo ${install[*]}"
+    have sudo && sudo -n true 2>/dev/null || die "Run this, then try again: sudo ${install[*]}"
     prefix=(sudo -n "${prefix[@]}")
   fi
   if [[ $manager == apt-get ]]; then

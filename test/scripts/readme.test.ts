@@ -35,7 +35,10 @@ describe('example programs', () => {
   test.each([
     ['docs/aws.md', /^cluster-\w+ is ACTIVE\n$/],
     ['docs/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
-    ['docs/client.md', /^hello\ntrue\n\d+ keys\ntrue\n1 key is called orders\n$/],
+    [
+      'docs/client.md',
+      /^hello\ntrue\n1000000 bytes decrypted\n\d+ keys\ntrue\n1 key is called orders\n$/,
+    ],
   ])('in %s', async (page, expected) => {
     const { stdout: variables } = await installation.keyspan('env', '--json');
     const env = {
