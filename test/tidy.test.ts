@@ -43,7 +43,7 @@ const rule = (ours: string, packages = ''): ImportRule => ({
   packages: packages.split(' ').filter((word) => word !== ''),
 });
 
-/** Which folder may know which (src/ARCHITECTURE.md, "Folders and walls"). */
+/** What each folder may import (src/ARCHITECTURE.md, "Import rules"). */
 const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   core: rule('', 'yaml pino jsonc-parser'),
   protocol: rule('core'),
