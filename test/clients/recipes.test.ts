@@ -85,7 +85,7 @@ describe.each(['own', 'stock'] as const)('the recipes, with the %s module,', (mo
   });
 
   test("run all of pkcs11-tool's self-tests in two lines, without an error", () => {
-    const first = block('PKCS #11: any application, unmodified');
+    const first = block('PKCS #11');
     const output = folder.run(first.split('\n').slice(1).join('\n'));
     expect(output).toContain('No errors');
     expect(output).not.toMatch(/ERR:/);
