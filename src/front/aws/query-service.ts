@@ -29,7 +29,7 @@ export function action<M extends Fields>(
   parts: Omit<QueryAction<ParamsOfEach<M>>, 'fields'>,
 ): QueryAction {
   // the cast is safe, because `run` only gets parameters that were parsed with these fields
-  return { members: fields, ...parts } as unknown as QueryAction;
+  return { fields, ...parts } as unknown as QueryAction;
 }
 
 export interface QueryServiceOptions extends AuditOptions {
