@@ -4,6 +4,7 @@ import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import { waitWhileExpected } from './wait-for-hsm.js';
 import { Member } from '../records/member.js';
@@ -72,25 +73,11 @@ const ENDS_LOGINS: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
 export class ClusterSession extends SessionLogins {
   readonly #options: ClusterSessionOptions;
   /** a cache of key ids by reference */
-  readonly #ids = new Map<string, HsmKeyId>();
+  readonly cachedIds = new BoundedMap<HsmKeyId>(LIMITS.key_names_max);
 
   constructor(options: ClusterSessionOptions) {
     super(options);
     this.#options = options;
-  }
-
-  cachedId(reference: string): HsmKeyId | undefined {
-    return this.#ids.get(reference);
-  }
-
-  /** Caches the id of a reference, so that the next use needs no lookup. */
-  cacheId(reference: string, id: HsmKeyId): void {
-    if (this.#ids.size >= LIMITS.key_names_max) this.#ids.clear();
-    this.#ids.set(reference, id);
-  }
-
-  uncacheId(reference: string): void {
-    this.#ids.delete(reference);
   }
 
   /**

@@ -263,7 +263,7 @@ export class KeyCreator {
     await this.#create(session, { isSession: false, count: 1, done }, make, call);
     await session.run('key-drop', { keyId: fromId }, call, fromId);
     session.sessionKeys.delete(fromId);
-    session.uncacheId(reference);
+    session.cachedIds.delete(reference);
   }
 }
 

@@ -112,7 +112,7 @@ export class UserKeys {
   async delete(session: ClusterSession, reference: string, call: Call): Promise<void> {
     if (call.completion?.result) return;
     const id = await this.resolve(session, reference, call);
-    session.uncacheId(reference);
+    session.cachedIds.delete(reference);
     await this.deleteById(session, id, call);
   }
 
@@ -178,15 +178,15 @@ export class UserKeys {
     fields: (ids: readonly [HsmKeyId, HsmKeyId | undefined]) => HsmFields<Op>,
   ): Promise<HsmResults[Op]> {
     const [first, second] = names;
-    const id = session.cachedId(first);
-    const other = second === undefined ? undefined : session.cachedId(second);
+    const id = session.cachedIds.get(first);
+    const other = second === undefined ? undefined : session.cachedIds.get(second);
     const isKnown = id !== undefined && (second === undefined || other !== undefined);
     // not async, because extra promises are costly at thousands of calls per second
     if (!isKnown) return this.#useResolved(session, operation, names, call, fields);
     const work = session.run(operation, fields([id, other]), call, id, other);
     return work.catch((error: unknown) => {
       if (!isKeyspanError(error, 'HsmKeyNotFound')) throw error;
-      for (const name of names) if (name !== undefined) session.uncacheId(name);
+      for (const name of names) if (name !== undefined) session.cachedIds.delete(name);
       return this.#useResolved(session, operation, names, call, fields);
     });
   }
@@ -208,12 +208,12 @@ export class UserKeys {
    * @throws KeyspanError HsmKeyNotFound
    */
   async resolve(session: ClusterSession, reference: string, call: Call): Promise<HsmKeyId> {
-    const known = session.cachedId(reference);
+    const known = session.cachedIds.get(reference);
     if (known) return known;
     const filter = { reference, attributes: {} };
     const [key] = (await this.find(session, { filter, limit: 1 }, call)).keys;
     if (!key) throw new KeyspanError('HsmKeyNotFound');
-    session.cacheId(reference, key.id);
+    session.cachedIds.set(reference, key.id);
     return key.id;
   }
 }

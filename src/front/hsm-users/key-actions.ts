@@ -147,7 +147,7 @@ function lookups({ sessions }: UserContext): Pick<KeyActions, 'KeyFind' | 'KeyPu
         }
       }
       const { keys, total, more } = await cluster.keys.find(session, page, call);
-      for (const key of keys) if ('reference' in key) session.cacheId(key.reference, key.id);
+      for (const key of keys) if ('reference' in key) session.cachedIds.set(key.reference, key.id);
       const brief = keys.flatMap((key) =>
         'reference' in key
           ? [{ 'key-reference': key.reference, attributes: { label: key.label } }]
