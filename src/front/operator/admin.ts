@@ -12,6 +12,7 @@ import {
 } from '../../protocol/keyspan/admin.js';
 import { encodeMessage } from '../../protocol/keyspan/client-frames.js';
 import { SchemaError, type Infer } from '../../protocol/schema.js';
+import { readBody } from '../aws/request-body.js';
 import { isMetricsRequest, serveMetrics } from './metrics.js';
 
 type Params<A extends AdminAction> = Infer<(typeof ADMIN_ACTIONS)[A]>;
@@ -64,7 +65,9 @@ export class AdminServer {
       if (request.method !== 'POST' || !isAction(name)) {
         return reply(response, 404, failure(new KeyspanError('UnknownOperationException')));
       }
-      reply(response, 200, await this.#perform(name, await readBody(request)));
+      const body = await readBody(request, LIMITS.admin_body_max_bytes);
+      if (!body) throw new KeyspanError('SerializationException');
+      reply(response, 200, await this.#perform(name, Buffer.from(body).toString('utf8')));
     } catch (error) {
       const known = error instanceof KeyspanError;
       if (!known) this.#log.error({ err: error }, 'an operator request failed');
@@ -98,17 +101,6 @@ const failure = ({ code, message }: KeyspanError): object => ({ error: { code, m
 function reply(response: ServerResponse, status: number, body: object): void {
   response.writeHead(status, { 'content-type': 'application/json' });
   response.end(`${encodeMessage('keyspan.v1.json', body) as string}\n`);
-}
-
-async function readBody(request: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    length += chunk.length;
-    if (length > LIMITS.admin_body_max_bytes) throw new KeyspanError('SerializationException');
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString('utf8');
 }
 
 function parseJson(text: string): unknown {
