@@ -47,7 +47,7 @@ function explainToken(text: string, at: number, next: keyof typeof WANTED): Inpu
   return errorAt(text, at, isTrailingComma ? 'nothing follows the comma' : (hint ?? WANTED[next]));
 }
 
-/** Throws at the first position that is not JSON (RFC 8259), repeats a name or is nested too deep. */
+/** Throws at the first syntax error (RFC 8259), repeated name or excessive nesting. */
 function validate(text: string): void {
   // for an open object, the names seen so far; undefined for an array
   const open: (Set<string> | undefined)[] = [];
