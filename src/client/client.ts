@@ -8,10 +8,11 @@ import {
   ENDPOINTS_EVENT,
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
-import type { HsmInfo, ListedUser } from '../protocol/hsm/session.js';
+import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
 import { Connection, isFatal, type ClientIdentity, type ConnectionOptions } from './connection.js';
 import { backoffMs, Failover } from './failover.js';
-import { callDataPlane, HsmSession, type SessionOptions } from './hsm-session.js';
+import { HsmSession } from './hsm-session.js';
+import { callDataPlane, type SessionOptions } from './hsm-login.js';
 import { kmsActions, type KmsActions } from './kms-actions.js';
 import { knownEndpoints } from './known-endpoints.js';
 import {
@@ -40,8 +41,11 @@ export type { CredentialSource } from './signed-identity.js';
 export type { Credentials } from '../protocol/aws/signing.js';
 export type * from './kms-actions.js';
 export type * from './hsm-session.js';
-export { HsmSession, joinTokens } from './hsm-session.js';
+export type { SessionCaller, SessionOptions, callDataPlane } from './hsm-login.js';
+export { HsmSession } from './hsm-session.js';
+export { joinTokens, type HsmQuorum } from './hsm-quorum.js';
 export type * from '../protocol/hsm/session.js';
+export type * from '../protocol/hsm/session-results.js';
 
 /** Which cluster to connect to, and how. `ClientIdentity` holds the credentials. */
 export interface ConnectOptions {

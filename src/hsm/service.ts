@@ -7,13 +7,8 @@ import { listenPrivately } from '../core/system/server.js';
 import { BusyWait } from '../core/tasks/busy-wait.js';
 import { accept } from '../protocol/schema.js';
 import { FrameReader, FrameWriter } from '../protocol/hsm/frame-codec.js';
-import {
-  FRAME_VERSION,
-  RECORD_VERSION,
-  hello,
-  isWakeUp,
-  type HsmResults,
-} from '../protocol/hsm/frames.js';
+import { isWakeUp, type HsmResults } from '../protocol/hsm/frames.js';
+import { FRAME_VERSION, RECORD_VERSION, hello } from '../protocol/hsm/handshake.js';
 import { auditClosedSession } from './state/command-audit.js';
 import type { HsmLog } from './state/deferred-log.js';
 import type { Machine } from './state/machine.js';

@@ -6,7 +6,7 @@ import { callAdmin } from '../../src/cli/admin-client.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { LIMITS } from '../../src/core/limits.js';
 import type { CredentialsDocument } from '../../src/protocol/keyspan/admin.js';
-import type { HsmInfo, ListedUser } from '../../src/protocol/hsm/session.js';
+import type { HsmInfo, ListedUser } from '../../src/protocol/hsm/session-results.js';
 import { cloudhsmCommand, type Printed } from '../support/cloudhsm-lines.js';
 import { cloudhsmCli, keyspan, type Outcome } from '../support/command.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import type { DescribedKey } from '../../src/protocol/hsm/session.js';
+import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
 import { cloudhsmLines, type Printed } from '../support/cloudhsm-lines.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { isMlDsaSignature } from '../support/ml-dsa-verifier.js';

@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { HsmSession, joinTokens, type SessionOptions } from '../../src/client/hsm-session.js';
+import { HsmSession } from '../../src/client/hsm-session.js';
+import { joinTokens } from '../../src/client/hsm-quorum.js';
+import type { SessionOptions } from '../../src/client/hsm-login.js';
 import type { CallOptions } from '../../src/client/requests.js';
 import { ServiceError } from '../../src/client/service-error.js';
 import { KeyspanError } from '../../src/core/errors.js';

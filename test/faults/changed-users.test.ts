@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { pause } from '../../src/core/deadline.js';
-import type { ListedUser } from '../../src/protocol/hsm/session.js';
+import type { ListedUser } from '../../src/protocol/hsm/session-results.js';
 import { eventually, signal } from '../support/daemon-fixture.js';
 import { FaultScene } from '../support/fault-scene.js';
 import { armHsm, waitForRestart, killDaemonAt, operate } from '../support/stepped-fault.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { DescribedKey } from '../../src/protocol/hsm/session.js';
+import type { DescribedKey } from '../../src/protocol/hsm/session-results.js';
 import { FaultScene } from '../support/fault-scene.js';
 import {
   armHsm,

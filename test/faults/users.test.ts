@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { ListedUser } from '../../src/protocol/hsm/session.js';
+import type { ListedUser } from '../../src/protocol/hsm/session-results.js';
 import { FaultScene } from '../support/fault-scene.js';
 import { armHsm, expectFaultsFired, waitForRestart, operate } from '../support/stepped-fault.js';
 import { cryptoUser, UserAdmin } from '../support/user-admin.js';

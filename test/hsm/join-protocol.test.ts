@@ -6,7 +6,8 @@ import {
   makeAuthority,
 } from '../../src/cluster/trust/certificates.js';
 import { newClusterId, newHsmId, newHsmKeyId } from '../../src/core/ids.js';
-import { joinTranscript, type HsmFields, type HsmResults } from '../../src/protocol/hsm/frames.js';
+import type { HsmFields, HsmResults } from '../../src/protocol/hsm/frames.js';
+import { joinTranscript } from '../../src/protocol/hsm/member-frames.js';
 import { HsmHost, PASSWORDS, type FrameClient, type TestHsm } from '../support/hsm-host.js';
 import { rsaPair } from '../support/rsa-pair.js';
 import { refused } from '../support/refusal.js';

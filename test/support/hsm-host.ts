@@ -15,18 +15,14 @@ import {
   newHsmId,
   newHsmKeyId,
   newMaskingKeyId,
+  type ClusterId,
+  type HsmId,
 } from '../../src/core/ids.js';
-import type { ClusterId, HsmId } from '../../src/core/ids.js';
 import type { Launch, Launched } from '../../src/hsm/supervision/launch.js';
 import { HsmProcess, type ProcessEvents } from '../../src/hsm/supervision/process.js';
 import { FrameReader } from '../../src/protocol/hsm/frame-codec.js';
-import {
-  FRAME_VERSION,
-  RECORD_VERSION,
-  type Hello,
-  type HsmOperation,
-  type HsmResults,
-} from '../../src/protocol/hsm/frames.js';
+import type { HsmOperation, HsmResults } from '../../src/protocol/hsm/frames.js';
+import { FRAME_VERSION, RECORD_VERSION, type Hello } from '../../src/protocol/hsm/handshake.js';
 import { encodeFrame } from './hsm-frame.js';
 
 const PATIENCE_MS = 40_000;

@@ -1,17 +1,19 @@
 import { join } from 'node:path';
 import { monotonic } from '../../src/core/clock.js';
 import { readPasswordCost } from '../../src/core/system/password-cost.js';
-import { newBootId, newClusterId, newHsmId, newMaskingKeyId } from '../../src/core/ids.js';
+import {
+  newBootId,
+  newClusterId,
+  newHsmId,
+  newMaskingKeyId,
+  newHsmKeyId,
+} from '../../src/core/ids.js';
 import type { Manifest } from '../../src/hsm/state/manifest.js';
 import { Machine } from '../../src/hsm/state/machine.js';
 import { perform } from '../../src/hsm/operations.js';
-import {
-  RECORD_VERSION,
-  type HsmOperation,
-  type HsmResults,
-} from '../../src/protocol/hsm/frames.js';
+import type { HsmOperation, HsmResults } from '../../src/protocol/hsm/frames.js';
+import { RECORD_VERSION } from '../../src/protocol/hsm/handshake.js';
 import type { KeyRecord } from '../../src/hsm/authority/records.js';
-import { newHsmKeyId } from '../../src/core/ids.js';
 import { generateWrappedRsa } from '../../src/token/keys/key-generation.js';
 import type { Handle } from '../../src/token/token.js';
 import { TokenFixture } from './token-fixture.js';

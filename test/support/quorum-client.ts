@@ -1,6 +1,7 @@
 import { callAdmin } from '../../src/cli/admin-client.js';
 import type { AdminAction, AdminResults } from '../../src/protocol/keyspan/admin.js';
-import type { CliRole, ListedUser, QuorumService } from '../../src/protocol/hsm/session.js';
+import type { CliRole, QuorumService } from '../../src/protocol/hsm/session.js';
+import type { ListedUser } from '../../src/protocol/hsm/session-results.js';
 import type { DaemonFixture } from './daemon-fixture.js';
 import type { TokenSigner } from './token-signer.js';
 

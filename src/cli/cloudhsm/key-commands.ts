@@ -3,7 +3,7 @@ import { readPublicKeyPem } from '../../core/text/input-keys.js';
 import { LIMITS } from '../../core/limits.js';
 import { CURVE_NAMES, curveNamed, isCurve } from '../../core/curves.js';
 import { ML_DSA_SETS, mlDsaName } from '../../core/post-quantum.js';
-import type { HsmSessionResults } from '../../protocol/hsm/session.js';
+import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
 import { usageError, type ClusterOptions, type Context } from './context.js';
 import { readAttributes, readFilter } from './key-filter.js';
 import { readApprovalParam, withDestination, type ReplicateOptions } from './user-commands.js';

@@ -12,7 +12,7 @@ import { unwrapPadded, wrapPadded } from '../../core/aes-key-wrap.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { importPublicKey, deriveSpki } from '../../core/spki.js';
-import type { WrappedMaskingKeys } from '../../protocol/hsm/frames.js';
+import type { WrappedMaskingKeys } from '../../protocol/hsm/member-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { certifyBackupKey, type KeyAndCertificate } from '../trust/certificates.js';

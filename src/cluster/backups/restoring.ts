@@ -2,7 +2,7 @@ import { verify } from 'node:crypto';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { BackupId, ClusterId, HsmId, HsmKeyId } from '../../core/ids.js';
-import { joinTranscript, type MaskingHandover } from '../../protocol/hsm/frames.js';
+import { joinTranscript, type MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import type { BackupContent, BackupHead } from './backup-file.js';
 import type { BackupKey } from './backup-key.js';
 

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
-import type { MaskingHandover } from '../../protocol/hsm/frames.js';
+import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import {
   BackupWriter,
   type BackupHead,

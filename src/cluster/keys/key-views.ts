@@ -1,6 +1,6 @@
 import type { HsmKeyId } from '../../core/ids.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
-import type { AttributeValue, DescribedKey, KeyUser } from '../../protocol/hsm/session.js';
+import type { AttributeValue, DescribedKey, KeyUser } from '../../protocol/hsm/session-results.js';
 import { describeAttributes } from '../../protocol/hsm/key-description.js';
 
 /** A key, merged from several HSMs. */

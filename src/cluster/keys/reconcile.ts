@@ -1,6 +1,6 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import type { HsmKeyId } from '../../core/ids.js';
-import type { InventoryItem } from '../../protocol/hsm/frames.js';
+import type { InventoryItem } from '../../protocol/hsm/replication-frames.js';
 import type { LedgerEntry } from './key-ledger.js';
 
 /**

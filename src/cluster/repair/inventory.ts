@@ -2,7 +2,7 @@ import { asBuffer } from '../../core/bytes.js';
 import { deadlineIn } from '../../core/deadline.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { InventoryItem, PackedItems } from '../../protocol/hsm/frames.js';
+import type { InventoryItem, PackedItems } from '../../protocol/hsm/replication-frames.js';
 import type { Member } from '../records/member.js';
 
 /** How an HSM lists its copies. */

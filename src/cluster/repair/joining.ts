@@ -5,12 +5,8 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
-import type {
-  MaskingHandover,
-  HsmFields,
-  HsmOperation,
-  HsmResults,
-} from '../../protocol/hsm/frames.js';
+import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
+import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import type { OpenedBackup } from '../backups/restoring.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import type { ClusterRecords } from '../records/cluster-records.js';

@@ -6,7 +6,7 @@ import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
-import type { AuthenticatedRecord } from '../../protocol/hsm/frames.js';
+import type { AuthenticatedRecord } from '../../protocol/hsm/replication-frames.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyLedger } from '../keys/key-ledger.js';

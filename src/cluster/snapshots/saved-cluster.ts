@@ -1,5 +1,4 @@
-import type { ClusterId, HsmKeyId } from '../../core/ids.js';
-import { isHsmKeyId } from '../../core/ids.js';
+import { type ClusterId, type HsmKeyId, isHsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { StateImage } from '../../store/state-image.js';

@@ -1,7 +1,6 @@
 import type { Call } from '../../core/call.js';
 import { KeyspanError, isErrorCode, isKeyspanError } from '../../core/errors.js';
-import type { ClusterRecord } from '../records/cluster.js';
-import { getFamily } from '../records/cluster.js';
+import { type ClusterRecord, getFamily } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyView } from '../keys/key-views.js';
 import type { KeyCreator } from './key-creator.js';

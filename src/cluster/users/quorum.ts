@@ -1,12 +1,11 @@
 import { isKeyspanError } from '../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { AdminService, QuorumService } from '../../protocol/hsm/session.js';
 import type {
-  AdminService,
   ListedToken,
-  QuorumService,
   QuorumValues,
   UnsignedToken,
-} from '../../protocol/hsm/session.js';
+} from '../../protocol/hsm/session-results.js';
 import { readTokenHsmId } from '../../protocol/hsm/token.js';
 import type { HsmToken } from '../../protocol/hsm/quorum-frames.js';
 import { queryAllHsms, commonValue, type QueriedMember } from '../sessions/hsm-queries.js';

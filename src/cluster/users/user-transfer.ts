@@ -1,6 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
-import type { ListedUser } from '../../protocol/hsm/session.js';
+import type { ListedUser } from '../../protocol/hsm/session-results.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { ClusterUsers, type ClusterUsersOptions } from './cluster-users.js';

@@ -13,11 +13,7 @@ import { HTTP_TIMEOUTS, limitPipelining } from '../../core/system/http-limits.js
 import type { Logger } from '../../core/system/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import type { AccessKeys } from '../../iam/callers/credentials.js';
-import {
-  extractQuery,
-  readHeaders,
-  type WireRequest,
-} from '../../protocol/aws/canonical-request.js';
+import { extractQuery } from '../../protocol/aws/canonical-request.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
 import { errorAnswer, loggedError, NO_RESULT, resultAnswer, type AwsAnswer } from './response.js';
 import {
@@ -34,6 +30,13 @@ import type { QueryEndpoint } from './query-endpoint.js';
 import { readBody } from './request-body.js';
 import { sendBody } from './response-body.js';
 import { allowLocalPage, refuseRemotePage } from './web-page.js';
+import {
+  isQueryRequest,
+  isValidPath,
+  readHead,
+  readTarget,
+  type RequestHead,
+} from './request-head.js';
 
 export interface AwsServerOptions {
   readonly services: readonly AwsService[];
@@ -307,49 +310,12 @@ export class AwsServer implements AsyncDisposable {
   }
 }
 
-/** The request line and the parsed headers. */
-type RequestHead = Pick<WireRequest, 'method' | 'target' | 'headers'>;
-
 interface ReceivedRequest {
   readonly head: RequestHead;
   readonly body: Uint8Array | undefined;
   readonly requestId: string;
   /** the limit of requests in progress is reached */
   readonly isFull: boolean;
-}
-
-const readHead = ({ method = '', url: target = '', rawHeaders }: IncomingMessage): RequestHead => ({
-  method,
-  target,
-  headers: readHeaders(rawHeaders),
-});
-
-/**
- * Reads `X-Amz-Target` from the header or, for presigned requests, from the query. A repeated
- * header yields a value that matches no action.
- */
-function readTarget({ headers, target: url }: RequestHead): string {
-  const targets = headers.get('x-amz-target');
-  if (targets) return targets.length === 1 ? (targets[0] ?? '') : targets.join(', ');
-  if (url === '/') return '';
-  const query = new URLSearchParams(extractQuery(url));
-  return query.get('X-Amz-Target') ?? query.get('x-amz-target') ?? '';
-}
-
-const isRootPath = (url: string): boolean => url === '/' || url.startsWith('/?');
-/** The JSON protocols accept a query string only in a presigned request. */
-const isValidPath = (url: string): boolean =>
-  url === '/' || (isRootPath(url) && url.includes('X-Amz-Signature='));
-
-/**
- * Whether a request uses the Query protocol: a form-encoded body, or an action in the query string.
- */
-function isQueryRequest(head: RequestHead): boolean {
-  const { method, target: url, headers } = head;
-  if (!isRootPath(url) || readTarget(head) !== '') return false;
-  if (/[?&]Action=/.test(url)) return method === 'GET' || method === 'POST';
-  const [type = ''] = headers.get('content-type') ?? [];
-  return method === 'POST' && type.startsWith('application/x-www-form-urlencoded');
 }
 
 /** @throws SerializationException when the body is not a JSON document in UTF-8 */

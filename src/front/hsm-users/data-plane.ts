@@ -12,8 +12,8 @@ import {
   isClusterAction,
   type HsmSessionAction,
   type HsmSessionParams,
-  type HsmSessionResults,
 } from '../../protocol/hsm/session.js';
+import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
 import { LoginSessions, type LoginOwner } from './login-sessions.js';
 import { keyActions } from './key-actions.js';
 import { quorumActions } from './quorum-actions.js';

@@ -1,7 +1,7 @@
 import { USERS } from '../../cluster/records/new-cluster.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { ChangedUser, CliUser } from '../../protocol/hsm/session.js';
+import type { ChangedUser, CliUser } from '../../protocol/hsm/session-results.js';
 import type { LoginSessions } from './login-sessions.js';
 import type { UserContext } from './user-context.js';
 

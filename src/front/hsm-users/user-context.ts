@@ -3,11 +3,8 @@ import type { ClusterUsersOptions } from '../../cluster/users/cluster-users.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { Call } from '../../core/call.js';
-import type {
-  HsmSessionAction,
-  HsmSessionParams,
-  HsmSessionResults,
-} from '../../protocol/hsm/session.js';
+import type { HsmSessionAction, HsmSessionParams } from '../../protocol/hsm/session.js';
+import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
 import type { LoginSessions } from './login-sessions.js';
 
 /** The actions of HSM users, independent of the endpoint. */

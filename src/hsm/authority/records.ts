@@ -21,7 +21,8 @@ import {
   type Schema,
   type Infer,
 } from '../../protocol/schema.js';
-import { HSM_ROLES, RECORD_VERSION } from '../../protocol/hsm/frames.js';
+import { HSM_ROLES } from '../../protocol/hsm/frames.js';
+import { RECORD_VERSION } from '../../protocol/hsm/handshake.js';
 import { keyObject, type KeyObject } from '../../protocol/hsm/key-frames.js';
 import { isKeyClass } from '../../protocol/hsm/objects.js';
 import { maskingKeyId, keyId, stamp, label } from '../../protocol/hsm/key-schemas.js';

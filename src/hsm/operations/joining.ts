@@ -1,13 +1,8 @@
 import { X509Certificate, verify } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { encodeCbor } from '../../protocol/hsm/frame-codec.js';
-import {
-  BACKUP_KEY_NAME,
-  joinTranscript,
-  type MaskingHandover,
-  type HsmFields,
-  type HsmResults,
-} from '../../protocol/hsm/frames.js';
+import { type HsmFields, type HsmResults, BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
+import { joinTranscript, type MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import {
   abandonJoin,
   beginJoin,

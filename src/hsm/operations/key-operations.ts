@@ -4,13 +4,9 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
-import {
-  RECORD_VERSION,
-  type HsmFields,
-  type HsmResults,
-  type InventoryItem,
-  type PackedItems,
-} from '../../protocol/hsm/frames.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { InventoryItem, PackedItems } from '../../protocol/hsm/replication-frames.js';
+import { RECORD_VERSION } from '../../protocol/hsm/handshake.js';
 import { AES_256 } from '../../token/key-kind.js';
 import { importKey } from '../../token/keys/key-transport.js';
 import { proveKey } from '../../token/cryptography/mac.js';

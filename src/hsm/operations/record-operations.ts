@@ -1,6 +1,7 @@
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { AuthenticatedRecord, HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { AuthenticatedRecord } from '../../protocol/hsm/replication-frames.js';
 import { changedRecord, checkReplacement } from '../authority/key-attributes.js';
 import { checkTransfer, checkChange } from '../authority/key-authority.js';
 import type { Session } from '../authority/authority.js';

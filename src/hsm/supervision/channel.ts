@@ -9,15 +9,12 @@ import { LoadGauge } from '../../core/tasks/load-gauge.js';
 import { accept } from '../../protocol/schema.js';
 import { FrameReader, FrameWriter } from '../../protocol/hsm/frame-codec.js';
 import {
-  FRAME_VERSION,
-  RECORD_VERSION,
   WAKE_UP,
-  hello,
-  type Hello,
   type HsmFields,
   type HsmOperation,
   type HsmResults,
 } from '../../protocol/hsm/frames.js';
+import { FRAME_VERSION, RECORD_VERSION, hello, type Hello } from '../../protocol/hsm/handshake.js';
 import { DirectPermits } from './direct-permits.js';
 
 interface Pending {

@@ -1,13 +1,4 @@
-import {
-  isBootId,
-  isClusterId,
-  isHsmId,
-  type BootId,
-  type ClusterId,
-  type HsmId,
-  type HsmKeyId,
-  type MaskingKeyId,
-} from '../../core/ids.js';
+import type { HsmKeyId } from '../../core/ids.js';
 import type { ListedFault } from '../../core/fault-rules.js';
 import { LIMITS } from '../../core/limits.js';
 import { faultRule } from '../fault.js';
@@ -19,7 +10,6 @@ import { objectFields, type ObjectResults } from './object-frames.js';
 import {
   bytes,
   flag,
-  id,
   int,
   list,
   object,
@@ -37,6 +27,7 @@ import {
   type QuorumResults,
 } from './quorum-frames.js';
 import { username, role } from './user-schemas.js';
+import type { ReplicationResults } from './replication-frames.js';
 import { vaultFields, type VaultResults } from './vault-frames.js';
 
 /**
@@ -45,8 +36,6 @@ import { vaultFields, type VaultResults } from './vault-frames.js';
  * `[id, 0, result]` or `[id, 1, code, message]`. If the daemon logs at debug level, it adds the
  * client's request id as a seventh element, for the HSM's log.
  */
-export const FRAME_VERSION = 2;
-export const RECORD_VERSION = 1;
 
 export const HSM_ROLES = ['unactivated-admin', 'admin', 'crypto-user', 'appliance-user'] as const;
 export type HsmRole = (typeof HSM_ROLES)[number];
@@ -79,18 +68,6 @@ const page = {
 };
 const storeSeen = object({ store: text({ max: 128 }), stamp: int({ min: 0 }) });
 const randomLength = int({ min: 1, max: LIMITS.hsm_random_max_bytes });
-
-export const hello = object({
-  hello: oneOf(FRAME_VERSION),
-  recordVersion: int({ min: 1 }),
-  hsm: id<HsmId>(isHsmId),
-  cluster: id<ClusterId>(isClusterId),
-  /** only sent by the HSM; `epoch` is the newest one on its token */
-  boot: optional(id<BootId>(isBootId)),
-  epoch: optional(int({ min: 0 })),
-  phase: optional(oneOf('new', 'member')),
-});
-export type Hello = Infer<typeof hello>;
 
 interface Operation {
   readonly fields: Schema<unknown>;
@@ -315,21 +292,6 @@ export const HSM_OPERATIONS = {
 export type HsmOperation = keyof typeof HSM_OPERATIONS;
 export type HsmFields<Op extends HsmOperation> = Infer<(typeof HSM_OPERATIONS)[Op]['fields']>;
 
-export interface WrappedMaskingKeys {
-  readonly wrap: Uint8Array;
-  readonly seal: Uint8Array;
-  readonly auth: Uint8Array;
-}
-
-/** What an HSM needs to join a cluster, from a member or a backup. */
-export interface MaskingHandover {
-  readonly maskingKeyId: MaskingKeyId;
-  /** wrapped under the receiver's public key */
-  readonly wrapped: WrappedMaskingKeys;
-  /** the users and the newest epoch, encrypted with mask-seal */
-  readonly users: Uint8Array;
-}
-
 export interface HsmUser {
   readonly username: string;
   readonly role: HsmRole;
@@ -347,29 +309,6 @@ export interface UserChange {
   readonly username: string;
   readonly role: HsmRole;
   readonly what: 'created' | 'changed' | 'deleted';
-}
-
-/** Keys that still have their first record: concatenated ids and proofs, 16 bytes each. */
-export interface PackedItems {
-  readonly ids: Uint8Array;
-  readonly proofs: Uint8Array;
-}
-
-export interface InventoryItem {
-  readonly id: HsmKeyId;
-  readonly revision: number;
-  /** empty when the copy failed its proof */
-  readonly proof: Uint8Array;
-  /** the digest of its record; empty for a first record, because each key id has only one */
-  readonly digest: Uint8Array;
-}
-
-/** An authenticated record of a key, with its revision and digest for the ledger. */
-export interface AuthenticatedRecord {
-  /** the record, authenticated by a CMAC with mask-auth */
-  readonly masked: Uint8Array;
-  readonly revision: number;
-  readonly digest: Uint8Array;
 }
 
 export interface SealedData {
@@ -393,7 +332,14 @@ export interface Version {
 
 /** The result of each operation. */
 export interface HsmResults
-  extends KeyResults, MemberResults, QuorumResults, ObjectResults, CryptoResults, VaultResults {
+  extends
+    KeyResults,
+    MemberResults,
+    ReplicationResults,
+    QuorumResults,
+    ObjectResults,
+    CryptoResults,
+    VaultResults {
   info: {
     readonly serial: string;
     readonly device: Device;
@@ -409,16 +355,6 @@ export interface HsmResults
   'fault-add': { readonly id: number };
   'fault-list': { readonly faults: readonly ListedFault[] };
   'fault-clear': Record<string, never>;
-  identity: { readonly publicKey: Uint8Array };
-  found: Record<string, never>;
-  'join-offer': { readonly publicKey: Uint8Array; readonly signature: Uint8Array };
-  join: Record<string, never>;
-  handover: MaskingHandover;
-  backup: MaskingHandover;
-  'backup-keys': {
-    readonly keys: readonly { readonly id: HsmKeyId; readonly masked: Uint8Array }[];
-  };
-  leave: Record<string, never>;
   login: { readonly session: number; readonly role: HsmRole };
   logout: Record<string, never>;
   activate: Record<string, never>;
@@ -430,33 +366,8 @@ export interface HsmResults
   'users-apply': { readonly isTaken: boolean; readonly changes: readonly UserChange[] };
   generate: { readonly masked: Uint8Array; readonly proof: Uint8Array };
   import: { readonly masked: Uint8Array; readonly proof: Uint8Array };
-  insert: { readonly keyId: HsmKeyId; readonly revision: number; readonly proof: Uint8Array };
-  extract: { readonly masked: Uint8Array };
   find: { readonly keys: readonly { readonly id: HsmKeyId; readonly label: string }[] };
   destroy: Record<string, never>;
-  discard: Record<string, never>;
-  inventory: {
-    readonly items: readonly InventoryItem[];
-    /** more items, in a compact form */
-    readonly packed?: PackedItems | undefined;
-    /** the next page starts after this id; empty when the HSM has only sealed keys */
-    readonly last: string;
-    readonly more: boolean;
-  };
-  'record-prepare': AuthenticatedRecord;
-  'record-apply': { readonly revision: number; readonly digest: Uint8Array };
-  'record-extract': AuthenticatedRecord;
-  'key-renew': { readonly masked: Uint8Array; readonly record: AuthenticatedRecord };
-  'store-seen': {
-    /** the last `note`; null and 0 if there was none */
-    readonly store: string | null;
-    readonly stamp: number;
-    /**
-     * the newest watermark in any key record. That record was committed at a later revision, or
-     * never if the daemon exited first
-     */
-    readonly recordStamp: number;
-  };
   'cluster-key': { readonly privateKey: Uint8Array };
   random: { readonly data: Uint8Array };
   encrypt: SealedData;
@@ -467,8 +378,3 @@ export interface HsmResults
 
 /** The common name in the certificate of an installation's backup key. */
 export const BACKUP_KEY_NAME = 'Keyspan backup recovery';
-
-/** What a joining HSM signs with its identity key, to prove that the public key is its own. */
-export function joinTranscript(cluster: ClusterId, hsm: HsmId, publicKey: Uint8Array): Buffer {
-  return Buffer.concat([Buffer.from(`keyspan join v1\0${cluster}\0${hsm}\0`), publicKey]);
-}

@@ -2,7 +2,7 @@ import { formatHex } from '../../core/bytes.js';
 import { expandedKeyBytes, isMlDsa, mlDsaName } from '../../core/post-quantum.js';
 import { extractPublicKeyBits, extractRsaParts } from '../../core/spki.js';
 import type { FlagTemplate, KeyObject } from './key-frames.js';
-import type { AttributeValue } from './session.js';
+import type { AttributeValue } from './session-results.js';
 import { FLAG_NAMES, hasFlag, type FlagName } from './objects.js';
 
 /** The order in which CloudHSM's CLI shows the flags. */

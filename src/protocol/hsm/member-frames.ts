@@ -1,4 +1,10 @@
-import { isHsmId, type HsmId } from '../../core/ids.js';
+import {
+  isHsmId,
+  type ClusterId,
+  type HsmId,
+  type HsmKeyId,
+  type MaskingKeyId,
+} from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { bytes, flag, id, int, list, object, optional, text } from '../schema.js';
 import { maskingKeyId } from './key-schemas.js';
@@ -56,6 +62,16 @@ export const MEMBER_FIELDS = {
 
 /** The result of each operation. */
 export interface MemberResults {
+  identity: { readonly publicKey: Uint8Array };
+  found: Record<string, never>;
+  'join-offer': { readonly publicKey: Uint8Array; readonly signature: Uint8Array };
+  join: Record<string, never>;
+  handover: MaskingHandover;
+  backup: MaskingHandover;
+  'backup-keys': {
+    readonly keys: readonly { readonly id: HsmKeyId; readonly masked: Uint8Array }[];
+  };
+  leave: Record<string, never>;
   rejoin: Record<string, never>;
   /** what is wrong with the token's files since the HSM loaded them */
   'token-check': { readonly damage: readonly string[] };
@@ -67,4 +83,24 @@ export interface MemberResults {
     /** the token has newer users than the store, so nothing was compared */
     readonly isNewer: boolean;
   };
+}
+
+export interface WrappedMaskingKeys {
+  readonly wrap: Uint8Array;
+  readonly seal: Uint8Array;
+  readonly auth: Uint8Array;
+}
+
+/** What an HSM needs to join a cluster, from a member or a backup. */
+export interface MaskingHandover {
+  readonly maskingKeyId: MaskingKeyId;
+  /** wrapped under the receiver's public key */
+  readonly wrapped: WrappedMaskingKeys;
+  /** the users and the newest epoch, encrypted with mask-seal */
+  readonly users: Uint8Array;
+}
+
+/** What a joining HSM signs with its identity key, to prove that the public key is its own. */
+export function joinTranscript(cluster: ClusterId, hsm: HsmId, publicKey: Uint8Array): Buffer {
+  return Buffer.concat([Buffer.from(`keyspan join v1\0${cluster}\0${hsm}\0`), publicKey]);
 }

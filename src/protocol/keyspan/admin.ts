@@ -4,7 +4,8 @@ import type { ListedFault } from '../../core/fault-rules.js';
 import { REGION } from '../../core/arn.js';
 import { isHsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import { HSM_SESSION_ACTIONS, type HsmSessionResults } from '../hsm/session.js';
+import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
+import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 
 /**

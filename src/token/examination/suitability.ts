@@ -52,9 +52,8 @@ function createToken(cryptoki: Cryptoki, wanted: number | undefined): Handle {
     wanted === undefined ? isEmpty(slot) : Number(slot.readBigUInt64LE()) === wanted,
   );
   if (!chosen || !isEmpty(chosen)) {
-    const which = wanted === undefined ? 'No slot' : `Slot ${wanted}`;
-    const message =
-      `${which} has an empty token. Keyspan will ` + 'not reinitialize a token that has keys.';
+    const problem = wanted === undefined ? 'No slot has an' : `Slot ${wanted} has no`;
+    const message = `${problem} empty token. Keyspan will not reinitialize a token that has keys.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
   cryptoki.C_InitToken(chosen, SO_PIN, 'keyspan-probe'.padEnd(LABEL_BYTES));

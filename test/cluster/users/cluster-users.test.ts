@@ -4,7 +4,7 @@ import { Member } from '../../../src/cluster/records/member.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { Channel } from '../../../src/hsm/supervision/channel.js';
-import type { ListedUser } from '../../../src/protocol/hsm/session.js';
+import type { ListedUser } from '../../../src/protocol/hsm/session-results.js';
 import type { HsmUser } from '../../../src/protocol/hsm/frames.js';
 import { HsmHost, PASSWORDS, type TestHsm } from '../../support/hsm-host.js';
 import { refused } from '../../support/refusal.js';

@@ -9,10 +9,12 @@ import type { UserContext } from '../../../src/front/hsm-users/user-context.js';
 import type {
   HsmSessionAction,
   HsmSessionParams,
-  HsmSessionResults,
   SignedToken,
-  UnsignedToken,
 } from '../../../src/protocol/hsm/session.js';
+import type {
+  HsmSessionResults,
+  UnsignedToken,
+} from '../../../src/protocol/hsm/session-results.js';
 import { PartsFixture } from '../../support/parts-fixture.js';
 import { TokenSigner } from '../../support/token-signer.js';
 import { refused } from '../../support/refusal.js';

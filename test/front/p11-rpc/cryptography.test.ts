@@ -13,7 +13,7 @@ import {
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism, P11Parameter } from '../../../src/protocol/p11/mechanism.js';
-import { refusal } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import {
   P11Fixture,
   aesKey,

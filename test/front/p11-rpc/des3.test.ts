@@ -6,7 +6,8 @@ import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { signal } from '../../support/daemon-fixture.js';
 import { OpenSsl } from '../../support/openssl.js';
 import { KMS_PASSWORD, KeyStoreScene } from '../../support/key-store-scene.js';
-import { P11Client, refusal } from '../../support/p11-client.js';
+import { P11Client } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
 
 const OPEN = { [CKA.SENSITIVE]: false, [CKA.EXTRACTABLE]: true };

@@ -8,7 +8,7 @@ import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { signal } from '../../support/daemon-fixture.js';
-import { refusal } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
 
 /** Deterministic signatures generated with OpenSSL 4. */

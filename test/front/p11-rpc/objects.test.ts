@@ -7,7 +7,7 @@ import { callAdmin } from '../../../src/cli/admin-client.js';
 import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { OpenSsl } from '../../support/openssl.js';
-import { refusal } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import { P11Fixture, aesKey, template, type OpenedSession } from '../../support/p11-fixture.js';
 import { rsaPair } from '../../support/rsa-pair.js';
 

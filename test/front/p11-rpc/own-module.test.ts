@@ -10,7 +10,7 @@ import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { MECHANISMS } from '../../../src/protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { refusal } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import {
   P11Fixture,
   aesKey,

@@ -1,14 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { newBootId, newClusterId, newHsmId, newHsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import {
-  FRAME_VERSION,
-  HSM_OPERATIONS,
-  RECORD_VERSION,
-  hello,
-  joinTranscript,
-  type HsmOperation,
-} from '../../../src/protocol/hsm/frames.js';
+import { HSM_OPERATIONS, type HsmOperation } from '../../../src/protocol/hsm/frames.js';
+import { joinTranscript } from '../../../src/protocol/hsm/member-frames.js';
+import { FRAME_VERSION, RECORD_VERSION, hello } from '../../../src/protocol/hsm/handshake.js';
 
 const keyId = newHsmKeyId();
 const maskingKeyId = newHsmKeyId();

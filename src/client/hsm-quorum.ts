@@ -1,0 +1,48 @@
+import type { ListedToken, QuorumValues, UnsignedToken } from '../protocol/hsm/session-results.js';
+import { decodeBlob } from './kms-actions.js';
+import type { CallOptions } from './requests.js';
+import type { ActionParams, HsmLogin } from './hsm-login.js';
+
+/** Concatenates the tokens for an approval. Each approver signs the result with SHA-256. */
+export const joinTokens = (tokens: readonly UnsignedToken[]): Uint8Array =>
+  Buffer.concat(tokens.map(({ token }) => token));
+
+/** Quorum authentication: operations that M of N users must approve. */
+export class HsmQuorum {
+  readonly #login: HsmLogin;
+
+  constructor(login: HsmLogin) {
+    this.#login = login;
+  }
+
+  /**
+   * Generates one token per HSM, valid for ten minutes and only for this login. Approvers sign
+   * `joinTokens(tokens)`, and an approval is `{ data: joinTokens(tokens), signatures }`. For a
+   * registration, each token is signed separately.
+   */
+  async generate(
+    request: ActionParams<'QuorumGenerate'>,
+    options?: CallOptions,
+  ): Promise<readonly UnsignedToken[]> {
+    const { tokens } = await this.#login.call('QuorumGenerate', request, options);
+    return tokens.map(({ hsm, token }) => ({ hsm, token: decodeBlob(token) }));
+  }
+
+  async list(options?: CallOptions): Promise<readonly ListedToken[]> {
+    return (await this.#login.call('QuorumList', {}, options)).tokens;
+  }
+
+  values(options?: CallOptions): Promise<QuorumValues> {
+    return this.#login.call('QuorumListValues', {}, options);
+  }
+
+  /** Sets how many admins must approve the operations of a service. Admins only. */
+  async setValue(request: ActionParams<'QuorumSetValue'>, options?: CallOptions): Promise<void> {
+    await this.#login.call('QuorumSetValue', request, options);
+  }
+
+  /** Deletes the user's own tokens or, for admins, those of all users. */
+  async delete(scope: 'user' | 'all', options?: CallOptions): Promise<void> {
+    await this.#login.call('QuorumDelete', { scope }, options);
+  }
+}

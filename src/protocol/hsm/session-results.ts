@@ -1,0 +1,146 @@
+import type { CliRole, AdminService } from './user-schemas.js';
+
+/** An HSM in the format of CloudHSM's CLI. `hsm-id` is added by Keyspan. */
+export interface HsmInfo {
+  readonly 'hsm-id': string;
+  readonly vendor: string;
+  readonly model: string;
+  readonly 'serial-number': string;
+  readonly 'hardware-version-major': string;
+  readonly 'hardware-version-minor': string;
+  readonly 'firmware-version-major': string;
+  readonly 'firmware-version-minor': string;
+  readonly 'firmware-build-number': string;
+  readonly 'firmware-id': string;
+  readonly 'fips-state': string;
+}
+
+type Coverage = 'full' | 'inconsistent';
+
+/** `token-sign` is the only strategy. */
+export interface UserStrategy {
+  readonly strategy: 'token-sign';
+  readonly status: 'enabled' | 'disabled' | 'inconsistent';
+}
+
+/** A user on all HSMs of a cluster. `inconsistent` means that the HSMs differ. */
+export interface ListedUser {
+  readonly username: string;
+  readonly role: string;
+  readonly locked: 'true' | 'false' | 'inconsistent';
+  readonly mfa: readonly UserStrategy[];
+  readonly quorum: readonly UserStrategy[];
+  readonly 'cluster-coverage': Coverage;
+  /** as in `ChangedUser` */
+  readonly 'missed-by'?: readonly string[];
+}
+
+/** The user that a command affected. */
+export interface CliUser {
+  readonly username: string;
+  readonly role: CliRole;
+}
+
+export interface ChangedUser extends CliUser {
+  /** HSMs that missed the change. They reject the user's logins until the next change */
+  readonly 'missed-by'?: readonly string[];
+}
+
+/** A token of one HSM, to be signed (SHA-256, PKCS #1 v1.5, RSA-2048). */
+export interface UnsignedToken {
+  readonly hsm: string;
+  /** the data to sign */
+  readonly token: Uint8Array;
+}
+
+/** The tokens of all HSMs for one purpose. */
+export type ListedToken =
+  | {
+      readonly username: string;
+      readonly service: AdminService;
+      readonly 'approvals-required': number | 'inconsistent';
+      readonly 'number-of-approvals': number;
+      readonly 'token-timeout-seconds': number;
+      readonly 'cluster-coverage': Coverage;
+    }
+  | {
+      readonly username: string;
+      readonly service: 'key-usage' | 'key-management';
+      readonly 'key-reference': string;
+      readonly 'minimum-token-count': number;
+    };
+
+export type QuorumValues = Readonly<Record<AdminService, number | 'inconsistent'>>;
+
+/** An owner of a key, or a user with whom it is shared. */
+export interface KeyUser {
+  readonly username: string;
+  readonly 'key-coverage': Coverage;
+}
+
+export type AttributeValue = boolean | string | number;
+
+/** A key in the format of CloudHSM's CLI. Any attribute may be `inconsistent`. */
+export interface DescribedKey {
+  readonly 'key-reference': string;
+  readonly 'key-info': {
+    readonly 'key-owners': readonly KeyUser[];
+    readonly 'shared-users': readonly KeyUser[];
+    readonly 'key-quorum-values': {
+      readonly 'manage-key-quorum-value': number;
+      readonly 'use-key-quorum-value': number;
+    };
+    readonly 'cluster-coverage': Coverage;
+  };
+  readonly attributes: Readonly<Record<string, AttributeValue>>;
+}
+
+/** A key without its attributes. */
+export interface BriefKey {
+  readonly 'key-reference': string;
+  readonly attributes: { readonly label: string };
+}
+
+type Empty = Record<string, never>;
+
+/** The result of each action. */
+export interface HsmSessionResults {
+  HsmInfo: { readonly hsms: readonly HsmInfo[] };
+  UserList: { readonly users: readonly ListedUser[] };
+  ClusterActivate: Empty;
+  QuorumList: { readonly tokens: readonly ListedToken[] };
+  QuorumListValues: QuorumValues;
+  UserMfaTokens: { readonly tokens: readonly UnsignedToken[] };
+  UserLogin: { readonly session: string; readonly username: string; readonly role: CliRole };
+  UserLogout: Empty;
+  UserCreate: ChangedUser;
+  UserDelete: ChangedUser;
+  UserChangePassword: ChangedUser;
+  UserChangeMfa: ChangedUser;
+  UserChangeQuorum: CliUser;
+  UserReplicate: { readonly user: ListedUser };
+  QuorumGenerate: { readonly tokens: readonly UnsignedToken[] };
+  QuorumSetValue: Empty;
+  QuorumDelete: Empty;
+  KeyFind: {
+    /** `DescribedKey` if `verbose` is true */
+    readonly keys: readonly (DescribedKey | BriefKey)[];
+    /** the number of keys that match the filter */
+    readonly total: number;
+    /** whether there are more pages */
+    readonly more: boolean;
+  };
+  KeyGenerate: { readonly key: DescribedKey };
+  KeyGeneratePair: { readonly publicKey: DescribedKey; readonly privateKey: DescribedKey };
+  KeyImport: { readonly key: DescribedKey };
+  KeyPublic: { readonly pem: string };
+  KeyDelete: Empty;
+  KeySetAttribute: Empty;
+  KeyShare: Empty;
+  KeyUnshare: Empty;
+  KeyWrap: { readonly data: Uint8Array; readonly iv?: Uint8Array };
+  KeyUnwrap: { readonly key: DescribedKey };
+  KeyReplicate: { readonly key: DescribedKey };
+  KeySign: { readonly signature: Uint8Array };
+  KeyVerify: { readonly valid: boolean };
+}
