@@ -111,8 +111,8 @@ export async function checkEphemeral(home: Home): Promise<void> {
  * all.
  */
 export async function startWithin<T>(ready: Promise<T>, timeoutMs: number): Promise<T> {
-  const what =
-    'the start of the cluster within ' + `${timeoutMs / 1_000} s (use --timeout to wait longer)`;
+  const seconds = timeoutMs / 1_000;
+  const what = `the start of the cluster within ${seconds} s (use --timeout to wait longer)`;
   return await within(checkWhenSlow(ready), deadlineIn(timeoutMs), what);
 }
 

@@ -26,5 +26,7 @@ type Flag = (typeof FLAGS)[number];
 export function formatFlag({ long, type, default: unset }: Flag, value: unknown): string[] {
   if (value === undefined) return [];
   if (type.kind === 'switch') return Boolean(value) === unset ? [] : [`--${long}`];
-  return [value].flat().flatMap((item) => [`--${long}`, String(item)]);
+  return [value as string | number | string[]]
+    .flat()
+    .flatMap((item) => [`--${long}`, String(item)]);
 }

@@ -110,8 +110,8 @@ export class InstallationSnapshots implements AsyncDisposable {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
     for (const cluster of active) {
       if (!(await waitForAnyHsm(() => cluster.members, deadline))) {
-        const message =
-          `No HSM of ${cluster.id} is active, ` + 'but snapshots include its users and keys.';
+        const { id } = cluster;
+        const message = `No HSM of ${id} is active, but snapshots include its users and keys.`;
         throw new KeyspanError('KeyspanRefused', message);
       }
       if (!cluster.isStoreBehind) continue;

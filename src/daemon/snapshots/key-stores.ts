@@ -31,8 +31,7 @@ export function requireKeyStores(earlier: StateImage, present: StateImage): void
   for (const key of earlier.keys()) {
     const [prefix, store = ''] = key.split('/');
     if (prefix !== 'kms-key-store-key' || known.has(store)) continue;
-    const message =
-      `The custom key store ${store}, which ` + 'holds keys in the snapshot, was deleted.';
+    const message = `The custom key store ${store}, which holds keys in the snapshot, was deleted.`;
     throw new KeyspanError('KeyspanRefused', message);
   }
 }
