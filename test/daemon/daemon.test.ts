@@ -171,7 +171,7 @@ describe('a permanent home', () => {
     for (const id of ids) rmSync(join(daemon.home.hsms, id), { recursive: true });
     const { code, message } = await refusal(daemon);
     expect(code).toBe('KeyspanRefused');
-    expect(message).toContain('No HSM can serve');
+    expect(message).toContain('No HSM could be brought into service');
     for (const id of ids) {
       expect(message).toContain(id);
       expect(readdirSync(join(daemon.home.hsms, id, 'tokens'))).toEqual([]);
@@ -189,7 +189,7 @@ describe('a passphrase', () => {
     await daemon.down();
     const wrong = await refusal(daemon, { env: { KEYSPAN_PASSPHRASE: 'battery staple' } });
     expect(wrong.code).toBe('KeyspanConfig');
-    expect(wrong.message).toMatch(/KEYSPAN_PASSPHRASE does not open/);
+    expect(wrong.message).toMatch(/KEYSPAN_PASSPHRASE does not decrypt/);
     const missing = await refusal(daemon);
     expect(missing.message).toMatch(/needs a passphrase: set KEYSPAN_PASSPHRASE/);
     await daemon.up({ env });
