@@ -4,9 +4,9 @@ import { LIMITS } from '../core/limits.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { HsmState } from '../protocol/keyspan/admin.js';
 import { KEYSPACE } from '../store/keyspace.js';
-import type { ClusterView } from './records/description.js';
+import type { ClusterView } from './records/api-description.js';
 import { listClusters } from './records/cluster-records.js';
-import { freeEni, type Block, type Eni } from './records/network.js';
+import { freeEni, type Block, type Eni } from './records/eni-addresses.js';
 import type { Repair } from './repair/member-startup.js';
 import { RunningCluster, type RunningClusterOptions } from './running-cluster.js';
 

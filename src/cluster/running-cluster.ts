@@ -26,7 +26,7 @@ import { Lease } from './repair/lease.js';
 import { USERS } from './records/new-cluster.js';
 import { Member, fetchHsmStatus } from './records/member.js';
 import { Membership, type MembershipOptions } from './repair/membership.js';
-import type { Eni } from './records/network.js';
+import type { Eni } from './records/eni-addresses.js';
 import { RecordChanges } from './repair/record-changes.js';
 import { Replicator } from './keys/replicator.js';
 import { RestoreSource, type OpenedBackup } from './backups/restoring.js';

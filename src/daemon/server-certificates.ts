@@ -3,7 +3,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { wipe } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import { isWildcardAddress } from '../core/system/server.js';
-import type { Eni } from '../cluster/records/network.js';
+import type { Eni } from '../cluster/records/eni-addresses.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyCluster, certifyServer, privateKeyPem } from '../cluster/trust/certificates.js';

@@ -17,7 +17,7 @@ import { principalArn, findUserId, type Identities } from '../iam/policies/ident
 import type { Sealer } from '../store/sealed.js';
 import type { Entry, Store } from '../store/store.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
-import { ciphertextFault } from './keys/ciphertext-fault.js';
+import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
 import { ExplainedError } from './explained-error.js';
 import { explainAccess } from './access/explanation.js';
 import { RecordCache } from './cache/record-cache.js';

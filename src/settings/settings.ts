@@ -2,7 +2,7 @@ import { isAccount, isRegion } from '../core/arn.js';
 import { isAccessKeyId, isClusterId, isSecretAccessKey } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { int, mapOf, number, object, optional, SchemaError } from '../protocol/schema.js';
-import { XKS_BOUNDS } from '../protocol/xks/bounds.js';
+import { XKS_BOUNDS } from '../protocol/xks/limits.js';
 import { isAddressRange, LOOPBACK } from '../xks/allowed-addresses.js';
 import * as types from './setting-types.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { splitWords } from '../../src/cli/cloudhsm/words.js';
+import { splitWords } from '../../src/cli/cloudhsm/split-words.js';
 
 describe('a line', () => {
   test.each([

@@ -3,8 +3,8 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { allEnis, claimBlock } from '../../src/cluster/records/network.js';
-import { Reservations } from '../../src/cluster/records/reservations.js';
+import { allEnis, claimBlock } from '../../src/cluster/records/eni-addresses.js';
+import { Reservations } from '../../src/cluster/records/address-reservations.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 

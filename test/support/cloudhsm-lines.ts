@@ -1,8 +1,8 @@
-import { getErrorMessage } from '../../src/cli/cloudhsm/answer.js';
+import { getErrorMessage } from '../../src/cli/cloudhsm/output.js';
 import type { Context } from '../../src/cli/cloudhsm/context.js';
 import { runLine } from '../../src/cli/cloudhsm/program.js';
 import { Session } from '../../src/cli/cloudhsm/session.js';
-import { splitWords } from '../../src/cli/cloudhsm/words.js';
+import { splitWords } from '../../src/cli/cloudhsm/split-words.js';
 import { findHome } from '../../src/core/system/home.js';
 
 /** What `cloudhsm-cli` prints for a command. */

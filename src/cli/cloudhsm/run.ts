@@ -1,11 +1,11 @@
 import { print, handleUncaughtErrors, exitOnOutputError } from '../terminal/output.js';
-import { printAnswer, getErrorMessage } from './answer.js';
+import { printAnswer, getErrorMessage } from './output.js';
 import type { ClusterOptions } from './context.js';
 import { readHistory, writeHistory } from './history.js';
 import { runLine } from './program.js';
 import { Session } from './session.js';
 import { Terminal } from '../terminal/terminal.js';
-import { splitWords } from './words.js';
+import { splitWords } from './split-words.js';
 
 /**
  * Runs `cloudhsm-cli` with these arguments, either as a single command or in interactive mode.

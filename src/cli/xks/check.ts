@@ -10,7 +10,7 @@ import {
 import { parseInputJson } from '../../core/text/input-json.js';
 import { line } from '../../core/text/printable-text.js';
 import { accept, open, text } from '../../protocol/schema.js';
-import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
+import { XKS_BOUNDS } from '../../protocol/xks/limits.js';
 import { AllowedAddresses } from '../../xks/allowed-addresses.js';
 import { examine, type Finding } from '../../xks/check/examination.js';
 import { measureLatency, type LatencyReport } from '../../xks/check/latency.js';

@@ -10,7 +10,7 @@ import { claim, prepareClaim, type Claim } from './claiming.js';
 import { dueAt, isActivated, shownState } from '../records/cluster-states.js';
 import type { Clusters } from '../clusters.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
-import { createCallerCluster, createFromBackup } from './creation.js';
+import { createCallerCluster, createFromBackup } from './cluster-creation.js';
 import type { Member } from '../records/member.js';
 import { newHsm } from '../repair/membership.js';
 import type { OpenedBackup } from '../backups/restoring.js';

@@ -13,7 +13,7 @@ import type { Vault } from '../../core/vault.js';
 import { toClusterView } from '../clusters.js';
 import { getFamily } from '../records/cluster.js';
 import { shownState } from '../records/cluster-states.js';
-import { describeHsm } from '../records/description.js';
+import { describeHsm } from '../records/api-description.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { KeyStoreVault, tooFewHsms, ZONES_MIN } from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';

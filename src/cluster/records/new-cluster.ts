@@ -16,7 +16,7 @@ import {
   type ClusterRecord,
   type HsmRecord,
 } from './cluster.js';
-import { eniAt, type Block } from './network.js';
+import { eniAt, type Block } from './eni-addresses.js';
 import type { Secrets } from './secrets.js';
 
 /** The users of the installation's own cluster. */

@@ -6,8 +6,15 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import { newVpcId } from './new-cluster.js';
-import { canListen, claimFirst, freeEni, searchOrder, type Block, type Eni } from './network.js';
-import type { Reservations } from './reservations.js';
+import {
+  canListen,
+  claimFirst,
+  freeEni,
+  searchOrder,
+  type Block,
+  type Eni,
+} from './eni-addresses.js';
+import type { Reservations } from './address-reservations.js';
 
 const VERSION = 1;
 const schema = object({

@@ -2,7 +2,7 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/admin.js';
 import { OBJECT_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
-import type { Difference, Differences } from '../keys/reconcile.js';
+import type { Difference, Differences } from './reconcile.js';
 
 /** The state of one HSM. `held` and `differences` are undefined if it did not respond. */
 export interface MemberInspection {

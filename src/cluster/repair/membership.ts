@@ -24,7 +24,7 @@ import type { ClusterRecords } from '../records/cluster-records.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import { newSubnetId } from '../records/new-cluster.js';
 import type { Member } from '../records/member.js';
-import type { Eni } from '../records/network.js';
+import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { Step } from '../records/fault-injector.js';
 import type { MemberStartup } from './member-startup.js';

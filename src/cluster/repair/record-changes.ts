@@ -11,7 +11,7 @@ import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import { requestFromAnyHsm, type Member } from '../records/member.js';
-import { sendRecord } from '../keys/record-repair.js';
+import { sendRecord } from './record-repair.js';
 import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { Step } from '../records/fault-injector.js';

@@ -9,7 +9,7 @@ import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/fra
 import { waitWhileExpected } from './wait-for-hsm.js';
 import { Member } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
-import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './placement.js';
+import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
 import type { ChangeOutcome, AffectedUser } from './user-table.js';
 import { RETRYABLE, isRefusal, isUnanswered, moreDecisive } from './failures.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';

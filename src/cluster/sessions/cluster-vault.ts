@@ -50,7 +50,7 @@ import {
   secretLengths,
   SECRETS,
   unwrapTarget,
-} from './vault-keys.js';
+} from './vault-key-specs.js';
 
 const TAG_BYTES = 16;
 

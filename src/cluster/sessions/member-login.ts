@@ -3,7 +3,7 @@ import type { HsmId } from '../../core/ids.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import type { HsmLogin, Member } from '../records/member.js';
-import type { Candidate } from './placement.js';
+import type { Candidate } from './hsm-selection.js';
 
 /** The user's login on one HSM. */
 export class MemberLogin implements HsmLogin, Candidate {

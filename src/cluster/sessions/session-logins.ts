@@ -4,7 +4,7 @@ import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmRole } from '../../protocol/hsm/frames.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
-import { readTokenHsmId } from '../../protocol/hsm/token.js';
+import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import { Member, type HsmLogin } from '../records/member.js';
 import { MemberLogin } from './member-login.js';

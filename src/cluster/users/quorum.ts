@@ -6,7 +6,7 @@ import type {
   QuorumValues,
   UnsignedToken,
 } from '../../protocol/hsm/session-results.js';
-import { readTokenHsmId } from '../../protocol/hsm/token.js';
+import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
 import type { HsmToken } from '../../protocol/hsm/quorum-frames.js';
 import { queryAllHsms, commonValue, type QueriedMember } from '../sessions/hsm-queries.js';
 import { checkOutcomes, type UserSession } from './user-changes.js';

@@ -5,7 +5,7 @@ import { explainInput } from '../../core/text/input-text.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
 import type { CliUser, UnsignedToken } from '../../protocol/hsm/session-results.js';
-import { readTokenHsmId } from '../../protocol/hsm/token.js';
+import { readTokenHsmId } from '../../protocol/hsm/quorum-token.js';
 import { queryAllHsms, type QueriedMember } from '../sessions/hsm-queries.js';
 import { isDone, checkOutcomes, deleteUnusedTokens, type UserSession } from './user-changes.js';
 

@@ -1,5 +1,5 @@
 import { toClusterView } from '../../cluster/clusters.js';
-import type { ClusterView } from '../../cluster/records/description.js';
+import type { ClusterView } from '../../cluster/records/api-description.js';
 import { operationsAt } from '../../front/aws/audited-operations.js';
 import type { AwsOperations, AwsQueryService, AwsService } from '../../front/aws/service.js';
 import type { Kms } from '../../kms/kms.js';

@@ -1,4 +1,4 @@
-import { allEnis, type Block } from '../../cluster/records/network.js';
+import { allEnis, type Block } from '../../cluster/records/eni-addresses.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { HsmId } from '../../core/ids.js';

@@ -1,4 +1,4 @@
-import { describeMaterial, secretLengths } from '../../cluster/sessions/vault-keys.js';
+import { describeMaterial, secretLengths } from '../../cluster/sessions/vault-key-specs.js';
 import { parseBase64, parseHex } from '../../core/bytes.js';
 import { detectPairSpec, deriveSpki } from '../../core/spki.js';
 import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';

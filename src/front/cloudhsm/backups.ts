@@ -16,7 +16,7 @@ import {
   type PolicyDocument,
 } from '../../iam/policies/policy-document.js';
 import type { CloudHsmBackup, CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
-import { firstPage } from '../../protocol/aws/pages.js';
+import { firstPage } from '../../protocol/aws/pagination.js';
 import { accessRequest, accountPolicies } from '../aws/account-access.js';
 import type { AwsCaller } from '../aws/service.js';
 import { readFilters, type FilterTable } from './filters.js';

@@ -1,7 +1,7 @@
 import { shownState } from '../../cluster/records/cluster-states.js';
-import { describeCluster, type ClusterView } from '../../cluster/records/description.js';
+import { describeCluster, type ClusterView } from '../../cluster/records/api-description.js';
 import type { CloudHsmCluster } from '../../protocol/aws/cloudhsm.js';
-import { firstPage } from '../../protocol/aws/pages.js';
+import { firstPage } from '../../protocol/aws/pagination.js';
 import type { AwsCaller } from '../aws/service.js';
 import { readFilters, type FilterTable } from './filters.js';
 import { isOwn, parsePageToken, type CloudHsmParts, type Operation } from './operation.js';

@@ -2,7 +2,7 @@ import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Member } from '../../cluster/records/member.js';
 import { toClusterView } from '../../cluster/clusters.js';
 import { getStateMessage, shownState } from '../../cluster/records/cluster-states.js';
-import { JUST_REQUESTED, describeHsm } from '../../cluster/records/description.js';
+import { JUST_REQUESTED, describeHsm } from '../../cluster/records/api-description.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { CloudHsmParams } from '../../protocol/aws/cloudhsm.js';
 import type { AwsCaller } from '../aws/service.js';

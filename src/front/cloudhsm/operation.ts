@@ -1,6 +1,6 @@
 import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
 import type { ControlPlane } from '../../cluster/control-plane/control-plane.js';
-import type { ClusterView } from '../../cluster/records/description.js';
+import type { ClusterView } from '../../cluster/records/api-description.js';
 import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { KeyspanError } from '../../core/errors.js';
 import type {
@@ -8,7 +8,7 @@ import type {
   CloudHsmAnswer,
   CloudHsmParams,
 } from '../../protocol/aws/cloudhsm.js';
-import { readToken } from '../../protocol/aws/pages.js';
+import { readToken } from '../../protocol/aws/pagination.js';
 import type { AccessParts } from '../aws/account-access.js';
 import type { AwsCaller } from '../aws/service.js';
 

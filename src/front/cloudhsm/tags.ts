@@ -1,4 +1,4 @@
-import { firstPage } from '../../protocol/aws/pages.js';
+import { firstPage } from '../../protocol/aws/pagination.js';
 import type { AwsCaller } from '../aws/service.js';
 import { ownBackups } from './backups.js';
 import { ownClusters } from './clusters.js';

@@ -18,7 +18,7 @@ import {
   toDate,
   type IamParts,
 } from './entities.js';
-import { getPage } from './pages.js';
+import { getPage } from './pagination.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 /** The actions on users' access keys. A request without a user name applies to the caller. */

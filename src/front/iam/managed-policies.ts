@@ -32,7 +32,7 @@ import {
   withoutTags,
   type IamParts,
 } from './entities.js';
-import { getPage, sortedByName, tagPage } from './pages.js';
+import { getPage, sortedByName, tagPage } from './pagination.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 type Version = ManagedRecord['versions'][number];

@@ -23,7 +23,7 @@ import {
   type PrincipalKind,
   withoutTags,
 } from './entities.js';
-import { getPage, sortedByName, tagPage } from './pages.js';
+import { getPage, sortedByName, tagPage } from './pagination.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 /** Reads and changes the user or role that a request names. */

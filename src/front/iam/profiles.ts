@@ -27,7 +27,7 @@ import {
   withoutTags,
   type IamParts,
 } from './entities.js';
-import { pageUnderPath, tagPage } from './pages.js';
+import { pageUnderPath, tagPage } from './pagination.js';
 import { describeRole } from './roles.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 

@@ -28,7 +28,7 @@ import {
   toDate,
   type IamParts,
 } from './entities.js';
-import { pageUnderPath } from './pages.js';
+import { pageUnderPath } from './pagination.js';
 import { describeBoundary } from './users.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 

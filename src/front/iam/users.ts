@@ -27,7 +27,7 @@ import {
   requireUser,
   type IamParts,
 } from './entities.js';
-import { pageUnderPath } from './pages.js';
+import { pageUnderPath } from './pagination.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 /** Builds the API's User object (IAM API, User). */

@@ -1,5 +1,5 @@
 import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
-import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
+import { XKS_BOUNDS } from '../../protocol/xks/limits.js';
 import type { XksErrorName } from '../../protocol/xks/errors.js';
 
 /** An error as the XKS proxy API reports it. */

@@ -11,7 +11,7 @@ import {
   parseToken,
   type ParsedToken,
   type TokenService,
-} from '../../protocol/hsm/token.js';
+} from '../../protocol/hsm/quorum-token.js';
 import type { Session } from './authority.js';
 
 /** A quorum token that this HSM issued and that has not been used yet. */

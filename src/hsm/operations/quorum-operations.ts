@@ -4,7 +4,7 @@ import type { HsmFields, HsmResults, HsmRole } from '../../protocol/hsm/frames.j
 import type { Session } from '../authority/authority.js';
 import { maySee, getKeyObject } from '../authority/key-authority.js';
 import { findHeld } from '../state/held-keys.js';
-import { splitTokens } from '../../protocol/hsm/token.js';
+import { splitTokens } from '../../protocol/hsm/quorum-token.js';
 import type { Machine } from '../state/machine.js';
 import { requireApproval } from './quorum.js';
 import { quorumValueError, putQuorumValues, quorumValues } from '../state/quorum-values.js';

@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmRole } from '../../protocol/hsm/frames.js';
 import type { AdminService } from '../../protocol/hsm/session.js';
-import { readTokenHsmId, splitTokens } from '../../protocol/hsm/token.js';
+import { readTokenHsmId, splitTokens } from '../../protocol/hsm/quorum-token.js';
 import { auditApprovals } from '../state/command-audit.js';
 import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';

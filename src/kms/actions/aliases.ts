@@ -11,7 +11,7 @@ import { aliasNotFound, findKeyById } from '../keys/key-lookup.js';
 import { invalid, isSameType } from '../formats/key-spec.js';
 import type { PageRequest } from '../cache/record-cache.js';
 import { listedAliases, type ListedAlias } from './managed-keys.js';
-import { paginate, readMarker } from '../keys/pages.js';
+import { paginate, readMarker } from '../keys/pagination.js';
 import {
   simulatedSeconds,
   encodeAlias,

@@ -4,7 +4,7 @@ import { formatUndisclosedDenial } from '../../iam/policies/denial.js';
 import { missingField, validationError } from '../../protocol/aws/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
 import { parseCiphertext, type ParsedCiphertext } from '../formats/ciphertext.js';
-import { wasConvertedToText } from '../keys/ciphertext-fault.js';
+import { wasConvertedToText } from '../keys/ciphertext-diagnosis.js';
 import { requireState, requireUse } from '../keys/key.js';
 import { findKey, type FoundKey, type LookupContext } from '../keys/key-lookup.js';
 import { invalid, isSymmetric } from '../formats/key-spec.js';

@@ -5,7 +5,7 @@ import type { StoredGrant } from '../records/grant-records.js';
 import { readGrantPrincipal } from '../grants/grant-terms.js';
 import { findGrant } from './grants.js';
 import { invalid } from '../formats/key-spec.js';
-import { paginate, readMarker } from '../keys/pages.js';
+import { paginate, readMarker } from '../keys/pagination.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 

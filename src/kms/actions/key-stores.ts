@@ -10,7 +10,7 @@ import { authorizeAccount } from '../access/authorize.js';
 import { invalid } from '../formats/key-spec.js';
 import { simulatedSeconds } from '../records/records.js';
 import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
-import { pageByName } from '../keys/pages.js';
+import { pageByName } from '../keys/pagination.js';
 import {
   changeKeyStorePart,
   connectionState,
@@ -19,8 +19,16 @@ import {
   isSamePlace,
   type StoredKeyStore,
 } from '../records/key-store-records.js';
-import { findKeyStore, requireConnection, unknownKeyStore } from '../stores/key-store-lookup.js';
-import { changedLocation, readLocation, type GivenLocation } from '../stores/key-store-params.js';
+import {
+  findKeyStore,
+  requireConnection,
+  unknownKeyStore,
+} from '../key-stores/key-store-lookup.js';
+import {
+  changedLocation,
+  readLocation,
+  type GivenLocation,
+} from '../key-stores/key-store-params.js';
 
 const LIST_LIMIT = 100;
 

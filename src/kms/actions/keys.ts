@@ -28,7 +28,7 @@ import { algorithmFields, readKeyKind } from '../formats/key-spec.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKey, findKeyById } from '../keys/key-lookup.js';
 import { addMaterial, commitPrepared, NOTHING } from '../keys/materials.js';
-import { paginate, readMarker } from '../keys/pages.js';
+import { paginate, readMarker } from '../keys/pagination.js';
 import { listReplicaRegions } from '../keys/related-keys.js';
 import { keyStoreUnchanged } from '../records/key-store-records.js';
 import {
@@ -36,7 +36,7 @@ import {
   keyStoreFields,
   requireConnection,
   unknownKeyStore,
-} from '../stores/key-store-lookup.js';
+} from '../key-stores/key-store-lookup.js';
 import { bypassCondition, checkPolicy, defaultPolicy } from './policies.js';
 import { simulatedSeconds, isReplica, type KeyRecord } from '../records/records.js';
 import type { KmsResponse, KmsContext } from '../requests/request.js';

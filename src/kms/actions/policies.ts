@@ -14,7 +14,7 @@ import { authorizeKey, findAuthorized } from '../access/authorize.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
-import { pageByName } from '../keys/pages.js';
+import { pageByName } from '../keys/pagination.js';
 import { formatPolicy } from '../formats/policy-text.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';

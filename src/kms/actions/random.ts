@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { Vault } from '../../core/vault.js';
 import { invalid } from '../formats/key-spec.js';
 import type { KmsResponse, KmsCaller, KmsContext, KmsRequest } from '../requests/request.js';
-import { findKeyStore, requireConnection } from '../stores/key-store-lookup.js';
+import { findKeyStore, requireConnection } from '../key-stores/key-store-lookup.js';
 import { verifyRecipient, secretField, withRecipient } from '../recipients/recipient.js';
 
 export async function generateRandom(

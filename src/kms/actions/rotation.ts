@@ -12,7 +12,7 @@ import { isSymmetric } from '../formats/key-spec.js';
 import { changeMaterialPart, isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
 import { addMaterial } from '../keys/materials.js';
-import { paginate, readMarker } from '../keys/pages.js';
+import { paginate, readMarker } from '../keys/pagination.js';
 import { changeWithReplicas, relatedKeys } from '../keys/related-keys.js';
 import {
   simulatedSeconds,

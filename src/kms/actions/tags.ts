@@ -4,7 +4,7 @@ import type { KmsParams } from '../../protocol/aws/kms.js';
 import type { AccessDetails } from '../access/access-context.js';
 import { requireState } from '../keys/key.js';
 import { changeKey } from '../keys/key-change.js';
-import { pageByName } from '../keys/pages.js';
+import { pageByName } from '../keys/pagination.js';
 import type { StoredKey, Tag } from '../records/records.js';
 import { findAuthorized } from '../access/authorize.js';
 import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';

@@ -17,7 +17,7 @@ import type { KmsContext } from '../requests/request.js';
 import { keyUnchanged } from '../keys/key-change.js';
 import { findPrimary, relatedKeys } from '../keys/related-keys.js';
 import { destroyHsmKey } from '../keys/materials.js';
-import { keyStoreFields } from '../stores/key-store-lookup.js';
+import { keyStoreFields } from '../key-stores/key-store-lookup.js';
 
 /**
  * Deletes a key that is past its deletion date, along with its materials on every HSM, its aliases

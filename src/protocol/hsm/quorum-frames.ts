@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import { TOKEN_KEY_MAX_CHARS } from './token.js';
+import { TOKEN_KEY_MAX_CHARS } from './quorum-token.js';
 import { bytes, flag, int, list, object, oneOf, optional, text } from '../schema.js';
 import {
   ADMIN_SERVICES,

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { SchemaError, base64, type Schema } from '../schema.js';
-import { XKS_BOUNDS } from './bounds.js';
+import { XKS_BOUNDS } from './limits.js';
 
 /**
  * The parts of a ciphertext in requests and responses. Data is limited here only by the request

@@ -1,5 +1,5 @@
 import { accept, open, optional, text, type Infer } from '../schema.js';
-import { XKS_BOUNDS } from './bounds.js';
+import { XKS_BOUNDS } from './limits.js';
 
 /** The errors of the XKS proxy API, with their HTTP status. */
 export const XKS_ERRORS = {

@@ -1,5 +1,5 @@
 import { oneOf, open, optional, text, type Infer } from '../schema.js';
-import { XKS_BOUNDS } from './bounds.js';
+import { XKS_BOUNDS } from './limits.js';
 import { ADDITIONAL_DATA, DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
 /** Names and ids are opaque: a proxy must accept whatever KMS sends. */

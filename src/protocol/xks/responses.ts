@@ -1,5 +1,5 @@
 import { base64, int, list, oneOf, open, optional, text, type Infer } from '../schema.js';
-import { XKS_BOUNDS } from './bounds.js';
+import { XKS_BOUNDS } from './limits.js';
 import { DATA, METADATA, TAG, VECTOR } from './ciphertext-parts.js';
 
 const name = text({ max: 1_024 });

@@ -1,4 +1,4 @@
-import { XKS_BOUNDS } from '../../protocol/xks/bounds.js';
+import { XKS_BOUNDS } from '../../protocol/xks/limits.js';
 import type { XksOperation } from '../../protocol/xks/operations.js';
 import { REQUEST, type Clause } from './clause.js';
 import { requireThat, type Deviation } from './probe.js';

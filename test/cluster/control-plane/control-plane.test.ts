@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import { STEP_TIMES_MS, shownState } from '../../../src/cluster/records/cluster-states.js';
 import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.js';
-import { Reservations } from '../../../src/cluster/records/reservations.js';
+import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
 import { clusterRecord } from '../../support/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';

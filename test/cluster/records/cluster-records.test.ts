@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { newClusterId, type ClusterId } from '../../../src/core/ids.js';
 import { ClusterRecords, listClusters } from '../../../src/cluster/records/cluster-records.js';
 import { createCluster, USERS } from '../../../src/cluster/records/new-cluster.js';
-import type { Block } from '../../../src/cluster/records/network.js';
+import type { Block } from '../../../src/cluster/records/eni-addresses.js';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';

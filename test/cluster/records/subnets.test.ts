@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { Block } from '../../../src/cluster/records/network.js';
-import { Reservations } from '../../../src/cluster/records/reservations.js';
+import type { Block } from '../../../src/cluster/records/eni-addresses.js';
+import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';

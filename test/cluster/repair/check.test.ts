@@ -6,7 +6,7 @@ import {
   type ClusterInspection,
 } from '../../../src/cluster/repair/check.js';
 import { OBJECT_PURPOSE, type LedgerEntry } from '../../../src/cluster/keys/key-ledger.js';
-import type { Differences } from '../../../src/cluster/keys/reconcile.js';
+import type { Differences } from '../../../src/cluster/repair/reconcile.js';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
 
 type State = LedgerEntry['state'];

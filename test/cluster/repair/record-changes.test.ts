@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
 import type { Member } from '../../../src/cluster/records/member.js';
-import { sendRecord } from '../../../src/cluster/keys/record-repair.js';
+import { sendRecord } from '../../../src/cluster/repair/record-repair.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn, pause } from '../../../src/core/deadline.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';

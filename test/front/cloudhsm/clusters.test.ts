@@ -3,7 +3,7 @@ import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import type { BackupRequests } from '../../../src/cluster/control-plane/backup-requests.js';
 import type { ControlPlane } from '../../../src/cluster/control-plane/control-plane.js';
-import type { ClusterView } from '../../../src/cluster/records/description.js';
+import type { ClusterView } from '../../../src/cluster/records/api-description.js';
 import { ResourceTags } from '../../../src/cluster/records/resource-tags.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { deadlineIn } from '../../../src/core/deadline.js';

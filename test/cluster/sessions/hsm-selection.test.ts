@@ -4,7 +4,7 @@ import {
   selectFreeHsm,
   selectHsm,
   type Candidate,
-} from '../../../src/cluster/sessions/placement.js';
+} from '../../../src/cluster/sessions/hsm-selection.js';
 
 const hsm = (name: string, inflight = 0, isActive = true): Candidate => ({
   id: name as HsmId,

@@ -3,7 +3,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { KeyLedger } from './key-ledger.js';
+import type { KeyLedger } from '../keys/key-ledger.js';
 import type { Member } from '../records/member.js';
 
 const STEP_MS = LIMITS.request_timeout_ms;

@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { newHsmKeyId, type HsmKeyId } from '../../../src/core/ids.js';
 import type { LedgerEntry } from '../../../src/cluster/keys/key-ledger.js';
-import { compare, type Difference, type Differences } from '../../../src/cluster/keys/reconcile.js';
+import {
+  compare,
+  type Difference,
+  type Differences,
+} from '../../../src/cluster/repair/reconcile.js';
 
 const PROOF = new Uint8Array(16).fill(1);
 /** the digest of a key's initial record */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { HsmRecord } from '../../../src/cluster/records/cluster.js';
-import { describeCluster, type MemberView } from '../../../src/cluster/records/description.js';
+import { describeCluster, type MemberView } from '../../../src/cluster/records/api-description.js';
 import type { ClusterId, HsmId, MaskingKeyId } from '../../../src/core/ids.js';
 import { parseStructure, getPlan } from '../../../src/protocol/aws/parser.js';
 import { CLOUDHSM_RESPONSES } from '../../../src/protocol/aws/cloudhsm.js';

@@ -10,7 +10,7 @@ import {
   parseToken,
   splitTokens,
   type TokenContent,
-} from '../../../src/protocol/hsm/token.js';
+} from '../../../src/protocol/hsm/quorum-token.js';
 
 const content: TokenContent = {
   service: 'key-usage',

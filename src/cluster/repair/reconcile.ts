@@ -1,7 +1,7 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import type { InventoryItem } from '../../protocol/hsm/replication-frames.js';
-import type { LedgerEntry } from './key-ledger.js';
+import type { LedgerEntry } from '../keys/key-ledger.js';
 
 /**
  * The differences between an HSM and the ledger. Copies are discarded only if the ledger marks

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
-import type { Reservations } from './reservations.js';
+import type { Reservations } from './address-reservations.js';
 
 /** The addresses for an installation's ENIs, chosen at the first start. */
 export type Block =

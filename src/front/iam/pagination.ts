@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { firstPage, readToken } from '../../protocol/aws/pages.js';
+import { firstPage, readToken } from '../../protocol/aws/pagination.js';
 import { describeTags } from './entities.js';
 import type { QueryResult } from '../aws/query-service.js';
 

@@ -7,8 +7,8 @@ import {
   eniAt,
   freeEni,
   type Eni,
-} from '../../../src/cluster/records/network.js';
-import { Reservations } from '../../../src/cluster/records/reservations.js';
+} from '../../../src/cluster/records/eni-addresses.js';
+import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { expectCode } from '../../support/store-calls.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

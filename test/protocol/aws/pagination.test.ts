@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { firstPage, formatToken, readToken } from '../../../src/protocol/aws/pages.js';
+import { firstPage, formatToken, readToken } from '../../../src/protocol/aws/pagination.js';
 
 test('a token is decoded, and other text is refused', () => {
   expect(readToken(formatToken('cluster-igklspoyj5v'))).toBe('cluster-igklspoyj5v');

@@ -1,8 +1,8 @@
 import { chmodSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { searchOrder } from '../../../src/cluster/records/network.js';
-import { Reservations } from '../../../src/cluster/records/reservations.js';
+import { searchOrder } from '../../../src/cluster/records/eni-addresses.js';
+import { Reservations } from '../../../src/cluster/records/address-reservations.js';
 import { findHome } from '../../../src/core/system/home.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
