@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
+import { Memo } from '../core/memo.js';
 import { fitsLine } from './audit-log.js';
-import { quoteJson, formatLoggedFields } from './logged-fields.js';
+import { selectLoggedFields } from './logged-fields.js';
 
 /** What the endpoint knows about the caller's credentials. */
 export interface CredentialAttributes {
@@ -78,28 +79,13 @@ export interface ApiCallEvent {
   readonly hsmMs?: number | undefined;
 }
 
-/** JSON fragments that the audit records of similar calls have in common. */
-export interface CallTemplate {
-  /** everything before the time */
-  readonly start: string;
-  /** from the time to the parameters */
-  readonly place: string;
-  /** from the endpoint to the latency */
-  readonly means: string;
-  /** from the event id to the resources */
-  readonly reads: string;
-  /** everything after the resources */
-  readonly end: string;
-}
-
 const VERSION = '1.11';
-const OMITTED = 'the record would be too long';
 const TYPES = { Account: 'Root', User: 'IAMUser', Role: 'Role', AssumedRole: 'AssumedRole' };
 
 const cut = (text: string): string => text.slice(0, LIMITS.audit_text_max_chars);
 
 /** ISO 8601 to the second, as in CloudTrail. */
-export const formatSecond = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
+const formatSecond = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
 
 /**
  * The service that made the request for the caller. CloudTrail shows it in place of the IP address
@@ -151,118 +137,147 @@ function buildSessionContext(
   };
 }
 
-/** Builds the JSON fragments that a call's record shares with those of similar calls. */
-export function callTemplate(event: ApiCallEvent): CallTemplate {
-  const { service, caller, action, door, hsm, entry, isReadOnly } = event;
-  const { region, origin = {}, principal } = caller;
-  const identity = JSON.stringify({
-    eventVersion: VERSION,
-    userIdentity: buildUserIdentity(event),
-  });
-  const place = JSON.stringify({
-    eventSource: `${service}.amazonaws.com`,
-    eventName: action,
-    awsRegion: region,
-    sourceIPAddress: getInvokingService(origin) ?? cut(origin.sourceIp ?? 'unknown'),
-    userAgent: getInvokingService(origin) ?? (origin.userAgent && cut(origin.userAgent)),
-  });
-  const means = JSON.stringify({ door, hsm, entry });
-  const end = JSON.stringify({
-    eventType: 'AwsApiCall',
-    managementEvent: true,
-    recipientAccountId: principal.account,
-    eventCategory: 'Management',
-  });
-  return {
-    start: `${identity.slice(0, -1)},"eventTime":"`,
-    place: `",${place.slice(1, -1)}`,
-    means: `${means.slice(1, -1)},"latencyMs":`,
-    reads: `","readOnly":${isReadOnly},"resources":`,
-    end: `,${end.slice(1, -1)}`,
-  };
-}
-
-/** Whether two calls can use the same template. */
-export const shareTemplate = (one: ApiCallEvent, other: ApiCallEvent): boolean =>
-  one.hsm === other.hsm &&
-  one.entry === other.entry &&
-  one.door === other.door &&
-  one.code === other.code &&
-  one.service === other.service &&
-  one.principalId === other.principalId &&
-  one.isReadOnly === other.isReadOnly &&
-  (one.caller === other.caller || isAlike(one.caller, other.caller));
-
-function isAlike(one: ApiCaller, other: ApiCaller): boolean {
-  if (one.region !== other.region) return false;
-  const [from, of] = [one.origin, other.origin];
-  return (
-    from?.sourceIp === of?.sourceIp &&
-    from?.userAgent === of?.userAgent &&
-    from?.viaService === of?.viaService &&
-    one.principal.type === other.principal.type &&
-    areAlike(one.credentials, other.credentials)
-  );
-}
-
-const areAlike = (
-  one: CredentialAttributes | undefined,
-  other: CredentialAttributes | undefined,
-): boolean =>
-  one === other ||
-  (one?.accessKeyId === other?.accessKeyId &&
-    one?.issuedAtMs === other?.issuedAtMs &&
-    one?.sourceIdentity === other?.sourceIdentity &&
-    one?.isMfaAuthenticated === other?.isMfaAuthenticated);
-
-/**
- * Formats milliseconds with three decimals. It uses integers, which format faster than fractions.
- */
-export function formatMs(ms: number): string {
-  const us = Math.round(ms * 1_000);
-  const rest = us % 1_000;
-  return `${(us - rest) / 1_000}.${rest < 10 ? '00' : rest < 100 ? '0' : ''}${rest}`;
-}
-
-/** Formats the error fields of a call, leaving out data that must not be logged. */
-function formatError({ code, message }: ApiCallEvent): string {
-  if (code === undefined) return '';
-  const isPublic = message !== undefined && message !== '' && !/^(Hsm|Vault|Store)/.test(code);
-  const errorMessage = isPublic ? `,"errorMessage":${quoteJson(cut(withoutValues(message)))}` : '';
-  // CloudTrail's name for this error
-  const shown = code === 'AccessDeniedException' ? 'AccessDenied' : code;
-  return `,"errorCode":${quoteJson(shown)}${errorMessage}`;
-}
+/** Rounds milliseconds to three decimals. */
+export const roundMs = (ms: number): number => Math.round(ms * 1_000) / 1_000;
 
 /** Matches error messages that quote a parameter which may be a grant token or a password. */
 const QUOTES_SECRET =
   / at '(?:grantToken|keyStorePassword|xksProxyAuthenticationCredential|tokenCode)/;
 
-const withoutValues = (message: string): string =>
-  QUOTES_SECRET.test(message) ? message.slice(0, message.indexOf(':')) : message;
-
-/** Formats the ids of the key material that was used, as AWS logs them. */
-function formatKeyMaterial(answer: Fields | undefined): string {
-  if (answer === undefined) return '';
-  const { KeyMaterialId: id, SourceKeyMaterialId: from, DestinationKeyMaterialId: to } = answer;
-  if (typeof id === 'string') return `"keyMaterialId":"${id}",`;
-  if (typeof from !== 'string' || typeof to !== 'string') return '';
-  return `"sourceKeyMaterialId":"${from}","destinationKeyMaterialId":"${to}",`;
+/** The message of an error, without the parts that must not be logged. */
+function getLoggedMessage(code: string, message: string | undefined): string | undefined {
+  if (!message || /^(Hsm|Vault|Store)/.test(code)) return undefined;
+  return cut(QUOTES_SECRET.test(message) ? message.slice(0, message.indexOf(':')) : message);
 }
 
-/** Formats the response of a mutating call, including the affected key. */
-function formatResponseElements({ isReadOnly, answer, key }: ApiCallEvent): string {
-  if (isReadOnly || answer === undefined) return 'null';
-  return formatLoggedFields(key === undefined ? answer : { KeyId: key, ...answer });
+/** The response of a mutating call, including the affected key. */
+function buildResponseElements({ isReadOnly, answer, key }: ApiCallEvent): Fields | null {
+  if (isReadOnly || answer === undefined) return null;
+  return selectLoggedFields(key === undefined ? answer : { KeyId: key, ...answer });
 }
 
-const KMS_ARN = /^arn:[^:]*:kms:/;
+/** AWS lists both keys for ReEncrypt, and both the key and the alias when an alias is used. */
+function listResourceArns({ resource, key, answer }: ApiCallEvent): string[] {
+  if (resource === undefined) return [];
+  const from = answer?.['SourceKeyId'];
+  const to = answer?.['KeyId'];
+  if (typeof from === 'string' && typeof to === 'string') return [from, to];
+  return key === undefined || key === resource ? [resource] : [key, resource];
+}
 
 /** Formats one entry of CloudTrail's `resources`. */
 function formatResource(arn: string): string {
-  const accountId = arn.split(':')[4] ?? '';
-  const service = KMS_ARN.test(arn) ? 'KMS::Key' : undefined;
-  return JSON.stringify({ accountId, type: service && `AWS::${service}`, ARN: arn });
+  const [, , service, , accountId = ''] = arn.split(':');
+  const type = service === 'kms' ? 'AWS::KMS::Key' : undefined;
+  return JSON.stringify({ accountId, type, ARN: arn });
+}
+
+/** Formats the fields of an object without the braces. */
+const formatFields = (fields: object): string => JSON.stringify(fields).slice(1, -1);
+
+/** Formats the parts of a record that depend only on the caller. */
+function formatCaller(event: ApiCallEvent) {
+  const { caller, principalId } = event;
+  const { region, origin, principal } = caller;
+  const invokedBy = getInvokingService(origin);
+  return {
+    caller,
+    principalId,
+    identity: JSON.stringify(buildUserIdentity(event)),
+    account: JSON.stringify(principal.account),
+    source: formatFields({
+      awsRegion: region,
+      sourceIPAddress: invokedBy ?? cut(origin?.sourceIp ?? 'unknown'),
+      userAgent: invokedBy ?? (origin?.userAgent && cut(origin.userAgent)),
+    }),
+  };
+}
+
+/** Compares by value, because each HTTP request has its own caller object. */
+function isSameCaller(one: ApiCaller, other: ApiCaller): boolean {
+  return (
+    one.region === other.region &&
+    one.principal.arn === other.principal.arn &&
+    one.origin?.sourceIp === other.origin?.sourceIp &&
+    one.origin?.userAgent === other.origin?.userAgent &&
+    one.origin?.viaService === other.origin?.viaService &&
+    one.credentials?.accessKeyId === other.credentials?.accessKeyId &&
+    one.credentials?.issuedAtMs === other.credentials?.issuedAtMs &&
+    one.credentials?.sourceIdentity === other.credentials?.sourceIdentity &&
+    one.credentials?.isMfaAuthenticated === other.credentials?.isMfaAuthenticated
+  );
+}
+
+/** Formats the error fields with a trailing comma, or nothing after a success. */
+function formatError({ code, message }: ApiCallEvent): string {
+  if (code === undefined) return '';
+  // CloudTrail's name for this error
+  const errorCode = code === 'AccessDeniedException' ? 'AccessDenied' : code;
+  return `${formatFields({ errorCode, errorMessage: getLoggedMessage(code, message) })},`;
+}
+
+function formatAdditionalData(event: ApiCallEvent): string {
+  const { reason, answer } = event;
+  const from = answer?.['SourceKeyMaterialId'];
+  const to = answer?.['DestinationKeyMaterialId'];
+  return JSON.stringify({
+    reason: reason && cut(reason),
+    recipient: event.recipient,
+    keyMaterialId: answer?.['KeyMaterialId'],
+    // both or neither
+    sourceKeyMaterialId: to && from,
+    destinationKeyMaterialId: from && to,
+    door: event.door,
+    hsm: event.hsm,
+    entry: event.entry,
+    latencyMs: roundMs(event.latencyMs),
+  });
+}
+
+/** CloudTrail's replacement for data that is too large. */
+function omit(json: string): string {
+  if (json === 'null') return json;
+  const originalSize = Buffer.byteLength(json);
+  return JSON.stringify({ omitted: true, originalSize, reason: 'the record would be too long' });
+}
+
+/**
+ * Formats API calls as records in CloudTrail's format. It reuses the JSON of the previous caller
+ * and of known resources: stringifying whole records adds a tenth to the CPU time of `encrypt`.
+ */
+export class CallRecords {
+  readonly #resources = new Memo(formatResource, LIMITS.audit_cached_resources_max);
+  #previous: ReturnType<typeof formatCaller> | undefined;
+
+  /**
+   * @param time the event time, with one-second precision
+   * @returns the record without its closing brace
+   */
+  format(event: ApiCallEvent, { time, eventId }: { time: string; eventId: string }): string {
+    const { caller, principalId, service, action, params, requestId, isReadOnly } = event;
+    let previous = this.#previous;
+    if (
+      !previous ||
+      previous.principalId !== principalId ||
+      !isSameCaller(previous.caller, caller)
+    ) {
+      previous = this.#previous = formatCaller(event);
+    }
+    const { identity, source, account } = previous;
+    const resources = listResourceArns(event).map((arn) => this.#resources.get(arn));
+    const formatLine = (request: string, response: string): string =>
+      `{"eventVersion":"${VERSION}","userIdentity":${identity},"eventTime":"${time}",` +
+      `"eventSource":"${service}.amazonaws.com","eventName":"${action}",${source},` +
+      `${formatError(event)}"requestParameters":${request},"responseElements":${response},` +
+      `"additionalEventData":${formatAdditionalData(event)},` +
+      `"requestID":"${requestId}","eventID":"${eventId}","readOnly":${isReadOnly},` +
+      `"resources":[${resources.join(',')}],"eventType":"AwsApiCall","managementEvent":true,` +
+      `"recipientAccountId":${account},"eventCategory":"Management"`;
+    const request = JSON.stringify(params ? selectLoggedFields(params, action) : null);
+    const response = JSON.stringify(buildResponseElements(event));
+    const line = formatLine(request, response);
+    return fitsLine(line) ? line : formatLine(omit(request), omit(response));
+  }
 }
 
 /** A call that was refused before its caller was identified. */
@@ -311,95 +326,3 @@ export function refusalRecord(
   };
   return JSON.stringify(record).slice(0, -1);
 }
-
-/** Builds the audit records of API calls and caches their common parts. */
-export class CallRecords {
-  /** the prefix shared by all event ids */
-  readonly #ids = randomUUID().slice(0, 24);
-  #events = 0;
-  readonly #resources = new Map<string, string>();
-
-  /**
-   * Builds a record in CloudTrail's format (event version 1.11), without its closing brace.
-   * @param time the event time, with one-second precision
-   */
-  record(event: ApiCallEvent, template: CallTemplate, time: string): string {
-    const params =
-      event.params === undefined ? 'null' : formatLoggedFields(event.params, event.action);
-    const elements = formatResponseElements(event);
-    const line = this.#line(event, template, { time, params, elements });
-    if (fitsLine(line)) return line;
-    return this.#line(event, template, {
-      time,
-      params: omitted(params),
-      elements: omitted(elements),
-    });
-  }
-
-  #line(
-    event: ApiCallEvent,
-    template: CallTemplate,
-    { time, params, elements }: { time: string; params: string; elements: string },
-  ): string {
-    const { start, place, means, reads, end } = template;
-    const given = `,"requestParameters":${params},"responseElements":${elements}`;
-    const why = event.reason === undefined ? '' : `"reason":${quoteJson(cut(event.reason))},`;
-    const { recipient } = event;
-    const to = recipient === undefined ? '' : `"recipient":${JSON.stringify(recipient)},`;
-    const extras = `,"additionalEventData":{${why}${to}${formatKeyMaterial(event.answer)}${means}`;
-    const eventId = this.formatEventId(++this.#events);
-    const ids = `},"requestID":"${event.requestId}","eventID":"${eventId}`;
-    const head =
-      start + time + place + (event.code === undefined ? '' : formatError(event)) + given;
-    return (
-      head + extras + formatMs(event.latencyMs) + ids + reads + this.#formatResources(event) + end
-    );
-  }
-
-  /** the number of the last record */
-  get last(): number {
-    return this.#events;
-  }
-
-  /**
-   * Returns the event id of a record. Within one daemon run, ids differ only in the record number.
-   */
-  formatEventId(record: number): string {
-    return this.#ids + record.toString(16).padStart(12, '0');
-  }
-
-  #formatResources({ resource, key, answer }: ApiCallEvent): string {
-    if (resource === undefined) return '[]';
-    const from = answer?.['SourceKeyId'];
-    const to = answer?.['KeyId'];
-    // AWS lists both keys for ReEncrypt, and both the key and the alias when an alias is used
-    if (typeof from === 'string' && typeof to === 'string') return this.#listed(from, to);
-    return key === undefined || key === resource
-      ? this.#listed(resource)
-      : this.#listed(key, resource);
-  }
-
-  #listed(first: string, second?: string): string {
-    const rest = second === undefined ? '' : `,${this.#entry(second)}`;
-    return `[${this.#entry(first)}${rest}]`;
-  }
-
-  #entry(arn: string): string {
-    const known = this.#resources.get(arn);
-    if (known !== undefined) return known;
-    if (this.#resources.size >= LIMITS.audit_templates_max) this.#resources.clear();
-    const entry = formatResource(arn);
-    this.#resources.set(arn, entry);
-    return entry;
-  }
-}
-
-/** CloudTrail's replacement for data that is too large. */
-const omitted = (json: string): string =>
-  json === 'null'
-    ? json
-    : JSON.stringify({
-        omitted: true,
-        originalSize: Buffer.byteLength(json),
-        reason: OMITTED,
-      });

@@ -1,18 +1,15 @@
+import { randomUUID } from 'node:crypto';
 import type { ChainHead } from '../core/audit-seal.js';
 import type { Clock } from '../core/clock.js';
 import { LIMITS } from '../core/limits.js';
 import {
   CallRecords,
-  formatSecond,
-  formatMs,
-  shareTemplate,
   refusalRecord,
-  callTemplate,
+  roundMs,
   type ApiCallEvent,
-  type CallTemplate,
   type RefusedCall,
 } from './api-call.js';
-import { fitsLine, type AuditLog, type AuditRecord } from './audit-log.js';
+import type { AuditLog, AuditRecord } from './audit-log.js';
 import { Metrics, type Counter, type CounterName, type Histogram } from './metrics.js';
 import type { Labels } from './prometheus.js';
 import { serviceRecord, type ServiceEvent } from './service-event.js';
@@ -94,77 +91,8 @@ export interface DaemonEvent {
   readonly pid: number;
 }
 
-/** The parts that the log lines of similar requests share. */
-interface RequestTemplate {
-  readonly of: RequestEvent;
-  readonly series: RequestSeries;
-  // JSON fragments of the line:
-  /** from the request id to the resource */
-  readonly subject: string;
-  /** from the resource to the latency */
-  readonly outcome: string;
-  /** everything after the latency */
-  readonly end: string;
-}
-
-/** Formats the log line of a request. Fields appear in this order, and absent ones are omitted. */
-function requestLine(event: RequestEvent, template: RequestTemplate, time: string): string {
-  const { requestId, resource, latencyMs } = event;
-  const { subject, outcome, end } = template;
-  const on = resource === undefined ? '' : `,"resource":${JSON.stringify(resource)}`;
-  const head = `{"time":"${time}","event":"request","requestId":"${requestId}`;
-  return head + subject + on + outcome + formatMs(latencyMs) + end;
-}
-
-const sharesTemplate = (one: RequestEvent, other: RequestEvent): boolean =>
-  one.hsm === other.hsm &&
-  one.entry === other.entry &&
-  one.code === other.code &&
-  one.door === other.door;
-
-/** The cached template of similar API calls. */
-interface CachedCall {
-  /** a sample event, without its parameters and response */
-  readonly of: ApiCallEvent;
-  readonly series: RequestSeries;
-  readonly template: CallTemplate;
-}
-
-/** The timings of either kind of request. */
-interface Timings {
-  readonly latencyMs: number;
-  readonly decideMs?: number | undefined;
-  readonly hsmMs?: number | undefined;
-}
-
-function count(series: RequestSeries, { latencyMs, decideMs, hsmMs }: Timings): void {
-  series.counter.value += 1;
-  series.whole.observe(latencyMs);
-  if (decideMs !== undefined) series.decide.observe(decideMs);
-  if (hsmMs !== undefined) series.hsm.observe(hsmMs);
-}
-
-/**
- * Caches the latest values by action and principal. It keeps several for each pair, because an HSM
- * user's requests rotate through all HSMs.
- */
-class LatestCache<T> {
-  readonly #known = new Map<string, Map<string, T[]>>();
-
-  of(action: string, principal: string): readonly T[] {
-    return this.#known.get(action)?.get(principal) ?? [];
-  }
-
-  add(action: string, principal: string, one: T): T {
-    const ofAction = this.#known.get(action) ?? new Map<string, T[]>();
-    const known = ofAction.get(principal) ?? [];
-    if (known.length >= LIMITS.audit_templates_per_caller_max) known.length = 0;
-    known.push(one);
-    if (ofAction.size >= LIMITS.audit_templates_max) ofAction.clear();
-    this.#known.set(action, ofAction.set(principal, known));
-    return one;
-  }
-}
+/** Shortens an ISO 8601 time to whole seconds, as in CloudTrail. */
+const toSecond = (time: string): string => `${time.slice(0, 19)}Z`;
 
 interface RequestSeries {
   readonly counter: Counter;
@@ -182,13 +110,12 @@ export class Events {
   readonly #clock: Clock;
   readonly metrics = new Metrics();
   readonly #requests = new Map<string, RequestSeries>();
-  readonly #templates = new LatestCache<RequestTemplate>();
-  readonly #calls = new LatestCache<CachedCall>();
+  /** the prefix of all event ids of this daemon run */
+  readonly #eventIdPrefix = randomUUID().slice(0, 24);
   readonly #records = new CallRecords();
+  #calls = 0;
   #timeMs = Number.NaN;
   #time = '';
-  #second = Number.NaN;
-  #secondTime = '';
 
   constructor(log: AuditLog, clock: Clock) {
     this.#log = log;
@@ -208,63 +135,31 @@ export class Events {
    * @returns the record number, for `getEventId`
    */
   apiCallEvent(event: ApiCallEvent): number {
-    const { series, template } = this.#getCallTemplate(event);
-    count(series, event);
+    this.#countRequest(event);
+    this.#calls += 1;
     const time = this.#now();
-    this.#log.writeLine(this.#records.record(event, template, this.#nowToTheSecond()), time);
-    return this.#records.last;
+    const eventId = this.getEventId(this.#calls);
+    this.#log.writeLine(this.#records.format(event, { time: toSecond(time), eventId }), time);
+    return this.#calls;
   }
 
   /** Returns the eventID of a record from the current daemon run. */
   getEventId(record: number): string {
-    return this.#records.formatEventId(record);
+    return this.#eventIdPrefix + record.toString(16).padStart(12, '0');
   }
 
   /** the eventTime of the last record, in seconds since 1970 */
   get recordedAt(): number {
-    return this.#second;
+    return Math.floor(this.#timeMs / 1_000);
   }
 
   /** Like `apiCallEvent`, but for requests from HSM users and PKCS #11 applications. */
   requestEvent(event: RequestEvent): void {
-    const template = this.#getRequestTemplate(event);
-    count(template.series, event);
-    const time = this.#now();
-    const line = requestLine(event, template, time);
-    if (fitsLine(line)) this.#log.writeLine(line, time);
-    else this.#log.write({ event: 'request', ...event, time });
-  }
-
-  #getCallTemplate(event: ApiCallEvent): CachedCall {
-    const { action, caller, door, code } = event;
-    const { arn } = caller.principal;
-    for (const known of this.#calls.of(action, arn)) {
-      if (shareTemplate(known.of, event)) return known;
-    }
-    // the cache must not hold secrets
-    const of = { ...event, params: undefined, answer: undefined, message: undefined };
-    const series = this.#requestSeries(door, action, code ?? 'ok');
-    return this.#calls.add(action, arn, { of, series, template: callTemplate(event) });
-  }
-
-  /**
-   * Returns the cached template for a request. There are tens of thousands of requests per second,
-   * and most differ from an earlier one only in time, id and latency.
-   */
-  #getRequestTemplate(event: RequestEvent): RequestTemplate {
-    const { action, principal } = event;
-    for (const known of this.#templates.of(action, principal)) {
-      if (sharesTemplate(known.of, event)) return known;
-    }
-    const { door, code, hsm, entry } = event;
-    const last = JSON.stringify({ code, hsm });
-    return this.#templates.add(action, principal, {
-      of: event,
-      series: this.#requestSeries(door, action, code ?? 'ok'),
-      subject: `",${JSON.stringify({ door, principal, action }).slice(1, -1)}`,
-      outcome: `${last === '{}' ? '' : ','}${last.slice(1, -1)},"latencyMs":`,
-      end: entry === undefined ? '' : `,"entry":${JSON.stringify(entry)}`,
-    });
+    this.#countRequest(event);
+    const { requestId, door, principal, action, resource, code, hsm, entry } = event;
+    const latencyMs = roundMs(event.latencyMs);
+    const fields = { requestId, door, principal, action, resource, code, hsm, latencyMs, entry };
+    this.#write('request', fields);
   }
 
   hsmStateEvent(event: HsmStateEvent): void {
@@ -281,14 +176,14 @@ export class Events {
     this.metrics.counter('keyspan_refusals_total', { door, code }).value += 1;
     if (!call) return this.#write('client.refused', { door, peer, code });
     const time = this.#now();
-    const record = refusalRecord({ ...call, door, peer, code }, this.#nowToTheSecond());
+    const record = refusalRecord({ ...call, door, peer, code }, toSecond(time));
     this.#log.writeLine(record, time);
   }
 
   serviceEvent(event: ServiceEvent): void {
     this.metrics.counter('keyspan_service_events_total', { action: event.action }).value += 1;
     const time = this.#now();
-    this.#log.writeLine(serviceRecord(event, this.#nowToTheSecond()), time);
+    this.#log.writeLine(serviceRecord(event, toSecond(time)), time);
   }
 
   keyEvent(event: KeyEvent): void {
@@ -337,13 +232,13 @@ export class Events {
     return this.#time;
   }
 
-  #nowToTheSecond(): string {
-    const second = Math.floor(this.#timeMs / 1_000);
-    if (second !== this.#second) {
-      this.#second = second;
-      this.#secondTime = formatSecond(second * 1_000);
-    }
-    return this.#secondTime;
+  #countRequest(event: ApiCallEvent | RequestEvent): void {
+    const { door, action, code = 'ok', latencyMs, decideMs, hsmMs } = event;
+    const series = this.#requestSeries(door, action, code);
+    series.counter.value += 1;
+    series.whole.observe(latencyMs);
+    if (decideMs !== undefined) series.decide.observe(decideMs);
+    if (hsmMs !== undefined) series.hsm.observe(hsmMs);
   }
 
   #requestSeries(door: string, action: string, code: string): RequestSeries {

@@ -1,16 +1,10 @@
-const PLAIN = /^[ !#-[\]-~]*$/;
-
-/** Quotes a string in JSON. Most strings need no escapes. */
-export const quoteJson = (text: string): string =>
-  PLAIN.test(text) ? `"${text}"` : JSON.stringify(text);
-
 /**
  * The request and response fields that audit records include, as in CloudTrail ("Logging AWS KMS
  * API calls with AWS CloudTrail"). This is an allow-list, so a newly added field cannot leak
  * plaintext, ciphertext, messages, signatures, key material, grant tokens or passwords into the
  * log.
  */
-const LOGGED = `
+const LOGGED_FIELDS = `
   AliasName BypassPolicyLockoutSafetyCheck CloudHsmClusterId Constraints CustomerMasterKeySpec
   CustomKeyStoreId CustomKeyStoreName CustomKeyStoreType Description DestinationEncryptionAlgorithm
   DestinationEncryptionContext DestinationKeyId DryRun DryRunModifiers EncapsulationAlgorithm
@@ -82,66 +76,52 @@ const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 /**
  * Formats a field name as CloudTrail does: KeyId becomes `keyId`, but AWSAccountId is unchanged.
  */
-const formatLabel = (name: string): string =>
-  `${quoteJson(/^[A-Z]{2}/.test(name) ? name : name.charAt(0).toLowerCase() + name.slice(1))}:`;
+const toLoggedName = (name: string): string =>
+  /^[A-Z]{2}/.test(name) ? name : name.charAt(0).toLowerCase() + name.slice(1);
 
-const LABELS: ReadonlyMap<string, string> = new Map(
-  LOGGED.trim()
+const LOGGED_NAMES: ReadonlyMap<string, string> = new Map(
+  LOGGED_FIELDS.trim()
     .split(/\s+/)
-    .map((name) => [name, formatLabel(name)]),
+    .map((name) => [name, toLoggedName(name)]),
 );
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Formats the logged fields of a request or response as JSON with CloudTrail's names, or `null` if
- * there are none.
+ * Selects the logged fields of a request or response and gives them CloudTrail's names.
+ * @param action adds the defaults of this action's request
+ * @returns null if there are none
  */
-export function formatLoggedFields(fields: Fields, action?: string): string {
-  let text = '';
-  // eslint-disable-next-line guard-for-in -- as fast as can be: these are plain objects
-  for (const name in fields) {
-    const value = fields[name];
-    const label = value === undefined ? undefined : LABELS.get(name);
-    if (label !== undefined)
-      text += `${text === '' ? '{' : ','}${label}${formatValue(name, value)}`;
-  }
+export function selectLoggedFields(fields: Fields, action?: string): Fields | null {
+  let logged: Record<string, unknown> | null = null;
   const defaults = action === undefined ? undefined : DEFAULTS[action];
-  if (defaults) text += formatMissingDefaults(fields, defaults, text === '' ? '{' : ',');
-  return text === '' ? 'null' : `${text}}`;
-}
-
-function formatMissingDefaults(fields: Fields, defaults: Fields, before: string): string {
-  let text = '';
-  for (const name of Object.keys(defaults)) {
-    if (fields[name] !== undefined) continue;
-    text += (text === '' ? before : ',') + formatLabel(name) + formatValue(name, defaults[name]);
+  for (const source of [fields, defaults ?? {}]) {
+    for (const name of Object.keys(source)) {
+      const loggedName = LOGGED_NAMES.get(name);
+      if (loggedName === undefined || source[name] === undefined) continue;
+      logged ??= {};
+      if (logged[loggedName] === undefined) logged[loggedName] = toLoggedValue(source[name], name);
+    }
   }
-  return text;
+  return logged;
 }
 
-function formatValue(name: string, value: unknown): string {
-  if (typeof value === 'string') return quoteJson(value);
-  if (value instanceof Map) return formatPairs(value as ReadonlyMap<string, unknown>);
-  if (typeof value === 'number') return DATES.has(name) ? `"${formatDate(value)}"` : String(value);
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value ?? null);
-  if (Array.isArray(value)) return `[${value.map((one) => formatValue('', one)).join(',')}]`;
-  if (value instanceof Date) return `"${formatDate(value.getTime() / 1_000)}"`;
+function toLoggedValue(value: unknown, name = ''): unknown {
+  if (typeof value === 'number' && DATES.has(name)) return formatDate(value);
+  if (typeof value !== 'object' || value === null) return value;
+  // the keys of an encryption context come from the caller and are left unchanged
+  if (value instanceof Map) {
+    return Object.fromEntries(Array.from(value, ([key, one]) => [key, toLoggedValue(one)]));
+  }
+  if (Array.isArray(value)) return value.map((one) => toLoggedValue(one));
+  if (value instanceof Date) return formatDate(value.getTime() / 1_000);
   // bytes are never logged
-  if (ArrayBuffer.isView(value)) return 'null';
-  return `{${Object.entries(value)
-    .filter(([key, one]) => one !== undefined && !HIDDEN.has(key))
-    .map(([key, one]) => formatLabel(key) + formatValue(key, one))
-    .join(',')}}`;
-}
-
-/** Formats an encryption context. Its keys come from the caller and are left unchanged. */
-function formatPairs(pairs: ReadonlyMap<string, unknown>): string {
-  let text = '';
-  for (const [key, value] of pairs) {
-    text += `${text === '' ? '{' : ','}${quoteJson(key)}:${formatValue('', value)}`;
-  }
-  return text === '' ? '{}' : `${text}}`;
+  if (ArrayBuffer.isView(value)) return null;
+  return Object.fromEntries(
+    Object.entries(value)
+      .filter(([key]) => !HIDDEN.has(key))
+      .map(([key, one]) => [toLoggedName(key), toLoggedValue(one, key)]),
+  );
 }
 
 /** CloudTrail's date format: `Aug 10, 2022, 10:38:27 PM`. */

@@ -2,7 +2,8 @@ import { WriteBuffer } from './write-buffer.js';
 
 /**
  * Lines waiting to be written, stored as bytes. A concatenated string is a tree of many objects,
- * which every garbage collection would have to copy until the lines are written.
+ * which every garbage collection would have to copy until the lines are written. An array of
+ * strings adds a tenth to the CPU time of `encrypt`.
  */
 export class PendingLines {
   readonly #buffer = new WriteBuffer();

@@ -20,10 +20,7 @@ export interface Family {
 
 type Answer = Awaited<ReturnType<Gauge['get']>>;
 
-/**
- * Exposes values that are counted elsewhere. Only the library's registry is used, because updating
- * the library's counters would exceed the time budget of a whole event.
- */
+/** Lets the library's registry render values that are counted in `Metrics`. */
 class FamilyGauge extends Gauge {
   readonly #family: Family;
 

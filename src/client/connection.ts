@@ -9,7 +9,7 @@ import {
   FOLLOW_HEADER,
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
-import { MessageWriter } from '../protocol/keyspan/message-writer.js';
+import { createMessageWriter } from '../protocol/keyspan/message-writer.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { readServiceError, ServiceError } from './service-error.js';
@@ -67,11 +67,12 @@ export function isFatal(error: unknown): boolean {
 /** One WebSocket to one ENI. */
 export class Connection {
   readonly endpoint: string;
+  /** Sends a message. Messages sent in the same event loop turn are written together. */
+  readonly send: (message: Uint8Array | string) => void;
   readonly #socket: WebSocket;
   readonly #subprotocol: Subprotocol;
   readonly #owner: ConnectionOwner;
   readonly #heartbeat: NodeJS.Timeout;
-  readonly #writer: MessageWriter;
   #ended = false;
   #heard = true;
   #missed = 0;
@@ -83,10 +84,7 @@ export class Connection {
   ) {
     this.endpoint = setup.endpoint;
     this.#socket = socket;
-    this.#writer = new MessageWriter('client', (bytes) => {
-      // nothing may follow a close frame
-      if (socket.readyState === WebSocket.OPEN) stream.write(bytes);
-    });
+    this.send = createMessageWriter(socket, stream);
     this.#subprotocol = setup.options.subprotocol;
     this.#owner = setup.owner;
     this.#heartbeat = setInterval(
@@ -122,18 +120,11 @@ export class Connection {
     return await opened(socket, endpoint, (stream) => new Connection(socket, stream, setup));
   }
 
-  /** Sends a message. Messages sent in the same event loop turn are written together. */
-  send(message: Uint8Array | string): void {
-    const isText = typeof message === 'string';
-    this.#writer.push(isText ? message : { bytes: message, length: message.length });
-  }
-
   /** Closes the connection, by force after `graceMs`. */
   async close(graceMs: number = LIMITS.close_grace_ms): Promise<void> {
     this.#ended = true;
     clearInterval(this.#heartbeat);
     if (this.#socket.readyState === WebSocket.CLOSED) return;
-    this.#writer.flush();
     await new Promise<void>((resolve) => {
       const timer = setTimeout(() => this.#socket.terminate(), graceMs);
       this.#socket.once('close', () => {

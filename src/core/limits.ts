@@ -348,8 +348,7 @@ export const LIMITS = {
   audit_line_max_bytes: 98_304,
   audit_buffer_max_chars: 4 << 20,
   audit_flush_ms: 25,
-  audit_templates_max: 1_024,
-  audit_templates_per_caller_max: 8,
+  audit_cached_resources_max: 1_024,
   /** delay before the newest seal is copied to the store */
   audit_anchor_ms: 10_000,
   /** CloudTrail's limit for user agents and error messages */

@@ -31,22 +31,11 @@ export const HSM_FLAGS: readonly string[] = [
  * Code prepended to the programs that run with these flags (scripts/pack.mjs). It resets the flags,
  * which is safe because the heap has already been sized. Up to Node.js 22, V8 uses Node's
  * precompiled built-in modules only while the flags in its version tag have their default values,
- * and compiling those modules took an eighth of an HSM's startup. These versions still expose the
- * internal binding, which is preferred because loading `node:v8` would itself compile 25 modules.
+ * and compiling those modules slows down every start.
  */
-export const PROLOGUE = `{
-  const { noDeprecation } = process;
-  let v8;
-  try {
-    process.noDeprecation = true;
-    v8 = process.binding('v8');
-  } catch {
-    v8 = require('node:v8');
-  }
-  if (!noDeprecation) delete process.noDeprecation;
-  for (const flag of ['min-semi-space-size', 'max-semi-space-size', 'initial-old-space-size']) {
-    v8.setFlagsFromString('--' + flag + '=0');
-  }
+export const PROLOGUE = `
+for (const flag of ['min-semi-space-size', 'max-semi-space-size', 'initial-old-space-size']) {
+  require('node:v8').setFlagsFromString('--' + flag + '=0');
 }`;
 
 /**

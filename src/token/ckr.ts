@@ -51,7 +51,7 @@ export function extractCkr(error: unknown): number | undefined {
   if (error instanceof KeyspanError) return extractCkr(error.cause);
   if (error instanceof CkrFailure) return error.ckr;
   if (!(error instanceof Error)) return undefined;
-  // the full binding gives most errors a `code`; the bare addon only has the message
+  // most errors of pkcs11js have a `code`; those of C_FindObjects only have the message
   // CKR_NAME:number
   if ('code' in error && typeof error.code === 'number' && error.code !== 0) return error.code;
   const match = /^CKR_\w+:(\d+)/.exec(error.message);

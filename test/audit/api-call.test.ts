@@ -1,18 +1,11 @@
 import { expect, test } from 'vitest';
-import {
-  CallRecords,
-  shareTemplate,
-  refusalRecord,
-  callTemplate,
-  type ApiCallEvent,
-} from '../../src/audit/api-call.js';
+import { CallRecords, refusalRecord, type ApiCallEvent } from '../../src/audit/api-call.js';
 import { LIMITS } from '../../src/core/limits.js';
 
 const ACCOUNT = '111122223333';
 const KEY = `arn:aws:kms:us-west-2:${ACCOUNT}:key/1234abcd-12ab-34cd-56ef-1234567890ab`;
 const OTHER = `arn:aws:kms:us-west-2:444455556666:key/0987dcba-09fe-87dc-65ba-ab0987654321`;
 const ALIAS = `arn:aws:kms:us-west-2:${ACCOUNT}:alias/ExampleAlias`;
-const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
 
 const ALICE = {
   arn: `arn:aws:iam::${ACCOUNT}:user/Alice`,
@@ -46,8 +39,10 @@ const DECRYPT: ApiCallEvent = {
   latencyMs: 0.43217,
 };
 
-function buildRecord(event: ApiCallEvent): Record<string, unknown> {
-  const line = new CallRecords().record(event, callTemplate(event), '2020-07-27T22:58:24Z');
+const WHEN = { time: '2020-07-27T22:58:24Z', eventId: 'abcde202-ba1a-467c-b4ba-f729d45ae521' };
+
+function buildRecord(event: ApiCallEvent, records = new CallRecords()): Record<string, unknown> {
+  const line = records.format(event, WHEN);
   return JSON.parse(`${line}}`) as Record<string, unknown>;
 }
 
@@ -83,7 +78,7 @@ test('records match the example in the AWS documentation', () => {
       latencyMs: 0.432,
     },
     requestID: '12345126-30d5-4b28-98b9-9153da559963',
-    eventID: expect.stringMatching(UUID) as string,
+    eventID: WHEN.eventId,
     readOnly: true,
     resources: [{ accountId: ACCOUNT, type: 'AWS::KMS::Key', ARN: KEY }],
     eventType: 'AwsApiCall',
@@ -200,12 +195,8 @@ test('a record that would be too long omits the parameters', () => {
   expect(buildRecord({ ...DECRYPT, caller })['userAgent']).toHaveLength(1_024);
 });
 
-test('calls share a template only if all its parts are equal', () => {
+test('a record does not depend on the previous call', () => {
   const { caller } = DECRYPT;
-  const alike: ApiCallEvent[] = [
-    { ...DECRYPT, requestId: 'another', latencyMs: 7, params: {}, resource: OTHER },
-    { ...DECRYPT, caller: { ...caller, origin: { ...caller.origin } } },
-  ];
   const different: ApiCallEvent[] = [
     { ...DECRYPT, hsm: 'hsm-c' },
     { ...DECRYPT, entry: undefined },
@@ -213,13 +204,16 @@ test('calls share a template only if all its parts are equal', () => {
     { ...DECRYPT, door: 'websocket' },
     { ...DECRYPT, service: 'cloudhsm' },
     { ...DECRYPT, code: 'DisabledException' },
+    { ...DECRYPT, caller: { ...caller, principal: { ...ALICE, arn: `${ALICE.arn}2` } } },
     { ...DECRYPT, caller: { ...caller, region: 'us-east-1' } },
     { ...DECRYPT, caller: { ...caller, credentials: { accessKeyId: 'ANOTHER' } } },
     { ...DECRYPT, caller: { ...caller, origin: { ...caller.origin, sourceIp: '192.0.2.1' } } },
     { ...DECRYPT, caller: { ...caller, origin: { ...caller.origin, viaService: 's3' } } },
   ];
-  expect(alike.map((one) => shareTemplate(DECRYPT, one))).toEqual(alike.map(() => true));
-  expect(different.map((one) => shareTemplate(DECRYPT, one))).toEqual(different.map(() => false));
+  const records = new CallRecords();
+  for (const event of different.flatMap((one) => [DECRYPT, one])) {
+    expect(buildRecord(event, records)).toEqual(buildRecord(event));
+  }
 });
 
 test('the record of an unidentified caller includes the identity that it claimed', () => {

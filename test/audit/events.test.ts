@@ -55,21 +55,6 @@ const REQUEST = {
   latencyMs: 0.43217,
 };
 
-test('alternating requests to several HSMs are logged correctly', async () => {
-  const { events, lines } = await setup();
-  const count = 2 * LIMITS.audit_templates_per_caller_max + 1;
-  const turns = Array.from({ length: 3 * count }, (_, turn) => ({
-    ...REQUEST,
-    hsm: `hsm-${turn % count}`,
-    code: turn % 5 === 0 ? 'HsmBusy' : undefined,
-  }));
-  for (const event of turns) events.requestEvent(event);
-  const written = (await lines()) as { hsm: string; code?: string }[];
-  expect(written.map(({ hsm, code }) => [hsm, code])).toEqual(
-    turns.map(({ hsm, code }) => [hsm, code]),
-  );
-});
-
 test('a request writes one line and updates its counter and histograms', async () => {
   const { events, clock, lines } = await setup();
   const stages = { decideMs: 0.1, hsmMs: 0.2 };
@@ -194,7 +179,9 @@ test('API calls write records and update the same counters', async () => {
     latencyMs: 3,
   } as const;
   events.apiCallEvent({ ...call, decideMs: 0.1, hsmMs: 0.2 });
-  events.apiCallEvent({ ...call, code: 'DisabledException', message: 'arn is disabled.' });
+  const failed = { ...call, code: 'DisabledException', message: 'arn is disabled.' };
+  const eventID = events.getEventId(events.apiCallEvent(failed));
+  expect(eventID).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
   events.refusalEvent({
     door: 'aws',
     code: 'InvalidSignatureException',
@@ -203,7 +190,7 @@ test('API calls write records and update the same counters', async () => {
   const samples = await read(events);
   expect(await lines()).toMatchObject([
     { eventTime: '2030-01-02T03:04:05Z', eventName: 'Encrypt', requestID: 'r-1' },
-    { errorCode: 'DisabledException', errorMessage: 'arn is disabled.' },
+    { errorCode: 'DisabledException', errorMessage: 'arn is disabled.', eventID },
     { errorCode: 'InvalidSignatureException', userIdentity: { type: 'Unknown' } },
   ]);
   const name = 'keyspan_requests_total{door="aws",action="Encrypt",code=';

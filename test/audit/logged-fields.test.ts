@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { quoteJson, formatLoggedFields } from '../../src/audit/logged-fields.js';
+import { selectLoggedFields } from '../../src/audit/logged-fields.js';
 import { CLOUDHSM_REQUESTS } from '../../src/protocol/aws/cloudhsm.js';
 import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 
 const shown = (members: Record<string, unknown>, action?: string): unknown =>
-  JSON.parse(formatLoggedFields(members, action));
+  JSON.parse(JSON.stringify(selectLoggedFields(members, action)));
 
 /** Fields that audit records must not contain: binary data and secrets. */
 const SECRET = new Set([
@@ -32,7 +32,7 @@ test('each field of each action is either logged or a known secret', () => {
   );
   const names = [...new Set(members)];
   expect(names.length).toBeGreaterThan(40);
-  const isLogged = (name: string): boolean => formatLoggedFields({ [name]: 'x' }) !== 'null';
+  const isLogged = (name: string): boolean => selectLoggedFields({ [name]: 'x' }) !== null;
   expect(names.filter((name) => isLogged(name) === SECRET.has(name))).toEqual([]);
 });
 
@@ -101,7 +101,7 @@ test('nested fields are renamed, dates are formatted, and secrets are omitted', 
   });
 });
 
-test('any string is quoted as valid JSON', () => {
-  const texts = ['', 'plain', '"', '\\', '\n', '\u2028', '\ud800', 'é', '[]!#$~ ', '\u007f'];
-  for (const text of texts) expect(quoteJson(text)).toBe(JSON.stringify(text));
+test('an encryption context may have the key __proto__', () => {
+  const logged = selectLoggedFields({ EncryptionContext: new Map([['__proto__', 'x']]) });
+  expect(JSON.stringify(logged)).toBe('{"encryptionContext":{"__proto__":"x"}}');
 });

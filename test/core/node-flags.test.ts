@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { DAEMON_FLAGS, HSM_FLAGS, PROLOGUE } from '../../src/core/node-flags.js';
 
-/** the version tag of compiled code, and whether deprecation warnings are suppressed */
-const STATE = "[require('node:v8').cachedDataVersionTag(), process.noDeprecation]";
+/** the version tag of compiled code */
+const STATE = "require('node:v8').cachedDataVersionTag()";
 
 function printed(flags: readonly string[], program: string): object {
   const args = [...flags, '--print', program];

@@ -16,7 +16,7 @@ import type { Kms } from '../../kms/kms.js';
 import {
   clientRequest,
   decodeMessage,
-  encodeForFrame,
+  encodeMessage,
   ENDPOINTS_EVENT,
   type ClientRequest,
   type ServerMessage,
@@ -31,7 +31,7 @@ import {
 } from '../../protocol/hsm/session.js';
 import { isKmsAction, isMutating } from '../../protocol/aws/kms.js';
 import { isSlow } from '../../protocol/aws/slow-requests.js';
-import { MessageWriter } from '../../protocol/keyspan/message-writer.js';
+import { createMessageWriter } from '../../protocol/keyspan/message-writer.js';
 import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
 import { isFaultAction, performFault, type FaultControl } from '../operator/fault-actions.js';
 import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.js';
@@ -99,7 +99,7 @@ export class Connection {
   readonly hsm: HsmId;
   readonly #options: ConnectionOptions;
   readonly #listener: Listener;
-  readonly #writer: MessageWriter;
+  readonly #write: (message: Uint8Array | string) => void;
   readonly #caller: KmsCaller;
   #inflight = 0;
   #alive = true;
@@ -111,10 +111,7 @@ export class Connection {
     const { webSocket, socket, principal, region } = options;
     const origin = { sourceIp: socket.remoteAddress, isSecure: true };
     this.#caller = { principal, region, origin };
-    this.#writer = new MessageWriter('server', (bytes) => {
-      // nothing may follow a close frame
-      if (webSocket.readyState === webSocket.OPEN) socket.write(bytes);
-    });
+    this.#write = createMessageWriter(webSocket, socket);
     this.#listener = (event) =>
       event.event === ENDPOINTS_EVENT ? this.#sendEndpoints() : this.#send(event);
     webSocket.on('message', (data) => this.#receive(data));
@@ -157,7 +154,6 @@ export class Connection {
     const { webSocket } = this.#options;
     const until = deadlineIn(LIMITS.close_grace_ms);
     while (this.#inflight > 0 && until > deadlineIn(0)) await pause(5);
-    this.#writer.flush();
     webSocket.close(SERVICE_RESTART, 'this HSM is stopping');
     await pause(50);
     if (webSocket.readyState !== webSocket.CLOSED) webSocket.terminate();
@@ -327,7 +323,7 @@ export class Connection {
     const { webSocket, subprotocol } = this.#options;
     if (webSocket.readyState !== webSocket.OPEN) return;
     if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) return webSocket.terminate();
-    this.#writer.push(encodeForFrame(subprotocol, message));
+    this.#write(encodeMessage(subprotocol, message));
   }
 }
 

@@ -2,7 +2,6 @@ import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { deriveSigningKey, writeScope, type Scope } from '../../protocol/aws/signing.js';
-import { HmacSha256 } from './hmac-sha256.js';
 import { readPrincipal, type Principal } from '../principal.js';
 
 /** A key for AWS Signature Version 4. */
@@ -80,7 +79,7 @@ export function decodeAccessKey(id: string, value: Uint8Array): StoredAccessKey 
 export interface ScopeSigner {
   /** the scope in the string to sign */
   readonly text: string;
-  readonly mac: HmacSha256;
+  readonly signingKey: Uint8Array;
 }
 
 const signers = new WeakMap<SigningKey, Map<string, ScopeSigner>>();
@@ -92,7 +91,7 @@ export function signerFor(key: SigningKey, scope: Scope): ScopeSigner {
   const text = writeScope(scope);
   let signer = known.get(text);
   if (signer) return signer;
-  signer = { text, mac: new HmacSha256(deriveSigningKey(key.secret, scope)) };
+  signer = { text, signingKey: deriveSigningKey(key.secret, scope) };
   if (known.size >= LIMITS.signing_keys_max) known.clear();
   known.set(text, signer);
   return signer;

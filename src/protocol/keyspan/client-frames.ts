@@ -1,6 +1,5 @@
 import { formatBase64 } from '../../core/bytes.js';
-import { CborWriter, decodeCborItem, encodeCborItem } from '../../core/cbor.js';
-import type { Message } from './message-writer.js';
+import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
 import { SchemaError, int, object, optional, orElse, text, type Infer } from '../schema.js';
 
 const requestNumber = int({ min: 0 });
@@ -102,15 +101,6 @@ function isBufferJson(value: unknown): value is { type: 'Buffer'; data: number[]
 
 /** Encodes JSON, with blobs in base64. */
 export const toJson = (message: object): string => JSON.stringify(message, blobsToBase64);
-
-const writer = new CborWriter();
-
-/** Encodes a message into a shared buffer, so it must be framed before the next one is encoded. */
-export function encodeForFrame(subprotocol: Subprotocol, message: object): Message {
-  if (subprotocol === 'keyspan.v1.json') return toJson(message);
-  const length = writer.write(message);
-  return { bytes: writer.bytes, length };
-}
 
 export function encodeMessage(subprotocol: Subprotocol, message: object): Uint8Array | string {
   if (subprotocol === 'keyspan.v1.cbor') return encodeCborItem(message);

@@ -22,10 +22,10 @@ import type {
   TokenReport,
 } from '../../core/system/module-report.js';
 import { extractCkr } from '../ckr.js';
-import type { FullBinding } from '../cryptoki.js';
+import type { Cryptoki } from '../cryptoki.js';
 
 /** Reads what a PKCS #11 module shows: slots, tokens, mechanisms and objects. */
-export function readModule(cryptoki: FullBinding, question: ShowQuestion): ModuleReport {
+export function readModule(cryptoki: Cryptoki, question: ShowQuestion): ModuleReport {
   const module = new Module(cryptoki);
   initialize(module);
   try {

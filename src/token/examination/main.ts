@@ -2,7 +2,7 @@ import { readFileSync, writeSync } from 'node:fs';
 import type { ModuleMessage, ModuleQuestion } from '../../core/system/module-report.js';
 import { ckrName } from '../../core/pkcs11.js';
 import { extractCkr } from '../ckr.js';
-import { loadFullBinding, type FullBinding } from '../cryptoki.js';
+import { loadCryptoki, type Cryptoki } from '../cryptoki.js';
 import { readModule } from './contents.js';
 import { probeModule } from './suitability.js';
 
@@ -20,10 +20,10 @@ const sendMessage = (message: ModuleMessage): void =>
 let failed = '';
 
 /** Wraps the module so that each call is reported before it is made. */
-function traced(cryptoki: FullBinding): FullBinding {
+function traced(cryptoki: Cryptoki): Cryptoki {
   let last = '';
   return new Proxy(cryptoki, {
-    get(target, name: keyof FullBinding) {
+    get(target, name: keyof Cryptoki) {
       const member: unknown = target[name];
       if (typeof member !== 'function') return member;
       return (...args: unknown[]): unknown => {
@@ -41,7 +41,7 @@ function traced(cryptoki: FullBinding): FullBinding {
 
 const examine = (question: ModuleQuestion): unknown => {
   sendMessage({ call: 'dlopen' });
-  const cryptoki = traced(loadFullBinding(question.library));
+  const cryptoki = traced(loadCryptoki(question.library));
   return question.kind === 'show'
     ? readModule(cryptoki, question)
     : probeModule(cryptoki, question);
