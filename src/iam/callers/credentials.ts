@@ -49,10 +49,6 @@ export interface AccessKeys<Key extends SigningKey = AccessKey> {
 
 export const INVALID_TOKEN = 'The security token included in the request is invalid.';
 
-/** Accepts IAM's access key ids, and also short ones such as `test`, which emulators use. */
-export const isAccessKeyId = (text: string): boolean => /^\w{3,128}$/.test(text);
-export const isSecretAccessKey = (text: string): boolean => /^[!-~]{1,128}$/.test(text);
-
 /** version 1 was only used for the root, and has neither `active` nor `createdAt` */
 const VERSION = 2;
 
