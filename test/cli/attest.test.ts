@@ -30,7 +30,7 @@ test('creates a root certificate once, and signs attestation documents under it'
 });
 
 test.each([
-  [{ pcr: { 32: 'ab'.repeat(48) } }, /--pcr is a number from 0 to 31/],
+  [{ pcr: { 32: 'ab'.repeat(48) } }, /--pcr must be N=HEX, with N from 0 to 31/],
   [{ pcr: { 0: 'ab' } }, /32 to 64 bytes in hexadecimal/],
   [{ publicKey: root }, /holds an EC key on the curve P-384, but an enclave needs an RSA key/],
   [{ publicKey: join(folder, 'none') }, /there is no such file/],

@@ -94,7 +94,7 @@ describe('backup', () => {
     const wrong = await run(['import', exported], home, 'another passphrase\n');
     expect(wrong).toMatchObject({
       code: 254,
-      stderr: expect.stringContaining('sealed by another'),
+      stderr: expect.stringContaining('encrypted with another'),
     });
     const outcome = await run(['import', exported, '--json'], home, `${PASSPHRASE}\n`);
     const { id, cluster, region } = JSON.parse(text(outcome)) as BackupStatus;

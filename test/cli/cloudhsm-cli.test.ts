@@ -164,8 +164,8 @@ describe('a single command', () => {
 
   test.each([
     [['bogus'], /^unknown command 'bogus'/],
-    [['user'], /^A command is missing/],
-    [[], /^A command is missing/],
+    [['user'], /^No command was given/],
+    [[], /^No command was given/],
     [['user', 'list', 'more'], /^too many arguments/],
     [['user', 'list', '--more'], /^unknown option '--more'/],
     [['user', 'list', '--cluster-id'], /argument missing/],

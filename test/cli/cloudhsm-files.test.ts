@@ -148,8 +148,8 @@ describe('input and output files', () => {
   });
 
   test.each([
-    [{}, 'Either --data or --data-path is needed'],
-    [{ data: 'YWJj', dataPath: '/dev/null' }, 'Either --data or --data-path is needed'],
+    [{}, 'Give either --data or --data-path'],
+    [{ data: 'YWJj', dataPath: '/dev/null' }, 'Give either --data or --data-path'],
     [{ data: 'YWJ' }, '--data is not base64'],
     [{ data: 'YWJj' }, '--data is longer than 2 bytes'],
   ])('refuses the data %j', (given, message) => {

@@ -175,7 +175,7 @@ test('a private key can be exported as a reference file', async () => {
     `${line} --encoding reference-pem`,
     `${line} --encoding cloudhsm-reference-pem`,
   );
-  const data = 'The encoding reference-pem is not for ml-dsa keys';
+  const data = 'The encoding reference-pem cannot be used for ml-dsa keys';
   expect([standard, own?.error_code]).toEqual([{ error_code: 1, data }, 0]);
   expect(referenceIn(readFileSync(path, 'utf8'))).toBe(keysIn(made).private_key['key-reference']);
 });

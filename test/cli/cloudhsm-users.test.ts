@@ -133,7 +133,11 @@ describe('errors that are detected without contacting the HSMs', () => {
     ['a name with a hyphen', `user create ${named('a-b')} --password ${PASSWORD}`, "'-'"],
     ['a long name', `user create ${named('a'.repeat(32))} --password ${PASSWORD}`, '1 to 31'],
     ['a short password', `user create ${named('carol')} --password short`, '8 to 32'],
-    ['a password with a colon', `user create ${named('carol')} --password with:colon`, 'no colon'],
+    [
+      'a password with a colon',
+      `user create ${named('carol')} --password with:colon`,
+      'must not contain a colon',
+    ],
     ['another role', `user create ${named('carol', 'root')} --password ${PASSWORD}`, 'root'],
     ['no name', 'user delete --role admin', '--username'],
   ])('%s', async (_what, line, message) => {

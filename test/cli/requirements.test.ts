@@ -22,7 +22,7 @@ test.each([
   ['a=b', 'the character ='],
   ['a#b', 'the character #'],
   ['a\nb', 'a control character'],
-  ['x'.repeat(200) + '/' + 'y'.repeat(200) + '/' + 'z'.repeat(200), '489 are allowed'],
+  ['x'.repeat(200) + '/' + 'y'.repeat(200) + '/' + 'z'.repeat(200), 'the limit is 489'],
 ])('refuses a path that SoftHSM2 or SQLite does not support: %j', (name, message) => {
   expect(check(join('/tmp', name))).toThrow(message);
 });

@@ -47,7 +47,7 @@ test('the number of HSMs in an installation is limited', () => {
   const { clusters } = fixture.parts;
   clusters.checkCapacity(63);
   expect(() => clusters.checkCapacity(64)).toThrow(
-    'Each HSM is a process of this machine, and the limit is reached ' +
+    'Each HSM runs as a process on this machine, and their limit has been reached ' +
       '(hsms_per_installation_max, 64).',
   );
 });

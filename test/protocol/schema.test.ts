@@ -88,7 +88,7 @@ test('an open object drops unknown fields', () => {
   const form = open({ must: flag, may: optional(flag) });
   expect(form({ must: true, toString: 1, other: [] })).toEqual({ must: true });
   expect(() => form({ may: true })).toThrow('must is missing');
-  expect(() => form([])).toThrow('is not an object');
+  expect(() => form([])).toThrow('must be an object');
   expect(() => open({ constructor: flag })({})).toThrow(SchemaError);
 });
 

@@ -268,7 +268,9 @@ describe('a restore with failing HSMs', () => {
     const late = await create();
     for (const name of ['a', 'b']) await keyspan.hsm(name).kill();
     for (const work of [() => keyspan.restore(snapshot), () => keyspan.snapshot()]) {
-      await expect(work()).rejects.toThrow(/^No HSM of cluster-\w+ serves, and a snapshot has/);
+      await expect(work()).rejects.toThrow(
+        /^No HSM of cluster-\w+ is active, but snapshots include/,
+      );
     }
     expect(await keys()).toContain(late);
     for (const name of ['a', 'b']) await keyspan.hsm(name).start();

@@ -72,7 +72,9 @@ describe('an HSM', () => {
   });
 
   test('that is unknown causes an error that lists the existing HSMs', async () => {
-    await expect(keyspan.hsm('z').kill()).rejects.toThrow(/There is no HSM z\. There are a \(hsm-/);
+    await expect(keyspan.hsm('z').kill()).rejects.toThrow(
+      /There is no HSM z\. The HSMs are a \(hsm-/,
+    );
     await expect(keyspan.fault({ hsm: 'a' })).rejects.toMatchObject({ code: 'KeyspanUsage' });
   });
 });

@@ -84,9 +84,9 @@ describe('keyspan pkcs11 forward', () => {
     const taken = join(folder, 'taken.sock');
     const server = createServer().listen(taken);
     await once(server, 'listening');
-    expect(await run(taken)).toContain('Another process serves');
+    expect(await run(taken)).toContain('Another process is listening on');
     server.close();
-    expect(await run(join(folder, 'nowhere', 'p11.sock'))).toContain('cannot be served');
+    expect(await run(join(folder, 'nowhere', 'p11.sock'))).toContain('Cannot listen on');
     const left = join(folder, 'left.sock');
     const killed = forward(left);
     await killed.line();

@@ -83,9 +83,12 @@ describe('keyspan pkcs11 show', () => {
   });
 
   test.each([
-    ['abort();', /it ended its process in C_Initialize \(SIGABRT\)/],
-    ['*(volatile int *)0 = 1; return 0;', /it ended its process in C_Initialize \(SIGSEGV\)/],
-    ['exit(3);', /it ended its process in C_Initialize \(exit code 3\)/],
+    ['abort();', /the module terminated the process in C_Initialize \(SIGABRT\)/],
+    [
+      '*(volatile int *)0 = 1; return 0;',
+      /the module terminated the process in C_Initialize \(SIGSEGV\)/,
+    ],
+    ['exit(3);', /the module terminated the process in C_Initialize \(exit code 3\)/],
     ['return 0x30;', /C_Initialize returned CKR_DEVICE_ERROR/],
   ])('reports the failure of a module that runs "%s"', async (body, message) => {
     const { code, stderr } = await run(['show', '--module', broken(body)]);

@@ -19,7 +19,7 @@ const installation = useFakeInstallation((action, params) => {
     action === 'BackupImport' &&
     (params as { passphrase: string }).passphrase !== backupPassphrase
   ) {
-    return { error: { code: 'KeyspanBackupRefused', message: 'sealed by another' } };
+    return { error: { code: 'KeyspanBackupRefused', message: 'encrypted with another' } };
   }
   return { id: 'backup-a', cluster: 'c', created: 'then' };
 });

@@ -180,7 +180,7 @@ describe('a cluster whose HSMs were all deleted', () => {
     expect(relative.members).toEqual([]);
     const record = backups.find(id) ?? expect.unreachable();
     await expect(backups.delete(record)).rejects.toMatchObject({
-      message: expect.stringContaining(`cluster '${relative.id}', which has no HSM`),
+      message: expect.stringContaining(`cluster '${relative.id}' has no HSM`),
     });
     writeFileSync(path, whole);
     await control.createHsm(relative, az);

@@ -65,8 +65,8 @@ describe('a backup that is deleted', () => {
     scene.clusters.push({ id, record: { restoreFrom: record.id } } as unknown as RunningCluster);
     await expect(scene.requests.delete(record)).rejects.toEqual(
       refusedWith(
-        `Backup '${record.id}' cannot be deleted: cluster '${id}', which has no HSM, ` +
-          'is restored from it.',
+        `Backup '${record.id}' cannot be deleted: cluster '${id}' has no HSM ` +
+          'and will be restored from it.',
       ),
     );
     scene.clusters.length = 0;

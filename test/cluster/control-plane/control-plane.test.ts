@@ -100,7 +100,7 @@ describe('the HSM type', () => {
     expect(() => control.find(undefined)).toThrow('name the cluster');
     expect(() => control.find('cluster-aaaaaaaaaaa')).toThrow('there is no cluster');
     await expect(control.create(hsm2)).rejects.toMatchObject({
-      message: `The account has 2 clusters in ${REGION}: its quota.`,
+      message: `The account has reached its quota of 2 clusters in ${REGION}.`,
     });
   });
 

@@ -183,7 +183,7 @@ describe('a setting', () => {
   };
 
   test.each([
-    [{ keyStoreAddresses: ['localhost'] }, 'keyStoreAddresses.0 is not an address or a block'],
+    [{ keyStoreAddresses: ['localhost'] }, 'keyStoreAddresses.0 must be an address or a block'],
     [{ keyStoreTimeoutMs: 0 }, 'keyStoreTimeoutMs must be a whole number from 1'],
     [{ keyStoreCa: 'absent.pem' }, 'keyStoreCa'],
     [{ keyStoreCa: 'wrong.pem' }, 'it holds no certificate in PEM, DER or base64'],

@@ -198,7 +198,7 @@ describe('errors name the location and the problem', () => {
       { material: HEX, materials: [BASE64.replace('=', '')] },
       'keys[0].materials[0]: must be 32 bytes in base64 or hex',
     ],
-    [{ keySpec: 'RSA' }, 'keys[0].keySpec: is none of SYMMETRIC_DEFAULT, RSA_2048'],
+    [{ keySpec: 'RSA' }, 'keys[0].keySpec: must be one of SYMMETRIC_DEFAULT, RSA_2048'],
     [{ keySpec: 'RSA_2048' }, 'keys[0]: You must specify a KeyUsage value for all KMS keys'],
     [{ keySpec: 'SM2', keyUsage: 'SIGN_VERIFY' }, 'keys[0]: KeySpec SM2 is not supported'],
     [
@@ -229,12 +229,15 @@ describe('errors name the location and the problem', () => {
     [{ policy: 7 }, 'keys[0].policy: The policy '],
     [
       { tags: { team: 7 } },
-      'keys[0].tags.team: is not a text: numbers, true and false need quotes',
+      'keys[0].tags.team: must be a string: numbers, true and false need quotes',
     ],
     [{ tags: { 'aws:team': '' } }, 'keys[0].tags.aws:team: is not a valid tag key'],
-    [{ tags: ['team'] }, 'keys[0].tags: is not an object'],
-    [{ aliases: ['letters'] }, 'keys[0].aliases[0]: must be alias/ and letters, digits'],
-    [{ aliases: ['alias/a', 'alias/aws/s3'] }, 'keys[0].aliases[1]: must be alias/ and letters'],
+    [{ tags: ['team'] }, 'keys[0].tags: must be an object'],
+    [{ aliases: ['letters'] }, 'keys[0].aliases[0]: must be alias/ followed by letters, digits'],
+    [
+      { aliases: ['alias/a', 'alias/aws/s3'] },
+      'keys[0].aliases[1]: must be alias/ followed by letters',
+    ],
     [{ grants: [{ operations: ['Decrypt'] }] }, 'keys[0].grants[0].grantee: is missing'],
     [
       { grants: [{ grantee: 'bob', operations: ['Decrypt'] }] },
@@ -242,7 +245,7 @@ describe('errors name the location and the problem', () => {
     ],
     [
       { grants: [{ grantee: 'arn:aws:iam::111122223333:root', operations: ['Sing'] }] },
-      'keys[0].grants[0].operations[0]: is none of ',
+      'keys[0].grants[0].operations[0]: must be one of ',
     ],
     [
       {
@@ -260,11 +263,11 @@ describe('errors name the location and the problem', () => {
   });
 
   test.each<[string, string]>([
-    ['[]', 'it is not an object'],
-    ['text', 'it is not an object'],
-    ['kyes: []', 'kyes: is unknown; valid members are '],
-    ['keys: {}', `keys: is not a list of 0 to ${LIMITS.seed_keys_max} items`],
-    ['keys: [7]', 'keys[0]: is not an object'],
+    ['[]', 'it must be an object'],
+    ['text', 'it must be an object'],
+    ['kyes: []', 'kyes: is unknown; valid fields are '],
+    ['keys: {}', `keys: must be a list of 0 to ${LIMITS.seed_keys_max} items`],
+    ['keys: [7]', 'keys[0]: must be an object'],
     [`keys: [{ id: ${ID} }, { id: ${ID} }]`, 'keys[1].id: is a duplicate key id'],
     [
       `keys: [{ id: ${ID}, aliases: [alias/a] }, { id: 9${ID.slice(1)}, aliases: [alias/a] }]`,
@@ -286,7 +289,7 @@ describe('errors name the location and the problem', () => {
     [`keys: [*${HEX}]`, 'too many YAML aliases, or an undefined one'],
     [`keys: [{ id: ${ID}, material: "${HEX}x" }]`, 'keys[0].material: must be 32 bytes'],
     [`keys: [{ id: "${HEX}" }]`, 'keys[0].id: must be a UUID'],
-    [`keys: [{ id: ${ID}, enabled: "${HEX}" }]`, 'keys[0].enabled: is neither'],
+    [`keys: [{ id: ${ID}, enabled: "${HEX}" }]`, 'keys[0].enabled: must be true or false'],
   ])('and never quote values: %s', async (text, expected) => {
     const actual = await refusal(text);
     expect(actual).toContain(expected);
@@ -331,7 +334,7 @@ describe('a file', () => {
     const wrong = written('keys: 7');
     await expect(readSeed(wrong)).rejects.toMatchObject({
       code,
-      message: `The seed ${wrong} cannot be used: keys: is not a list of 0 to 10000 items`,
+      message: `The seed ${wrong} cannot be used: keys: must be a list of 0 to 10000 items`,
     });
   });
 

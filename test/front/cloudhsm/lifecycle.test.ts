@@ -168,7 +168,7 @@ describe("a customer's cluster", () => {
     const made = await Promise.all([1, 2, 3, 4].map(() => account.create()));
     await expect(account.create()).rejects.toMatchObject({
       ...INVALID,
-      message: `The account has 4 clusters in ${REGION}: its quota.`,
+      message: `The account has reached its quota of 4 clusters in ${REGION}.`,
     });
     for (const { ClusterId } of made) await account.delete(ClusterId);
     const { ClusterId } = await account.create();

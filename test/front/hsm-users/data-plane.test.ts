@@ -61,7 +61,7 @@ test('the default cluster is that of the ENI', async () => {
 test('invalid params are refused before anything runs', async () => {
   await expect(plane().perform('UserLogout', { session: 7 }, caller())).rejects.toMatchObject({
     code: 'ValidationException',
-    message: 'UserLogout: session is not a text',
+    message: 'UserLogout: session must be a string',
   });
   expect(lines).toMatchObject([{ action: 'UserLogout', code: 'ValidationException' }]);
 });

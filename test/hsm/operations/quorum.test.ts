@@ -305,12 +305,19 @@ describe('quorum values', () => {
   const ones = { user: 1, quorum: 1, cluster: 1 };
   test.each([
     ['more than there are admins', ones, 'quorum', 3, 2, 'which is 2'],
-    ['of users before that of quorums', ones, 'user', 2, 2, 'of the service quorum'],
-    ['of a cluster before that of quorums', ones, 'cluster', 2, 2, 'of the service quorum'],
-    ['of quorums below', { ...ones, quorum: 3, user: 2 }, 'quorum', 1, 8, 'user and cluster'],
-    ['of quorums', ones, 'quorum', 2, 2, undefined],
-    ['of users', { ...ones, quorum: 2 }, 'user', 2, 2, undefined],
-    ['of users back', { ...ones, quorum: 2, user: 2 }, 'user', 1, 2, undefined],
+    ['a user value above the quorum value', ones, 'user', 2, 2, 'that of the quorum service'],
+    ['a cluster value above the quorum value', ones, 'cluster', 2, 2, 'that of the quorum service'],
+    [
+      'a quorum value below the user value',
+      { ...ones, quorum: 3, user: 2 },
+      'quorum',
+      1,
+      8,
+      'user and cluster',
+    ],
+    ['raising the quorum value', ones, 'quorum', 2, 2, undefined],
+    ['raising the user value', { ...ones, quorum: 2 }, 'user', 2, 2, undefined],
+    ['lowering the user value', { ...ones, quorum: 2, user: 2 }, 'user', 1, 2, undefined],
   ] as const)('%s', (_what, values, service, value, admins, told) => {
     const refusal = quorumValueError(values, service, value, admins);
     if (told === undefined) expect(refusal).toBeUndefined();

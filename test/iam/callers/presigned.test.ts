@@ -86,7 +86,7 @@ describe('a signature in the query', () => {
     [/X-Amz-Date=[^&]+&?/, '', /must include 'X-Amz-Date'/],
     [/X-Amz-Date=[^&]+/, 'X-Amz-Date=now', /ISO-8601 'basic format'/],
     [/X-Amz-Credential=[^&]+/, 'X-Amz-Credential=x', /exactly 5 slash-delimited elements/],
-    [/$/, '&X-Amz-Date=20260102T030405Z', /X-Amz-Date must be there once/],
+    [/$/, '&X-Amz-Date=20260102T030405Z', /X-Amz-Date must appear only once/],
   ])('is incomplete when %s is replaced with %s', async (from, to, why) => {
     const refused = outcome(edited(await presigned(GET, options), from, to));
     expect(refused).toMatch(/^IncompleteSignatureException/);

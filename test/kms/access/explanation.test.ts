@@ -111,7 +111,7 @@ describe('an explanation', () => {
     const question = (action: string) => asked(at, { principal: alice, action, key });
     expect(await question('kms:Encrypt')).toMatchObject({
       allowed: true,
-      reason: `a grant of ${Arn} allows kms:Encrypt`,
+      reason: `a grant on ${Arn} allows kms:Encrypt`,
     });
     expect(await question('kms:Decrypt')).toMatchObject({
       allowed: false,

@@ -26,7 +26,11 @@ test('the audit record says why a decryption failed, without values', async () =
     [{ CiphertextBlob: converted }, INVALID, 'the ciphertext is damaged: its bytes were converted'],
     [{ CiphertextBlob: converted, KeyId }, INVALID, 'the ciphertext is damaged: its bytes'],
     [{ CiphertextBlob: bytes('KEYSPANENV\x01') }, INVALID, 'this is a file from `keyspan encrypt`'],
-    [{ CiphertextBlob: bytes('\x01\x02\x02\x00') }, INVALID, 'this is not a complete ciphertext'],
+    [
+      { CiphertextBlob: bytes('\x01\x02\x02\x00') },
+      INVALID,
+      'this is not a complete Keyspan ciphertext',
+    ],
     [{ CiphertextBlob }, INVALID, `${context} (given: none), or a damaged ciphertext`],
     [
       { CiphertextBlob, EncryptionContext: new Map([['Team', 'secret-value']]) },

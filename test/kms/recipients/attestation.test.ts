@@ -41,7 +41,7 @@ test('it must be signed under a trusted root', async () => {
   expect(verified(document, [other.root, enclave.root]).document.digest).toBe('SHA384');
   // a root that has the same name but signed nothing
   const cabundle = [other.root.raw];
-  expect(() => verified(changed({ cabundle }), [other.root])).toThrow('are not a chain');
+  expect(() => verified(changed({ cabundle }), [other.root])).toThrow('do not form a chain');
 });
 
 test('its certificates must be valid now', () => {
@@ -73,17 +73,17 @@ test('it needs an RSA key of at least 2,048 bits', async () => {
 
 test.each([
   ['nothing', Buffer.alloc(0), 'the item is truncated'],
-  ['text', encodeCborItem('document'), 'is not a list of 4 items'],
-  ['a shorter list', encodeCborItem([1, 2]), 'is not a list of 4 items'],
-  ['16,385 bytes', Buffer.alloc(16_385), 'it has more than 16384 bytes'],
+  ['text', encodeCborItem('document'), 'must be a list of 4 items'],
+  ['a shorter list', encodeCborItem([1, 2]), 'must be a list of 4 items'],
+  ['16,385 bytes', Buffer.alloc(16_385), 'it is longer than 16384 bytes'],
 ])('%s is refused as a document', (_, data, why) => expect(() => verified(data)).toThrow(why));
 
 test.each([
   ['a short register', { pcrs: { 0: Buffer.alloc(20) } }, 'pcrs.0 must be 32 to 64 bytes'],
-  ['another digest', { digest: 'SHA256' }, 'digest is none of SHA384'],
+  ['another digest', { digest: 'SHA256' }, 'digest must be one of SHA384'],
   ['no certificate', { certificate: Buffer.from('x') }, 'a certificate cannot be read'],
   ['a long certificate', { certificate: Buffer.alloc(1_025) }, 'must be 1 to 1024 bytes'],
-  ['no root', { cabundle: [] }, 'cabundle is not a list of 1 to 8 items'],
+  ['no root', { cabundle: [] }, 'cabundle must be a list of 1 to 8 items'],
   ['too many certificates', { cabundle: Array(9).fill(Buffer.of(1)) }, 'list of 1 to 8 items'],
   ['no enclave', { module_id: null }, 'module_id is missing'],
   ['a foreign member', { other: 1 }, 'has an unknown field'],

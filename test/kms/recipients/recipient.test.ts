@@ -134,5 +134,5 @@ test('the audit log names the enclave', async () => {
 test('without a root no document is accepted', async () => {
   await using alone = await KmsFixture.open();
   const refused = await alone.refused('GenerateRandom', { NumberOfBytes: 1, Recipient });
-  expect(refused).toMatch(/^ValidationException: Keyspan trusts no root of attestation documents/);
+  expect(refused).toMatch(/^ValidationException: No root certificate for attestation documents/);
 });

@@ -128,7 +128,7 @@ describe('a resumable stream', () => {
     const failed = new Promise<Error>((resolve) => stream.once('error', resolve));
     stream.attach(one);
     other.send(text);
-    expect((await failed).message).toMatch(/broke the protocol/);
+    expect((await failed).message).toMatch(/violated the resumable stream protocol/);
   });
 
   test('refuses a peer that sends more than the window', async () => {
@@ -137,6 +137,6 @@ describe('a resumable stream', () => {
     const failed = new Promise<Error>((resolve) => stream.once('error', resolve));
     stream.attach(one);
     for (let i = 0; i < 40; i += 1) other.send(Buffer.alloc(65_536));
-    expect((await failed).message).toMatch(/broke the protocol/);
+    expect((await failed).message).toMatch(/violated the resumable stream protocol/);
   });
 });

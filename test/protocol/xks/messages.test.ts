@@ -69,9 +69,9 @@ describe('requests', () => {
 
   test.each([
     [{ plaintext: '' }, 'plaintext must be 1 to'],
-    [{ plaintext: 'SGVsbG8_' }, 'plaintext is not Base64'],
-    [{ encryptionAlgorithm: 'AES_CBC' }, 'encryptionAlgorithm is none of AES_GCM'],
-    [{ requestMetadata: 'x' }, 'requestMetadata is not an object'],
+    [{ plaintext: 'SGVsbG8_' }, 'plaintext must be Base64'],
+    [{ encryptionAlgorithm: 'AES_CBC' }, 'encryptionAlgorithm must be one of AES_GCM'],
+    [{ requestMetadata: 'x' }, 'requestMetadata must be an object'],
   ])('with %j are refused', (change, message) => {
     expect(() => XKS_REQUESTS.Encrypt({ ...encrypt, ...change })).toThrow(message);
   });

@@ -42,6 +42,6 @@ test('a changed ciphertext yields a different but deterministic secret', () => {
 test('a ciphertext of another length is refused', () => {
   const key = { set: 'ML_KEM_768', seed } as const;
   for (const length of [0, 768, 1_087, 1_089]) {
-    expect(() => decapsulate(key, Buffer.alloc(length))).toThrow(/has not 1088 bytes/);
+    expect(() => decapsulate(key, Buffer.alloc(length))).toThrow(/is not 1088 bytes long/);
   }
 });
