@@ -23,7 +23,7 @@ beforeAll(async () => {
   await eventually(async () => {
     const { stdout } = await tail('--json', '--event', 'Encrypt');
     return stdout.toString().includes('NotFoundException') ? true : undefined;
-  }, 'the lines are there');
+  }, 'the audit lines are written');
 });
 afterAll(() => daemon[Symbol.asyncDispose]());
 

@@ -64,7 +64,7 @@ test('finds the lines of a request in the logs of the daemon and the HSMs', asyn
   const lines = await eventually(async () => {
     const found = await logged('--request', id('Encrypt'));
     return found.length < 2 ? undefined : found;
-  }, 'the lines of both processes');
+  }, 'log lines from both processes');
   expect(lines).toHaveLength(2);
   const asked = lines.find(({ name }) => name === 'hsm');
   expect(asked).toMatchObject({ requestId: id('Encrypt'), operation: 'encrypt' });
@@ -74,7 +74,7 @@ test('finds the lines of a request in the logs of the daemon and the HSMs', asyn
   const made = await eventually(async () => {
     const found = (await logged('--request', id('CreateKey'))).filter(({ name }) => name === 'hsm');
     return found.length < 3 ? undefined : found;
-  }, 'the lines of a create');
+  }, 'the log lines of a key creation');
   const by = (wanted: string): (string | undefined)[] =>
     made.filter(({ operation }) => operation === wanted).map(({ hsm }) => hsm);
   expect(made).toHaveLength(3);

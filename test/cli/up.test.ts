@@ -44,7 +44,7 @@ const inFolder = (name: string): string => {
   return path;
 };
 
-test.each([['a lasting home'], ['an ephemeral one', '--ephemeral']])(
+test.each([['a persistent home'], ['an ephemeral home', '--ephemeral']])(
   'concurrent starts create one daemon: %s',
   async (_, ...more) => {
     for (const round of ['new', 'killed']) {

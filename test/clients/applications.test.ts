@@ -51,7 +51,7 @@ test('two nginx workers keep serving under load while each HSM is killed in turn
       const output = clients.map(({ stdout }) => stdout.length);
       const isServed = (): boolean =>
         clients.every(({ stdout }, at) => stdout.length > (output[at] ?? 0));
-      await eventually(async () => isServed() || undefined, 'answers without an HSM');
+      await eventually(async () => isServed() || undefined, 'responses while an HSM is down');
       await callAdmin(daemon.home, 'HsmStart', { id });
       await daemon.hsm(id);
     }

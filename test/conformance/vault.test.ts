@@ -54,7 +54,7 @@ const PLAINTEXT = Buffer.from('plaintext');
 
 describe.each([
   ['a cluster', cluster],
-  ['the stand-in of tests', software],
+  ['the software vault used by tests', software],
 ] as const)('%s is a vault:', (_name, start) => {
   let subject: Subject;
   let vault: Vault;
@@ -94,7 +94,7 @@ describe.each([
     await eventually(async () => {
       const outcome = await vault.encrypt(id, input, call()).catch((error: unknown) => error);
       return (outcome as { code?: string }).code === 'VaultKeyMissing' ? true : undefined;
-    }, 'its copies are gone');
+    }, "the key's copies are gone");
   }
 
   test('decrypts what it encrypted, and reports which HSM did the work', async () => {
@@ -329,7 +329,7 @@ describe("a cluster's vault in particular", () => {
     await settledOn(before ?? 0);
     await eventually(
       async () => ((await fixture.store.get(ledgerKey(prepared.id))) ? undefined : true),
-      'the entry is forgotten',
+      'the ledger entry is removed',
     );
     await expectCode(fixture.store.commit(prepared.part), 'StoreConflict');
   });

@@ -191,9 +191,9 @@ describe('unsupported items are refused before any expensive work', () => {
     ['a record', hex('d9 dfff 83 19 e000 81 61 61 01')],
     ['a set', hex('d9 0102 81 01')],
     ['a date', hex('c1 00')],
-    ['a map by its tag that is none', hex('d9 0103 01')],
+    ['a map tag on a value that is not a map', hex('d9 0103 01')],
     ['deep nesting', Buffer.alloc(200_000, 0x81)],
-    ['deep nesting of maps by their tag', Buffer.alloc(200_000, hex('d90103a10001'))],
+    ['deep nesting of tagged maps', Buffer.alloc(200_000, hex('d90103a10001'))],
   ])('%s', (_what, bytes) => {
     expect(() => decodeCborItem(bytes)).toThrow(Error);
   });

@@ -40,7 +40,7 @@ test('moving the simulated clock takes effect immediately, and persists', async 
   await eventually(async () => {
     const ids = (await backups()).map(({ id }) => id);
     return ids.length > 0 && !ids.includes(first) ? true : undefined;
-  }, 'a new backup in the place of the first');
+  }, 'a new backup replaces the first');
   const [newest] = await backups();
   const aheadMs = Date.parse(newest?.created ?? '') - Date.now();
   expect(Math.round(aheadMs / DAY_MS)).toBe(91);

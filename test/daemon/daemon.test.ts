@@ -101,7 +101,7 @@ describe('a permanent home', () => {
       const gone = await eventually(async () => {
         const left = daemon.processes().filter((pid) => before.includes(pid));
         return left.length === 0 ? true : undefined;
-      }, 'the processes of the killed daemon end');
+      }, "the killed daemon's processes exit");
       expect(gone).toBe(true);
       await expectDecrypts(daemon, ciphertext);
     }
@@ -117,7 +117,7 @@ describe('a permanent home', () => {
     await daemon.up();
     await eventually(
       async () => (daemon.processes().includes(paused?.pid ?? 0) ? undefined : true),
-      'the paused process ends',
+      'the paused process exits',
     );
     expect((await daemon.hsms())[0]).toMatchObject({ id, state: 'STOPPED', pid: null });
     await callAdmin(daemon.home, 'HsmResume', { id });
@@ -146,7 +146,7 @@ describe('a permanent home', () => {
     await eventually(async () => {
       const { endpoints } = await daemon.status();
       return endpoints.websocket.length > 0 ? true : undefined;
-    }, 'the doors open');
+    }, 'the endpoints are listening');
     await expectDecrypts(daemon, ciphertext);
   });
 
@@ -284,7 +284,7 @@ async function cancelStart(): Promise<unknown> {
   );
   await eventually(
     async () => (existsSync(daemon.home.adminSocket) ? true : undefined),
-    'the daemon hears its operator',
+    'the daemon responds to operator requests',
   );
   await callAdmin(daemon.home, 'Shutdown');
   const failure = await starting;

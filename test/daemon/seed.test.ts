@@ -137,7 +137,7 @@ test("no file in the home contains the seed's secrets", () => {
       const encodings = [secret, secret.toString('hex'), secret.toString('base64')];
       expect(content.includes(SECRET), path).toBe(false);
       expect(
-        encodings.map((form) => content.includes(form)),
+        encodings.map((encoded) => content.includes(encoded)),
         path,
       ).toEqual([false, false, false]);
     }

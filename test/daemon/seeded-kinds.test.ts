@@ -171,8 +171,8 @@ test('no file in a home contains the key material of its seed', () => {
   const leaks = files.filter((path) => {
     const content = readFileSync(path);
     return secrets.some((secret) =>
-      [secret, secret.toString('hex'), secret.toString('base64')].some((form) =>
-        content.includes(form),
+      [secret, secret.toString('hex'), secret.toString('base64')].some((encoded) =>
+        content.includes(encoded),
       ),
     );
   });

@@ -48,7 +48,7 @@ async function expectNoPartialBackup(): Promise<void> {
     const wanted = backups.map(({ id }) => `${id}.backup`).sort();
     const isEach = JSON.stringify(files) === JSON.stringify(wanted);
     return isEach && backups.every(({ state }) => state === 'READY') ? true : undefined;
-  }, 'a file for each backup, and each ready');
+  }, 'every backup is ready and has a file');
 }
 
 /** Adds an HSM, which triggers a backup, and then removes the HSM again. */
@@ -88,7 +88,7 @@ describe('a backup is either complete or absent', () => {
       await eventually(async () => {
         const { faults } = await operate(scene, 'FaultList');
         return faults.length === 0 ? true : undefined;
-      }, 'the fault has struck');
+      }, 'the fault has triggered');
       // another HSM provides what the killed one did not
       await eventually(
         async () => ((await listed()).length > count ? true : undefined),

@@ -27,7 +27,7 @@ async function waitForDeletions(id: string): Promise<void> {
   await eventually(async () => {
     const states = ((await account.cluster(id)).Hsms ?? []).map((hsm) => hsm.State);
     return states.includes('DELETE_IN_PROGRESS') ? undefined : true;
-  }, 'what was deleted is gone');
+  }, 'the deleted resources are gone');
 }
 
 /**
@@ -130,7 +130,7 @@ describe('the ceremony can be completed', () => {
           (await getClusterStatus(id))?.hsms.every(({ state }) => state === 'ACTIVE')
             ? true
             : undefined,
-        'the HSMs serve again',
+        'the HSMs are active again',
       );
       await finishCeremony(id);
       await remove(id);

@@ -37,7 +37,7 @@ const logsIn = (username: string, password: string): Promise<boolean> =>
     } catch (error) {
       return (error as { code?: string }).code === 'HsmCredentialsRefused' ? false : undefined;
     }
-  }, `an answer to ${username}`);
+  }, `a response for ${username}`);
 
 /** Runs `work` with all other HSMs stopped, to check what this HSM knows. */
 async function withOnlyHsm(hsm: string, work: () => Promise<void>): Promise<void> {
@@ -85,7 +85,7 @@ test('an HSM that crashed receives user changes before it handles requests again
   await eventually(async () => {
     const now = await scene.daemon.hsms();
     return now.find(({ id }) => id === hsm.id)?.state === 'ACTIVE' ? undefined : true;
-  }, 'it is away');
+  }, 'the HSM is down');
   await changeAll('crashed');
   await waitForRestart(scene, hsm);
   await withOnlyHsm(hsm.id, () => isChanged('crashed'));

@@ -58,7 +58,7 @@ async function expectNoOrphans(): Promise<void> {
   const pids = listed((await daemon.allActive()).map(({ pid }) => pid ?? 0));
   await eventually(
     async () => (listed(daemon.processes()) === pids ? true : undefined),
-    `no process but ${pids}`,
+    `only the processes ${pids} are left`,
   );
 }
 
@@ -123,7 +123,7 @@ describe('the daemon is killed under load', () => {
     // a stopped process cannot notice that the daemon is gone
     await eventually(
       async () => (daemon.processes().join() === String(stopped.pid) ? true : undefined),
-      'the others have ended',
+      'the other HSMs have exited',
     );
     await daemon.up();
     await expectNoOrphans();
@@ -141,7 +141,7 @@ describe('the daemon is killed under load', () => {
     // the HSM must stay paused, but its old process must not keep the token
     await eventually(
       async () => (daemon.processes().includes(pid ?? 0) ? undefined : true),
-      'its old process is gone',
+      'the old process is gone',
     );
     await callAdmin(daemon.home, 'HsmResume', { id });
     await expectNoOrphans();
@@ -156,7 +156,7 @@ test('a second daemon on the same home is refused, and the first keeps working',
   await expect(second.up()).rejects.toThrow(/keyspan down/);
   await eventually(
     async () => (listed(daemon.processes()) === pids ? true : undefined),
-    'no process of the second one is left',
+    'no process of the second daemon is left',
   );
   await scene.expectHealthy();
 });

@@ -65,7 +65,7 @@ async function expectKeyRemoved({
     const { result } = await client.call('ListAliases', {});
     const aliases = result['Aliases'] as { TargetKeyId?: string }[];
     return aliases.some(({ TargetKeyId }) => TargetKeyId === KeyId) ? undefined : true;
-  }, 'its aliases are gone');
+  }, "the key's aliases are gone");
 }
 
 describe("a key's waiting period ends", () => {
@@ -91,7 +91,7 @@ describe("a key's waiting period ends", () => {
     await eventually(async () => {
       const held = (await daemon.hsms()).filter(({ id }) => id !== away);
       return held.every(({ keys }) => keys === others.length + 1) ? true : undefined;
-    }, 'the HSMs that are there destroyed it');
+    }, 'the running HSMs have destroyed the key');
     // the stopped HSM still has all of the key's materials
     const [first, second, third] = await listed();
     expect([first, third]).toEqual([others, others]);

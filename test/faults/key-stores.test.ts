@@ -32,7 +32,7 @@ async function killAt(step: StepName, work: () => Promise<unknown>): Promise<voi
         () => undefined,
         () => true as const,
       ),
-    `the daemon ends at ${step}`,
+    `the daemon exits at ${step}`,
   );
   await daemon.kill();
   await scene.account.up(OPTIONS);

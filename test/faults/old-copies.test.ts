@@ -253,11 +253,11 @@ describe('an HSM that is behind', () => {
     await cluster.setIntent(member().id, 'stop');
     await eventually(
       async () => (member().supervisor.pid === undefined ? true : undefined),
-      'it has ended',
+      'the HSM has exited',
     );
     await work();
     await cluster.setIntent(member().id, 'run');
-    await eventually(async () => member().channel, 'it serves');
+    await eventually(async () => member().channel, 'the HSM is active');
   }
 
   async function holds(id: HsmKeyId): Promise<boolean> {

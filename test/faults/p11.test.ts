@@ -156,7 +156,7 @@ async function findHolder(client: P11Client, session: number, key: number): Prom
   for (let i = 0; i < 200; i += 1) await encrypt(client, session, key);
   const after = await counts();
   const [holder] = [...after].find(([id, count]) => count - (before.get(id) ?? 0) >= 200) ?? [];
-  if (holder === undefined) throw new Error('no HSM works with the key');
+  if (holder === undefined) throw new Error('no HSM is using the key');
   return holder;
 }
 

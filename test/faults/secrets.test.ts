@@ -46,7 +46,7 @@ function listEncodings(secret: Buffer): Buffer[] {
 
 function found(where: string, content: Buffer): string[] {
   return [...marked]
-    .filter(([, secret]) => listEncodings(secret).some((form) => content.includes(form)))
+    .filter(([, secret]) => listEncodings(secret).some((encoded) => content.includes(encoded)))
     .map(([name]) => `${name} in ${where}`);
 }
 

@@ -64,7 +64,7 @@ const settled = async ({ id }: HsmStatus): Promise<HsmStatus> =>
   await eventually(async () => {
     const now = (await daemon.hsms()).find((hsm) => hsm.id === id);
     return now?.state === 'ACTIVE' || now?.reason !== undefined ? now : undefined;
-  }, 'it serves or says why not');
+  }, 'the HSM is active or reports why not');
 
 describe('key files on one HSM are damaged, truncated and deleted', () => {
   test('while it is stopped', async () => {
@@ -127,7 +127,10 @@ test('the directory of one HSM becomes read-only', async () => {
       expect((await scene.hsm(1)).state).toBe('ACTIVE');
       signal((await scene.hsm(1)).pid, 'SIGKILL');
       await scene.noticed(hsm);
-      await eventually(async () => (await scene.hsm(1)).reason, 'it says why it cannot start');
+      await eventually(
+        async () => (await scene.hsm(1)).reason,
+        'the HSM reports why it cannot start',
+      );
     }
     await callAdmin(daemon.home, 'HsmStart', { id: hsm.id });
     await daemon.hsm(hsm.id);

@@ -28,9 +28,9 @@ let fixture: ClusterFixture;
 let admin: ClusterSession;
 
 const member = (at: number): Member => fixture.cluster.members[at] ?? expect.unreachable();
-const directoryOf = ({ id }: Member): string => join(fixture.home.hsms, id);
+const hsmDirectory = ({ id }: Member): string => join(fixture.home.hsms, id);
 const filesOfClass = (hsm: Member, objectClass: number): string[] =>
-  objectFiles(directoryOf(hsm)).filter((path) => readObjectClass(path) === objectClass);
+  objectFiles(hsmDirectory(hsm)).filter((path) => readObjectClass(path) === objectClass);
 const create = (name: string): Promise<void> =>
   createUser(admin, { ...cryptoUser(name), password: PASSWORD });
 const userNames = async (hsm: Member): Promise<string[]> =>
@@ -48,12 +48,15 @@ function useCluster(hsms: number): void {
 
 async function stop({ id, supervisor }: Member): Promise<void> {
   await fixture.cluster.setIntent(id, 'stop');
-  await eventually(async () => (supervisor.pid ? undefined : true), `${id} has ended`);
+  await eventually(async () => (supervisor.pid ? undefined : true), `${id} has exited`);
 }
 
 async function start(hsm: Member, what = 'its start'): Promise<void> {
   await fixture.cluster.setIntent(hsm.id, 'run');
-  await eventually(async () => hsm.channel ?? hsm.supervisor.reason, `it serves after ${what}`);
+  await eventually(
+    async () => hsm.channel ?? hsm.supervisor.reason,
+    `the HSM is active after ${what}`,
+  );
   expect(hsm.supervisor.reason, what).toBeUndefined();
 }
 
@@ -65,9 +68,9 @@ async function whileStopped(hsm: Member, work: () => unknown, what?: string): Pr
 
 /** The files that a change adds to an HSM's token. */
 async function filesAddedBy(hsm: Member, change: () => Promise<unknown>): Promise<string[]> {
-  const before = new Set(objectFiles(directoryOf(hsm)));
+  const before = new Set(objectFiles(hsmDirectory(hsm)));
   await change();
-  return objectFiles(directoryOf(hsm)).filter((path) => !before.has(path));
+  return objectFiles(hsmDirectory(hsm)).filter((path) => !before.has(path));
 }
 
 /** Creates a user, and returns the file of its record, which is larger than that of the stamp. */
@@ -91,10 +94,10 @@ describe('a token of a cluster with two HSMs', () => {
     async (how) => {
       const hsm = member(0);
       if (how === 'removed') await fillToken();
-      const expected = await contentsOf(hsm);
+      const expected = await readContents(hsm);
       const sound = join(fixture.home.root, how);
       await stop(hsm);
-      const folder = tokenFolder(directoryOf(hsm));
+      const folder = tokenFolder(hsmDirectory(hsm));
       cpSync(folder, sound, { recursive: true });
       // lock files are empty
       const names = readdirSync(sound).filter((name) => !name.endsWith('.lock'));
@@ -107,9 +110,9 @@ describe('a token of a cluster with two HSMs', () => {
           (how === 'removed' ? rmSync : corrupt)(join(folder, name));
         };
         await whileStopped(hsm, damage, what);
-        expect(await contentsOf(hsm), what).toEqual(expected);
+        expect(await readContents(hsm), what).toEqual(expected);
         const replacement = await fixture.cluster.membership.replace(member(1).id);
-        expect(await contentsOf(replacement), what).toEqual(expected);
+        expect(await readContents(replacement), what).toEqual(expected);
         expect(await fixture.cluster.check(false), what).toMatchObject({ clean: true, scarce: 0 });
       }
     },
@@ -126,7 +129,7 @@ describe('a token of a cluster with two HSMs', () => {
     await cluster.check(true);
   }
 
-  async function contentsOf(hsm: Member): Promise<unknown> {
+  async function readContents(hsm: Member): Promise<unknown> {
     const { items } = await hsm.ask('inventory', { after: '', limit: 100 }, soon());
     return {
       users: await userNames(hsm),
@@ -138,20 +141,20 @@ describe('a token of a cluster with two HSMs', () => {
   test('is reported and repaired when it is damaged while its HSM runs', async () => {
     const hsm = member(0);
     const user = await createWithFile(hsm, 'alice');
-    const folder = tokenFolder(directoryOf(hsm));
+    const folder = tokenFolder(hsmDirectory(hsm));
     const damages: (() => unknown)[] = [
       () => rmSync(user),
       async () => (await filesAddedBy(hsm, () => fixture.makeKeyEverywhere())).forEach(corrupt),
       () => filesOfClass(hsm, CKO.SECRET_KEY).forEach((path) => truncate(path, 0.5)),
       () => corrupt(join(folder, 'token.object')),
-      () => objectFiles(directoryOf(hsm)).forEach((path) => rmSync(path)),
+      () => objectFiles(hsmDirectory(hsm)).forEach((path) => rmSync(path)),
     ];
     for (const damage of damages) {
       await damage();
       const { clean, hsms } = await fixture.cluster.check(false);
       expect([clean, ...hsms.map((one) => 'tokenDamage' in one)]).toEqual([false, true, false]);
       expect(await fixture.cluster.check(true)).toMatchObject({ clean: true, scarce: 0 });
-      expect(await contentsOf(hsm)).toEqual(await contentsOf(member(1)));
+      expect(await readContents(hsm)).toEqual(await readContents(member(1)));
     }
   });
 
@@ -166,7 +169,7 @@ describe('a token of a cluster with two HSMs', () => {
     await Promise.all([stop(hsm), stop(other)]);
     filesOfClass(hsm, CKO.SECRET_KEY).forEach(corrupt);
     await fixture.cluster.setIntent(hsm.id, 'run');
-    const reason = await eventually(async () => hsm.supervisor.reason, 'it fails');
+    const reason = await eventually(async () => hsm.supervisor.reason, 'the HSM fails');
     expect(reason).toMatch(/no other HSM can repair it: its masking keys are lost or damaged/);
     await start(other);
     await fixture.clean();
@@ -211,7 +214,7 @@ describe('a token of a cluster with two HSMs', () => {
     const { cluster } = fixture;
     const [hsm, other] = [member(0), member(1)];
     await whileStopped(hsm, () => create('frank'));
-    await whileStopped(hsm, () => objectFiles(directoryOf(hsm)).forEach((path) => rmSync(path)));
+    await whileStopped(hsm, () => objectFiles(hsmDirectory(hsm)).forEach((path) => rmSync(path)));
     expect(await cluster.check(true)).toMatchObject({ clean: true });
     expect(await userNames(hsm)).toEqual((await userNames(other)).filter((one) => one !== 'frank'));
     expect(cluster.users.missedBy('frank')).toEqual([hsm.id]);

@@ -62,7 +62,7 @@ async function query(
   );
 }
 
-const policyOf = (Action: string | string[]): string =>
+const buildPolicy = (Action: string | string[]): string =>
   JSON.stringify({
     Version: '2012-10-17',
     Statement: [{ Effect: 'Allow', Action, Resource: '*' }],
@@ -80,7 +80,7 @@ const parseCredentials = (answer: ReadonlyMap<string, string>): Credentials => {
 async function createUser(UserName: string, actions?: string[], root = ROOT): Promise<void> {
   await query('iam', { Action: 'CreateUser', UserName }, root);
   if (actions) {
-    const PolicyDocument = policyOf(actions);
+    const PolicyDocument = buildPolicy(actions);
     const policy = { Action: 'PutUserPolicy', UserName, PolicyName: 'p', PolicyDocument };
     await query('iam', policy, root);
   }
@@ -117,7 +117,7 @@ async function perform(action: string, params: object): Promise<object> {
 }
 
 const GRANT = { GranteePrincipal: iam('user/grantee'), Operations: ['Encrypt', 'DescribeKey'] };
-const sceneOf = (options: { Policy?: string } = {}): Promise<KeyScene> =>
+const createScene = (options: { Policy?: string } = {}): Promise<KeyScene> =>
   setScene(perform, { ...options, grant: GRANT, plaintext: 'Bw==' });
 
 beforeAll(async () => {
@@ -157,7 +157,7 @@ test("the console's default policy applies to IAM users", async () => {
     .split('\n')
     .map((line) => line.split(/ +/));
   for (const [at, name] of head.slice(1).entries()) {
-    const scene = await sceneOf({ Policy: CONSOLE_POLICY });
+    const scene = await createScene({ Policy: CONSOLE_POLICY });
     for (const [action = '', ...cells] of rows) {
       const who = iam(`user/${name}`);
       const params = exampleRequest(action as KmsAction, scene, { who, Policy: CONSOLE_POLICY });
@@ -170,14 +170,14 @@ test("the console's default policy applies to IAM users", async () => {
 
 test('users may create grants only for AWS resources', async () => {
   const { keyuser = ROOT } = users;
-  const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
+  const { Arn: KeyId } = await createScene({ Policy: CONSOLE_POLICY });
   const via = { 'x-keyspan-via-service': `ec2.${REGION}.amazonaws.com` };
   expect(await ask('ListGrants', { KeyId }, keyuser)).toBe('AccessDeniedException');
   expect(await ask('ListGrants', { KeyId }, keyuser, via)).toBe('ok');
 });
 
 test('an unsigned request is treated as the account root when any credentials are accepted', async () => {
-  const { KeyId } = await sceneOf();
+  const { KeyId } = await createScene();
   const headers = { 'x-amz-target': 'TrentService.DescribeKey' };
   const body = JSON.stringify({ KeyId });
   const described = await fetch(endpoint, { method: 'POST', headers, body });
@@ -199,7 +199,7 @@ test("a session has the permissions of its role's policies", async () => {
   });
   await query('iam', { Action: 'CreateRole', RoleName, AssumeRolePolicyDocument });
   const policy = { RoleName, PolicyName: 'list' };
-  const PolicyDocument = policyOf('kms:ListKeys');
+  const PolicyDocument = buildPolicy('kms:ListKeys');
   await query('iam', { Action: 'PutRolePolicy', ...policy, PolicyDocument });
   const assume = {
     Action: 'AssumeRole',
@@ -208,7 +208,7 @@ test("a session has the permissions of its role's policies", async () => {
   };
   const credentials = parseCredentials(await query('sts', assume, users['delegate']));
   const client = new sdk.KMSClient({ endpoint, region: REGION, credentials, maxAttempts: 1 });
-  const { KeyId } = await sceneOf();
+  const { KeyId } = await createScene();
   const { Keys = [] } = await client.send(new sdk.ListKeysCommand());
   expect(Keys.map((key) => key.KeyId)).toContain(KeyId);
   const arn = `arn:aws:sts::${OWN}:assumed-role/${RoleName}/one`;
@@ -253,16 +253,16 @@ test('every supported action works through each endpoint', async () => {
     ['cbor', bySocket(cbor), 'bytes'],
   ];
   const Policy = CONSOLE_POLICY;
-  const common = await sceneOf();
+  const common = await createScene();
   for (const action of Object.keys(EXAMPLES) as KmsAction[]) {
-    for (const [name, door, form] of transports) {
-      const made = CHANGES_NOTHING.test(action) ? common : await sceneOf();
+    for (const [name, send, blobFormat] of transports) {
+      const made = CHANGES_NOTHING.test(action) ? common : await createScene();
       const blob = made.CiphertextBlob as string;
-      const CiphertextBlob = form === 'bytes' ? Buffer.from(blob, 'base64') : blob;
+      const CiphertextBlob = blobFormat === 'bytes' ? Buffer.from(blob, 'base64') : blob;
       const { before } = EXAMPLES[action] ?? {};
       if (before) await perform(before, { KeyId: made.KeyId });
       const scene = { ...made, CiphertextBlob };
-      const answer = await door(
+      const answer = await send(
         action,
         exampleRequest(action, scene, { who: iam('root'), Policy }),
       );
@@ -282,7 +282,7 @@ describe('over a WebSocket whose upgrade request an IAM user signed', () => {
   };
 
   test('a grant can be used through its grant token, and DryRun checks it', async () => {
-    const { Arn: KeyId } = await sceneOf();
+    const { Arn: KeyId } = await createScene();
     const grant = (await perform('CreateGrant', { KeyId, ...GRANT })) as { GrantToken: string };
     const GrantTokens = [grant.GrantToken];
     await using socket = await open(users['grantee']);
@@ -302,7 +302,7 @@ describe('over a WebSocket whose upgrade request an IAM user signed', () => {
   });
 
   test('policies apply as they do on the other endpoints', async () => {
-    const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
+    const { Arn: KeyId } = await createScene({ Policy: CONSOLE_POLICY });
     await using admin = await open(users['keyadmin']);
     expect(await bySocket(admin)('DescribeKey', { KeyId })).toBe('done');
     const encrypt = { KeyId, Plaintext: 'Bw==' };
@@ -340,7 +340,7 @@ describe('the client library with an access key', () => {
     KeyspanClient.connect({ endpoints: [eni], ca: daemon.pems().ca, credentials });
 
   test('has the permissions of its user', async () => {
-    const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
+    const { Arn: KeyId } = await createScene({ Policy: CONSOLE_POLICY });
     const request = { KeyId, Plaintext: Buffer.of(7) };
     await using user = await connect(users['keyuser'] ?? ROOT);
     const { CiphertextBlob } = await user.kms.encrypt(request);
@@ -388,7 +388,7 @@ describe('the command line', () => {
   });
 
   test('calls KMS as the given principal, or as the default principal if none is given', async () => {
-    const { Arn: KeyId } = await sceneOf({ Policy: CONSOLE_POLICY });
+    const { Arn: KeyId } = await createScene({ Policy: CONSOLE_POLICY });
     const encrypt = ['call', 'Encrypt', JSON.stringify({ KeyId, Plaintext: 'Bw==' })];
     const nobody = inEnvironment(users['nobody']);
     const outcomes = await Promise.all([
@@ -411,7 +411,7 @@ describe('the command line', () => {
   });
 
   test('runs the AWS CLI in a role session, and with a profile', async () => {
-    const trust = policyOf('sts:AssumeRole').replace('"Resource":"*"', '"Principal":"*"');
+    const trust = buildPolicy('sts:AssumeRole').replace('"Resource":"*"', '"Principal":"*"');
     await query('iam', {
       Action: 'CreateRole',
       RoleName: 'Actor',

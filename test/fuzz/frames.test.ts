@@ -137,7 +137,7 @@ class Flood {
         this.#wake = resolve;
       });
       const oldest = String([...this.#waiting.values()][0]?.[3]);
-      await within(woken, deadlineIn(TIMEOUT_MS), `an answer to ${oldest}`);
+      await within(woken, deadlineIn(TIMEOUT_MS), `a response to ${oldest}`);
     }
   }
 

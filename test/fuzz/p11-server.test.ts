@@ -141,7 +141,7 @@ class Lane {
     const end = deadlineIn(TIMEOUT_MS);
     while (this.#waiting.size > 0) {
       const told = `the codes ${[...this.#waiting].join(' ')}`;
-      if (this.#isEnded) throw new Error(`the connection ended: ${told}`);
+      if (this.#isEnded) throw new Error(`the connection was closed: ${told}`);
       const woken = new Promise<void>((resolve) => (this.#wake = resolve));
       await within(woken, end, told);
     }
@@ -208,7 +208,7 @@ test('mutated requests cause no crashes and no leaks', async () => {
   expect(calls, told).toBeGreaterThan(FRAMES / 2);
   await eventually(
     async () => (descriptors(pid) <= before.descriptors + 2 ? true : undefined),
-    'connections that are closed',
+    'the connections are closed',
   );
   expect(residentMiB(pid) - before.mib, told).toBeLessThan(GROWTH_MAX_MIB);
   const failures = fixture.daemon

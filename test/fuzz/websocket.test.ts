@@ -299,7 +299,7 @@ class Flood {
       const woken = new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
-      await within(woken, deadlineIn(TIMEOUT_MS), `answers to ${[...this.#waiting.values()][0]}`);
+      await within(woken, deadlineIn(TIMEOUT_MS), `responses to ${[...this.#waiting.values()][0]}`);
     }
   }
 }

@@ -302,7 +302,7 @@ describe('frames', () => {
   const closes = async (act: (other: FrameClient) => unknown): Promise<void> => {
     const other = await FrameClient.connect(hsm.launch.socket);
     act(other);
-    await soon(other.closed, 'the end of a connection');
+    await soon(other.closed, 'the connection to close');
   };
 
   test('sent before the hello close the connection', async () => {
@@ -314,7 +314,7 @@ describe('frames', () => {
     ['another HSM', { hsm: newHsmId() }],
     ['another frame version', { hello: 1 }],
     ['another record version', { recordVersion: 2 }],
-    ['a member too many', { more: 1 }],
+    ['an unknown field', { more: 1 }],
   ])('a hello with %s closes the connection', async (_, changes) => {
     await closes((other) => other.greet(changes));
   });
@@ -331,13 +331,13 @@ describe('frames', () => {
 
   test.each<[string, Uint8Array]>([
     ['that announce nothing', encodeFrame({ soon: 2 })],
-    ['too long', Buffer.from('00100001', 'hex')],
+    ['that are too long', Buffer.from('00100001', 'hex')],
     ['of length zero', Buffer.alloc(4)],
     ['of garbage', Buffer.from('00000002ffff', 'hex')],
-    ['that are no request', encodeFrame('info')],
-    ['that name no operation by text', encodeFrame([1, 1_000, 1, 7, 0, {}])],
-    ['with a request id that is no number', encodeFrame(['1', 1_000, 1, 'info', 0, {}])],
-    ['that are a hello again', encodeFrame({ hello: 2 })],
+    ['that are not requests', encodeFrame('info')],
+    ['whose operation is not a string', encodeFrame([1, 1_000, 1, 7, 0, {}])],
+    ['whose request id is not a number', encodeFrame(['1', 1_000, 1, 'info', 0, {}])],
+    ['that repeat the hello', encodeFrame({ hello: 2 })],
   ])('%s close only their own connection', async (_, bytes) => {
     await closes((other) => other.greet().write(bytes));
     expect((await info()).phase).toBe('member');

@@ -80,7 +80,7 @@ describe('a cipher', () => {
       'HsmMechanismParamInvalid',
     ],
     [
-      'OAEP with an MGF that is none',
+      'OAEP with an invalid MGF',
       () => keys.rsa.open,
       { type: CKM.RSA_PKCS_OAEP, hash: CKM.SHA256, mgf: 6 },
       'HsmMechanismParamInvalid',
@@ -92,7 +92,7 @@ describe('a cipher', () => {
       'HsmUsageRefused',
     ],
     ['EC', () => keys.ec.open, { type: CKM.ECDSA }, 'HsmUsageRefused'],
-    ['a key that is not there', () => newHsmKeyId(), { type: CKM.AES_ECB }, 'HsmKeyNotFound'],
+    ['a key that does not exist', () => newHsmKeyId(), { type: CKM.AES_ECB }, 'HsmKeyNotFound'],
   ])('is refused: %s', async (_, key, mechanism, code) => {
     expect(await refusedWith(cipher(key(), 'encrypt', mechanism, DATA))).toBe(code);
   });
@@ -255,14 +255,18 @@ describe('a stream', () => {
 
   test.each([
     ['a MAC without a key', () => ({ purpose: 'sign', mechanism: HMAC }), 'HsmBadFrame'],
-    ['no digest', () => ({ ...DIGEST, mechanism: HMAC }), 'HsmMechanismInvalid'],
+    [
+      'a mechanism that is not a digest',
+      () => ({ ...DIGEST, mechanism: HMAC }),
+      'HsmMechanismInvalid',
+    ],
     [
       'a signature',
       () => ({ purpose: 'sign', mechanism: { type: CKM.ECDSA_SHA256 }, keyId: keys.ec.secret }),
       'HsmMechanismInvalid',
     ],
     [
-      'a key of another kind',
+      'a key of the wrong type',
       () => ({ purpose: 'sign', mechanism: HMAC, keyId: keys.aes }),
       'HsmMechanismInvalid',
     ],
@@ -324,9 +328,9 @@ describe('a derived key', () => {
   });
 
   test.each([
-    ['a point that is none', { publicData: Buffer.alloc(65, 4) }, 'HsmMechanismParamInvalid'],
-    ['a KDF that is none', { kdf: 3 }, 'HsmMechanismParamInvalid'],
-    ['more than there is', { length: 33 }, 'HsmMechanismParamInvalid'],
+    ['an invalid point', { publicData: Buffer.alloc(65, 4) }, 'HsmMechanismParamInvalid'],
+    ['an unknown KDF', { kdf: 3 }, 'HsmMechanismParamInvalid'],
+    ['more bytes than the shared secret has', { length: 33 }, 'HsmMechanismParamInvalid'],
     ['an AES key of 20 bytes', { type: 'aes', length: 20 }, 'HsmDataInvalid'],
   ])('is refused for %s', async (_, more, code) => {
     expect(await refusedWith(derive(more))).toBe(code);

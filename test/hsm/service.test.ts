@@ -81,7 +81,7 @@ describe('the service', () => {
       { requestId: 'request-2', operation: 'no-such', code: 'HsmBadFrame' },
     ]);
     client.send([902, 1_000, 1, 'info', 0, {}, '']);
-    await soon(client.closed, 'the end of a connection');
+    await soon(client.closed, 'the connection to close');
   });
 
   test.each([
@@ -107,7 +107,7 @@ describe('the service', () => {
   test('closes a silent connection', async () => {
     const socket = createConnection(path);
     socket.resume();
-    await soon(once(socket, 'close'), 'the end of a silent connection');
+    await soon(once(socket, 'close'), 'the silent connection to close');
   });
 
   test('limits the number of connections', async () => {
@@ -118,7 +118,7 @@ describe('the service', () => {
     const socket = createConnection(path);
     const chunks: Buffer[] = [];
     socket.on('data', (chunk) => chunks.push(chunk)).on('error', silent);
-    await soon(once(socket, 'close'), 'the end of a connection too many');
+    await soon(once(socket, 'close'), 'the connection over the limit to close');
     expect(chunks).toEqual([]);
     for (const client of held) client.end();
     await Promise.all(held.map(({ closed }) => closed));

@@ -31,7 +31,7 @@ const may = (Action: string | string[], rest: object = {}): object => ({
 const mayNot = (Action: string): object => ({ ...may(Action), Effect: 'Deny' });
 const document = (...statements: object[]): PolicyDocument =>
   parsePolicy(makePolicy(...statements), 'identity');
-const identityOf = (...statements: object[]): Partial<Identity> => ({
+const buildIdentity = (...statements: object[]): Partial<Identity> => ({
   policies: [document(...statements)],
 });
 
@@ -41,7 +41,9 @@ const because = (reason: string): RegExp =>
 
 describe('a key that delegates to its account', () => {
   test("can be used with the account's permission", async () => {
-    await using at = await KmsFixture.withIdentities({ [alice]: identityOf(may('kms:Encrypt')) });
+    await using at = await KmsFixture.withIdentities({
+      [alice]: buildIdentity(may('kms:Encrypt')),
+    });
     const { KeyId } = await at.createKey();
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, ALICE);
     expect(await at.refused('DisableKey', { KeyId }, ALICE)).toMatch(
@@ -54,7 +56,7 @@ describe('a key that delegates to its account', () => {
     await using at = await KmsFixture.withIdentities(known);
     const one = await at.createKey();
     const other = await at.createKey();
-    known[alice] = identityOf(may('kms:*', { Resource: one.Arn }));
+    known[alice] = buildIdentity(may('kms:*', { Resource: one.Arn }));
     await at.call('DescribeKey', { KeyId: one.KeyId }, ALICE);
     expect(await at.refused('DescribeKey', { KeyId: other.KeyId }, ALICE)).toMatch(/^AccessDenied/);
   });
@@ -81,7 +83,7 @@ describe('a key that delegates to its account', () => {
 
   test('is identified by its aliases', async () => {
     const named = { 'ForAnyValue:StringLike': { 'kms:ResourceAliases': 'alias/post/*' } };
-    const identity = identityOf(may('kms:DescribeKey', { Condition: named }));
+    const identity = buildIdentity(may('kms:DescribeKey', { Condition: named }));
     await using at = await KmsFixture.withIdentities({ [alice]: identity });
     const { KeyId } = await at.createKey();
     await at.call('CreateAlias', { AliasName: 'alias/other', TargetKeyId: KeyId });
@@ -93,7 +95,7 @@ describe('a key that delegates to its account', () => {
 
 describe("the caller's own policies", () => {
   test('allow nothing if the key does not delegate to the account', async () => {
-    await using at = await KmsFixture.withIdentities({ [alice]: identityOf(may('kms:*')) });
+    await using at = await KmsFixture.withIdentities({ [alice]: buildIdentity(may('kms:*')) });
     const Policy = makePolicy(allow(SESSION.principal.arn));
     const { KeyId } = await at.createKey({ Policy, BypassPolicyLockoutSafetyCheck: true });
     expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(
@@ -102,7 +104,7 @@ describe("the caller's own policies", () => {
   });
 
   test('can deny what the key allows', async () => {
-    await using at = await KmsFixture.withIdentities({ [alice]: identityOf(mayNot('kms:De*')) });
+    await using at = await KmsFixture.withIdentities({ [alice]: buildIdentity(mayNot('kms:De*')) });
     const { KeyId } = await at.createKey({ Policy: makePolicy(allow(root), allow(alice)) });
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, ALICE);
     expect(await at.refused('DescribeKey', { KeyId }, ALICE)).toMatch(
@@ -137,7 +139,7 @@ describe("the caller's own policies", () => {
     const { Arn: KeyId } = await at.createKey({ Policy });
     const request = { KeyId, Plaintext: Plaintext() };
     expect(await at.refused('Encrypt', request, BOB)).toMatch(/because no identity-based policy/);
-    known[BOB.principal.arn] = identityOf(may('kms:Encrypt'));
+    known[BOB.principal.arn] = buildIdentity(may('kms:Encrypt'));
     await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, BOB);
     const { Arn } = await at.createKey();
     expect(await at.refused('Encrypt', { ...request, KeyId: Arn }, BOB)).toMatch(
@@ -149,7 +151,7 @@ describe("the caller's own policies", () => {
 describe('actions without a key', () => {
   test("need the account's permission", async () => {
     await using at = await KmsFixture.withIdentities({
-      [alice]: identityOf(may(['kms:ListKeys', 'kms:GenerateRandom'])),
+      [alice]: buildIdentity(may(['kms:ListKeys', 'kms:GenerateRandom'])),
     });
     await at.call('ListKeys', {}, ALICE);
     await at.call('GenerateRandom', { NumberOfBytes: 1 }, ALICE);
@@ -175,13 +177,13 @@ describe('actions without a key', () => {
     ['an origin', { StringEquals: { 'kms:KeyOrigin': 'AWS_KMS' } }, {}, { Origin: 'EXTERNAL' }],
     ['one region', { Bool: { 'kms:MultiRegion': 'false' } }, {}, { MultiRegion: true }],
     [
-      'no way around the check',
+      'no bypass of the lockout check',
       { Bool: { 'kms:BypassPolicyLockoutSafetyCheck': 'false' } },
       { BypassPolicyLockoutSafetyCheck: false },
       { BypassPolicyLockoutSafetyCheck: true },
     ],
     [
-      'not a word about the check',
+      'no mention of the lockout check',
       { Null: { 'kms:BypassPolicyLockoutSafetyCheck': 'true' } },
       {},
       { BypassPolicyLockoutSafetyCheck: false },
@@ -194,7 +196,7 @@ describe('actions without a key', () => {
       { Tags: [{ TagKey: 'Team', TagValue: 'mail' }] },
     ],
     [
-      'names of tags',
+      'certain tag keys',
       { 'ForAllValues:StringEquals': { 'aws:TagKeys': 'Team' }, Null: { 'aws:TagKeys': 'false' } },
       { Tags: [{ TagKey: 'Team', TagValue: 'post' }] },
       {},
@@ -202,7 +204,7 @@ describe('actions without a key', () => {
   ])('a new key must have %s', async (_, Condition, met, unmet) => {
     const tagging = may('kms:TagResource', { Condition: { Null: { 'aws:TagKeys': 'false' } } });
     const isTagged = 'Tags' in met;
-    const identity = identityOf(
+    const identity = buildIdentity(
       may('kms:CreateKey', { Condition }),
       ...(isTagged ? [tagging] : []),
     );
@@ -215,14 +217,14 @@ describe('actions without a key', () => {
     const keys = `arn:aws:kms:*:${ACCOUNT}:key/*`;
     const Condition = { StringEquals: { 'aws:RequestTag/Team': 'post' } };
     const tagging = may('kms:TagResource', { Resource: keys, Condition });
-    const known = { [alice]: identityOf(may('kms:CreateKey')) };
+    const known = { [alice]: buildIdentity(may('kms:CreateKey')) };
     await using at = await KmsFixture.withIdentities(known);
     await at.createKey({ Tags: [] }, ALICE);
     const refusal =
       `AccessDeniedException: User: ${alice} is not authorized to perform: kms:TagResource ` +
       'because no identity-based policy allows the kms:TagResource action';
     expect(await at.refused('CreateKey', { Tags: [TAG] }, ALICE)).toBe(refusal);
-    known[alice] = identityOf(may('kms:CreateKey'), tagging);
+    known[alice] = buildIdentity(may('kms:CreateKey'), tagging);
     await at.createKey({ Tags: [TAG] }, ALICE);
     const other = { Tags: [{ ...TAG, TagValue: 'mail' }] };
     expect(await at.refused('CreateKey', other, ALICE)).toBe(refusal);
@@ -234,11 +236,11 @@ describe('actions without a key', () => {
     const { KeyId, Arn } = await at.createKey();
     const request = { AliasName: 'alias/a', TargetKeyId: KeyId };
     const alias = `arn:aws:kms:${REGION}:${ACCOUNT}:alias/*`;
-    known[alice] = identityOf(may('kms:CreateAlias', { Resource: alias }));
+    known[alice] = buildIdentity(may('kms:CreateAlias', { Resource: alias }));
     expect(await at.refused('CreateAlias', request, ALICE)).toContain(`on resource: ${Arn} `);
-    known[alice] = identityOf(may('kms:CreateAlias', { Resource: Arn }));
+    known[alice] = buildIdentity(may('kms:CreateAlias', { Resource: Arn }));
     expect(await at.refused('CreateAlias', request, ALICE)).toContain(':alias/a because');
-    known[alice] = identityOf(may('kms:CreateAlias', { Resource: [alias, Arn] }));
+    known[alice] = buildIdentity(may('kms:CreateAlias', { Resource: [alias, Arn] }));
     await at.call('CreateAlias', request, ALICE);
   });
 });

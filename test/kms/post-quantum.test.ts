@@ -45,18 +45,18 @@ describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
     const message = randomBytes(4_096);
     const mu = shake256(shake256(publicKey), Buffer.of(0, 0), message);
     const request = { KeyId, SigningAlgorithm: 'ML_DSA_SHAKE_256' };
-    const forms = [{ Message: message }, { Message: mu, MessageType: 'EXTERNAL_MU' }];
-    for (const form of forms) {
-      const { Signature } = await at.call('Sign', { ...request, ...form });
+    const variants = [{ Message: message }, { Message: mu, MessageType: 'EXTERNAL_MU' }];
+    for (const variant of variants) {
+      const { Signature } = await at.call('Sign', { ...request, ...variant });
       expect(dsa.verify(publicKey, message, Signature)).toBe(true);
-      for (const other of forms) {
+      for (const other of variants) {
         const verified = await at.call('Verify', { ...request, ...other, Signature });
         expect(verified).toMatchObject({ SignatureValid: true });
       }
       const wrong = Buffer.from(Signature);
       wrong[9] = (wrong[9] ?? 0) ^ 1;
       for (const bad of [wrong, wrong.subarray(1), Buffer.of(1), Buffer.alloc(6_144)]) {
-        expect(await at.refused('Verify', { ...request, ...form, Signature: bad })).toBe(
+        expect(await at.refused('Verify', { ...request, ...variant, Signature: bad })).toBe(
           'KMSInvalidSignatureException: ',
         );
       }

@@ -48,7 +48,7 @@ function runAction(inputs: Readonly<Record<string, string>>): Job {
   const files = { GITHUB_ENV: environment, GITHUB_PATH: path, GITHUB_OUTPUT: output };
   const runner = { RUNNER_TEMP: temp, RUNNER_OS: 'Linux', RUNNER_ARCH: 'X64', ...files };
   const lines = (file = ''): string[] => readFileSync(file, 'utf8').split('\n').filter(Boolean);
-  const valueOf = (text: string): string =>
+  const evaluate = (text: string): string =>
     text.replace(/\$\{\{ (\w+)\.([\w.-]+) \}\}/g, (_, context: string, name: string) => {
       if (context === 'inputs') return inputs[name] ?? '';
       // as for `uses: ./`
@@ -67,7 +67,7 @@ function runAction(inputs: Readonly<Record<string, string>>): Job {
     if (!wanted || !(due || step.if?.includes('always()'))) continue;
     job.steps.push(step.name ?? step.uses ?? '');
     if (step.run === undefined) continue;
-    const given = Object.entries(step.env ?? {}).map(([name, text]) => [name, valueOf(text)]);
+    const given = Object.entries(step.env ?? {}).map(([name, text]) => [name, evaluate(text)]);
     const set = lines(environment).map((line) => line.split(/=([^]*)/, 2));
     const env = {
       ...process.env,
@@ -80,7 +80,7 @@ function runAction(inputs: Readonly<Record<string, string>>): Job {
     job.output += ended.stdout + ended.stderr;
     job.failed ||= ended.status !== 0;
   }
-  const cached = runs.steps.flatMap((step) => valueOf(step.with?.path ?? '').match(/.+/g) ?? []);
+  const cached = runs.steps.flatMap((step) => evaluate(step.with?.path ?? '').match(/.+/g) ?? []);
   const commands = lines(path).flatMap((folder) => readdirSync(folder));
   return { ...job, cached, commands, runtime: findHome(join(temp, 'keyspan')).runtime };
 }

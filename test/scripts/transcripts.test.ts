@@ -64,7 +64,7 @@ async function cloneCluster(source: string): Promise<string> {
     const { clusters } = await callAdmin(daemon.home, 'Status');
     const hsms = clusters.find(({ id }) => id === ClusterId)?.hsms ?? [];
     return hsms.length === 2 && hsms.every(({ state }) => state === 'ACTIVE') ? true : undefined;
-  }, 'its HSMs');
+  }, "the cluster's HSMs are active");
   client.destroy();
   return ClusterId;
 }

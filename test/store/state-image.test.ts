@@ -66,7 +66,7 @@ describe('images', () => {
     });
     return { store, read: () => mirror.read(['a/', 'c/']) };
   }
-  const valuesOf = (image: StateImage): (string | undefined)[][] =>
+  const listValues = (image: StateImage): (string | undefined)[][] =>
     [...image].map(([key, { value }]) => [key, text(value)]);
 
   test('are restored by conditional commits', async () => {
@@ -79,7 +79,7 @@ describe('images', () => {
     expect(changes).toHaveLength(3);
     const parts = changes.map(revertPart);
     for (const part of parts) await store.commit(part);
-    expect(valuesOf(await read())).toEqual([
+    expect(listValues(await read())).toEqual([
       ['a/1', 'one'],
       ['a/2', 'two'],
     ]);

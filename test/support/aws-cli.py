@@ -93,9 +93,9 @@ def run(connection, driver):
 
 def serve(path):
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
-    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as door:
-        door.bind(path)
-        door.listen(16)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
+        listener.bind(path)
+        listener.listen(16)
         # a collection would touch, and so copy, all that a fork shares
         gc.disable()
         driver = load()
@@ -107,7 +107,7 @@ def serve(path):
             shutil.rmtree(os.path.dirname(path), ignore_errors=True)
             os._exit(0)
         while True:
-            connection, _ = door.accept()
+            connection, _ = listener.accept()
             if os.fork() == 0:
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
                 code = run(connection, driver)

@@ -21,15 +21,15 @@ export function awsInterpreter(): readonly [string, ...string[]] {
 const clientScript = (interpreter: string, path: string): string => `#!${interpreter} -IS
 import os, sys
 from _socket import AF_UNIX, SCM_RIGHTS, SOCK_SEQPACKET, SOL_SOCKET, socket
-door = socket(AF_UNIX, SOCK_SEQPACKET)
-door.connect(${JSON.stringify(path)})
+server = socket(AF_UNIX, SOCK_SEQPACKET)
+server.connect(${JSON.stringify(path)})
 endpoint = os.environ.get("AWS_ENDPOINT_URL")
 args = [*(["--endpoint-url", endpoint] if endpoint else []), *sys.argv[1:]]
 variables = [f"{name}={value}" for name, value in os.environ.items()]
 command = os.fsencode("\\0".join([os.getcwd(), str(len(args)), *args, *variables]))
 files = b"".join(number.to_bytes(4, sys.byteorder) for number in range(3))
-door.sendmsg([command], [(SOL_SOCKET, SCM_RIGHTS, files)])
-code = door.recv(1)
+server.sendmsg([command], [(SOL_SOCKET, SCM_RIGHTS, files)])
+code = server.recv(1)
 sys.exit(code[0] if code else 255)
 `;
 

@@ -102,7 +102,8 @@ export class DaemonFixture implements AsyncDisposable {
       once(lines, 'line').then(([text]) => text as string),
       once(child, 'exit').then(() => undefined),
     ]);
-    if (line === undefined) throw new Error(`the daemon ended without a word: ${this.log()}`);
+    if (line === undefined)
+      throw new Error(`the daemon exited without printing anything: ${this.log()}`);
     if (!line.startsWith('{"ready"')) await ended(child);
     else this.#child = child;
     return parseReady(line);
@@ -128,7 +129,7 @@ export class DaemonFixture implements AsyncDisposable {
 
   async status(): Promise<StatusDocument> {
     const { cluster, ...status } = await callAdmin(this.home, 'Status');
-    if (!cluster) throw new Error('the installation has no cluster of its own');
+    if (!cluster) throw new Error('the installation has no default cluster');
     return { ...status, cluster };
   }
 
@@ -141,7 +142,7 @@ export class DaemonFixture implements AsyncDisposable {
     return await eventually(async () => {
       const found = (await this.hsms()).find((hsm) => hsm.id === id);
       return found?.state === state ? found : undefined;
-    }, `${id} ${state}`);
+    }, `${id} is ${state}`);
   }
 
   async allActive(): Promise<readonly HsmStatus[]> {
@@ -150,7 +151,7 @@ export class DaemonFixture implements AsyncDisposable {
       hsms = await this.hsms();
       return hsms.every(({ state }) => state === 'ACTIVE') ? hsms : undefined;
     };
-    return await eventually(ask, 'all HSMs ACTIVE').catch((error: Error) => {
+    return await eventually(ask, 'all HSMs are ACTIVE').catch((error: Error) => {
       const told = hsms.map(({ id, state, reason }) => `${id} ${state} ${reason ?? ''}`);
       throw new Error(`${error.message}; there are ${told.join(', ')}`);
     });
@@ -234,7 +235,7 @@ export class DaemonFixture implements AsyncDisposable {
   async noProcesses(): Promise<void> {
     await eventually(
       async () => (this.processes().length === 0 ? true : undefined),
-      'no HSM process left',
+      'no HSM process is left',
     );
   }
 
@@ -291,7 +292,7 @@ export async function eventually<T>(
   for (let wait = POLL_MIN_MS; ; wait = Math.min(1.5 * wait, POLL_MAX_MS)) {
     const found = await ask();
     if (found !== undefined) return found;
-    if (hasPassed(deadline)) throw new Error(`it did not come to: ${what}`);
+    if (hasPassed(deadline)) throw new Error(`timed out waiting for: ${what}`);
     await pause(wait);
   }
 }

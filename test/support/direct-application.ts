@@ -49,7 +49,7 @@ export class DirectApplication implements Disposable {
   }
 
   async closed(): Promise<void> {
-    if (!this.#socket.closed) await soon(once(this.#socket, 'close'), 'the end');
+    if (!this.#socket.closed) await soon(once(this.#socket, 'close'), 'the connection to close');
   }
 
   /** Sends an operation the way the PKCS #11 module does. */

@@ -117,7 +117,8 @@ export class SteadyLoad {
     const { CiphertextBlob } = await this.#timed(kms.encrypt(request, this.#options));
     const sealed = { CiphertextBlob, ...context };
     const opened = await this.#timed(kms.decrypt(sealed, this.#options));
-    if (!PLAINTEXT.equals(opened.Plaintext)) throw new Error('another plaintext came back');
+    if (!PLAINTEXT.equals(opened.Plaintext))
+      throw new Error('decryption returned a different plaintext');
     if (this.requests < this.#burstUntil) return;
     await pause(ROUND_TRIP_PAUSE_MAX_MS * Math.random(), this.#rest.signal);
   }
@@ -230,7 +231,7 @@ export class FaultScene implements AsyncDisposable {
     await eventually(async () => {
       const now = (await this.daemon.hsms()).find((hsm) => hsm.id === id);
       return now?.state === 'ACTIVE' && now.pid === pid ? undefined : true;
-    }, `${id} is seen to fail`);
+    }, `the failure of ${id} is detected`);
   }
 
   /** Stops an HSM, runs `work` on its files, and starts it again. */
@@ -239,7 +240,7 @@ export class FaultScene implements AsyncDisposable {
     await eventually(async () => {
       const now = (await this.daemon.hsms()).find((hsm) => hsm.id === id);
       return now?.state === 'STOPPED' && now.pid === null ? true : undefined;
-    }, `${id} has ended`);
+    }, `${id} has exited`);
     work();
     await callAdmin(this.daemon.home, 'HsmStart', { id });
   }
@@ -286,7 +287,7 @@ export class FaultScene implements AsyncDisposable {
       return hsm === id ? true : undefined;
     };
     const opened = kept.map((one) =>
-      eventually(() => open(one), `${id} itself opens what ${one.KeyId} has to open`, LATE_MS),
+      eventually(() => open(one), `${id} itself decrypts a ciphertext of ${one.KeyId}`, LATE_MS),
     );
     try {
       await Promise.all(opened);

@@ -70,7 +70,7 @@ export class FrameClient {
   }
 
   get peer(): Hello {
-    if (!this.#hello) throw new Error('there was no hello');
+    if (!this.#hello) throw new Error('the HSM sent no hello');
     return this.#hello;
   }
 
@@ -127,7 +127,7 @@ export class FrameClient {
     if (!frame) throw new KeyspanError('KeyspanConnection');
     const [, failed, value, message] = frame;
     if (failed === 0) return value as HsmResults[Op];
-    if (!isErrorCode(value)) throw new Error('the HSM answered an error of no known code');
+    if (!isErrorCode(value)) throw new Error('the HSM returned an unknown error code');
     throw new KeyspanError(value, String(message));
   }
 
@@ -208,7 +208,7 @@ export class TestHsm {
         this.process = new HsmProcess({ launch, events, hasOther: () => true });
       });
     });
-    return await soon(line, 'a process that listens');
+    return await soon(line, 'the process to listen');
   }
 
   async connect(): Promise<FrameClient> {
@@ -216,7 +216,7 @@ export class TestHsm {
   }
 
   async exited(): Promise<void> {
-    await soon(this.#exited, 'the end of a process');
+    await soon(this.#exited, 'the process to exit');
   }
 
   /** Kills the process with SIGKILL, as in a crash. */

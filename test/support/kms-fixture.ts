@@ -21,7 +21,7 @@ import { InstallationKey, Sealer } from '../../src/store/sealed.js';
 import type { Store } from '../../src/store/store.js';
 import type { KmsCaller } from '../../src/kms/requests/request.js';
 import type { ClusterFixture } from './cluster-fixture.js';
-import { expectAnswer } from './kms-answer.js';
+import { expectValidResponse } from './kms-response.js';
 import { silentLog } from './silent-log.js';
 import { SoftwareVault, SoftwareVaults } from './software-vault.js';
 import { temporaryDirectory } from './temporary-directory.js';
@@ -212,7 +212,7 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     kms = this.kms,
   ): Promise<Answers[A]> {
     const answer = await kms.perform(action, params, 'cbor', caller, newCall(), 'test');
-    expectAnswer(action, answer);
+    expectValidResponse(action, answer);
     return answer as Answers[A];
   }
 

@@ -167,25 +167,25 @@ export function writeMechanism(
   if (parameter?.kind === kind) {
     writeParameter(writer, parameter);
   } else if (parameter !== undefined || version < 2) {
-    throw new TypeError(`mechanism 0x${type.toString(16)} wants a parameter of the kind ${kind}`);
+    throw new TypeError(`mechanism 0x${type.toString(16)} needs a parameter of kind ${kind}`);
   }
 }
 
-type Members = Record<string, unknown>;
+type Fields = Record<string, unknown>;
 
 export function writeParameter(writer: P11Writer, parameter: P11Parameter): void {
   const { members } = PARAMETER_FORMATS[parameter.kind];
-  writeMembers(writer, members, parameter);
+  writeFields(writer, members, parameter);
 }
 
-function writeMembers(writer: P11Writer, members: readonly P11Field[], from: object): void {
-  for (const member of members) {
-    writeMember(writer, member, (from as Members)[member.name]);
+function writeFields(writer: P11Writer, fields: readonly P11Field[], from: object): void {
+  for (const field of fields) {
+    writeField(writer, field, (from as Fields)[field.name]);
   }
 }
 
-function writeMember(writer: P11Writer, member: P11Field, value: unknown): void {
-  switch (member.as) {
+function writeField(writer: P11Writer, field: P11Field, value: unknown): void {
+  switch (field.as) {
     case 'ulong':
       return writer.u64(value as number);
     case 'flag':
@@ -194,25 +194,25 @@ function writeMember(writer: P11Writer, member: P11Field, value: unknown): void 
     case 'bytesOrNull':
       return writer.array(value as Uint8Array | null);
     case 'choice':
-      return writer.u8(member.of.indexOf(value as string) + 1);
+      return writer.u8(field.of.indexOf(value as string) + 1);
     case 'struct':
-      return writeMembers(writer, member.of, value as Members);
+      return writeFields(writer, field.of, value as Fields);
     case 'list':
-      return writeList(writer, member.of, value as readonly Members[]);
+      return writeList(writer, field.of, value as readonly Fields[]);
   }
 }
 
 function writeList(
   writer: P11Writer,
   variants: readonly P11Variant[],
-  items: readonly Members[],
+  items: readonly Fields[],
 ): void {
   writer.u32(items.length);
   for (const item of items) {
     const variant = variants.find(({ type }) => type === item['type']);
-    if (variant === undefined) throw new TypeError('a parameter has a part of no known form');
+    if (variant === undefined) throw new TypeError('a parameter has an unknown variant');
     writer.u8(variant.code);
-    writeMembers(writer, variant.members, item);
+    writeFields(writer, variant.members, item);
   }
 }
 
@@ -228,7 +228,7 @@ export function readReply(body: Uint8Array, version: P11Version = ANY_STOCK): P1
     return { call: undefined, rv: reader.u64(), values: [] };
   }
   const known = findCallById(id);
-  if (known === undefined) throw new P11WireError(`no call has the number ${id}`);
+  if (known === undefined) throw new P11WireError(`unknown call id ${id}`);
   const { signature, fields } = getReplyFormat(known, version);
   reader.expect(signature);
   const values = fields.map((field) => readValue(reader, field));

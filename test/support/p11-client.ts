@@ -341,12 +341,12 @@ const first = ([value]: readonly [number, ...unknown[]]): number => value;
 /** Returns the bytes of a result, and throws if the server returned only a length. */
 export function requireBytes(value: Uint8Array | number): Uint8Array {
   if (typeof value !== 'number') return value;
-  throw new Error(`the result is only said to have ${value} bytes`);
+  throw new Error(`the response has only a length (${value} bytes) and no data`);
 }
 
 function requireList(value: readonly number[] | number): readonly number[] {
   if (typeof value !== 'number') return value;
-  throw new Error(`the list is only said to have ${value} items`);
+  throw new Error(`the response has only a count (${value} items) and no list`);
 }
 
 const resultLength = (value: readonly number[] | number): number =>

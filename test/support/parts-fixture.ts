@@ -92,7 +92,7 @@ export class PartsFixture implements AsyncDisposable {
 
   get own(): RunningCluster {
     const { own } = this.parts.clusters;
-    if (!own) throw new Error('there is no cluster of its own');
+    if (!own) throw new Error('the installation has no default cluster');
     return own;
   }
 
@@ -102,7 +102,7 @@ export class PartsFixture implements AsyncDisposable {
       const { members } = cluster;
       const isSo = members.length === count && members.every(({ channel }) => channel);
       return isSo ? true : undefined;
-    }, `${count} HSMs serve`);
+    }, `${count} HSMs are active`);
   }
 
   /** Creates a cluster with two HSMs from a backup of the installation's own cluster. */

@@ -32,7 +32,8 @@ export class QueryAnswer {
 
   one(name: string): string {
     const [text, ...more] = this.all(name);
-    if (text === undefined || more.length > 0) throw new Error(`not one ${name}: ${this.#xml}`);
+    if (text === undefined || more.length > 0)
+      throw new Error(`expected exactly one ${name}: ${this.#xml}`);
     return text;
   }
 

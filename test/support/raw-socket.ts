@@ -92,7 +92,7 @@ export class RawSocket implements AsyncDisposable {
 
   /** Waits until the connection closes, and returns the close code. */
   async closed(): Promise<number> {
-    return await this.#until(() => this.closeCode, 'the end of the connection');
+    return await this.#until(() => this.closeCode, 'the connection to close');
   }
 
   async #until<T>(look: () => T | undefined, what: string): Promise<T> {
@@ -149,7 +149,7 @@ export async function refusedUpgrade(
     webSocket.on('error', () => resolve('cut'));
   });
   try {
-    return await within(outcome, deadlineIn(PATIENCE_MS), 'an answer to the upgrade');
+    return await within(outcome, deadlineIn(PATIENCE_MS), 'a response to the upgrade');
   } finally {
     webSocket.terminate();
   }

@@ -139,7 +139,7 @@ export class RecipeFolder implements Disposable {
       return this.run([...start, `unshare --mount bash -c '${covered} && exec ${run}'`].join('\n'));
     }
     const own = join(SYSTEM_MODULES, 'keyspan.module');
-    if (existsSync(own)) throw new Error(`${own} is there already: this test would replace it`);
+    if (existsSync(own)) throw new Error(`${own} already exists, and this test would replace it`);
     this.write(
       'at-home.sh',
       `set -euo pipefail\n${script.replaceAll(USER_MODULES, SYSTEM_MODULES)}\n`,

@@ -42,7 +42,7 @@ export class RunDirectory implements Disposable {
   }
 
   async isEmpty(): Promise<void> {
-    await eventually(async () => (this.left().length === 0 ? true : undefined), 'nothing left');
+    await eventually(async () => (this.left().length === 0 ? true : undefined), 'nothing is left');
   }
 
   #processes(): number[] {

@@ -96,11 +96,11 @@ export class SoftwareVault implements Vault, ImportingVault, CopyingVault, Unwra
     return this.#prepare('copyKey', secret, call);
   }
 
-  async #prepare(asked: string, secretOf: () => Uint8Array, call: Call): Promise<PreparedKey> {
+  async #prepare(asked: string, createSecret: () => Uint8Array, call: Call): Promise<PreparedKey> {
     this.#note(asked, call);
     await this.whileCreating();
     const id = newHsmKeyId();
-    const key: SoftwareKey = { secret: secretOf(), state: 'prepared' };
+    const key: SoftwareKey = { secret: createSecret(), state: 'prepared' };
     this.keys.set(id, key);
     const end = (state: 'live' | 'abandoned') => (): void => {
       if (key.state !== 'prepared') throw new Error(`ended twice: ${key.state}, then ${state}`);

@@ -55,7 +55,7 @@ export async function killDaemonAt(
   await operate(scene, 'FaultAdd', { hsm: 'daemon', rule });
   // the request either fails because the daemon died, or was answered before that
   await work().catch(() => undefined);
-  await eventually(async () => (isGone(pid) ? true : undefined), `the daemon ends at ${step}`);
+  await eventually(async () => (isGone(pid) ? true : undefined), `the daemon exits at ${step}`);
   await scene.daemon.kill();
   await scene.daemon.up(scene.options);
 }
@@ -71,7 +71,7 @@ export async function repeatUntilFaultFires(
   await eventually(async () => {
     await work();
     return (await operate(scene, 'FaultList')).faults.length === 0 ? true : undefined;
-  }, 'the fault strikes');
+  }, 'the fault triggers');
 }
 
 /** Waits until a new process has replaced the HSM's killed one. */
@@ -79,7 +79,7 @@ export async function waitForRestart(scene: FaultScene, { id, pid }: HsmStatus):
   await eventually(async () => {
     const now = (await scene.daemon.hsms()).find((hsm) => hsm.id === id);
     return now?.state === 'ACTIVE' && now.pid !== pid ? true : undefined;
-  }, `${id} is killed and serves again`);
+  }, `${id} is killed and becomes active again`);
 }
 
 /** Checks that every injected fault has fired. */
@@ -123,5 +123,5 @@ export async function expectRecovered(scene: FaultScene): Promise<void> {
     return running.size === served.length && served.every((pid) => running.has(pid))
       ? true
       : undefined;
-  }, 'the processes of the HSMs and no other');
+  }, "only the HSMs' processes are left");
 }

@@ -42,7 +42,7 @@ const IMPORTS = [
 /** Lists everything that a file imports, including type-only and dynamic imports. */
 export function listImports(text: string): string[] {
   const code = withoutComments(text);
-  return IMPORTS.flatMap((form) => [...code.matchAll(form)].map((match) => match[1] ?? ''));
+  return IMPORTS.flatMap((pattern) => [...code.matchAll(pattern)].map((match) => match[1] ?? ''));
 }
 
 /**

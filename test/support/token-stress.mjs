@@ -70,7 +70,7 @@ async function serve([directory, unwraps, encrypts]) {
     const sealed = gcmEncrypt(token, key, iv, aad, plaintext);
     times.push(Number(process.hrtime.bigint() - start));
     if (times.length % 100 === 0 && !gcmDecrypt(token, key, iv, aad, sealed).equals(plaintext)) {
-      throw new Error('a ciphertext opened to something else');
+      throw new Error('a ciphertext decrypted to the wrong plaintext');
     }
   };
 

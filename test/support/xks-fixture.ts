@@ -67,8 +67,8 @@ export class XksFixture implements AsyncDisposable {
     const parts = { tenants: this.tenants, cluster, secrets, clock, events, log };
     this.proxy = this.#keep(new XksProxy({ ...parts, version: '1.2.3' }));
     const tls = await loadXksTls({ bind: '127.0.0.1', names: [] }, secrets);
-    const door = this.#keep(new XksServer({ proxy: this.proxy, tls, log }));
-    this.url = await door.listen({ port: 0, host: '127.0.0.1' });
+    const server = this.#keep(new XksServer({ proxy: this.proxy, tls, log }));
+    this.url = await server.listen({ port: 0, host: '127.0.0.1' });
     this.#ca = readFileSync(home.customerCa, 'utf8');
   }
 
@@ -98,7 +98,7 @@ export class XksFixture implements AsyncDisposable {
   ): Promise<HsmKeyId> {
     const { user = 'alice', given = { encrypt: true, decrypt: true } } = options;
     const session = this.sessions.get(user);
-    if (!session) throw new Error(`nobody is ${user}`);
+    if (!session) throw new Error(`the user ${user} does not exist`);
     const flags = { private: true, modifiable: true, destroyable: true, ...given };
     const content = { kind: 'secret-key', type: 'aes', value } as const;
     const { objects } = this.hsms.cluster;

@@ -179,10 +179,22 @@ test('PATH entries that cannot be searched are skipped', async () => {
 
 describe('a run that cannot start explains why in one line, and leaves nothing behind', () => {
   test.each([
-    ['no command', 127, 'There is no program nonsense on the PATH.', ['--', 'nonsense'], {}],
-    ['no file', 127, 'There is no program ./nonsense.', ['--', './nonsense'], {}],
-    ['no program', 126, '/etc/passwd is not executable.', ['--', '/etc/passwd'], {}],
-    ['no seed', 252, '/nowhere.yaml', ['--seed', '/nowhere.yaml', '--', 'true'], {}],
+    [
+      'an unknown command',
+      127,
+      'There is no program nonsense on the PATH.',
+      ['--', 'nonsense'],
+      {},
+    ],
+    ['a missing file', 127, 'There is no program ./nonsense.', ['--', './nonsense'], {}],
+    [
+      'a file that is not executable',
+      126,
+      '/etc/passwd is not executable.',
+      ['--', '/etc/passwd'],
+      {},
+    ],
+    ['a missing seed file', 252, '/nowhere.yaml', ['--seed', '/nowhere.yaml', '--', 'true'], {}],
     ['no SoftHSM', 125, '/nowhere.so', [...ONE, 'true'], { KEYSPAN_HSM_MODULE: '/nowhere.so' }],
     ['no temporary directory', 252, '/nowhere', ['--', 'true'], { TMPDIR: '/nowhere' }],
     ['no directory for logs', 252, '/etc/passwd', ['--keep-logs', '/etc/passwd', 'true'], {}],

@@ -19,10 +19,10 @@ const CLUSTER = newClusterId();
 
 test.each([
   ['being taken', { readyMs: null }, 'CREATE_IN_PROGRESS'],
-  ['whole, and shown later', { readyMs: 101 }, 'CREATE_IN_PROGRESS'],
+  ['complete, but not shown as ready yet', { readyMs: 101 }, 'CREATE_IN_PROGRESS'],
   ['whole', { readyMs: 100 }, 'READY'],
   ['deleted', { deleteMs: 101 }, 'PENDING_DELETION'],
-  ['deleted, and out of its grace', { deleteMs: 100 }, 'DELETED'],
+  ['deleted, and past its grace period', { deleteMs: 100 }, 'DELETED'],
 ] as const)('a backup that is %s', (_what, changes, state) => {
   expect(shownBackupState(backupRecord(changes), 100)).toBe(state);
 });

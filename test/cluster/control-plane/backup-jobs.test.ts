@@ -112,7 +112,7 @@ test('a missed backup is taken once an HSM is available again', async () => {
   for (const { id } of own.members) await own.setIntent(id, 'stop');
   await eventually(
     async () => (own.members.some(({ channel }) => channel) ? undefined : true),
-    'all are stopped',
+    'all HSMs are stopped',
   );
   clock.nowMs += DAY_MS;
   fixture.parts.jobs.request(own.id);

@@ -180,7 +180,7 @@ describe('a connection fails', () => {
     await eventually(async () => {
       const { users } = await scene.operate('UserList', { cluster: scene.cluster });
       return users.some((user) => user['missed-by']) ? undefined : true;
-    }, 'it has the password');
+    }, 'the HSM has the password');
     await scene.operate('HsmStop', { id: other });
     await eventually(
       () => scene.decrypt(ciphertext).catch(() => undefined),

@@ -53,7 +53,7 @@ describe('the lifecycle of a key', () => {
   test("an intent becomes live with its proof, together with the caller's writes", async () => {
     const intent = await intend();
     expect(await readState(intent)).toBe('intent');
-    const callerWrites = { compares: [], writes: [putOp('kms/key', 'facts')] };
+    const callerWrites = { compares: [], writes: [putOp('kms/key', 'record')] };
     await store.commit(joinParts(ledger.live(intent, PROOF), callerWrites));
     expect(await readState(intent)).toBe('live');
     expect(ledger.get(intent.id)).toMatchObject({ epoch: 3, purpose: 'kms', proof: PROOF });
@@ -68,7 +68,7 @@ describe('the lifecycle of a key', () => {
   test("an abandoned key cannot become live, and the caller's writes are not committed", async () => {
     const intent = await intend();
     expect(await ledger.abandon(intent.id)).toBe(true);
-    const callerWrites = { compares: [], writes: [putOp('kms/key', 'facts')] };
+    const callerWrites = { compares: [], writes: [putOp('kms/key', 'record')] };
     await expectCode(
       store.commit(joinParts(ledger.live(intent, PROOF), callerWrites)),
       'StoreConflict',

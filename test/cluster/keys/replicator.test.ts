@@ -18,7 +18,7 @@ const others = (): readonly Member[] => fixture.cluster.members.slice(1);
 const allServe = (): Promise<boolean> =>
   eventually(
     async () => fixture.cluster.members.every(({ channel }) => channel) || undefined,
-    'all HSMs serve',
+    'all HSMs are active',
   );
 
 async function create(): Promise<void> {
@@ -39,7 +39,7 @@ test('a create succeeds while two of three HSMs restart', async () => {
   for (const { supervisor } of others()) signal(supervisor.pid, 'SIGKILL');
   await eventually(
     async () => others().every(({ channel }) => !channel) || undefined,
-    'they are seen to be gone',
+    'the HSMs are detected as down',
   );
   await create();
   await allServe();

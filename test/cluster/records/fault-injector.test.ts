@@ -66,11 +66,11 @@ describe('the injector refuses', () => {
   const injector = new FaultInjector(() => [member('hsm-a', new FaultRules())]);
 
   test.each([
-    ['an HSM that is not there', 'hsm-b', 'insert'],
-    ['an operation that no HSM has', 'hsm-a', 'enrypt'],
-    ['one that is a step of the daemon', 'hsm-a', 'create.made'],
-    ['an operation that the next HSM will not have', 'next', 'dance'],
-    ['a step that the daemon has not', 'daemon', 'insert'],
+    ['an unknown HSM', 'hsm-b', 'insert'],
+    ['an unknown HSM operation', 'hsm-a', 'enrypt'],
+    ['a daemon step as an HSM operation', 'hsm-a', 'create.made'],
+    ['an unknown operation for the next HSM', 'next', 'dance'],
+    ['an unknown daemon step', 'daemon', 'insert'],
   ])('%s', async (_, target, operation) => {
     await expectCode(injector.add(target, rule(operation)), 'KeyspanUsage');
   });

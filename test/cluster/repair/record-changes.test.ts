@@ -68,10 +68,10 @@ const revisions = async (key: HsmKeyId): Promise<(number | undefined)[]> =>
 
 async function whileStopped(one: Member, work: () => Promise<void>): Promise<void> {
   await fixture.cluster.setIntent(one.id, 'stop');
-  await eventually(async () => one.supervisor.pid === undefined || undefined, 'its end');
+  await eventually(async () => one.supervisor.pid === undefined || undefined, 'the HSM has exited');
   await work();
   await fixture.cluster.setIntent(one.id, 'run');
-  await eventually(async () => one.channel, 'it serves');
+  await eventually(async () => one.channel, 'the HSM is active');
 }
 
 describe('a change of a record', () => {

@@ -52,10 +52,13 @@ async function keyWithFile(on: Member): Promise<{ key: HsmKeyId; file: string }>
 /** Runs `work` on an HSM's files while the HSM is stopped. */
 async function whileStopped(on: Member, work: () => void): Promise<void> {
   await fixture.cluster.setIntent(on.id, 'stop');
-  await eventually(async () => (on.supervisor.pid === undefined ? true : undefined), 'its end');
+  await eventually(
+    async () => (on.supervisor.pid === undefined ? true : undefined),
+    'the HSM has exited',
+  );
   work();
   await fixture.cluster.setIntent(on.id, 'run');
-  await eventually(async () => on.channel, 'it serves again');
+  await eventually(async () => on.channel, 'the HSM is active again');
 }
 
 /**
@@ -135,7 +138,7 @@ test('an unknown copy is kept, reported and not used', async () => {
   await expectCode(fixture.cluster.vault.encrypt(keyId, input, call(on)), 'VaultKeyMissing');
   // the operator's command discards it, and lists the HSMs that could not be reached
   await fixture.cluster.setIntent(member(1).id, 'stop');
-  await eventually(async () => (member(1).channel ? undefined : true), 'it is away');
+  await eventually(async () => (member(1).channel ? undefined : true), 'the HSM is down');
   expect(await fixture.cluster.unknown.discard()).toEqual({
     discarded: [{ hsm: on.id, key: keyId }],
     unasked: [member(1).id],
@@ -178,7 +181,7 @@ test('a deleted key is removed from every HSM and from the ledger', async () => 
   const after = await eventually(async () => {
     const check = await fixture.cluster.check(false);
     return check.clean ? check : undefined;
-  }, 'nothing is buried');
+  }, 'the check is clean');
   expect(after).toMatchObject({ buried: 0, live: live - 1 });
   expect(after.hsms.map(({ held }) => held)).toEqual([live - 1, live - 1, live - 1]);
   await expectCode(fixture.cluster.vault.encrypt(key, input, call()), 'VaultKeyMissing');
@@ -187,7 +190,7 @@ test('a deleted key is removed from every HSM and from the ledger', async () => 
 test('the ledger keeps a deleted key until an absent HSM returns', async () => {
   const key = await fixture.makeKeyEverywhere();
   await fixture.cluster.setIntent(member(0).id, 'stop');
-  await eventually(async () => (member(0).channel ? undefined : true), 'it is away');
+  await eventually(async () => (member(0).channel ? undefined : true), 'the HSM is down');
   await fixture.store.commit(await fixture.cluster.vault.destroyKey(key));
   expect(await fixture.cluster.check(true)).toMatchObject({ clean: false, buried: 1 });
   await fixture.cluster.setIntent(member(0).id, 'run');

@@ -41,14 +41,14 @@ const member = (at: number): Member => fixture.cluster.members[at] ?? expect.unr
 const create = (name: string): Promise<void> =>
   createUser(admin, { ...crypto(name), password: OLD });
 const waitUntilActive = (one: Member): Promise<true> =>
-  eventually(async () => (one.channel ? true : undefined), 'an HSM serves');
+  eventually(async () => (one.channel ? true : undefined), 'an HSM is active');
 
 async function setIntents(intent: 'run' | 'stop', ...members: Member[]): Promise<void> {
   for (const { id } of members) await fixture.cluster.setIntent(id, intent);
   for (const one of members) {
     await eventually(
       async () => ((one.channel !== undefined) === (intent === 'run') ? true : undefined),
-      `an HSM that is to ${intent}`,
+      `an HSM with the intent ${intent}`,
     );
   }
 }
@@ -57,7 +57,7 @@ async function setIntents(intent: 'run' | 'stop', ...members: Member[]): Promise
 async function whileHung(one: Member, work: () => Promise<void>): Promise<void> {
   const { pid } = one.supervisor;
   signal(pid, 'SIGSTOP');
-  await eventually(async () => (one.channel ? undefined : true), 'it is seen to hang');
+  await eventually(async () => (one.channel ? undefined : true), 'the hang is detected');
   await work();
   // if the work took long, the HSM has already been killed and restarted
   if (one.supervisor.pid === pid) signal(pid, 'SIGCONT');
@@ -178,7 +178,7 @@ describe('an active HSM', () => {
     one.ask = ask;
     await eventually(
       async () => (one.channel && one.supervisor.pid !== pid ? true : undefined),
-      'it is started anew',
+      'the HSM is restarted',
     );
     await logIn(one, 'carol', NEW);
     await expectCode(logIn(one, 'carol', OLD), 'HsmCredentialsRefused');

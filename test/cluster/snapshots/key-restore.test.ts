@@ -81,7 +81,8 @@ test.each([true, false])('deleted keys work again; withheld: %s', async (isWithh
     async () => (await decrypt().catch(() => undefined)) === undefined || undefined,
     'gone',
   );
-  if (!isWithheld) await eventually(async () => !ledger.get(id) || undefined, 'no entry');
+  if (!isWithheld)
+    await eventually(async () => !ledger.get(id) || undefined, 'the ledger entry is gone');
   await isClean();
   await restore(keys);
   expect(Buffer.from(await decrypt())).toEqual(plaintext);
@@ -99,7 +100,10 @@ test('withheld keys are destroyed when the snapshot is released', async () => {
   await isClean();
   expect(fixture.cluster.ledger.get(id)?.state).toBe('tombstone');
   release();
-  await eventually(async () => !fixture.cluster.ledger.get(id) || undefined, 'no entry');
+  await eventually(
+    async () => !fixture.cluster.ledger.get(id) || undefined,
+    'the ledger entry is gone',
+  );
 });
 
 test('an abandoned restore leaves deleted keys deleted', async () => {
@@ -110,7 +114,10 @@ test('an abandoned restore leaves deleted keys deleted', async () => {
   await restoring.prepare([id]);
   expect(fixture.cluster.ledger.get(id)?.state).toBe('intent');
   restoring[Symbol.dispose]();
-  await eventually(async () => !fixture.cluster.ledger.get(id) || undefined, 'no entry');
+  await eventually(
+    async () => !fixture.cluster.ledger.get(id) || undefined,
+    'the ledger entry is gone',
+  );
   await isClean();
 });
 

@@ -33,9 +33,13 @@ describe('users of several HSMs', () => {
   });
 
   test.each<[string, HsmUser[][], Partial<ListedUser>]>([
-    ['a role', [[user('a')], [user('a', { role: 'admin' })]], { role: 'inconsistent' }],
-    ['a lock', [[user('a')], [user('a', { locked: true })]], { locked: 'inconsistent' }],
-    ['a place', [[user('a')], []], { 'cluster-coverage': 'inconsistent' }],
+    ['their role', [[user('a')], [user('a', { role: 'admin' })]], { role: 'inconsistent' }],
+    [
+      'whether they are locked',
+      [[user('a')], [user('a', { locked: true })]],
+      { locked: 'inconsistent' },
+    ],
+    ['which HSMs have them', [[user('a')], []], { 'cluster-coverage': 'inconsistent' }],
     ['nothing', [[user('a', { locked: true })], [user('a', { locked: true })]], { locked: 'true' }],
   ])('that differ in %s', (_, lists, shown) => {
     const [one] = mergeUsers(lists);
@@ -49,16 +53,16 @@ describe('users of several HSMs', () => {
   test.each<[string, HsmUser[][], unknown, unknown]>([
     ['everywhere', [[keyed()], [keyed()]], strategy('enabled'), []],
     ['somewhere', [[keyed()], [user('a')]], strategy('inconsistent'), []],
-    ['of other keys', [[keyed()], [keyed({ keyHash: 'l' })]], strategy('inconsistent'), []],
-    ['where the user is', [[keyed()], []], strategy('enabled'), []],
+    ['with different keys', [[keyed()], [keyed({ keyHash: 'l' })]], strategy('inconsistent'), []],
+    ['on the HSMs that have the user', [[keyed()], []], strategy('enabled'), []],
     [
-      'and an approver on one HSM',
+      'and a quorum key on one HSM only',
       [[keyed({ quorum: true })], [keyed()]],
       strategy('enabled'),
       strategy('inconsistent'),
     ],
     [
-      'on none, and an approver',
+      'on no HSM, with a quorum key',
       [[user('a', { quorum: true, keyHash: 'k' })]],
       [],
       strategy('enabled'),
@@ -144,7 +148,7 @@ describe('activation', () => {
   }
 
   async function logIn({ channel }: TestMember, password: string): Promise<number> {
-    if (!channel) throw new Error('it has no channel');
+    if (!channel) throw new Error('the HSM has no channel');
     const admin = { username: 'admin', password };
     return (await Member.login(channel, admin, deadlineIn(LIMITS.request_timeout_ms))).session;
   }

@@ -326,7 +326,7 @@ describe('an HSM', () => {
     const { own } = fixture;
     await fixture.parts.control.createHsm(own, `${REGION}a`);
     await fixture.serving(own, 4);
-    await eventually(async () => (alice.size === 4 ? true : undefined), 'a login there');
+    await eventually(async () => (alice.size === 4 ? true : undefined), 'a login on that HSM');
     await expectOnAllHsms(own, alice);
   });
 });

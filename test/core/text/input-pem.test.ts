@@ -7,7 +7,7 @@ const signature = createHash('sha512').update('a signature').digest();
 const base64 = signature.toString('base64');
 
 test.each([
-  ['as it is', signature],
+  ['as raw bytes', signature],
   ['in base64 with a final newline', `${base64}\n`],
   ['in base64 with line breaks', base64.replace(/.{76}/, '$&\r\n')],
   ['in base64 with quotes', `"${base64}"\n`],

@@ -84,8 +84,8 @@ describe('beyond loopback', () => {
   });
 
   test.each([
-    ['with an access key of its own', {}, { KEYSPAN_ACCESS_KEY_ID: 'AKIDTEAM' }],
-    ['with any access key, if that is said', { auth: 'any' }, {}],
+    ['with a custom access key', {}, { KEYSPAN_ACCESS_KEY_ID: 'AKIDTEAM' }],
+    ['with any access key, if configured to', { auth: 'any' }, {}],
   ])('other machines reach it %s', async (_, options, key) => {
     const env = {
       ...key,

@@ -23,7 +23,7 @@ test('clients of each endpoint wait for an HSM while none is active', async () =
   for (const { pid } of await daemon.allActive()) signal(pid, 'SIGKILL');
   await eventually(
     async () => ((await daemon.hsms()).some(({ state }) => state !== 'ACTIVE') ? true : undefined),
-    'HSMs that are gone',
+    'the HSMs are gone',
   );
   const answers = await Promise.all([
     callAdmin(daemon.home, 'UserList', {}),
@@ -42,7 +42,7 @@ test('HSMs that all hang stay in service, and respond when they resume', async (
   // wait longer than a single HSM would be allowed to stay unresponsive
   const silence = eventually(
     async () => ((await daemon.hsms()).every(({ reason }) => reason) ? true : undefined),
-    'silence that is told',
+    'the silence is reported',
   );
   await silence.finally(() => {
     for (const { pid } of hsms) signal(pid, 'SIGCONT');

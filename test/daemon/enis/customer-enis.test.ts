@@ -28,9 +28,12 @@ test('an ENI whose address is in use starts listening once the address is free',
   const ca = await account.initialize(ClusterId);
   await eventually(
     async () => (account.daemon.log().includes('could not open the ENIs') ? true : undefined),
-    'it was tried',
+    'the attempt is logged',
   );
   expect(await acceptsTls(EniIp, ca)).toBe(false);
   await new Promise((resolve) => squatter.close(resolve));
-  await eventually(async () => ((await acceptsTls(EniIp, ca)) ? true : undefined), 'it is open');
+  await eventually(
+    async () => ((await acceptsTls(EniIp, ca)) ? true : undefined),
+    'the ENI is listening',
+  );
 });

@@ -31,7 +31,7 @@ async function scene(settings?: Parameters<typeof KmsFixture.open>[2]): Promise<
     params: unknown,
     ...[caller, call]: [Parameters<KmsFixture['kms']['perform']>[3], never]
   ): Promise<object> => at.kms.perform(action, params, 'json', caller, call, 'aws');
-  const door = new AwsServer({
+  const server = new AwsServer({
     services: [
       { target: 'TrentService', signingName: 'kms', isSilent, load: async () => ({ perform }) },
     ],
@@ -44,8 +44,8 @@ async function scene(settings?: Parameters<typeof KmsFixture.open>[2]): Promise<
     events: new Events(log, systemClock()),
     log: silentLog(),
   });
-  onTestFinished(() => door[Symbol.asyncDispose]());
-  const url = await door.listen(0);
+  onTestFinished(() => server[Symbol.asyncDispose]());
+  const url = await server.listen(0);
   const client = new sdk.KMSClient({
     endpoint: url,
     region: REGION,

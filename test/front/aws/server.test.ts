@@ -26,7 +26,7 @@ const ROOT: AccessKey = {
 
 interface Scene {
   readonly url: string;
-  readonly door: AwsServer;
+  readonly server: AwsServer;
   /** requests that reached the service */
   readonly asked: unknown[];
   /** how many times the service's operations were loaded */
@@ -52,7 +52,7 @@ async function scene(
     asked.push({ action, params, region: caller.region, principal: caller.principal.arn });
     return { Action: action };
   };
-  const door = new AwsServer({
+  const server = new AwsServer({
     services: [
       {
         target: 'Service',
@@ -72,7 +72,7 @@ async function scene(
     events: new Events(log, systemClock()),
     log: silentLog(),
   });
-  onTestFinished(() => door[Symbol.asyncDispose]());
+  onTestFinished(() => server[Symbol.asyncDispose]());
   const lines = async (): Promise<Record<string, unknown>[]> => {
     await log[Symbol.asyncDispose]();
     const text = readFileSync(join(directory, 'audit', 'audit.jsonl'), 'utf8');
@@ -82,7 +82,7 @@ async function scene(
       .filter((line) => !line.startsWith(SEAL_START))
       .map((line) => JSON.parse(line) as Record<string, unknown>);
   };
-  return { url: await door.listen(0), door, asked, loads, publicDirectory, lines };
+  return { url: await server.listen(0), server, asked, loads, publicDirectory, lines };
 }
 
 describe('a signed request', () => {
@@ -206,12 +206,12 @@ describe('a signed request', () => {
   });
 
   test('is forgotten when the client disconnects', async () => {
-    const { url, door, asked } = await scene();
+    const { url, server, asked } = await scene();
     const socket = connect(Number(new URL(url).port), '127.0.0.1');
     socket.write('POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{');
-    await expect.poll(() => door.inflight).toBe(1);
+    await expect.poll(() => server.inflight).toBe(1);
     socket.destroy();
-    await expect.poll(() => door.inflight).toBe(0);
+    await expect.poll(() => server.inflight).toBe(0);
     expect(asked).toEqual([]);
   });
 });
@@ -220,17 +220,17 @@ describe('a refusal', () => {
   test.each([
     ['no signature', { signed: false }, 'MissingAuthenticationTokenException'],
     [
-      'no signature, unknown target',
+      'no signature and an unknown target',
       { signed: false, target: 'X.Y' },
       'MissingAuthenticationTokenException',
     ],
-    ['an unknown key', { accessKeyId: 'AKIAOTHER' }, 'UnrecognizedClientException'],
-    ['another secret', { secretAccessKey: 'x' }, 'InvalidSignatureException'],
-    ['another service', { service: 'kms' }, 'InvalidSignatureException'],
+    ['an unknown access key', { accessKeyId: 'AKIAOTHER' }, 'UnrecognizedClientException'],
+    ['the wrong secret', { secretAccessKey: 'x' }, 'InvalidSignatureException'],
+    ['the wrong service', { service: 'kms' }, 'InvalidSignatureException'],
     ['an old date', { date: new Date(Date.now() - 301_000) }, 'InvalidSignatureException'],
     ['a foreign header', { extra: { 'X-Amz-Foreign': 'x' } }, 'InvalidSignatureException'],
-    ['a target that is none', { target: 'X.Y' }, 'UnknownOperationException'],
-    ['what is no JSON', { body: '{' }, 'SerializationException'],
+    ['an unknown target', { target: 'X.Y' }, 'UnknownOperationException'],
+    ['a body that is not JSON', { body: '{' }, 'SerializationException'],
     [
       'a bad header',
       { extra: { authorization: 'Bearer x' }, signed: false },
@@ -299,20 +299,20 @@ describe('a refusal', () => {
     const gate = new Promise<void>((resolve) => {
       open = resolve;
     });
-    const { url, door } = await scene(async () => {
+    const { url, server } = await scene(async () => {
       await gate;
       return {};
     });
     const ask = (): ReturnType<typeof awsRequest> => awsRequest(url, { target: 'Service.A' });
     const waiting = Array.from({ length: LIMITS.aws_inflight_max }, ask);
-    await expect.poll(() => door.inflight, { timeout: 30_000 }).toBe(LIMITS.aws_inflight_max);
+    await expect.poll(() => server.inflight, { timeout: 30_000 }).toBe(LIMITS.aws_inflight_max);
     expect(await ask()).toMatchObject({
       status: 400,
       json: { __type: 'ThrottlingException', message: 'Rate exceeded' },
     });
     open();
     for (const { status } of await Promise.all(waiting)) expect(status).toBe(200);
-    expect(door.inflight).toBe(0);
+    expect(server.inflight).toBe(0);
   });
 });
 
@@ -365,8 +365,8 @@ describe('a request from a web page', () => {
       ]);
       expect(headers).not.toHaveProperty('access-control-allow-origin');
     }
-    const form = { method: 'GET', headers: extra };
-    const image = await wire(`${url}/?Action=ListUsers&Version=2010-05-08`, form);
+    const options = { method: 'GET', headers: extra };
+    const image = await wire(`${url}/?Action=ListUsers&Version=2010-05-08`, options);
     expect([image.status, image.text]).toEqual([403, expect.stringContaining('AccessDenied')]);
     const preflight = await wire(`${url}/`, { method: 'OPTIONS', headers: extra });
     expect(preflight.headers).not.toHaveProperty('access-control-allow-origin');
@@ -410,9 +410,9 @@ test('an unavailable port is named in the error', async () => {
   await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => new Promise<void>((resolve) => other.close(() => resolve())));
   const { port } = other.address() as { port: number };
-  const { door } = await scene();
-  await door[Symbol.asyncDispose]();
-  await expect(door.listen(port)).rejects.toThrow(
+  const { server } = await scene();
+  await server[Symbol.asyncDispose]();
+  await expect(server.listen(port)).rejects.toThrow(
     expect.objectContaining({
       code: 'KeyspanConfig',
       message: `Cannot listen on port ${port} of 127.0.0.1.`,

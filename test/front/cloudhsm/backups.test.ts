@@ -52,7 +52,7 @@ describe('the backups of a caller', () => {
     eventually(async () => {
       const [found] = await listed({ SortAscending: true });
       return found?.BackupState === 'READY' ? found : undefined;
-    }, 'the backup of the activation');
+    }, 'the backup taken at activation');
 
   test('start with the activation', async () => {
     expect(await first()).toMatchObject({
@@ -312,8 +312,8 @@ describe('the backup of another account', () => {
 
   test.each([
     ['no policy', null],
-    ['a policy for somebody else', buildPolicy(allow(STRANGER))],
-    ['a policy for something else', buildPolicy(allow(FRIEND, 'Allow', 'cloudhsm:DeleteBackup'))],
+    ['a policy for another account', buildPolicy(allow(STRANGER))],
+    ['a policy for another action', buildPolicy(allow(FRIEND, 'Allow', 'cloudhsm:DeleteBackup'))],
     ['a policy that denies', buildPolicy(allow(FRIEND), allow(FRIEND, 'Deny'))],
   ])('does not exist for others with %s', async (_what, policy) => {
     const { arn, create } = await scene(policy);

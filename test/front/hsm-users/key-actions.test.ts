@@ -321,7 +321,7 @@ describe('a session key', () => {
       await ask('HsmStart', { id });
       await eventually(
         async () => ((await daemon.hsm(id)).pid === pid ? undefined : true),
-        'another process',
+        'the HSM is restarted',
       );
     }
     await expect(ask('KeySign', sign)).rejects.toMatchObject({

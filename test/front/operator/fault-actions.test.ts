@@ -53,9 +53,9 @@ describe('the account root', () => {
   test.each([
     ['nothing', undefined],
     ['no rule', { Hsm: 'next' }],
-    ['a rule of another form', { Hsm: 'next', Rule: { ...RULE, nth: 0 } }],
-    ['more than that', { Hsm: 'next', Rule: RULE, Times: 1 }],
-    ['an HSM that is not there', { Hsm: 'hsm-x', Rule: RULE }],
+    ['an invalid rule', { Hsm: 'next', Rule: { ...RULE, nth: 0 } }],
+    ['an unknown field', { Hsm: 'next', Rule: RULE, Times: 1 }],
+    ['an unknown HSM', { Hsm: 'hsm-x', Rule: RULE }],
   ])('gets a validation error for %s', async (_, params) => {
     await expectCode(perform('AddFault', params), 'ValidationException');
     expect(calls).toEqual([]);

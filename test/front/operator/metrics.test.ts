@@ -145,7 +145,7 @@ describe('a daemon', () => {
     const again = await eventually(async () => {
       const all = await samples();
       return state(all, 'ACTIVE') === 1 ? all : undefined;
-    }, 'the HSM in the metrics');
+    }, 'the HSM appears in the metrics');
     expect(again.get(`keyspan_hsm_restarts_total{hsm="${id}"}`)).toBe(1);
     // the counter keeps growing across the restart of the HSM process
     const asked = `keyspan_hsm_operations_total{hsm="${id}"}`;

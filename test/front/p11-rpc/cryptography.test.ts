@@ -136,16 +136,16 @@ describe('encryption', () => {
   test.each<[string, P11Mechanism, number]>([
     ['GCM without an IV', gcm({ iv: new Uint8Array(0) }), CKR.MECHANISM_PARAM_INVALID],
     ['GCM with an IV of zeros', gcm({ iv: new Uint8Array(12) }), CKR.MECHANISM_PARAM_INVALID],
-    ['GCM with an odd tag', gcm({ tagBits: 50 }), CKR.MECHANISM_PARAM_INVALID],
+    ['GCM with an invalid tag length', gcm({ tagBits: 50 }), CKR.MECHANISM_PARAM_INVALID],
     [
       'CBC with a short IV',
       { type: CKM.AES_CBC, parameter: { kind: 'iv', iv: gcmIv } },
       CKR.MECHANISM_PARAM_INVALID,
     ],
-    ['a mechanism of RSA', { type: CKM.RSA_PKCS }, CKR.KEY_TYPE_INCONSISTENT],
-    ['a mechanism that signs', { type: CKM.AES_CMAC }, CKR.MECHANISM_INVALID],
+    ['an RSA mechanism', { type: CKM.RSA_PKCS }, CKR.KEY_TYPE_INCONSISTENT],
+    ['a signing mechanism', { type: CKM.AES_CMAC }, CKR.MECHANISM_INVALID],
     [
-      'one that no HSM has',
+      'an unsupported mechanism',
       { type: CKM.AES_CTS, parameter: { kind: 'iv', iv } },
       CKR.MECHANISM_INVALID,
     ],

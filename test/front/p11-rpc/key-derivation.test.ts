@@ -108,7 +108,7 @@ describe('the KDF in counter mode', () => {
     ],
     ['a hash as its PRF', kdf(CKM.SHA256, [counter]), CKR.MECHANISM_PARAM_INVALID],
     [
-      'long data',
+      'data that is too long',
       kdf(CKM.SHA256_HMAC, [counter, { type: 'bytes', value: Buffer.alloc(20_000) }]),
       CKR.MECHANISM_PARAM_INVALID,
     ],
@@ -178,12 +178,22 @@ describe('HKDF', () => {
   });
 
   test.each<[string, Partial<Hkdf>, object, number]>([
-    ['no step', { extracts: false, expands: false }, {}, CKR.MECHANISM_PARAM_INVALID],
+    [
+      'neither extract nor expand',
+      { extracts: false, expands: false },
+      {},
+      CKR.MECHANISM_PARAM_INVALID,
+    ],
     ['an unknown hash', { hash: CKM.AES_ECB }, {}, CKR.MECHANISM_PARAM_INVALID],
-    ['an unknown salt', { saltType: 3 }, {}, CKR.MECHANISM_PARAM_INVALID],
-    ['a salt key that is none', { saltType: 4, saltKey: 9_999 }, {}, CKR.KEY_HANDLE_INVALID],
-    ['a cut extract', { expands: false }, { [CKA.VALUE_LEN]: 20 }, CKR.KEY_SIZE_RANGE],
-    ['a long key', {}, { [CKA.VALUE_LEN]: 801 }, CKR.KEY_SIZE_RANGE],
+    ['an unknown salt type', { saltType: 3 }, {}, CKR.MECHANISM_PARAM_INVALID],
+    ['an invalid salt key', { saltType: 4, saltKey: 9_999 }, {}, CKR.KEY_HANDLE_INVALID],
+    [
+      'an extract-only key of the wrong length',
+      { expands: false },
+      { [CKA.VALUE_LEN]: 20 },
+      CKR.KEY_SIZE_RANGE,
+    ],
+    ['a key that is too long', {}, { [CKA.VALUE_LEN]: 801 }, CKR.KEY_SIZE_RANGE],
   ])('refuses %s', async (_, more, of, rv) => {
     const work = opened.client.derive(opened.session, hkdf(more), aes, derived(of));
     await expect(work).rejects.toMatchObject({ rv });

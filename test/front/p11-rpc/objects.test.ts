@@ -65,14 +65,30 @@ describe('a secret key', () => {
 
   test.each([
     ['no length', {}, CKR.TEMPLATE_INCOMPLETE],
-    ['a length that AES has not', { [CKA.VALUE_LEN]: 17 }, CKR.KEY_SIZE_RANGE],
-    ['what an HSM finds out', { [CKA.VALUE_LEN]: 16, [CKA.LOCAL]: true }, CKR.ATTRIBUTE_READ_ONLY],
-    ['another class', { [CKA.VALUE_LEN]: 16, [CKA.CLASS]: CKO.DATA }, CKR.TEMPLATE_INCONSISTENT],
-    ['another type', { [CKA.VALUE_LEN]: 16, [CKA.KEY_TYPE]: CKK.RSA }, CKR.TEMPLATE_INCONSISTENT],
-    ['what no key has', { [CKA.VALUE_LEN]: 16, [CKA.MODULUS]: P256 }, CKR.ATTRIBUTE_TYPE_INVALID],
-    ['trust of its own', { [CKA.VALUE_LEN]: 16, [CKA.TRUSTED]: true }, CKR.ATTRIBUTE_READ_ONLY],
+    ['an invalid AES key length', { [CKA.VALUE_LEN]: 17 }, CKR.KEY_SIZE_RANGE],
     [
-      'a long id',
+      'an attribute that the HSM sets itself',
+      { [CKA.VALUE_LEN]: 16, [CKA.LOCAL]: true },
+      CKR.ATTRIBUTE_READ_ONLY,
+    ],
+    ['the wrong class', { [CKA.VALUE_LEN]: 16, [CKA.CLASS]: CKO.DATA }, CKR.TEMPLATE_INCONSISTENT],
+    [
+      'the wrong key type',
+      { [CKA.VALUE_LEN]: 16, [CKA.KEY_TYPE]: CKK.RSA },
+      CKR.TEMPLATE_INCONSISTENT,
+    ],
+    [
+      'an attribute that keys do not have',
+      { [CKA.VALUE_LEN]: 16, [CKA.MODULUS]: P256 },
+      CKR.ATTRIBUTE_TYPE_INVALID,
+    ],
+    [
+      'an attempt to mark it as trusted',
+      { [CKA.VALUE_LEN]: 16, [CKA.TRUSTED]: true },
+      CKR.ATTRIBUTE_READ_ONLY,
+    ],
+    [
+      'an id that is too long',
       { [CKA.VALUE_LEN]: 16, [CKA.ID]: Buffer.alloc(200) },
       CKR.ATTRIBUTE_VALUE_INVALID,
     ],
@@ -342,7 +358,7 @@ describe('an object', () => {
     await login.share({ key, username: 'bob' });
     await eventually(
       async () => ((await find(bob, { [CKA.LABEL]: 'shared' })).length === 1 ? true : undefined),
-      'the key at bob',
+      'bob sees the key',
     );
     await login.unshare({ key, username: 'bob' });
     expect(await find(bob, { [CKA.LABEL]: 'shared' })).toEqual([]);
@@ -370,7 +386,7 @@ test('the audit log records each key management call, without secrets', async ()
     const all = readFileSync(path, 'utf8').split('\n');
     const own = all.filter((line) => line.includes('C_CreateObject'));
     return own.some((line) => line.includes('CKR_TEMPLATE_INCOMPLETE')) ? all : undefined;
-  }, 'lines of the audit log');
+  }, 'the audit lines are written');
   const whole = lines.join('\n');
   for (const secret of [value.toString('hex'), value.toString('base64'), fixture.pin]) {
     expect(whole).not.toContain(secret);

@@ -209,12 +209,30 @@ describe('a key', () => {
 
   test.each([
     ['without padding', CKM.AES_KEY_WRAP, KW, 16, 0],
-    ["without padding, by CloudHSM's number", CKM.CLOUDHSM_AES_KEY_WRAP_NO_PAD, KW, 24, 0],
-    ['with zeros', CKM.AES_KEY_WRAP_PAD, KWP, 21, 0],
-    ['with zeros, as in PKCS #11 3.0', CKM.AES_KEY_WRAP_KWP, KWP, 7, 0],
-    ["with zeros, by CloudHSM's number", CKM.CLOUDHSM_AES_KEY_WRAP_ZERO_PAD, KWP, 32, 0],
-    ["with PKCS #5's padding", CKM.AES_KEY_WRAP_PKCS7, KW, 21, 3],
-    ["with PKCS #5's, by CloudHSM's number", CKM.CLOUDHSM_AES_KEY_WRAP_PKCS5_PAD, KW, 16, 8],
+    [
+      "without padding, using CloudHSM's mechanism number",
+      CKM.CLOUDHSM_AES_KEY_WRAP_NO_PAD,
+      KW,
+      24,
+      0,
+    ],
+    ['with zero padding', CKM.AES_KEY_WRAP_PAD, KWP, 21, 0],
+    ['with zero padding, as in PKCS #11 3.0', CKM.AES_KEY_WRAP_KWP, KWP, 7, 0],
+    [
+      "with zero padding, using CloudHSM's mechanism number",
+      CKM.CLOUDHSM_AES_KEY_WRAP_ZERO_PAD,
+      KWP,
+      32,
+      0,
+    ],
+    ['with PKCS #5 padding', CKM.AES_KEY_WRAP_PKCS7, KW, 21, 3],
+    [
+      "with PKCS #5 padding, using CloudHSM's mechanism number",
+      CKM.CLOUDHSM_AES_KEY_WRAP_PKCS5_PAD,
+      KW,
+      16,
+      8,
+    ],
   ])('is wrapped with AES as OpenSSL does, %s', async (_, type, how, length, padding) => {
     const { client, session } = opened;
     const value = randomBytes(length);

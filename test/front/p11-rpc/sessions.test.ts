@@ -113,7 +113,7 @@ describe('a connection', () => {
     const client = await fixture.connect();
     const other = await fixture.connect();
     client.raw(Buffer.from('not a frame at all, and longer than a head'));
-    await eventually(async () => (client.ended ? true : undefined), 'the end of the connection');
+    await eventually(async () => (client.ended ? true : undefined), 'the connection is closed');
     expect(await other.slots()).toHaveLength(1);
   });
 });
@@ -165,7 +165,7 @@ describe('a session', () => {
     await client.close();
     await eventually(
       async () => ((await hsmSessions()) === before ? true : undefined),
-      'the end of its logins',
+      'the application is logged out',
     );
   });
 });

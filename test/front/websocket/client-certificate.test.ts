@@ -14,17 +14,27 @@ const impostor = makeAuthority('Clients');
 const principal = 'arn:aws:iam::123456789012:root';
 
 test.each([
-  ['a client', true, certifyClient({ authority: clients, principal, days: 2 }), 0],
+  ['a client certificate', true, certifyClient({ authority: clients, principal, days: 2 }), 0],
   [
-    'a client before its time',
+    'a client certificate that is not valid yet',
     false,
     certifyClient({ authority: clients, principal, days: 2 }),
     -1,
   ],
-  ['a client after its time', false, certifyClient({ authority: clients, principal, days: 2 }), 3],
-  ['a client of an impostor', false, certifyClient({ authority: impostor, principal, days: 2 }), 0],
-  ['a server', false, certifyServer({ operator: clients, names: ['localhost'] }), 0],
-  ['the authority itself', false, clients, 0],
+  [
+    'an expired client certificate',
+    false,
+    certifyClient({ authority: clients, principal, days: 2 }),
+    3,
+  ],
+  [
+    'a client certificate from an impostor CA',
+    false,
+    certifyClient({ authority: impostor, principal, days: 2 }),
+    0,
+  ],
+  ['a server certificate', false, certifyServer({ operator: clients, names: ['localhost'] }), 0],
+  ["the CA's own certificate", false, clients, 0],
 ])('%s is accepted: %s', (_who, isAccepted, { certificate }, day) => {
   const ca = new X509Certificate(clients.certificate);
   const now = Date.now() + day * DAY_MS;

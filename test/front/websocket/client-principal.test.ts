@@ -43,11 +43,11 @@ describe('the principal of a TLS client', () => {
     ['no names', ''],
     ['no URI', 'DNS:localhost'],
     ['two principals', `URI:${ALICE},URI:arn:aws:iam::123456789012:root`],
-    ['twice the same', `URI:${ALICE},URI:${ALICE}`],
-    ['no ARN', 'URI:https://example.org'],
-    ['an ARN of something else', 'URI:arn:aws:kms:us-east-1:123456789012:key/x'],
-    ['a DNS name that looks like one', `DNS:${ALICE}`],
-    ['an e-mail address that holds one', `email:URI:${ALICE}`],
+    ['the same principal twice', `URI:${ALICE},URI:${ALICE}`],
+    ['a URI that is not an ARN', 'URI:https://example.org'],
+    ["an ARN that is not a principal's", 'URI:arn:aws:kms:us-east-1:123456789012:key/x'],
+    ['a DNS name that looks like a principal', `DNS:${ALICE}`],
+    ['an e-mail address that contains a principal', `email:URI:${ALICE}`],
   ])('is undefined for %s', (_what, names) => {
     expect(readClientPrincipal(peer(names))).toBeUndefined();
   });

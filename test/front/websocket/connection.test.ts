@@ -26,12 +26,12 @@ afterAll(async () => {
   await daemon?.[Symbol.asyncDispose]();
 });
 
-const sessionOf = ({ result, error }: Message): string => {
+const getSession = ({ result, error }: Message): string => {
   expect(error).toBe(undefined);
   return result?.['session'] as string;
 };
 const login = async (by: RawSocket, user: object = admin): Promise<string> =>
-  sessionOf(await by.call('UserLogin', user));
+  getSession(await by.call('UserLogin', user));
 const carol = { username: 'carol', role: 'crypto-user', password: 'password-of-carol' };
 
 async function stranger(): Promise<RawSocket> {
@@ -114,7 +114,7 @@ describe('the data plane', () => {
       socket.call('UserLogin', admin, { token: 'in' }),
       second.call('UserLogin', admin, { token: 'in' }),
     ]);
-    expect(sessionOf(one)).toBe(sessionOf(two));
+    expect(getSession(one)).toBe(getSession(two));
   });
 
   test("allows more sessions than the operator's limit", async () => {
@@ -131,7 +131,7 @@ describe('the data plane', () => {
     const line = await eventually(async () => {
       const all = readFileSync(file, 'utf8').trim().split('\n');
       return all.findLast((one) => one.includes('"UserLogin","code":"Hsm'));
-    }, 'the line is there');
+    }, 'the audit line is written');
     expect(JSON.parse(line)).toMatchObject({
       event: 'request',
       door: 'websocket',

@@ -158,13 +158,13 @@ describe('an invalid request gets an error and keeps the connection open', () =>
   const encrypt = (more: object): object => ({ KeyId: keyId, Plaintext: base64('x'), ...more });
   test.each([
     ['an unknown action', 'Dance', {}, 'UnknownOperationException'],
-    ['a name of every object', 'constructor', {}, 'UnknownOperationException'],
+    ['a name inherited from Object.prototype', 'constructor', {}, 'UnknownOperationException'],
     ['no key', 'Encrypt', { Plaintext: base64('x') }, 'ValidationException'],
     ['no plaintext', 'Encrypt', { KeyId: 'alias/x' }, 'ValidationException'],
     ['4097 bytes', 'Encrypt', { Plaintext: base64('x'.repeat(4097)) }, 'ValidationException'],
     ['no bytes', 'Encrypt', { Plaintext: '' }, 'ValidationException'],
-    ['wrong base64', 'Encrypt', { Plaintext: 'a' }, 'SerializationException'],
-    ['base64 of URLs', 'Encrypt', { Plaintext: '_-_-' }, 'SerializationException'],
+    ['invalid base64', 'Encrypt', { Plaintext: 'a' }, 'SerializationException'],
+    ['URL-safe base64', 'Encrypt', { Plaintext: '_-_-' }, 'SerializationException'],
     ['a number for a blob', 'Encrypt', { Plaintext: 5 }, 'SerializationException'],
     ['a list for a string', 'Encrypt', { KeyId: [1] }, 'SerializationException'],
     ['a context of numbers', 'Encrypt', { EncryptionContext: { a: 1 } }, 'SerializationException'],
@@ -176,9 +176,9 @@ describe('an invalid request gets an error and keeps the connection open', () =>
     ],
     ['an unknown alias', 'Encrypt', { KeyId: 'alias/none' }, 'NotFoundException'],
     ['a string of bits', 'CreateKey', { MultiRegion: 'yes' }, 'SerializationException'],
-    ['a word that is none', 'CreateKey', { KeyUsage: 'DANCE' }, 'ValidationException'],
+    ['an invalid enum value', 'CreateKey', { KeyUsage: 'DANCE' }, 'ValidationException'],
     ['too many random bytes', 'GenerateRandom', { NumberOfBytes: 1025 }, 'ValidationException'],
-    ['events that are none', 'Subscribe', { Events: ['dance'] }, 'ValidationException'],
+    ['unknown events', 'Subscribe', { Events: ['dance'] }, 'ValidationException'],
     ['no events', 'Subscribe', {}, 'ValidationException'],
   ])('%s', async (_what, action, params, code) => {
     const whole =

@@ -22,7 +22,7 @@ afterAll(async () => {
 });
 
 const base64 = (data: Uint8Array | string): string => Buffer.from(data).toString('base64');
-const bytesOf = (value: unknown): Buffer => Buffer.from(String(value), 'base64');
+const fromBase64 = (value: unknown): Buffer => Buffer.from(String(value), 'base64');
 const refusal = ({ status, json }: XksResponse): string =>
   `${status} ${String(json['errorName'])}: ${String(json['errorMessage'])}`;
 
@@ -35,11 +35,11 @@ function additionalData(aad: string, metadata: Buffer): Buffer {
 
 /** Decrypts a response without using the HSMs. */
 function decryptLocally({ json }: XksResponse, key: Uint8Array, aad: string): string {
-  const iv = bytesOf(json['initializationVector']);
+  const iv = fromBase64(json['initializationVector']);
   const decipher = createDecipheriv('aes-256-gcm', key, iv);
-  decipher.setAAD(additionalData(aad, bytesOf(json['ciphertextMetadata'])));
-  decipher.setAuthTag(bytesOf(json['authenticationTag']));
-  const start = decipher.update(bytesOf(json['ciphertext']));
+  decipher.setAAD(additionalData(aad, fromBase64(json['ciphertextMetadata'])));
+  decipher.setAuthTag(fromBase64(json['authenticationTag']));
+  const start = decipher.update(fromBase64(json['ciphertext']));
   return Buffer.concat([start, decipher.final()]).toString();
 }
 
@@ -89,7 +89,7 @@ describe('Encrypt and Decrypt', () => {
     const { json } = await kms.onKey('orders', 'encrypt', fields);
     const names = ['ciphertextMetadata', 'initializationVector', 'ciphertext', 'authenticationTag'];
     const hash = createHash('sha256').update(aad);
-    for (const name of names) hash.update(bytesOf(json[name]));
+    for (const name of names) hash.update(fromBase64(json[name]));
     expect(json['ciphertextDataIntegrityValue']).toBe(hash.digest('base64'));
   });
 
@@ -98,11 +98,11 @@ describe('Encrypt and Decrypt', () => {
     const fields = { plaintext: base64(data), additionalAuthenticatedData: base64(more) };
     const long = { ...METADATA, awsPrincipalArn: `arn:${'a'.repeat(2_044)}`, newer: { more: [1] } };
     const sealed = await kms.onKey('orders', 'encrypt', { ...fields, requestMetadata: long });
-    expect(bytesOf(sealed.json['ciphertext'])).toHaveLength(4_300);
+    expect(fromBase64(sealed.json['ciphertext'])).toHaveLength(4_300);
     const { additionalAuthenticatedData: bound } = fields;
     const request = toDecrypt(sealed, { additionalAuthenticatedData: bound, newer: 'ignored' });
     const back = await kms.onKey('orders', 'decrypt', request);
-    expect(bytesOf(back.json['plaintext'])).toEqual(data);
+    expect(fromBase64(back.json['plaintext'])).toEqual(data);
     for (const bytes of [20_000, 80_000]) {
       const tooLong = { plaintext: base64(randomBytes(bytes)) };
       expect(refusal(await kms.onKey('orders', 'encrypt', tooLong))).toMatch(
@@ -115,7 +115,7 @@ describe('Encrypt and Decrypt', () => {
     const sealed = await kms.onKey('orders', 'encrypt', { plaintext, additionalAuthenticatedData });
     const bound = { additionalAuthenticatedData };
     const other = (name: string): object => {
-      const changed = bytesOf(sealed.json[name]);
+      const changed = fromBase64(sealed.json[name]);
       changed[0] = (changed[0] ?? 0) ^ 1;
       return { ...bound, [name]: base64(changed) };
     };
@@ -172,7 +172,7 @@ describe('keys', () => {
   test('can also be found by reference, including keys that other users share', async () => {
     const { cluster } = fixture.hsms;
     const bob = fixture.sessions.get('bob');
-    if (!bob) throw new Error('nobody is bob');
+    if (!bob) throw new Error('the user bob does not exist');
     const secret = randomBytes(32);
     const id = await fixture.importKey('orders', secret, { user: 'bob' });
     const { objects } = await cluster.objects.find(bob, { ids: [id], limit: 1 }, newCall());
@@ -193,7 +193,7 @@ describe('keys', () => {
     const id = await fixture.importKey('brief', randomBytes(32));
     const sealed = await kms.onKey('brief', 'encrypt', { plaintext: base64('a') });
     const alice = fixture.sessions.get('alice');
-    if (!alice) throw new Error('nobody is alice');
+    if (!alice) throw new Error('the user alice does not exist');
     await fixture.hsms.cluster.objects.delete(alice, id, newCall());
     const answer = await kms.onKey('brief', 'decrypt', toDecrypt(sealed));
     expect(refusal(answer)).toMatch(/^404 KeyNotFoundException: .* reference brief\.$/);
@@ -383,7 +383,10 @@ describe('HSMs', () => {
     const workers = Array.from({ length: 8 }, worker);
     const more = async (): Promise<void> => {
       const before = load.count;
-      await eventually(async () => (load.count > before + 50 ? true : undefined), 'it goes on');
+      await eventually(
+        async () => (load.count > before + 50 ? true : undefined),
+        'the proxy works again',
+      );
     };
     await more();
     await disturb();

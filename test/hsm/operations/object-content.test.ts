@@ -145,9 +145,9 @@ describe('an imported object', () => {
       'a secret of 801 bytes',
       { kind: 'secret-key', type: 'generic-secret', value: randomBytes(801) },
     ],
-    ['a secret of none', { kind: 'secret-key', type: 'generic-secret', value: Buffer.alloc(0) }],
-    ['a private key that is none', { kind: 'private-key', value: randomBytes(100) }],
-    ['a public key that is none', { kind: 'public-key', value: randomBytes(100) }],
+    ['an empty secret', { kind: 'secret-key', type: 'generic-secret', value: Buffer.alloc(0) }],
+    ['an invalid private key', { kind: 'private-key', value: randomBytes(100) }],
+    ['an invalid public key', { kind: 'public-key', value: randomBytes(100) }],
     ['an empty certificate', { kind: 'certificate', value: Buffer.alloc(0) }],
     [
       'an RSA key of 1,024 bits',

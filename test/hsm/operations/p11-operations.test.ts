@@ -91,7 +91,7 @@ describe('AES', () => {
     ['ECB', { type: CKM.AES_ECB }, 'aes-256-ecb', 32, false],
     ['CBC', { type: CKM.AES_CBC, iv }, 'aes-256-cbc', 32, false],
     ['CBC-PAD', { type: CKM.AES_CBC_PAD, iv }, 'aes-256-cbc', 37, true],
-    ['CBC-PAD of nothing', { type: CKM.AES_CBC_PAD, iv }, 'aes-256-cbc', 0, true],
+    ['CBC-PAD of empty data', { type: CKM.AES_CBC_PAD, iv }, 'aes-256-cbc', 0, true],
     ['CTR', { type: CKM.AES_CTR, iv, counterBits: 128 }, 'aes-256-ctr', 37, false],
   ])('%s matches OpenSSL', async (_, mechanism, name, length, padded) => {
     const data = randomBytes(length);
@@ -119,12 +119,17 @@ describe('AES', () => {
   });
 
   test.each<[string, object, number, string]>([
-    ['part of a block', { type: CKM.AES_ECB }, 15, 'HsmDataInvalid'],
+    ['an incomplete block', { type: CKM.AES_ECB }, 15, 'HsmDataInvalid'],
     ['a short IV', { type: CKM.AES_CBC, iv: iv.subarray(1) }, 16, 'HsmMechanismParamInvalid'],
     ['no IV', { type: CKM.AES_GCM }, 16, 'HsmMechanismParamInvalid'],
     ['an IV of zeros', { type: CKM.AES_GCM, iv: Buffer.alloc(12) }, 16, 'HsmMechanismParamInvalid'],
-    ['a counter that comes round', { type: CKM.AES_CTR, iv, counterBits: 1 }, 33, 'HsmDataInvalid'],
-    ['a mechanism of RSA', { type: CKM.RSA_PKCS }, 16, 'HsmMechanismInvalid'],
+    [
+      'a counter that wraps around',
+      { type: CKM.AES_CTR, iv, counterBits: 1 },
+      33,
+      'HsmDataInvalid',
+    ],
+    ['an RSA mechanism', { type: CKM.RSA_PKCS }, 16, 'HsmMechanismInvalid'],
   ])('is refused for %s, and the HSM keeps working', async (_, mechanism, length, code) => {
     expect(await refusedWith(cipher('encrypt', mechanism, Buffer.alloc(length, 1)))).toBe(code);
     expect(await cipher('encrypt', { type: CKM.AES_ECB }, Buffer.alloc(16))).toHaveLength(16);
@@ -218,7 +223,7 @@ describe('a signature', () => {
     ],
     ['ECDSA with an RSA key', 'rsa', { type: CKM.ECDSA }, 'HsmMechanismInvalid'],
     ['HMAC with an AES key', 'aes', { type: CKM.SHA256_HMAC }, 'HsmMechanismInvalid'],
-    ['what signs nothing', 'rsa', { type: CKM.AES_CBC }, 'HsmMechanismInvalid'],
+    ['a mechanism that cannot sign', 'rsa', { type: CKM.AES_CBC }, 'HsmMechanismInvalid'],
     [
       'two hashes',
       'rsa',
@@ -226,13 +231,13 @@ describe('a signature', () => {
       'HsmMechanismParamInvalid',
     ],
     [
-      'another MGF',
+      'a mismatched MGF',
       'rsa',
       { type: CKM.SHA256_RSA_PKCS_PSS, hash: CKM.SHA256, mgf: 1 },
       'HsmMechanismParamInvalid',
     ],
     [
-      'too long a salt',
+      'a salt that is too long',
       'rsa',
       { type: CKM.SHA256_RSA_PKCS_PSS, hash: CKM.SHA256, mgf: 2, saltLength: 400 },
       'HsmMechanismParamInvalid',
@@ -328,9 +333,9 @@ describe('a key agreement', () => {
   });
 
   test.each<[string, object]>([
-    ['a point that is on no curve', { publicData: Buffer.alloc(65, 4) }],
-    ['more bytes than there are', { length: 33 }],
-    ['a function that is none', { kdf: 99 }],
+    ['a point that is not on the curve', { publicData: Buffer.alloc(65, 4) }],
+    ['more bytes than the shared secret has', { length: 33 }],
+    ['an unknown KDF', { kdf: 99 }],
   ])('is refused for %s', async (_, more) => {
     expect(await refusedWith(derive(more))).toBe('HsmMechanismParamInvalid');
   });

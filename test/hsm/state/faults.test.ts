@@ -33,7 +33,10 @@ test('a delay fault delays the operation', async () => {
 
 test('a dropped operation never completes', async () => {
   const pending = injectFault(rulesWith({ do: 'drop' }), 'insert', 'before');
-  await expectCode(within(pending, deadlineIn(50), 'a strike'), 'KeyspanDeadlineExceeded');
+  await expectCode(
+    within(pending, deadlineIn(50), 'the fault triggers'),
+    'KeyspanDeadlineExceeded',
+  );
 });
 
 test('an unknown CKR_ code is refused', async () => {

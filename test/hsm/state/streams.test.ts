@@ -58,7 +58,7 @@ test('streams are closed when their login ends', () => {
 test('the number of streams is limited per login, for MACs and in total', () => {
   const streams = new Streams();
   const never = (): MultiPartOperation => {
-    throw new Error('it was begun');
+    throw new Error('the operation was started');
   };
   for (let i = 0; i < LIMITS.p11_streams_max; i += 1) streams.open(digest(1), () => work());
   expect(() => streams.open(digest(1), never)).toThrow(refused('HsmBusy'));

@@ -142,7 +142,7 @@ describe('a channel', () => {
 
   test("passes on the HSM's errors, except unknown codes", async () => {
     const answers: unknown[][] = [
-      [1, 'HsmKeyNotFound', 'a sentence'],
+      [1, 'HsmKeyNotFound', 'a message'],
       [1, 'NoSuchCode', 'x'],
       [1, 'toString', 7],
     ];
@@ -150,7 +150,7 @@ describe('a channel', () => {
     const channel = await connect(fake.path);
     await expect(ask(channel)).rejects.toMatchObject({
       code: 'HsmKeyNotFound',
-      message: 'a sentence',
+      message: 'a message',
     });
     for (let time = 0; time < 2; time += 1) {
       await expect(ask(channel)).rejects.toEqual(refused('HsmDeviceError'));
@@ -183,7 +183,7 @@ describe('a channel', () => {
   test.each<[string, (at: FakeHsm) => unknown]>([
     ['hangs up', (at) => at.socket?.destroy()],
     ['sends garbage', (at) => at.socket?.write(Buffer.alloc(8))],
-    ['sends no answer', (at) => at.say({ hello: 1 })],
+    ['sends something other than a response', (at) => at.say({ hello: 1 })],
   ])('to an HSM that %s is lost, and all pending requests fail', async (_, act) => {
     const fake = await newFakeHsm((_request, at) => void act(at));
     const channel = await connect(fake.path);

@@ -35,23 +35,27 @@ interface Row extends Partial<Omit<Evidence, 'silence'>> {
 
 test.each<[string, string, Row]>([
   ['well', 'gives signs of life', {}],
-  ['well', 'is late by less than the bound', { silence: { own: MISSED } }],
+  ['well', 'is late by less than the limit', { silence: { own: MISSED } }],
   ['hung', 'is silent while others are not', { silence: { own: MISSED + 1 } }],
-  ['well', 'has not begun to give heartbeats', { silence: { own: FIRST }, isHeard: false }],
-  ['hung', 'never gave one', { silence: { own: FIRST + 1 }, isHeard: false }],
-  ['well', 'waits for the machine', { silence: { own: MISSED, starved: 1_000 } }],
-  ['hung', 'waits longer than others should', { silence: { starved: STARVED + 1 } }],
-  ['well', 'is silent with all others', { silence: { common: STILL }, hasOther: false }],
+  ['well', 'has not started sending heartbeats', { silence: { own: FIRST }, isHeard: false }],
+  ['hung', 'never sent a heartbeat', { silence: { own: FIRST + 1 }, isHeard: false }],
+  ['well', 'is stalled by the machine', { silence: { own: MISSED, starved: 1_000 } }],
+  ['hung', 'is stalled for longer than others should wait', { silence: { starved: STARVED + 1 } }],
+  ['well', 'is silent along with all the others', { silence: { common: STILL }, hasOther: false }],
   [
     'lost',
-    'is silent with all others for good',
+    'stays silent along with all the others',
     { silence: { common: MISSED + STILL + 1 }, hasOther: false },
   ],
-  ['well', 'waits, alone, for a machine that has no time', { silence: { machine: 600_000 } }],
-  ['well', 'works long', { stuckMs: BUSY }],
-  ['hung', 'works longer than any work takes', { stuckMs: BUSY + 1 }],
-  ['well', 'does so with nobody to stand in for it', { stuckMs: BUSY + 1, hasOther: false }],
-  ['lost', 'does so for good', { stuckMs: BUSY + STILL + 1, hasOther: false }],
+  [
+    'well',
+    'is the only HSM and is stalled by an overloaded machine',
+    { silence: { machine: 600_000 } },
+  ],
+  ['well', 'runs a long operation', { stuckMs: BUSY }],
+  ['hung', 'runs for longer than any operation should', { stuckMs: BUSY + 1 }],
+  ['well', 'overruns while no other HSM can take over', { stuckMs: BUSY + 1, hasOther: false }],
+  ['lost', 'overruns indefinitely', { stuckMs: BUSY + STILL + 1, hasOther: false }],
 ])('the verdict is %s for an HSM that %s', (verdict, _what, row) => {
   const evidence = { isHeard: true, stuckMs: 0, hasOther: true, ...row };
   expect(judge({ ...evidence, silence: { ...NO_SILENCE, ...row.silence } })).toBe(verdict);

@@ -49,8 +49,8 @@ describe('a heartbeat monitor', () => {
 
   test.each([
     ['the first heartbeat', new HeartbeatMonitor(0), heartbeat_first_ms],
-    ['the first of the thread for them', monitorWithBeat('beginning'), heartbeat_first_ms],
-    ['a further one', monitorWithBeat(), heartbeat_missed_ms],
+    ["the heartbeat thread's first heartbeat", monitorWithBeat('beginning'), heartbeat_first_ms],
+    ['a later heartbeat', monitorWithBeat(), heartbeat_missed_ms],
   ])('reports a hang once, after the limit, when %s does not arrive', (_what, monitor, bound) => {
     const verdicts = collectVerdicts(monitor, { from: STEP, until: 30_000 });
     expect(verdicts).toEqual([[bound + STEP, 'hung']]);

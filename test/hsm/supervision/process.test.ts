@@ -117,12 +117,13 @@ describe('closing the pipe to the daemon', () => {
     onTestFinished(() => void child.kill('SIGKILL'));
     child.stdin?.write(`${JSON.stringify(hsm.launch)}\n`);
     const exit = once(child, 'exit');
-    const [line] = (await soon(once(child.stdout as NodeJS.ReadableStream, 'data'), 'a line')) as [
-      Buffer,
-    ];
+    const [line] = (await soon(
+      once(child.stdout as NodeJS.ReadableStream, 'data'),
+      'a line of output',
+    )) as [Buffer];
     expect(JSON.parse(line.toString())).toHaveProperty('listening', true);
     child.stdin?.end();
-    expect(await soon(exit, 'the end')).toEqual([0, null]);
+    expect(await soon(exit, 'the process to exit')).toEqual([0, null]);
   });
 
   test('stops a process that has not received a launch line', async () => {
@@ -132,12 +133,12 @@ describe('closing the pipe to the daemon', () => {
     expect(child.pid).toBeGreaterThan(0);
     const exit = once(child, 'exit');
     child.stdin?.end();
-    expect(await soon(exit, 'the end')).toEqual([1, null]);
+    expect(await soon(exit, 'the process to exit')).toEqual([1, null]);
     // the other pre-started process is still available; kill it, since nobody will use it
     const other = takeProcess();
     const killed = once(other, 'exit');
     other.kill('SIGKILL');
-    expect(await soon(killed, 'the end')).toEqual([null, 'SIGKILL']);
+    expect(await soon(killed, 'the process to exit')).toEqual([null, 'SIGKILL']);
     dismiss();
   });
 });

@@ -164,7 +164,7 @@ describe('two daemons on one store', () => {
     const add = (where: Directory, name: string) =>
       where.change(() => {
         const user = where.user(ACCOUNT, 'alice');
-        if (!user) throw new Error('no alice');
+        if (!user) throw new Error('the user alice does not exist');
         const policies = [...user.policies, { name, text: policy(`kms:${name}`) }];
         return { compares: [unchanged(user)], writes: [putUser({ ...user, policies })] };
       });

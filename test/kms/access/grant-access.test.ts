@@ -74,8 +74,8 @@ describe('a grant to', () => {
 
 describe('a grant and policies', () => {
   test.each<[string, object | undefined, Record<string, object>]>([
-    ["the key's", { ...allow(iam('user/alice'), 'kms:Encrypt'), Effect: 'Deny' }, {}],
-    ["the caller's", undefined, { [iam('user/alice')]: may('kms:Encrypt', 'Deny') }],
+    ['in the key policy', { ...allow(iam('user/alice'), 'kms:Encrypt'), Effect: 'Deny' }, {}],
+    ["in the caller's policy", undefined, { [iam('user/alice')]: may('kms:Encrypt', 'Deny') }],
   ])('an explicit deny wins: %s', async (_, denied, statements) => {
     const options = { identities: identities(statements) };
     await using at = await KmsFixture.open(undefined, undefined, options);
@@ -209,13 +209,13 @@ describe('a grant created through a grant', () => {
   const stricter = { EncryptionContextEquals: { team: 'post', file: 'a' } };
 
   test.each<[string, object, boolean]>([
-    ['no more than itself', { Operations, Constraints }, true],
+    ['the same terms', { Operations, Constraints }, true],
     ['fewer operations', narrower, true],
     ['a stricter constraint', { ...narrower, Constraints: stricter }, true],
-    ['one operation more', { Operations: ['Decrypt', 'Encrypt'], Constraints }, false],
+    ['an additional operation', { Operations: ['Decrypt', 'Encrypt'], Constraints }, false],
     ['no constraint', { Operations: ['Decrypt'] }, false],
     [
-      'another constraint',
+      'a different constraint',
       { ...narrower, Constraints: { EncryptionContextSubset: { team: 'a' } } },
       false,
     ],

@@ -100,7 +100,7 @@ describe('CreateGrant', () => {
 
   test.each<[string, object, RegExp]>([
     [
-      'an operation that the key has not',
+      'an operation that the key does not support',
       { Operations: ['Sign'] },
       /^ValidationException: arn.* Sign/,
     ],
@@ -110,8 +110,8 @@ describe('CreateGrant', () => {
       /^ValidationException: 1 validation/,
     ],
     ['an alias', { KeyId: 'alias/a' }, /^NotFoundException: Invalid keyId 'alias\/a'$/],
-    ['a grantee that is none', { GranteePrincipal: 'alice' }, /^InvalidArnException: ARN does not/],
-    ['a token that is none', { GrantTokens: ['a'] }, /^InvalidGrantTokenException: /],
+    ['an invalid grantee', { GranteePrincipal: 'alice' }, /^InvalidArnException: ARN does not/],
+    ['an invalid token', { GrantTokens: ['a'] }, /^InvalidGrantTokenException: /],
     ['eleven tokens', { GrantTokens: Array(11).fill('a') }, /^ValidationException: 1 validation/],
   ])('refuses %s', async (_, given, refusal) => {
     await using at = await KmsFixture.open();
@@ -340,9 +340,12 @@ describe('RetireGrant', () => {
 
   test.each<[string, object]>([
     ['the key', { StringEquals: { 'aws:ResourceTag/Team': 'post' } }],
-    ['its aliases', { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': 'alias/a' } }],
-    ['what the grant is bound to', { StringEquals: { 'kms:EncryptionContext:a': 'b' } }],
-    ['its kind', { StringEquals: { 'kms:GrantConstraintType': 'EncryptionContextSubset' } }],
+    ["the key's aliases", { 'ForAnyValue:StringEquals': { 'kms:ResourceAliases': 'alias/a' } }],
+    ["the grant's constraint", { StringEquals: { 'kms:EncryptionContext:a': 'b' } }],
+    [
+      'the constraint type',
+      { StringEquals: { 'kms:GrantConstraintType': 'EncryptionContextSubset' } },
+    ],
   ])("the caller's account may deny it by %s", async (_, Condition) => {
     const denied = { Effect: 'Deny', Action: 'kms:RetireGrant', Resource: '*', Condition };
     const policies = [parsePolicy(makePolicy(denied), 'identity')];
@@ -425,7 +428,7 @@ test('the grants of a deleted key are deleted in batches, with their names', asy
   const key = records
     .keys(ACCOUNT, REGION, { after: undefined, limit: 2 })
     .find(({ id }) => id === KeyId);
-  if (!key) throw new Error('the key is there');
+  if (!key) throw new Error('the key does not exist');
   const parts = [...grantRemovals({ records } as KmsContext, key)];
   expect(parts).toHaveLength(150);
   for (const part of parts) {

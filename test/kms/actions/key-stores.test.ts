@@ -244,8 +244,14 @@ describe('connecting', () => {
       await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
     };
     await at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
-    await eventually(async () => (peers.vaults.size > 0 ? true : undefined), 'it is connected');
-    await eventually(async () => (peers.connected.size === 0 ? true : undefined), 'and ended');
+    await eventually(
+      async () => (peers.vaults.size > 0 ? true : undefined),
+      'the store is connected',
+    );
+    await eventually(
+      async () => (peers.connected.size === 0 ? true : undefined),
+      'the store is disconnected again',
+    );
     expect(await scene.state(id)).toBe('DISCONNECTED');
   });
 

@@ -47,7 +47,7 @@ describe('CreateKey', () => {
 
   test.each<[string, object, string]>([
     [
-      'both spec members',
+      'both spec fields',
       { KeySpec: 'SYMMETRIC_DEFAULT', CustomerMasterKeySpec: 'SYMMETRIC_DEFAULT' },
       'ValidationException: You cannot specify KeySpec and CustomerMasterKeySpec in the same ' +
         'request. CustomerMasterKeySpec is deprecated.',
@@ -59,18 +59,18 @@ describe('CreateKey', () => {
         'symmetric encryption keys.',
     ],
     [
-      'a usage that the spec does not have',
+      'a usage that the spec does not support',
       { KeySpec: 'RSA_2048', KeyUsage: 'KEY_AGREEMENT' },
       'ValidationException: KeyUsage KEY_AGREEMENT is not compatible with KeySpec RSA_2048',
     ],
     [
-      'a spec that is not built',
+      'a spec that is not implemented',
       { KeySpec: 'SM2', KeyUsage: 'SIGN_VERIFY' },
       'UnsupportedOperationException: KeySpec SM2 is not supported by Keyspan: ' +
         'SoftHSM does not implement it.',
     ],
     [
-      'the origin of a custom key store without one',
+      'a custom key store origin without a store',
       { Origin: 'AWS_CLOUDHSM' },
       'ValidationException: CustomKeyStoreId is required with Origin AWS_CLOUDHSM.',
     ],
@@ -80,7 +80,7 @@ describe('CreateKey', () => {
       'ValidationException: CustomKeyStoreId is not valid with Origin AWS_KMS.',
     ],
     [
-      'the key of an external key manager without its origin',
+      'an external key id with the wrong origin',
       { XksKeyId: 'k' },
       'ValidationException: XksKeyId is not valid with Origin AWS_KMS.',
     ],
@@ -110,7 +110,7 @@ describe('CreateKey', () => {
       'TagException: Too many tags',
     ],
     [
-      'a tag twice',
+      'a duplicate tag',
       { Tags: Array.from({ length: 2 }, () => ({ TagKey: 't', TagValue: '' })) },
       'TagException: Duplicate tag keys',
     ],
@@ -120,12 +120,12 @@ describe('CreateKey', () => {
       'TagException: Tags beginning with aws: are reserved',
     ],
     [
-      'a policy that is no JSON',
+      'a policy that is not JSON',
       { Policy: '{' },
       'MalformedPolicyDocumentException: Syntax errors in policy.',
     ],
     [
-      'a policy over its bound',
+      'a policy over the size limit',
       { Policy: ' '.repeat(LIMITS.kms_policy_max_bytes + 1) },
       'LimitExceededException: A key policy must not exceed 32768 bytes.',
     ],

@@ -65,13 +65,13 @@ describe('PutKeyPolicy', () => {
 
   test.each<[string, string, string]>([
     [
-      'over its quota',
+      'over the size quota',
       ' '.repeat(LIMITS.kms_policy_max_bytes + 1),
       'LimitExceededException: A key policy must not exceed 32768 bytes.',
     ],
-    ['that is no JSON', '{', 'MalformedPolicyDocumentException: Syntax errors in policy.'],
+    ['that is not JSON', '{', 'MalformedPolicyDocumentException: Syntax errors in policy.'],
     [
-      'with a principal that is none',
+      'with an invalid principal',
       makePolicy(allow(ROOT.principal.arn), allow('alice')),
       'MalformedPolicyDocumentException: Policy contains a statement with one or more invalid ' +
         'principals.',

@@ -26,10 +26,10 @@ describe('TagResource and UntagResource', () => {
   });
 
   test.each<[string, object, string]>([
-    ['too many', many(51), 'TagException: Too many tags'],
-    ['too many with those that are there', many(49, 'u'), 'TagException: Too many tags'],
-    ['a reserved one', { 'aws:x': '1' }, 'TagException: Tags beginning with aws: are reserved'],
-    ['a reserved one', { 'AWS:x': '1' }, 'TagException: Tags beginning with aws: are reserved'],
+    ['too many tags', many(51), 'TagException: Too many tags'],
+    ['too many tags, counting the existing ones', many(49, 'u'), 'TagException: Too many tags'],
+    ['a reserved tag', { 'aws:x': '1' }, 'TagException: Tags beginning with aws: are reserved'],
+    ['a reserved tag', { 'AWS:x': '1' }, 'TagException: Tags beginning with aws: are reserved'],
   ])('%s: refused', async (_, pairs, refusal) => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey({ Tags: toTags({ a: '1', b: '2' }) });

@@ -81,7 +81,7 @@ describe('a decision among many grants reads only a few', () => {
   test.each<[string, (n: number) => GrantRecord['constraints']]>([
     ['equals', (n) => ({ equals: [['tenant', `t${n}`]] })],
     [
-      'subset, of which one pair is the same',
+      'subset constraints that share one pair',
       (n) => ({
         subset: [
           ['app', 'a'],

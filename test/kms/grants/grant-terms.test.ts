@@ -78,14 +78,22 @@ describe('the grant terms in a request', () => {
     ['no grantee', { KeyId: 'key', Operations: ['Decrypt'] }, 'You must specify either Grantee'],
     ['two grantees', { ...service, ...base, Constraints: { SourceArn: TABLE } }, 'You must spec'],
     [
-      'two who retire',
+      'two retiring principals',
       { ...base, RetiringPrincipal: ALICE, RetiringServicePrincipal: 's3.amazonaws.com' },
       'You can specify either RetiringPrincipal',
     ],
-    ['a service without a resource', { ...service, Constraints: {} }, 'A grant with a Grantee'],
-    ['a service that nobody retires', notRetirable, 'A grant with a GranteeServicePrincipal'],
     [
-      'a service that is none',
+      'a service grantee without a source ARN',
+      { ...service, Constraints: {} },
+      'A grant with a Grantee',
+    ],
+    [
+      'a service grantee without a retiring principal',
+      notRetirable,
+      'A grant with a GranteeServicePrincipal',
+    ],
+    [
+      'an invalid service',
       { ...service, GranteeServicePrincipal: 'dynamodb' },
       'dynamodb is not a valid service principal.',
     ],
@@ -109,7 +117,7 @@ describe('the grant terms in a request', () => {
       'A grant constraint can have at most 8 encryption context pairs.',
     ],
     [
-      'a long value',
+      'a value that is too long',
       { ...base, Constraints: { EncryptionContextSubset: pairs(1, 'v'.repeat(385)) } },
       'An encryption context value in a grant constraint can have at most 384 characters.',
     ],

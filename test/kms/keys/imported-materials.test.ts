@@ -19,24 +19,24 @@ const material = (
 const destroyed = material({}, { hsmKey: undefined });
 
 test.each<[string, MaterialRecord[], ReturnType<typeof summarizeImports>]>([
-  ['one that never expires', [material({})], { isComplete: true }],
+  ['material that never expires', [material({})], { isComplete: true }],
   [
-    'the first of several that expires',
+    'several materials, of which the earliest expiry counts',
     [material({ validTo: 30 }), material({ validTo: 20 }), material({})],
     { isComplete: true, validTo: 20, nextExpiry: 20 },
   ],
   [
-    'one that awaits its rotation, which does not matter to the key',
+    'material pending rotation, which does not affect the key',
     [material({ validTo: 30 }), material({ validTo: 20, isPending: true })],
     { isComplete: true, validTo: 30, nextExpiry: 20 },
   ],
   [
-    'one that was destroyed, while another will expire',
+    'destroyed material, and other material that will expire',
     [destroyed, material({ validTo: 30 })],
     { isComplete: false, nextExpiry: 30 },
   ],
   [
-    'one that has expired, which the HSMs still hold',
+    'expired material that the HSMs still hold',
     [material({ validTo: 10 })],
     { isComplete: false, nextExpiry: 10 },
   ],

@@ -43,22 +43,22 @@ const expiring = { isComplete: true, nextExpiry: 600 };
 
 test.each<[string, Partial<KeyRecord>, number | undefined]>([
   ['an enabled key', {}, undefined],
-  ['one that is rotated', { rotation }, 500_500],
-  ['one that is rotated and disabled', { rotation, state: 'Disabled' }, undefined],
-  ['one whose deletion is pending', { state: 'PendingDeletion', deletionDate: 9.001 }, 9_001],
+  ['a key with rotation', { rotation }, 500_500],
+  ['a disabled key with rotation', { rotation, state: 'Disabled' }, undefined],
+  ['a key pending deletion', { state: 'PendingDeletion', deletionDate: 9.001 }, 9_001],
   [
-    'one that is rotated and whose deletion is pending',
+    'a key with rotation that is pending deletion',
     { rotation, state: 'PendingDeletion', deletionDate: 700 },
     700_000,
   ],
-  ['one with material that expires', { imported: expiring }, 600_000],
+  ['a key with expiring material', { imported: expiring }, 600_000],
   [
-    'one whose deletion comes before the expiry',
+    'a key that is deleted before its material expires',
     { imported: expiring, state: 'PendingDeletion', deletionDate: 500 },
     500_000,
   ],
   [
-    'one whose material expires before its deletion',
+    'a key whose material expires before it is deleted',
     { imported: expiring, state: 'PendingDeletion', deletionDate: 700 },
     600_000,
   ],

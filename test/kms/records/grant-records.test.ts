@@ -54,10 +54,13 @@ describe('a grant', () => {
   });
 
   test.each<[string, Uint8Array]>([
-    ['of another version', encodeValue(2, grant)],
-    ['with an unknown member', encodeValue(1, { ...grant, more: 1 })],
-    ['with an unknown operation', encodeValue(1, { ...grant, operations: ['PutKeyPolicy'] })],
-    ['that is no map', new Uint8Array([1])],
+    ['a record of another version', encodeValue(2, grant)],
+    ['a record with an unknown field', encodeValue(1, { ...grant, more: 1 })],
+    [
+      'a record with an unknown operation',
+      encodeValue(1, { ...grant, operations: ['PutKeyPolicy'] }),
+    ],
+    ['a record that is not a map', new Uint8Array([1])],
   ])('%s is corrupt', (_, value) => {
     expect(() => decodeGrant(entry(value))).toThrow('A stored value cannot be read.');
   });

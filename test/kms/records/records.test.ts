@@ -107,10 +107,10 @@ describe('a record round-trips through encoding', () => {
 
 describe('a record is corrupt', () => {
   test.each<[string, Entry]>([
-    ['that is no CBOR', entry(path, Buffer.of(0xff))],
+    ['that is not CBOR', entry(path, Buffer.of(0xff))],
     ['of a later version', entry(path, encodeValue(4, key))],
-    ['with a member missing', entry(path, encodeValue(1, { ...key, policy: undefined }))],
-    ['with a member more', entry(path, encodeValue(1, { ...key, more: 1 }))],
+    ['with a missing field', entry(path, encodeValue(1, { ...key, policy: undefined }))],
+    ['with an unknown field', entry(path, encodeValue(1, { ...key, more: 1 }))],
   ])('%s', (_, bad) => {
     expect(() => decodeRecord(bad)).toThrow(expect.objectContaining({ code: 'StoreCorrupt' }));
   });

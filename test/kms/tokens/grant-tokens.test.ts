@@ -23,17 +23,17 @@ describe('an invalid token is refused', () => {
   const bytes = Buffer.from(token, 'base64');
   const damaged = bytes.map((byte, index) => (index === 40 ? byte ^ 1 : byte));
   test.each<[string, string]>([
-    ['what is no token', 'not-a-token'],
-    ['nothing that is base64', '!'],
-    ['a damaged one', Buffer.from(damaged).toString('base64')],
-    ['one that was cut off', bytes.subarray(0, 60).toString('base64')],
-    ["another installation's", new GrantTokens(sealer(2)).issue(path)],
+    ['a string that is not a token', 'not-a-token'],
+    ['invalid base64', '!'],
+    ['a damaged token', Buffer.from(damaged).toString('base64')],
+    ['a truncated token', bytes.subarray(0, 60).toString('base64')],
+    ["another installation's token", new GrantTokens(sealer(2)).issue(path)],
     [
-      'what was sealed for something else',
+      'data encrypted for another purpose',
       Buffer.from(sealer(1).seal(Buffer.from(`\u0001${path}`), 'access-key/A')).toString('base64'),
     ],
     [
-      'a version that is not known',
+      'an unknown version',
       Buffer.from(sealer(1).seal(Buffer.of(2, 1), 'kms/grant-token')).toString('base64'),
     ],
   ])('%s', (_, given) => {

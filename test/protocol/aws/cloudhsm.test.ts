@@ -242,44 +242,44 @@ const one = (problem: string): string =>
   `ValidationException: 1 validation error detected: ${problem}`;
 const broken = (value: string, path: string, constraint: string): string =>
   one(`Value '${value}' at '${path}' failed to satisfy constraint: Member must ${constraint}`);
-const form = (text: string): string => `satisfy regular expression pattern: ${text}`;
+const pattern = (text: string): string => `satisfy regular expression pattern: ${text}`;
 
 describe('each pattern, violated once', () => {
   test.each<[CloudHsmAction, object, string]>([
     [
       'DeleteCluster',
       { ClusterId: 'cluster-1' },
-      broken('cluster-1', 'clusterId', form('cluster-[2-7a-zA-Z]{11,16}')),
+      broken('cluster-1', 'clusterId', pattern('cluster-[2-7a-zA-Z]{11,16}')),
     ],
     [
       'DeleteHsm',
       { ClusterId: CLUSTER, HsmId: 'hsm-ted36yp5b2x0' },
-      broken('hsm-ted36yp5b2x0', 'hsmId', form('hsm-[2-7a-zA-Z]{11,16}')),
+      broken('hsm-ted36yp5b2x0', 'hsmId', pattern('hsm-[2-7a-zA-Z]{11,16}')),
     ],
     [
       'DeleteHsm',
       { ClusterId: CLUSTER, EniId: 'eni-5d7' },
-      broken('eni-5d7', 'eniId', form('eni-[0-9a-fA-F]{8,17}')),
+      broken('eni-5d7', 'eniId', pattern('eni-[0-9a-fA-F]{8,17}')),
     ],
     [
       'DeleteHsm',
       { ClusterId: CLUSTER, EniIp: '::1' },
-      broken('::1', 'eniIp', form('\\d{1,3}\\.\\d{1,3}\\.\\d{1,3}\\.\\d{1,3}')),
+      broken('::1', 'eniIp', pattern('\\d{1,3}\\.\\d{1,3}\\.\\d{1,3}\\.\\d{1,3}')),
     ],
     [
       'DeleteBackup',
       { BackupId: 'backup-' },
-      broken('backup-', 'backupId', form('backup-[2-7a-zA-Z]{11,16}')),
+      broken('backup-', 'backupId', pattern('backup-[2-7a-zA-Z]{11,16}')),
     ],
     [
       'ListTags',
       { ResourceId: 'hsm-ted36yp5b2x' },
-      broken('hsm-ted36yp5b2x', 'resourceId', form('(?:cluster|backup)-[2-7a-zA-Z]{11,16}')),
+      broken('hsm-ted36yp5b2x', 'resourceId', pattern('(?:cluster|backup)-[2-7a-zA-Z]{11,16}')),
     ],
     [
       'CreateCluster',
       { ...CREATE, HsmType: 'hsm-large' },
-      broken('hsm-large', 'hsmType', form('((p|)hsm[0-9][a-z.]*\\.[a-zA-Z]+)')),
+      broken('hsm-large', 'hsmType', pattern('((p|)hsm[0-9][a-z.]*\\.[a-zA-Z]+)')),
     ],
     [
       'CreateCluster',
@@ -302,7 +302,7 @@ describe('each pattern, violated once', () => {
       broken(
         '[subnet-x]',
         'subnetIds',
-        `satisfy constraint: [Member must ${form('subnet-[0-9a-fA-F]{8,17}')}]`,
+        `satisfy constraint: [Member must ${pattern('subnet-[0-9a-fA-F]{8,17}')}]`,
       ),
     ],
     [
@@ -316,7 +316,7 @@ describe('each pattern, violated once', () => {
       broken(
         'mars',
         'destinationRegion',
-        form('[a-z]{2}(-(gov))?-(east|west|north|south|central){1,2}-\\d'),
+        pattern('[a-z]{2}(-(gov))?-(east|west|north|south|central){1,2}-\\d'),
       ),
     ],
     [
@@ -325,18 +325,18 @@ describe('each pattern, violated once', () => {
       broken(
         'us-west-2',
         'availabilityZone',
-        form('[a-z]{2}(-(gov))?-(east|west|north|south|central){1,2}-\\d[a-z]'),
+        pattern('[a-z]{2}(-(gov))?-(east|west|north|south|central){1,2}-\\d[a-z]'),
       ),
     ],
     [
       'InitializeCluster',
       { ClusterId: CLUSTER, SignedCert: 'a_b', TrustAnchor: '' },
-      broken('a_b', 'signedCert', form('[a-zA-Z0-9+-/=\\s]*')),
+      broken('a_b', 'signedCert', pattern('[a-zA-Z0-9+-/=\\s]*')),
     ],
     [
       'TagResource',
       { ResourceId: CLUSTER, TagList: [{ Key: 'a', Value: '<b>' }] },
-      broken('<b>', 'tagList.1.member.value', form('^([\\p{L}\\p{Z}\\p{N}_.:/=+\\-@]*)$')),
+      broken('<b>', 'tagList.1.member.value', pattern('^([\\p{L}\\p{Z}\\p{N}_.:/=+\\-@]*)$')),
     ],
     [
       'DescribeClusters',
@@ -372,8 +372,8 @@ describe('each pattern, violated once', () => {
       { ClusterId: CLUSTER },
       one("Value null at 'availabilityZone' failed to satisfy constraint: Member must not be null"),
     ],
-  ])('%s %j', (action, params, sentence) => {
-    expect(refusal(action, params)).toEqual(sentence);
+  ])('%s %j', (action, params, expected) => {
+    expect(refusal(action, params)).toEqual(expected);
   });
 
   test('too many filters', () => {

@@ -286,23 +286,23 @@ describe('malformed requests', () => {
   const encrypt = { KeyId: KEY_ID, Plaintext: 'AAEC' };
   test.each<[string, unknown]>([
     ['a list as parameters', []],
-    ['a text as parameters', 'x'],
+    ['a string as parameters', 'x'],
     ['a number as key id', { ...encrypt, KeyId: 7 }],
     ['a boolean as key id', { ...encrypt, KeyId: true }],
     ['a list as key id', { ...encrypt, KeyId: ['x'] }],
     ['an object as key id', { ...encrypt, KeyId: {} }],
     ['a number as blob', { ...encrypt, Plaintext: 7 }],
     ['base64 without padding', { ...encrypt, Plaintext: 'AAE' }],
-    ['base64 for URLs', { ...encrypt, Plaintext: '_-8=' }],
+    ['URL-safe base64', { ...encrypt, Plaintext: '_-8=' }],
     ['base64 with white space', { ...encrypt, Plaintext: 'AA EC' }],
     ['bytes in JSON', { ...encrypt, Plaintext: new Uint8Array(3) }],
     ['a list as context', { ...encrypt, EncryptionContext: [] }],
     ['a number in a context', { ...encrypt, EncryptionContext: { a: 1 } }],
     ['null in a context', { ...encrypt, EncryptionContext: { a: null } }],
-    ['half a character in a context', { ...encrypt, EncryptionContext: { a: '\ud800' } }],
-    ['half a character in a name', { ...encrypt, EncryptionContext: { '\udc00': 'a' } }],
-    ['a text as list', { ...encrypt, GrantTokens: 'x' }],
-    ['a text as boolean', { ...encrypt, DryRun: 'true' }],
+    ['a lone surrogate in a context', { ...encrypt, EncryptionContext: { a: '\ud800' } }],
+    ['a lone surrogate in a name', { ...encrypt, EncryptionContext: { '\udc00': 'a' } }],
+    ['a string as list', { ...encrypt, GrantTokens: 'x' }],
+    ['a string as boolean', { ...encrypt, DryRun: 'true' }],
   ])('%s', (_, params) => {
     expect(refusal('Encrypt', params)).toMatch(/^SerializationException: ./);
   });

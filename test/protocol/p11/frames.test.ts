@@ -93,8 +93,8 @@ const copied = ({ code, options, body }: P11Frame): P11Frame => ({
 describe('a header', () => {
   test.each([
     ['the code 0', head(0, 0, 8)],
-    ['long options', head(1, LIMITS.p11_options_max_bytes + 1, 8)],
-    ['a long body', head(1, 0, LIMITS.p11_body_max_bytes + 1)],
+    ['options that are too long', head(1, LIMITS.p11_options_max_bytes + 1, 8)],
+    ['a body that is too long', head(1, 0, LIMITS.p11_body_max_bytes + 1)],
     ['lengths of all ones', head(1, 0xffff_ffff, 0xffff_ffff)],
   ])('with %s ends the stream', (_, bytes) => {
     expect(() => new P11FrameReader().push(bytes)).toThrow(P11WireError);

@@ -38,7 +38,7 @@ describe('a mechanism for an HSM', () => {
   test.each<[string, P11Mechanism]>([
     ['a missing parameter', { type: CKM.AES_CBC, parameter: undefined }],
     ['a short IV', { type: CKM.AES_CBC, parameter: { kind: 'iv', iv: iv.subarray(1) } }],
-    ['the parameter of another', { type: CKM.AES_GCM, parameter: { kind: 'iv', iv } }],
+    ["another mechanism's parameter", { type: CKM.AES_GCM, parameter: { kind: 'iv', iv } }],
     ['an unknown mechanism', { type: 0x7fff_ffff, parameter: undefined }],
   ])('is refused with %s', (_, mechanism) => {
     expect(convert(mechanism)).toBeUndefined();

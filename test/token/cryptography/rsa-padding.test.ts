@@ -37,8 +37,11 @@ test('a change of any padding byte is refused', () => {
 });
 
 test.each([
-  ['no end of the filler', Buffer.concat([Buffer.of(0, 2), Buffer.alloc(254, 7)])],
-  ['too short a filler', Buffer.concat([Buffer.of(0, 2), Buffer.alloc(7, 7), Buffer.alloc(247)])],
+  ['no separator after the padding', Buffer.concat([Buffer.of(0, 2), Buffer.alloc(254, 7)])],
+  [
+    'padding that is too short',
+    Buffer.concat([Buffer.of(0, 2), Buffer.alloc(7, 7), Buffer.alloc(247)]),
+  ],
   ['nothing', Buffer.alloc(0)],
 ])('PKCS #1 v1.5 with %s is refused', (_, padded) => {
   expect(() => unpadPkcs1(padded)).toThrow(invalid);

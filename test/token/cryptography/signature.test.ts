@@ -133,14 +133,14 @@ describe('the published vectors', () => {
 
   test.each([
     [
-      'of nothing (1)',
+      'of an empty message (1)',
       '9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60',
       '',
       'e5564300c360ac729086e2cc806e828a84877f1eb8e5d974d873e06522490155' +
         '5fb8821590a33bacc61e39701cf9b46bd25bf5f0595bbe24655141438e7a100b',
     ],
     [
-      'of a byte (2)',
+      'of one byte (2)',
       '4ccd089b28ff96da9db6c346ec114e0f5b8a319f35aba624da8cf6ed4fb8a6fb',
       '72',
       '92a009a9f0d4cab8720e820b5f642540a2b27b5416503f8fb3762223ebdb69da' +

@@ -85,8 +85,14 @@ describe.each<[EcCurve, string, number]>([
     expect(expected).toHaveLength(bytes);
     const compressed = other.getPublicKey(null, 'compressed');
     const hybrid = other.getPublicKey(null, 'hybrid');
-    for (const form of [point, octetString(point), compressed, octetString(compressed), hybrid]) {
-      expect(agreed(base, form)).toEqual(expected);
+    for (const encoded of [
+      point,
+      octetString(point),
+      compressed,
+      octetString(compressed),
+      hybrid,
+    ]) {
+      expect(agreed(base, encoded)).toEqual(expected);
     }
   });
 

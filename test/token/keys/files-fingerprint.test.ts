@@ -29,7 +29,7 @@ test.each<[string, () => void]>([
   ['deleted', () => rmSync(file('b.object'))],
   ['added', () => writeFileSync(file('c.object'), '')],
   [
-    'replaced by its like',
+    'replaced by an identical file',
     () => {
       writeFileSync(file('x'), readFileSync(file('a.object')));
       renameSync(file('x'), file('a.object'));

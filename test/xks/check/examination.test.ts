@@ -54,7 +54,7 @@ describe('an examination', () => {
       ['Encrypt returns the correct integrity value when requested'],
     ],
     [
-      'no details of its key managers',
+      'missing key manager details',
       change((body) => ('ekmVendor' in body ? { ekmFleetDetails: [] } : {})),
       [
         'GetHealthStatus describes the proxy and its key managers',
@@ -62,7 +62,7 @@ describe('an examination', () => {
       ],
     ],
     [
-      'another status for GET',
+      'the wrong status for GET',
       (response, { status, body }) => sendJson(response, status === 405 ? 404 : status, body),
       ['GET is answered with 405 on the path of each operation'],
     ],

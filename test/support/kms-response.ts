@@ -5,17 +5,19 @@ import { parseStructure, getPlan } from '../../src/protocol/aws/parser.js';
 import type { Fields, Shape } from '../../src/protocol/aws/shapes.js';
 
 /** Checks the fields of a KMS result, and their types, against the table of responses. */
-export function expectAnswer(action: KmsAction, answer: object): void {
+export function expectValidResponse(action: KmsAction, response: object): void {
   const members: Fields = KMS_RESPONSES[action];
-  expect(unknownFields({ kind: 'structure', members }, answer, action)).toEqual([]);
-  parseStructure(getPlan(members), modelled(answer), 'cbor');
+  expect(unknownFields({ kind: 'structure', members }, response, action)).toEqual([]);
+  parseStructure(getPlan(members), withoutLegacySpec(response), 'cbor');
 }
 
 /** AWS repeats KeySpec in CustomerMasterKeySpec, even for newer specs that its model lacks. */
-function modelled<T>(value: T): T {
+function withoutLegacySpec<T>(value: T): T {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return value;
-  if (Array.isArray(value)) return value.map(modelled) as T;
-  const members = Object.entries(value).map(([name, member]) => [name, modelled(member)] as const);
+  if (Array.isArray(value)) return value.map(withoutLegacySpec) as T;
+  const members = Object.entries(value).map(
+    ([name, field]) => [name, withoutLegacySpec(field)] as const,
+  );
   const { CustomerMasterKeySpec: old, KeySpec, ...rest } = Object.fromEntries(members);
   expect(old).toBe(KeySpec);
   return { ...rest, ...(KeySpec && { KeySpec }) } as T;
@@ -26,9 +28,9 @@ function unknownFields(shape: Shape, value: unknown, at: string): string[] {
     return (value as unknown[]).flatMap((item) => unknownFields(shape.of, item, `${at}[]`));
   }
   if (shape.kind !== 'structure') return [];
-  return Object.entries(value as object).flatMap(([name, member]) => {
+  return Object.entries(value as object).flatMap(([name, field]) => {
     const known = shape.members[name];
     if (!known) return [`${at}.${name}`];
-    return member === undefined ? [] : unknownFields(known, member, `${at}.${name}`);
+    return field === undefined ? [] : unknownFields(known, field, `${at}.${name}`);
   });
 }
