@@ -24,7 +24,7 @@ const PROGRAMS = [
   ['dist/cli', 'cloudhsm-cli.js', 'cloudhsm-cli'],
 ];
 /** Native packages, and one that loads them. ws uses the last two if they are installed. */
-const NATIVE = /^(pkcs11js|better-sqlite3|graphene-pk11|bufferutil|utf-8-validate)$/;
+const NATIVE = /^(pkcs11js|koffi|better-sqlite3|graphene-pk11|bufferutil|utf-8-validate)$/;
 /** The library leaves all packages outside. */
 const PACKAGES = /^(?!\.|\/|dist\/)/;
 

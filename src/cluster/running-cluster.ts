@@ -22,6 +22,7 @@ import { ClusterVault } from './sessions/cluster-vault.js';
 import { Logins } from './sessions/logins.js';
 import { KeyLedger } from './keys/key-ledger.js';
 import { KeyReferences } from './keys/key-references.js';
+import { Partitions } from './partitions/partitions.js';
 import { Lease } from './repair/lease.js';
 import { USERS } from './records/new-cluster.js';
 import { Member, fetchHsmStatus } from './records/member.js';
@@ -94,6 +95,7 @@ export class RunningCluster implements AsyncDisposable {
   readonly users: UserTable;
   readonly logins: Logins;
   readonly objects: UserObjects;
+  readonly partitions: Partitions;
   /** undefined without fault injection */
   readonly faults: FaultInjector | undefined;
   readonly #upkeep: Upkeep;
@@ -161,6 +163,7 @@ export class RunningCluster implements AsyncDisposable {
     const references = new KeyReferences(store, id, record);
     this.keyCreator = new KeyCreator({ ...shared, keys, references });
     this.objects = new UserObjects({ ...shared, records, keys, keyCreator: this.keyCreator });
+    this.partitions = new Partitions(shared);
     this.unknown = new UnknownCopies(shared);
     this.#upkeep = new Upkeep({ ...shared, records, lease: new Lease(store, id) });
     const applyChange: MembershipOptions['applyChange'] = (change) => this.#changeMembers(change);

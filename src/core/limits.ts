@@ -28,8 +28,8 @@ export const LIMITS = {
   hsm_hash_concurrent_max: 4,
   hsm_record_max_bytes: 4_096,
   hsm_data_max_bytes: 16_384,
-  /** a masked key sent between HSMs: its record, plus the wrapped key or a reference to it */
-  masked_max_bytes: 40_960,
+  /** a masked key sent between HSMs: its record, plus the wrapped key or a partition's file */
+  masked_max_bytes: 401_408,
   hsm_random_max_bytes: 1_024,
   hsm_token_sessions_max: 64,
   /** user changes run one at a time, and this many may wait */
@@ -212,6 +212,24 @@ export const LIMITS = {
   /** the total input of all operations on one connection */
   p11_connection_input_max_bytes: 64 << 20,
   p11_random_max_bytes: 1 << 20,
+  /** tokens of the `softhsm` profile in one cluster */
+  partitions_max: 1_000,
+  /** token objects of one partition, and session objects of one application in it */
+  partition_objects_max: 10_000,
+  /** one token object as SoftHSM2 stores it */
+  partition_file_max_bytes: 393_216,
+  partition_pin_min_bytes: 4,
+  partition_pin_max_bytes: 255,
+  /** copies of SoftHSM2 in one HSM: one for each application and token with an open session */
+  partition_instances_max: 512,
+  /** how long an HSM keeps the working directory of a partition without sessions */
+  partition_idle_ms: 30_000,
+  /** DSA and DH parameters can take this long; below the module's timeout */
+  partition_generate_timeout_ms: 55_000,
+  /** HSMs on which one call is tried */
+  partition_attempts_max: 4,
+  /** how long a call waits to learn whether its HSM crashed or was killed */
+  partition_exit_wait_ms: 250,
   // AWS endpoint
   aws_connections_max: 512,
   aws_header_max_bytes: 16_384,

@@ -1,5 +1,6 @@
 import type { DataPlane } from '../front/hsm-users/data-plane.js';
 import { AdminServer, type AdminHandlers } from '../front/operator/admin.js';
+import { tokenHandlers } from '../front/operator/token-actions.js';
 import { backupHandlers } from '../front/operator/backup-actions.js';
 import { certificateHandlers } from '../front/operator/certificate-actions.js';
 import { clockHandlers } from '../front/operator/clock-actions.js';
@@ -49,6 +50,7 @@ export async function openAdminSocket(
     ...certificateHandlers(config.home, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
+    ...tokenHandlers({ clusters: () => clusters.all, events }),
     Status: status,
     AuditHead: async () => events.auditHead,
     Shutdown: async () => {

@@ -1,4 +1,4 @@
-import { writeSync } from 'node:fs';
+import { rmSync, writeSync } from 'node:fs';
 import { systemClock } from '../core/clock.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { FaultRules } from '../core/fault-rules.js';
@@ -15,6 +15,7 @@ import { deferredLog, type HsmLog } from './state/deferred-log.js';
 import { Installer } from './state/installer.js';
 import {
   getApplicationSocket,
+  getPartitionDirectory,
   HEARTBEAT_FD,
   launch,
   type Launch,
@@ -177,6 +178,13 @@ function createFaultRules(settings: Launch): FaultRules | undefined {
   return faults;
 }
 
+/** Wipes the working directories of partitions, which a killed process leaves behind. */
+function clearPartitions({ socket }: Launch): string {
+  const directory = getPartitionDirectory(socket);
+  rmSync(directory, { recursive: true, force: true });
+  return directory;
+}
+
 async function serve(settings: Launch, log: HsmLog): Promise<void> {
   const soPin = Buffer.from(settings.soPin, 'base64');
   const userPin = Buffer.from(settings.userPin, 'base64');
@@ -206,6 +214,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
     faults,
     audit,
     directSocket: getApplicationSocket(settings.socket),
+    partitionDirectory: clearPartitions(settings),
   });
   machine.clusterKey = clusterKey;
   const lacking = machine.load(manifest);
@@ -222,6 +231,7 @@ async function serve(settings: Launch, log: HsmLog): Promise<void> {
       .catch((error: unknown) => log.warn({ err: error }, 'the manifest could not be written'))
       .finally(() => {
         audit.close();
+        clearPartitions(settings);
         process.exit(0);
       });
     exitAfter(LIMITS.hsm_stop_timeout_ms, waitedMs());

@@ -23,6 +23,7 @@ import { findKeys } from './operations/key-search.js';
 import * as objects from './operations/object-operations.js';
 import { findObjects } from './operations/object-search.js';
 import * as p11 from './operations/p11-operations.js';
+import { PARTITION_HANDLERS } from './partitions/operations.js';
 import * as quorum from './operations/quorum-operations.js';
 import * as records from './operations/record-operations.js';
 import * as uses from './operations/signature-operations.js';
@@ -179,6 +180,7 @@ const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   'data-key-pair': vaults.dataKeyPair,
   'key-encapsulate': encapsulateSecret,
   'key-decapsulate': decapsulateSecret,
+  ...PARTITION_HANDLERS,
 };
 
 type AnyAnonymousHandler = (machine: Machine, fields: unknown, timeoutMs: number) => unknown;

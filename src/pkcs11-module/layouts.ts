@@ -149,6 +149,9 @@ export const LAYOUTS: Readonly<Record<ParameterKind, readonly Layout[]>> = {
         'bExtract bExpand prfHashMechanism ulSaltType pSalt:ulSaltLen hSaltKey pInfo:ulInfoLen',
     },
   ],
+  data: [{ struct: 'CK_KEY_DERIVATION_STRING_DATA', members: 'pData:ulLen' }],
+  'des-cbc-data': [{ struct: 'CK_DES_CBC_ENCRYPT_DATA_PARAMS', members: 'iv[] pData:length' }],
+  'aes-cbc-data': [{ struct: 'CK_AES_CBC_ENCRYPT_DATA_PARAMS', members: 'iv[] pData:length' }],
   'sign-context': [
     { struct: 'CK_SIGN_ADDITIONAL_CONTEXT', members: 'hedgeVariant pContext:ulContextLen -' },
     {

@@ -190,7 +190,7 @@ export const SETTINGS = {
   allowHsm1: { type: types.boolean, default: false },
 
   // PKCS #11
-  pkcs11Profile: { type: types.choice('pkcs11', 'cloudhsm'), default: 'pkcs11' },
+  pkcs11Profile: { type: types.choice('pkcs11', 'cloudhsm', 'softhsm'), default: 'pkcs11' },
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {
     type: types.group,

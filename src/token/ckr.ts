@@ -79,7 +79,7 @@ const INVALID_KEY = Buffer.alloc(0);
  * SoftHSM shares this process's OpenSSL. Its errors stay in the thread's error queue, which would
  * make the next key that Node parses seem invalid. Parsing an invalid key empties the queue.
  */
-function clearOpensslErrors(): void {
+export function clearOpensslErrors(): void {
   try {
     createPrivateKey({ key: INVALID_KEY, format: 'der', type: 'pkcs8' });
   } catch {

@@ -58,6 +58,9 @@ export const STEPS = [
   'removal.portion',
   'removal.done',
   'rotation.done',
+  // changing a token of the `softhsm` profile
+  'partition.copied',
+  'partition.committed',
 ] as const;
 export type StepName = (typeof STEPS)[number];
 

@@ -1,6 +1,7 @@
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterCheck, HsmCheck } from '../../protocol/keyspan/admin.js';
+import { isPartitionPurpose } from '../partitions/catalog.js';
 import { OBJECT_PURPOSE, type LedgerEntry } from '../keys/key-ledger.js';
 import type { Difference, Differences } from './reconcile.js';
 
@@ -63,7 +64,7 @@ export function summarize(
   for (const [key, { state, purpose }] of ledger) {
     if (state === 'intent') counts.intents += 1;
     else if (state !== 'live') counts.buried += 1;
-    else if (purpose !== OBJECT_PURPOSE) counts.live += 1;
+    else if (purpose !== OBJECT_PURPOSE && !isPartitionPurpose(purpose)) counts.live += 1;
     if (state !== 'live') continue;
     const holders = examined.filter(({ held }) => held?.has(key)).length;
     if (holders === 0) counts.lost += 1;

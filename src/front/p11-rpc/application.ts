@@ -1,3 +1,4 @@
+import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
@@ -6,7 +7,9 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
+import type { P11CkVersion } from '../../protocol/p11/calls.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
+import { TokenApplication } from '../p11-tokens/token-application.js';
 import type { Catalogs } from './catalog.js';
 import { fail } from './failure.js';
 import { InputBudget } from './hsm-stream.js';
@@ -50,6 +53,9 @@ export interface P11Options {
 export class Application {
   readonly options: P11Options;
   readonly version: P11Version;
+  readonly libraryVersion: P11CkVersion;
+  /** answers the calls about slots and sessions in the `softhsm` profile */
+  tokens: TokenApplication | undefined;
   readonly budget = new InputBudget();
   readonly sessions = new Map<number, P11Session>();
   readonly #views = new Map<number, TokenView>();
@@ -65,6 +71,20 @@ export class Application {
   constructor(options: P11Options, version: P11Version) {
     this.options = options;
     this.version = version;
+    const [major = 0, minor = 0] = options.version.split('.').map(Number);
+    this.libraryVersion = { major, minor };
+    this.tokens = this.#openTokens();
+  }
+
+  #openTokens(): TokenApplication | undefined {
+    const { profile, slots, isLocal } = this.options;
+    if (profile !== 'softhsm') return undefined;
+    return new TokenApplication({
+      partitions: () => findTokenCluster(slots().map(({ cluster }) => cluster))?.partitions,
+      version: this.version,
+      ownVersion: this.libraryVersion,
+      isLocal,
+    });
   }
 
   /** @throws P11Failure SLOT_ID_INVALID */
@@ -147,6 +167,8 @@ export class Application {
     this.sessions.clear();
     for (const view of this.#views.values()) view.close();
     this.#views.clear();
+    this.tokens?.end();
+    this.tokens = this.#openTokens();
     for (const wake of this.waiting) wake();
     this.waiting.clear();
     this.isInitialized = false;

@@ -7,13 +7,19 @@ import {
 } from '../../protocol/p11/calls.js';
 import { readRequest, writeError, writeReply, type P11Request } from '../../protocol/p11/codec.js';
 import { isQuiet, P11FrameReader, type P11Frame } from '../../protocol/p11/frames.js';
-import { P11_DIALECT, P11WireError, type P11Version } from '../../protocol/p11/wire.js';
+import {
+  P11_DIALECT,
+  P11_STRICT_DIALECT,
+  P11WireError,
+  type P11Version,
+} from '../../protocol/p11/wire.js';
 import { monotonic } from '../../core/clock.js';
 import { newRequestId } from '../../core/ids.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
 import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
+import type { TokenCall, TokenSession } from '../p11-tokens/token-session.js';
 import { Application, type P11Options } from './application.js';
 import { CRYPT_CALLS } from './crypt-calls.js';
 import { DIRECT_CALLS } from './direct-calls.js';
@@ -41,6 +47,9 @@ const HANDLERS = {
 
 /** The calls that are audited. As in a real HSM, cryptographic uses of keys are not. */
 const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
+  'C_InitToken',
+  'C_InitToken2',
+  'C_InitPIN',
   'C_SetPIN',
   'C_CreateObject',
   'C_CopyObject',
@@ -52,6 +61,14 @@ const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
   'C_UnwrapKey',
   'C_DeriveKey',
   'C_DeriveKey2',
+]);
+
+/** The calls that are the same in all profiles. */
+const LIBRARY_CALLS: ReadonlySet<P11CallName> = new Set([
+  'C_Initialize',
+  'C_Finalize',
+  'C_GetInfo',
+  'C_WaitForSlotEvent',
 ]);
 
 /** Calls that read cached objects, so the cache must be up to date first. */
@@ -156,7 +173,8 @@ export class P11Connection {
     const [offer = 0] = chunk;
     const version = (offer === P11_DIALECT ? offer : Math.min(offer, VERSION_MAX)) as P11Version;
     this.#application = new Application(this.#options, version);
-    this.#stream.write(Buffer.of(version));
+    const isStrict = version === P11_DIALECT && this.#application.tokens !== undefined;
+    this.#stream.write(Buffer.of(isStrict ? P11_STRICT_DIALECT : version));
     return chunk.subarray(1);
   }
 
@@ -164,9 +182,9 @@ export class P11Connection {
     if (this.#isEnded) return;
     const { version } = this.#application as Application;
     const { code } = frame;
-    const request = readRequest(frame.body, version);
+    const request = { ...readRequest(frame.body, version), body: frame.body };
     if (version === P11_DIALECT && isQuiet(frame)) this.#quiet.add(code);
-    const session = this.#findSession(request);
+    const session = this.#findSession(request) ?? this.#findTokenSession(request);
     const running = session?.tail
       ? this.#queue(session.tail, () => this.#run(code, request))
       : this.#run(code, request);
@@ -179,8 +197,17 @@ export class P11Connection {
     return typeof handle === 'number' ? this.#application?.sessions.get(handle) : undefined;
   }
 
+  #findTokenSession({ call, args }: P11Request): TokenSession | undefined {
+    if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return undefined;
+    return this.#application?.tokens?.sessions.get(args[0] as number);
+  }
+
   /** Counts a call until it is answered, and makes later calls of its session wait. */
-  #track(running: Promise<void>, session: P11Session | undefined, bytes: number): void {
+  #track(
+    running: Promise<void>,
+    session: Pick<P11Session, 'tail'> | undefined,
+    bytes: number,
+  ): void {
     this.#inflight += 1;
     this.#inflightBytes += bytes;
     this.#pace();
@@ -224,14 +251,15 @@ export class P11Connection {
   #audit(request: P11Request, values: Promise<unknown>): void {
     const begin = monotonic();
     const view = this.#findSession(request)?.view;
+    const client = this.#findTokenSession(request)?.client;
     const principal = view?.user === undefined ? 'nobody' : view.session.username;
     const record = (code?: string): void =>
       this.#options.events.requestEvent({
         requestId: newRequestId(),
         door: 'pkcs11',
-        principal,
+        principal: client?.login.principal ?? principal,
         action: request.call ?? 'Unknown',
-        resource: view?.cluster.id,
+        resource: view?.cluster.id ?? client?.partition.serial,
         code,
         latencyMs: monotonic() - begin,
       });
@@ -248,6 +276,11 @@ export class P11Connection {
       throw fail('CRYPTOKI_NOT_INITIALIZED');
     }
     const isUnsupported = call === undefined || P11_CALLS[call].since > application.version;
+    const { tokens } = application;
+    if (tokens && !isUnsupported && !LIBRARY_CALLS.has(call)) {
+      if (refusal !== undefined) throw new P11Failure(refusal);
+      return tokens.perform(request as TokenCall);
+    }
     const { profile } = this.#options;
     const isExcluded = profile === 'cloudhsm' && CALLS_NOT_IN_CLOUDHSM.has(call ?? '');
     const handler = isUnsupported || isExcluded ? undefined : HANDLERS[call];

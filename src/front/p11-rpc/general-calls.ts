@@ -1,7 +1,7 @@
 import { CKF } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
 import { P11_HANDSHAKE } from '../../protocol/p11/calls.js';
-import type { Application, Slot } from './application.js';
+import type { Slot } from './application.js';
 import { fail } from './failure.js';
 import type { Handlers } from './handlers.js';
 
@@ -29,11 +29,6 @@ const getTokenFlags = ({ wrongPins }: Slot): number =>
   (wrongPins.has('user') ? CKF.USER_PIN_COUNT_LOW : 0) |
   (wrongPins.has('so') ? CKF.SO_PIN_COUNT_LOW : 0);
 
-function getLibraryVersion(application: Application): { major: number; minor: number } {
-  const [major = 0, minor = 0] = application.options.version.split('.').map(Number);
-  return { major, minor };
-}
-
 /** Returns the list if the caller's buffer is large enough, and otherwise its length. */
 export const listOrCount = (all: readonly number[], capacity: number): readonly number[] | number =>
   capacity >= all.length && capacity > 0 ? all : all.length;
@@ -57,7 +52,7 @@ export const GENERAL_CALLS: Handlers = {
     MANUFACTURER,
     0,
     'Keyspan PKCS #11 bridge',
-    getLibraryVersion(application),
+    application.libraryVersion,
   ],
   C_GetSlotList: ({ options }, [, capacity]) => [
     listOrCount(
@@ -67,14 +62,14 @@ export const GENERAL_CALLS: Handlers = {
   ],
   C_GetSlotInfo: (application, [id]) => {
     const { cluster } = application.slot(id);
-    const version = getLibraryVersion(application);
+    const version = application.libraryVersion;
     return [`Keyspan ${cluster.id}`, MANUFACTURER, CKF_TOKEN_PRESENT, version, version];
   },
   C_GetTokenInfo: (application, [id]) => {
     const slot = application.slot(id);
     const { cluster } = slot;
     const sessions = application.listSessions(id);
-    const version = getLibraryVersion(application);
+    const version = application.libraryVersion;
     const writing = sessions.filter(({ isReadWrite }) => isReadWrite).length;
     return [
       cluster.id,

@@ -31,7 +31,7 @@ import { publicKey } from '../../protocol/hsm/user-schemas.js';
 /**
  * The records on an HSM's token. Each begins with a version: 1 for basic records, 2 for keys with
  * an object and users with a public key, 3 for objects that only PKCS #11 supports completely and
- * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys.
+ * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys, 5 for files of partitions.
  */
 const version = oneOf(RECORD_VERSION);
 /** The record version for keys with attributes. */
@@ -43,6 +43,8 @@ const OBJECT_RECORD_VERSION = 2;
 const PKCS11_RECORD_VERSION = 3;
 /** The record version for triple DES keys and keys with a parameter set. */
 const LATE_TYPE_RECORD_VERSION = 4;
+/** The record version for the files of partitions. */
+export const PARTITION_RECORD_VERSION = 5;
 const revision = int({ min: 1 });
 const clusterId = id<ClusterId>(isClusterId);
 const name = text({ max: 64 });
@@ -54,12 +56,13 @@ const keyRecord = object({
     OBJECT_RECORD_VERSION,
     PKCS11_RECORD_VERSION,
     LATE_TYPE_RECORD_VERSION,
+    PARTITION_RECORD_VERSION,
   ),
   id: keyId,
   /** 1 at creation, incremented by each change of the record */
   revision,
   /** for the kind `object`, the `object` field describes the key */
-  kind: oneOf('aes-256', 'cluster-key', 'object'),
+  kind: oneOf('aes-256', 'cluster-key', 'object', 'partition-file'),
   /** the HSM user that owns the key, in lower case */
   owner: name,
   sharedWith: list(name, { max: LIMITS.hsm_users_max }),
@@ -183,7 +186,9 @@ function decode<T>(schema: Schema<T>, data: Uint8Array, what: string): T {
 export function decodeKeyRecord(data: Uint8Array): KeyRecord {
   const record = decode(keyRecord, data, 'key record');
   const isConsistent = (record.kind === 'object') === (record.object !== undefined);
-  if (isConsistent && record.version === getRecordVersion(record.object)) return record;
+  const isFile = record.kind === 'partition-file';
+  const expected = isFile ? PARTITION_RECORD_VERSION : getRecordVersion(record.object);
+  if (isConsistent && record.version === expected) return record;
   throw new KeyspanError('HsmBadRecord', 'the key record has no valid object');
 }
 

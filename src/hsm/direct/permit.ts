@@ -14,9 +14,19 @@ export async function permitDirectUse(
   session: Session,
   fields: HsmFields<'direct-use'>,
 ): Promise<HsmResults['direct-use']> {
+  authorizeKey(machine, session, fields.keyId, fields.purpose);
+  const socket = await listenForApplications(machine);
+  if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
+  return { socket, ticket: machine.directUses.permit(session.id, fields) };
+}
+
+/**
+ * Returns the path of the HSM's socket for applications, which is opened on first use.
+ * @throws KeyspanError HsmUsageRefused, as `permitDirectUse` does
+ */
+export async function listenForApplications(machine: Machine): Promise<string> {
   const { directSocket: socket, faults } = machine;
   if (socket === undefined || faults) throw new KeyspanError('HsmUsageRefused');
-  authorizeKey(machine, session, fields.keyId, fields.purpose);
   // loaded on first use, because most HSMs never need it
   machine.directService ??= import('./service.js').then(({ DirectService }) =>
     DirectService.listen(machine, socket),
@@ -28,6 +38,5 @@ export async function permitDirectUse(
       { cause },
     );
   });
-  if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
-  return { socket, ticket: machine.directUses.permit(session.id, fields) };
+  return socket;
 }

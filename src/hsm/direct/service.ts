@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { listenPrivately } from '../../core/system/server.js';
 import { BusyWait } from '../../core/tasks/busy-wait.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
-import { SINGLE_PART_CALLS } from '../../protocol/p11/calls.js';
+import { SINGLE_PART_CALLS, type P11Values } from '../../protocol/p11/calls.js';
 import { readRequest, writeError, writeReply, type P11Request } from '../../protocol/p11/codec.js';
 import { P11FrameReader, isQuiet, type P11Frame } from '../../protocol/p11/frames.js';
 import { hsmMechanism, findMechanismInfo } from '../../protocol/p11/hsm-mechanism.js';
@@ -14,6 +14,7 @@ import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../protocol/p11/wire.js';
 import type { Session } from '../authority/authority.js';
 import { cipherData, signSinglePart, verifySinglePart } from '../operations/p11-operations.js';
+import type { DirectPerformer, DirectStep } from '../state/direct-uses.js';
 import type { Machine } from '../state/machine.js';
 import { PermitFile } from '../supervision/permit-file.js';
 
@@ -69,7 +70,8 @@ class DirectConnection {
   readonly #busyWait = new BusyWait();
   readonly #stall: StallTimer;
   #greeting: Buffer = Buffer.alloc(0);
-  #login: number | undefined;
+  /** set once the ticket has been read */
+  #perform: DirectPerformer | undefined;
   /** the Init request that belongs to the next call */
   #init: P11Request | undefined;
 
@@ -94,7 +96,7 @@ class DirectConnection {
   #receive(chunk: Buffer): void {
     this.#busyWait.arrived();
     try {
-      const rest = this.#login === undefined ? this.#greet(chunk) : chunk;
+      const rest = this.#perform ? chunk : this.#greet(chunk);
       const frames = this.#reader.push(rest);
       this.#stall.received(chunk.length, {
         frames: frames.length,
@@ -118,8 +120,8 @@ class DirectConnection {
       this.#greeting = bytes;
       return Buffer.alloc(0);
     }
-    this.#login = this.#machine.directUses.findSession(bytes.toString('latin1', 0, length));
-    if (this.#login === undefined) throw new Error('the ticket is not valid');
+    this.#perform = findPerformer(this.#machine, bytes.toString('latin1', 0, length));
+    if (!this.#perform) throw new Error('the ticket is not valid');
     this.#socket.setTimeout(0);
     return bytes.subarray(length);
   }
@@ -157,15 +159,13 @@ class DirectConnection {
   }
 
   #reply(code: number, init: P11Request | undefined, request: P11Request): Buffer {
-    const session = this.#machine.session(this.#login ?? 0);
     const { call } = request;
     try {
-      if (session && isSinglePart(call) && init?.call === SINGLE_PART_CALLS[call].init) {
-        const step = { call, init, request, permits: this.#permits };
-        const values = perform(this.#machine, session, step);
+      if (isSinglePart(call) && init?.call === SINGLE_PART_CALLS[call].init) {
+        const values = this.#perform?.({ init, request, permits: this.#permits });
         if (values) {
           this.#machine.directUses.count += 1;
-          return writeReply(code, call, values, P11_DIALECT);
+          return writeReply(code, call, values as P11Values<typeof call>, P11_DIALECT);
         }
       }
     } catch {
@@ -175,18 +175,25 @@ class DirectConnection {
   }
 }
 
-interface Step {
-  readonly call: SinglePartCall;
-  readonly init: P11Request;
-  readonly request: P11Request;
-  readonly permits: PermitFile;
+/** A ticket belongs to the login of an HSM user, or to an application of a partition. */
+function findPerformer(machine: Machine, ticket: string): DirectPerformer | undefined {
+  const login = machine.directUses.findSession(ticket);
+  if (login === undefined) return machine.partitions?.findPerformer(ticket);
+  return (step) => {
+    const session = machine.session(login);
+    return session && perform(machine, session, step);
+  };
 }
 
 /** Runs a call and returns its results, or undefined if the daemon must handle it instead. */
-function perform(machine: Machine, session: Session, step: Step): [] | [Uint8Array] | undefined {
-  const { call, init, request, permits } = step;
+function perform(
+  machine: Machine,
+  session: Session,
+  step: DirectStep,
+): [] | [Uint8Array] | undefined {
+  const { init, request, permits } = step;
   const [, mechanism, handle] = init.args as [number, P11Mechanism | null, number];
-  const { purpose } = SINGLE_PART_CALLS[call];
+  const { purpose } = SINGLE_PART_CALLS[request.call as SinglePartCall];
   if (!mechanism) return undefined;
   const named = { purpose, mechanism: mechanism.type, handle };
   const use = machine.directUses.find(session.id, named);

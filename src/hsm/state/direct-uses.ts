@@ -3,6 +3,25 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
+import type { P11ReplyValue } from '../../protocol/p11/calls.js';
+import type { P11Request } from '../../protocol/p11/codec.js';
+import type { PermitFile } from '../supervision/permit-file.js';
+
+/** A single-part operation that an application sent directly. */
+export interface DirectStep {
+  readonly init: P11Request;
+  readonly request: P11Request;
+  readonly permits: PermitFile;
+}
+
+/** Runs an operation and returns its results, or undefined if the daemon must handle it instead. */
+export type DirectPerformer = (step: DirectStep) => readonly P11ReplyValue[] | undefined;
+
+/** What the rest of an HSM needs from the partitions that it serves. */
+export interface HostedPartitions {
+  findPerformer(ticket: string): DirectPerformer | undefined;
+  end(session: number): void;
+}
 
 /** What an application may do with a key on this HSM without going through the daemon. */
 export type DirectUse = HsmFields<'direct-use'>;

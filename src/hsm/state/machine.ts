@@ -17,7 +17,7 @@ import type { HsmAuditLog } from './audit-log.js';
 import type { newClusterKey } from './cluster-key.js';
 import type { Session } from '../authority/authority.js';
 import { DataObjectStore } from './data-object-store.js';
-import { DirectUses } from './direct-uses.js';
+import { DirectUses, type HostedPartitions } from './direct-uses.js';
 import { HotSecrets } from './hot-secrets.js';
 import { SealedKeys } from './sealed-keys.js';
 import { Keyring } from './keyring.js';
@@ -126,6 +126,10 @@ export class Machine {
   readonly directSocket: string | undefined;
   /** started on first use */
   directService: Promise<{ close(): void }> | undefined;
+  /** where partitions are unpacked; undefined if this HSM serves none */
+  readonly partitionDirectory: string | undefined;
+  /** set on first use */
+  partitions: HostedPartitions | undefined;
   readonly #sessions = new Map<number, Session>();
   #member: Member | undefined;
   #masking: MaskingKeys | undefined;
@@ -146,6 +150,7 @@ export class Machine {
     faults?: FaultRules | undefined;
     audit?: HsmAuditLog | undefined;
     directSocket?: string | undefined;
+    partitionDirectory?: string | undefined;
     /** monotonic time */
     now?: () => number;
   }) {
@@ -165,6 +170,7 @@ export class Machine {
     this.faults = options.faults;
     this.audit = options.audit;
     this.directSocket = options.directSocket;
+    this.partitionDirectory = options.partitionDirectory;
   }
 
   get phase(): HsmPhase {
@@ -366,6 +372,7 @@ export class Machine {
     this.sessionKeys.end(id);
     this.streams.end(id);
     this.directUses.end(id);
+    this.partitions?.end(id);
     this.tokens.endSession(id);
   }
 

@@ -22,7 +22,7 @@ export interface SealedKey {
  * public keys (whose bytes are in their record), certificates and data.
  */
 export function isSealed({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): boolean {
-  if (kind === 'cluster-key') return true;
+  if (kind === 'cluster-key' || kind === 'partition-file') return true;
   if (!object) return false;
   const { class: keyClass, type, curve, parameterSet } = object;
   const isOpen = keyClass === 'public-key' || !isKeyClass(keyClass);
@@ -30,7 +30,8 @@ export function isSealed({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): 
   return isOpen || isSeed || type === 'generic-secret' || type === 'des3';
 }
 
-const isKey = ({ record: { object } }: SealedKey): boolean => !object || isKeyClass(object.class);
+const isKey = ({ record: { kind, object } }: SealedKey): boolean =>
+  object ? isKeyClass(object.class) : kind !== 'partition-file';
 
 /** An HSM's keys, certificates and data that are stored as data objects on its token. */
 export class SealedKeys {

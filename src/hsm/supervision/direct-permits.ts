@@ -5,6 +5,7 @@ import { PermitFile } from './permit-file.js';
 /** Operations that can take away a right, and may be acknowledged before this HSM has run them. */
 const REVOKING: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'discard',
+  'partition-close',
   'record-apply',
   'user-change-mfa',
   'user-change-password',
@@ -32,7 +33,8 @@ export class DirectPermits {
    * @throws KeyspanError HsmUsageRefused if the permit file cannot be written
    */
   prepare(operation: HsmOperation, fields: object): object {
-    if (operation === 'direct-use') return { ...fields, generation: this.#issue() };
+    if (operation === 'direct-use' || operation === 'partition-direct')
+      return { ...fields, generation: this.#issue() };
     if (this.#issued && REVOKING.has(operation)) this.revoke();
     return fields;
   }

@@ -59,6 +59,9 @@ export type Launch = Infer<typeof launch>;
  */
 export const getApplicationSocket = (socket: string): string => socket.replace(/sock$/, 'app');
 
+/** Returns the directory in which an HSM unpacks the partitions that it serves. */
+export const getPartitionDirectory = (socket: string): string => socket.replace(/sock$/, 'tokens');
+
 /**
  * The line that an HSM process writes to standard output: either that it is listening, or why it
  * failed to start.

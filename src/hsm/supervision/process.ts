@@ -136,6 +136,12 @@ export class HsmProcess {
     writeFileSync(join(this.#directory, HSM_PID_FILE), line, { mode: 0o600 });
   }
 
+  /** Whether the process ended on its own, as opposed to being stopped or killed. */
+  get hasCrashed(): boolean {
+    const { exitCode, signalCode } = this.#child;
+    return signalCode === null ? exitCode !== null && exitCode > 1 : CRASHES.has(signalCode);
+  }
+
   #ended(how?: string): void {
     this.#endWatch?.();
     try {
@@ -178,6 +184,8 @@ function describeExit(code: number | null, signal: string | null): string | unde
   if (signal !== null) return `its process was killed by ${signal}`;
   return code === 0 ? undefined : `its process exited with code ${code}`;
 }
+
+const CRASHES: ReadonlySet<string> = new Set(['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE', 'SIGILL']);
 
 function parseLine(text: string): Launched | undefined {
   try {

@@ -62,6 +62,7 @@ export class Supervisor {
   #direct: { readonly boot?: BootId | undefined; readonly count: number } = { count: 0 };
   /** the number of the start that `#reason` refers to */
   #explained = 0;
+  #crashes = 0;
 
   constructor(options: SupervisorOptions) {
     this.id = options.id;
@@ -142,6 +143,11 @@ export class Supervisor {
   /** consecutive starts that failed to reach service */
   get failures(): number {
     return this.#life.failures;
+  }
+
+  /** how many of its processes have crashed; those that were killed do not count */
+  get crashes(): number {
+    return this.#crashes;
   }
 
   start(): void {
@@ -257,6 +263,7 @@ export class Supervisor {
 
   /** @param how describes the exit; ignored if the process already reported a reason */
   #exited(how?: string): void {
+    if (this.#process?.hasCrashed) this.#crashes += 1;
     if (how !== undefined && this.#explained !== this.#starts) this.#setReason(how);
     this.#dispatch({ type: 'exited' });
   }

@@ -92,6 +92,36 @@ static CK_RV explain(CK_SESSION_HANDLE handle, CK_RV rv) {
   }
 }
 
+/*
+ * Takes the held Init that must be sent before this call, if any. In the strict dialect that is the
+ * session's only one, because it decides the result of every other call.
+ */
+static struct buffer *take_held(const struct request *request, uint32_t *code) {
+  struct buffer *init = NULL;
+  pthread_mutex_lock(&module_lock);
+  struct session *session = session_find(request->values.arguments[0].number);
+  for (int i = 0; session != NULL && init == NULL && i < OPERATIONS; i++) {
+    bool is_due = (enum operation)i == request->operation || connection_is_strict();
+    if (!is_due || session->states[i] != HELD) continue;
+    init = session->held[i];
+    *code = session->held_codes[i];
+    session->held[i] = NULL;
+    session->states[i] = STARTED;
+  }
+  pthread_mutex_unlock(&module_lock);
+  return init;
+}
+
+/* Tracks whether a session is known to have no operation at all. */
+static void note_idle(const struct request *request, CK_RV rv) {
+  struct session *session = session_find(request->values.arguments[0].number);
+  if (session == NULL) return;
+  bool is_part = request->operation != NO_OPERATION;
+  if (is_part || request->id == CALL_C_FindObjectsInit) session->is_idle = false;
+  bool is_last = is_part && request->part == LAST && request->values.is_complete;
+  if (rv == CKR_OK && (is_last || request->id == CALL_C_FindObjectsFinal)) session->is_idle = true;
+}
+
 static CK_RV try_once(struct request *request) {
   struct connection *connection = connection_take();
   if (connection == NULL) return CKR_NO_DAEMON;
@@ -101,22 +131,13 @@ static CK_RV try_once(struct request *request) {
   struct buffer *init = NULL;
   uint32_t init_code = 0;
   CK_RV rv = in_session ? enter(connection, handle, &remote) : CKR_OK;
-  if (rv == CKR_OK && request->operation != NO_OPERATION) {
-    pthread_mutex_lock(&module_lock);
-    struct session *session = session_find(handle);
-    if (session != NULL && session->states[request->operation] == HELD) {
-      init = session->held[request->operation];
-      init_code = session->held_codes[request->operation];
-      session->held[request->operation] = NULL;
-      session->states[request->operation] = STARTED;
-    }
-    pthread_mutex_unlock(&module_lock);
-  }
+  if (rv == CKR_OK && in_session) init = take_held(request, &init_code);
   if (rv == CKR_OK) rv = request_exchange(connection, request, remote, init, init_code);
   buffer_free(init);
   if (in_session && rv != CKR_UNSENT) {
     pthread_mutex_lock(&module_lock);
     if (request->operation != NO_OPERATION) note_part(request, rv);
+    note_idle(request, rv);
     rv = explain(handle, rv);
     pthread_mutex_unlock(&module_lock);
   }

@@ -91,7 +91,10 @@ static void settle(const struct request *request, struct buffer *init, bool is_d
   pthread_mutex_lock(&module_lock);
   struct session *session = session_find(request->values.arguments[0].number);
   bool is_waiting = session != NULL && session->states[operation] == HELD;
-  if (is_waiting && is_done) session->states[operation] = IDLE;
+  if (is_waiting && is_done) {
+    session->states[operation] = IDLE;
+    session->is_idle = true;
+  }
   if (is_waiting && !is_done) {
     session_drop(session, operation);
     session->held[operation] = init;

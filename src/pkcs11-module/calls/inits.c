@@ -12,6 +12,8 @@ struct known_init {
   enum operation operation;
   CK_MECHANISM_TYPE mechanism;
   CK_OBJECT_HANDLE key;
+  /* in the strict dialect, the parts of the parameter that decide whether the Init succeeds */
+  CK_ULONG shape;
   /* how often this Init has been repeated, and whether its operations may bypass the daemon */
   unsigned uses;
   enum { UNDECIDED, DIRECT, REFUSED } route;
@@ -23,17 +25,18 @@ static struct known_init describe_init(const struct request *request,
                                        const struct session *session) {
   const CK_MECHANISM *mechanism = request->values.arguments[1].data;
   CK_OBJECT_HANDLE key = request->operation == DIGEST ? 0 : request->values.arguments[2].number;
+  CK_ULONG shape = connection_is_strict() ? hash_parameter_shape(mechanism) : 0;
   return (struct known_init){session->connection, session->slot, request->operation,
-                             mechanism->mechanism, key, 0, UNDECIDED};
+                             mechanism->mechanism, key, shape, 0, UNDECIDED};
 }
 
 static bool is_same(const struct known_init *a, const struct known_init *b) {
   return a->connection == b->connection && a->slot == b->slot && a->operation == b->operation &&
-         a->mechanism == b->mechanism && a->key == b->key;
+         a->mechanism == b->mechanism && a->key == b->key && a->shape == b->shape;
 }
 
 static struct known_init *find_entry(const struct known_init *init) {
-  CK_ULONG mixed = init->key * 31 + init->mechanism * 7 + init->operation;
+  CK_ULONG mixed = init->key * 31 + init->mechanism * 7 + init->operation + init->shape;
   return known_inits + (mixed ^ mixed >> 17) % KNOWN_INITS;
 }
 
@@ -59,10 +62,17 @@ void forget_direct(void) {
 /* Holds back an Init that is known to succeed, if no operation is active. Needs the lock. */
 static bool hold_init(const struct request *request, struct session *session, bool *is_frequent) {
   const CK_MECHANISM *mechanism = request->values.arguments[1].data;
-  if (session->states[request->operation] != IDLE || is_chosen_by_hsm(mechanism)) return false;
+  bool is_strict = connection_is_strict();
+  if (session->states[request->operation] != IDLE) return false;
+  if (is_strict ? !session->is_idle : is_chosen_by_hsm(mechanism)) return false;
   struct known_init init = describe_init(request, session);
   struct known_init *known = find_entry(&init);
   if (!is_same(known, &init)) return false;
+  /* an Init that is held cannot fail at once, which only frequent ones are worth */
+  if (is_strict && known->uses + 1 < DIRECT_AFTER) {
+    known->uses++;
+    return false;
+  }
   struct buffer *held = malloc(sizeof *held);
   if (held == NULL) return false;
   buffer_begin(held);
@@ -75,6 +85,7 @@ static bool hold_init(const struct request *request, struct session *session, bo
   session->held[request->operation] = held;
   session->held_codes[request->operation] = code;
   session->states[request->operation] = HELD;
+  session->is_idle = false;
   /* closing the last session logs the user out, which the HSM may not know yet */
   session->is_direct[request->operation] = known->route == DIRECT && session->user != 0;
   *is_frequent = ++known->uses == DIRECT_AFTER && known->route == UNDECIDED && init.key != 0;
@@ -102,7 +113,7 @@ bool answer_init(const struct request *request, CK_RV *rv, bool *is_frequent) {
     pthread_mutex_unlock(&module_lock);
     return false;
   }
-  if (session->states[request->operation] == HELD) {
+  if (session->states[request->operation] == HELD && !connection_is_strict()) {
     is_answered = true;
     if (request->values.arguments[1].data == NULL) {
       session_drop(session, request->operation);

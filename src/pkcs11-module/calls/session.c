@@ -77,6 +77,7 @@ void session_remove_all(CK_SLOT_ID slot, bool every) {
 
 void session_opened(struct session *session, unsigned long connection, CK_ULONG remote) {
   drop_all(session);
+  session->is_idle = true;
   session->connection = connection;
   session->remote = remote;
 }

@@ -30,6 +30,8 @@ struct session {
   /* who is logged in, as CK_USER_TYPE + 1, and the connection on which the login was made */
   CK_ULONG user;
   unsigned long user_connection;
+  /* whether it is known to have no operation of any kind, and no search */
+  bool is_idle;
   enum operation_state states[OPERATIONS];
   struct buffer *held[OPERATIONS];
   uint32_t held_codes[OPERATIONS];

@@ -31,7 +31,7 @@ struct connection {
   int timeout_ms;
   /* the number of calls using the connection; the last one frees it if it is broken */
   unsigned users;
-  bool is_broken, is_reading;
+  bool is_broken, is_reading, is_strict;
   /* ensures that only one message is written at a time */
   pthread_mutex_t writing;
   struct exchange *first, **last;
@@ -113,8 +113,10 @@ static struct connection *connect_to_daemon(void) {
     free(inherited);
     inherited = next;
   }
-  struct connection *connection = connection_open(peer_connect(), CALL_TIMEOUT_MS);
+  bool is_strict = false;
+  struct connection *connection = connection_open(peer_connect(&is_strict), CALL_TIMEOUT_MS);
   if (connection == NULL) return NULL;
+  connection->is_strict = is_strict;
   pthread_mutex_lock(&module_lock);
   connection->users = 1;
   connection->number = ++connection_count;
@@ -145,6 +147,8 @@ void connection_release(struct connection *connection) {
 }
 
 unsigned long connection_number(const struct connection *connection) { return connection->number; }
+
+bool connection_is_strict(void) { return current != NULL && current->is_strict; }
 
 unsigned long connection_current(void) {
   if (current != NULL && !current->is_reading && peer_is_gone(current->socket)) {

@@ -51,6 +51,12 @@ unsigned long connection_number(const struct connection *connection);
 unsigned long connection_current(void);
 
 /*
+ * Whether the daemon of the current connection has the softhsm profile, in which a session has one
+ * operation at a time. The caller holds the lock.
+ */
+bool connection_is_strict(void);
+
+/*
  * Creates a private connection on a connected socket, with a timeout for its calls. Returns NULL on
  * failure.
  */

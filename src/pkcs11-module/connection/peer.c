@@ -105,7 +105,7 @@ static bool receive(int socket, void *into, size_t count, int64_t deadline) {
  * Offers our protocol version and sends C_Initialize. Servers that do not know the version reply
  * with a lower one.
  */
-static bool greet(int socket) {
+static bool greet(int socket, bool *is_strict) {
   static const unsigned char REPLY[] = {0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8,
                                         0, 0, 0, CALL_C_Initialize, 0, 0, 0, 0};
   const char *signature = CALL_FORMATS[CALL_C_Initialize].request;
@@ -126,8 +126,10 @@ static bool greet(int socket) {
   put_array(&hello, "", 1);
   set_u32(hello.bytes + body - 4, (uint32_t)(hello.length - body));
   int64_t deadline = now_ms() + GREETING_TIMEOUT_MS;
-  return peer_send(socket, "", 0, hello.bytes, hello.length, deadline) == hello.length &&
-         receive(socket, &version, 1, deadline) && version == DIALECT &&
+  bool is_heard = peer_send(socket, "", 0, hello.bytes, hello.length, deadline) == hello.length &&
+                  receive(socket, &version, 1, deadline);
+  *is_strict = version == STRICT_DIALECT;
+  return is_heard && (version == DIALECT || *is_strict) &&
          receive(socket, reply, sizeof reply, deadline) && memcmp(reply, REPLY, sizeof reply) == 0;
 }
 
@@ -158,9 +160,9 @@ static int open_socket(const struct address *address) {
 }
 
 /* Connects to a daemon and greets it. Returns the socket, or -1. */
-static int open_daemon(const struct address *address) {
+static int open_daemon(const struct address *address, bool *is_strict) {
   int found = address->path[0] == '\0' ? -1 : open_socket(address);
-  if (found < 0 || greet(found)) return found;
+  if (found < 0 || greet(found, is_strict)) return found;
   close(found);
   return -1;
 }
@@ -184,11 +186,11 @@ static struct address last;
 
 void peer_forget(void) { last.path[0] = '\0'; }
 
-int peer_connect(void) {
-  int found = open_daemon(&last);
+int peer_connect(bool *is_strict) {
+  int found = open_daemon(&last, is_strict);
   struct address address;
   for (unsigned turn = 0; found < 0 && find_address(turn, &address); turn++) {
-    found = open_daemon(&address);
+    found = open_daemon(&address, is_strict);
     if (found >= 0) last = address;
   }
   return found;

@@ -13,7 +13,7 @@ int64_t now_ms(void);
  * Connects to and greets the first daemon found, trying the last known address first. Returns the
  * socket, or -1.
  */
-int peer_connect(void);
+int peer_connect(bool *is_strict);
 
 /* Connects to an HSM and sends the ticket. Returns the socket, or -1. */
 int peer_connect_hsm(const char *path, const char *ticket, size_t length);

@@ -7,6 +7,8 @@
 /* CK_SESSION_INFO.state */
 enum { RO_PUBLIC, RO_USER, RW_PUBLIC, RW_USER, RW_SO };
 #define SECURITY_OFFICER 0
+/* this login confirms one operation, and leaves the user as it is */
+#define CONTEXT_SPECIFIC 2
 
 CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK_NOTIFY notify,
                     CK_SESSION_HANDLE *handle) {
@@ -96,7 +98,7 @@ static void note_login(CK_SESSION_HANDLE handle, CK_ULONG user) {
 
 CK_RV C_Login(CK_SESSION_HANDLE handle, CK_USER_TYPE user, CK_UTF8CHAR *pin, CK_ULONG length) {
   CK_RV rv = call(CALL_C_Login, handle, user, pin, length);
-  if (rv == CKR_OK) note_login(handle, user + 1);
+  if (rv == CKR_OK && user != CONTEXT_SPECIFIC) note_login(handle, user + 1);
   return rv;
 }
 

@@ -218,6 +218,20 @@ bool is_chosen_by_hsm(const CK_MECHANISM *mechanism) {
   return true;
 }
 
+CK_ULONG hash_parameter_shape(const CK_MECHANISM *mechanism) {
+  if (!has_parameter(mechanism)) return 0;
+  const struct layout *layout = layout_of(mechanism);
+  CK_ULONG hash = mechanism->ulParameterLen;
+  for (unsigned i = 0; layout != NULL && i < layout->count; i++) {
+    const struct member *member = layout->members + i;
+    hash *= 1000003;
+    if (member->form == MEMBER_ULONG) hash += ulong_at(mechanism->pParameter, member->at);
+    if (member->form == MEMBER_RETURNED) hash += ulong_at(mechanism->pParameter, member->more);
+    if (member->form == MEMBER_BYTES) hash += ulong_at(mechanism->pParameter, member->more) != 0;
+  }
+  return hash;
+}
+
 void get_parameter(struct reader *from, const CK_MECHANISM *mechanism) {
   size_t count;
   const unsigned char *bytes = get_array(from, &count);

@@ -119,4 +119,21 @@ typedef struct {
   CK_MECHANISM_TYPE hash;
 } CK_HASH_SIGN_ADDITIONAL_CONTEXT;
 
+typedef struct {
+  CK_BYTE_PTR pData;
+  CK_ULONG ulLen;
+} CK_KEY_DERIVATION_STRING_DATA;
+
+typedef struct {
+  CK_BYTE iv[8];
+  CK_BYTE_PTR pData;
+  CK_ULONG length;
+} CK_DES_CBC_ENCRYPT_DATA_PARAMS;
+
+typedef struct {
+  CK_BYTE iv[16];
+  CK_BYTE_PTR pData;
+  CK_ULONG length;
+} CK_AES_CBC_ENCRYPT_DATA_PARAMS;
+
 #endif

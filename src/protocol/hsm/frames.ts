@@ -6,6 +6,7 @@ import { data, keyId, label, masked, stamp } from './key-schemas.js';
 import { cryptoFields, type CryptoResults } from './crypto-frames.js';
 import { keyFields, recordChange, type KeyResults } from './key-frames.js';
 import { MEMBER_FIELDS, type MemberResults } from './member-frames.js';
+import { PARTITION_FIELDS, type PartitionResults } from './partition-frames.js';
 import { objectFields, type ObjectResults } from './object-frames.js';
 import {
   bytes,
@@ -268,6 +269,23 @@ export const HSM_OPERATIONS = {
   'stream-update': operation(cryptoFields.streamUpdate, ANY_ACTIVE),
   'stream-final': operation(cryptoFields.streamFinal, ANY_ACTIVE),
   'stream-close': operation(cryptoFields.streamClose, ANY_ACTIVE),
+  // partitions: the tokens of the `softhsm` profile
+  'partition-mechanisms': operation(noFields, AU),
+  /** unpacks a partition's files into a working directory; without files, for a new token */
+  'partition-open': operation(PARTITION_FIELDS.open, AU),
+  'partition-close': operation(PARTITION_FIELDS.mount, AU),
+  'partition-init': operation(PARTITION_FIELDS.init, AU),
+  /** returns a file of the working directory, masked, for `insert` */
+  'partition-seal': operation(PARTITION_FIELDS.seal, AU),
+  /** starts an instance of SoftHSM2 for one application */
+  'partition-attach': operation(PARTITION_FIELDS.mount, AU),
+  'partition-detach': operation(PARTITION_FIELDS.instance, AU),
+  /** the handles of the token objects that an instance's login can see */
+  'partition-objects': operation(PARTITION_FIELDS.instance, AU),
+  'partition-call': operation(PARTITION_FIELDS.call, AU),
+  'partition-upload': operation(PARTITION_FIELDS.upload, AU),
+  'partition-download': operation(PARTITION_FIELDS.download, AU),
+  'partition-direct': operation(PARTITION_FIELDS.direct, AU),
   // cryptography
   random: operation(object({ length: randomLength }), ANY_ACTIVE),
   encrypt: operation(object({ keyId, aad, data }), CU),
@@ -339,7 +357,8 @@ export interface HsmResults
     QuorumResults,
     ObjectResults,
     CryptoResults,
-    VaultResults {
+    VaultResults,
+    PartitionResults {
   info: {
     readonly serial: string;
     readonly device: Device;

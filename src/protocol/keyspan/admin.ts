@@ -39,6 +39,18 @@ export interface HsmStatus {
   readonly reason?: string;
 }
 
+/** A token of the `softhsm` profile. */
+export interface TokenStatus {
+  readonly label: string;
+  readonly serial: string;
+  readonly slot: number;
+  /** whether the user's PIN has been set */
+  readonly hasPin: boolean;
+  readonly objects: number;
+  /** the HSM that serves it; null while it is not in use */
+  readonly hsm: string | null;
+}
+
 export interface ClusterStatus {
   readonly id: string;
   /** as CloudHSM's API shows it */
@@ -240,6 +252,8 @@ const passphrase = text({
 
 /** XksProxyUriPath of the KMS API */
 const xksPath = text({ max: 128, pattern: /^(?:\/[A-Za-z0-9_-]+)*\/kms\/xks\/v1$/ });
+/** a label or PIN; the action checks its length in bytes */
+const tokenText = text({ min: 0, max: 1_024 });
 const xksPolicy = text({ max: LIMITS.xks_policy_max_chars });
 
 const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
@@ -295,6 +309,10 @@ export const ADMIN_ACTIONS = {
   XksCredentialDelete: object({ accessKeyId: text({ max: 30 }) }),
   /** omit `policy` to remove the tenant's policy */
   XksPolicySet: object({ path: xksPath, policy: optional(xksPolicy) }),
+  /** a token of the `softhsm` profile; without `pin`, its security officer must set one */
+  TokenCreate: object({ label: tokenText, soPin: tokenText, pin: optional(tokenText) }),
+  TokenList: empty,
+  TokenDelete: object({ serial: text({ max: 16 }) }),
   ClockShow: empty,
   ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
   ClockReset: object({ force: orElse(flag, false) }),
@@ -352,6 +370,9 @@ export interface AdminResults extends HsmSessionResults {
   XksCredentialList: { readonly tenants: readonly XksTenantStatus[] };
   XksCredentialDelete: { readonly accessKeyId: string };
   XksPolicySet: { readonly path: string };
+  TokenCreate: TokenStatus;
+  TokenList: { readonly tokens: readonly TokenStatus[] };
+  TokenDelete: TokenStatus;
   ClockShow: ClockStatus;
   ClockAdvance: ClockStatus;
   ClockReset: ClockStatus;

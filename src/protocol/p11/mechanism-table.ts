@@ -224,7 +224,7 @@ const NOT_IN_CLOUDHSM: ReadonlySet<number> = new Set([
   ...ALL.filter(({ family }) => family === 'ml-dsa').map(({ type }) => type),
 ]);
 
-export type Profile = 'pkcs11' | 'cloudhsm';
+export type Profile = 'pkcs11' | 'cloudhsm' | 'softhsm';
 
 /** Whether a mechanism that the HSMs support is available in this profile. */
 export const isInProfile = (profile: Profile, type: number): boolean =>

@@ -83,6 +83,14 @@ const OWN_PARAMETERS: readonly (readonly [number, ParameterKind])[] = [
   [CKM.HASH_ML_DSA_SHA256, 'sign-context'],
   [CKM.HASH_ML_DSA_SHA384, 'sign-context'],
   [CKM.HASH_ML_DSA_SHA512, 'sign-context'],
+  [0x1100, 'data'], // DES_ECB_ENCRYPT_DATA
+  [0x1101, 'des-cbc-data'], // DES_CBC_ENCRYPT_DATA
+  [0x1102, 'data'], // DES3_ECB_ENCRYPT_DATA
+  [0x1103, 'des-cbc-data'], // DES3_CBC_ENCRYPT_DATA
+  [CKM.AES_ECB_ENCRYPT_DATA, 'data'],
+  [CKM.AES_CBC_ENCRYPT_DATA, 'aes-cbc-data'],
+  [CKM.CONCATENATE_BASE_AND_DATA, 'data'],
+  [CKM.CONCATENATE_DATA_AND_BASE, 'data'],
   [0x3ac, 'kdf'], // SP800_108_COUNTER_KDF
   [0x402a, 'hkdf'], // HKDF_DERIVE
   [0x402b, 'hkdf'], // HKDF_DATA

@@ -31,6 +31,11 @@ export type OwnParameter =
       /** the hash for CKM_HASH_ML_DSA, otherwise 0 */
       readonly hash: number;
     }
+  /** the input of a key derivation by encryption in ECB mode */
+  | { readonly kind: 'data'; readonly data: Uint8Array | null }
+  /** the same in CBC mode */
+  | { readonly kind: 'des-cbc-data'; readonly iv: Uint8Array; readonly data: Uint8Array | null }
+  | { readonly kind: 'aes-cbc-data'; readonly iv: Uint8Array; readonly data: Uint8Array | null }
   | { readonly kind: 'kdf'; readonly prf: number; readonly inputs: readonly KdfInput[] }
   | {
       readonly kind: 'hkdf';
@@ -161,6 +166,9 @@ export const PARAMETER_FORMATS: { readonly [K in ParameterKind]: ParameterFormat
     ],
   },
   'sign-context': { code: 13, members: [ulong('hedge'), bytesOrNull('context'), ulong('hash')] },
+  data: { code: 14, members: [bytesOrNull('data')] },
+  'des-cbc-data': { code: 15, members: [bytes('iv'), bytesOrNull('data')] },
+  'aes-cbc-data': { code: 16, members: [bytes('iv'), bytesOrNull('data')] },
 };
 
 const KINDS: ReadonlyMap<number, ParameterKind> = new Map(

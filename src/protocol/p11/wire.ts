@@ -18,6 +18,12 @@ export type StockVersion = 0 | 1 | 2;
  */
 export const P11_DIALECT = 0x4b;
 
+/**
+ * The daemon's answer to that offer in the `softhsm` profile. The messages are the same, but a
+ * session has only one operation at a time, and each Init must fail exactly when SoftHSM2's does.
+ */
+export const P11_STRICT_DIALECT = 0x4c;
+
 /** The offered or negotiated protocol version, in the byte before the first frame. */
 export type P11Version = StockVersion | typeof P11_DIALECT;
 

@@ -62,6 +62,27 @@ export function hasWholeAttributes(bytes: Uint8Array): boolean {
   return bytes.length > 0 && scanAttributes(file, 0, bytes.length, { depth: 0 }) === bytes.length;
 }
 
+/** An attribute of an object file: its type, and all its bytes, including the type. */
+export interface FileAttribute {
+  readonly type: number;
+  readonly bytes: Buffer;
+}
+
+/** Splits a file into its attributes. Returns undefined if the file is torn. */
+export function splitAttributes(bytes: Buffer): FileAttribute[] | undefined {
+  const file = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const attributes: FileAttribute[] = [];
+  let at = GENERATION_BYTES;
+  while (at + 2 * WORD <= bytes.length) {
+    const kind = readWord(file, at + WORD);
+    const end = skipValue(file, at + 2 * WORD, bytes.length, { kind, depth: 0 });
+    if (end < 0) return undefined;
+    attributes.push({ type: readWord(file, at), bytes: bytes.subarray(at, end) });
+    at = end;
+  }
+  return at === bytes.length ? attributes : undefined;
+}
+
 function missingPart(objectClass: number, summary: ObjectSummary): string | undefined {
   const last = LAST_ATTRIBUTE.get(objectClass);
   if (last === undefined) return undefined;

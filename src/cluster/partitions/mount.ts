@@ -1,0 +1,113 @@
+import { deadlineIn, hasPassed, pause } from '../../core/deadline.js';
+import type { HsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
+import { decodeCbor } from '../../protocol/hsm/frame-codec.js';
+import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
+import type { CallOutcome } from '../../protocol/hsm/partition-frames.js';
+import type { Member } from '../records/member.js';
+
+const PIECE_BYTES = LIMITS.p11_chunk_max_bytes;
+const POLL_MS = 5;
+
+/** A call for an instance, whose request may be larger than a frame. */
+export type InstanceCall = Omit<HsmFields<'partition-call'>, 'body'> & {
+  readonly body: Uint8Array;
+};
+
+/** A partition's working directory on one HSM. It ends with the channel to that HSM. */
+export class Mount {
+  readonly member: Member;
+  /** the ledger's entries that the directory holds, by file */
+  readonly files: Map<string, HsmKeyId>;
+  readonly #channel: Channel | undefined;
+  readonly #pid: number | undefined;
+  readonly #crashes: number;
+  #id = 0;
+  #isClosed = false;
+
+  private constructor(member: Member, files: ReadonlyMap<string, HsmKeyId>) {
+    this.member = member;
+    this.files = new Map(files);
+    this.#channel = member.channel;
+    this.#pid = member.supervisor.pid;
+    this.#crashes = member.supervisor.crashes;
+  }
+
+  /** @throws KeyspanError HsmKeyNotFound if the HSM lacks a file */
+  static async open(
+    member: Member,
+    serial: string,
+    files: ReadonlyMap<string, HsmKeyId>,
+  ): Promise<Mount> {
+    const mount = new Mount(member, files);
+    mount.#id = (await mount.ask('partition-open', { serial, keyIds: [...files.values()] })).mount;
+    return mount;
+  }
+
+  get id(): number {
+    return this.#id;
+  }
+
+  get isOpen(): boolean {
+    return !this.#isClosed && !this.isLost;
+  }
+
+  /** Its HSM died, hung or left. */
+  get isLost(): boolean {
+    return this.#channel?.closed.aborted !== false;
+  }
+
+  holds(files: ReadonlyMap<string, HsmKeyId> | undefined): boolean {
+    if (files?.size !== this.files.size) return false;
+    for (const [file, id] of files) if (this.files.get(file) !== id) return false;
+    return true;
+  }
+
+  /** After a loss: whether the HSM's process crashed, as opposed to being killed or stopped. */
+  async hasCrashed(): Promise<boolean> {
+    const { supervisor } = this.member;
+    const deadline = deadlineIn(LIMITS.partition_exit_wait_ms);
+    const hasCrashed = (): boolean => supervisor.crashes > this.#crashes;
+    // the socket closes a moment before the process is reported as ended
+    while (!hasCrashed() && supervisor.pid === this.#pid && !hasPassed(deadline)) {
+      await pause(POLL_MS);
+    }
+    return hasCrashed();
+  }
+
+  ask<Op extends HsmOperation>(
+    operation: Op,
+    fields: HsmFields<Op>,
+    timeoutMs: number = LIMITS.request_timeout_ms,
+  ): Promise<HsmResults[Op]> {
+    // the HSM's next process would know other mounts and instances under the same numbers
+    if (this.isLost) return Promise.reject(channelLost());
+    return this.member.ask(operation, fields, deadlineIn(timeoutMs));
+  }
+
+  async call(call: InstanceCall, timeoutMs?: number): Promise<CallOutcome> {
+    const { instance, body, handles } = call;
+    const place = { instance, session: handles[0] ?? 0 };
+    const isLarge = body.length > PIECE_BYTES;
+    for (let offset = 0; isLarge && offset < body.length; offset += PIECE_BYTES) {
+      const piece = body.subarray(offset, offset + PIECE_BYTES);
+      await this.ask('partition-upload', { ...place, offset, piece });
+    }
+    const fields = isLarge ? { ...call, body: null } : call;
+    const result = await this.ask('partition-call', fields, timeoutMs);
+    if (!('size' in result)) return result;
+    const pieces: Uint8Array[] = [];
+    for (let offset = 0; offset < result.size; offset += PIECE_BYTES) {
+      pieces.push((await this.ask('partition-download', { ...place, offset })).piece);
+    }
+    return decodeCbor(Buffer.concat(pieces), 'HsmBadFrame') as CallOutcome;
+  }
+
+  /** Ends its instances and their direct uses, and wipes the directory. */
+  close(): void {
+    if (!this.isOpen) return;
+    this.#isClosed = true;
+    this.ask('partition-close', { mount: this.#id }).catch(() => undefined);
+  }
+}

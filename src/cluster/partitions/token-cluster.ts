@@ -1,0 +1,10 @@
+import type { ClusterRecord } from '../records/cluster.js';
+import { isActivated } from '../records/cluster-states.js';
+
+/** The cluster whose tokens local applications see: the installation's own, or else the first. */
+export function findTokenCluster<Cluster extends { readonly record: ClusterRecord }>(
+  clusters: readonly Cluster[],
+): Cluster | undefined {
+  const own = clusters.find(({ record }) => record.origin === 'installation');
+  return own ?? clusters.find(({ record }) => isActivated(record));
+}

@@ -1,0 +1,17 @@
+import { P11_CALLS, type P11CallName } from '../../protocol/p11/calls.js';
+import { P11Writer } from '../../protocol/p11/wire.js';
+
+const FRAME_HEAD_BYTES = 12;
+
+/**
+ * Encodes a request that the daemon makes for an application.
+ * @param writeRest writes the arguments after the session, which the HSM fills in
+ */
+export function encodeCall(call: P11CallName, writeRest?: (writer: P11Writer) => void): Buffer {
+  const writer = new P11Writer(1);
+  writer.u32(P11_CALLS[call].id);
+  writer.ascii(P11_CALLS[call].request);
+  writer.u64(0);
+  writeRest?.(writer);
+  return writer.end().subarray(FRAME_HEAD_BYTES);
+}

@@ -1,0 +1,75 @@
+import type { InstanceObject } from '../../protocol/hsm/partition-frames.js';
+
+interface KnownObject {
+  readonly handle: number;
+  /** `null` for a session object */
+  readonly file: string | null;
+  /** its handle in the present instance */
+  native: number;
+}
+
+/** CK_INVALID_HANDLE, which SoftHSM2 refuses in each call's own way. */
+const INVALID = 0;
+
+/** The handles that an application has for one token's objects. They outlive the instance. */
+export class ObjectHandles {
+  readonly #newHandle: () => number;
+  readonly #byHandle = new Map<number, KnownObject>();
+  readonly #byNative = new Map<number, KnownObject>();
+  readonly #byFile = new Map<string, KnownObject>();
+
+  constructor(newHandle: () => number) {
+    this.#newHandle = newHandle;
+  }
+
+  get hasTokenObjects(): boolean {
+    return this.#byFile.size > 0;
+  }
+
+  get hasSessionObjects(): boolean {
+    return this.#byHandle.size > this.#byFile.size;
+  }
+
+  toNative(handle: number): number {
+    return this.#byHandle.get(handle)?.native ?? INVALID;
+  }
+
+  isTokenObject(handle: number): boolean {
+    return typeof this.#byHandle.get(handle)?.file === 'string';
+  }
+
+  /** @returns the application's handle */
+  add([native, file]: InstanceObject): number {
+    const known = this.#byNative.get(native);
+    if (known) return known.handle;
+    const object = { handle: this.#newHandle(), file, native };
+    this.#put(object);
+    return object.handle;
+  }
+
+  #put(object: KnownObject): void {
+    this.#byHandle.set(object.handle, object);
+    this.#byNative.set(object.native, object);
+    if (object.file !== null) this.#byFile.set(object.file, object);
+  }
+
+  invalidate(natives: readonly number[]): void {
+    for (const native of natives) {
+      const object = this.#byNative.get(native);
+      if (!object) continue;
+      this.#byNative.delete(native);
+      this.#byHandle.delete(object.handle);
+      if (object.file !== null) this.#byFile.delete(object.file);
+    }
+  }
+
+  /** Moves to a new instance with these token objects. All other handles become invalid. */
+  rebind(objects: readonly InstanceObject[]): void {
+    const kept = objects.flatMap(([native, file]) => {
+      const object = file === null ? undefined : this.#byFile.get(file);
+      return object ? { ...object, native } : [];
+    });
+    for (const map of [this.#byHandle, this.#byNative, this.#byFile]) map.clear();
+    for (const object of kept) this.#put(object);
+  }
+}

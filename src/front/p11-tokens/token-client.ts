@@ -1,0 +1,209 @@
+import type { Mount } from '../../cluster/partitions/mount.js';
+import { hsmCrashed, type Partition } from '../../cluster/partitions/partition.js';
+import { LIMITS } from '../../core/limits.js';
+import { CKR, CKU } from '../../core/pkcs11.js';
+import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
+import { SINGLE_PART_CALLS, type P11Args, type P11ReplyValue } from '../../protocol/p11/calls.js';
+import { mayWrite, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
+import type { P11Version } from '../../protocol/p11/wire.js';
+import { P11Failure, fail } from '../p11-rpc/failure.js';
+import { encodeCall } from './encode-call.js';
+import { ObjectHandles } from './object-handles.js';
+import { TokenInstance } from './token-instance.js';
+import { TokenLogin } from './token-login.js';
+import { TokenSession, type ReplayBudget, type TokenCall } from './token-session.js';
+
+/** What all tokens of one application share. */
+export interface ClientContext {
+  readonly version: P11Version;
+  readonly newHandle: () => number;
+  readonly budget: ReplayBudget;
+}
+
+/** A call on its way to an instance. */
+interface Relay {
+  readonly session: TokenSession;
+  readonly request: TokenCall;
+  readonly effect: RelayedCall['effect'];
+  /** the application's handles of the objects among the arguments */
+  readonly objects: readonly number[];
+  readonly writes: boolean;
+}
+
+/** One application's use of one token: its sessions, its login and its handles. */
+export class TokenClient {
+  readonly partition: Partition;
+  readonly sessions = new Set<TokenSession>();
+  readonly login: TokenLogin;
+  readonly objects: ObjectHandles;
+  readonly #context: ClientContext;
+  readonly #incarnation: number;
+  #instance: TokenInstance | undefined;
+  #starting: Promise<TokenInstance> | undefined;
+  #release: (() => void) | undefined;
+
+  constructor(partition: Partition, context: ClientContext) {
+    this.partition = partition;
+    this.#context = context;
+    this.#incarnation = partition.incarnation;
+    this.login = new TokenLogin(partition);
+    this.objects = new ObjectHandles(context.newHandle);
+  }
+
+  /** The token was reinitialized or deleted, so its sessions have ended. */
+  get isOver(): boolean {
+    return this.#incarnation !== this.partition.incarnation || !this.partition.info;
+  }
+
+  open(request: TokenCall): Promise<TokenSession> {
+    return this.partition.run('exclusive', async (mount) => {
+      if (this.isOver) throw fail('DEVICE_REMOVED');
+      try {
+        const instance = await this.#enter(mount);
+        const { rv, values } = await instance.call(request.body, [0]);
+        if (rv !== CKR.OK) throw new P11Failure(rv);
+        const { newHandle, budget } = this.#context;
+        const opening = { body: Buffer.from(request.body), objects: [] };
+        const parts = {
+          handle: newHandle(),
+          slot: request.args[0] as number,
+          client: this,
+          opening,
+        };
+        const session = new TokenSession(parts, budget);
+        session.native = values[0] as number;
+        this.sessions.add(session);
+        this.#release ??= this.partition.hold();
+        return session;
+      } finally {
+        if (this.sessions.size === 0) this.#reset();
+      }
+    });
+  }
+
+  /** Closes one session, or all. It succeeds without an HSM too. */
+  close(session?: TokenSession): Promise<void> {
+    return this.partition.alone(async () => {
+      for (const one of session ? [session] : [...this.sessions]) {
+        one.endOperation();
+        this.sessions.delete(one);
+      }
+      const instance = this.#instance;
+      if (this.sessions.size === 0) return this.#reset();
+      if (!session || !instance?.mount.isOpen) return;
+      const closing = instance.call(encodeCall('C_CloseSession'), [session.native]);
+      this.objects.invalidate((await closing.catch(() => undefined))?.invalidated ?? []);
+    });
+  }
+
+  /** The end of the last session is a logout, and ends all handles. */
+  #reset(): void {
+    this.#stopInstance();
+    this.login.end();
+    this.objects.rebind([]);
+    this.#release?.();
+    this.#release = undefined;
+  }
+
+  #stopInstance(): void {
+    this.#instance?.stop();
+    this.#instance = undefined;
+  }
+
+  /** The instance on this mount, which is started if the previous one was lost. */
+  #enter(mount: Mount): TokenInstance | Promise<TokenInstance> {
+    if (this.#instance?.mount === mount) return this.#instance;
+    return (this.#starting ??= TokenInstance.start(mount, this.#context.version, this)
+      .then((instance) => (this.#instance = instance))
+      .finally(() => (this.#starting = undefined)));
+  }
+
+  /** Lets SoftHSM2 answer a call, and commits what it changed. */
+  relay(session: TokenSession, request: TokenCall, how: RelayedCall): Promise<P11ReplyValue[]> {
+    const { call, args } = request;
+    const { effect } = how;
+    const objects = how.objects.map((position) => args[position] as number);
+    const writes = mayWrite(call, args, this.objects.isTokenObject(objects[0] ?? 0));
+    const isExclusive = writes || effect === 'session' || call.startsWith('C_GenerateKey');
+    const relay = { session, request, effect, objects, writes };
+    return this.partition.run(isExclusive ? 'exclusive' : 'shared', async (mount) => {
+      this.#requireOpen(session);
+      if (this.#instance && this.#instance.mount !== mount) await this.#checkDirectCrash(request);
+      this.#refreshPins(relay);
+      const outcome = await this.#perform(await this.#enter(mount), relay);
+      return this.#apply(relay, outcome);
+    });
+  }
+
+  #requireOpen(session: TokenSession): void {
+    if (this.isOver || !this.sessions.has(session)) throw fail('SESSION_HANDLE_INVALID');
+  }
+
+  /** The module repeats a direct call that got no answer, which may have crashed the HSM. */
+  async #checkDirectCrash({ call }: TokenCall): Promise<void> {
+    const instance = this.#instance;
+    if (!instance?.hasTicket || !instance.mount.isLost) return;
+    if (!Object.values(SINGLE_PART_CALLS).some(({ init }) => init === call)) return;
+    instance.hasTicket = false;
+    if (await instance.mount.hasCrashed()) throw hsmCrashed();
+  }
+
+  /** A new instance knows a PIN that another application has set, but loses the session objects. */
+  #refreshPins({ request: { call } }: Relay): void {
+    if (call !== 'C_Login' && call !== 'C_SetPIN') return;
+    const hasState = this.login.user !== undefined || this.objects.hasSessionObjects;
+    if (this.#instance?.hasOldPins && !hasState) this.#stopInstance();
+  }
+
+  async #perform(instance: TokenInstance, relay: Relay): Promise<CallOutcome> {
+    const { session, request, effect, objects, writes } = relay;
+    const { mount } = instance;
+    const handles = [session.native, ...objects.map((one) => this.objects.toNative(one))];
+    const timeoutMs = effect === 'create' ? LIMITS.partition_generate_timeout_ms : undefined;
+    try {
+      const outcome = await instance.call(request.body, handles, timeoutMs);
+      if (!outcome.changes) return outcome;
+      const knowsPins = !instance.hasOldPins;
+      await this.partition.commit(mount, outcome.changes);
+      if (knowsPins) instance.pins = mount.files.get(TOKEN_FILE);
+      return outcome;
+    } catch (error) {
+      // the working directory may differ from what is committed
+      if (writes) mount.close();
+      throw error;
+    }
+  }
+
+  /** Follows the outcome of a call. @returns the values of its reply */
+  #apply({ session, request, effect, objects }: Relay, outcome: CallOutcome): P11ReplyValue[] {
+    const { rv, values, isActive, invalidated } = outcome;
+    this.login.note(request, rv);
+    if (invalidated) this.objects.invalidate(invalidated);
+    if (isActive === false) session.endOperation();
+    if (rv !== CKR.OK) throw new P11Failure(rv);
+    // a reply with only a length has not advanced the operation
+    const isStep = isActive === true && typeof values[0] !== 'number';
+    const isContextLogin = request.call === 'C_Login' && request.args[1] === CKU.CONTEXT_SPECIFIC;
+    if (isStep || isContextLogin) session.record(request.body, objects);
+    const handles = outcome.objects?.map((object) => this.objects.add(object));
+    if (effect === 'create') return handles ?? [];
+    if (handles) session.found = handles.reverse();
+    return [...values];
+  }
+
+  /** Lets the application take a repeated operation to the HSM itself. */
+  permitDirect(
+    session: TokenSession,
+    [, init, mechanism, handle]: P11Args<'C_DirectUse'>,
+  ): Promise<[socket: string, ticket: string]> {
+    return this.partition.run('shared', async (mount) => {
+      this.#requireOpen(session);
+      const instance = await this.#enter(mount);
+      const key = this.objects.toNative(handle);
+      const fields = { instance: instance.id, init, mechanism, handle, key };
+      const { socket, ticket } = await mount.ask('partition-direct', fields);
+      instance.hasTicket = true;
+      return [socket, ticket];
+    });
+  }
+}

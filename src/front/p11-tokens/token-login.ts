@@ -1,0 +1,66 @@
+import type { Partition } from '../../cluster/partitions/partition.js';
+import { CKF, CKR, CKU } from '../../core/pkcs11.js';
+import { encodeCall } from './encode-call.js';
+import type { TokenCall } from './token-session.js';
+
+/** An application's login to a token. The PIN is kept until the logout, to log in on another HSM. */
+export class TokenLogin {
+  readonly #partition: Partition;
+  #login: { readonly user: number; readonly pin: Buffer } | undefined;
+
+  constructor(partition: Partition) {
+    this.#partition = partition;
+  }
+
+  /** CKU_SO or CKU_USER; undefined without a login */
+  get user(): number | undefined {
+    return this.#login?.user;
+  }
+
+  /** who is logged in, for the audit log */
+  get principal(): string | undefined {
+    return this.#login && (this.#login.user === CKU.SO ? 'token-so' : 'token-user');
+  }
+
+  /** The request that repeats the login. The caller wipes it. */
+  encode(): Buffer | undefined {
+    if (!this.#login) return undefined;
+    const { user, pin } = this.#login;
+    return encodeCall('C_Login', (writer) => {
+      writer.u64(user);
+      writer.u8(1);
+      writer.array(pin);
+    });
+  }
+
+  /** Follows a call that SoftHSM2 has answered. */
+  note({ call, args }: TokenCall, rv: number): void {
+    const isDone = rv === CKR.OK;
+    if (call === 'C_Login') {
+      const [, type, pin] = args as [number, number, Uint8Array];
+      const isContext = type === CKU.CONTEXT_SPECIFIC;
+      this.#notePin(isContext ? this.user : type, rv);
+      if (isDone && !isContext) this.#remember(type, pin);
+    } else if (call === 'C_SetPIN') {
+      this.#notePin(this.user, rv);
+      if (isDone && this.#login) this.#remember(this.#login.user, args[2] as Uint8Array);
+    } else if (call === 'C_InitPIN' && isDone) this.#notePin(CKU.USER, rv);
+    else if (call === 'C_Logout' && isDone) this.end();
+  }
+
+  end(): void {
+    this.#login?.pin.fill(0);
+    this.#login = undefined;
+  }
+
+  #remember(user: number, pin: Uint8Array): void {
+    this.end();
+    this.#login = { user, pin: Buffer.from(pin) };
+  }
+
+  #notePin(user: number | undefined, rv: number): void {
+    const flag = user === CKU.SO ? CKF.SO_PIN_COUNT_LOW : CKF.USER_PIN_COUNT_LOW;
+    if (rv === CKR.PIN_INCORRECT) this.#partition.wrongPinFlags |= flag;
+    if (rv === CKR.OK) this.#partition.wrongPinFlags &= ~flag;
+  }
+}

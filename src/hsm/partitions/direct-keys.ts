@@ -1,0 +1,129 @@
+import { randomBytes } from 'node:crypto';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { CKA, CKR } from '../../core/pkcs11.js';
+import type { HsmFields } from '../../protocol/hsm/frames.js';
+import { findCallById, type P11CallName, type P11ReplyValue } from '../../protocol/p11/calls.js';
+import type { P11Request } from '../../protocol/p11/codec.js';
+import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
+import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import type { PermitFile } from '../supervision/permit-file.js';
+import type { CrashGuard } from './crash-guard.js';
+import { callNative } from './native-calls.js';
+
+interface DirectKeysOptions {
+  readonly library: LibraryCopy;
+  /** a session that the application does not see; it owns the copies */
+  readonly session: number;
+  readonly openSession: () => number;
+  readonly guard: CrashGuard;
+}
+
+interface DirectUse {
+  /** the key, or its copy in memory */
+  readonly key: number;
+  readonly file: string | undefined;
+  readonly generation: number | undefined;
+}
+
+/** No result is longer than its input by more than this. */
+const GROWTH_MAX_BYTES = 4_096;
+
+const useName = (init: number, mechanism: number, handle: number): string =>
+  `${init} ${mechanism} ${handle}`;
+
+/** The keys that an application may use in its instance without the daemon. */
+export class DirectKeys {
+  readonly ticket = randomBytes(LIMITS.direct_ticket_chars / 2).toString('hex');
+  readonly #options: DirectKeysOptions;
+  readonly #uses = new Map<string, DirectUse>();
+  /** copies of token objects, because SoftHSM2 reads two files at each use of an original */
+  readonly #copies = new Map<string, number>();
+  readonly #copyHandles = new Set<number>();
+  /** runs the operations */
+  #session: number | undefined;
+
+  constructor(options: DirectKeysOptions) {
+    this.#options = options;
+  }
+
+  isCopy(handle: number): boolean {
+    return this.#copyHandles.has(handle);
+  }
+
+  /**
+   * @param file of the key, unless it is a session object
+   * @throws KeyspanError HsmUsageRefused
+   */
+  permit(fields: HsmFields<'partition-direct'>, file: string | undefined): void {
+    const { init, mechanism, handle, key, generation } = fields;
+    const call = findCallById(init)?.name;
+    if (!call || !this.#options.guard.allowsDirect(call, mechanism, key)) {
+      throw new KeyspanError('HsmUsageRefused');
+    }
+    if (this.#uses.size >= LIMITS.direct_uses_max) this.revoke();
+    const used = file === undefined ? key : this.#copy(key, file);
+    this.#uses.set(useName(init, mechanism, handle), { key: used, file, generation });
+  }
+
+  /** Returns the key itself if it cannot be copied. */
+  #copy(key: number, file: string): number {
+    const known = this.#copies.get(file);
+    if (known !== undefined) return known;
+    const { library, session } = this.#options;
+    const template = [{ type: CKA.TOKEN, value: false }];
+    const [copy] = callNative(library, 'C_CopyObject', [session, key, template]).values;
+    if (typeof copy !== 'number') return key;
+    this.#copies.set(file, copy);
+    this.#copyHandles.add(copy);
+    return copy;
+  }
+
+  /** Ends the uses of one token object, or all uses. */
+  revoke(file?: string): void {
+    const isMeant = (one: string | undefined): boolean => file === undefined || one === file;
+    for (const [name, use] of this.#uses) if (isMeant(use.file)) this.#uses.delete(name);
+    const { library, session } = this.#options;
+    for (const [one, copy] of this.#copies) {
+      if (!isMeant(one)) continue;
+      this.#copies.delete(one);
+      // a copy with CKA_DESTROYABLE false stays, and stays hidden
+      const rv = library.call('C_DestroyObject', [session, copy]);
+      if (rv === CKR.OK) this.#copyHandles.delete(copy);
+    }
+  }
+
+  /** Ends all uses without touching the library, which is about to be finalized. */
+  end(): void {
+    this.#uses.clear();
+  }
+
+  /** Runs a whole operation. Returns undefined unless it is permitted and succeeds. */
+  perform(
+    init: P11Request,
+    request: P11Request,
+    permits: PermitFile,
+  ): readonly P11ReplyValue[] | undefined {
+    const [, mechanism, handle] = init.args as [number, P11Mechanism | null, number];
+    const use = mechanism && this.#uses.get(useName(init.id, mechanism.type, handle));
+    if (!use || (use.generation !== undefined && !permits.isValid(use.generation)))
+      return undefined;
+    const [, data, last] = request.args as [number, Uint8Array | null, Uint8Array | number];
+    if (data === null || data.length === 0) return undefined;
+    const { library, openSession } = this.#options;
+    const session = (this.#session ??= openSession());
+    const begun = callNative(library, init.call as P11CallName, [session, mechanism, use.key]);
+    if (begun.rv !== CKR.OK) return undefined;
+    const output = typeof last === 'number' ? Math.min(last, data.length + GROWTH_MAX_BYTES) : last;
+    const { rv, values } = callNative(library, request.call as P11CallName, [
+      session,
+      data,
+      output,
+    ]);
+    if (rv === CKR.OK && typeof values[0] !== 'number') return values;
+    // the operation may still be active
+    library.call('C_CloseSession', [session]);
+    this.#session = undefined;
+    return undefined;
+  }
+}

@@ -1,0 +1,174 @@
+import { join } from 'node:path';
+import { asBuffer } from '../../core/bytes.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { encodeCbor } from '../../protocol/hsm/frame-codec.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { CallOutcome, MechanismInfo } from '../../protocol/hsm/partition-frames.js';
+import { readRequest } from '../../protocol/p11/codec.js';
+import { P11WireError } from '../../protocol/p11/wire.js';
+import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
+import { WorkingDirectory } from '../../token/instances/working-directory.js';
+import type { Session } from '../authority/authority.js';
+import type { DirectPerformer, HostedPartitions } from '../state/direct-uses.js';
+import type { Machine } from '../state/machine.js';
+import type { Instance } from './instance.js';
+import { LibraryPool } from './library-pool.js';
+import { Mount } from './mount.js';
+import { openFiles, sealFile } from './sealed-files.js';
+
+const PIECE_BYTES = LIMITS.p11_chunk_max_bytes;
+
+/** Whether an outcome may be too large for a frame. Most have one short result, or none. */
+function mayBeLarge({ values: [value], objects }: CallOutcome): boolean {
+  if (value instanceof Uint8Array) return value.length > PIECE_BYTES;
+  return Array.isArray(value) || objects !== undefined;
+}
+
+/** The partitions that this HSM serves (src/cluster/partitions/DESIGN.md). */
+export class PartitionHost implements HostedPartitions {
+  readonly #machine: Machine;
+  readonly #directory: string;
+  readonly #pool: LibraryPool;
+  readonly #mounts = new Map<number, Mount>();
+  readonly #instances = new Map<number, Instance>();
+  #lastId = 0;
+
+  constructor(machine: Machine, directory: string) {
+    this.#machine = machine;
+    this.#directory = directory;
+    this.#pool = new LibraryPool(directory);
+  }
+
+  listMechanisms(): MechanismInfo[] {
+    const directory = new WorkingDirectory(join(this.#directory, 'empty'), []);
+    const { library, slot } = this.#pool.open(directory);
+    try {
+      using memory = callMemory;
+      const types = memory.allocate(LIMITS.p11_mechanisms_max * WORD_BYTES);
+      const [count, info] = [memory.words([LIMITS.p11_mechanisms_max]), memory.words([0, 0, 0])];
+      library.require('C_GetMechanismList', [slot, types.address, count.address]);
+      return types.words(count.word()).map((type) => {
+        library.require('C_GetMechanismInfo', [slot, type, info.address]);
+        return [type, info.word(0), info.word(1), info.word(2)];
+      });
+    } finally {
+      this.#pool.release(library);
+    }
+  }
+
+  open(session: Session, { serial, keyIds }: HsmFields<'partition-open'>): number {
+    if (this.#mounts.size >= 2 * LIMITS.partitions_max) throw new KeyspanError('HsmBusy');
+    const files = openFiles(this.#machine, serial, keyIds);
+    const id = ++this.#lastId;
+    const directory = new WorkingDirectory(join(this.#directory, String(id)), files);
+    this.#mounts.set(id, new Mount({ serial, directory, owner: session.id }, this.#pool));
+    return id;
+  }
+
+  close(session: Session, id: number): void {
+    this.mount(session, id);
+    this.#close(id);
+  }
+
+  #close(id: number): void {
+    const mount = this.#mounts.get(id);
+    for (const [one, instance] of this.#instances) if (instance.mount === mount) this.#detach(one);
+    this.#mounts.delete(id);
+    mount?.close();
+  }
+
+  /** Closes the mounts of a session that has ended. */
+  end(session: number): void {
+    for (const [id, { owner }] of this.#mounts) if (owner === session) this.#close(id);
+  }
+
+  /** @throws KeyspanError HsmKeyNotFound */
+  mount(session: Session, id: number): Mount {
+    const mount = this.#mounts.get(id);
+    if (mount?.owner !== session.id) throw new KeyspanError('HsmKeyNotFound');
+    return mount;
+  }
+
+  /** @throws KeyspanError HsmKeyNotFound; HsmBusy while its partition generates a key */
+  instance(session: Session, id: number): Instance {
+    const instance = this.#instances.get(id);
+    if (instance?.mount.owner !== session.id) throw new KeyspanError('HsmKeyNotFound');
+    instance.mount.requireIdle();
+    return instance;
+  }
+
+  seal(session: Session, fields: HsmFields<'partition-seal'>): HsmResults['partition-seal'] {
+    return sealFile(this.#machine, session, this.mount(session, fields.mount), fields);
+  }
+
+  attach(session: Session, id: number): number {
+    const mount = this.mount(session, id);
+    mount.requireIdle();
+    this.#instances.set(this.#lastId + 1, mount.attach());
+    return ++this.#lastId;
+  }
+
+  detach(session: Session, id: number): void {
+    if (this.#instances.get(id)?.mount.owner === session.id) this.#detach(id);
+  }
+
+  #detach(id: number): void {
+    const instance = this.#instances.get(id);
+    this.#instances.delete(id);
+    instance?.direct.end();
+    instance?.mount.detach(instance);
+  }
+
+  call(
+    session: Session,
+    { instance: id, body, version, handles }: HsmFields<'partition-call'>,
+  ): HsmResults['partition-call'] | Promise<HsmResults['partition-call']> {
+    const instance = this.instance(session, id);
+    const [key = 0] = handles;
+    const bytes = body ? asBuffer(body) : Buffer.concat(instance.transfers.get(key) ?? []);
+    instance.transfers.delete(key);
+    const outcome = instance.call(decode(bytes, version), handles);
+    if (outcome instanceof Promise || !mayBeLarge(outcome)) return outcome;
+    const encoded = encodeCbor(outcome);
+    if (encoded.length <= PIECE_BYTES) return outcome;
+    instance.transfers.set(key, [encoded]);
+    return { size: encoded.length };
+  }
+
+  /** Takes a piece of a request that is too large for a frame. */
+  upload(session: Session, fields: HsmFields<'partition-upload'>): void {
+    const { transfers } = this.instance(session, fields.instance);
+    const pieces = (fields.offset > 0 && transfers.get(fields.session)) || [];
+    const isTooLarge = pieces.length * PIECE_BYTES > LIMITS.p11_body_max_bytes;
+    if (isTooLarge || transfers.size > LIMITS.p11_streams_max) throw new KeyspanError('HsmBusy');
+    transfers.set(fields.session, [...pieces, Buffer.from(fields.piece)]);
+  }
+
+  /** Returns a piece of an outcome that is too large for a frame. */
+  download(session: Session, fields: HsmFields<'partition-download'>): Uint8Array {
+    const { transfers } = this.instance(session, fields.instance);
+    const [encoded = Buffer.alloc(0)] = transfers.get(fields.session) ?? [];
+    const end = fields.offset + PIECE_BYTES;
+    if (end >= encoded.length) transfers.delete(fields.session);
+    return encoded.subarray(fields.offset, end);
+  }
+
+  /** What serves the application with this ticket; undefined if the ticket is not valid. */
+  findPerformer(ticket: string): DirectPerformer | undefined {
+    const instance = [...this.#instances.values()].find(({ direct }) => direct.ticket === ticket);
+    if (!instance) return undefined;
+    return ({ init, request, permits }) =>
+      instance.mount.isBusy ? undefined : instance.direct.perform(init, request, permits);
+  }
+}
+
+function decode(
+  ...[body, version]: Parameters<typeof readRequest>
+): ReturnType<typeof readRequest> {
+  try {
+    return readRequest(body, version);
+  } catch (error) {
+    throw error instanceof P11WireError ? new KeyspanError('HsmBadFrame', error.message) : error;
+  }
+}

@@ -1,0 +1,110 @@
+import { CKA, CKR } from '../../core/pkcs11.js';
+import type { InstanceObject } from '../../protocol/hsm/partition-frames.js';
+import type { P11Attribute } from '../../protocol/p11/attributes.js';
+import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
+import { tagType, type WorkingDirectory } from '../../token/instances/working-directory.js';
+import { callNative } from './native-calls.js';
+
+const PAGE = 1_024;
+const ON_TOKEN: P11Attribute = { type: CKA.TOKEN, value: true };
+
+/** Reads all results of a session's search, which stays active. */
+export function readSearch(library: LibraryCopy, session: number): number[] {
+  using memory = callMemory;
+  const [page, count] = [memory.allocate(PAGE * WORD_BYTES), memory.words([0])];
+  const handles: number[] = [];
+  do {
+    library.require('C_FindObjects', [session, page.address, PAGE, count.address]);
+    handles.push(...page.words(count.word()));
+  } while (count.word() === PAGE);
+  return handles;
+}
+
+/** The handles that an instance has given out, and which file or session is behind each. */
+export class InstanceObjects {
+  readonly #library: LibraryCopy;
+  readonly #directory: WorkingDirectory;
+  /** a session that the application does not see */
+  readonly #session: number;
+  readonly #files = new Map<number, string>();
+  readonly #owners = new Map<number, number>();
+
+  constructor(library: LibraryCopy, directory: WorkingDirectory, session: number) {
+    this.#library = library;
+    this.#directory = directory;
+    this.#session = session;
+  }
+
+  get sessionObjectCount(): number {
+    return this.#owners.size;
+  }
+
+  /** Undefined for session objects and unknown handles. */
+  findFile(handle: number): string | undefined {
+    return this.#files.get(handle);
+  }
+
+  add(handle: number, place: { file: string | undefined; session: number }): InstanceObject {
+    if (place.file === undefined) this.#owners.set(handle, place.session);
+    else this.#files.set(handle, place.file);
+    return [handle, place.file ?? null];
+  }
+
+  /** Finds out what the results of a search are. */
+  describe(handles: readonly number[]): InstanceObject[] {
+    if (handles.some((one) => !this.#files.has(one) && !this.#owners.has(one))) this.#readTags();
+    return handles.map((handle) => [handle, this.#files.get(handle) ?? null]);
+  }
+
+  /** All token objects that the login can see. */
+  listTokenObjects(): InstanceObject[] {
+    this.#readTags();
+    return [...this.#files];
+  }
+
+  /** One search for each bit gives the numbers of all visible token objects. */
+  #readTags(): void {
+    const numbers = new Map<number, number>();
+    for (let bit = 0; bit < this.#directory.tagBits; bit += 1) {
+      for (const handle of this.#search([{ type: tagType(bit), value: true }, ON_TOKEN])) {
+        numbers.set(handle, (numbers.get(handle) ?? 0) | (1 << bit));
+      }
+    }
+    this.#files.clear();
+    for (const [handle, number] of numbers) {
+      const file = this.#directory.findName(number);
+      if (file !== undefined) this.#files.set(handle, file);
+    }
+  }
+
+  #search(template: readonly P11Attribute[]): number[] {
+    callNative(this.#library, 'C_FindObjectsInit', [this.#session, template]);
+    const handles = readSearch(this.#library, this.#session);
+    this.#library.require('C_FindObjectsFinal', [this.#session]);
+    return handles;
+  }
+
+  /** @returns the same handles */
+  forget(handles: readonly number[]): readonly number[] {
+    for (const handle of handles) {
+      this.#files.delete(handle);
+      this.#owners.delete(handle);
+    }
+    return handles;
+  }
+
+  /** Forgets the objects of a closed session, and returns their handles. */
+  forgetSession(session: number): readonly number[] {
+    return this.forget([...this.#owners].flatMap(([one, owner]) => (owner === session ? one : [])));
+  }
+
+  /** Forgets the handles that a logout invalidated, and returns them. */
+  forgetInvalid(): readonly number[] {
+    using memory = callMemory;
+    const { address } = memory.words([0]);
+    const isInvalid = (handle: number): boolean =>
+      this.#library.call('C_GetObjectSize', [this.#session, handle, address]) !== CKR.OK;
+    return this.forget([...this.#files.keys(), ...this.#owners.keys()].filter(isInvalid));
+  }
+}

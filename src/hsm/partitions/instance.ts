@@ -1,0 +1,163 @@
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { CKF, CKM, CKO, CKR } from '../../core/pkcs11.js';
+import { type CallOutcome, type FileChanges } from '../../protocol/hsm/partition-frames.js';
+import type { P11Arg, P11CallName } from '../../protocol/p11/calls.js';
+import type { P11Request } from '../../protocol/p11/codec.js';
+import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
+import { mayWrite, RELAYED_CALLS, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
+import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import { callMemory } from '../../token/instances/native-memory.js';
+import { CrashGuard } from './crash-guard.js';
+import { DirectKeys } from './direct-keys.js';
+import { InstanceObjects, readSearch } from './instance-objects.js';
+import type { OpenLibrary } from './library-pool.js';
+import type { Mount } from './mount.js';
+import { callNative, callNativeInThread, refused } from './native-calls.js';
+
+/** A call with the instance's own handles. */
+interface Call {
+  readonly name: P11CallName;
+  readonly args: readonly P11Arg[];
+  readonly effect: RelayedCall['effect'];
+  readonly session: number;
+  /** the first object among the arguments */
+  readonly object: number;
+  readonly writes: boolean;
+}
+
+const DSA_PARAMETER_GEN = 0x2000;
+const DH_PKCS_PARAMETER_GEN = 0x2001;
+const NO_MECHANISM = 0x7fff_ffff;
+const TOKEN_INFO_BYTES = 208;
+
+/** Generating primes can take seconds. */
+function isSlow({ name, args }: Call): boolean {
+  const type = (args[1] as P11Mechanism | null)?.type;
+  if (name === 'C_GenerateKey') return type === DSA_PARAMETER_GEN || type === DH_PKCS_PARAMETER_GEN;
+  if (name !== 'C_GenerateKeyPair') return false;
+  return type !== CKM.EC_KEY_PAIR_GEN && type !== CKM.EC_EDWARDS_KEY_PAIR_GEN;
+}
+
+/** One application's own SoftHSM2 for one partition. */
+export class Instance {
+  readonly mount: Mount;
+  readonly library: LibraryCopy;
+  readonly objects: InstanceObjects;
+  readonly direct: DirectKeys;
+  /** requests and outcomes that are too large for a frame, by session */
+  readonly transfers = new Map<number, Buffer[]>();
+  readonly #slot: number;
+  readonly #guard: CrashGuard;
+
+  constructor(mount: Mount, { library, slot }: OpenLibrary) {
+    this.mount = mount;
+    this.library = library;
+    this.#slot = slot;
+    // read-write, because a read-only session would keep the security officer out
+    const openSession = (): number =>
+      callNative(library, 'C_OpenSession', [slot, CKF.SERIAL_SESSION | CKF.RW_SESSION])
+        .values[0] as number;
+    const session = openSession();
+    this.objects = new InstanceObjects(library, mount.directory, session);
+    this.#guard = new CrashGuard(library, session);
+    this.direct = new DirectKeys({ library, session, openSession, guard: this.#guard });
+  }
+
+  /** @param handles replace the application's handles: the session, then the objects */
+  call(request: P11Request, handles: readonly number[]): CallOutcome | Promise<CallOutcome> {
+    const call = this.#translate(request, handles);
+    const refusal = this.#checkLimits(call) ?? this.#guard.check(call.name, call.args);
+    if (refusal !== undefined) return this.#finish(call, refused(refusal));
+    this.#prepare(call);
+    if (!isSlow(call)) return this.#finish(call, callNative(this.library, call.name, call.args));
+    const running = callNativeInThread(this.library, call.name, call.args);
+    return this.mount.whileBusy(running.then((outcome) => this.#finish(call, outcome)));
+  }
+
+  #translate({ call, args: given }: P11Request, handles: readonly number[]): Call {
+    const relayed = call && RELAYED_CALLS[call];
+    if (!relayed) throw new KeyspanError('HsmBadFrame', 'an instance does not answer this call');
+    const [session = 0, object = 0] = handles;
+    const args = [call === 'C_OpenSession' ? this.#slot : session, ...given.slice(1)];
+    for (const [i, position] of relayed.objects.entries()) args[position] = handles[i + 1] ?? 0;
+    const name = call === 'C_DeriveKey2' ? 'C_DeriveKey' : call;
+    const writes = mayWrite(name, args, this.objects.findFile(object) !== undefined);
+    return { name, args, effect: relayed.effect, session, object, writes };
+  }
+
+  #checkLimits({ name, effect, writes }: Call): number | undefined {
+    const { directory } = this.mount;
+    if (writes && name !== 'C_DestroyObject' && !directory.hasFreeSpace) return CKR.DEVICE_MEMORY;
+    if (effect !== 'create') return undefined;
+    const count = writes ? directory.objectCount : this.objects.sessionObjectCount;
+    const added = name === 'C_GenerateKeyPair' ? 2 : 1;
+    return count + added > LIMITS.partition_objects_max ? CKR.DEVICE_MEMORY : undefined;
+  }
+
+  #prepare({ name, effect, object, writes }: Call): void {
+    if (name === 'C_Logout') this.direct.revoke();
+    const file = effect === 'change' ? this.objects.findFile(object) : undefined;
+    if (file !== undefined) this.mount.revokeFile(file);
+    if (!writes) return;
+    // SoftHSM2 misses what other instances created if it writes before it has looked at the token
+    using memory = callMemory;
+    this.library.call('C_GetTokenInfo', [this.#slot, memory.allocate(TOKEN_INFO_BYTES).address]);
+  }
+
+  /** Adds what the daemon needs to commit the call, and to repeat its effect on another HSM. */
+  #finish(call: Call, outcome: CallOutcome): CallOutcome {
+    const { name, effect, session } = call;
+    const changes = call.writes ? this.#findChanges(call, outcome) : undefined;
+    const isDone = outcome.rv === CKR.OK;
+    if (effect === 'operation') {
+      const isActive = this.#isActive(session);
+      this.#guard.note(name, call.args, { isDone, isActive });
+      if (name !== 'C_FindObjectsInit' || !isDone) return { ...outcome, isActive };
+      const found = readSearch(this.library, session).filter((one) => !this.direct.isCopy(one));
+      return { ...outcome, isActive, objects: this.objects.describe(found) };
+    }
+    if (!isDone) return { ...outcome, changes };
+    if (effect !== 'create') return { ...outcome, changes, invalidated: this.#invalidate(call) };
+    const handles = outcome.values as readonly number[];
+    const objects = handles.map((handle, i) => {
+      const file = this.#findNewFile(handles.length === 1 ? undefined : i, changes);
+      return this.objects.add(handle, { file, session });
+    });
+    return { ...outcome, changes, objects };
+  }
+
+  #invalidate({ name, session, object }: Call): readonly number[] {
+    if (name === 'C_DestroyObject') return this.objects.forget([object]);
+    if (name === 'C_Logout') return this.objects.forgetInvalid();
+    if (name !== 'C_CloseSession') return [];
+    this.#guard.forget(session);
+    this.transfers.delete(session);
+    return this.objects.forgetSession(session);
+  }
+
+  /** @param half 0 for the public key of a pair, 1 for the private key */
+  #findNewFile(half: number | undefined, changes: FileChanges | undefined): string | undefined {
+    const wanted = half === 0 ? CKO.PUBLIC_KEY : CKO.PRIVATE_KEY;
+    const { directory } = this.mount;
+    return changes?.written.find(
+      (file) => half === undefined || directory.readClass(file) === wanted,
+    );
+  }
+
+  /** A call that fails can leave a file too. */
+  #findChanges({ name, effect, object }: Call, { rv }: CallOutcome): FileChanges | undefined {
+    if (effect === 'pin') return rv === CKR.OK ? this.mount.noteTokenChange() : undefined;
+    const { added: written, removed } = this.mount.directory.scan();
+    const file = name === 'C_SetAttributeValue' ? this.objects.findFile(object) : undefined;
+    if (file !== undefined && rv === CKR.OK) written.push(file);
+    return written.length + removed.length > 0 ? { written, removed } : undefined;
+  }
+
+  /** SoftHSM2 checks for an active operation before it looks at the mechanism. */
+  #isActive(session: number): boolean {
+    using memory = callMemory;
+    const mechanism = memory.words([NO_MECHANISM, 0, 0]).address;
+    return this.library.call('C_DigestInit', [session, mechanism]) === CKR.OPERATION_ACTIVE;
+  }
+}

@@ -1,0 +1,70 @@
+import { copyFileSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { LibraryCopy } from '../../token/instances/library-copy.js';
+import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
+import type { WorkingDirectory } from '../../token/instances/working-directory.js';
+import { loadModuleProfile } from '../../token/softhsm.js';
+
+/** An initialized copy of SoftHSM2 that shows one token. */
+export interface OpenLibrary {
+  readonly library: LibraryCopy;
+  /** the token's slot; the free slot if the directory has no token yet */
+  readonly slot: number;
+}
+
+/** The copies of SoftHSM2 in this process. They are reused, and never unloaded. */
+export class LibraryPool {
+  readonly #profile = loadModuleProfile();
+  readonly #directory: string;
+  readonly #unused: LibraryCopy[] = [];
+  #loaded = 0;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+  }
+
+  get isExhausted(): boolean {
+    return this.#unused.length === 0 && this.#loaded >= LIMITS.partition_instances_max;
+  }
+
+  /** @throws KeyspanError HsmBusy at the limit */
+  open({ root }: WorkingDirectory): OpenLibrary {
+    const library = this.#unused.pop() ?? this.#load();
+    try {
+      // always the same path, because the C library never frees a value of a variable
+      const { file } = this.#profile.configuration;
+      copyFileSync(join(root, file), join(this.#directory, file));
+      library.initialize(join(this.#directory, file));
+      return { library, slot: findSlot(library) };
+    } catch (error) {
+      this.release(library);
+      throw error;
+    }
+  }
+
+  release(library: LibraryCopy): void {
+    library.finalize();
+    this.#unused.push(library);
+  }
+
+  #load(): LibraryCopy {
+    if (this.isExhausted) {
+      const limit = LIMITS.partition_instances_max;
+      throw new KeyspanError('HsmBusy', `an HSM serves at most ${limit} applications of tokens`);
+    }
+    const library = new LibraryCopy(this.#profile, this.#directory);
+    this.#loaded += 1;
+    return library;
+  }
+}
+
+/** SoftHSM2 lists the token first, and the free slot last. */
+function findSlot(library: LibraryCopy): number {
+  using memory = callMemory;
+  const slots = memory.allocate(2 * WORD_BYTES);
+  library.require('C_GetSlotList', [0, slots.address, memory.words([2]).address]);
+  return slots.word();
+}

@@ -1,0 +1,81 @@
+import { CKM } from '../../core/pkcs11.js';
+import {
+  MECHANISM_PARAMETERS,
+  type P11Mechanism,
+  type P11Parameter,
+} from '../../protocol/p11/mechanism.js';
+import { WORD_BYTES, type NativeMemory } from '../../token/instances/native-memory.js';
+
+type Parameter = readonly [address: number, length: number];
+
+const AES_BLOCK_BYTES = 16;
+
+/** Mechanisms without a struct in the protocol whose parameter is known to have no pointers. */
+const PLAIN: ReadonlySet<number> = new Set([CKM.AES_KEY_WRAP, CKM.AES_KEY_WRAP_PAD]);
+
+/** Writes a CK_MECHANISM, and returns its address; 0 for `null`. */
+export function writeMechanism(memory: NativeMemory, mechanism: P11Mechanism | null): number {
+  if (mechanism === null) return 0;
+  const { type, parameter } = mechanism;
+  if (!parameter) return memory.words([type, 0, 0]).address;
+  // the caller's bytes must never be taken for a struct with pointers
+  const isExpected =
+    parameter.kind === (PLAIN.has(type) ? 'bytes' : MECHANISM_PARAMETERS.get(type));
+  const [address, length] = isExpected ? writeParameter(memory, parameter) : invalid(memory);
+  return memory.words([type, address, length]).address;
+}
+
+/** A parameter with the size of no struct, which SoftHSM2 refuses or ignores. */
+const invalid = (memory: NativeMemory): Parameter => [memory.allocate(1).address, 1];
+
+function writeParameter(memory: NativeMemory, parameter: P11Parameter): Parameter {
+  const struct = (...words: number[]): Parameter => [
+    memory.words(words).address,
+    words.length * WORD_BYTES,
+  ];
+  const data = (bytes: Uint8Array | null): Parameter => [memory.copy(bytes), bytes?.length ?? 0];
+  switch (parameter.kind) {
+    case 'pss':
+      return struct(parameter.hash, parameter.mgf, parameter.saltLength);
+    case 'oaep':
+      return struct(parameter.hash, parameter.mgf, parameter.source, ...data(parameter.label));
+    case 'ecdh': {
+      const [shared, sharedLength] = data(parameter.sharedData);
+      const [point, pointLength] = data(parameter.publicData);
+      return struct(parameter.kdf, sharedLength, shared, pointLength, point);
+    }
+    case 'gcm': {
+      const { iv, ivBits, aad, tagBits } = parameter;
+      return struct(...data(iv), ivBits, ...data(aad), tagBits);
+    }
+    case 'ctr': {
+      const block = memory.words([parameter.bits, 0, 0]);
+      block.setBytes(parameter.block.subarray(0, AES_BLOCK_BYTES), WORD_BYTES);
+      return [block.address, WORD_BYTES + AES_BLOCK_BYTES];
+    }
+    case 'des-cbc-data':
+    case 'aes-cbc-data': {
+      const iv = parameter.kind === 'des-cbc-data' ? [0] : [0, 0];
+      const block = memory.words([...iv, ...data(parameter.data)]);
+      block.setBytes(parameter.iv.subarray(0, iv.length * WORD_BYTES));
+      return [block.address, (iv.length + 2) * WORD_BYTES];
+    }
+    case 'data':
+      return struct(...data(parameter.data));
+    case 'rsa-aes': {
+      const [oaep] = writeParameter(memory, { kind: 'oaep', ...parameter.oaep });
+      return struct(parameter.aesBits, oaep);
+    }
+    case 'length':
+      return struct(parameter.length);
+    case 'iv':
+      return data(parameter.iv);
+    case 'bytes':
+      return data(parameter.bytes);
+    case 'eddsa':
+    case 'sign-context':
+    case 'kdf':
+    case 'hkdf':
+      return invalid(memory);
+  }
+}

@@ -1,0 +1,78 @@
+import { KeyspanError } from '../../core/errors.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { PartitionResults } from '../../protocol/hsm/partition-frames.js';
+import type { Session } from '../authority/authority.js';
+import { listenForApplications } from '../direct/permit.js';
+import type { Machine } from '../state/machine.js';
+import type { PartitionHost } from './host.js';
+
+type Operation = keyof PartitionResults;
+type Result<Op extends Operation> = HsmResults[Op] | Promise<HsmResults[Op]>;
+type Handler<Op extends Operation> = (
+  machine: Machine,
+  session: Session,
+  fields: HsmFields<Op>,
+) => Result<Op>;
+
+/** The host and its FFI library are loaded with the first use, because most HSMs never need them. */
+async function loadHost(machine: Machine, session: Session): Promise<PartitionHost> {
+  const { PartitionHost: Host } = await import('./host.js');
+  const directory = machine.partitionDirectory;
+  if (directory === undefined) throw new KeyspanError('HsmPhase', 'this HSM serves no partitions');
+  if (!machine.session(session.id)) throw new KeyspanError('HsmNotLoggedIn');
+  machine.partitions ??= new Host(machine, directory);
+  return machine.partitions as PartitionHost;
+}
+
+const hosted =
+  <Op extends Operation>(
+    work: (host: PartitionHost, session: Session, fields: HsmFields<Op>) => Result<Op>,
+  ): Handler<Op> =>
+  (machine, session, fields) => {
+    const host = machine.partitions as PartitionHost | undefined;
+    if (host) return work(host, session, fields);
+    return loadHost(machine, session).then((loaded) => work(loaded, session, fields));
+  };
+
+const permitDirect: Handler<'partition-direct'> = async (machine, session, fields) => {
+  const socket = await listenForApplications(machine);
+  const { direct, objects } = (await loadHost(machine, session)).instance(session, fields.instance);
+  direct.permit(fields, objects.findFile(fields.key));
+  return { socket, ticket: direct.ticket };
+};
+
+export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {
+  'partition-mechanisms': hosted<'partition-mechanisms'>((host) => ({
+    mechanisms: host.listMechanisms(),
+  })),
+  'partition-open': hosted<'partition-open'>((host, session, fields) => ({
+    mount: host.open(session, fields),
+  })),
+  'partition-close': hosted<'partition-close'>((host, session, { mount }) => {
+    host.close(session, mount);
+    return {};
+  }),
+  'partition-init': hosted<'partition-init'>((host, session, fields) =>
+    host.mount(session, fields.mount).initialize(fields),
+  ),
+  'partition-seal': hosted<'partition-seal'>((host, session, fields) => host.seal(session, fields)),
+  'partition-attach': hosted<'partition-attach'>((host, session, { mount }) => ({
+    instance: host.attach(session, mount),
+  })),
+  'partition-detach': hosted<'partition-detach'>((host, session, { instance }) => {
+    host.detach(session, instance);
+    return {};
+  }),
+  'partition-objects': hosted<'partition-objects'>((host, session, { instance }) => ({
+    objects: host.instance(session, instance).objects.listTokenObjects(),
+  })),
+  'partition-call': hosted<'partition-call'>((host, session, fields) => host.call(session, fields)),
+  'partition-upload': hosted<'partition-upload'>((host, session, fields) => {
+    host.upload(session, fields);
+    return {};
+  }),
+  'partition-download': hosted<'partition-download'>((host, session, fields) => ({
+    piece: host.download(session, fields),
+  })),
+  'partition-direct': permitDirect,
+};

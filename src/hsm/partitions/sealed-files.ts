@@ -1,0 +1,62 @@
+import { KeyspanError } from '../../core/errors.js';
+import type { HsmKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
+import type { Session } from '../authority/authority.js';
+import { PARTITION_RECORD_VERSION, type KeyRecord } from '../authority/records.js';
+import type { Machine } from '../state/machine.js';
+import { mask, openSecret, sealSecret } from '../state/masking.js';
+import { proveSecret } from '../state/proofs.js';
+import type { Mount } from './mount.js';
+
+/**
+ * Seals a file of a partition, so that it can travel and be stored as a key is. Its record names
+ * the partition and the file.
+ * @throws KeyspanError HsmBusy if the file is too large
+ */
+export function sealFile(
+  machine: Machine,
+  session: Session,
+  mount: Mount,
+  { file, keyId, stamp }: HsmFields<'partition-seal'>,
+): HsmResults['partition-seal'] {
+  const content = mount.directory.read(file);
+  const limit = LIMITS.partition_file_max_bytes;
+  if (content.length > limit) {
+    throw new KeyspanError('HsmBusy', `a token object has at most ${limit} bytes`);
+  }
+  const proof = proveSecret(content, keyId);
+  const record: KeyRecord = {
+    version: PARTITION_RECORD_VERSION,
+    id: keyId,
+    revision: 1,
+    kind: 'partition-file',
+    owner: session.username,
+    sharedWith: [],
+    label: `${mount.serial}/${file}`,
+    ...(stamp !== undefined && { stamp }),
+    usage: { encrypt: false, decrypt: false },
+    proof,
+  };
+  const { masking } = machine;
+  return { masked: mask(masking, record, sealSecret(masking, content, keyId)), proof };
+}
+
+/**
+ * Opens this HSM's copies of a partition's files.
+ * @throws KeyspanError HsmKeyNotFound if one is missing, or is not a file of this partition
+ */
+export function openFiles(
+  machine: Machine,
+  serial: string,
+  keyIds: readonly HsmKeyId[],
+): [name: string, content: Buffer][] {
+  return keyIds.map((id) => {
+    const sealed = machine.member.secrets.get(id);
+    const [owner, name = ''] = sealed?.record.label.split('/') ?? [];
+    if (sealed?.record.kind !== 'partition-file' || owner !== serial) {
+      throw new KeyspanError('HsmKeyNotFound');
+    }
+    return [name, openSecret(machine.masking, sealed.blob, id)];
+  });
+}

@@ -1,0 +1,99 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
+import { CKF, CKR, ckrName } from '../../core/pkcs11.js';
+import type { ModuleProfile } from '../softhsm.js';
+import { koffi } from './koffi.js';
+import { callMemory } from './native-memory.js';
+
+type NativeLibrary = ReturnType<typeof koffi.load>;
+type NativeFunction = ReturnType<NativeLibrary['func']>;
+
+const MFD_CLOEXEC = 1;
+let copies = 0;
+
+/**
+ * Writes a copy of the library, because the dynamic loader loads each file only once. On Linux the
+ * copy is in memory, since the directory may be mounted with `noexec`.
+ */
+function writeCopy(library: string, directory: string): string {
+  const bytes = readFileSync(library);
+  const fd = process.platform === 'linux' ? createMemoryFile() : -1;
+  copies += 1;
+  // the descriptor stays open, so that no later copy gets the same path
+  const path = fd >= 0 ? `/proc/self/fd/${fd}` : join(directory, `library-${copies}`);
+  writeFileSync(fd >= 0 ? fd : path, bytes, { mode: 0o700 });
+  return path;
+}
+
+function createMemoryFile(): number {
+  const create = koffi.load(null).func('int memfd_create(const char *, unsigned int)');
+  return create('softhsm2', MFD_CLOEXEC) as number;
+}
+
+/**
+ * A separately loaded copy of SoftHSM2, with its own sessions, logins and session objects. All
+ * arguments of its functions are numbers or addresses.
+ */
+export class LibraryCopy {
+  readonly #library: NativeLibrary;
+  readonly #variable: string;
+  readonly #functions = new Map<string, NativeFunction>();
+
+  /** @param directory holds the copy on systems without files in memory */
+  constructor(profile: ModuleProfile, directory: string) {
+    // `deep`: it uses the OpenSSL that it was built for, as in an application, and not Node's
+    this.#library = koffi.load(writeCopy(profile.library, directory), { deep: true });
+    this.#variable = profile.configuration.variable;
+  }
+
+  /** @param configuration the path of SoftHSM2's configuration file */
+  initialize(configuration: string): void {
+    using memory = callMemory;
+    const before = process.env[this.#variable];
+    process.env[this.#variable] = configuration;
+    try {
+      this.require('C_Initialize', [memory.words([0, 0, 0, 0, CKF.OS_LOCKING_OK, 0]).address]);
+    } finally {
+      if (before !== undefined) process.env[this.#variable] = before;
+    }
+  }
+
+  /** Ends all sessions. The copy can be initialized again. */
+  finalize(): void {
+    this.call('C_Finalize', [0]);
+  }
+
+  /** @returns the function's return value */
+  call(name: string, args: readonly number[]): number {
+    return this.#find(name, args.length)(...args) as number;
+  }
+
+  /** Like `call`, while the main thread goes on. */
+  callInThread(name: string, args: readonly number[]): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#find(name, args.length).async(...args, (error: Error | null, rv: number) =>
+        error ? reject(error) : resolve(rv),
+      );
+    });
+  }
+
+  /**
+   * Makes a call that has no reason to fail.
+   * @throws KeyspanError HsmDeviceError
+   */
+  require(name: string, args: readonly number[]): void {
+    const rv = this.call(name, args);
+    if (rv !== CKR.OK) throw new KeyspanError('HsmDeviceError', `${name} returned ${ckrName(rv)}`);
+  }
+
+  #find(name: string, count: number): NativeFunction {
+    let found = this.#functions.get(name);
+    if (!found) {
+      const parameters = Array.from({ length: count }, () => 'long');
+      found = this.#library.func(name, 'unsigned long', parameters);
+      this.#functions.set(name, found);
+    }
+    return found;
+  }
+}
