@@ -2,6 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import { type CallOutcome, type FileChanges } from '../../protocol/hsm/partition-frames.js';
+import { attributeLength, type P11Attribute } from '../../protocol/p11/attributes.js';
 import type { P11Arg, P11CallName } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
@@ -37,6 +38,15 @@ function isSlow({ name, args }: Call): boolean {
   if (name === 'C_GenerateKey') return type === DSA_PARAMETER_GEN || type === DH_PKCS_PARAMETER_GEN;
   if (name !== 'C_GenerateKeyPair') return false;
   return type !== CKM.EC_KEY_PAIR_GEN && type !== CKM.EC_EDWARDS_KEY_PAIR_GEN;
+}
+
+/** What a file has besides the values of its template: other attributes, padding and IVs. */
+const FILE_OVERHEAD_BYTES = 4_096;
+
+function isTooLarge(arg: P11Arg): boolean {
+  if (!Array.isArray(arg)) return false;
+  const bytes = (arg as P11Attribute[]).reduce((sum, { value }) => sum + attributeLength(value), 0);
+  return bytes + FILE_OVERHEAD_BYTES > LIMITS.partition_file_max_bytes;
 }
 
 /** One application's own SoftHSM2 for one partition. */
@@ -86,9 +96,10 @@ export class Instance {
     return { name, args, effect: relayed.effect, session, object, writes };
   }
 
-  #checkLimits({ name, effect, writes }: Call): number | undefined {
+  #checkLimits({ name, args, effect, writes }: Call): number | undefined {
     const { directory } = this.mount;
     if (writes && name !== 'C_DestroyObject' && !directory.hasFreeSpace) return CKR.DEVICE_MEMORY;
+    if (writes && args.some(isTooLarge)) return CKR.DEVICE_MEMORY;
     if (effect !== 'create') return undefined;
     const count = writes ? directory.objectCount : this.objects.sessionObjectCount;
     const added = name === 'C_GenerateKeyPair' ? 2 : 1;

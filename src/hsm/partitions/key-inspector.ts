@@ -1,0 +1,48 @@
+import { CKA, CKM, CKR } from '../../core/pkcs11.js';
+import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
+import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import { callNative } from './native-calls.js';
+
+/** more than the numbers of the largest key that SoftHSM2 generates */
+const VALUE_BYTES = 4_096;
+const CURVES_MAX = 64;
+const PUBLIC: P11Attribute = { type: CKA.PRIVATE, value: false };
+
+/** Whether SoftHSM2 knows a curve, by its CKA_EC_PARAMS. All instances have the same library. */
+const knownCurves = new Map<string, boolean>();
+
+/** Reads the public parts of keys, in a session that the application does not see. */
+export class KeyInspector {
+  readonly #library: LibraryCopy;
+  readonly #session: number;
+
+  constructor(library: LibraryCopy, session: number) {
+    this.#library = library;
+    this.#session = session;
+  }
+
+  /** Returns undefined for attributes that the object lacks, and for all if there is no object. */
+  read(object: number, types: readonly number[]): P11Value[] {
+    const buffers = types.map((type) => ({ type, capacity: VALUE_BYTES }));
+    const args = [this.#session, object, buffers];
+    const [attributes = []] = callNative(this.#library, 'C_GetAttributeValue', args).values;
+    return types.map((_, i) => (attributes as readonly P11Attribute[])[i]?.value);
+  }
+
+  /** Key generation, unlike the use of a key, refuses an unknown curve without crashing. */
+  isKnownCurve(parameters: Uint8Array): boolean {
+    const name = Buffer.from(parameters).toString('base64');
+    const known = knownCurves.get(name);
+    if (known !== undefined) return known;
+    const { rv, values } = callNative(this.#library, 'C_GenerateKeyPair', [
+      this.#session,
+      { type: CKM.EC_KEY_PAIR_GEN },
+      [PUBLIC, { type: CKA.EC_PARAMS, value: parameters }],
+      [PUBLIC],
+    ]);
+    for (const key of values) this.#library.call('C_DestroyObject', [this.#session, key as number]);
+    if (knownCurves.size >= CURVES_MAX) knownCurves.clear();
+    knownCurves.set(name, rv === CKR.OK);
+    return rv === CKR.OK;
+  }
+}
