@@ -60,11 +60,14 @@ export class CrashGuard {
     const [session, mechanism, key] = args as [number, P11Mechanism | null, number];
     if (name === 'C_WrapKey' || name === 'C_UnwrapKey') {
       const isBad = RSA.has(mechanism?.type ?? 0) && this.#isIncompleteRsa(key);
-      const isWrappedBad = name === 'C_WrapKey' && this.#hasUnknownCurve(args[3] as number);
+      const isWrappedBad = name === 'C_WrapKey' && this.#isIncompleteGroupKey(args[3] as number);
       return isBad || isWrappedBad ? CKR.GENERAL_ERROR : undefined;
     }
     if (name === 'C_DeriveKey' && mechanism?.type === CKM.ECDH1_DERIVE) {
       return this.#hasUnknownCurve(key) ? CKR.GENERAL_ERROR : undefined;
+    }
+    if (name === 'C_DeriveKey' && mechanism?.type === CKM.DH_PKCS_DERIVE) {
+      return this.#isIncompleteGroupKey(key) ? CKR.GENERAL_ERROR : undefined;
     }
     if (name === 'C_VerifyInit' && mechanism?.type === CKM.ECDSA) return this.#checkEcdsa(key);
     const operation = this.#operations.get(session);
@@ -74,7 +77,11 @@ export class CrashGuard {
   }
 
   /** Follows a call that belongs to an operation. */
-  note(name: P11CallName, args: readonly P11Arg[], result: { isDone: boolean; isActive: boolean }): void {
+  note(
+    name: P11CallName,
+    args: readonly P11Arg[],
+    result: { isDone: boolean; isActive: boolean },
+  ): void {
     const [session, mechanism, key] = args as [number, P11Mechanism, number];
     if (!result.isActive) return this.forget(session);
     if (!result.isDone) return;
@@ -104,13 +111,24 @@ export class CrashGuard {
       const isKeyUnusable = isEmpty(modulus) || isEmpty(exponent);
       return { ...common, size: countDigits(modulus), isKeyUnusable };
     }
-    if (!DSA.has(mechanism) || purpose !== 'Sign') return undefined;
-    const numbers = this.#keys.read(key, [CKA.SUBPRIME, CKA.PRIME, CKA.BASE]);
-    return { ...common, size: 2 * countDigits(numbers[0]), isKeyUnusable: numbers.some(isEmpty) };
+    if (!DSA.has(mechanism)) return undefined;
+    const [subprime] = this.#keys.read(key, [CKA.SUBPRIME]);
+    const isKeyUnusable = isEmpty(subprime) || this.#isIncompleteGroupKey(key);
+    return { ...common, size: 2 * countDigits(subprime), isKeyUnusable };
+  }
+
+  /** Whether a DSA or DH key has an empty number. A sensitive value cannot be checked. */
+  #isIncompleteGroupKey(key: number): boolean {
+    const numbers = this.#keys.read(key, [CKA.PRIME, CKA.SUBPRIME, CKA.BASE, CKA.VALUE]);
+    return numbers[0] !== undefined && numbers.some((one) => one !== undefined && isEmpty(one));
   }
 
   #isIncompleteRsa(key: number): boolean {
-    const [type, ...numbers] = this.#keys.read(key, [CKA.KEY_TYPE, CKA.MODULUS, CKA.PUBLIC_EXPONENT]);
+    const [type, ...numbers] = this.#keys.read(key, [
+      CKA.KEY_TYPE,
+      CKA.MODULUS,
+      CKA.PUBLIC_EXPONENT,
+    ]);
     return type === CKK.RSA && numbers.some(isEmpty);
   }
 
@@ -121,9 +139,15 @@ export class CrashGuard {
 
   /** SoftHSM2 crashes if it has a point but no curve, as with an Edwards key. */
   #checkEcdsa(key: number): number | undefined {
-    const [mayVerify, curve, point] = this.#keys.read(key, [CKA.VERIFY, CKA.EC_PARAMS, CKA.EC_POINT]);
+    const [mayVerify, curve, point] = this.#keys.read(key, [
+      CKA.VERIFY,
+      CKA.EC_PARAMS,
+      CKA.EC_POINT,
+    ]);
     if (mayVerify !== true || isEmpty(point)) return undefined;
-    return this.#keys.isKnownCurve((curve ?? NOTHING) as Uint8Array) ? undefined : CKR.KEY_TYPE_INCONSISTENT;
+    return this.#keys.isKnownCurve((curve ?? NOTHING) as Uint8Array)
+      ? undefined
+      : CKR.KEY_TYPE_INCONSISTENT;
   }
 
   /** PKCS #11 2.40 cannot cancel an operation, but these misuses end it. */

@@ -2,7 +2,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKR, CKU } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { refusal } from '../../support/p11-client.js';
-import { dataObject, listLabels, PIN, SO_PIN, SoftHsmFixture } from '../../support/softhsm-fixture.js';
+import {
+  dataObject,
+  listLabels,
+  PIN,
+  SO_PIN,
+  SoftHsmFixture,
+} from '../../support/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {
@@ -32,7 +38,8 @@ async function describeToken(slot: number | undefined): Promise<string> {
   const pins = [];
   for (const pin of [PIN, NEW_PIN]) {
     await client.logout(session);
-    if ((await refusal(client.login(session, pin))) === CKR.OK) pins.push(pin, await listLabels(opened));
+    if ((await refusal(client.login(session, pin))) === CKR.OK)
+      pins.push(pin, await listLabels(opened));
   }
   await client.close();
   return [token.label, token.objects, ...pins].join(' ');
@@ -53,10 +60,13 @@ const CHANGES: Readonly<Record<string, () => Promise<Change>>> = {
     const free = (await client.slots()).at(-1) ?? 0;
     const label = `new-${(created += 1)}`;
     const observe = async (): Promise<string> => {
-      const found = (await fixture.operate('TokenList')).tokens.filter((one) => one.label === label);
+      const found = (await fixture.operate('TokenList')).tokens.filter(
+        (one) => one.label === label,
+      );
       return found.length > 1 ? 'two tokens' : await describeToken(found[0]?.slot);
     };
-    const run = (): Promise<number> => client.code('C_InitToken2', [free, Buffer.from(SO_PIN), label]);
+    const run = (): Promise<number> =>
+      client.code('C_InitToken2', [free, Buffer.from(SO_PIN), label]);
     return { run, observe, before: 'no token', after: `${label} 0` };
   },
   reinitializing: async () => {
@@ -118,7 +128,8 @@ describe.each(Object.entries(CHANGES))('while %s', (name, prepare) => {
     const change = await prepare();
     await waitUntilAllAgree();
     const hsms = await fixture.daemon.hsms();
-    for (const { id } of hsms) await fixture.operate('FaultAdd', { hsm: id, rule: { ...step, ...CRASH } });
+    for (const { id } of hsms)
+      await fixture.operate('FaultAdd', { hsm: id, rule: { ...step, ...CRASH } });
     const rv = await change.run();
     await eventually(async () => {
       const now = await fixture.daemon.hsms();

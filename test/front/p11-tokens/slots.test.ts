@@ -1,7 +1,13 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKF, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { refusal, type P11Client } from '../../support/p11-client.js';
-import { dataObject, listLabels, PIN, SO_PIN, SoftHsmFixture } from '../../support/softhsm-fixture.js';
+import {
+  dataObject,
+  listLabels,
+  PIN,
+  SO_PIN,
+  SoftHsmFixture,
+} from '../../support/softhsm-fixture.js';
 
 let fixture: SoftHsmFixture;
 beforeAll(async () => {
@@ -13,7 +19,10 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 const initToken = (client: P11Client, slot: number, pin: string, label: string): Promise<number> =>
   client.code('C_InitToken2', [slot, bytes(pin), label]);
 
-async function readToken(client: P11Client, slot: number): Promise<{ label: string; flags: number }> {
+async function readToken(
+  client: P11Client,
+  slot: number,
+): Promise<{ label: string; flags: number }> {
   const [label, , , , flags] = await client.call('C_GetTokenInfo', [slot]);
   return { label, flags };
 }

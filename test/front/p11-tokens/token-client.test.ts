@@ -48,7 +48,9 @@ describe("SoftHSM2's own behaviour", () => {
     const publicKey = template({ [CKA.MODULUS_BITS]: 512, [CKA.PUBLIC_EXPONENT]: Buffer.of(3) });
     const generate = { type: CKM.RSA_PKCS_KEY_PAIR_GEN };
     const pair = await client.generateKeyPair(session, generate, { publicKey, privateKey: [] });
-    expect(await client.sign(session, { type: CKM.RSA_PKCS }, pair.privateKey, BLOCK)).toHaveLength(64);
+    expect(await client.sign(session, { type: CKM.RSA_PKCS }, pair.privateKey, BLOCK)).toHaveLength(
+      64,
+    );
   });
 
   test('a key is derived by encryption', async () => {
@@ -70,7 +72,10 @@ describe("SoftHSM2's own behaviour", () => {
   test('templates and lists of mechanisms read back in another application', async () => {
     const user = await fixture.openNew();
     const nested = template({ [CKA.LABEL]: 'inner', [CKA.ENCRYPT]: true });
-    await createAes(user, 1, { [CKA.WRAP_TEMPLATE]: nested, [CKA.ALLOWED_MECHANISMS]: [CKM.AES_ECB] });
+    await createAes(user, 1, {
+      [CKA.WRAP_TEMPLATE]: nested,
+      [CKA.ALLOWED_MECHANISMS]: [CKM.AES_ECB],
+    });
     const { client, session } = await fixture.open(user.slot);
     const [key = 0] = await client.find(session);
     expect(await client.attribute(session, key, CKA.ALLOWED_MECHANISMS)).toEqual([CKM.AES_ECB]);
@@ -141,7 +146,9 @@ describe('when the HSM that serves a token is lost', () => {
   test('operations, searches and a confirmed use of a key continue', async () => {
     const user = await fixture.openNew();
     const { client, slot, session } = user;
-    const [digesting, searching, signing] = await Promise.all([1, 2, 3].map(() => client.open(slot)));
+    const [digesting, searching, signing] = await Promise.all(
+      [1, 2, 3].map(() => client.open(slot)),
+    );
     const key = await createAes(user, 1);
     const pair = await generateEc(user, { [CKA.ALWAYS_AUTHENTICATE]: true });
     const cbc: P11Mechanism = { type: CKM.AES_CBC, parameter: { kind: 'iv', iv: IV } };
