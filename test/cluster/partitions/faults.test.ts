@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKR, CKU } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon-fixture.js';
-import { refusal } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import {
   dataObject,
   listLabels,

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKF, CKR, CKU } from '../../../src/core/pkcs11.js';
-import { refusal, type P11Client } from '../../support/p11-client.js';
+import type { P11Client } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import {
   dataObject,
   listLabels,

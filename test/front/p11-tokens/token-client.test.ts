@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKK, CKM, CKO, CKR, CKU } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
-import { refusal } from '../../support/p11-client.js';
+import { refusal } from '../../support/p11-connection.js';
 import { template, type OpenedSession } from '../../support/p11-fixture.js';
 import {
   createAes,
