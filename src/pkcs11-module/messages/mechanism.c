@@ -220,14 +220,14 @@ bool is_chosen_by_hsm(const CK_MECHANISM *mechanism) {
 
 CK_ULONG hash_parameter_shape(const CK_MECHANISM *mechanism) {
   if (!has_parameter(mechanism)) return 0;
-  const struct layout *layout = layout_of(mechanism);
+  const struct layout *layout = find_layout(mechanism);
   CK_ULONG hash = mechanism->ulParameterLen;
   for (unsigned i = 0; layout != NULL && i < layout->count; i++) {
-    const struct member *member = layout->members + i;
+    const struct field *field = layout->fields + i;
     hash *= 1000003;
-    if (member->form == MEMBER_ULONG) hash += ulong_at(mechanism->pParameter, member->at);
-    if (member->form == MEMBER_RETURNED) hash += ulong_at(mechanism->pParameter, member->more);
-    if (member->form == MEMBER_BYTES) hash += ulong_at(mechanism->pParameter, member->more) != 0;
+    if (field->format == FIELD_ULONG) hash += ulong_at(mechanism->pParameter, field->at);
+    if (field->format == FIELD_RETURNED) hash += ulong_at(mechanism->pParameter, field->more);
+    if (field->format == FIELD_BYTES) hash += ulong_at(mechanism->pParameter, field->more) != 0;
   }
   return hash;
 }
