@@ -23,7 +23,7 @@ const USERS: readonly Who[] = ['admin', 'crypto-user', 'appliance-user'];
 
 const ROWS: readonly Row[] = [
   {
-    what: 'basic information of a cluster, its users and its quorums',
+    what: 'reading basic information about a cluster, its users and its quorum values',
     may: EVERYBODY,
     operations: ['info', 'user-list', 'token-list', 'quorum-values'],
   },
@@ -41,12 +41,12 @@ const ROWS: readonly Row[] = [
     operations: ['user-change-mfa', 'user-change-quorum', 'token-create', 'token-delete'],
   },
   {
-    what: 'adding and removing users, and the values of quorums',
+    what: 'adding and removing users, and setting quorum values',
     may: ['admin'],
     operations: ['user-create', 'user-delete', 'user-extract', 'user-insert', 'quorum-set'],
   },
   {
-    what: 'the state of synchronisation: digests of keys',
+    what: 'reading key digests for synchronization',
     may: USERS,
     operations: ['inventory', 'store-seen'],
   },
@@ -71,7 +71,7 @@ const ROWS: readonly Row[] = [
     ],
   },
   {
-    what: 'management of keys',
+    what: 'managing keys',
     may: ['crypto-user'],
     operations: [
       'generate',
@@ -92,17 +92,17 @@ const ROWS: readonly Row[] = [
     ],
   },
   {
-    what: 'finding and reading what PKCS #11 keeps that is not private',
+    what: 'finding and reading PKCS #11 objects that are not private',
     may: USERS,
     operations: ['object-find', 'object-reveal'],
   },
   {
-    what: 'listing and replicating keys, and (an admin) whether one is trusted',
+    what: 'listing and replicating keys, and (for admins) marking one as trusted',
     may: ['admin', 'crypto-user'],
     operations: ['key-find', 'key-export', 'key-acceptable', 'record-prepare'],
   },
   {
-    what: 'work with keys',
+    what: 'using keys',
     may: ['crypto-user'],
     operations: [
       'encrypt',
@@ -121,7 +121,7 @@ const ROWS: readonly Row[] = [
     ],
   },
   {
-    what: 'digests and random numbers, and work with public keys that are not private',
+    what: 'digests, random numbers, and using public keys that are readable by all',
     may: USERS,
     operations: [
       'random',
@@ -138,7 +138,7 @@ const ROWS: readonly Row[] = [
   { what: "the cluster's own key", may: ['appliance-user'], operations: ['cluster-key'] },
   // available only in phase `new` or with fault injection: a member refuses them for everybody
   {
-    what: 'becoming a member, and faults',
+    what: 'joining a cluster, and injecting faults',
     may: [],
     operations: [
       'identity',

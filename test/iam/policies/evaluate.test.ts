@@ -32,13 +32,13 @@ const rows: Row[] = [
     expected: 'allow',
   },
   {
-    name: 'a user where IAM decides, without IAM',
+    name: 'a user without an IAM allow, when the key delegates to IAM',
     principal: user(OWN),
     key: DELEGATING,
     expected: 'no identity-based policy',
   },
   {
-    name: 'a user where IAM decides, with IAM',
+    name: 'a user with an IAM allow, when the key delegates to IAM',
     principal: user(OWN),
     key: DELEGATING,
     identity: [identityAllow],
@@ -52,7 +52,7 @@ const rows: Row[] = [
     expected: 'explicit deny in an identity-based policy',
   },
   {
-    name: 'a user with IAM alone',
+    name: 'a user with only an IAM allow',
     principal: user(OWN),
     key: [allow(user(OWN, 'bob'))],
     identity: [identityAllow],
@@ -91,7 +91,7 @@ const rows: Row[] = [
     expected: 'allow',
   },
   {
-    name: 'a deny of the account is one of its users',
+    name: 'denying an account also denies its users',
     principal: user(OWN),
     key: [allow(user(OWN)), deny(root(OWN))],
     expected: 'explicit deny in a resource-based policy',
@@ -175,7 +175,7 @@ const rows: Row[] = [
     expected: 'no identity-based policy',
   },
   {
-    name: 'another account, by both sides',
+    name: 'another account, allowed by both accounts',
     principal: user(OTHER),
     key: [allow(root(OTHER))],
     identity: [identityAllow],
@@ -188,7 +188,7 @@ const rows: Row[] = [
     expected: 'allow',
   },
   {
-    name: 'another account, by its own side alone',
+    name: 'another account, allowed only by its own policies',
     principal: user(OTHER),
     key: DELEGATING,
     identity: [identityAllow],
@@ -268,7 +268,7 @@ const rows: Row[] = [
     expected: 'no identity-based policy',
   },
   {
-    name: 'a user with IAM, without a key',
+    name: 'a user with an IAM allow, without a key',
     principal: user(OWN),
     identity: [identityAllow],
     expected: 'allow',

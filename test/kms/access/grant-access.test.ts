@@ -49,8 +49,8 @@ const GRANTEES: [string, string, KmsCaller, boolean][] = [
   ['a session: another', session('Deploy/1').principal.arn, session('Deploy/2'), false],
   ['a session: its role', session('Deploy/1').principal.arn, makeCaller(iam('role/Deploy')), false],
   ['an account: its root', iam('root', OTHER_ACCOUNT), OTHER_ROOT, true],
-  ['an account: a user whom it lets', iam('root'), BOB, true],
-  ['an account: a user whom it does not let', iam('root'), CAROL, false],
+  ['an account: a user that it allows', iam('root'), BOB, true],
+  ['an account: a user that it does not allow', iam('root'), CAROL, false],
   ['an account: a user elsewhere', iam('root'), MALLORY, false],
 ];
 
@@ -266,7 +266,7 @@ const RETIRING: [string, object, KmsCaller, object | undefined, boolean][] = [
   ],
   ['somebody else', { RetiringPrincipal: iam('user/carol') }, BOB, undefined, false],
   [
-    'the retiring principal whom a policy denies it',
+    'the retiring principal, when a policy denies it',
     { RetiringPrincipal: iam('user/carol') },
     CAROL,
     { ...may('kms:RetireGrant'), ...deny },
@@ -288,13 +288,25 @@ const RETIRING: [string, object, KmsCaller, object | undefined, boolean][] = [
     true,
   ],
   ["the account's root", {}, ROOT, undefined, true],
-  ['whom the account lets', {}, BOB, may('kms:RetireGrant'), true],
-  ['whom the account lets do all but that', {}, BOB, may('kms:Revoke*'), false],
+  ['a user that the account allows to retire', {}, BOB, may('kms:RetireGrant'), true],
+  ['a user that the account only allows to revoke', {}, BOB, may('kms:Revoke*'), false],
   ["another account's root", {}, OTHER_ROOT, undefined, false],
   ['the retiring account', { RetiringPrincipal: other }, OTHER_ROOT, undefined, true],
-  ['whom it lets', { RetiringPrincipal: other }, MALLORY, may('kms:RetireGrant'), true],
-  ['whom it does not let', { RetiringPrincipal: other }, MALLORY, undefined, false],
-  ['whom another account lets', {}, MALLORY, may('kms:RetireGrant'), false],
+  [
+    'a user that the retiring account allows',
+    { RetiringPrincipal: other },
+    MALLORY,
+    may('kms:RetireGrant'),
+    true,
+  ],
+  [
+    'a user that the retiring account does not allow',
+    { RetiringPrincipal: other },
+    MALLORY,
+    undefined,
+    false,
+  ],
+  ['a user that an unrelated account allows', {}, MALLORY, may('kms:RetireGrant'), false],
 ];
 
 describe('a grant can be retired by', () => {
