@@ -149,9 +149,9 @@ describe('backup', () => {
       ['export', 'backup-abcdefghijk', '-o', 'x'],
       `${PASSPHRASE}\nanother one\n`,
     ],
-    ['no such backup', ['export', 'backup-abcdefghijk', '-o', 'x'], `${PASSPHRASE}\n`.repeat(2)],
-    ['no file to write', ['export', 'backup-abcdefghijk'], ''],
-    ['a region that is none', ['import', 'x', '--region', 'nowhere'], ''],
+    ['an unknown backup', ['export', 'backup-abcdefghijk', '-o', 'x'], `${PASSPHRASE}\n`.repeat(2)],
+    ['no output file', ['export', 'backup-abcdefghijk'], ''],
+    ['an invalid region', ['import', 'x', '--region', 'nowhere'], ''],
   ])('is refused with %s', async (_what, args, input) => {
     const { code } = await run(args, here.home, input);
     expect([252, 254]).toContain(code);

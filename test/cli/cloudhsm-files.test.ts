@@ -82,7 +82,7 @@ describe('token files', () => {
   });
 
   test.each([
-    ['no JSON', 'no JSON', /bad cannot be read: line 1, column 1: a value is missing$/],
+    ['invalid JSON', 'no JSON', /bad cannot be read: line 1, column 1: a value is missing$/],
     ['no tokens', {}, /it holds no tokens$/],
     ['a token without data', { tokens: [{ signed: 'c2ln' }] }, /a token has no approval_data$/],
     ['null', { tokens: [null] }, /a token has no approval_data$/],
@@ -92,10 +92,10 @@ describe('token files', () => {
 
   test.each([
     ['no data', { signatures: [] }, /it has no approval_data$/],
-    ['no list', { approval_data: 'c2ln' }, /it has no list of signatures$/],
-    ['nobody', { approval_data: 'c2ln', signatures: [{}] }, /a signature has no username$/],
+    ['no list of signatures', { approval_data: 'c2ln' }, /it has no list of signatures$/],
+    ['no username', { approval_data: 'c2ln', signatures: [{}] }, /a signature has no username$/],
     [
-      'no base64',
+      'invalid base64',
       { approval_data: 'c2ln', signatures: [{ username: 'a', signature: '!' }] },
       /the signature of a is not base64$/,
     ],

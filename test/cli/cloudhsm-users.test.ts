@@ -112,7 +112,7 @@ describe('a crypto-user', () => {
   test.each([
     ['create', `user create ${named('carol')} --password ${PASSWORD}`],
     ['delete', `user delete ${named('alice')}`],
-    ['change another one', `user change-password ${named('crypto_user')} --password ${PASSWORD}`],
+    ['change another user', `user change-password ${named('crypto_user')} --password ${PASSWORD}`],
   ])('cannot %s', async (_what, line) => {
     expect(await run(line, alice)).toMatchObject({ error_code: 1 });
     expect(await listed('carol')).toBeUndefined();
@@ -138,7 +138,7 @@ describe('errors that are detected without contacting the HSMs', () => {
       `user create ${named('carol')} --password with:colon`,
       'must not contain a colon',
     ],
-    ['another role', `user create ${named('carol', 'root')} --password ${PASSWORD}`, 'root'],
+    ['an unknown role', `user create ${named('carol', 'root')} --password ${PASSWORD}`, 'root'],
     ['no name', 'user delete --role admin', '--username'],
   ])('%s', async (_what, line, message) => {
     expect(await run(line)).toEqual(failed(expect.stringContaining(message)));

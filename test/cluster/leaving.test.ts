@@ -17,15 +17,15 @@ test('an HSM leaves only when the others have all its keys', async () => {
   const [one, two] = own.members;
   if (!one || !two) expect.unreachable();
   await own.setIntent(two.id, 'stop');
-  await eventually(async () => (two.channel ? undefined : true), 'it is stopped');
+  await eventually(async () => (two.channel ? undefined : true), 'the HSM is stopped');
   // no other HSM has the keys, so the removal is refused at least once before the other HSM is back
   const refused = own.membership.remove(one.id);
   await expect(refused).rejects.toMatchObject({ code: 'KeyspanRefused' });
   await parts.control.deleteHsm(own, one);
-  await eventually(async () => (one.isLeaving ? undefined : true), 'it was tried');
+  await eventually(async () => (one.isLeaving ? undefined : true), 'the HSM is no longer leaving');
   expect(own.members).toContain(one);
   await own.setIntent(two.id, 'run');
-  await eventually(async () => (own.members.includes(one) ? undefined : true), 'it is gone');
+  await eventually(async () => (own.members.includes(one) ? undefined : true), 'the HSM is gone');
   expect(own.members).toEqual([two]);
 });
 

@@ -24,9 +24,9 @@ const HSM = newHsmId();
 
 /** [description, schema, values that it accepts, values that it refuses] */
 const SCHEMAS: [string, Schema<unknown>, unknown[], unknown[]][] = [
-  ['a text', text({ max: 3 }), ['a', 'abc', '€€€'], ['', 'abcd', 1, null, undefined, ['a']]],
-  ['a text that may be empty', text({ min: 0, max: 1 }), ['', 'a'], ['ab']],
-  ['a text of a pattern', text({ max: 3, pattern: /^[a-z]+$/ }), ['abc'], ['aB', 'a\n']],
+  ['a string', text({ max: 3 }), ['a', 'abc', '€€€'], ['', 'abcd', 1, null, undefined, ['a']]],
+  ['a string that may be empty', text({ min: 0, max: 1 }), ['', 'a'], ['ab']],
+  ['a string with a pattern', text({ max: 3, pattern: /^[a-z]+$/ }), ['abc'], ['aB', 'a\n']],
   ['bytes', bytes({ min: 1, max: 2 }), [new Uint8Array(2), Buffer.of(1)], [new Uint8Array(3), 'a']],
   ['bytes, and none', bytes({ max: 1 }), [new Uint8Array(0)], [[], new Uint16Array(1)]],
   ['a number', int({ min: 0, max: 2 }), [0, 2], [-1, 3, 0.5, NaN, '1', 1n]],
@@ -39,63 +39,68 @@ const SCHEMAS: [string, Schema<unknown>, unknown[], unknown[]][] = [
     ['b', '1', undefined, false],
   ],
   ['an id', id(isHsmId), [HSM], [newClusterId(), '', 7]],
-  ['null or a text', nullable(text({ max: 1 })), [null, 'a'], [undefined, 'ab']],
+  ['null or a string', nullable(text({ max: 1 })), [null, 'a'], [undefined, 'ab']],
   ['a list', list(flag, { min: 1, max: 2 }), [[true], [true, false]], [[], [1], [], {}, 'ab']],
   ['a tuple', tuple(flag, text({ max: 1 })), [[true, 'a']], [[true], [true, 'a', 1], ['a', true]]],
   ['an object', object({ a: flag }), [{ a: true }], [{}, { a: 1 }, { a: true, b: 1 }, null, 'a']],
 ];
 
-describe.each(SCHEMAS)('%s', (_, form, good, bad) => {
+describe.each(SCHEMAS)('%s', (_, schema, good, bad) => {
   test.each(good.map((value) => [value]))('accepts %s', (value) => {
-    expect(form(value)).toEqual(value);
-    expect(accept(form, value)).toEqual(value);
+    expect(schema(value)).toEqual(value);
+    expect(accept(schema, value)).toEqual(value);
   });
 
   test.each(bad.map((value) => [value]))('refuses %s', (value) => {
-    expect(() => form(value)).toThrow(SchemaError);
-    expect(accept(form, value)).toBeUndefined();
+    expect(() => schema(value)).toThrow(SchemaError);
+    expect(accept(schema, value)).toBeUndefined();
   });
 });
 
 describe('an object', () => {
-  const form = object({ must: flag, may: optional(flag), else: orElse(int({ min: 0 }), 7) });
+  const schema = object({ must: flag, may: optional(flag), else: orElse(int({ min: 0 }), 7) });
 
   test('fills in defaults for absent fields', () => {
-    expect(form({ must: true })).toEqual({ must: true, else: 7 });
-    expect(form({ must: true, may: false, else: 1 })).toEqual({ must: true, may: false, else: 1 });
+    expect(schema({ must: true })).toEqual({ must: true, else: 7 });
+    expect(schema({ must: true, may: false, else: 1 })).toEqual({
+      must: true,
+      may: false,
+      else: 1,
+    });
   });
 
   test('refuses invalid and missing fields', () => {
-    expect(() => form({ must: true, may: 1 })).toThrow('may must be true or false');
-    expect(() => form({ must: true, else: -1 })).toThrow(/^else must be a whole number from 0/);
-    expect(() => form({ may: true })).toThrow('must is missing');
+    expect(() => schema({ must: true, may: 1 })).toThrow('may must be true or false');
+    expect(() => schema({ must: true, else: -1 })).toThrow(/^else must be a whole number from 0/);
+    expect(() => schema({ may: true })).toThrow('must is missing');
   });
 
   test('is not fooled by properties of Object.prototype', () => {
-    expect(() => form({ must: true, toString: 1 })).toThrow('has an unknown field');
-    expect(() => form(JSON.parse('{"must":true,"__proto__":{"a":1}}'))).toThrow(SchemaError);
+    expect(() => schema({ must: true, toString: 1 })).toThrow('has an unknown field');
+    expect(() => schema(JSON.parse('{"must":true,"__proto__":{"a":1}}'))).toThrow(SchemaError);
     expect(() => object({ constructor: flag })({})).toThrow(SchemaError);
   });
 });
 
 test('bytes in Base64 are decoded', () => {
-  const form = base64({ min: 1, max: 2 });
-  expect(form('AQI=')).toEqual(Buffer.of(1, 2));
-  for (const wrong of ['', 'AAAA', 'AA', '_w==', 1]) expect(() => form(wrong)).toThrow(SchemaError);
+  const schema = base64({ min: 1, max: 2 });
+  expect(schema('AQI=')).toEqual(Buffer.of(1, 2));
+  for (const wrong of ['', 'AAAA', 'AA', '_w==', 1])
+    expect(() => schema(wrong)).toThrow(SchemaError);
 });
 
 test('an open object drops unknown fields', () => {
-  const form = open({ must: flag, may: optional(flag) });
-  expect(form({ must: true, toString: 1, other: [] })).toEqual({ must: true });
-  expect(() => form({ may: true })).toThrow('must is missing');
-  expect(() => form([])).toThrow('must be an object');
+  const schema = open({ must: flag, may: optional(flag) });
+  expect(schema({ must: true, toString: 1, other: [] })).toEqual({ must: true });
+  expect(() => schema({ may: true })).toThrow('must is missing');
+  expect(() => schema([])).toThrow('must be an object');
   expect(() => open({ constructor: flag })({})).toThrow(SchemaError);
 });
 
 test('an error says where the value is wrong', () => {
-  const form = object({ users: list(object({ name: text({ max: 3 }) }), { max: 4 }) });
+  const schema = object({ users: list(object({ name: text({ max: 3 }) }), { max: 4 }) });
   const wrong = { users: [{ name: 'abc' }, { name: 'abcd' }] };
-  expect(() => form(wrong)).toThrow('users.1.name must have 1 to 3 characters');
+  expect(() => schema(wrong)).toThrow('users.1.name must have 1 to 3 characters');
   const error = new SchemaError('is wrong', ['a']);
   expect(error.within('b')).toMatchObject({ message: 'b.a is wrong', path: ['b', 'a'] });
 });

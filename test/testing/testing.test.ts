@@ -131,8 +131,8 @@ describe('a process that exits without calling stop leaves nothing behind', () =
     startKeyspan({ hsms: 1 }).then(() => { console.log('ready'); ${end} });`;
 
   test.each([
-    ['by itself', '', 0],
-    ['by an error', "throw new Error('odd')", 1],
+    ['after a normal exit', '', 0],
+    ['after an uncaught error', "throw new Error('odd')", 1],
     ['killed', 'setInterval(() => undefined, 1000)', null],
   ])('%s', async (_, end, code) => {
     using place = new RunDirectory();

@@ -36,7 +36,7 @@ class Program {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
     const { stdout } = this.child;
-    if (!stdout) throw new Error('it has no output');
+    if (!stdout) throw new Error('the process has no standard output');
     this.#lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
   }
 

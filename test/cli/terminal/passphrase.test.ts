@@ -39,10 +39,10 @@ const given = (): unknown[] =>
 
 test.each([
   ['as it is', Buffer.from(SECRET)],
-  ['with a line end', Buffer.from(`${SECRET}\n`)],
-  ["with Windows' line end and a remark", Buffer.from(`${SECRET}\r\nof the tests\r\n`)],
-  ["with old Macs' line end", Buffer.from(`${SECRET}\r`)],
-  ['with a mark', Buffer.from(`${mark}${SECRET}\n`)],
+  ['with a trailing newline', Buffer.from(`${SECRET}\n`)],
+  ['with a CRLF line ending and a second line', Buffer.from(`${SECRET}\r\nof the tests\r\n`)],
+  ['with a CR line ending', Buffer.from(`${SECRET}\r`)],
+  ['with a byte order mark', Buffer.from(`${mark}${SECRET}\n`)],
   ['in UTF-16', utf16],
 ])('a passphrase %s equals the same one in other encodings', async (_, bytes) => {
   expect(await run('export backup-a -o x', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });
@@ -56,11 +56,11 @@ test.each([
 
 describe('a passphrase file of Keyspan 0.1.0 still works', () => {
   test.each([
-    ['with a mark', Buffer.from(`${mark}${SECRET}\n`)],
-    ['with a mark that made it long enough', Buffer.from(`${mark}seven77\n`)],
-    ["with old Macs' line end", Buffer.from(`${SECRET}\r`)],
+    ['with a byte order mark', Buffer.from(`${mark}${SECRET}\n`)],
+    ['that is long enough only with its byte order mark', Buffer.from(`${mark}seven77\n`)],
+    ['with a CR line ending', Buffer.from(`${SECRET}\r`)],
     ['in UTF-16', utf16],
-    ['in a code page', latin1],
+    ['in a legacy code page', latin1],
   ])('%s', async (_, bytes) => {
     backupPassphrase = readLegacyPassphrase(bytes);
     expect(await run('import x', bytes, 'file')).toMatchObject({ code: 0, stderr: '' });

@@ -102,7 +102,10 @@ describe('a cluster from a backup', () => {
     await fixture.serving(relative, 2);
     expect(await countWorkingKeys(relative)).toBe(KEYS);
     expect(await relative.check(false)).toMatchObject({ clean: true, live: KEYS + 1, lost: 0 });
-    await eventually(async () => relative.record.restoreFrom === null || undefined, 'it is whole');
+    await eventually(
+      async () => relative.record.restoreFrom === null || undefined,
+      'the cluster is fully restored',
+    );
   });
 
   test('creates and destroys keys independently of the original', async () => {
@@ -160,7 +163,7 @@ describe('a cluster whose HSMs were all deleted', () => {
     fixture.clock.nowMs += 1;
     const kept = await jobs.takeComplete(relative);
     await relative.setIntent(member.id, 'stop');
-    await eventually(async () => (member.channel ? undefined : true), 'it is stopped');
+    await eventually(async () => (member.channel ? undefined : true), 'the HSM is stopped');
     await control.deleteHsm(relative, member);
     await fixture.serving(relative, 0);
     expect(relative.record.restoreFrom).toBe(kept);

@@ -339,8 +339,8 @@ describe('a file', () => {
   });
 
   test.each([
-    ['UTF-8 with a mark', Buffer.from(`\ufeff# für\n${seedWithKey({})}`)],
-    ["old Macs' lines", Buffer.from(`# für\rkeys:\r  - id: ${ID}\r`)],
+    ['UTF-8 with a byte order mark', Buffer.from(`\ufeff# für\n${seedWithKey({})}`)],
+    ['text with CR line endings', Buffer.from(`# für\rkeys:\r  - id: ${ID}\r`)],
     ['UTF-16', Buffer.from(`\ufeff${seedWithKey({ description: 'Köln' })}`, 'utf16le')],
   ])('in %s is read', async (_, bytes) => {
     expect((await readSeed(written(bytes))).keys).toHaveLength(1);

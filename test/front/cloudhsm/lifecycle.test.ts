@@ -65,7 +65,10 @@ describe("a customer's cluster", () => {
       'the HSM is gone',
     );
     const directory = join(account.daemon.home.hsms, hsm.HsmId ?? '');
-    await eventually(async () => (existsSync(directory) ? undefined : true), 'its token is gone');
+    await eventually(
+      async () => (existsSync(directory) ? undefined : true),
+      "the HSM's token is gone",
+    );
     expect((await account.cluster(ClusterId)).Certificates).toEqual({});
     await account.createHsm(ClusterId, { AvailabilityZone: `${REGION}b` });
     const again = await account.claimable(ClusterId);
@@ -86,14 +89,18 @@ describe("a customer's cluster", () => {
   test.each<[string, Partial<sdk.CreateClusterCommandInput>, string]>([
     ['a retired type', { HsmType: 'hsm1.medium' }, 'Provided HsmType is not supported.'],
     ['an unknown type', { HsmType: 'hsm9.large' }, 'Provided HsmType is not supported.'],
-    ['a subnet twice', { SubnetIds: ['subnet-aaaaaaaa', 'subnet-aaaaaaaa'] }, 'A subnet is given'],
     [
-      'a short retention',
+      'a duplicate subnet',
+      { SubnetIds: ['subnet-aaaaaaaa', 'subnet-aaaaaaaa'] },
+      'A subnet is given',
+    ],
+    [
+      'a retention period that is too short',
       { BackupRetentionPolicy: { Type: 'DAYS', Value: '6' } },
       'BackupRetentionPolicy must be 7 to 379 days.',
     ],
     [
-      'an incomplete retention',
+      'an incomplete retention policy',
       { BackupRetentionPolicy: { Value: '9' } },
       'BackupRetentionPolicy must have',
     ],

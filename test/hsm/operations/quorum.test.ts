@@ -304,7 +304,7 @@ describe('keys', () => {
 describe('quorum values', () => {
   const ones = { user: 1, quorum: 1, cluster: 1 };
   test.each([
-    ['more than there are admins', ones, 'quorum', 3, 2, 'which is 2'],
+    ['a value above the number of admins', ones, 'quorum', 3, 2, 'which is 2'],
     ['a user value above the quorum value', ones, 'user', 2, 2, 'that of the quorum service'],
     ['a cluster value above the quorum value', ones, 'cluster', 2, 2, 'that of the quorum service'],
     [

@@ -274,9 +274,9 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
       { params: { Tags: [{ TagKey: 'aws:a', TagValue: '' }] } },
       'TagException: Tags beginning with aws: are reserved',
     ],
-    ['an alias of AWS’s', { aliases: ['alias/aws/s3'] }, 'NotAuthorizedException: '],
+    ['an alias reserved for AWS', { aliases: ['alias/aws/s3'] }, 'NotAuthorizedException: '],
     [
-      'an alias that is taken',
+      'an alias that is already in use',
       { aliases: ['alias/taken'] },
       `KeyspanConfig: The alias arn:aws:kms:${REGION}:${ACCOUNT}:alias/taken already refers to another key.`,
     ],

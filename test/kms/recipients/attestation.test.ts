@@ -18,10 +18,10 @@ const verified = (data: Uint8Array, roots = [enclave.root], nowMs = Date.now()) 
   verifyAttestation(data, roots, nowMs);
 
 /** The document with a modified payload, which invalidates its signature. */
-function changed(members: object): Buffer {
+function changed(fields: object): Buffer {
   const [header, unprotected, payload, signature] = decodeCborItem(document) as Uint8Array[];
   const given = decodeCborItem(payload ?? Buffer.alloc(0)) as object;
-  const other = encodeCborItem({ ...given, ...members });
+  const other = encodeCborItem({ ...given, ...fields });
   return encodeCborItem([header, unprotected, other, signature]);
 }
 
@@ -51,12 +51,12 @@ test('its certificates must be valid now', () => {
 });
 
 test('its content cannot be changed', () => {
-  for (const members of [
+  for (const fields of [
     { module_id: 'i-2' },
     { nonce: null },
     { pcrs: { 0: Buffer.alloc(48) } },
   ]) {
-    expect(() => verified(changed(members))).toThrow('its signature is invalid');
+    expect(() => verified(changed(fields))).toThrow('its signature is invalid');
   }
 });
 
@@ -74,19 +74,23 @@ test('it needs an RSA key of at least 2,048 bits', async () => {
 test.each([
   ['nothing', Buffer.alloc(0), 'the item is truncated'],
   ['text', encodeCborItem('document'), 'must be a list of 4 items'],
-  ['a shorter list', encodeCborItem([1, 2]), 'must be a list of 4 items'],
+  ['a list that is too short', encodeCborItem([1, 2]), 'must be a list of 4 items'],
   ['16,385 bytes', Buffer.alloc(16_385), 'it is longer than 16384 bytes'],
 ])('%s is refused as a document', (_, data, why) => expect(() => verified(data)).toThrow(why));
 
 test.each([
-  ['a short register', { pcrs: { 0: Buffer.alloc(20) } }, 'pcrs.0 must be 32 to 64 bytes'],
-  ['another digest', { digest: 'SHA256' }, 'digest must be one of SHA384'],
+  ['a PCR that is too short', { pcrs: { 0: Buffer.alloc(20) } }, 'pcrs.0 must be 32 to 64 bytes'],
+  ['an unsupported digest', { digest: 'SHA256' }, 'digest must be one of SHA384'],
   ['no certificate', { certificate: Buffer.from('x') }, 'a certificate cannot be read'],
-  ['a long certificate', { certificate: Buffer.alloc(1_025) }, 'must be 1 to 1024 bytes'],
+  [
+    'a certificate that is too long',
+    { certificate: Buffer.alloc(1_025) },
+    'must be 1 to 1024 bytes',
+  ],
   ['no root', { cabundle: [] }, 'cabundle must be a list of 1 to 8 items'],
   ['too many certificates', { cabundle: Array(9).fill(Buffer.of(1)) }, 'list of 1 to 8 items'],
-  ['no enclave', { module_id: null }, 'module_id is missing'],
-  ['a foreign member', { other: 1 }, 'has an unknown field'],
-])('a document with %s is refused', (_, members, why) => {
-  expect(() => verified(changed(members))).toThrow(why);
+  ['no enclave id', { module_id: null }, 'module_id is missing'],
+  ['an unknown field', { other: 1 }, 'has an unknown field'],
+])('a document with %s is refused', (_, fields, why) => {
+  expect(() => verified(changed(fields))).toThrow(why);
 });

@@ -120,8 +120,8 @@ describe('a resumable stream', () => {
 
   test.each([
     ['a position that was never reached', '1 0'],
-    ['more taken than received', '0 1'],
-    ['another text', 'hello'],
+    ['acknowledging more than was received', '0 1'],
+    ['an unknown text message', 'hello'],
   ])('refuses %s', async (_, text) => {
     const [one, other] = FakeConnection.pair();
     const stream = new ResumableStream(() => undefined);
