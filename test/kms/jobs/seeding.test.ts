@@ -278,7 +278,8 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
     [
       'an alias that is already in use',
       { aliases: ['alias/taken'] },
-      `KeyspanConfig: The alias arn:aws:kms:${REGION}:${ACCOUNT}:alias/taken already refers to another key.`,
+      `KeyspanConfig: The alias arn:aws:kms:${REGION}:${ACCOUNT}:alias/taken ` +
+        'already refers to another key.',
     ],
   ])('%s', async (_what, changes, expectedMessage) => {
     await using at = await KmsFixture.open();
