@@ -19,6 +19,7 @@ import { scale } from './scale.mjs';
 import { signatures } from './sign.mjs';
 import { snapshots } from './snapshots.mjs';
 import { soak } from './soak.mjs';
+import { softhsm } from './softhsm.mjs';
 import { users } from './users.mjs';
 import { xks } from './xks.mjs';
 
@@ -184,6 +185,7 @@ BENCHMARKS.http = () => http({ env });
 BENCHMARKS.https = () => https({ env, ca: join(home, 'public', 'customerCA.crt') });
 BENCHMARKS.policies = () => policies({ root, cli, env });
 BENCHMARKS.pkcs11 = () => pkcs11({ root, status, credentials });
+BENCHMARKS.softhsm = () => softhsm({ root, cli: cliAt, program: CLI });
 BENCHMARKS['key-stores'] = () =>
   keyStores({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate });
 BENCHMARKS.xks = () => xks({ root, cli: cliAt, client: (at) => connect(undefined, at) });

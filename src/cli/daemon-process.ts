@@ -14,6 +14,7 @@ import type { StatusDocument } from '../protocol/keyspan/admin.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';
 import { DaemonFile } from './files/daemon-file.js';
 import { loadModules } from './requirements.js';
+import type { TokenOption } from './softhsm/token-option.js';
 
 /** The file descriptor on which the daemon reports whether it started. */
 const READY_FD = 3;
@@ -22,7 +23,7 @@ const LIFELINE_FD = 4;
 const POLL_MS = 50;
 const CHECK_AFTER_MS = 3_000;
 
-export interface StartOptions extends DaemonOptions {
+export interface StartOptions extends DaemonOptions, TokenOption {
   /** how long the start may take, in seconds */
   readonly timeout?: number;
 }

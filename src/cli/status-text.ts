@@ -1,4 +1,9 @@
-import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/admin.js';
+import type {
+  ClusterStatus,
+  HsmStatus,
+  InstallationStatus,
+  TokenStatus,
+} from '../protocol/keyspan/admin.js';
 import { line } from '../core/text/printable-text.js';
 import { table } from './terminal/output.js';
 
@@ -19,12 +24,21 @@ export function hsmTable(hsms: readonly HsmStatus[]): string {
   );
 }
 
+function tokenTable(tokens: readonly TokenStatus[]): string {
+  if (tokens.length === 0) return 'There are no tokens yet; slot 0 is free.';
+  return table(
+    ['TOKEN', 'SLOT', 'SERIAL', 'OBJECTS', 'HSM'],
+    tokens.map((one) => [one.label, `${one.slot}`, one.serial, `${one.objects}`, one.hsm ?? '-']),
+  );
+}
+
 /** Collapses a reason to one line, because it may contain another program's output. */
 const inOneLine = (text: string): string => text.replace(/[\p{C}\p{Z}]+/gu, ' ');
 
 /** Formats the status. */
 export function statusText(status: InstallationStatus): string {
-  const { cluster, clusters } = status;
+  const { cluster, clusters, tokens } = status;
+  const profile = status.settings?.['pkcs11Profile'];
   const kind = status.ephemeral ? ', ephemeral' : '';
   const lines = [
     `Keyspan ${status.version} is ${status.state} (process ${status.pid}${kind})`,
@@ -35,8 +49,12 @@ export function statusText(status: InstallationStatus): string {
     ...(status.endpoints.awsRemote ? [line`          ${status.endpoints.awsRemote}`] : []),
     ...(status.endpoints.metrics ? [`metrics   ${status.endpoints.metrics}`] : []),
     ...(status.endpoints.xks ? [`xks       ${status.endpoints.xks}`] : []),
+    ...(typeof profile === 'string' && profile !== 'pkcs11'
+      ? [`pkcs11    ${profile} profile`]
+      : []),
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
+    ...(tokens ? ['', tokenTable(tokens)] : []),
   ];
   if (cluster && !cluster.keyAvailabilityCheck) {
     lines.push(

@@ -21,7 +21,7 @@ import { InstallationSnapshots } from './snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
-type ServiceAction = 'PolicyExplain' | 'IssueCredentials' | 'Seed' | SnapshotAction;
+type ServiceAction = 'PolicyExplain' | 'IssueCredentials' | 'Seed' | 'TokenSeed' | SnapshotAction;
 
 interface AdminParts {
   readonly hsms: HsmServices;
@@ -41,7 +41,7 @@ export async function openAdminSocket(
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  const handlers: Omit<AdminHandlers, ServiceAction | 'Credentials'> = {
+  const handlers: Omit<AdminHandlers, ServiceAction | 'Credentials' | 'TokenDefault'> = {
     ...dataPlane.operator(),
     ...hsmHandlers(clusters, events),
     ...clusterHandlers(clusters, events, status),

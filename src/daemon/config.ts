@@ -13,6 +13,8 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly home: Home;
   /** false if `hsms` is only the default */
   readonly hsmsGiven: boolean;
+  /** false if `pkcs11Profile` is only the default */
+  readonly pkcs11ProfileGiven: boolean;
   /** the access key of the account's root; if undefined, the existing key is kept */
   readonly accessKey?: AccessKeyPair | undefined;
 }
@@ -35,7 +37,9 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     throw new KeyspanError('KeyspanConfig', `The setting kms.requestQuotas must be ${expected}.`);
   }
   const accessKey = accessKeyId && secretAccessKey ? { accessKeyId, secretAccessKey } : undefined;
-  return { ...others, home, accessKey, hsmsGiven: sources.hsms !== 'default' };
+  const hsmsGiven = sources.hsms !== 'default';
+  const pkcs11ProfileGiven = sources.pkcs11Profile !== 'default';
+  return { ...others, home, accessKey, hsmsGiven, pkcs11ProfileGiven };
 }
 
 function parseArguments(argv: readonly string[]): Record<string, unknown> {

@@ -48,7 +48,7 @@ export async function startDaemon(
     const clock = cleanup.use(await OperatorClock.open(store));
     const audit = cleanup.use(await openAudit({ home: config.home, store, sealer, log }));
     const context: DaemonContext = {
-      config,
+      config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
       version: readVersion(),
       log,
       store,
@@ -93,10 +93,12 @@ async function startServices(
   const served = await openKmsServices(context, hsms);
   await openAwsEndpoint({ ...context, ...served, hsms });
   admin.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
+  admin.add(pkcs11.handlers);
 
-  const seedTarget = { ...context, served, own: clusters.own?.record, signal: ending.signal };
+  const own = clusters.own?.record;
+  const seedTarget = { ...context, served, own, tokens: pkcs11.tokens, signal: ending.signal };
   const acceptClients = (): void => {
-    enis.admit(served, pkcs11);
+    enis.admit(served, pkcs11.endpoint);
     admin.add(serviceHandlers(context, { hsms, served, seedTarget }));
   };
   // with a seed, clients are accepted only after it has been applied

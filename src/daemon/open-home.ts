@@ -1,4 +1,5 @@
 import { rmSync } from 'node:fs';
+import { KeyspanError } from '../core/errors.js';
 import { readVariable } from '../core/system/environment.js';
 import { removeHome } from '../core/system/home-contents.js';
 import { openStore } from '../store/open.js';
@@ -29,6 +30,7 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
     if (config.ephemeral) cleanup.defer(() => void removeHome(config.home));
     // read the seed first, so that an invalid one leaves nothing behind
     const seed = config.seed === undefined ? undefined : await loadSeed(config.seed);
+    if (seed?.tokens?.length) checkProfileForTokens(config);
     const opened = await open(config, cleanup);
     cleanup.defer(() => removeGroupFolder(config.home));
     openGroupFolder(config);
@@ -41,6 +43,13 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
 const loadSeed = async (path: string): Promise<Seed> =>
   (await import('./seed/seed-file.js')).readSeed(path);
+
+/** A seed's tokens select the `softhsm` profile, unless the user chose another one. */
+function checkProfileForTokens({ pkcs11Profile, pkcs11ProfileGiven }: DaemonConfig): void {
+  if (!pkcs11ProfileGiven || pkcs11Profile === 'softhsm') return;
+  const message = `The seed's tokens need the softhsm profile, but ${pkcs11Profile} is selected.`;
+  throw new KeyspanError('KeyspanConfig', message);
+}
 
 /**
  * Opens the key and the store concurrently. The store is closed even if the key cannot be loaded.

@@ -1,6 +1,13 @@
+import { findTokenCluster } from '../cluster/partitions/token-cluster.js';
 import { shownState } from '../cluster/records/cluster-states.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
-import type { ClusterStatus, HsmStatus, InstallationStatus } from '../protocol/keyspan/admin.js';
+import { describeToken } from '../front/operator/token-actions.js';
+import type {
+  ClusterStatus,
+  HsmStatus,
+  InstallationStatus,
+  TokenStatus,
+} from '../protocol/keyspan/admin.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext, DaemonState } from './context.js';
@@ -35,10 +42,14 @@ export async function collectStatus(
     account: cluster?.account ?? config.account,
     ...(own && cluster && { cluster: { ...cluster, ...describeHealth(own) } }),
     clusters,
+    ...(config.pkcs11Profile === 'softhsm' && { tokens: listTokens(hsms) }),
     settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
     endpoints,
   };
 }
+
+const listTokens = ({ clusters }: HsmServices): TokenStatus[] =>
+  findTokenCluster(clusters.all)?.partitions.list().map(describeToken) ?? [];
 
 async function clusterStatus(cluster: RunningCluster, nowMs: number): Promise<ClusterStatus> {
   const { id, region, account } = cluster.record;

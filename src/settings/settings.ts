@@ -107,7 +107,7 @@ export const SETTINGS = {
   seed: {
     type: types.path,
     flag: '--seed <file>',
-    help: 'create accounts and keys from a JSON or YAML file (docs/ci.md)',
+    help: 'create accounts, keys and tokens from a JSON or YAML file (docs/ci.md)',
   },
   keySyncSeconds: { type: types.integer(1, 86_400), default: LIMITS.repair_interval_ms / 1_000 },
   startTimeoutSeconds: { type: types.integer(1, 3_600), default: 60, flag: '--start-timeout <s>' },
@@ -190,7 +190,12 @@ export const SETTINGS = {
   allowHsm1: { type: types.boolean, default: false },
 
   // PKCS #11
-  pkcs11Profile: { type: types.choice('pkcs11', 'cloudhsm', 'softhsm'), default: 'pkcs11' },
+  pkcs11Profile: {
+    type: types.choice('pkcs11', 'cloudhsm', 'softhsm'),
+    default: 'pkcs11',
+    flag: '--pkcs11-profile <name>',
+    help: "behave like a standard token (default), like CloudHSM's library, or like SoftHSM2",
+  },
   pkcs11User: { type: types.string(LIMITS.hsm_user_name_max_chars), variable: 'KEYSPAN_P11_USER' },
   pkcs11Group: {
     type: types.group,

@@ -1,7 +1,13 @@
+import { statSync } from 'node:fs';
 import { environmentWith } from '../cli/child.js';
 import type { StartOptions } from '../cli/daemon-process.js';
 import { EphemeralInstallation } from '../cli/run/ephemeral-installation.js';
+import { createTokens } from '../cli/softhsm/create-tokens.js';
+import { parseTokens } from '../cli/softhsm/token-option.js';
+import { LIMITS } from '../core/limits.js';
 import { findHome } from '../core/system/home.js';
+import { readInputBytes } from '../core/text/input-file.js';
+import { decodeText } from '../core/text/input-text.js';
 import { Keyspan } from './keyspan.js';
 
 export type { AwsAccess, Keyspan, TestAccount, TestFault } from './keyspan.js';
@@ -26,16 +32,36 @@ export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspa
   const { seed, clock, ...start } = options;
   const installation = await EphemeralInstallation.prepare();
   try {
-    await installation.start({ faults: true, ...start });
+    // the seed is applied later, so the daemon cannot select the profile for its tokens
+    const profile = (await hasTokens(seed)) && { pkcs11Profile: 'softhsm' };
+    await installation.start({ faults: true, ...profile, ...start });
     const keyspan = await Keyspan.at(installation.home, () => installation.stop());
     if (clock instanceof Date) await keyspan.clock.set(clock);
     else if (clock !== undefined) await keyspan.clock.advance(clock);
     if (seed !== undefined) await keyspan.seed(seed);
-    return keyspan;
+    if (!profile) return keyspan;
+    // the variables name the first token of `token`, or else of the seed
+    await createTokens(parseTokens(start), installation.home);
+    return await Keyspan.at(installation.home, () => installation.stop());
   } catch (error) {
     await installation.stop();
     throw error;
   }
+}
+
+async function hasTokens(seed: KeyspanOptions['seed']): Promise<boolean> {
+  // the daemon reports what is wrong with a file
+  const content = typeof seed === 'string' ? await readSeed(seed).catch(() => undefined) : seed;
+  const { tokens } = (content ?? {}) as { tokens?: unknown };
+  return Array.isArray(tokens) && tokens.length > 0;
+}
+
+/** Reads only a file that may have tokens. A pipe could not be read again. */
+async function readSeed(path: string): Promise<unknown> {
+  if (!statSync(path).isFile()) return undefined;
+  const text = decodeText(readInputBytes(path, LIMITS.seed_file_max_bytes));
+  if (!text.includes('tokens')) return undefined;
+  return await (await import('../core/text/input-yaml.js')).parseInputYaml(text);
 }
 
 /**

@@ -1,7 +1,12 @@
 import type { Credentials } from '../../client/client.js';
+import { ServiceError } from '../../client/service-error.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome, type Home } from '../../core/system/home.js';
-import type { CredentialsDocument, InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type {
+  CredentialsDocument,
+  DefaultToken,
+  InstallationStatus,
+} from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
 import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
 import { formatSocketAddress, applicationSocket } from '../pkcs11/module.js';
@@ -25,6 +30,8 @@ export const VARIABLES = [
   'KEYSPAN_PKCS11_SOCKET',
   'KEYSPAN_PKCS11_MODULE',
   'KEYSPAN_P11_PIN',
+  'KEYSPAN_P11_TOKEN',
+  'KEYSPAN_P11_SLOT',
 ] as const;
 
 const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
@@ -91,20 +98,33 @@ export async function readVariables(home: Home): Promise<{
   readonly status: InstallationStatus;
   readonly variables: Readonly<Record<string, string>>;
 }> {
-  const [status, credentials, module] = await Promise.all([
+  const [status, credentials, token, module] = await Promise.all([
     callAdmin(home, 'Status'),
     callAdmin(home, 'Credentials'),
+    findDefaultToken(home),
     // the module is only one of many variables, so a missing module is not reported here
     applicationModule().catch(() => undefined),
   ]);
-  const variables = clientVariables({ home, status, credentials, module: module?.path });
+  const variables = clientVariables({ home, status, credentials, token, module: module?.path });
   return { status, variables };
+}
+
+/** The token that PKCS #11 applications should use. A daemon of 0.2.0 or older names none. */
+export async function findDefaultToken(home: Home): Promise<DefaultToken | undefined> {
+  try {
+    return (await callAdmin(home, 'TokenDefault')).token;
+  } catch (error) {
+    if (error instanceof ServiceError && error.code === 'UnknownOperationException')
+      return undefined;
+    throw error;
+  }
 }
 
 interface Installation {
   readonly home: Home;
   readonly status: InstallationStatus;
   readonly credentials: CredentialsDocument;
+  readonly token?: DefaultToken | undefined;
   /** the path of the module that PKCS #11 applications load */
   readonly module?: string | undefined;
 }
@@ -114,6 +134,7 @@ export function clientVariables({
   home,
   status,
   credentials,
+  token,
   module,
 }: Installation): Record<string, string> {
   const { cryptoUser } = credentials;
@@ -127,7 +148,7 @@ export function clientVariables({
     ...credentialVariables(credentials.rootAccessKey),
     // the HSM user for programs that use the HSMs directly
     ...(cryptoUser && { CLOUDHSM_PIN: formatPin(cryptoUser) }),
-    ...pkcs11Variables(applicationSocket(home), module, credentials),
+    ...pkcs11Variables(applicationSocket(home), module, credentials, token),
   };
 }
 
@@ -172,11 +193,15 @@ export const pkcs11Variables = (
   socket: string,
   module: string | undefined,
   { cryptoUser }: Partial<CredentialsDocument> = {},
+  token?: DefaultToken,
 ): Record<string, string> => ({
   P11_KIT_SERVER_ADDRESS: formatSocketAddress(socket),
   KEYSPAN_PKCS11_SOCKET: socket,
   ...(module !== undefined && { KEYSPAN_PKCS11_MODULE: module }),
   ...(cryptoUser && { KEYSPAN_P11_PIN: formatPin(cryptoUser) }),
+  // the tokens of the softhsm profile have PINs of their own
+  ...(token?.pin !== undefined && { KEYSPAN_P11_PIN: token.pin }),
+  ...(token && { KEYSPAN_P11_TOKEN: token.label, KEYSPAN_P11_SLOT: String(token.slot) }),
 });
 
 /** Formats variables for a POSIX shell, or for GitHub's `$GITHUB_ENV`. */
@@ -187,7 +212,14 @@ export function formatVariables(
   const quote = (value: string): string => `'${value.replaceAll("'", String.raw`'\''`)}'`;
   return Object.entries(variables)
     .map(([name, value]) =>
-      format === 'shell' ? `export ${name}=${quote(value)}` : `${name}=${value}`,
+      format === 'shell' ? `export ${name}=${quote(value)}` : formatGithubVariable(name, value),
     )
     .join('\n');
+}
+
+/** An application can give a token a label with line breaks, which need GitHub's long form. */
+function formatGithubVariable(name: string, value: string): string {
+  if (!/[\r\n]/.test(value)) return `${name}=${value}`;
+  const delimiter = '_'.repeat(value.length + 1);
+  return `${name}<<${delimiter}\n${value}\n${delimiter}`;
 }

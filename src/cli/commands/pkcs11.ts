@@ -11,7 +11,7 @@ import { formatSocketAddress, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule, isFoundWithoutSocket } from '../pkcs11/own-module.js';
 import { forwardApplications, type ForwardOptions } from '../pkcs11/forward.js';
 import { pipeApplication, type RemoteOptions } from '../pkcs11/stdio.js';
-import { formatVariables, pkcs11Variables } from './env.js';
+import { findDefaultToken, formatVariables, pkcs11Variables } from './env.js';
 
 export async function pkcs11Env(
   options: SharedOptions & {
@@ -23,8 +23,9 @@ export async function pkcs11Env(
   const home = findHome(options.home);
   const isForwarded = options.socket !== undefined;
   const credentials = isForwarded ? {} : await callAdmin(home, 'Credentials');
+  const token = isForwarded ? undefined : await findDefaultToken(home);
   const socket = isForwarded ? resolve(options.socket) : applicationSocket(home);
-  const variables = pkcs11Variables(socket, await moduleFor(options), credentials);
+  const variables = pkcs11Variables(socket, await moduleFor(options), credentials, token);
   if (options.json) printJson(variables);
   else printRaw(formatVariables(variables, options.github ? 'github' : 'shell'));
   return EXIT.ok;

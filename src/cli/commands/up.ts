@@ -4,6 +4,7 @@ import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { findRunning } from '../../core/system/process-identity.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import {
   checkEphemeral,
   openSeed,
@@ -26,6 +27,7 @@ import { checkRequirements } from '../requirements.js';
 import { describeIgnoredFlags, describeIgnoredSettings } from '../ignored-options.js';
 import type { DaemonFile } from '../files/daemon-file.js';
 import type { SharedOptions } from '../global-options.js';
+import { parseTokens, selectProfile } from '../softhsm/token-option.js';
 import { statusText } from '../status-text.js';
 
 const LOG_LINES = 20;
@@ -42,8 +44,10 @@ export interface UpOptions extends SharedOptions, StartOptions {
  * status instead.
  */
 export async function up(given: UpOptions): Promise<number> {
+  const tokens = parseTokens(given);
+  const profile = await selectProfile(tokens, findHome(given.home), given);
   using seed = openSeed(given);
-  const options = { ...given, ...(seed && { seed: seed.path }) };
+  const options = { ...given, ...profile, ...(seed && { seed: seed.path }) };
   const timeoutMs = startTimeoutMs(options);
   const deadline = deadlineIn(timeoutMs);
   for (let tries = 1; ; tries += 1) {
@@ -53,13 +57,13 @@ export async function up(given: UpOptions): Promise<number> {
     if (running) {
       if (seed) await applySeed(home, seed);
       for (const warning of await describeIgnoredSettings(home, options, running)) note(warning);
-      announce(home, running, { ...options, already: true });
+      announce(home, await addTokens(tokens, home, running), { ...options, already: true });
       return EXIT.ok;
     }
     if (options.ephemeral) await checkEphemeral(home);
     checkRequirements(home);
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
-    const code = await start(home, options, { timeoutMs, mayWait, seed });
+    const code = await start(home, options, { timeoutMs, mayWait, seed, tokens });
     if (code !== undefined) return code;
     await pause(POLL_MS * tries);
   }
@@ -68,8 +72,28 @@ export async function up(given: UpOptions): Promise<number> {
 /** Applies a seed to a running daemon, which creates what is missing. */
 async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
   const { callLongRunning } = await import('../admin-client.js');
-  const { made, present } = await seed.during(callLongRunning(home, 'Seed', { path: seed.path }));
-  note(`Applied the seed. Keys: ${made} created, ${present} already present.`);
+  const { tokens, ...keys } = await seed.during(callLongRunning(home, 'Seed', { path: seed.path }));
+  const count = ({ made, present }: typeof keys): string =>
+    `${made} created, ${present} already present.`;
+  note(`Applied the seed. Keys: ${count(keys)}${tokens ? ` Tokens: ${count(tokens)}` : ''}`);
+  const { warnOfOtherPins } = await import('../softhsm/create-tokens.js');
+  warnOfOtherPins(tokens?.withOtherPin ?? []);
+}
+
+/**
+ * Creates the tokens of `--token`.
+ * @returns the status with all tokens that exist now
+ */
+async function addTokens(
+  tokens: readonly TokenSpec[],
+  home: Home,
+  status: InstallationStatus,
+): Promise<InstallationStatus> {
+  if (tokens.length === 0 && !status.tokens) return status;
+  const { createTokens } = await import('../softhsm/create-tokens.js');
+  await createTokens(tokens, home);
+  const { callAdmin } = await import('../admin-client.js');
+  return { ...status, ...(await callAdmin(home, 'TokenList')) };
 }
 
 /**
@@ -101,13 +125,14 @@ interface Attempt {
   readonly timeoutMs: number;
   readonly mayWait: boolean;
   readonly seed: DaemonFile | undefined;
+  readonly tokens: readonly TokenSpec[];
 }
 
 /** @returns the exit code, or undefined if another daemon started first and the caller may retry */
 async function start(
   home: Home,
   options: UpOptions,
-  { timeoutMs, mayWait, seed }: Attempt,
+  { timeoutMs, mayWait, seed, tokens }: Attempt,
 ): Promise<number | undefined> {
   const detached = options.detach ?? false;
   const { child, ready } = startDaemon(home, options, { detached });
@@ -121,7 +146,8 @@ async function start(
     const status = await startWithin(seed?.during(ready) ?? ready, timeoutMs);
     // in the foreground, this function returns only when the daemon stops
     seed?.[Symbol.dispose]();
-    announce(home, status, options);
+    // the daemon has recorded where its sockets are
+    announce(home, await addTokens(tokens, findHome(options.home), status), options);
   } catch (error) {
     await stopDaemon(child);
     release();

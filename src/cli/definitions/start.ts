@@ -43,6 +43,8 @@ function withStartOptions(command: Command, flags: typeof FLAGS): Command {
     else if (type.expected) option.argParser((text) => parseValue(type, text));
     command.addOption(option);
   }
+  const token = 'create a token as in SoftHSM2, and select the softhsm profile; repeatable';
+  command.option('--token <label:pin[:so_pin]>', token, each);
   const help = 'how long to wait until it is ready; 60 by default';
   return command.option('--timeout <seconds>', help, integer(1, 3600));
 }

@@ -5,7 +5,7 @@ import { isOnPath, readVariable, type Environment } from '../../core/system/envi
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
 import { findModuleLibrary } from '../../core/system/module-profile.js';
-import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
 import {
   applicationSocket,
@@ -100,11 +100,30 @@ function daemon(status: InstallationStatus | undefined): Finding[] {
   if (active.length === 0) {
     return [fine('the daemon is running'), wrong('no cluster is ACTIVE', 'See: keyspan status')];
   }
-  return active.map(({ id, hsms }) => {
+  const role = status.tokens ? 'is active' : 'is a slot';
+  const findings = active.map(({ id, hsms }) => {
     const serving = hsms.filter(({ state }) => state === 'ACTIVE').length;
-    const what = `${id} is a slot; ${serving} of ${hsms.length} HSMs are active`;
+    const what = `${id} ${role}; ${serving} of ${hsms.length} HSMs are active`;
     return serving > 0 ? fine(what) : wrong(what, 'Start one: keyspan hsm start ID');
   });
+  return [...findings, ...(status.tokens ? tokens(status.tokens) : [])];
+}
+
+/** Checks the tokens of the softhsm profile. */
+function tokens(all: readonly TokenStatus[]): Finding[] {
+  if (all.length === 0) {
+    return [
+      fine('the softhsm profile has no tokens yet', 'Create one: keyspan up --token LABEL:PIN'),
+    ];
+  }
+  const count = all.length === 1 ? '1 token' : `${all.length} tokens`;
+  const setPin = 'Its security officer can set one: pkcs11-tool --init-pin';
+  return [
+    fine(`the softhsm profile has ${count} and a free slot`),
+    ...all
+      .filter(({ hasPin }) => !hasPin)
+      .map(({ label }) => wrong(`the token ${label} has no user PIN`, setPin)),
+  ];
 }
 
 /** Checks the socket of another user's daemon. */

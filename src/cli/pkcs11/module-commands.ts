@@ -1,7 +1,9 @@
 import { resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { isClusterId } from '../../core/ids.js';
 import { readVariable } from '../../core/system/environment.js';
 import { findHome } from '../../core/system/home.js';
+import type { ShowQuestion } from '../../core/system/module-report.js';
 import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
 import { examine } from './examination.js';
@@ -28,14 +30,23 @@ export async function pkcs11Show(
       kind: 'show',
       library,
       // do not send Keyspan's PIN to another module, whose token would count it as a failed login
-      pin: options.pin ?? (isOwn ? readVariable('KEYSPAN_P11_PIN') : undefined),
-      token: options.token,
+      ...(isOwn && options.pin === undefined
+        ? loginFromEnvironment(options.token)
+        : { pin: options.pin, token: options.token }),
     },
     isOwn ? { KEYSPAN_PKCS11_SOCKET: socket } : {},
   );
   if (options.json) printJson(report);
   else print(moduleText(report));
   return EXIT.ok;
+}
+
+/** KEYSPAN_P11_PIN is for KEYSPAN_P11_TOKEN, but an HSM user may exist in several clusters. */
+function loginFromEnvironment(chosen: string | undefined): Pick<ShowQuestion, 'pin' | 'token'> {
+  const [pin, named] = [readVariable('KEYSPAN_P11_PIN'), readVariable('KEYSPAN_P11_TOKEN')];
+  if (chosen === undefined) return { pin, token: pin && named };
+  const mayFit = named === undefined || named === chosen || isClusterId(chosen);
+  return { pin: mayFit ? pin : undefined, token: chosen };
 }
 
 export async function pkcs11Probe(

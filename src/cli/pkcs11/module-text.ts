@@ -13,7 +13,9 @@ export function moduleText(report: ModuleReport): string {
 
 function slotText({ id, description, token }: SlotReport): string {
   const head = line`slot ${String(id)}: ${description}`;
-  return token ? `${head}\n${tokenText(token)}` : `${head}, without a token`;
+  if (!token) return `${head}, without a token`;
+  if (!token.flags.includes('TOKEN_INITIALIZED')) return `${head}, with an uninitialized token`;
+  return `${head}\n${tokenText(token)}`;
 }
 
 function tokenText(token: TokenReport): string {

@@ -20,6 +20,9 @@ import {
 } from '../daemon-process.js';
 import { createTemporaryFolder, findAbandonedFolders } from '../files/temporary-folder.js';
 import { checkRequirements } from '../requirements.js';
+import { createTokens } from '../softhsm/create-tokens.js';
+import { parseTokens, selectProfile } from '../softhsm/token-option.js';
+import { wrapSofthsmUtil } from '../softhsm/util-wrapper.js';
 
 /**
  * An installation owned by this process. It is stopped and deleted when it is disposed or when this
@@ -31,6 +34,7 @@ export class EphemeralInstallation implements AsyncDisposable {
   #child: ChildProcess | undefined;
   #lifeline: Socket | undefined;
   #stopping: Promise<void> | undefined;
+  #isSofthsm = false;
 
   private constructor(given: string | undefined) {
     this.#isTemporary = given === undefined;
@@ -62,21 +66,34 @@ export class EphemeralInstallation implements AsyncDisposable {
    */
   async start(given: StartOptions, opened = openSeed(given)): Promise<InstallationStatus> {
     using seed = opened;
-    const options = { port: 0, ...given, ...(seed && { seed: seed.path }), ephemeral: true };
+    const tokens = parseTokens(given);
+    const options = {
+      port: 0,
+      ...given,
+      ...(await selectProfile(tokens, this.home, given)),
+      ...(seed && { seed: seed.path }),
+      ephemeral: true,
+    };
+    // a signal may have stopped it in the meantime
+    if (this.#stopping) throw new KeyspanError('KeyspanNotRunning');
     const settings = { detached: true, lifeline: true };
     const { child, ready, lifeline } = startDaemon(this.home, options, settings);
     this.#child = child;
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
+    await createTokens(tokens, this.home);
+    this.#isSofthsm = status.tokens !== undefined;
     // let this process exit even while the installation is running
     child.unref();
     lifeline?.unref();
     return status;
   }
 
-  /** The environment variables for clients of this installation. */
+  /** The environment variables for the command of `keyspan run`. Call it only once. */
   async variables(): Promise<Readonly<Record<string, string>>> {
-    return (await readVariables(this.home)).variables;
+    const { variables } = await readVariables(this.home);
+    if (!this.#isSofthsm) return variables;
+    return { ...variables, PATH: await wrapSofthsmUtil(this.home) };
   }
 
   /** Stops the daemon and deletes the home. It is safe to call more than once. */

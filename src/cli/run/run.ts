@@ -91,7 +91,8 @@ async function runOn(
   return await superviseChild(async () => {
     const starting = start().then(() => installation.variables());
     const env = environmentWith(await unlessInterrupted(starting));
-    return spawn(path, args, { argv0, env, stdio: 'inherit' });
+    // the new PATH may start with Keyspan's softhsm2-util
+    return spawn(argv0 === 'softhsm2-util' ? argv0 : path, args, { argv0, env, stdio: 'inherit' });
   });
 }
 

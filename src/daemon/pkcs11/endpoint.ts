@@ -3,15 +3,28 @@ import { shownState } from '../../cluster/records/cluster-states.js';
 import { USERS } from '../../cluster/records/new-cluster.js';
 import { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
 import { storeShownPassword } from '../../front/hsm-users/user-change.js';
+import type { AdminHandlers } from '../../front/operator/admin.js';
+import type { Slot } from '../../front/p11-rpc/application.js';
+import type { DefaultToken } from '../../protocol/keyspan/admin.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
+import { SeededTokens } from './seeded-tokens.js';
+
+interface Pkcs11Services {
+  readonly endpoint: P11Endpoint;
+  readonly tokens: SeededTokens;
+  readonly handlers: Pick<AdminHandlers, 'TokenDefault'>;
+}
 
 /** Opens the PKCS #11 endpoint, with a slot for each cluster in the ACTIVE state. */
-export async function openPkcs11(context: DaemonContext, clusters: Clusters): Promise<P11Endpoint> {
-  const { config, secrets, events, log, version, simulated } = context;
+export async function openPkcs11(
+  context: DaemonContext,
+  clusters: Clusters,
+): Promise<Pkcs11Services> {
+  const { config, secrets, events, log, version } = context;
+  const listSlots = numberSlots(context, clusters);
   const endpoint = new P11Endpoint({
-    clusters: () =>
-      clusters.all.filter(({ record }) => shownState(record, simulated()) === 'ACTIVE'),
+    clusters: listSlots,
     events,
     log,
     version,
@@ -24,5 +37,29 @@ export async function openPkcs11(context: DaemonContext, clusters: Clusters): Pr
   });
   const { home, pkcs11Group } = config;
   await endpoint.listen(getPkcs11SocketPath(config), pkcs11Group && home.pkcs11Socket);
-  return context.cleanup.use(endpoint);
+  context.cleanup.use(endpoint);
+  const tokens = new SeededTokens(context, clusters);
+  const findDefault = (): DefaultToken | undefined => {
+    if (config.pkcs11Profile === 'softhsm') return tokens.findDefault();
+    const slots = listSlots();
+    const slot = slots.find(({ cluster }) => cluster === clusters.own) ?? slots[0];
+    return slot && { label: slot.cluster.id, slot: slot.id };
+  };
+  return { endpoint, tokens, handlers: { TokenDefault: async () => ({ token: findDefault() }) } };
+}
+
+/** @returns a function that lists the active clusters, each always with the same slot id */
+function numberSlots(
+  { simulated }: DaemonContext,
+  clusters: Clusters,
+): () => Pick<Slot, 'id' | 'cluster'>[] {
+  const ids = new Map<string, number>();
+  return () =>
+    clusters.all
+      .filter(({ record }) => shownState(record, simulated()) === 'ACTIVE')
+      .map((cluster) => {
+        const id = ids.get(cluster.id) ?? ids.size + 1;
+        ids.set(cluster.id, id);
+        return { id, cluster };
+      });
 }

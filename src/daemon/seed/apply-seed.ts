@@ -12,6 +12,7 @@ import type { Kms } from '../../kms/kms.js';
 import { simulatedSeconds } from '../../kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/admin.js';
 import type { Callers } from '../kms/callers.js';
+import type { SeededTokens } from '../pkcs11/seeded-tokens.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './seed-accounts.js';
 import type { SeededKey } from './seed-keys.js';
@@ -28,6 +29,7 @@ export interface SeedTarget {
     readonly kms: Pick<Kms, 'seedKey'>;
     readonly callers: Pick<Callers, 'directory'>;
   };
+  readonly tokens: Pick<SeededTokens, 'apply'>;
   /** the cluster that backs KMS, if there is one */
   readonly own: AccountRegion | undefined;
   readonly config: AccountRegion;
@@ -38,8 +40,9 @@ export interface SeedTarget {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-/** The admin handler that applies a seed to a running daemon. */
-export const seedHandlers = (target: SeedTarget): Pick<AdminHandlers, 'Seed'> => ({
+/** The admin handlers that apply a seed, or only tokens, to a running daemon. */
+export const seedHandlers = (target: SeedTarget): Pick<AdminHandlers, 'Seed' | 'TokenSeed'> => ({
+  TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
   Seed: async ({ path }) =>
     applySeed(await (await import('./seed-file.js')).readSeed(path), target),
 });
@@ -55,8 +58,10 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
       const message = 'The seed has keys, but this installation has no cluster of its own.';
       throw new KeyspanError('KeyspanConfig', message);
     }
+    // tokens come first, because the profile may refuse them
+    const tokens = seed.tokens?.length ? await target.tokens.apply(seed.tokens) : undefined;
     await seedAccounts(seed.accounts, target);
-    const result = await seedKeys(seed.keys, target);
+    const result = { ...(await seedKeys(seed.keys, target)), ...(tokens && { tokens }) };
     // the daemon is stopping, so the seed may be incomplete
     if (target.signal.aborted) return result;
     target.log.info(result, 'applied the seed');

@@ -2,7 +2,8 @@ import { KeyspanError } from '../../core/errors.js';
 import { FileError, readInputBytes } from '../../core/text/input-file.js';
 import { decodeText, InputError } from '../../core/text/input-text.js';
 import { LIMITS } from '../../core/limits.js';
-import { SchemaError, orElse } from '../../protocol/schema.js';
+import { tokenSpecs, type TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import { SchemaError, optional, orElse } from '../../protocol/schema.js';
 import { parseInputYaml } from '../../core/text/input-yaml.js';
 import { readAccounts, type SeededAccounts } from './seed-accounts.js';
 import { strictObject } from './seed-schemas.js';
@@ -15,11 +16,13 @@ import { readKeys, type SeededKey } from './seed-keys.js';
 export interface Seed {
   readonly accounts: SeededAccounts;
   readonly keys: readonly SeededKey[];
+  readonly tokens?: readonly TokenSpec[];
 }
 
 const seedSchema = strictObject({
   accounts: orElse(readAccounts, readAccounts({})),
   keys: orElse(readKeys, []),
+  tokens: optional(tokenSpecs),
 });
 
 /**

@@ -14,7 +14,7 @@ interface TokenActionsOptions {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
-export type TokenAction = Extract<keyof AdminHandlers, `Token${string}`>;
+type TokenAction = 'TokenCreate' | 'TokenList' | 'TokenDelete';
 
 /** The operator's actions on the tokens of the `softhsm` profile. */
 export function tokenHandlers(options: TokenActionsOptions): Pick<AdminHandlers, TokenAction> {
@@ -47,7 +47,13 @@ export function tokenHandlers(options: TokenActionsOptions): Pick<AdminHandlers,
   };
 }
 
-const describeToken = ({ serial, slot, info, objectCount, host }: Partition): TokenStatus => ({
+export const describeToken = ({
+  serial,
+  slot,
+  info,
+  objectCount,
+  host,
+}: Partition): TokenStatus => ({
   label: info?.label ?? '',
   serial,
   slot,

@@ -1,5 +1,4 @@
 import type { Duplex } from 'node:stream';
-import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { LIMITS } from '../../core/limits.js';
 import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { P11Options, Slot } from './application.js';
@@ -8,8 +7,8 @@ import { P11Connection } from './connection.js';
 import type { P11User } from './token-view.js';
 
 export type P11ServerOptions = Omit<P11Options, 'slots' | 'catalogs' | 'isLocal'> & {
-  /** the clusters in the ACTIVE state, in slot order */
-  readonly clusters: () => readonly RunningCluster[];
+  /** the clusters in the ACTIVE state with their slot ids, in slot order */
+  readonly clusters: () => readonly Pick<Slot, 'id' | 'cluster'>[];
 };
 
 /** Serves the p11-kit RPC protocol over streams that are already authorized. */
@@ -18,7 +17,7 @@ export class P11Server implements Disposable {
   readonly #connections = new Map<Duplex, P11Connection>();
   readonly #slots = new Map<string, Slot>();
   readonly #catalogs = new Catalogs();
-  readonly #clusters: () => readonly RunningCluster[];
+  readonly #clusters: P11ServerOptions['clusters'];
   readonly #unwatch: (() => void)[] = [];
 
   constructor(options: P11ServerOptions) {
@@ -71,15 +70,16 @@ export class P11Server implements Disposable {
     for (const connection of this.#connections.values()) connection.end();
   }
 
-  /** Lists the current slots. A cluster always keeps the same slot id. */
+  /** Lists the current slots. */
   #present(): readonly Slot[] {
-    return this.#clusters().map((cluster) => {
+    return this.#clusters().map(({ id, cluster }) => {
       const known = this.#slots.get(cluster.id);
       if (known?.cluster === cluster) return known;
-      const id = known?.id ?? this.#slots.size + 1;
       const slot = { id, cluster, wrongPins: known?.wrongPins ?? new Set<P11User>() };
       this.#slots.set(cluster.id, slot);
-      this.#unwatch.push(cluster.objects.onChange((id) => this.#catalogs.changed(cluster.id, id)));
+      this.#unwatch.push(
+        cluster.objects.onChange((key) => this.#catalogs.changed(cluster.id, key)),
+      );
       return slot;
     });
   }

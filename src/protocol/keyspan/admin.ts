@@ -7,6 +7,7 @@ import { LIMITS } from '../../core/limits.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
+import { tokenSpecs } from './token-specs.js';
 
 /**
  * The operator's interface: `POST /v1/<Action>` with a JSON body on the daemon's unix socket.
@@ -51,6 +52,15 @@ export interface TokenStatus {
   readonly hsm: string | null;
 }
 
+/** The token that `keyspan env` names. */
+export interface DefaultToken {
+  /** empty for the free slot of the `softhsm` profile */
+  readonly label: string;
+  readonly slot: number;
+  /** only in the `softhsm` profile; empty if the daemon does not know it */
+  readonly pin?: string;
+}
+
 export interface ClusterStatus {
   readonly id: string;
   /** as CloudHSM's API shows it */
@@ -81,6 +91,8 @@ export interface StatusDocument {
   };
   /** clusters created with CreateCluster */
   readonly clusters: readonly ClusterStatus[];
+  /** only in the `softhsm` profile */
+  readonly tokens?: readonly TokenStatus[];
   /** the settings that the daemon started with, except secrets; absent up to 0.2.0 */
   readonly settings?: Readonly<Record<string, unknown>>;
   readonly endpoints: {
@@ -210,6 +222,15 @@ export interface XksTenantStatus {
 export interface SeedResult {
   readonly made: number;
   readonly present: number;
+  /** only if the seed has tokens */
+  readonly tokens?: TokenSeedResult;
+}
+
+export interface TokenSeedResult {
+  readonly made: number;
+  readonly present: number;
+  /** the labels of the tokens that were present with another PIN */
+  readonly withOtherPin: readonly string[];
 }
 
 export interface BackupStatus {
@@ -311,6 +332,9 @@ export const ADMIN_ACTIONS = {
   XksPolicySet: object({ path: xksPath, policy: optional(xksPolicy) }),
   /** a token of the `softhsm` profile; without `pin`, its security officer must set one */
   TokenCreate: object({ label: tokenText, soPin: tokenText, pin: optional(tokenText) }),
+  /** creates the tokens whose labels do not exist yet */
+  TokenSeed: object({ tokens: tokenSpecs }),
+  TokenDefault: empty,
   TokenList: empty,
   TokenDelete: object({ serial: text({ max: 16 }) }),
   ClockShow: empty,
@@ -371,6 +395,9 @@ export interface AdminResults extends HsmSessionResults {
   XksCredentialDelete: { readonly accessKeyId: string };
   XksPolicySet: { readonly path: string };
   TokenCreate: TokenStatus;
+  TokenSeed: TokenSeedResult;
+  /** no token while no cluster is active */
+  TokenDefault: { readonly token?: DefaultToken | undefined };
   TokenList: { readonly tokens: readonly TokenStatus[] };
   TokenDelete: TokenStatus;
   ClockShow: ClockStatus;

@@ -42,6 +42,7 @@ type Kms = SeedTarget['served']['kms'];
 /** A seed target with this KMS, and without principals unless given. */
 const buildTarget = (kms: Kms, changes: Partial<SeedTarget> = {}): SeedTarget => ({
   served: { kms, callers: { directory: undefined as unknown as Directory } },
+  tokens: { apply: () => Promise.reject(new Error('no token is wanted')) },
   own: { account: ACCOUNT, region: REGION },
   config: { account: OTHER_ACCOUNT, region: 'us-east-1' },
   clock: systemClock(),

@@ -1,0 +1,146 @@
+// Measures the `softhsm` profile against the default profile, and against SoftHSM2 loaded into the
+// application itself.
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { loadModuleProfile } from '../../dist/token/softhsm.js';
+import { execFileSync, run, spawn } from './deadlines.mjs';
+import { middle } from './figures.mjs';
+
+const CLIENT = new URL('./pkcs11-client.mjs', import.meta.url).pathname;
+const PIN = '1234';
+const ROUNDS = 5;
+const ROUND_MS = 300;
+const WARM_MS = 1_000;
+const TOKENS = { few: 2, many: 200 };
+const OBJECTS = 20;
+
+/** Runs the benchmark's application in one mode, with the module and PIN of `variables`. */
+async function ask(variables, mode, amount = ROUND_MS) {
+  const { KEYSPAN_PKCS11_MODULE: module, KEYSPAN_P11_PIN: pin } = variables;
+  const env = { ...process.env, ...variables };
+  const application = run(process.execPath, [CLIENT, module, pin, mode, String(amount)], { env });
+  application.child.stdin.end();
+  return JSON.parse((await application).stdout);
+}
+
+/** Initializes a token of SoftHSM2 itself. */
+function bareToken(directory) {
+  mkdirSync(join(directory, 'tokens'), { recursive: true });
+  const variables = {
+    SOFTHSM2_CONF: join(directory, 'softhsm2.conf'),
+    KEYSPAN_PKCS11_MODULE: loadModuleProfile().library,
+    KEYSPAN_P11_PIN: PIN,
+  };
+  writeFileSync(variables.SOFTHSM2_CONF, `directories.tokendir = ${join(directory, 'tokens')}\n`);
+  const words = ['--init-token', '--free', '--label', 'bare', '--so-pin', PIN, '--pin', PIN];
+  execFileSync('softhsm2-util', words, { env: { ...process.env, ...variables } });
+  return variables;
+}
+
+/** Takes each measurement once per round. The order alternates, so that none is always first. */
+async function measure(measurements, count = ROUNDS) {
+  const rounds = [];
+  for (let at = 0; at < count; at += 1) {
+    const entries = Object.entries(measurements);
+    const round = {};
+    for (const [name, take] of at % 2 ? entries.toReversed() : entries) round[name] = await take();
+    rounds.push(round);
+  }
+  return rounds;
+}
+
+/** The median ratio of two of the rounds' measurements. */
+function compare(name, unit, rounds, [measured, against]) {
+  const pairs = rounds.map(({ [measured]: value, [against]: reference }) => ({
+    value,
+    reference,
+    ratio: value / reference,
+  }));
+  return middle(name, unit, pairs);
+}
+
+const rate = (variables, mode) => async () => (await ask(variables, mode)).perSecond;
+
+async function operation(name, mode, { token, standard, bare }) {
+  for (const one of [token, standard]) await ask(one, mode, WARM_MS);
+  const rounds = await measure({
+    token: rate(token, mode),
+    standard: rate(standard, mode),
+    bare: rate(bare, mode),
+  });
+  return [
+    compare(`token ${name}`, 'calls/s', rounds, ['token', 'standard']),
+    compare(`${name} vs bare`, 'calls/s', rounds, ['token', 'bare']),
+  ];
+}
+
+async function search(few, many) {
+  for (const one of [few, many]) {
+    await ask(one, 'fill', OBJECTS);
+    await ask(one, 'find', WARM_MS);
+  }
+  const time = (variables) => async () => (await ask(variables, 'find')).medianUs;
+  const rounds = await measure({ few: time(few), many: time(many) });
+  return compare('token search', 'us', rounds, ['many', 'few']);
+}
+
+async function start(program) {
+  const time = (options) => () => {
+    const begin = performance.now();
+    execFileSync(process.execPath, [program, 'run', ...options, '--', 'true']);
+    return performance.now() - begin;
+  };
+  const rounds = await measure({ plain: time([]), token: time(['--token', `test:${PIN}`]) });
+  return compare('run --token', 'ms', rounds, ['token', 'plain']);
+}
+
+/**
+ * The code that checks for a reader cannot be left out, so there is no reference without it. This
+ * compares an installation that had a reader with an equal one that never had.
+ */
+async function tracing(program, { traced, untraced }) {
+  await ask(traced, 'ec', WARM_MS);
+  const words = [program, 'pkcs11', 'trace', '--home', traced.KEYSPAN_HOME];
+  const reader = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'ignore'] });
+  const ended = once(reader, 'exit');
+  let hasRead = false;
+  reader.stdout.on('data', () => (hasRead = true));
+  const both = { traced: rate(traced, 'ec'), untraced: rate(untraced, 'ec') };
+  await ask(traced, 'ec');
+  const during = await measure(both, 3);
+  reader.kill();
+  await ended;
+  if (!hasRead) throw new Error('keyspan pkcs11 trace printed nothing.');
+  return [
+    compare('trace on', 'calls/s', during, ['traced', 'untraced']),
+    compare('trace ended', 'calls/s', await measure(both), ['traced', 'untraced']),
+  ];
+}
+
+/** @param context `root`: a directory; `cli(home, ...words)`; `program`: the path of the CLI */
+export async function softhsm({ root, cli, program }) {
+  const starting = await start(program);
+  const homes = [];
+  const open = (tokens) => {
+    const home = join(root, `softhsm-${tokens}`);
+    const options = Array.from({ length: tokens }, (_, at) => ['--token', `token-${at}:${PIN}`]);
+    cli(home, 'up', '--detach', '--ephemeral', '--port', '0', ...options.flat());
+    homes.push(home);
+    return JSON.parse(cli(home, 'env', '--json'));
+  };
+  try {
+    const [standard, few, many] = [0, TOKENS.few, TOKENS.many].map(open);
+    const bare = bareToken(join(root, 'softhsm-bare'));
+    for (const one of [standard, few, many, bare]) await ask(one, 'make');
+    return [
+      ...(await operation('ecdsa', 'ec', { token: few, standard, bare })),
+      ...(await operation('gcm', 'gcm', { token: few, standard, bare })),
+      starting,
+      await search(few, many),
+      ...(await tracing(program, { traced: many, untraced: few })),
+    ];
+  } finally {
+    for (const home of homes) cli(home, 'down');
+  }
+}

@@ -1,0 +1,77 @@
+import type { Clusters } from '../../cluster/clusters.js';
+import type { Partition } from '../../cluster/partitions/partition.js';
+import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
+import { KeyspanError } from '../../core/errors.js';
+import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
+import { tokenHandlers } from '../../front/operator/token-actions.js';
+import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/admin.js';
+import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import type { DaemonContext } from '../context.js';
+
+/** Creates the tokens of seeds and `--token`, and remembers one of them for `keyspan env`. */
+export class SeededTokens {
+  readonly #context: DaemonContext;
+  readonly #clusters: Clusters;
+  /** keeps concurrent requests from creating a label twice */
+  readonly #lock = new ReadWriteLock();
+  /** the first token of the latest request; its PIN is never stored */
+  #named: { readonly serial: string; readonly pin: string } | undefined;
+
+  constructor(context: DaemonContext, clusters: Clusters) {
+    this.#context = context;
+    this.#clusters = clusters;
+  }
+
+  /**
+   * Creates the tokens whose labels do not exist yet, and leaves the others as they are.
+   * @throws KeyspanError KeyspanUsage in another profile
+   */
+  async apply(specs: readonly TokenSpec[]): Promise<TokenSeedResult> {
+    const { config, ending } = this.#context;
+    if (config.pkcs11Profile !== 'softhsm') {
+      const message =
+        `Tokens need the softhsm profile, but the installation is running with the ` +
+        `${config.pkcs11Profile} profile. To change that, run \`keyspan down\` first.`;
+      throw new KeyspanError('KeyspanUsage', message);
+    }
+    return await this.#lock.exclusive(async () => {
+      const result = { made: 0, present: 0, withOtherPin: [] as string[] };
+      for (const spec of specs) {
+        if (ending.signal.aborted) break;
+        const existing = this.#list().find(({ info }) => info?.label === spec.label);
+        const { serial } = existing ?? (await this.#create(spec));
+        const hasPin = !existing || (await this.#hasPin(existing, spec.pin));
+        result[existing ? 'present' : 'made'] += 1;
+        if (!hasPin) result.withOtherPin.push(spec.label);
+        if (spec === specs[0]) this.#named = { serial, pin: hasPin ? spec.pin : '' };
+      }
+      return result;
+    });
+  }
+
+  /** The token that was named last, or else the oldest one, or else the free slot. */
+  findDefault(): DefaultToken {
+    const tokens = this.#list();
+    const named = tokens.find(({ serial }) => serial === this.#named?.serial);
+    const { info, slot = 0 } = named ?? tokens[0] ?? {};
+    // some applications pad labels with NUL, which no environment variable can hold
+    const [label = ''] = (info?.label ?? '').split('\0');
+    return { label, slot, pin: (named && this.#named?.pin) ?? '' };
+  }
+
+  #list(): Partition[] {
+    return findTokenCluster(this.#clusters.all)?.partitions.list() ?? [];
+  }
+
+  async #create({ label, pin, soPin = pin }: TokenSpec): Promise<{ serial: string }> {
+    const options = { clusters: () => this.#clusters.all, events: this.#context.events };
+    return await tokenHandlers(options).TokenCreate({ label, pin, soPin });
+  }
+
+  async #hasPin(token: Partition, pin: string): Promise<boolean> {
+    const { isUserPin } = await import('../../front/p11-tokens/check-pin.js');
+    if (await isUserPin(token, Buffer.from(pin))) return true;
+    this.#context.log.warn({ serial: token.serial }, 'a seeded token exists with another PIN');
+    return false;
+  }
+}
