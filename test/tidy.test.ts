@@ -75,6 +75,8 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   'src/cli/main.ts': 'test/cli/main.test.ts',
   'src/cli/cloudhsm-cli.ts': 'test/cli/cloudhsm-cli.test.ts',
   'src/cli/cloudhsm/': 'test/cli/cloudhsm-cli.test.ts',
+  'src/cli/softhsm/': 'test/cli/softhsm/util-wrapper.test.ts',
+  'src/protocol/keyspan/token-specs.ts': 'test/cli/softhsm/token-option.test.ts',
   'src/cli/completion/': 'test/cli/completion.test.ts',
   'src/core/system/code-cache.ts': 'test/core/system/code-cache.test.ts',
   'src/hsm/main.ts': 'test/hsm/frame-protocol.test.ts',

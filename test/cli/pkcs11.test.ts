@@ -43,6 +43,8 @@ describe('keyspan pkcs11 env', () => {
       KEYSPAN_PKCS11_SOCKET: fixture.socket,
       KEYSPAN_PKCS11_MODULE: packageFile('dist/pkcs11-module/libkeyspan_pkcs11.so'),
       KEYSPAN_P11_PIN: fixture.pin,
+      KEYSPAN_P11_TOKEN: (await fixture.daemon.status()).cluster.id,
+      KEYSPAN_P11_SLOT: '1',
     });
     const stock = JSON.parse((await run('env', '--json', '--stock')).stdout.toString()) as object;
     expect(stock).toEqual({ ...printed, KEYSPAN_PKCS11_MODULE: findClientModule() });

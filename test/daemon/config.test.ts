@@ -24,6 +24,7 @@ describe('the configuration', () => {
     expect(await read(undefined)).toMatchObject({
       hsms: 3,
       hsmsGiven: false,
+      pkcs11ProfileGiven: false,
       ephemeral: false,
       region: 'us-east-1',
       account: '123456789012',

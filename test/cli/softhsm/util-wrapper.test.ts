@@ -62,7 +62,7 @@ test('tokens are initialized, listed and filled as with SoftHSM2', async () => {
     util --version
   `);
   expect(output).toContain('The token has been initialized and is reassigned to slot SLOT');
-  expect(output.match(/has been imported/g)).toHaveLength(3);
+  expect(output.match(/^softhsm2-util --import .* => 0$/gm)).toHaveLength(3);
 }, 120_000);
 
 test('tokens are deleted as with SoftHSM2', async () => {
