@@ -1,4 +1,5 @@
-import { decodeCborItem, encodeCborItem } from '../core/cbor.js';
+import { decodeCborItem } from '../core/cbor/decode.js';
+import { encodeCborItem } from '../core/cbor/encode.js';
 import { KeyspanError } from '../core/errors.js';
 
 /** Validates a decoded value and gives it a type. It throws when the value is malformed. */

@@ -1,7 +1,8 @@
 import { Decoder, Encoder } from 'cbor-x';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { CborWriter, decodeCborItem, encodeCborItem } from '../../src/core/cbor.js';
+import { decodeCborItem } from '../../src/core/cbor/decode.js';
+import { CborWriter, encodeCborItem } from '../../src/core/cbor/encode.js';
 
 /** the reference: a maintained implementation of the whole standard */
 const encoder = new Encoder({ useRecords: false, tagUint8Array: false });

@@ -1,6 +1,7 @@
 import { open, readFile, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { formatHex } from '../../core/bytes.js';
-import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
+import { decodeCborItem } from '../../core/cbor/decode.js';
+import { encodeCborItem } from '../../core/cbor/encode.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';

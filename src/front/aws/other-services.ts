@@ -1,4 +1,4 @@
-import { encodeCborItem } from '../../core/cbor.js';
+import { encodeCborItem } from '../../core/cbor/encode.js';
 import type { ErrorCode } from '../../core/errors.js';
 import type { HeaderValues } from '../../protocol/aws/canonical-request.js';
 import { toXml } from '../../protocol/aws/query.js';

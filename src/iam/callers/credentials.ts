@@ -1,4 +1,5 @@
-import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
+import { decodeCborItem } from '../../core/cbor/decode.js';
+import { encodeCborItem } from '../../core/cbor/encode.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { deriveSigningKey, writeScope, type Scope } from '../../protocol/aws/signing.js';

@@ -1,5 +1,6 @@
 import { Batch } from '../../core/tasks/batch.js';
-import { CborWriter, decodeCborItem, encodeCborItem } from '../../core/cbor.js';
+import { decodeCborItem } from '../../core/cbor/decode.js';
+import { CborWriter, encodeCborItem } from '../../core/cbor/encode.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 

@@ -1,5 +1,6 @@
 import { formatBase64 } from '../../core/bytes.js';
-import { decodeCborItem, encodeCborItem } from '../../core/cbor.js';
+import { decodeCborItem } from '../../core/cbor/decode.js';
+import { encodeCborItem } from '../../core/cbor/encode.js';
 import { SchemaError, int, object, optional, orElse, text, type Infer } from '../schema.js';
 
 const requestNumber = int({ min: 0 });

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { decodeCborItem } from '../../../src/core/cbor.js';
+import { decodeCborItem } from '../../../src/core/cbor/decode.js';
 import { awsCli } from '../../support/aws-cli.js';
 import { DaemonFixture } from '../../support/daemon-fixture.js';
 import { awsEnvironment } from '../../support/kms-client.js';

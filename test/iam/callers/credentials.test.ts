@@ -37,7 +37,7 @@ describe('a stored access key', () => {
   });
 
   test('in the first format version is active', async () => {
-    const { encodeCborItem } = await import('../../../src/core/cbor.js');
+    const { encodeCborItem } = await import('../../../src/core/cbor/encode.js');
     const first = { v: 1, principal: principal.arn, secret: Buffer.from('x') };
     expect(decodeAccessKey('AKID', encodeCborItem(first))).toMatchObject({ active: true });
   });
@@ -47,7 +47,7 @@ describe('a stored access key', () => {
     ['no principal', { v: 1, principal: 'root', secret: Buffer.from('x') }],
     ['no secret', { v: 1, principal: principal.arn }],
   ])('is refused with %s', async (_, fields) => {
-    const { encodeCborItem } = await import('../../../src/core/cbor.js');
+    const { encodeCborItem } = await import('../../../src/core/cbor/encode.js');
     expect(() => decodeAccessKey('AKID', encodeCborItem(fields))).toThrow(
       expect.objectContaining({ code: 'StoreCorrupt' }),
     );

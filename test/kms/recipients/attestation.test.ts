@@ -1,6 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { decodeCborItem, encodeCborItem } from '../../../src/core/cbor.js';
+import { decodeCborItem } from '../../../src/core/cbor/decode.js';
+import { encodeCborItem } from '../../../src/core/cbor/encode.js';
 import { verifyAttestation } from '../../../src/kms/recipients/attestation.js';
 import { Enclave } from '../../support/enclave.js';
 import { rsaPair } from '../../support/rsa-pair.js';
@@ -51,11 +52,7 @@ test('its certificates must be valid now', () => {
 });
 
 test('its content cannot be changed', () => {
-  for (const fields of [
-    { module_id: 'i-2' },
-    { nonce: null },
-    { pcrs: { 0: Buffer.alloc(48) } },
-  ]) {
+  for (const fields of [{ module_id: 'i-2' }, { nonce: null }, { pcrs: { 0: Buffer.alloc(48) } }]) {
     expect(() => verified(changed(fields))).toThrow('its signature is invalid');
   }
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeCborItem } from '../../../src/core/cbor.js';
+import { decodeCborItem } from '../../../src/core/cbor/decode.js';
 import {
   decodeAttestation,
   encodeAttestation,

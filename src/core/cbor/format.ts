@@ -1,0 +1,36 @@
+/**
+ * The subset of CBOR (RFC 8949) that messages, records and stored values need: numbers, strings,
+ * bytes, arrays, maps with string keys, true, false, null and undefined. Integer keys can be
+ * written from a Map and are read back as strings.
+ *
+ * A peer cannot make the decoder do work out of proportion to the input: there are no shared values
+ * or classes, tags are accepted only on maps and short integers, and nesting is limited. Full CBOR
+ * libraries support tags that let a short message take minutes to decode, so each message had to be
+ * checked first, and checking plus decoding took a quarter of a request's time.
+ */
+
+/** Maximum nesting of arrays and maps; Keyspan's own messages need five levels. */
+export const DEPTH_MAX = 64;
+export const MAJOR = { uint: 0, negative: 1, bytes: 2, text: 3, list: 4, map: 5, tag: 6 } as const;
+export const SIMPLE = {
+  false: 0xf4,
+  true: 0xf5,
+  null: 0xf6,
+  undefined: 0xf7,
+  float64: 0xfb,
+} as const;
+export const FLOAT16 = 25;
+export const FLOAT32 = 26;
+export const FLOAT64 = 27;
+export const INDEFINITE = 31;
+export const BREAK = 0xff;
+/** The tag that other encoders put before a JavaScript Map. */
+export const MAP_TAG = 259;
+/**
+ * Integers wider than 64 bits are decoded up to a maximum length, so that the request fails with a
+ * type error instead of a parse error.
+ */
+export const BIG_INTEGER_TAG = 2;
+export const BIG_NEGATIVE_TAG = 3;
+export const BIG_INTEGER_MAX_BYTES = 23;
+export const UINT32 = 2 ** 32;
