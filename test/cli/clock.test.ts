@@ -42,7 +42,10 @@ describe('the command', () => {
       0,
       `2030-02-01T00:00:00.000Z, 31d ahead of the machine's clock (${real})\n`,
     ]);
-    expect(JSON.parse((await run('show', '--json')).stdout.toString())).toEqual(ahead);
+    expect(JSON.parse((await run('show', '--json')).stdout.toString())).toEqual({
+      ...ahead,
+      simulated: ahead.civil,
+    });
     installation.admin = () => ({ civil: real, real, offsetMs: 0 });
     expect((await run('show')).stdout.toString()).toBe(
       `${real}, the same as the machine's clock\n`,

@@ -82,7 +82,11 @@ describe('cluster check', () => {
     expect(text).toContain('7 live keys, 0 on too few HSMs, 0 on no HSM that responded\n');
     expect(text).toMatch(/All HSMs match the ledger\.\n$/);
     expect(installation.calls).toEqual([{ action: 'ClusterCheck', params: { repair: false } }]);
-    expect(json(await run('cluster', 'check', '--json'))).toEqual(check);
+    expect(json(await run('cluster', 'check', '--json'))).toEqual({
+      ...check,
+      destroyed: 0,
+      underReplicated: 0,
+    });
   });
 
   test('names the damage to a token', async () => {
@@ -112,7 +116,9 @@ describe('cluster check', () => {
     expect(text).toContain(`unknown on ${ID}: ${'a'.repeat(32)}\n`);
     expect(text).toContain('keyspan cluster check --repair');
     expect(installation.calls).toEqual([{ action: 'ClusterCheck', params: { repair: true } }]);
-    expect((await run('cluster', 'check', '--json')).code).toBe(1);
+    const asJson = await run('cluster', 'check', '--json');
+    expect(asJson.code).toBe(1);
+    expect(json(asJson)).toMatchObject({ destroyed: 1, underReplicated: 2 });
   });
 });
 

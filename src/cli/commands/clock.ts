@@ -30,7 +30,8 @@ export async function resetClock(
 }
 
 function show({ json }: SharedOptions, status: ClockStatus): number {
-  if (json) printJson(status);
+  // `civil` is the older name, which scripts may still read
+  if (json) printJson({ simulated: status.civil, ...status });
   else print(clockText(status));
   return EXIT.ok;
 }

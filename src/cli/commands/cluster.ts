@@ -14,7 +14,8 @@ export async function checkCluster(
   const params = { repair: options.repair ?? false };
   const timeoutMs = LIMITS.join_timeout_ms;
   const check = await callAdmin(findHome(options.home), 'ClusterCheck', params, timeoutMs);
-  if (options.json) printJson(check);
+  // `buried` and `scarce` are the older names, which scripts may still read
+  if (options.json) printJson({ ...check, destroyed: check.buried, underReplicated: check.scarce });
   else print(checkText(check));
   return check.clean ? EXIT.ok : EXIT.failed;
 }
