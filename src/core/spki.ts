@@ -2,6 +2,7 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject } from 'n
 import { asBuffer } from './bytes.js';
 import { valueStart } from './der.js';
 import { curveNamed, type Curve } from './curves.js';
+import { tryOr } from './fallback.js';
 import { setOfSpki } from './post-quantum.js';
 import type { EcSpec, PairSpec } from './vault.js';
 
@@ -29,11 +30,7 @@ export const importPublicKey = (spki: Uint8Array): KeyObject =>
 
 /** Parses a public key. Returns undefined for anything else. */
 export function parsePublicKey(spki: Uint8Array): KeyObject | undefined {
-  try {
-    return importPublicKey(spki);
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => importPublicKey(spki), undefined);
 }
 
 /** Modulus and public exponent of an RSA key, big-endian. */

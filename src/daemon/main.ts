@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { closeSync, readdirSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { KeyspanError } from '../core/errors.js';
+import { tryOr } from '../core/fallback.js';
 import { cacheCompiledCode } from '../core/system/code-cache.js';
 import { findHome } from '../core/system/home.js';
 import { dismiss, warm } from '../hsm/supervision/process-pool.js';
@@ -34,11 +35,7 @@ function guessHsms(): number {
 
 /** The path of the log, for a start that may have failed before its settings were read. */
 function findLog(): string | undefined {
-  try {
-    return findHome(getOption('--home')).daemonLog;
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => findHome(getOption('--home')).daemonLog, undefined);
 }
 
 function report(message: object): void {

@@ -1,5 +1,6 @@
 import { asBuffer } from '../core/bytes.js';
-import { KeyspanError, isKeyspanError } from '../core/errors.js';
+import { KeyspanError } from '../core/errors.js';
+import { recoverFrom } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { CKA, CKO } from '../core/pkcs11.js';
 import { attempt } from './ckr.js';
@@ -65,12 +66,7 @@ export function tryReadAttributes(
   handle: Handle,
   types: readonly number[],
 ): Buffer[] | undefined {
-  try {
-    return readAttributes(token, handle, types);
-  } catch (error) {
-    if (isKeyspanError(error, 'HsmDeviceError')) return undefined;
-    throw error;
-  }
+  return recoverFrom('HsmDeviceError', () => readAttributes(token, handle, types), undefined);
 }
 
 /** Like `tryReadAttributes`, but 'gone' when the object was destroyed since it was found. */
@@ -79,12 +75,7 @@ function tryReadExisting(
   handle: Handle,
   types: readonly number[],
 ): Buffer[] | 'gone' | undefined {
-  try {
-    return tryReadAttributes(token, handle, types);
-  } catch (error) {
-    if (isKeyspanError(error, 'HsmKeyNotFound')) return 'gone';
-    throw error;
-  }
+  return recoverFrom('HsmKeyNotFound', () => tryReadAttributes(token, handle, types), 'gone');
 }
 
 /**

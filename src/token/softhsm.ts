@@ -12,6 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
+import { tryOr } from '../core/fallback.js';
 import { packageFile } from '../core/package-file.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
@@ -160,11 +161,7 @@ export function keepTokenFile(directory: string, { replace = false } = {}): void
 
 /** The token's own file or its copy, without the generation, which each login raises. */
 export function readTokenFile(path: string): Buffer | undefined {
-  try {
-    return readFileSync(path).subarray(GENERATION_BYTES);
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => readFileSync(path).subarray(GENERATION_BYTES), undefined);
 }
 
 /** Whether the token's own file has a copy with other content. Then one of them is damaged. */

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { monotonic } from '../core/clock.js';
+import { tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { tornReason } from './keys/object-file.js';
 import { isObjectFile, readTokenFile, TOKEN_FILES, tokenFolders } from './softhsm.js';
@@ -83,28 +84,20 @@ export class TokenFiles {
     for (const name of names) {
       if (this.#known.has(name) || !isObjectFile(name)) continue;
       this.#known.set(name, this.#signature(name));
-      const bytes = ifReadable(() => readFileSync(`${this.#folder}/${name}`));
+      const bytes = tryOr(() => readFileSync(`${this.#folder}/${name}`), undefined);
       if (!bytes || tornReason(bytes) !== undefined) this.#damage.add(`file ${name} is torn`);
     }
   }
 
   #list(): string[] {
-    return ifReadable(() => readdirSync(this.#folder)) ?? [];
+    return tryOr(() => readdirSync(this.#folder), undefined) ?? [];
   }
 
   /** Without the ctime, because a change of permissions or a new hard link is no damage. */
   #signature(name: string): string | undefined {
     const path = `${this.#folder}/${name}`;
     if (!isObjectFile(name)) return readTokenFile(path)?.toString('base64');
-    const stats = ifReadable(() => statSync(path));
+    const stats = tryOr(() => statSync(path), undefined);
     return stats && `${stats.ino} ${stats.size} ${stats.mtimeMs}`;
-  }
-}
-
-function ifReadable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
   }
 }

@@ -1,5 +1,6 @@
 import { wipe } from '../core/bytes.js';
 import { deadlineIn, type Deadline } from '../core/deadline.js';
+import { tryOr } from '../core/fallback.js';
 import { SchemaError, type Schema } from '../protocol/schema.js';
 import { XKS_RESPONSES, type XksResponses } from '../protocol/xks/responses.js';
 import { writeXksBody } from '../protocol/xks/body.js';
@@ -89,9 +90,5 @@ function parseResponse<T>({ status, body }: HttpResponse, schema: Schema<T>): T 
 
 /** Returns `undefined`, which no schema accepts, if the body is not JSON. */
 export function parseJson(body: Buffer): unknown {
-  try {
-    return JSON.parse(body.toString('utf8'));
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => JSON.parse(body.toString('utf8')), undefined);
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { SEAL_START, type ChainHead } from '../../core/audit-seal.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { findHome, type Home } from '../../core/system/home.js';
 import { LIMITS } from '../../core/limits.js';
 import { unlessMissing } from '../../core/text/input-file.js';
@@ -149,11 +150,7 @@ function lastLines(files: readonly AuditText[], options: TailOptions): string[] 
 type Entry = Readonly<Record<string, unknown>>;
 
 function parseEntry(line: string): Entry | undefined {
-  try {
-    return JSON.parse(line) as Entry;
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => JSON.parse(line) as Entry, undefined);
 }
 
 /** Whether a line passes the filters. Seals are shown only if requested by event name. */

@@ -12,6 +12,7 @@ import {
   type Stats,
 } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
+import { tryOr } from '../../core/fallback.js';
 import { FileError, withFile } from '../../core/text/input-file.js';
 
 /** What a path that the user gave refers to. */
@@ -87,11 +88,7 @@ function isOwnPipe(path: string): boolean {
 }
 
 function readLink(path: string): string | undefined {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => readlinkSync(path), undefined);
 }
 
 /** Whether output to `path` would get mixed with what the command prints. */

@@ -3,6 +3,7 @@ import { formatHex } from '../../core/bytes.js';
 import { decodeCborItem } from '../../core/cbor/decode.js';
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { ClusterId, HsmId, HsmKeyId, MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { bytes, int, list, named, object, oneOf, text, type Infer } from '../../protocol/schema.js';
@@ -193,11 +194,7 @@ export const readSalt = (file: Buffer): Uint8Array => file.subarray(MAGIC.length
 
 /** Whether this sealing can decrypt the backup's first piece. */
 export function isSealedBy(file: Buffer, sealing: Sealing): boolean {
-  try {
-    return !decryptPieces(file, sealing).next().done;
-  } catch {
-    return false;
-  }
+  return tryOr(() => !decryptPieces(file, sealing).next().done, false);
 }
 
 /**

@@ -6,6 +6,7 @@ import type {
 } from '@peculiar/x509';
 import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { parsePem } from '../../core/text/input-pem.js';
 import { explainInput } from '../../core/text/input-text.js';
@@ -220,11 +221,7 @@ const namesIssuer = ({ x509 }: Certificate, issuer: Certificate): boolean =>
   x509.checkIssued(issuer.x509);
 
 function isSignedBy({ x509 }: Certificate, issuer: Certificate): boolean {
-  try {
-    return x509.verify(issuer.key);
-  } catch {
-    return false;
-  }
+  return tryOr(() => x509.verify(issuer.key), false);
 }
 
 /** Checks that a certificate may sign others. */

@@ -1,5 +1,6 @@
 import { lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryOr } from '../fallback.js';
 import type { Home } from './home.js';
 import { pause } from '../deadline.js';
 import { isBackupId, isHsmId } from '../ids.js';
@@ -118,11 +119,7 @@ function removeEmpty(folder: string): void {
 }
 
 function list(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
+  return tryOr(() => readdirSync(folder), []);
 }
 
 const isFolder = (path: string): boolean =>

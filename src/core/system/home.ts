@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { tryOr } from '../fallback.js';
 import { readVariable } from './environment.js';
 import { KeyspanError } from '../errors.js';
 import type { HsmId } from '../ids.js';
@@ -84,11 +85,7 @@ function resolveRoot(option?: string): string {
 
 /** The user's home directory, if any. A user without a passwd entry has one only if HOME is set. */
 export function homeDirectory(): string | undefined {
-  try {
-    return homedir() || undefined;
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => homedir() || undefined, undefined);
 }
 
 /** Requires a home directory, because an empty HOME would resolve to the current folder. */

@@ -8,6 +8,7 @@ import {
 import { asBuffer } from '../bytes.js';
 import { CURVES, ecCurveNamed } from '../curves.js';
 import { bitString, der, splitElements, sequence, valueStart } from '../der.js';
+import { tryOr } from '../fallback.js';
 import { decodeLeniently, parseEncodedBytes, parsePem, type PemBlock } from './input-pem.js';
 import { InputError } from './input-text.js';
 
@@ -77,7 +78,7 @@ export function readPublicKey(input: KeyInput, { fromPrivateKey = false } = {}):
   const [privateKey] = fromPrivateKey ? findKeys(items, 'private key') : [];
   const key =
     findKeys(items, 'public key')[0] ??
-    attempt(() => findCertificates(items)[0]?.publicKey) ??
+    tryOr(() => findCertificates(items)[0]?.publicKey, undefined) ??
     (privateKey && createPublicKey(privateKey));
   if (!key) throw notFound('public key', items);
   return nameCurve(key);
@@ -154,15 +155,6 @@ function notFound(wanted: string, items: readonly Item[]): InputError {
   return new InputError(`it holds no ${wanted}, but ${[...new Set(found)].join(' and ')}`);
 }
 
-/** OpenSSL's messages say nothing that helps a user. */
-function attempt<T>(parse: () => T): T | undefined {
-  try {
-    return parse();
-  } catch {
-    return undefined;
-  }
-}
-
 /** @param labels the PEM blocks to read; by default all */
 function readItems(input: KeyInput, labels = /./): Item[] {
   const binary = typeof input === 'string' ? [] : readDer(asBuffer(input));
@@ -195,7 +187,7 @@ function readDer(bytes: Buffer): Item[] {
   const items: Item[] = [];
   for (let rest = bytes; rest[0] === SEQUENCE;) {
     const start = valueStart(rest, 0);
-    const length = start === 2 ? rest[1] : attempt(() => rest.readUIntBE(2, start - 2));
+    const length = start === 2 ? rest[1] : tryOr(() => rest.readUIntBE(2, start - 2), undefined);
     const value = rest.subarray(0, start + (length ?? 0));
     const item = parseDer(value) ?? nameDer(rest.subarray(start));
     if (!item && items.length > 0) throw new InputError('it is damaged after its first DER value');
@@ -215,7 +207,7 @@ function nameDer(content: Buffer): Item | undefined {
 
 /** Goes by the content, since people also put the wrong PEM label around a key. */
 function parseDer(key: Buffer): Item | undefined {
-  const certificate = attempt(() => new X509Certificate(key));
+  const certificate = tryOr(() => new X509Certificate(key), undefined);
   if (certificate) return { kind: 'certificate', certificate };
   // private keys first: createPublicKey takes them too
   for (const type of ['pkcs8', 'sec1', 'pkcs1'] as const) {
@@ -226,7 +218,7 @@ function parseDer(key: Buffer): Item | undefined {
     }
   }
   for (const type of ['spki', 'pkcs1'] as const) {
-    const parsed = attempt(() => createPublicKey({ key, format: 'der', type }));
+    const parsed = tryOr(() => createPublicKey({ key, format: 'der', type }), undefined);
     if (parsed) return { kind: 'public key', key: parsed };
   }
   return undefined;
@@ -239,7 +231,10 @@ function parseDer(key: Buffer): Item | undefined {
  */
 function nameCurve(key: KeyObject): KeyObject {
   const isPrivate = key.type === 'private';
-  const encoded = attempt(() => key.export({ format: 'der', type: isPrivate ? 'pkcs8' : 'spki' }));
+  const encoded = tryOr(
+    () => key.export({ format: 'der', type: isPrivate ? 'pkcs8' : 'spki' }),
+    undefined,
+  );
   if (!encoded) throw new InputError(`its ${key.type} key is damaged`);
   const name = ecCurveNamed(key.asymmetricKeyDetails?.namedCurve);
   if (!name) return key;

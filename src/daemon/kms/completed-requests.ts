@@ -3,7 +3,8 @@ import { equalConstantTime } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { Compare } from '../../core/commit.js';
 import type { Completion, CompletionResult } from '../../core/completion.js';
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
+import { recoverFrom } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import type { RequestIdentity } from '../../front/websocket/idempotency.js';
@@ -155,12 +156,12 @@ export class Completions implements AsyncDisposable {
 
   /** Whether a record exists; true if it is unreadable. */
   #exists(path: string): boolean {
-    return readable(() => this.#records.get(path) !== undefined, true);
+    return recoverFrom('StoreCorrupt', () => this.#records.get(path) !== undefined, true);
   }
 
   /** Whether a record is valid; false if it is unreadable. */
   #isValid(path: string): boolean {
-    return readable(() => this.#find(path) !== undefined, false);
+    return recoverFrom('StoreCorrupt', () => this.#find(path) !== undefined, false);
   }
 
   async #sweepAll(): Promise<void> {
@@ -192,15 +193,6 @@ export class Completions implements AsyncDisposable {
     clearInterval(this.#timer);
     await this.#sweeping;
     await this.#records[Symbol.asyncDispose]();
-  }
-}
-
-function readable(read: () => boolean, otherwise: boolean): boolean {
-  try {
-    return read();
-  } catch (error) {
-    if (isKeyspanError(error, 'StoreCorrupt')) return otherwise;
-    throw error;
   }
 }
 

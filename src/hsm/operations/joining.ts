@@ -1,5 +1,6 @@
 import { X509Certificate, verify } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { encodeCbor } from '../../protocol/hsm/frame-codec.js';
 import { type HsmFields, type HsmResults, BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
 import { joinTranscript, type MaskingHandover } from '../../protocol/hsm/member-frames.js';
@@ -216,11 +217,7 @@ function isSignatureValid(
   message: Uint8Array,
   signature: Uint8Array,
 ): boolean {
-  try {
-    return verify('sha256', message, signer.publicKey, signature);
-  } catch {
-    return false;
-  }
+  return tryOr(() => verify('sha256', message, signer.publicKey, signature), false);
 }
 
 /**

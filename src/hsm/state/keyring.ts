@@ -1,5 +1,6 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import {
@@ -367,11 +368,7 @@ export class Keyring {
 }
 
 function readRecord(bytes: Uint8Array): KeyRecord | undefined {
-  try {
-    return decodeKeyRecord(bytes);
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => decodeKeyRecord(bytes), undefined);
 }
 
 /** The index of the first id that sorts after `after` (binary search). */

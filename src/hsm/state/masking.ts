@@ -1,5 +1,6 @@
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { ClusterId } from '../../core/ids.js';
 import { gcmDecrypt, gcmEncrypt } from '../../token/cryptography/cipher.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
@@ -143,9 +144,5 @@ export function verifyMasking(context: MaskingContext, witness: Uint8Array): voi
 }
 
 function canOpen(context: MaskingContext, sealed: Uint8Array): boolean {
-  try {
-    return WITNESS.equals(openSecret(context, sealed, context.masking.id));
-  } catch {
-    return false;
-  }
+  return tryOr(() => WITNESS.equals(openSecret(context, sealed, context.masking.id)), false);
 }

@@ -1,4 +1,5 @@
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { tryOr } from '../../core/fallback.js';
 import type { ProcessState } from './hang-detection.js';
 
 /** Reads the state of a process from /proc (proc(5)). On other systems it is unknown. */
@@ -71,18 +72,13 @@ export class ProcessObserver {
  * schedstat). 0 if unknown.
  */
 export function waitedMs(): number {
-  try {
-    return Number(readFileSync('/proc/thread-self/schedstat', 'utf8').split(' ')[1]) / 1e6;
-  } catch {
-    return 0;
-  }
+  return tryOr(
+    () => Number(readFileSync('/proc/thread-self/schedstat', 'utf8').split(' ')[1]) / 1e6,
+    0,
+  );
 }
 
 /** The processor time of a process, in milliseconds. */
 export function readCpuMs(pid: number): number | undefined {
-  try {
-    return cpuMsIn(readStatFields(`/proc/${pid}/stat`));
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => cpuMsIn(readStatFields(`/proc/${pid}/stat`)), undefined);
 }

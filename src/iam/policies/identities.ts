@@ -1,3 +1,4 @@
+import { tryOr } from '../../core/fallback.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { Principal } from '../principal.js';
 
@@ -32,11 +33,7 @@ export const principalArn = (principal: Principal, identity: Identity): string =
  * written.
  */
 export function findUserId(identities: Identities, principal: Principal): string | undefined {
-  try {
-    return identities.of(principal).userId;
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => identities.of(principal).userId, undefined);
 }
 
 /** Looks up principals. This runs for every request, so it must not do I/O. */

@@ -1,4 +1,4 @@
-import { isKeyspanError } from '../../core/errors.js';
+import { recoverFrom } from '../../core/fallback.js';
 import type { KmsKeyId } from '../../core/ids.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
@@ -139,12 +139,7 @@ class KeyGrants {
 
 /** Skips unreadable grants, which allow nothing. */
 function readable(read: () => StoredGrant | undefined): StoredGrant | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (isKeyspanError(error, 'StoreCorrupt')) return undefined;
-    throw error;
-  }
+  return recoverFrom('StoreCorrupt', read, undefined);
 }
 
 function readAll(paths: Iterable<string>, read: Read): StoredGrant[] {

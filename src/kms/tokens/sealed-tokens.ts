@@ -1,4 +1,4 @@
-import { isKeyspanError } from '../../core/errors.js';
+import { recoverFrom } from '../../core/fallback.js';
 import type { Sealer } from '../../store/sealed.js';
 
 /**
@@ -24,11 +24,10 @@ export class SealedTokens {
    * altered, or has another purpose.
    */
   read(token: Uint8Array): Buffer | undefined {
-    try {
-      return Buffer.from(this.#sealer.open(token, this.#purpose));
-    } catch (error) {
-      if (isKeyspanError(error, 'StoreCorrupt')) return undefined;
-      throw error;
-    }
+    return recoverFrom(
+      'StoreCorrupt',
+      () => Buffer.from(this.#sealer.open(token, this.#purpose)),
+      undefined,
+    );
   }
 }

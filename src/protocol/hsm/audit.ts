@@ -1,4 +1,5 @@
 import type { ErrorCode } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { printable } from '../../core/text/printable-text.js';
 import { accept, int, object, oneOf, optional, text, type Schema, type Infer } from '../schema.js';
@@ -105,11 +106,7 @@ export type HsmAuditEntry = Infer<typeof hsmAuditEntry>;
 
 /** Parses a line. Undefined when it is damaged. */
 export function readAuditLine(line: string): HsmAuditEntry | undefined {
-  try {
-    return accept(hsmAuditEntry, JSON.parse(line));
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => accept(hsmAuditEntry, JSON.parse(line)), undefined);
 }
 
 /** The path of a file of the audit log: 0 is the current one, higher numbers are older. */

@@ -11,6 +11,7 @@ import {
   type Slot,
 } from 'graphene-pk11';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKF, CKM, CKR } from '../../core/pkcs11.js';
 import type {
@@ -150,11 +151,7 @@ function readObject(object: SessionObject): ObjectReport {
 
 /** @returns undefined if the object lacks the attribute or does not reveal it */
 function attribute(object: SessionObject, type: number): Buffer | undefined {
-  try {
-    return object.getAttribute(type);
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => object.getAttribute(type), undefined);
 }
 
 const readNumber = (object: SessionObject, type: number): number | undefined => {
