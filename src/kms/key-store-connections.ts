@@ -1,7 +1,6 @@
 import { wipe } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
 import { deadlineIn, pause } from '../core/deadline.js';
-import { isKeyspanError } from '../core/errors.js';
 import type { KeyStoreId } from '../core/ids.js';
 import { ConnectionFailure } from '../core/key-stores/connection-failure.js';
 import type {
@@ -14,6 +13,7 @@ import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/system/log.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { Vault, VaultDirectory } from '../core/vault.js';
+import { retryOnConflict } from '../store/change.js';
 import type { Sealer } from '../store/sealed.js';
 import { unsupported } from './formats/key-spec.js';
 import {
@@ -213,20 +213,15 @@ export class Connections implements AsyncDisposable {
     change: (store: KeyStoreRecord) => Partial<KeyStoreRecord>,
   ): Promise<boolean> {
     const { records } = this.#options;
-    for (let attempt = 1; ; attempt += 1) {
+    return await retryOnConflict(async () => {
       const deadline = deadlineIn(LIMITS.request_timeout_ms);
       await records.catchUp(deadline);
       const store = current();
       if (!store) return false;
-      try {
-        const revision = await records.commit(changeKeyStorePart(store, change(store)));
-        await records.waitFor(revision, deadline);
-        return true;
-      } catch (error) {
-        const isConflict = isKeyspanError(error, 'StoreConflict');
-        if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
-      }
-    }
+      const revision = await records.commit(changeKeyStorePart(store, change(store)));
+      await records.waitFor(revision, deadline);
+      return true;
+    });
   }
 
   /** @returns false if the daemon is stopping or the key store is no longer connecting */

@@ -40,3 +40,22 @@ async function change(
   }
   throw new KeyspanError('StoreConflict');
 }
+
+/**
+ * Runs `work` again after each StoreConflict, up to `commit_attempts_max` times in all.
+ * @param beforeRetry catches up with the change that caused the conflict
+ */
+export async function retryOnConflict<T>(
+  work: () => Promise<T>,
+  beforeRetry?: () => Promise<void>,
+): Promise<T> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await work();
+    } catch (error) {
+      const isConflict = isKeyspanError(error, 'StoreConflict');
+      if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
+      await beforeRetry?.();
+    }
+  }
+}

@@ -1,4 +1,5 @@
 import { deadlineIn } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
@@ -39,6 +40,12 @@ export class StoreAge {
   /** whether the store is older than a token's watermark */
   get isBehind(): boolean {
     return this.#isBehind;
+  }
+
+  /** @throws KeyspanError KeyspanRefused if the store is an old copy */
+  requireCurrent(): void {
+    if (!this.#isBehind) return;
+    throw new KeyspanError('KeyspanRefused', 'The store is an old copy. Run: keyspan store adopt');
   }
 
   /** Converts a store revision to a watermark, which is comparable across adoptions. */

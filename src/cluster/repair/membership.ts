@@ -280,12 +280,7 @@ export class Membership {
   }): Promise<void> {
     const { clusterRecords, secrets, id, applyChange: adopt, age, members } = this.#options;
     const { join: newHsmRecord, leave, also } = change;
-    if (age.isBehind) {
-      throw new KeyspanError(
-        'KeyspanRefused',
-        'The store is an old copy. Run: keyspan store adopt',
-      );
-    }
+    age.requireCurrent();
     const record = await clusterRecords.changeMembership({
       alone: members().length === 2 && newHsmRecord === undefined,
       ...(newHsmRecord && {

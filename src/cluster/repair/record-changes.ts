@@ -136,12 +136,7 @@ export class RecordChanges {
     await age.settled();
     for (let attempt = 0; attempt < LIMITS.commit_attempts_max; attempt += 1) {
       if (hasPassed(call.deadline)) throw new KeyspanError('VaultTimeout');
-      if (age.isBehind) {
-        throw new KeyspanError(
-          'KeyspanRefused',
-          'The store is an old copy. Run: keyspan store adopt',
-        );
-      }
+      age.requireCurrent();
       await replicator.waitForEnough(call);
       const from = await ledger.liveEntry(id);
       // the commit will have a higher revision than the current one

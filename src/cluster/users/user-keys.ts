@@ -4,10 +4,10 @@ import { completionPart } from '../../core/completion.js';
 import { within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo, RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { Approval } from '../../protocol/hsm/session.js';
+import { retryOnConflict } from '../../store/change.js';
 import type { Store } from '../../store/store.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mergeKeys, type KeyView } from '../keys/key-views.js';
@@ -125,19 +125,12 @@ export class UserKeys {
     }
     let revision = 0;
     const commit = async (): Promise<void> => {
-      for (let attempt = 1; revision === 0; attempt += 1) {
-        await session.run('key-destroyable', { keyId: id }, call, id);
-        await ledger.refresh();
-        try {
-          revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));
-        } catch (error) {
-          // a restore changed the key's entry
-          const isConflict = isKeyspanError(error, 'StoreConflict');
-          if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
-        }
-      }
+      await session.run('key-destroyable', { keyId: id }, call, id);
+      await ledger.refresh();
+      revision = await store.commit(joinParts(ledger.tombstone(id), completionPart(call)));
     };
-    await records.inTurn(id, commit).catch(asKeyNotFound);
+    // the commit conflicts if a restore has changed the key's entry
+    await records.inTurn(id, () => retryOnConflict(commit)).catch(asKeyNotFound);
     const discarded = ledger.reached(revision).then(() => discarder.discard(id));
     await within(discarded, call.deadline, 'the deletion of copies').catch(() => undefined);
   }

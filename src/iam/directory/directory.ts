@@ -1,8 +1,8 @@
 import { parseArn, lastPart } from '../../core/arn.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn, within } from '../../core/deadline.js';
-import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { retryOnConflict } from '../../store/change.js';
 import { Quotas } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { WatchCache } from '../../store/watch-cache.js';
@@ -165,20 +165,16 @@ export class Directory implements Identities, AsyncDisposable {
 
   async #change(decide: () => CommitPart): Promise<void> {
     const deadline = deadlineIn(LIMITS.request_timeout_ms);
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        const turn = await this.#quotas.guard();
-        const revision = await this.#store.commit(joinParts(decide(), turn));
-        await within(this.#reached(revision), deadline, 'waiting for the change to become visible');
-        return;
-      } catch (error) {
-        const isConflict = isKeyspanError(error, 'StoreConflict');
-        if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
-        await this.#quotas.refresh();
-        const { revision } = await this.#store.range(KEYSPACE.iam, { limit: 1 });
-        await within(this.#reached(revision), deadline, 'waiting for the change to become visible');
-      }
-    }
+    const waitFor = (revision: number): Promise<void> =>
+      within(this.#reached(revision), deadline, 'waiting for the change to become visible');
+    const commit = async (): Promise<void> => {
+      const turn = await this.#quotas.guard();
+      await waitFor(await this.#store.commit(joinParts(decide(), turn)));
+    };
+    await retryOnConflict(commit, async () => {
+      await this.#quotas.refresh();
+      await waitFor((await this.#store.range(KEYSPACE.iam, { limit: 1 })).revision);
+    });
   }
 
   async #reached(revision: number): Promise<void> {

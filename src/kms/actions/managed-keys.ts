@@ -1,10 +1,9 @@
 import { aliasArn, keyArn, parseArn, rootArn } from '../../core/arn.js';
 import { joinParts } from '../../core/commit.js';
-import { isKeyspanError } from '../../core/errors.js';
 import { newKmsKeyId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
 import { evaluate } from '../../iam/policies/evaluate.js';
 import { cachedPolicy } from '../../iam/policies/policy-document.js';
+import { retryOnConflict } from '../../store/change.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { policiesOn, toAccessRequest } from '../access/authorize.js';
 import type { PageRequest } from '../cache/record-cache.js';
@@ -148,17 +147,11 @@ async function createManagedKey(
   service: ManagedService,
 ): Promise<void> {
   const { principal, region } = request.caller;
-  for (let attempt = 1; ; attempt += 1) {
+  const create = async (): Promise<void> => {
     if (kms.records.alias(principal.account, region, PREFIX + service.name)) return;
-    try {
-      await commitKey(kms, request, service);
-      return;
-    } catch (error) {
-      const isConflict = isKeyspanError(error, 'StoreConflict');
-      if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
-      await kms.records.catchUp(request.call.deadline);
-    }
-  }
+    await commitKey(kms, request, service);
+  };
+  await retryOnConflict(create, () => kms.records.catchUp(request.call.deadline));
 }
 
 async function commitKey(

@@ -1,9 +1,10 @@
 import { copyOutcome, type Call } from '../../core/call.js';
 import { joinParts } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RsaSpec, Vault } from '../../core/vault.js';
+import { retryOnConflict } from '../../store/change.js';
 import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../records/due-keys.js';
 import { simulatedSecondsAfter } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
@@ -26,17 +27,10 @@ export async function currentWrappingKey(
   const { requestId, entry } = call;
   const deadline = deadlineIn(LIMITS.kms_wrapping_key_timeout_ms);
   const own: Call = { requestId, deadline, ...(entry && { entry }) };
-  const key = await kms.wrappingKeys.runExclusive(place, call.deadline, async () => {
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        return await findOrCreate(kms, vault, spec, own);
-      } catch (error) {
-        // another daemon created one
-        const isConflict = isKeyspanError(error, 'StoreConflict');
-        if (!isConflict || attempt >= LIMITS.commit_attempts_max) throw error;
-      }
-    }
-  });
+  // the commit conflicts if another daemon has just created a key
+  const key = await kms.wrappingKeys.runExclusive(place, call.deadline, () =>
+    retryOnConflict(() => findOrCreate(kms, vault, spec, own)),
+  );
   copyOutcome(call, own);
   return key;
 }
