@@ -1,10 +1,10 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { monotonicOfProcess } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
-import type { ClusterId } from '../core/ids.js';
 import { findMaskingKeys } from '../token/keys/masking-keys.js';
 import { loadModuleProfile } from '../token/softhsm.js';
 import { Token } from '../token/token.js';
+import type { Settings } from './state/installer.js';
 import type { GenerateRsa } from './state/machine.js';
 import type { MaskingContext } from './state/masking.js';
 import { writeCopy } from './state/write-copy.js';
@@ -14,10 +14,6 @@ import { generateWrappedRsa } from '../token/keys/key-generation.js';
  * A worker thread that writes token objects. Each write takes milliseconds, during which the main
  * thread keeps handling requests. The worker shares the process's login, so it needs no PIN.
  */
-interface Settings {
-  readonly directory: string;
-  readonly cluster: ClusterId;
-}
 
 const { directory, cluster } = workerData as Settings;
 const token = Token.attach({ profile: loadModuleProfile(), directory });

@@ -13,21 +13,15 @@ import {
   excess,
   type BackupRecord,
 } from '../backups/backup-record.js';
-import type { Backups } from '../backups/backups.js';
 import { dueAt, isActivated } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
+import type { BackupRequestsOptions } from './backup-requests.js';
 import { takeBackup } from './take-backup.js';
 
-export interface BackupJobsOptions {
-  readonly backups: Backups;
-  readonly clusters: () => readonly RunningCluster[];
+export interface BackupJobsOptions extends BackupRequestsOptions {
   readonly store: Store;
   readonly secrets: Secrets;
-  /** simulated time, in milliseconds since 1970 */
-  readonly simulated: () => number;
-  /** scales the durations that AWS's steps take */
-  readonly timeScale: number;
   readonly log: Logger;
 }
 

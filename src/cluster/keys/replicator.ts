@@ -5,16 +5,13 @@ import { deadlineIn, hasPassed, pause, within, type Deadline } from '../../core/
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { newHsmKeyId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { PreparedKey } from '../../core/vault.js';
 import { channelLost } from '../../hsm/supervision/channel.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
-import type { Step } from '../records/fault-injector.js';
-import type { Intent, KeyLedger, LedgerEntry } from './key-ledger.js';
+import type { ClusterState } from './cluster-state.js';
+import type { Intent, LedgerEntry } from './key-ledger.js';
 import type { Member } from '../records/member.js';
-import type { CopyDiscarder } from './copy-discarder.js';
-import type { MissingCopies } from './missing-copies.js';
 
 /** A newly generated key in masked form. */
 type MaskedKey = HsmResults['generate'];
@@ -54,21 +51,6 @@ interface Attempt extends Pick<CreateRequest, 'purpose'> {
   readonly returning?: ReadonlyMap<HsmKeyId, LedgerEntry> | undefined;
 }
 
-export interface ReplicatorOptions {
-  readonly ledger: KeyLedger;
-  readonly missingCopies: MissingCopies;
-  readonly discarder: CopyDiscarder;
-  readonly members: () => readonly Member[];
-  /** how many HSMs must have a key before it is acknowledged */
-  readonly needed: () => number;
-  readonly epoch: () => number;
-  /** requests a repair of an HSM that is missing a copy */
-  readonly repair: (member: Member, reason: string) => void;
-  readonly log: Logger;
-  /** set only when fault injection is enabled */
-  readonly step?: Step | undefined;
-}
-
 /**
  * The result of copying a key to one HSM. `lost` means that the connection failed before a response
  * arrived.
@@ -102,7 +84,7 @@ interface PendingCreate {
  * their copies.
  */
 export class Replicator {
-  readonly #options: ReplicatorOptions;
+  readonly #options: ClusterState;
   readonly #pending = new Map<HsmKeyId, PendingCreate>();
   readonly #queue = new TaskQueue({
     concurrent: LIMITS.replicate_concurrent_max,
@@ -110,7 +92,7 @@ export class Replicator {
     refusal: 'VaultBusy',
   });
 
-  constructor(options: ReplicatorOptions) {
+  constructor(options: ClusterState) {
     this.#options = options;
   }
 

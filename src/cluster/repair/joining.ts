@@ -1,37 +1,28 @@
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import type { ClusterId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
 import type { OpenedBackup } from '../backups/restoring.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
-import type { ClusterRecords } from '../records/cluster-records.js';
 import { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
-import type { Secrets } from '../records/secrets.js';
 import type { UserTable } from '../sessions/user-table.js';
 import { certifyHsm } from '../trust/certificates.js';
 import type { TokenRepair } from './token-repair.js';
 
 const STEP_MS = LIMITS.request_timeout_ms;
 
-export interface JoiningOptions {
-  readonly id: ClusterId;
-  readonly clusterRecords: ClusterRecords;
-  readonly secrets: Secrets;
+export interface JoiningOptions extends ClusterState {
   readonly users: UserTable;
   readonly tokens: TokenRepair;
   readonly progress: Condition;
-  readonly members: () => readonly Member[];
-  readonly record: () => ClusterRecord;
   readonly changed: (record: ClusterRecord) => void;
   /** the backup from which the cluster is being restored */
   readonly backup: () => Promise<OpenedBackup | undefined>;
-  readonly log: Logger;
 }
 
 /** An HSM that needs the masking keys. */

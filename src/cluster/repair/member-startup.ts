@@ -4,16 +4,12 @@ import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { Channel } from '../../hsm/supervision/channel.js';
-import type { KeyLedger } from '../keys/key-ledger.js';
 import { USERS } from '../records/new-cluster.js';
 import { Member } from '../records/member.js';
 import { compare, type Differences } from './reconcile.js';
 import { sendRecord, adoptNewerRecord } from './record-repair.js';
-import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
-import type { Step } from '../records/fault-injector.js';
 import { readInventory, type InventoryOptions } from './inventory.js';
-import type { StoreAge } from '../keys/store-age.js';
 import { Joining, type JoiningOptions } from './joining.js';
 
 const STEP_MS = LIMITS.request_timeout_ms;
@@ -34,14 +30,9 @@ export interface Repair {
 }
 
 export interface MemberStartupOptions extends JoiningOptions {
-  readonly ledger: KeyLedger;
   readonly replicator: Replicator;
-  readonly missingCopies: MissingCopies;
-  readonly age: StoreAge;
   /** called after a repair, and when unexpected copies are found */
   readonly repaired: (hsm: HsmId, repair: Repair) => void;
-  /** set only when fault injection is enabled */
-  readonly step?: Step | undefined;
 }
 
 /**

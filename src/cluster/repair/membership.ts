@@ -3,48 +3,29 @@ import { join } from 'node:path';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
-import {
-  newEniId,
-  newHsmId,
-  type BackupId,
-  type ClusterId,
-  type HsmId,
-  type HsmKeyId,
-} from '../../core/ids.js';
+import { newEniId, newHsmId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Condition } from '../../core/tasks/condition.js';
-import type { Logger } from '../../core/system/log.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import { killLeftover } from '../../hsm/supervision/process.js';
 import { getApplicationSocket } from '../../hsm/supervision/launch.js';
 import { permitFilePath } from '../../hsm/supervision/permit-file.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
-import type { ClusterRecords } from '../records/cluster-records.js';
-import type { KeyLedger } from '../keys/key-ledger.js';
 import { newSubnetId } from '../records/new-cluster.js';
 import type { Member } from '../records/member.js';
 import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
-import type { Step } from '../records/fault-injector.js';
 import type { MemberStartup } from './member-startup.js';
-import type { Secrets } from '../records/secrets.js';
-import type { StoreAge } from '../keys/store-age.js';
 import type { TokenRepair } from './token-repair.js';
 
-export interface MembershipOptions {
-  readonly id: ClusterId;
+export interface MembershipOptions extends ClusterState {
   readonly home: Home;
-  readonly clusterRecords: ClusterRecords;
-  readonly secrets: Secrets;
-  readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly startup: MemberStartup;
   readonly tokens: TokenRepair;
-  readonly age: StoreAge;
   readonly progress: Condition;
-  readonly members: () => readonly Member[];
-  readonly record: () => ClusterRecord;
   /** finds a free ENI */
   readonly freeEni: (taken: readonly Eni[]) => Promise<Eni>;
   /** serializes adding HSMs across all clusters, because they share limits and addresses */
@@ -57,9 +38,6 @@ export interface MembershipOptions {
   }) => void;
   /** called when an HSM joins or leaves a cluster that has other HSMs */
   readonly membersChanged: () => void;
-  readonly log: Logger;
-  /** set only when fault injection is enabled */
-  readonly step?: Step | undefined;
 }
 
 /** how many HSMs must have a new key, provided that the cluster has that many */

@@ -4,35 +4,20 @@ import { hasPassed, within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { AuthenticatedRecord } from '../../protocol/hsm/replication-frames.js';
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import type { KeyLedger } from '../keys/key-ledger.js';
 import { requestFromAnyHsm, type Member } from '../records/member.js';
 import { sendRecord } from './record-repair.js';
-import type { MissingCopies } from '../keys/missing-copies.js';
 import type { Replicator } from '../keys/replicator.js';
-import type { Step } from '../records/fault-injector.js';
 import type { MemberStartup } from './member-startup.js';
-import type { StoreAge } from '../keys/store-age.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';
 
-export interface RecordChangesOptions {
-  readonly ledger: KeyLedger;
+export interface RecordChangesOptions extends ClusterState {
   readonly replicator: Replicator;
-  readonly missingCopies: MissingCopies;
   readonly startup: MemberStartup;
-  readonly age: StoreAge;
-  readonly members: () => readonly Member[];
-  /** how many HSMs must have applied a change before it is acknowledged */
-  readonly needed: () => number;
-  /** requests a repair of an HSM that has an old record */
-  readonly repair: (member: Member, reason: string) => void;
-  readonly log: Logger;
-  /** set only when fault injection is enabled */
-  readonly step?: Step | undefined;
 }
 
 /**

@@ -1,26 +1,20 @@
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
-import type { StoreAge } from '../keys/store-age.js';
-import type { ClusterRecord } from '../records/cluster.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import { isActivated } from '../records/cluster-states.js';
 import type { Member } from '../records/member.js';
 import type { UserTable } from '../sessions/user-table.js';
 
 const STEP_MS = LIMITS.request_timeout_ms;
 
-export interface TokenRepairOptions {
-  readonly members: () => readonly Member[];
-  readonly record: () => ClusterRecord;
+export interface TokenRepairOptions extends ClusterState {
   readonly users: UserTable;
   readonly isLoggedIn: (username: string) => boolean;
-  readonly age: StoreAge;
   readonly progress: Condition;
-  readonly log: Logger;
 }
 
 type RestoreMode = Pick<HsmFields<'users-restore'>, 'recorded' | 'dryRun'>;

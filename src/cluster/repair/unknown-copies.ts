@@ -3,20 +3,12 @@ import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DiscardedCopies } from '../../protocol/keyspan/admin.js';
-import type { KeyLedger } from '../keys/key-ledger.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import type { Member } from '../records/member.js';
-import type { MissingCopies } from '../keys/missing-copies.js';
-import type { Replicator } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
-import type { StoreAge } from '../keys/store-age.js';
 
-export interface UnknownCopiesOptions {
-  readonly ledger: KeyLedger;
-  readonly replicator: Replicator;
-  readonly missingCopies: MissingCopies;
+export interface UnknownCopiesOptions extends ClusterState {
   readonly startup: MemberStartup;
-  readonly age: StoreAge;
-  readonly members: () => readonly Member[];
 }
 
 /**

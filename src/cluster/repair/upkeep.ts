@@ -1,38 +1,26 @@
 import { pause } from '../../core/deadline.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
 import type { ClusterCheck } from '../../protocol/keyspan/admin.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import {
   commonDifferences,
   summarize,
   type MemberInspection,
   type ClusterInspection,
 } from './check.js';
-import type { KeyLedger, LedgerEntry } from '../keys/key-ledger.js';
+import type { LedgerEntry } from '../keys/key-ledger.js';
 import type { Lease } from './lease.js';
 import type { Member } from '../records/member.js';
 import type { RecordChanges } from './record-changes.js';
-import type { CopyDiscarder } from '../keys/copy-discarder.js';
-import type { MissingCopies } from '../keys/missing-copies.js';
-import type { Replicator } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
-import type { StoreAge } from '../keys/store-age.js';
 import type { TokenRepair } from './token-repair.js';
 
-export interface UpkeepOptions {
-  readonly members: () => readonly Member[];
-  readonly ledger: KeyLedger;
-  readonly replicator: Replicator;
-  readonly missingCopies: MissingCopies;
-  readonly discarder: CopyDiscarder;
+export interface UpkeepOptions extends ClusterState {
   readonly startup: MemberStartup;
   readonly tokens: TokenRepair;
-  readonly age: StoreAge;
   readonly records: RecordChanges;
   readonly lease: Lease;
-  readonly needed: () => number;
-  readonly log: Logger;
   /** the time between repair rounds; 30 s by default */
   readonly syncMs?: number | undefined;
 }

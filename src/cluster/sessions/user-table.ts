@@ -3,19 +3,15 @@ import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import { int, list, mapOf, object, oneOf, text, type Infer } from '../../protocol/schema.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
 import { sealedUsers } from '../../protocol/hsm/quorum-frames.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
-import type { ClusterRecord } from '../records/cluster.js';
 import type { Member } from '../records/member.js';
-import type { Step } from '../records/fault-injector.js';
-import type { StoreAge } from '../keys/store-age.js';
 
 /** The result of a change on one HSM. */
 export interface ChangeOutcome<Op extends HsmOperation> {
@@ -69,16 +65,6 @@ interface Change extends Readonly<AffectedUser> {
 
 type Commit = (part: CommitPart) => Promise<void>;
 
-export interface UserTableOptions {
-  readonly store: Store;
-  readonly age: StoreAge;
-  readonly record: () => Pick<ClusterRecord, 'id'>;
-  readonly members: () => readonly Member[];
-  readonly log: Logger;
-  /** set only when fault injection is enabled */
-  readonly step?: Step | undefined;
-}
-
 /**
  * Distributes acknowledged user changes to the HSMs that did not take part in them. Each active HSM
  * accepts or rejects a change independently. An HSM that joins, crashed or hung gets all users from
@@ -87,7 +73,7 @@ export interface UserTableOptions {
  * cannot log in there until the change is repeated.
  */
 export class UserTable {
-  readonly #options: UserTableOptions;
+  readonly #options: ClusterState;
   /** serialized, so that all HSMs apply changes in the same order */
   readonly #turns = new TaskQueue({
     concurrent: 1,
@@ -98,7 +84,7 @@ export class UserTable {
   #table: Table | undefined;
   readonly #listeners = new Set<(username: string | undefined) => void>();
 
-  constructor(options: UserTableOptions) {
+  constructor(options: ClusterState) {
     this.#options = options;
   }
 

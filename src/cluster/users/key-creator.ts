@@ -8,10 +8,9 @@ import { newHsmKeyId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
-import type { Store } from '../../store/store.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { KeyView } from '../keys/key-views.js';
-import type { KeyLedger } from '../keys/key-ledger.js';
 import type { KeyReferences } from '../keys/key-references.js';
 import type { PreparedKeys, Replicator } from '../keys/replicator.js';
 import type { UserKeys } from './user-keys.js';
@@ -19,14 +18,10 @@ import type { UserKeys } from './user-keys.js';
 /** The ledger's purpose value for the keys of HSM users. */
 const PURPOSE = 'user';
 
-export interface KeyCreatorOptions {
-  readonly ledger: KeyLedger;
+export interface KeyCreatorOptions extends ClusterState {
   readonly replicator: Replicator;
   readonly keys: UserKeys;
   readonly references: KeyReferences;
-  readonly store: Store;
-  /** converts a store revision to a watermark, for key records */
-  readonly watermarkAt: (revision: number) => number;
 }
 
 type NewKeyAttributes = HsmFields<'key-generate'>['key'];

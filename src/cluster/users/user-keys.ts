@@ -8,23 +8,16 @@ import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/fra
 import type { KeyInfo, RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { Approval } from '../../protocol/hsm/session.js';
 import { retryOnConflict } from '../../store/change.js';
-import type { Store } from '../../store/store.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { mergeKeys, type KeyView } from '../keys/key-views.js';
-import type { KeyLedger } from '../keys/key-ledger.js';
 import type { RecordChanges } from '../repair/record-changes.js';
 import type { Replicator } from '../keys/replicator.js';
 import { mostDecisive } from '../sessions/failures.js';
-import type { CopyDiscarder } from '../keys/copy-discarder.js';
-import type { MissingCopies } from '../keys/missing-copies.js';
 
-export interface UserKeysOptions {
-  readonly ledger: KeyLedger;
+export interface UserKeysOptions extends ClusterState {
   readonly replicator: Replicator;
-  readonly missingCopies: MissingCopies;
-  readonly discarder: CopyDiscarder;
   readonly records: RecordChanges;
-  readonly store: Store;
 }
 
 type Filter = HsmFields<'key-find'>['filter'];

@@ -4,12 +4,11 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { KeyInfo } from '../../protocol/hsm/key-frames.js';
+import type { ClusterState } from '../keys/cluster-state.js';
 import { ClusterSession } from '../sessions/cluster-session.js';
 import type { OperationRunner } from '../sessions/public-session.js';
-import { OBJECT_PURPOSE, type KeyLedger } from '../keys/key-ledger.js';
+import { OBJECT_PURPOSE } from '../keys/key-ledger.js';
 import type { RecordChanges } from '../repair/record-changes.js';
-import type { MissingCopies } from '../keys/missing-copies.js';
-import type { Replicator } from '../keys/replicator.js';
 import type { KeyChange, UserKeys } from './user-keys.js';
 import type {
   KeyCreator,
@@ -21,10 +20,7 @@ import type {
 } from './key-creator.js';
 import type { SessionKeys } from '../sessions/session-keys.js';
 
-export interface UserObjectsOptions {
-  readonly ledger: KeyLedger;
-  readonly replicator: Replicator;
-  readonly missingCopies: MissingCopies;
+export interface UserObjectsOptions extends ClusterState {
   readonly records: RecordChanges;
   readonly keys: UserKeys;
   readonly keyCreator: KeyCreator;

@@ -1,25 +1,15 @@
-import type { Events } from '../../audit/events.js';
 import type { Clusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../core/system/log.js';
-import type { DataPlane } from '../../front/hsm-users/data-plane.js';
-import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
 import type { HsmState } from '../../protocol/keyspan/admin.js';
-import { ClusterEnis } from './cluster-enis.js';
-import type { ClientServices } from '../kms/kms-services.js';
+import { ClusterEnis, type ClusterEnisOptions } from './cluster-enis.js';
 import { loadClusterTls } from '../server-certificates.js';
 
-export interface CustomerEnisOptions {
+export interface CustomerEnisOptions extends Omit<ClusterEnisOptions, 'cluster' | 'tls'> {
   readonly clusters: Clusters;
   readonly secrets: Secrets;
-  readonly served: ClientServices;
-  readonly dataPlane: DataPlane;
-  readonly pkcs11: P11Endpoint;
-  readonly events: Events;
-  readonly log: Logger;
 }
 
 /**
@@ -75,11 +65,11 @@ export class CustomerEnis implements AsyncDisposable {
   }
 
   async #open(cluster: RunningCluster): Promise<ClusterEnis | undefined> {
-    const { secrets, served, dataPlane, pkcs11, events, log } = this.#options;
+    const { secrets, log } = this.#options;
     let enis: ClusterEnis | undefined;
     try {
       const tls = await loadClusterTls(cluster, secrets, []);
-      enis = new ClusterEnis({ cluster, served, dataPlane, pkcs11, events, tls, log });
+      enis = new ClusterEnis({ ...this.#options, cluster, tls });
       this.#opened.add(enis);
       await enis.open();
       return enis;

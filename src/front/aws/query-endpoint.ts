@@ -8,9 +8,9 @@ import { extractQuery, readHeaders } from '../../protocol/aws/canonical-request.
 import type { AccessKeys } from '../../iam/callers/credentials.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
 import { readQuery, type QueryParameters } from '../../protocol/aws/query.js';
-import { loggedError } from './response.js';
+import { loggedError, type AwsAnswer } from './response.js';
 import { toAwsCaller, readOrigin, type AwsCaller, type AwsQueryService } from './service.js';
-import { queryError, queryResult, type QueryAnswer } from './query-response.js';
+import { queryError, queryResult } from './query-response.js';
 import type { QueryResult } from './query-service.js';
 import { refuseRemotePage } from './web-page.js';
 
@@ -49,7 +49,7 @@ export class QueryEndpoint {
     request: IncomingMessage,
     body: Uint8Array | undefined,
     parts: { requestId: string; isFull: boolean; refused: (error: unknown) => void },
-  ): Promise<QueryAnswer> {
+  ): Promise<AwsAnswer> {
     const { requestId } = parts;
     let namespace = NO_NAMESPACE;
     try {

@@ -1,6 +1,7 @@
 import type { ErrorCode, KeyspanError } from '../../core/errors.js';
 import { toXml } from '../../protocol/aws/query.js';
 import type { QueryResult } from './query-service.js';
+import type { AwsAnswer } from './response.js';
 
 /**
  * The names and HTTP statuses that IAM and STS use for errors (see "Common Errors" in their API
@@ -26,12 +27,6 @@ const NAMES: Partial<Readonly<Record<ErrorCode, readonly [name: string, status: 
   ValidationException: ['ValidationError', 400],
 };
 
-/** The HTTP response to one request of the Query protocol. */
-export interface QueryAnswer {
-  readonly status: number;
-  readonly body: string;
-}
-
 export interface ResponseContext {
   readonly action: string;
   readonly namespace: string;
@@ -39,7 +34,7 @@ export interface ResponseContext {
 }
 
 /** Encodes a result as XML. An action without a result returns only the request id. */
-export function queryResult(result: QueryResult, answering: ResponseContext): QueryAnswer {
+export function queryResult(result: QueryResult, answering: ResponseContext): AwsAnswer {
   const { action, namespace, requestId } = answering;
   const fields = Object.keys(result).length === 0 ? {} : { [`${action}Result`]: result };
   const content = toXml({ ...fields, ResponseMetadata: { RequestId: requestId } });
@@ -50,7 +45,7 @@ export function queryResult(result: QueryResult, answering: ResponseContext): Qu
 export function queryError(
   { code, message }: Pick<KeyspanError, 'code' | 'message'>,
   { namespace, requestId }: Omit<ResponseContext, 'action'>,
-): QueryAnswer {
+): AwsAnswer {
   const [name, status] = NAMES[code] ?? [code, 400];
   const Type = status >= 500 ? 'Receiver' : 'Sender';
   const Error = { Type, Code: name, Message: message };

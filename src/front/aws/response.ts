@@ -3,7 +3,7 @@ import { isInternal, isKeyspanError, KeyspanError, type ErrorCode } from '../../
 import type { Logger } from '../../core/system/log.js';
 import { toJson } from '../../protocol/keyspan/client-frames.js';
 
-/** The HTTP response to one request of an AWS JSON protocol. */
+/** The HTTP response to one AWS request. */
 export interface AwsAnswer {
   readonly status: number;
   readonly body: string;

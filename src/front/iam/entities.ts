@@ -2,6 +2,7 @@ import type { Compare, CommitPart, Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
+import type { Tag } from '../../iam/policies/action-conditions.js';
 import { awsManagedDocument } from '../../iam/policies/aws-managed.js';
 import type { Directory } from '../../iam/directory/directory.js';
 import { parsePolicy, type PolicyDocument } from '../../iam/policies/policy-document.js';
@@ -153,11 +154,6 @@ export const isPolicyArn = (arn: string): boolean => POLICY_ARN.test(arn);
 /** @throws InvalidInput if it is not a managed policy ARN */
 export function requirePolicyArn(arn: string): void {
   if (!isPolicyArn(arn)) throw new KeyspanError('InvalidInput', `ARN ${arn} is not valid.`);
-}
-
-interface Tag {
-  readonly key: string;
-  readonly value: string;
 }
 
 /** Returns an error message if tag keys are duplicated (ignoring case) or reserved. */

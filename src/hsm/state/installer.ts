@@ -24,7 +24,7 @@ interface WorkerReply {
   readonly text?: string;
 }
 
-interface Settings {
+export interface Settings {
   readonly directory: string;
   readonly cluster: ClusterId;
 }

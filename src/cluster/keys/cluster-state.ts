@@ -1,0 +1,36 @@
+import type { ClusterId } from '../../core/ids.js';
+import type { Logger } from '../../core/system/log.js';
+import type { Store } from '../../store/store.js';
+import type { ClusterRecords } from '../records/cluster-records.js';
+import type { ClusterRecord } from '../records/cluster.js';
+import type { Step } from '../records/fault-injector.js';
+import type { Member } from '../records/member.js';
+import type { Secrets } from '../records/secrets.js';
+import type { CopyDiscarder } from './copy-discarder.js';
+import type { KeyLedger } from './key-ledger.js';
+import type { MissingCopies } from './missing-copies.js';
+import type { StoreAge } from './store-age.js';
+
+/** What a running cluster shares with the parts that create, replicate and repair its keys. */
+export interface ClusterState {
+  readonly id: ClusterId;
+  readonly store: Store;
+  readonly secrets: Secrets;
+  readonly clusterRecords: ClusterRecords;
+  readonly ledger: KeyLedger;
+  readonly missingCopies: MissingCopies;
+  readonly discarder: CopyDiscarder;
+  readonly age: StoreAge;
+  readonly members: () => readonly Member[];
+  readonly record: () => ClusterRecord;
+  /** how many HSMs must have a key, or a change to one, before it is acknowledged */
+  readonly needed: () => number;
+  readonly epoch: () => number;
+  /** converts a store revision to a watermark, for key records */
+  readonly watermarkAt: (revision: number) => number;
+  /** requests a repair of an HSM that is missing a copy or has an old record */
+  readonly repair: (member: Member, reason: string) => void;
+  readonly log: Logger;
+  /** set only when fault injection is enabled */
+  readonly step?: Step | undefined;
+}
