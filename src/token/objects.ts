@@ -109,9 +109,7 @@ export function createData(
   if (data.value.length === 0 || data.value.length > LIMITS.frame_size_max_bytes) {
     throw new KeyspanError('HsmBadFrame', 'the length of the data is out of range');
   }
-  const created = attempt('C_CreateObject', () =>
-    token.cryptoki.C_CreateObject(token.anchor, storedData(data)),
-  );
+  const created = token.create(storedData(data));
   return moveToToken(token, created);
 }
 
@@ -147,11 +145,7 @@ export function listAllData(token: Token): DataByApplication {
  * Token is disposed.
  */
 export function copyToSession(token: Token, handle: Handle): Handle {
-  return attempt('C_CopyObject', () =>
-    token.cryptoki.C_CopyObject(token.anchor, asBuffer(handle), [
-      { type: CKA.TOKEN, value: false },
-    ]),
-  );
+  return token.copy(asBuffer(handle), [{ type: CKA.TOKEN, value: false }]);
 }
 
 /**

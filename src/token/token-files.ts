@@ -90,7 +90,7 @@ export class TokenFiles {
   }
 
   #list(): string[] {
-    return tryOr(() => readdirSync(this.#folder), undefined) ?? [];
+    return tryOr(() => readdirSync(this.#folder), []);
   }
 
   /** Without the ctime, because a change of permissions or a new hard link is no damage. */

@@ -6,7 +6,13 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { CKF, CKR, CKU } from '../core/pkcs11.js';
 import { attempt, extractCkr, tokenError } from './ckr.js';
-import { loadCryptoki, type Cryptoki, type Handle } from './cryptoki.js';
+import {
+  loadCryptoki,
+  type Cryptoki,
+  type Handle,
+  type Mechanism,
+  type Template,
+} from './cryptoki.js';
 import { GCM_IV_BYTES } from './mechanism.js';
 import { SessionPool } from './session-pool.js';
 import { countTokens, hasFreeSpace, type ModuleProfile } from './softhsm.js';
@@ -221,6 +227,23 @@ export class Token implements Disposable {
   #requireSpace(): void {
     if (hasFreeSpace(statfsSync(this.directory))) return;
     throw new KeyspanError('HsmDeviceError', 'the disk of the token is full');
+  }
+
+  /** Creates an object in the anchor session. Wrap the call in `write` for a token object. */
+  create(template: Template): Handle {
+    return attempt('C_CreateObject', () => this.cryptoki.C_CreateObject(this.anchor, template));
+  }
+
+  /** Generates a secret key in the anchor session. */
+  generateKey(mechanism: Mechanism, template: Template): Handle {
+    return attempt('C_GenerateKey', () =>
+      this.cryptoki.C_GenerateKey(this.anchor, mechanism, template),
+    );
+  }
+
+  /** Copies an object in the anchor session, with the attributes in `changes`. */
+  copy(handle: Handle, changes: Template): Handle {
+    return attempt('C_CopyObject', () => this.cryptoki.C_CopyObject(this.anchor, handle, changes));
   }
 
   /** Destroys a token object or a session object. */

@@ -9,6 +9,7 @@ import {
 import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
+import { refused } from './refusals.js';
 
 export interface BackupRequestsOptions {
   readonly backups: Backups;
@@ -127,6 +128,3 @@ export class BackupRequests {
     if (state !== wanted) throw refused(`Backup '${record.id}' is in state ${state}.`);
   }
 }
-
-const refused = (message: string, cause?: unknown): KeyspanError =>
-  new KeyspanError('CloudHsmInvalidRequestException', message, { cause });

@@ -1,7 +1,6 @@
 import { createPublicKey, verify } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO, CKM } from '../../core/pkcs11.js';
-import { attempt } from '../ckr.js';
 import { findObjects, OWN_KEY_PREFIX, tryReadAttributes } from '../objects.js';
 import type { Handle, Token } from '../token.js';
 import { destroyPair, generateP256 } from './p256-pair.js';
@@ -30,12 +29,10 @@ export function createIdentity(token: Token): Identity {
   ]);
   try {
     const { publicKey } = pair;
-    const handle = attempt('C_CopyObject', () =>
-      token.cryptoki.C_CopyObject(token.anchor, pair.privateHandle, [
-        { type: CKA.TOKEN, value: true },
-        { type: CKA.ID, value: Buffer.concat([ID_PREFIX, publicKey]) },
-      ]),
-    );
+    const handle = token.copy(pair.privateHandle, [
+      { type: CKA.TOKEN, value: true },
+      { type: CKA.ID, value: Buffer.concat([ID_PREFIX, publicKey]) },
+    ]);
     return { publicKey, handle };
   } finally {
     destroyPair(token, pair);

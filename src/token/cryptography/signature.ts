@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO, CKR } from '../../core/pkcs11.js';
 import { octetString } from '../../core/der.js';
 import { extractPublicKeyBits, importPublicKey, extractRsaParts } from '../../core/spki.js';
-import { attempt, extractCkr } from '../ckr.js';
+import { extractCkr } from '../ckr.js';
 import type { Template } from '../cryptoki.js';
 import { nonNullBuffer } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
@@ -71,15 +71,13 @@ export function verify(
 
 /** Creates a session object that can verify. */
 function importPublic(token: Token, spki: Uint8Array): Handle {
-  return attempt('C_CreateObject', () =>
-    token.cryptoki.C_CreateObject(token.anchor, [
-      { type: CKA.CLASS, value: CKO.PUBLIC_KEY },
-      { type: CKA.TOKEN, value: false },
-      { type: CKA.PRIVATE, value: true },
-      { type: CKA.VERIFY, value: true },
-      ...publicAttributes(spki),
-    ]),
-  );
+  return token.create([
+    { type: CKA.CLASS, value: CKO.PUBLIC_KEY },
+    { type: CKA.TOKEN, value: false },
+    { type: CKA.PRIVATE, value: true },
+    { type: CKA.VERIFY, value: true },
+    ...publicAttributes(spki),
+  ]);
 }
 
 function publicAttributes(spki: Uint8Array): Template {

@@ -23,9 +23,7 @@ export interface KeyPair {
 export function generateAes(token: Token, lengthBytes: 16 | 24 | 32): Handle {
   const kind: KeyKind = { class: 'secret-key', type: 'aes', lengthBytes };
   const template = withLength(storedKey(kind, { place: 'session' }), lengthBytes);
-  return attempt('C_GenerateKey', () =>
-    token.cryptoki.C_GenerateKey(token.anchor, AES_KEY_GEN, template),
-  );
+  return token.generateKey(AES_KEY_GEN, template);
 }
 
 /** Generates an EC key pair. */

@@ -11,7 +11,6 @@ import {
   type ParameterSet,
 } from '../../core/post-quantum.js';
 import { deriveSpki } from '../../core/spki.js';
-import { attempt } from '../ckr.js';
 import { mlDsaExpandedKey, mlDsaPublicKey } from '../cryptography/ml-dsa.js';
 import { mlKemPublicKey } from '../cryptography/ml-kem.js';
 import type { KeyKind } from '../key-kind.js';
@@ -87,19 +86,17 @@ export function pkcs8FromSeed(set: ParameterSet, seed: Uint8Array): Buffer {
 
 /** Creates a session object that signs with Ed25519. */
 export function importSeed(token: Token, seed: Uint8Array): Handle {
-  return attempt('C_CreateObject', () =>
-    token.cryptoki.C_CreateObject(token.anchor, [
-      { type: CKA.CLASS, value: CKO.PRIVATE_KEY },
-      { type: CKA.KEY_TYPE, value: CKK.EC_EDWARDS },
-      { type: CKA.TOKEN, value: false },
-      { type: CKA.PRIVATE, value: true },
-      { type: CKA.SENSITIVE, value: true },
-      { type: CKA.EXTRACTABLE, value: false },
-      { type: CKA.SIGN, value: true },
-      { type: CKA.EC_PARAMS, value: CURVES.ed25519.parameters },
-      { type: CKA.VALUE, value: asBuffer(seed) },
-    ]),
-  );
+  return token.create([
+    { type: CKA.CLASS, value: CKO.PRIVATE_KEY },
+    { type: CKA.KEY_TYPE, value: CKK.EC_EDWARDS },
+    { type: CKA.TOKEN, value: false },
+    { type: CKA.PRIVATE, value: true },
+    { type: CKA.SENSITIVE, value: true },
+    { type: CKA.EXTRACTABLE, value: false },
+    { type: CKA.SIGN, value: true },
+    { type: CKA.EC_PARAMS, value: CURVES.ed25519.parameters },
+    { type: CKA.VALUE, value: asBuffer(seed) },
+  ]);
 }
 
 /** HMACs pad their keys with zeros to at least this length (FIPS 198-1). */
@@ -129,18 +126,16 @@ function createSecret(
   value: Buffer,
   uses: readonly number[] = [],
 ): Handle {
-  return attempt('C_CreateObject', () =>
-    token.cryptoki.C_CreateObject(token.anchor, [
-      { type: CKA.CLASS, value: CKO.SECRET_KEY },
-      { type: CKA.KEY_TYPE, value: type },
-      { type: CKA.TOKEN, value: false },
-      { type: CKA.PRIVATE, value: true },
-      { type: CKA.SENSITIVE, value: true },
-      { type: CKA.EXTRACTABLE, value: false },
-      { type: CKA.SIGN, value: true },
-      { type: CKA.VERIFY, value: true },
-      ...uses.map((use) => ({ type: use, value: true })),
-      { type: CKA.VALUE, value },
-    ]),
-  );
+  return token.create([
+    { type: CKA.CLASS, value: CKO.SECRET_KEY },
+    { type: CKA.KEY_TYPE, value: type },
+    { type: CKA.TOKEN, value: false },
+    { type: CKA.PRIVATE, value: true },
+    { type: CKA.SENSITIVE, value: true },
+    { type: CKA.EXTRACTABLE, value: false },
+    { type: CKA.SIGN, value: true },
+    { type: CKA.VERIFY, value: true },
+    ...uses.map((use) => ({ type: use, value: true })),
+    { type: CKA.VALUE, value },
+  ]);
 }

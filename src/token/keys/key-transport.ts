@@ -1,7 +1,6 @@
 import { unwrapPadded, wrapPadded } from '../../core/aes-key-wrap.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
-import { attempt } from '../ckr.js';
 import type { KeyKind } from '../key-kind.js';
 import { destroyObject } from '../objects.js';
 import { withoutTrustedWrapping, storedKey } from '../template.js';
@@ -35,9 +34,7 @@ function getTransportKey(token: Token): TransportKey {
     { type: CKA.UNWRAP, value: true },
     { type: CKA.VALUE, value: bytes },
   ];
-  const handle = attempt('C_CreateObject', () =>
-    token.cryptoki.C_CreateObject(token.anchor, template),
-  );
+  const handle = token.create(template);
   const transportKey = { bytes, handle };
   transportKeys.set(token, transportKey);
   return transportKey;

@@ -1,7 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
 import { isMaskingKeyId, type MaskingKeyId } from '../../core/ids.js';
 import { CKA, CKK, CKM, CKO } from '../../core/pkcs11.js';
-import { attempt } from '../ckr.js';
 import { destroyPair } from '../cryptography/p256-pair.js';
 import type { Template } from '../cryptoki.js';
 import { AES_KEY_GEN } from '../mechanism.js';
@@ -59,13 +58,7 @@ export function createMaskingKeys(
 ): MaskingKeys {
   token.loginOfficer(pins.soPin);
   const made = forEachRole(token, (role) =>
-    attempt('C_GenerateKey', () =>
-      token.cryptoki.C_GenerateKey(
-        token.anchor,
-        AES_KEY_GEN,
-        withAes256Length(maskTemplate(role, id)),
-      ),
-    ),
+    token.generateKey(AES_KEY_GEN, withAes256Length(maskTemplate(role, id))),
   );
   return persist(token, { made, userPin: pins.userPin, id });
 }
@@ -179,12 +172,10 @@ function persist(
     token.loginUser(from.userPin);
     destroyPartialSets(token);
     const copies = forEachRole(token, (role) =>
-      attempt('C_CopyObject', () =>
-        token.cryptoki.C_CopyObject(token.anchor, from.made[role], [
-          { type: CKA.TOKEN, value: true },
-          { type: CKA.PRIVATE, value: true },
-        ]),
-      ),
+      token.copy(from.made[role], [
+        { type: CKA.TOKEN, value: true },
+        { type: CKA.PRIVATE, value: true },
+      ]),
     );
     return { id: from.id, ...copies };
   } finally {

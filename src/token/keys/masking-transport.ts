@@ -119,17 +119,15 @@ function deriveKey(token: Token, ephemeral: Handle, other: Uint8Array, use: numb
 
 function wrapWithRsa(token: Token, receiver: KeyObject, keys: readonly Handle[]): Uint8Array[] {
   const { n = '', e = '' } = receiver.export({ format: 'jwk' });
-  const handle = attempt('C_CreateObject', () =>
-    token.cryptoki.C_CreateObject(token.anchor, [
-      { type: CKA.CLASS, value: CKO.PUBLIC_KEY },
-      { type: CKA.KEY_TYPE, value: CKK.RSA },
-      { type: CKA.TOKEN, value: false },
-      { type: CKA.PRIVATE, value: true },
-      { type: CKA.WRAP, value: true },
-      { type: CKA.MODULUS, value: Buffer.from(n, 'base64url') },
-      { type: CKA.PUBLIC_EXPONENT, value: Buffer.from(e, 'base64url') },
-    ]),
-  );
+  const handle = token.create([
+    { type: CKA.CLASS, value: CKO.PUBLIC_KEY },
+    { type: CKA.KEY_TYPE, value: CKK.RSA },
+    { type: CKA.TOKEN, value: false },
+    { type: CKA.PRIVATE, value: true },
+    { type: CKA.WRAP, value: true },
+    { type: CKA.MODULUS, value: Buffer.from(n, 'base64url') },
+    { type: CKA.PUBLIC_EXPONENT, value: Buffer.from(e, 'base64url') },
+  ]);
   try {
     return keys.map((key) => wrap(token, RSA_OAEP_SHA1, handle, key));
   } finally {

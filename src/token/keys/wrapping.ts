@@ -17,9 +17,7 @@ const WRAPPED_MAX_BYTES = 8 * 1024;
  */
 export function generateSessionKey(token: Token): Handle {
   const template = withAes256Length(storedAesKey({ place: 'session' }));
-  return attempt('C_GenerateKey', () =>
-    token.cryptoki.C_GenerateKey(token.anchor, AES_KEY_GEN, template),
-  );
+  return token.generateKey(AES_KEY_GEN, template);
 }
 
 /**
