@@ -35,6 +35,12 @@ export class SoftHsmFixture implements AsyncDisposable {
     }
   }
 
+  async restart(profile: 'pkcs11' | 'softhsm'): Promise<void> {
+    await this.daemon.down();
+    writeFileSync(this.daemon.home.config, `pkcs11Profile: ${profile}\n`);
+    await this.daemon.up(this.options);
+  }
+
   operate<A extends AdminAction>(action: A, params: object = {}): Promise<AdminResults[A]> {
     return callAdmin(this.daemon.home, action, params, 60_000);
   }

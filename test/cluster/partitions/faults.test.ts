@@ -123,24 +123,6 @@ describe.each(Object.entries(CHANGES))('while %s', (name, prepare) => {
     ['before', 'after'].map((when) => ({ operation, when })),
   );
 
-  // every HSM that reaches the step dies: the one that serves the token, and those that follow it
-  test.each(steps)('each HSM is killed $when $operation', async (step) => {
-    const change = await prepare();
-    await waitUntilAllAgree();
-    const hsms = await fixture.daemon.hsms();
-    for (const { id } of hsms)
-      await fixture.operate('FaultAdd', { hsm: id, rule: { ...step, ...CRASH } });
-    const rv = await change.run();
-    await eventually(async () => {
-      const now = await fixture.daemon.hsms();
-      return now.some(({ pid }, at) => pid !== hsms[at]?.pid) || undefined;
-    }, 'an HSM is killed');
-    await fixture.daemon.allActive();
-    await fixture.operate('FaultClear');
-    expect(await change.observe()).toBe(rv === CKR.OK ? change.after : change.before);
-    await waitUntilAllAgree();
-  });
-
   test.each([...own.slice(-1), 'partition-seal', 'insert'])(
     'the change succeeds although one HSM is killed after %s',
     async (operation) => {
@@ -158,4 +140,22 @@ describe.each(Object.entries(CHANGES))('while %s', (name, prepare) => {
       await waitUntilAllAgree();
     },
   );
+
+  // every HSM that reaches the step dies: the one that serves the token, and those that follow it
+  test.each(steps)('each HSM is killed $when $operation', async (step) => {
+    const change = await prepare();
+    await waitUntilAllAgree();
+    const hsms = await fixture.daemon.hsms();
+    for (const { id } of hsms)
+      await fixture.operate('FaultAdd', { hsm: id, rule: { ...step, ...CRASH } });
+    const rv = await change.run();
+    await eventually(async () => {
+      const now = await fixture.daemon.hsms();
+      return now.some(({ pid }, at) => pid !== hsms[at]?.pid) || undefined;
+    }, 'an HSM is killed');
+    await fixture.daemon.allActive();
+    await fixture.operate('FaultClear');
+    expect(await change.observe()).toBe(rv === CKR.OK ? change.after : change.before);
+    await waitUntilAllAgree();
+  });
 });
