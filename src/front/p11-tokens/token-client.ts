@@ -76,7 +76,7 @@ export class TokenClient {
         this.#release ??= this.partition.hold();
         return session;
       } finally {
-        if (this.sessions.size === 0) this.#reset();
+        if (this.sessions.size === 0) await this.#reset();
       }
     });
   }
@@ -89,7 +89,7 @@ export class TokenClient {
         this.sessions.delete(one);
       }
       const instance = this.#instance;
-      if (this.sessions.size === 0) return this.#reset();
+      if (this.sessions.size === 0) return await this.#reset();
       if (!session || !instance?.mount.isOpen) return;
       const closing = instance.call(encodeCall('C_CloseSession'), [session.native]);
       this.objects.invalidate((await closing.catch(() => undefined))?.invalidated ?? []);
@@ -97,17 +97,18 @@ export class TokenClient {
   }
 
   /** The end of the last session is a logout, and ends all handles. */
-  #reset(): void {
-    this.#stopInstance();
+  async #reset(): Promise<void> {
+    await this.#stopInstance();
     this.login.end();
     this.objects.rebind([]);
     this.#release?.();
     this.#release = undefined;
   }
 
-  #stopInstance(): void {
-    this.#instance?.stop();
+  async #stopInstance(): Promise<void> {
+    const instance = this.#instance;
     this.#instance = undefined;
+    await instance?.stop();
   }
 
   /** The instance on this mount, which is started if the previous one was lost. */
@@ -129,7 +130,7 @@ export class TokenClient {
     return this.partition.run(isExclusive ? 'exclusive' : 'shared', async (mount) => {
       this.#requireOpen(session);
       if (this.#instance && this.#instance.mount !== mount) await this.#checkDirectCrash(request);
-      this.#refreshPins(relay);
+      if (this.#needsNewPins(request)) await this.#stopInstance();
       const outcome = await this.#perform(await this.#enter(mount), relay);
       return this.#apply(relay, outcome);
     });
@@ -149,10 +150,10 @@ export class TokenClient {
   }
 
   /** A new instance knows a PIN that another application has set, but loses the session objects. */
-  #refreshPins({ request: { call } }: Relay): void {
-    if (call !== 'C_Login' && call !== 'C_SetPIN') return;
+  #needsNewPins({ call }: TokenCall): boolean {
+    if (call !== 'C_Login' && call !== 'C_SetPIN') return false;
     const hasState = this.login.user !== undefined || this.objects.hasSessionObjects;
-    if (this.#instance?.hasOldPins && !hasState) this.#stopInstance();
+    return this.#instance?.hasOldPins === true && !hasState;
   }
 
   async #perform(instance: TokenInstance, relay: Relay): Promise<CallOutcome> {

@@ -45,7 +45,7 @@ export class TokenInstance {
       await instance.#restore(state);
       return instance;
     } catch (error) {
-      instance.stop();
+      await instance.stop();
       throw error;
     }
   }
@@ -60,9 +60,10 @@ export class TokenInstance {
     return this.mount.call({ instance: this.id, version: this.#version, body, handles }, timeoutMs);
   }
 
-  stop(): void {
+  /** Ends its login and its direct uses. Never rejects. */
+  async stop(): Promise<void> {
     if (!this.mount.isOpen) return;
-    this.mount.ask('partition-detach', { instance: this.id }).catch(() => undefined);
+    await this.mount.ask('partition-detach', { instance: this.id }).catch(() => undefined);
   }
 
   async #restore({ sessions, login, objects }: InstanceState): Promise<void> {

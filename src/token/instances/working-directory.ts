@@ -70,6 +70,8 @@ export class WorkingDirectory {
       if (isEmpty) mkdirSync(this.#folder, { mode: 0o700 });
       isEmpty = false;
       this.#write(name, 1, content);
+      // SoftHSM2 fails to destroy an object that has no lock file
+      writeFileSync(join(this.#folder, `${name}.lock`), '', { mode: 0o600 });
     }
   }
 

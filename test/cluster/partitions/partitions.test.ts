@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { readdirSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
@@ -85,7 +85,9 @@ test('an HSM that was away catches up, and then serves the token alone', async (
   // a change needs two copies, and one that fails leaves no trace
   expect(await refusal(client.create(session, dataObject('lost')))).toBe(CKR.DEVICE_ERROR);
   expect(await listLabels(user)).toEqual(['new', 'renamed']);
-  const directories = readdirSync(fixture.daemon.home.runtime).filter((one) => one.endsWith('.tokens'));
+  const directories = readdirSync(fixture.daemon.home.runtime).filter((one) =>
+    one.endsWith('.tokens'),
+  );
   expect(directories).toEqual([`${away?.id}.tokens`]);
   for (const { id } of others) await fixture.operate('HsmStart', { id });
   await fixture.daemon.allActive();
@@ -135,9 +137,15 @@ test('a backup carries tokens to another installation', async () => {
   const file = { path: join(fixture.daemon.home.root, 'moved'), passphrase: 'a long passphrase' };
   await fixture.operate('BackupExport', { id, ...file });
 
-  await using there = await CloudHsmAccount.open({ pkcs11Profile: 'softhsm' });
+  await using there = await CloudHsmAccount.open();
+  await there.daemon.down();
+  writeFileSync(there.daemon.home.config, 'pkcs11Profile: softhsm\n');
+  await there.up();
   const imported = await callAdmin(there.daemon.home, 'BackupImport', file, 60_000);
-  const { ClusterId } = await there.create({ SourceBackupId: imported.id, HsmType: 'hsm2m.medium' });
+  const { ClusterId } = await there.create({
+    SourceBackupId: imported.id,
+    HsmType: 'hsm2m.medium',
+  });
   await there.createHsm(ClusterId);
   await there.active(ClusterId, 1);
   await using client = await P11Client.connect(there.daemon.home.pkcs11Socket);
@@ -145,5 +153,7 @@ test('a backup carries tokens to another installation', async () => {
   const session = await client.open(user.slot);
   await client.login(session, PIN);
   const [object = 0] = await client.find(session, template({ [CKA.LABEL]: 'b' }));
-  expect(value.equals((await client.attribute(session, object, CKA.VALUE, value.length)) as Buffer)).toBe(true);
+  expect(
+    value.equals((await client.attribute(session, object, CKA.VALUE, value.length)) as Buffer),
+  ).toBe(true);
 });

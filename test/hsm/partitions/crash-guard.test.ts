@@ -22,12 +22,19 @@ const PSS: P11Mechanism = {
   type: CKM.RSA_PKCS_PSS,
   parameter: { kind: 'pss', hash: CKM.SHA256, mgf: 2, saltLength: 0 },
 };
-const SECRET = template({ [CKA.CLASS]: CKO.SECRET_KEY, [CKA.KEY_TYPE]: CKK.GENERIC_SECRET, [CKA.VALUE_LEN]: 16 });
+const SECRET = template({
+  [CKA.CLASS]: CKO.SECRET_KEY,
+  [CKA.KEY_TYPE]: CKK.GENERIC_SECRET,
+  [CKA.VALUE_LEN]: 16,
+});
 const MODULUS = { [CKA.MODULUS]: Buffer.alloc(64, 0xc1) };
 
 type Attributes = Parameters<typeof template>[0];
 const create = (kind: number, type: number, rest: Attributes): Promise<number> =>
-  opened.client.create(opened.session, template({ [CKA.CLASS]: kind, [CKA.KEY_TYPE]: type, ...rest }));
+  opened.client.create(
+    opened.session,
+    template({ [CKA.CLASS]: kind, [CKA.KEY_TYPE]: type, ...rest }),
+  );
 
 const KEYS = {
   aes: () => createAes(opened, 1, { [CKA.DERIVE]: true }),
@@ -39,9 +46,18 @@ const KEYS = {
       [CKA.EC_POINT]: Buffer.concat([Buffer.of(4, 32), DATA]),
     }),
   noCurve: () =>
-    create(CKO.PRIVATE_KEY, CKK.EC, { [CKA.EC_PARAMS]: DATA, [CKA.VALUE]: DATA, [CKA.DERIVE]: true }),
+    create(CKO.PRIVATE_KEY, CKK.EC, {
+      [CKA.EC_PARAMS]: DATA,
+      [CKA.VALUE]: DATA,
+      [CKA.DERIVE]: true,
+    }),
   noPrime: () =>
-    create(CKO.PRIVATE_KEY, CKK.DH, { [CKA.PRIME]: EMPTY, [CKA.BASE]: DATA, [CKA.VALUE]: DATA, [CKA.DERIVE]: true }),
+    create(CKO.PRIVATE_KEY, CKK.DH, {
+      [CKA.PRIME]: EMPTY,
+      [CKA.BASE]: DATA,
+      [CKA.VALUE]: DATA,
+      [CKA.DERIVE]: true,
+    }),
 };
 
 type Use = (session: OpenedSession, key: number) => Promise<unknown>;
@@ -70,14 +86,42 @@ test.each<[string, keyof typeof KEYS, Use, keyof typeof CKR]>([
   ['DSA in parts with an AES key', 'aes', sign({ type: 0x12 }, { pieceBytes: 8 }), 'GENERAL_ERROR'],
   ['an empty RSA signature with an AES key', 'aes', verify(PKCS, DATA, EMPTY), 'SIGNATURE_INVALID'],
   ['raw RSA encryption of too much data', 'rsa', encryptLong, 'DATA_LEN_RANGE'],
-  ['raw RSA verification of too much data', 'rsa', verify(RAW, LONG, LONG.subarray(1)), 'DATA_LEN_RANGE'],
+  [
+    'raw RSA verification of too much data',
+    'rsa',
+    verify(RAW, LONG, LONG.subarray(1)),
+    'DATA_LEN_RANGE',
+  ],
   ['decryption without a public exponent', 'noExponent', decrypt, 'GENERAL_ERROR'],
   ['unwrapping without a public exponent', 'noExponent', unwrap, 'GENERAL_ERROR'],
-  ['ECDSA with an Edwards key', 'edwards', verify({ type: CKM.ECDSA }, DATA, DATA), 'KEY_TYPE_INCONSISTENT'],
-  ['ECDH on no curve', 'noCurve', derive({ type: CKM.ECDH1_DERIVE, parameter: ECDH }), 'GENERAL_ERROR'],
-  ['DH without a prime', 'noPrime', derive({ type: CKM.DH_PKCS_DERIVE, parameter: DH }), 'GENERAL_ERROR'],
+  [
+    'ECDSA with an Edwards key',
+    'edwards',
+    verify({ type: CKM.ECDSA }, DATA, DATA),
+    'KEY_TYPE_INCONSISTENT',
+  ],
+  [
+    'ECDH on no curve',
+    'noCurve',
+    derive({ type: CKM.ECDH1_DERIVE, parameter: ECDH }),
+    'GENERAL_ERROR',
+  ],
+  [
+    'DH without a prime',
+    'noPrime',
+    derive({ type: CKM.DH_PKCS_DERIVE, parameter: DH }),
+    'GENERAL_ERROR',
+  ],
   // the bytes would be read as pointers
-  ['plain bytes in place of a struct', 'aes', derive({ type: CKM.AES_ECB_ENCRYPT_DATA, parameter: { kind: 'bytes', bytes: DATA.subarray(16) } }), 'MECHANISM_PARAM_INVALID'],
+  [
+    'plain bytes in place of a struct',
+    'aes',
+    derive({
+      type: CKM.AES_ECB_ENCRYPT_DATA,
+      parameter: { kind: 'bytes', bytes: DATA.subarray(16) },
+    }),
+    'MECHANISM_PARAM_INVALID',
+  ],
 ])('%s is refused, and the session stays usable', async (_, key, use, code) => {
   expect(await refusal(use(opened, await KEYS[key]()))).toBe(CKR[code]);
   expect(await opened.client.digest(opened.session, { type: CKM.SHA256 }, DATA)).toHaveLength(32);

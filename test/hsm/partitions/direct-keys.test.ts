@@ -24,7 +24,9 @@ interface Scene extends OpenedSession, Disposable {
 async function useDirectly(user: OpenedSession, attributes = {}): Promise<Scene> {
   const key = await createAes(user, 1, attributes);
   const use = [P11_CALLS.C_EncryptInit.id, CKM.AES_ECB, key] as const;
-  const direct = new DirectApplication(...(await user.client.call('C_DirectUse', [user.session, ...use])));
+  const direct = new DirectApplication(
+    ...(await user.client.call('C_DirectUse', [user.session, ...use])),
+  );
   const encrypt: Scene['encrypt'] = (options) =>
     direct.run('C_Encrypt', { type: CKM.AES_ECB }, BLOCK, { handle: key, ...options });
   expect(await encrypt()).toEqual(ENCRYPTED);
