@@ -11,7 +11,7 @@ import { writeOutput } from '../file-stream.js';
 import { DaemonFile } from '../files/daemon-file.js';
 import { findOutput, reachesStandardOutput } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
-import { EXIT, print, printJson, table } from '../terminal/output.js';
+import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
 import { knownPassphrases, newPassphrase } from '../terminal/passphrase.js';
 
 export interface FileOptions extends SharedOptions {
@@ -48,10 +48,11 @@ export async function exportBackup(
   const backup = await file.during(callLongRunning(home, 'BackupExport', params));
   if (path === undefined) await writeOutput(readChunks(file.path), out);
   if (reachesStandardOutput(out)) return EXIT.ok;
-  if (options.json) printJson(backup);
-  else
-    print(line`${backup.id} was written to ${out}. Anyone with the passphrase can use its keys.`);
-  return EXIT.ok;
+  return printResult(
+    options,
+    backup,
+    line`${backup.id} was written to ${out}. Anyone with the passphrase can use its keys.`,
+  );
 }
 
 /** The regular file that the daemon replaces; undefined for output that this process writes. */
@@ -73,9 +74,11 @@ export async function importBackup(
   const backup = await input.during(
     importWithPassphrases(findHome(options.home), params, passphrases),
   );
-  if (options.json) printJson(backup);
-  else print(line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`);
-  return EXIT.ok;
+  return printResult(
+    options,
+    backup,
+    line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`,
+  );
 }
 
 /** Tries the passphrases in order. */

@@ -4,7 +4,7 @@ import { withFileAsync } from '../../core/text/input-file.js';
 import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
 import { writeOutputFile } from '../files/file-target.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { printResult } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
 /** Issues a client certificate. Without `out` it prints the key, then the certificate. */
@@ -19,9 +19,11 @@ export async function issueCertificate(
   const params = days === undefined ? { principal } : { principal, days };
   const issued = await callAdmin(findHome(options.home), 'IssueCertificate', params);
   if (options.out === undefined) {
-    if (options.json) printJson(issued);
-    else print(`${issued.privateKey.trim()}\n${issued.certificate.trim()}`);
-    return EXIT.ok;
+    return printResult(
+      options,
+      issued,
+      `${issued.privateKey.trim()}\n${issued.certificate.trim()}`,
+    );
   }
   const { out } = options;
   await withFileAsync(out, 'written', () => mkdir(out, { recursive: true }));
@@ -33,7 +35,5 @@ export async function issueCertificate(
   writeOutputFile(files.privateKey, issued.privateKey, { isPrivate: true });
   writeOutputFile(files.certificate, issued.certificate, { mode: 0o644 });
   writeOutputFile(files.serverCa, issued.serverCa, { mode: 0o644 });
-  if (options.json) printJson(files);
-  else print(Object.values(files).join('\n'));
-  return EXIT.ok;
+  return printResult(options, files, Object.values(files).join('\n'));
 }

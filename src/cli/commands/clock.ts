@@ -5,7 +5,7 @@ import { line } from '../../core/text/printable-text.js';
 import type { ClockStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
 import type { SharedOptions } from '../global-options.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { printResult } from '../terminal/output.js';
 
 export async function showClock(options: SharedOptions): Promise<number> {
   return show(options, await callAdmin(findHome(options.home), 'ClockShow'));
@@ -29,11 +29,9 @@ export async function resetClock(
   return show(options, await callLongRunning(findHome(options.home), 'ClockReset', params));
 }
 
-function show({ json }: SharedOptions, status: ClockStatus): number {
+function show(options: SharedOptions, status: ClockStatus): number {
   // `civil` is the older name, which scripts may still read
-  if (json) printJson({ simulated: status.civil, ...status });
-  else print(clockText(status));
-  return EXIT.ok;
+  return printResult(options, { simulated: status.civil, ...status }, clockText(status));
 }
 
 function clockText({ civil, real, offsetMs }: ClockStatus): string {

@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
-import { EXIT, print, printJson, table } from '../terminal/output.js';
+import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
 /** Shows which keys each HSM has or is missing. The exit code is 1 if anything needs repair. */
@@ -32,9 +32,7 @@ export async function discardUnknown(
   const timeoutMs = LIMITS.join_timeout_ms;
   const home = findHome(options.home);
   const outcome = await callAdmin(home, 'ClusterDiscardUnknown', params, timeoutMs);
-  if (options.json) printJson(outcome);
-  else print(discardedText(outcome));
-  return EXIT.ok;
+  return printResult(options, outcome, discardedText(outcome));
 }
 
 function discardedText({ discarded, unasked }: DiscardedCopies): string {

@@ -3,7 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { EXIT, print, printJson, printResult } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 
 /** The operation that a fault affects, and which of the four actions it takes. */
@@ -52,9 +52,7 @@ export async function addFault(options: FaultOptions): Promise<number> {
   const { hsm, operation } = options;
   const params = { hsm, rule: buildFaultRule(options) };
   const { id } = await callAdmin(findHome(options.home), 'FaultAdd', params);
-  if (options.json) printJson({ id });
-  else print(line`Added fault ${id} to ${hsm} for ${operation}.`);
-  return EXIT.ok;
+  return printResult(options, { id }, line`Added fault ${id} to ${hsm} for ${operation}.`);
 }
 
 export async function listFaults(options: SharedOptions): Promise<number> {
@@ -71,7 +69,5 @@ export async function listFaults(options: SharedOptions): Promise<number> {
 
 export async function clearFaults(options: SharedOptions): Promise<number> {
   await callAdmin(findHome(options.home), 'FaultClear');
-  if (options.json) printJson({});
-  else print('Removed all faults.');
-  return EXIT.ok;
+  return printResult(options, {}, 'Removed all faults.');
 }

@@ -2,7 +2,7 @@ import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { AdminAction, InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { printResult } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 import { hsmTable } from '../status-text.js';
 
@@ -23,9 +23,7 @@ export async function listHsms(options: SharedOptions): Promise<number> {
   const status: InstallationStatus = await callAdmin(findHome(options.home), 'Status');
   const all = [...(status.cluster ? [status.cluster] : []), ...status.clusters];
   const hsms = all.flatMap((cluster) => cluster.hsms);
-  if (options.json) printJson(hsms);
-  else print(hsmTable(hsms));
-  return EXIT.ok;
+  return printResult(options, hsms, hsmTable(hsms));
 }
 
 export async function changeHsm(
@@ -33,23 +31,17 @@ export async function changeHsm(
 ): Promise<number> {
   const params = { id: options.id };
   const hsm = await callLongRunning(findHome(options.home), ACTIONS[options.verb], params);
-  if (options.json) printJson(hsm);
-  else print(line`${hsm.id} is ${hsm.state}`);
-  return EXIT.ok;
+  return printResult(options, hsm, line`${hsm.id} is ${hsm.state}`);
 }
 
 export async function addHsm(options: SharedOptions & { readonly az?: string }): Promise<number> {
   const params = options.az === undefined ? {} : { az: options.az };
   const hsm = await callLongRunning(findHome(options.home), 'HsmAdd', params);
-  if (options.json) printJson(hsm);
-  else print(line`${hsm.id} is ${hsm.state} at ${hsm.eniIp}`);
-  return EXIT.ok;
+  return printResult(options, hsm, line`${hsm.id} is ${hsm.state} at ${hsm.eniIp}`);
 }
 
 export async function removeHsm(options: SharedOptions & { readonly id: string }): Promise<number> {
   const home = findHome(options.home);
   const removed = await callLongRunning(home, 'HsmRemove', { id: options.id });
-  if (options.json) printJson(removed);
-  else print(line`${removed.id} has left the cluster`);
-  return EXIT.ok;
+  return printResult(options, removed, line`${removed.id} has left the cluster`);
 }

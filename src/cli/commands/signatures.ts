@@ -6,7 +6,7 @@ import { readSignature } from '../../core/text/input-pem.js';
 import { sendFile } from '../cluster-client.js';
 import { inputName, isStandardOutput, refuseTerminal, writeOutput } from '../file-stream.js';
 import { readSignedFile, type SignedFileOptions } from '../signed-file.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { EXIT, printJson, printResult } from '../terminal/output.js';
 
 export interface SignOptions extends SignedFileOptions {
   readonly out?: string;
@@ -39,9 +39,7 @@ export async function verify(options: VerifyOptions): Promise<number> {
       throw withMessage(error, `${signature} is not ${what}`);
     });
   });
-  if (options.json) printJson(answer);
-  else print(`valid: ${answer.SigningAlgorithm} by ${answer.KeyId}`);
-  return EXIT.ok;
+  return printResult(options, answer, `valid: ${answer.SigningAlgorithm} by ${answer.KeyId}`);
 }
 
 const COORDINATE_BYTES: Readonly<Record<string, number>> = {

@@ -2,7 +2,7 @@ import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
 import type { SharedOptions } from '../global-options.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { EXIT, print, printJson, printResult } from '../terminal/output.js';
 
 interface OneSnapshot extends SharedOptions {
   readonly id: string;
@@ -11,9 +11,7 @@ interface OneSnapshot extends SharedOptions {
 /** Takes a snapshot and prints only its id, so that a shell can capture it. */
 export async function takeSnapshot(options: SharedOptions): Promise<number> {
   const taken = await callLongRunning(findHome(options.home), 'SnapshotTake', {});
-  if (options.json) printJson(taken);
-  else print(line`${taken.id}`);
-  return EXIT.ok;
+  return printResult(options, taken, line`${taken.id}`);
 }
 
 export async function listSnapshots(options: SharedOptions): Promise<number> {
@@ -25,14 +23,10 @@ export async function listSnapshots(options: SharedOptions): Promise<number> {
 
 export async function restoreSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
   const restored = await callLongRunning(findHome(options.home), 'SnapshotRestore', { id });
-  if (options.json) printJson(restored);
-  else print(line`Restored ${id}.`);
-  return EXIT.ok;
+  return printResult(options, restored, line`Restored ${id}.`);
 }
 
 export async function deleteSnapshot({ id, ...options }: OneSnapshot): Promise<number> {
   const deleted = await callAdmin(findHome(options.home), 'SnapshotDelete', { id });
-  if (options.json) printJson(deleted);
-  else print(line`Deleted ${id}.`);
-  return EXIT.ok;
+  return printResult(options, deleted, line`Deleted ${id}.`);
 }

@@ -102,6 +102,20 @@ export function printJson(value: unknown): void {
   print(JSON.stringify(value, null, 2));
 }
 
+/**
+ * Prints a command's result: `value` with `--json`, otherwise `text`.
+ * @returns the exit code for success
+ */
+export function printResult(
+  options: { readonly json?: boolean },
+  value: unknown,
+  text: string,
+): number {
+  if (options.json) printJson(value);
+  else print(text);
+  return EXIT.ok;
+}
+
 /** Reports uncaught errors in the same format as other errors. KEYSPAN_DEBUG adds the stack. */
 export function handleUncaughtErrors(): void {
   process.on('uncaughtException', (error: unknown) => {

@@ -7,7 +7,7 @@ import { callAdmin } from '../admin-client.js';
 import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
 import { checkPolicySyntax } from '../files/policy-file.js';
 import type { SharedOptions } from '../global-options.js';
-import { EXIT, print, printJson, table } from '../terminal/output.js';
+import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
 import { Terminal } from '../terminal/terminal.js';
 
 export interface PathOptions extends SharedOptions {
@@ -47,9 +47,11 @@ export async function createCredential(
     await callAdmin(home, 'XksCredentialDelete', { accessKeyId });
     throw error;
   }
-  if (options.json) printJson({ accessKeyId, file: out });
-  else print(line`${accessKeyId} was written to ${out}.`);
-  return EXIT.ok;
+  return printResult(
+    options,
+    { accessKeyId, file: out },
+    line`${accessKeyId} was written to ${out}.`,
+  );
 }
 
 /** @throws KeyspanError KeyspanUsage if no password is given */
@@ -94,9 +96,7 @@ export async function deleteCredential(
 ): Promise<number> {
   const { id: accessKeyId } = options;
   const deleted = await callAdmin(findHome(options.home), 'XksCredentialDelete', { accessKeyId });
-  if (options.json) printJson(deleted);
-  else print(line`${accessKeyId} was deleted.`);
-  return EXIT.ok;
+  return printResult(options, deleted, line`${accessKeyId} was deleted.`);
 }
 
 /** Replaces the policy of a path, or removes it. */
