@@ -2,7 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { FaultRule } from '../core/fault-rules.js';
 import { CKR } from '../core/pkcs11.js';
 import { LIMITS } from '../core/limits.js';
-import { SchemaError, int, object, oneOf, text, type Schema } from './schema.js';
+import { SchemaError, int, object, oneOf, text, validate, type Schema } from './schema.js';
 
 const delay = object({ do: oneOf('delay'), ms: int({ min: 1, max: LIMITS.fault_delay_max_ms }) });
 const name = text({ max: 64 });
@@ -45,10 +45,7 @@ export const faultRule: Schema<FaultRule> = object({
 
 /** @throws KeyspanError ValidationException that says what is wrong */
 export function readFaultRule(rule: unknown): FaultRule {
-  try {
-    return faultRule(rule);
-  } catch (error) {
-    if (!(error instanceof SchemaError)) throw error;
-    throw new KeyspanError('ValidationException', `Invalid fault rule: ${error.message}.`);
-  }
+  const toError = (reason: string): Error =>
+    new KeyspanError('ValidationException', `Invalid fault rule: ${reason}.`);
+  return validate(faultRule, rule, toError);
 }

@@ -258,6 +258,19 @@ export function nullable<T>(schema: Schema<T>): Schema<T | null> {
   return (value) => (value === null ? null : schema(value));
 }
 
+/** Validates a value, and turns a SchemaError into the error of the caller's interface. */
+export function validate<T>(
+  schema: Schema<T>,
+  value: unknown,
+  toError: (reason: string) => Error,
+): T {
+  try {
+    return schema(value);
+  } catch (error) {
+    throw error instanceof SchemaError ? toError(error.message) : error;
+  }
+}
+
 /** Returns the validated value, or `undefined` if it does not match the schema. */
 export function accept<T>(schema: Schema<T>, value: unknown): T | undefined {
   try {

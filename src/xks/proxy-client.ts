@@ -1,7 +1,7 @@
 import { wipe } from '../core/bytes.js';
 import { deadlineIn, type Deadline } from '../core/deadline.js';
 import { tryOr } from '../core/fallback.js';
-import { SchemaError, type Schema } from '../protocol/schema.js';
+import { validate, type Schema } from '../protocol/schema.js';
 import { XKS_RESPONSES, type XksResponses } from '../protocol/xks/responses.js';
 import { writeXksBody } from '../protocol/xks/body.js';
 import { readXksError } from '../protocol/xks/errors.js';
@@ -75,12 +75,9 @@ export class ProxyClient implements Disposable {
 function parseResponse<T>({ status, body }: HttpResponse, schema: Schema<T>): T {
   const value = parseJson(body);
   if (status === 200) {
-    try {
-      return schema(value);
-    } catch (error) {
-      if (!(error instanceof SchemaError)) throw error;
-      throw new XksFailure('Malformed', `the response ${error.message}`);
-    }
+    const toError = (reason: string): Error =>
+      new XksFailure('Malformed', `the response ${reason}`);
+    return validate(schema, value, toError);
   }
   const named = status >= 400 ? readXksError(value) : undefined;
   if (!named)

@@ -6,7 +6,7 @@ import { KeyspanError, isKeyspanError, type ErrorCode } from '../../core/errors.
 import { newRequestId, type HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Principal } from '../../iam/principal.js';
-import { SchemaError } from '../../protocol/schema.js';
+import { validate } from '../../protocol/schema.js';
 import {
   HSM_SESSION_ACTIONS,
   isClusterAction,
@@ -202,12 +202,9 @@ const toLoginOwner = (principal: Principal, cluster: string): LoginOwner => ({
 });
 
 function readParams<A extends HsmSessionAction>(action: A, params: unknown): HsmSessionParams<A> {
-  try {
-    return HSM_SESSION_ACTIONS[action](params) as HsmSessionParams<A>;
-  } catch (error) {
-    if (!(error instanceof SchemaError)) throw error;
-    throw new KeyspanError('ValidationException', `${action}: ${error.message}`);
-  }
+  const toError = (reason: string): Error =>
+    new KeyspanError('ValidationException', `${action}: ${reason}`);
+  return validate<unknown>(HSM_SESSION_ACTIONS[action], params, toError) as HsmSessionParams<A>;
 }
 
 const VAULT_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([

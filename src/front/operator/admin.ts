@@ -11,7 +11,7 @@ import {
   type AdminResults,
 } from '../../protocol/keyspan/admin.js';
 import { encodeMessage } from '../../protocol/keyspan/client-frames.js';
-import { SchemaError, type Infer } from '../../protocol/schema.js';
+import { validate, type Infer } from '../../protocol/schema.js';
 import { readBody } from '../aws/request-body.js';
 import { isMetricsRequest, serveMetrics } from './metrics.js';
 
@@ -88,12 +88,9 @@ export class AdminServer {
 }
 
 function readParams(name: AdminAction, value: unknown): unknown {
-  try {
-    return ADMIN_ACTIONS[name](value);
-  } catch (error) {
-    if (!(error instanceof SchemaError)) throw error;
-    throw new KeyspanError('ValidationException', `${name}: ${error.message}`);
-  }
+  const toError = (reason: string): Error =>
+    new KeyspanError('ValidationException', `${name}: ${reason}`);
+  return validate<unknown>(ADMIN_ACTIONS[name], value, toError);
 }
 
 const failure = ({ code, message }: KeyspanError): object => ({ error: { code, message } });

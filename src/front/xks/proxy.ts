@@ -15,7 +15,7 @@ import { verifySignature } from '../../iam/callers/sigv4.js';
 import { isAllowedBy } from '../../iam/xks/metadata-access.js';
 import type { XksTenant, XksTenants } from '../../iam/xks/tenants.js';
 import { readHeaders } from '../../protocol/aws/canonical-request.js';
-import { SchemaError } from '../../protocol/schema.js';
+import { validate } from '../../protocol/schema.js';
 import type { XksResponses } from '../../protocol/xks/responses.js';
 import { readXksPath, XKS_SERVICE, type XksTarget } from '../../protocol/xks/operations.js';
 import { XKS_REQUESTS, type XksRequests } from '../../protocol/xks/requests.js';
@@ -248,12 +248,9 @@ function parseJson(body: Uint8Array): unknown {
 }
 
 function readParams({ operation }: XksTarget, value: unknown): VerifiedRequest['params'] {
-  try {
-    return XKS_REQUESTS[operation](value);
-  } catch (error) {
-    if (!(error instanceof SchemaError)) throw error;
-    throw new XksRefusal('ValidationException', `The request's ${error.message}.`);
-  }
+  const toError = (reason: string): Error =>
+    new XksRefusal('ValidationException', `The request's ${reason}.`);
+  return validate<VerifiedRequest['params']>(XKS_REQUESTS[operation], value, toError);
 }
 
 /** Uses the request id from KMS if it is well-formed, so that the logs of both sides match. */
