@@ -8,7 +8,7 @@ import {
 } from '../core/text/input-keys.js';
 import { explainInput } from '../core/text/input-text.js';
 
-/** What TLS takes from a client's options, in PEM. */
+/** The certificates and key from a client's options, in PEM for TLS. */
 export interface TlsOptions {
   readonly ca: string;
   readonly cert?: string;

@@ -159,7 +159,7 @@ export function keepTokenFile(directory: string, { replace = false } = {}): void
   }
 }
 
-/** The token's own file or its copy, without the generation, which each login raises. */
+/** The token's own file or its copy, without the generation, which each login increments. */
 export function readTokenFile(path: string): Buffer | undefined {
   return tryOr(() => readFileSync(path).subarray(GENERATION_BYTES), undefined);
 }
@@ -172,9 +172,9 @@ export const differsFromCopy = (directory: string): boolean =>
   });
 
 /**
- * Restores the token's own file from a whole copy, if it is missing or torn. The damaged file moves
- * to `torn/`. Call it only while the module is not initialised.
- * @param options `failedToOpen`: restore it even if it looks whole
+ * Restores the token's own file from an intact copy, if it is missing or torn. The damaged file
+ * moves to `torn/`. Call it only while the module is not initialised.
+ * @param options `failedToOpen`: restore it even if it looks intact
  * @returns whether it did
  */
 export function restoreTokenFile(directory: string, { failedToOpen = false } = {}): boolean {

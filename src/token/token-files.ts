@@ -19,7 +19,7 @@ export class TokenFiles {
   #nextScanAt = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  /** Takes the present files of the directory's token as sound. */
+  /** Treats the current files of the directory's token as intact. */
   constructor(directory: string) {
     this.#folder = tokenFolders(directory)[0] ?? directory;
     for (const name of this.#list()) {
@@ -93,7 +93,7 @@ export class TokenFiles {
     return tryOr(() => readdirSync(this.#folder), []);
   }
 
-  /** Without the ctime, because a change of permissions or a new hard link is no damage. */
+  /** Without the ctime, because a change of permissions or a new hard link is not damage. */
   #signature(name: string): string | undefined {
     const path = `${this.#folder}/${name}`;
     if (!isObjectFile(name)) return readTokenFile(path)?.toString('base64');

@@ -69,7 +69,7 @@ function readEnclaveKey(bytes: Buffer): Buffer {
 async function readOrCreateRoot(path: string): Promise<Buffer> {
   if (!existsSync(path)) {
     const root = await makeRoot();
-    // another command may be faster; then its root counts
+    // if another command creates the root first, that root is used
     const isCreated = withFile(path, 'written', () => {
       mkdirSync(dirname(path), { recursive: true });
       return createExclusively(path, root);

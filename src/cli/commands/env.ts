@@ -36,7 +36,7 @@ export const VARIABLES = [
 
 const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
 
-/** Variables that would change the caller of AWS's SDKs and CLI, or spoil its access key. */
+/** Variables that would change the caller of AWS's SDKs and CLI, or break its access key. */
 export const CALLER_VARIABLES = [
   ...PROFILE_VARIABLES,
   'AWS_SESSION_TOKEN',
@@ -44,7 +44,7 @@ export const CALLER_VARIABLES = [
   'AWS_CREDENTIAL_EXPIRATION',
 ];
 
-/** Those, and variables that would lead them to another endpoint than AWS_ENDPOINT_URL. */
+/** The caller variables, plus those that would override AWS_ENDPOINT_URL. */
 export const LEFTOVER_VARIABLES = [
   ...CALLER_VARIABLES,
   'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS',

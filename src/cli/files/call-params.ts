@@ -33,7 +33,7 @@ function parseGiven(text: string): unknown {
 }
 
 /**
- * The nesting was limited during parsing.
+ * The recursion is bounded, because parsing has limited the nesting.
  * @param shape undefined for an unknown action or a value of the wrong type, which KMS refuses
  * @param path for messages: `CreateKey.Tags[0]`
  */

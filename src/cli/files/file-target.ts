@@ -63,7 +63,7 @@ function ownDescriptor(fd: number, path: string): FileTarget {
 }
 
 /**
- * As `findTarget`, for output.
+ * Like `findTarget`, but for an output path.
  * @throws FileError
  */
 export function findOutput(given: string): Exclude<FileTarget, { kind: 'folder' }> {
@@ -96,7 +96,7 @@ export function reachesStandardOutput(path: string): boolean {
   try {
     return findTarget(path).kind !== 'file' && isSameFile(statSync(path), fstatSync(1));
   } catch {
-    // writing to it reports the error
+    // the error is reported later, when the path is written to
     return false;
   }
 }

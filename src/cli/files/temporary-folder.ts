@@ -7,7 +7,7 @@ import { FileError } from '../../core/text/input-file.js';
 
 const PREFIX = 'keyspan-run-';
 const OWNER = new RegExp(String.raw`^${PREFIX}(\d+)-\w{6}$`);
-/** Releases up to 0.2.0 named no owner. Their folders are abandoned after this time. */
+/** Folders from releases up to 0.2.0 name no owner, and count as abandoned at this age. */
 const ABANDONED_MS = 3_600_000;
 
 /**
@@ -31,7 +31,7 @@ export const findAbandonedFolders = (): string[] =>
     .map((name) => join(tmpdir(), name))
     .filter(isAbandoned);
 
-/** A home belongs to its daemon once that has marked it. The daemon removes the mark last. */
+/** A home belongs to its daemon once the daemon has marked it. The mark is removed last. */
 function isAbandoned(path: string): boolean {
   const status = lstatSync(path, { throwIfNoEntry: false });
   if (!status?.isDirectory() || status.uid !== ownUserId()) return false;

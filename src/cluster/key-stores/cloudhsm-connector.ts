@@ -129,7 +129,7 @@ type Refusal = 'InUse' | 'NotActive' | 'NotFound' | 'NotRelated';
 const refusal = (why: Refusal, message: string): KeyspanError =>
   new KeyspanError(`CloudHsmCluster${why}Exception`, message);
 
-/** The certificates of a text, however it is wrapped. AWS takes only PEM here. */
+/** The certificates' fingerprints, which ignore line wrapping. AWS accepts only PEM here. */
 function fingerprints(pem: string): string {
   try {
     const blocks = parsePem(pem).filter(({ label }) => label === 'CERTIFICATE');

@@ -30,7 +30,7 @@ export class MissingCopies {
       .map(([id]) => id);
   }
 
-  /** The live keys that each HSM may lack, without HSMs that lack none. */
+  /** The live keys that each HSM may be missing. HSMs that have every key are omitted. */
   missingKeys(): ReadonlyMap<HsmId, readonly HsmKeyId[]> {
     const isLive = (id: HsmKeyId): boolean => this.#ledger.get(id)?.state === 'live';
     const all = this.#members().map(

@@ -36,14 +36,14 @@ interface Joiner {
 /** Makes an HSM a member: it founds the cluster, joins it, or joins again after damage. */
 export class Joining {
   readonly #options: JoiningOptions;
-  /** HSMs that wait for a handover, and so cannot give one */
+  /** HSMs that are waiting for a handover, and so cannot provide one */
   readonly #waiting = new Set<Member>();
 
   constructor(options: JoiningOptions) {
     this.#options = options;
   }
 
-  /** For an HSM in phase `new`. */
+  /** Call it for an HSM in phase `new`. */
   async enter(member: Member, channel: Channel): Promise<void> {
     const { record } = this.#options;
     if (member.record.joined) return await this.#rejoin(member, channel);
@@ -90,7 +90,7 @@ export class Joining {
     else await this.#joinFromMember('join', { member, channel, ...certified });
   }
 
-  /** Repairs a member's token in place, with another HSM only if the store is not enough. */
+  /** Repairs a member's token in place. Uses another HSM only if the store is not enough. */
   async #rejoin(member: Member, channel: Channel): Promise<void> {
     const { record, users, log } = this.#options;
     log.warn({ hsm: member.id }, 'the token is damaged, so the HSM joins again');
@@ -109,7 +109,7 @@ export class Joining {
     }
   }
 
-  /** Tries one member after the other, until a handover works. */
+  /** Tries each member in turn until a handover succeeds. */
   async #joinFromMember(operation: 'join' | 'rejoin', joiner: Joiner): Promise<void> {
     const { member, channel, certificates, root } = joiner;
     let failure: unknown = new KeyspanError(
@@ -135,7 +135,7 @@ export class Joining {
   }
 
   /**
-   * Members with a sound token first. One with damaged files may still have everything in memory,
+   * Prefers members with an intact token. One with damaged files may have everything in memory,
    * and tests its masking keys before it hands them over.
    */
   async *#sources(joiner: Joiner): AsyncGenerator<Member> {
@@ -148,7 +148,7 @@ export class Joining {
     yield* damaged;
   }
 
-  /** The members with the masking keys; none if waiting for one is in vain. */
+  /** The members that have the masking keys; empty if there is no point in waiting for one. */
   async #waitForSources({ member, channel }: Joiner): Promise<Member[]> {
     const { members, record, progress } = this.#options;
     const deadline = deadlineIn(LIMITS.hsm_start_timeout_ms);

@@ -222,7 +222,7 @@ export class Membership {
     }
   }
 
-  /** @returns those that serve with a sound token afterwards */
+  /** @returns the HSMs that are serving with an intact token afterwards */
   async #repairTokens(members: readonly Member[]): Promise<Member[]> {
     const serving = members.filter(({ channel }) => channel);
     const isSound = await Promise.all(serving.map((member) => this.#options.tokens.repair(member)));

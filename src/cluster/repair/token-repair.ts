@@ -46,7 +46,7 @@ export class TokenRepair {
 
   /**
    * Repairs the token of a serving HSM. Damaged files need a restart, which reads the token again.
-   * @returns whether the HSM serves with a sound token now
+   * @returns whether the HSM is now serving with an intact token
    */
   async repair(member: Member): Promise<boolean> {
     const { age, members, isLoggedIn, log } = this.#options;
@@ -87,7 +87,7 @@ export class TokenRepair {
     if (age.isBehind) return { users: [], quorum: false, isNewer: true };
     const lost =
       (await this.#restoreFromStore(member, mode)) ??
-      // a change of users may have overtaken the comparison
+      // the users may have changed during the comparison
       (await users.betweenChanges(
         async () =>
           (await this.#restoreFromStore(member, mode)) ??
@@ -139,14 +139,14 @@ export class TokenRepair {
     this.#isStoreOutdated = false;
   }
 
-  /** @throws KeyspanError KeyspanRefused if a user, or a change of one, would leave with the HSM */
+  /** @throws KeyspanError KeyspanRefused if removing the HSM would lose a user or a user change */
   requireUsersOn(staying: readonly Member[], leaving: Member): Promise<void> {
     const { users } = this.#options;
     const list = async (member: Member): Promise<string[]> =>
       (await member.ask('user-list', {}, deadlineIn(STEP_MS))).users.map((one) => one.username);
     return users.betweenChanges(async () => {
       const held = new Set((await Promise.all(staying.map(list))).flat());
-      // an HSM that fails must still be able to leave
+      // it must still be possible to remove a failing HSM
       const own = leaving.channel ? await list(leaving).catch(() => []) : [];
       const [missed = [], ...alsoMissed] = staying.map(({ id }) => users.missedOn(id));
       const lacking = new Set([

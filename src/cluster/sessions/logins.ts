@@ -76,7 +76,7 @@ export class Logins {
     const session = this.open(...user);
     const outcomes = await this.complete(session);
     if (session.size > 0) return session;
-    // a change of the password or the user's deletion has ended the login while it began
+    // the password was changed or the user was deleted while the login was in progress
     const otherwise = session.isLoggedOut ? 'HsmCredentialsRefused' : 'VaultUnavailable';
     this.logout(session);
     const refusal = mostDecisive(outcomes) ?? new KeyspanError(otherwise);

@@ -106,7 +106,7 @@ export class UserTable {
       .flatMap(({ id }) => (this.#table?.hsms[id]?.missed.includes(user) ? [id] : []));
   }
 
-  /** The users of whom an HSM missed changes. */
+  /** The users whose changes an HSM has missed. */
   missedOn(hsm: HsmId): readonly string[] {
     return this.#table?.hsms[hsm]?.missed ?? [];
   }

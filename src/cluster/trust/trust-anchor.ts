@@ -101,7 +101,7 @@ function refuse(message: string, cause?: unknown): never {
   throw new KeyspanError('CloudHsmInvalidRequestException', message, { cause });
 }
 
-/** The DER of each certificate in a text. Like AWS, this takes only PEM. */
+/** The DER of each certificate in a string. Like AWS, this accepts only PEM. */
 function pemBlocks(field: string, text: string): Buffer[] {
   const max = LIMITS.trust_anchor_max_bytes;
   if (Buffer.byteLength(text) > max) refuse(`${field} is larger than ${max} bytes.`);

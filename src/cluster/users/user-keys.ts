@@ -204,7 +204,7 @@ export class UserKeys {
   }
 }
 
-/** A key that another request has just deleted is as unknown as one that never existed. */
+/** Reports a key that another request has just deleted as if it had never existed. */
 function asKeyNotFound(error: unknown): never {
   if (!isKeyspanError(error, 'VaultKeyMissing')) throw error;
   throw new KeyspanError('HsmKeyNotFound', undefined, { cause: error });

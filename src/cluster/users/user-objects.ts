@@ -87,7 +87,7 @@ export class UserObjects {
    */
   async find(session: OperationRunner, page: PageRequest, call: Call): Promise<ObjectPage> {
     const { limit } = page;
-    // the HSMs that are known to lack a deleted key may be all of them
+    // a deleted key may be known to be missing from every HSM
     const ids = page.ids?.filter((id) => this.#isLive(session, id));
     let { after } = page;
     for (;;) {

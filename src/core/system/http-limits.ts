@@ -43,7 +43,7 @@ class Backlog {
   /** on all connections */
   size = 0;
 
-  /** @returns how many wait on this connection now */
+  /** @returns the number of responses now waiting on this connection */
   add(socket: Socket, response: ServerResponse): number {
     if (!this.#counts.has(socket)) {
       this.#counts.set(socket, 0);

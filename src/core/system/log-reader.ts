@@ -35,7 +35,7 @@ export class LogReader {
   /** The oldest archive that has not been read. */
   #nextArchive(): Archive | undefined {
     let next: Archive | undefined;
-    // in the direction in which a rotation moves them, so that none is missed
+    // scan the archives in the direction that rotation moves them, so that none is missed
     for (const path of archivePaths(this.#path)) {
       const stats = statSync(path, { throwIfNoEntry: false });
       if (!stats) continue;
@@ -61,7 +61,7 @@ interface Archive {
   readonly id: string;
 }
 
-/** The same after a rename, and different for a later file that reuses the inode. */
+/** Identifies a file: the id survives a rename, but differs if a later file reuses the inode. */
 const identify = ({ ino, mtimeMs }: Stats): string => `${ino} ${mtimeMs}`;
 
 async function readChunk(path: string, position: number): Promise<Buffer> {

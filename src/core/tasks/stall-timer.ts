@@ -21,7 +21,7 @@ export class StallTimer {
     this.#options = options;
   }
 
-  /** Called after each chunk, with its length and what became of it. */
+  /** Called after each chunk, with its length and the result of parsing it. */
   received(bytes: number, result: { readonly frames: number; readonly isPartial: boolean }): void {
     this.#bytes += bytes;
     const hasProgress = result.frames > 0 || this.#bytes >= LIMITS.frame_progress_min_bytes;
@@ -29,7 +29,7 @@ export class StallTimer {
     if (result.isPartial) this.start();
   }
 
-  /** Expects input, unless it does so already. */
+  /** Starts the timer, unless it is already running. */
   start(): void {
     if (this.#timer) return;
     const { timeoutMs = LIMITS.frame_stall_ms } = this.#options;

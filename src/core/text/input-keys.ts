@@ -39,7 +39,7 @@ const OTHER_LABELS: Readonly<Record<string, string>> = {
 };
 const PARSED_LABELS = /^(?:(?:RSA |EC |DSA |ENCRYPTED )?P\w+ KEY|(?:TRUSTED |X509 )?CERTIFICATE)$/;
 
-/** The same for DER: its first bytes in hex, after the outer header. */
+/** DER structures that are only named in errors, by their first bytes after the outer header. */
 const OTHER_DER: readonly (readonly [RegExp, string])[] = [
   [/^02010330/, PKCS12],
   [/^06092a864886f70d0107/, PKCS7],
@@ -205,7 +205,7 @@ function nameDer(content: Buffer): Item | undefined {
   return description === undefined ? undefined : other(description);
 }
 
-/** Goes by the content, since people also put the wrong PEM label around a key. */
+/** Detects the type from the content, because a key may have the wrong PEM label. */
 function parseDer(key: Buffer): Item | undefined {
   const certificate = tryOr(() => new X509Certificate(key), undefined);
   if (certificate) return { kind: 'certificate', certificate };
@@ -226,7 +226,7 @@ function parseDer(key: Buffer): Item | undefined {
 
 /**
  * Re-encodes an EC key that spells out its curve (`-param_enc explicit`), and a compressed public
- * key, because tokens take neither.
+ * key, because tokens accept neither.
  * @throws InputError for a key that OpenSSL parses but cannot use
  */
 function nameCurve(key: KeyObject): KeyObject {

@@ -19,7 +19,7 @@ const HEX = /^(?:0x)?([0-9a-f]+)$/i;
 const removeWhitespace = (text: string): string => text.replaceAll(/\s|\\[nr]/g, '');
 
 /**
- * Finds the PEM blocks of a text. Text around them, indentation and line ends do not matter.
+ * Finds the PEM blocks in a string, ignoring surrounding text, indentation and line endings.
  * @throws InputError for a block that is incomplete or is not base64
  */
 export function parsePem(text: string): PemBlock[] {

@@ -186,7 +186,7 @@ export class InstallationSnapshots implements AsyncDisposable {
     try {
       const { store, kms } = this.#options;
       const records = { store, earlier, keys, read: () => this.#read() };
-      // copying keys takes time, and changes of users wait during the commit
+      // copying keys takes time, and user changes are blocked during the commit
       await findChanges(records);
       /** Each cluster adds its users to the one commit, and gives them to its HSMs afterwards. */
       const commit = (parts: readonly CommitPart[]): Promise<void> => {

@@ -30,8 +30,8 @@ interface Changes {
 }
 
 /**
- * Takes the store's records back, with the HSM keys that they refer to. It is one commit, so that
- * neither a request nor a crash finds a part of it. If requests change the same things meanwhile,
+ * Restores the store's records and the HSM keys that they refer to. It uses one commit, so that
+ * no request or crash can see a partial restore. If requests change the same things meanwhile,
  * it compares again.
  * @param others further parts of that commit
  * @throws KeyspanError KeyspanRefused when they keep doing so; VaultNotDurable, VaultUnavailable

@@ -25,7 +25,7 @@ export class KeyUser implements Disposable {
   #opening: Promise<ClusterSession> | undefined;
   /** not tried again until the user changes: after five wrong passwords the HSMs lock the user */
   #refused: { readonly password: string; readonly error: KeyspanError } | undefined;
-  /** counts changes of the user, which may make a refused password right */
+  /** counts changes of the user, after which a refused password may be correct */
   #changes = 0;
   #isDisposed = false;
 

@@ -106,7 +106,7 @@ function deletedUsers({ member }: Machine): string[] {
   return body ? (decodeCbor(body, 'HsmBadRecord') as string[]) : [];
 }
 
-/** Keeps a repair from taking a deleted user for lost while the store lacks the deletion. */
+/** Stops a repair from restoring a deleted user before the store has recorded the deletion. */
 export function noteDeletion(machine: Machine, username: string): void {
   const names = [...deletedUsers(machine).filter((name) => name !== username), username];
   machine.member.metadata.put(DELETED, encodeCbor(names.slice(-LIMITS.hsm_users_max)));
@@ -140,7 +140,7 @@ export function extractUsers(
 
 const NOTHING_LOST = { users: [], quorum: false, isNewer: false } as const;
 
-/** Adds the users and quorum values that the token has lost. What it has stays as it is. */
+/** Adds the users and quorum values that the token has lost. Existing ones are left unchanged. */
 export function restoreUsers(
   machine: Machine,
   session: Session,
@@ -152,7 +152,7 @@ export function restoreUsers(
   const known = readWatermark(machine);
   if (stamp !== undefined && known > table.stamp) return { ...NOTHING_LOST, isNewer: true };
   if (stamp !== undefined && known < stamp) {
-    // `users-apply` brings all users. If only the stamp was lost, missed changes must stay missed
+    // `users-apply` sets all users. If only the watermark was lost, missed changes stay missed
     if (known === 0 && missed.length > 0 && !dryRun) {
       const users = combineUsers(table.users, machine.users.values(), missed);
       replaceUsers(machine, { ...table, users, stamp }, session);

@@ -2,7 +2,7 @@ import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 
 /**
- * The answer to a dry run that met no error. Cryptographic actions do their work before they throw
+ * The error that reports a successful dry run. Cryptographic actions do their work before throwing
  * it, because only an HSM or a key store's proxy can tell whether that work succeeds.
  * @param secret the result of that work, which is wiped
  */

@@ -145,8 +145,8 @@ export async function reEncrypt(
 }
 
 /**
- * As `requireUse`, but a key other than the ciphertext's is incorrect, whatever its usage.
- * @throws as `requireUse`; IncorrectKeyException, InvalidCiphertextException
+ * Like `requireUse`, but a key other than the ciphertext's is incorrect, whatever its usage.
+ * @throws the errors of `requireUse`; IncorrectKeyException, InvalidCiphertextException
  */
 function requireSourceKey(
   { key, blob, ciphertext }: CiphertextSource,

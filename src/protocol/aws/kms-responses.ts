@@ -1,6 +1,6 @@
 import { CONNECTION_ERRORS } from '../../core/key-stores/connection-failure.js';
 import type { KmsAction } from './kms.js';
-import * as member from './kms-fields.js';
+import * as field from './kms-fields.js';
 import {
   blob,
   BOOLEAN,
@@ -24,15 +24,15 @@ const TEXT = string();
 const BLOB = blob();
 const INTEGER = integer();
 const KEY_ID = required(TEXT);
-const ENCRYPTION_ALGORITHMS = list(member.ENCRYPTION_ALGORITHM);
-const SIGNING_ALGORITHM = oneOf(...member.SIGNING_ALGORITHMS);
-const MAC_ALGORITHM = oneOf(...member.MAC_ALGORITHMS);
+const ENCRYPTION_ALGORITHMS = list(field.ENCRYPTION_ALGORITHM);
+const SIGNING_ALGORITHM = oneOf(...field.SIGNING_ALGORITHMS);
+const MAC_ALGORITHM = oneOf(...field.MAC_ALGORITHMS);
 const ENCAPSULATION_ALGORITHM = oneOf('ML_KEM');
 const KEY_AGREEMENT_ALGORITHM = oneOf('ECDH');
-const KEY_STATE = oneOf(...member.KEY_STATES);
-const KEY_SPEC = oneOf(...member.KEY_SPECS);
-const KEY_USAGE = oneOf(...member.KEY_USAGES);
-const ORIGIN = oneOf(...member.ORIGINS);
+const KEY_STATE = oneOf(...field.KEY_STATES);
+const KEY_SPEC = oneOf(...field.KEY_SPECS);
+const KEY_USAGE = oneOf(...field.KEY_USAGES);
+const ORIGIN = oneOf(...field.ORIGINS);
 const EXPIRATION_MODEL = oneOf('KEY_MATERIAL_EXPIRES', 'KEY_MATERIAL_DOES_NOT_EXPIRE');
 
 const ALGORITHMS = {
@@ -101,8 +101,8 @@ const GRANT = structure({
   GranteePrincipal: TEXT,
   RetiringPrincipal: TEXT,
   IssuingAccount: TEXT,
-  Operations: list(oneOf(...member.GRANT_OPERATIONS)),
-  Constraints: member.GRANT_CONSTRAINTS,
+  Operations: list(oneOf(...field.GRANT_OPERATIONS)),
+  Constraints: field.GRANT_CONSTRAINTS,
   GranteeServicePrincipal: TEXT,
   RetiringServicePrincipal: TEXT,
 });
@@ -164,7 +164,7 @@ const DATA_KEY_PAIR = {
   KeyId: KEY_ID,
   PrivateKeyCiphertextBlob: required(BLOB),
   PublicKey: required(BLOB),
-  KeyPairSpec: oneOf(...member.DATA_KEY_PAIR_SPECS),
+  KeyPairSpec: oneOf(...field.DATA_KEY_PAIR_SPECS),
   KeyMaterialId: TEXT,
 };
 const GRANTS = { Grants: required(list(GRANT)), ...PAGE };
@@ -184,7 +184,7 @@ export const KMS_RESPONSES = {
   Decrypt: {
     KeyId: KEY_ID,
     Plaintext: required(BLOB),
-    EncryptionAlgorithm: member.ENCRYPTION_ALGORITHM,
+    EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
     KeyMaterialId: TEXT,
     ...FOR_RECIPIENT,
   },
@@ -214,7 +214,7 @@ export const KMS_RESPONSES = {
   Encrypt: {
     KeyId: KEY_ID,
     CiphertextBlob: required(BLOB),
-    EncryptionAlgorithm: member.ENCRYPTION_ALGORITHM,
+    EncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
   },
   GenerateDataKey: { ...DATA_KEY, Plaintext: required(BLOB), ...FOR_RECIPIENT },
   GenerateDataKeyPair: {
@@ -260,22 +260,22 @@ export const KMS_RESPONSES = {
   ListKeyPolicies: { PolicyNames: required(list(TEXT)), ...PAGE },
   ListKeyRotations: { Rotations: required(list(ROTATION)), ...PAGE },
   ListKeys: { Keys: required(list(structure({ KeyId: KEY_ID, KeyArn: required(TEXT) }))), ...PAGE },
-  ListResourceTags: { Tags: required(member.TAGS), ...PAGE },
+  ListResourceTags: { Tags: required(field.TAGS), ...PAGE },
   ListRetirableGrants: GRANTS,
   PutKeyPolicy: NOTHING,
   ReEncrypt: {
     KeyId: KEY_ID,
     SourceKeyId: required(TEXT),
     CiphertextBlob: required(BLOB),
-    SourceEncryptionAlgorithm: member.ENCRYPTION_ALGORITHM,
-    DestinationEncryptionAlgorithm: member.ENCRYPTION_ALGORITHM,
+    SourceEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
+    DestinationEncryptionAlgorithm: field.ENCRYPTION_ALGORITHM,
     SourceKeyMaterialId: TEXT,
     DestinationKeyMaterialId: TEXT,
   },
   ReplicateKey: {
     ReplicaKeyMetadata: required(KEY_METADATA),
     ReplicaPolicy: TEXT,
-    ReplicaTags: member.TAGS,
+    ReplicaTags: field.TAGS,
   },
   RetireGrant: NOTHING,
   RevokeGrant: NOTHING,

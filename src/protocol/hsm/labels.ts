@@ -2,7 +2,7 @@ import { CKA } from '../../core/pkcs11.js';
 import type { KeyObject } from './key-frames.js';
 import { LABEL_MAX_CHARS } from './objects.js';
 
-// eslint-disable-next-line no-control-regex -- they are what is looked for
+// eslint-disable-next-line no-control-regex -- the pattern is meant to find control characters
 const UNPRINTABLE = /[\u0000-\u001f\u007f\ufffd]/g;
 
 /**

@@ -49,9 +49,9 @@ export const MEMBER_FIELDS = {
   usersRestore: object({
     /** the users that the HSM should have */
     sealed: sealedUsers,
-    /** users to leave as they are, because the HSM missed changes of them */
+    /** users to leave as they are, because the HSM missed changes to them */
     missed: list(username, { max: LIMITS.hsm_users_max }),
-    /** if `sealed` comes from the store: the stamp that the token should have */
+    /** if `sealed` comes from the store: the watermark that the token should have */
     stamp: optional(int({ min: 0 })),
     /** do nothing if the token is unchanged since a clean stop */
     recorded: optional(flag),
