@@ -153,12 +153,9 @@ export function copyToSession(token: Token, handle: Handle): Handle {
  * take ten times as long, because SoftHSM would rewrite the file for each attribute.
  */
 export function moveToToken(token: Token, handle: Handle): Handle {
-  const { cryptoki, anchor } = token;
   const template = [{ type: CKA.TOKEN, value: true }];
   try {
-    return token.write(() =>
-      attempt('C_CopyObject', () => cryptoki.C_CopyObject(anchor, asBuffer(handle), template)),
-    );
+    return token.write(() => token.copy(asBuffer(handle), template));
   } finally {
     token.destroy(handle);
   }

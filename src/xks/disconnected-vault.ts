@@ -4,7 +4,7 @@ import type { HsmKeyId } from '../core/ids.js';
 import type { Vault, VaultDirectory } from '../core/vault.js';
 import type { ExternalKeys } from './external-keys.js';
 
-interface DisconnectedVaultParts {
+export interface DisconnectedVaultParts {
   readonly id: string;
   readonly keys: ExternalKeys;
   /** the vaults on the installation's HSMs */

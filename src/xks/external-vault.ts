@@ -15,25 +15,20 @@ import {
   type Sealed,
   type SealStep,
   type Vault,
-  type VaultDirectory,
   type VaultKeyKind,
 } from '../core/vault.js';
 import { integrityValue } from '../protocol/xks/integrity.js';
 import type { XksRequests } from '../protocol/xks/requests.js';
+import type { DisconnectedVaultParts } from './disconnected-vault.js';
 import { wrongPlaintext, toException } from './exceptions.js';
-import type { ExternalKey, ExternalKeys } from './external-keys.js';
+import type { ExternalKey } from './external-keys.js';
 import { XksFailure } from './failure.js';
 import { decodeOuter, encodeOuter } from './outer-ciphertext.js';
 import type { ProxyClient } from './proxy-client.js';
 
-interface ExternalVaultParts {
-  /** the id of the key store */
-  readonly id: string;
+interface ExternalVaultParts extends DisconnectedVaultParts {
   readonly region: string;
   readonly client: ProxyClient;
-  readonly keys: ExternalKeys;
-  /** the vaults on the installation's HSMs */
-  readonly vaults: VaultDirectory;
 }
 
 const AES_GCM = { encryptionAlgorithm: 'AES_GCM' } as const;

@@ -2,7 +2,6 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
-import { exists } from '../../src/daemon/home/installation.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/admin.js';
 import {
   DaemonFixture,
@@ -64,7 +63,7 @@ describe('a permanent home', () => {
     const ciphertext = await createTestData(daemon);
     expect(await daemon.down()).toBe(0);
     await daemon.noProcesses();
-    expect(exists(daemon.home.runtime)).toBe(false);
+    expect(existsSync(daemon.home.runtime)).toBe(false);
     // command-line options do not change an existing cluster
     const after = await daemon.up({ port, hsms: 5, region: 'eu-west-1' });
     expect(after.cluster.id).toBe(before.cluster.id);

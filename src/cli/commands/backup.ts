@@ -48,11 +48,8 @@ export async function exportBackup(
   const backup = await file.during(callLongRunning(home, 'BackupExport', params));
   if (path === undefined) await writeOutput(readChunks(file.path), out);
   if (reachesStandardOutput(out)) return EXIT.ok;
-  return printResult(
-    options,
-    backup,
-    line`${backup.id} was written to ${out}. Anyone with the passphrase can use its keys.`,
-  );
+  const text = line`${backup.id} was written to ${out}. Anyone with the passphrase can use its keys.`;
+  return printResult(options, backup, text);
 }
 
 /** The regular file that the daemon replaces; undefined for output that this process writes. */
@@ -74,11 +71,8 @@ export async function importBackup(
   const backup = await input.during(
     importWithPassphrases(findHome(options.home), params, passphrases),
   );
-  return printResult(
-    options,
-    backup,
-    line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`,
-  );
+  const text = line`Imported ${backup.id} of ${backup.cluster}, created ${backup.created}.`;
+  return printResult(options, backup, text);
 }
 
 /** Tries the passphrases in order. */

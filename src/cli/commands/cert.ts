@@ -19,11 +19,8 @@ export async function issueCertificate(
   const params = days === undefined ? { principal } : { principal, days };
   const issued = await callAdmin(findHome(options.home), 'IssueCertificate', params);
   if (options.out === undefined) {
-    return printResult(
-      options,
-      issued,
-      `${issued.privateKey.trim()}\n${issued.certificate.trim()}`,
-    );
+    const text = `${issued.privateKey.trim()}\n${issued.certificate.trim()}`;
+    return printResult(options, issued, text);
   }
   const { out } = options;
   await withFileAsync(out, 'written', () => mkdir(out, { recursive: true }));

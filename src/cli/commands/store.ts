@@ -6,9 +6,6 @@ import type { SharedOptions } from '../global-options.js';
 
 export async function adoptStore(options: SharedOptions): Promise<number> {
   const status = await callAdmin(findHome(options.home), 'StoreAdopt', {}, LIMITS.join_timeout_ms);
-  return printResult(
-    options,
-    status,
-    'The store was accepted. The HSMs will be repaired to match it.',
-  );
+  const text = 'The store was accepted. The HSMs will be repaired to match it.';
+  return printResult(options, status, text);
 }

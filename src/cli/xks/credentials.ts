@@ -47,11 +47,8 @@ export async function createCredential(
     await callAdmin(home, 'XksCredentialDelete', { accessKeyId });
     throw error;
   }
-  return printResult(
-    options,
-    { accessKeyId, file: out },
-    line`${accessKeyId} was written to ${out}.`,
-  );
+  const text = line`${accessKeyId} was written to ${out}.`;
+  return printResult(options, { accessKeyId, file: out }, text);
 }
 
 /** @throws KeyspanError KeyspanUsage if no password is given */

@@ -1,4 +1,12 @@
-import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { rootArn } from '../../core/arn.js';
 import { joinParts } from '../../core/commit.js';
@@ -43,8 +51,8 @@ const AWS_ROOT = 'Emulated AWS CloudHSM root';
  */
 export async function prepareHome(config: DaemonConfig): Promise<void> {
   const { home, ephemeral } = config;
-  const marked = exists(home.ephemeralMark);
-  if (ephemeral && !marked && exists(home.store)) {
+  const marked = existsSync(home.ephemeralMark);
+  if (ephemeral && !marked && existsSync(home.store)) {
     // if it is not persistent after all, another daemon has just replaced the marker file
     if (!(await isPermanent(home))) throw inUse(home);
     const message = `${home.root} contains a permanent installation. Choose another --home.`;
@@ -94,7 +102,7 @@ function removeStaleMark(home: Home): void {
 
 /** Removes the files and HSM processes of a killed daemon, including stopped processes. */
 async function clearLeftovers(home: Home): Promise<void> {
-  if (exists(home.hsms)) {
+  if (existsSync(home.hsms)) {
     await Promise.all(readdirSync(home.hsms).map((hsm) => killLeftover(join(home.hsms, hsm))));
   }
   removeState(home);
@@ -133,15 +141,6 @@ function prepareRuntime(home: Home): void {
   if (uid !== ownUserId() || (mode & 0o077) !== 0) {
     const message = `${home.runtime} belongs to another user or is open to others. Remove it.`;
     throw new KeyspanError('KeyspanConfig', message);
-  }
-}
-
-export function exists(path: string): boolean {
-  try {
-    statSync(path);
-    return true;
-  } catch {
-    return false;
   }
 }
 
@@ -219,7 +218,7 @@ async function publishRoots(
 ): Promise<void> {
   const roots = { aws: home.awsRoot, manufacturer: home.manufacturerRoot };
   for (const [name, path] of Object.entries(roots)) {
-    if (!options.overwrite && exists(path)) continue;
+    if (!options.overwrite && existsSync(path)) continue;
     const { certificate } = await secrets.authority(name);
     // write atomically, because an existing file is never rewritten
     writeFileSync(`${path}.new`, certificate, { mode: 0o644 });

@@ -1,5 +1,6 @@
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { newRoleId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import {
@@ -122,14 +123,7 @@ function checkTrust(text: string): void {
     throw limitExceeded(`Cannot exceed quota for ACLSizePerRole: ${max}`);
 }
 
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
+const isJson = (text: string): boolean => tryOr(() => JSON.parse(text) !== undefined, false);
 
 async function changeRole(
   parts: IamParts,
