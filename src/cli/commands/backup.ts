@@ -48,8 +48,8 @@ export async function exportBackup(
   const backup = await file.during(callLongRunning(home, 'BackupExport', params));
   if (path === undefined) await writeOutput(readChunks(file.path), out);
   if (reachesStandardOutput(out)) return EXIT.ok;
-  const text = line`${backup.id} was written to ${out}. Anyone with the passphrase can use its keys.`;
-  return printResult(options, backup, text);
+  const warning = 'Anyone with the passphrase can use its keys.';
+  return printResult(options, backup, line`${backup.id} was written to ${out}. ${warning}`);
 }
 
 /** The regular file that the daemon replaces; undefined for output that this process writes. */
