@@ -24,6 +24,8 @@ export interface Call {
   purpose?: CallPurpose;
   /** the HSM that served the request; set by the vault */
   servedBy?: HsmId;
+  /** the HSM that last refused or failed it; set by a cluster session */
+  refusedBy?: HsmId;
   /**
    * monotonic time of the first request to the vault, set by the vault; everything before it was
    * parsing and authorization

@@ -212,6 +212,20 @@ export const LIMITS = {
   /** the total input of all operations on one connection */
   p11_connection_input_max_bytes: 64 << 20,
   p11_random_max_bytes: 1 << 20,
+  /** calls that wait for the readers of the trace, and how long they are kept without a reader */
+  p11_trace_buffer_max: 4_096,
+  p11_trace_idle_ms: 3_000,
+  /** how long a daemon that stops waits for those readers */
+  p11_trace_linger_ms: 300,
+  /** how much of a list, and of a label or id, the trace shows */
+  p11_trace_items_max: 64,
+  p11_trace_value_max_bytes: 128,
+  /** objects that are read at the same time to explain refusals */
+  p11_trace_lookups_max: 64,
+  p11_last_refusals_max: 10,
+  /** findings of `run --check`, and the keys of one application that it remembers */
+  p11_check_findings_max: 500,
+  p11_check_keys_max: 10_000,
   /** tokens of the `softhsm` profile in one cluster */
   partitions_max: 1_000,
   /** token objects of one partition, and session objects of one application in it */

@@ -16,6 +16,7 @@ import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
 import type { ClientServices } from './kms/kms-services.js';
+import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from './seed/apply-seed.js';
 import { InstallationSnapshots } from './snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
@@ -27,13 +28,14 @@ interface AdminParts {
   readonly hsms: HsmServices;
   readonly dataPlane: DataPlane;
   readonly xks: XksEndpoint;
+  readonly tracing: Tracing;
   readonly status: () => Promise<InstallationStatus>;
 }
 
 /** Opens the operator's socket and the metrics port early, so that they can report on startup. */
 export async function openAdminSocket(
   context: DaemonContext,
-  { hsms, dataPlane, xks, status }: AdminParts,
+  { hsms, dataPlane, xks, tracing, status }: AdminParts,
 ): Promise<AdminServer> {
   const { config, secrets, clock, events, log, cleanup, endpoints } = context;
   const { clusters, backups, account } = hsms;
@@ -50,6 +52,7 @@ export async function openAdminSocket(
     ...certificateHandlers(config.home, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
+    ...tracing.handlers,
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     Status: status,
     AuditHead: async () => events.auditHead,

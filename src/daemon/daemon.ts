@@ -16,6 +16,7 @@ import type { OpenedHome } from './open-home.js';
 import { openKmsServices } from './kms/kms-services.js';
 import { OperatorClock } from './operator-clock.js';
 import { openPkcs11 } from './pkcs11/endpoint.js';
+import { createTracing } from './pkcs11/tracing.js';
 import { applySeed } from './seed/apply-seed.js';
 import type { Seed } from './seed/seed-file.js';
 import { collectStatus } from './status.js';
@@ -88,8 +89,11 @@ async function startServices(
 
   // these open while the HSM processes start, so that they do not delay startup
   const status = (): Promise<InstallationStatus> => collectStatus(context, hsms);
-  const admin = await openAdminSocket(context, { hsms, dataPlane: enis.dataPlane, xks, status });
-  const pkcs11 = await openPkcs11(context, clusters);
+  const tracing = createTracing(clusters, context.log);
+  const { dataPlane } = enis;
+  const admin = await openAdminSocket(context, { hsms, dataPlane, xks, tracing, status });
+  cleanup.use(tracing.tracer);
+  const pkcs11 = await openPkcs11(context, clusters, tracing.tracer);
   const served = await openKmsServices(context, hsms);
   await openAwsEndpoint({ ...context, ...served, hsms });
   admin.add(rootCredentialHandlers(clusters, context.secrets, served.callers));

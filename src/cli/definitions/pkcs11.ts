@@ -57,6 +57,7 @@ export function addPkcs11(program: Command, act: Act): void {
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await loadModules()).pkcs11Show(command.optsWithGlobals()));
     });
+  addTrace(group, act);
   withShared(group.command('probe'))
     .description(
       'check whether a PKCS #11 module can be used as an HSM backend, and write its profile',
@@ -81,6 +82,16 @@ export function addPkcs11(program: Command, act: Act): void {
     )
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await load()).pkcs11Stdio(command.optsWithGlobals()));
+    });
+}
+
+function addTrace(group: Command, act: Act): void {
+  withShared(group.command('trace'))
+    .description('print each call of each application, with the reason for every refusal')
+    .option('--errors', 'print only the calls that fail')
+    .action(async (_: unknown, command: Command) => {
+      const { pkcs11Trace } = await import('../pkcs11/trace.js');
+      await act(() => pkcs11Trace(command.optsWithGlobals()));
     });
 }
 

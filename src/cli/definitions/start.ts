@@ -23,6 +23,14 @@ export function addRun(program: Command, act: Act): void {
     .argument('<command...>', 'the command with its arguments, after --')
     .option('--home <path>', 'home of the cluster; by default a temporary folder')
     .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
+    .addOption(
+      new Option(
+        '--check <target>',
+        'report the PKCS #11 calls that CloudHSM would refuse',
+      ).choices(['cloudhsm']),
+    )
+    .option('--check-report <file>', 'also write that report as JSON')
+    .option('--check-fail', 'exit with 1 if that report has findings')
     .passThroughOptions();
   // the installation of `run` is always ephemeral
   const flags = FLAGS.filter(({ name }) => name !== 'ephemeral');

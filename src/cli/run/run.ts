@@ -17,6 +17,12 @@ import { line } from '../../core/text/printable-text.js';
 import { superviseChild, exitStatusForSignal, environmentWith, type ExitStatus } from '../child.js';
 import { openSeed, type StartOptions } from '../daemon-process.js';
 import { EphemeralInstallation } from './ephemeral-installation.js';
+import {
+  reportOnCalls,
+  startCheck,
+  validateCheckOptions,
+  type CheckOptions,
+} from './pkcs11-report.js';
 import { EXIT, getExitCode, printError } from '../terminal/output.js';
 
 /**
@@ -37,7 +43,7 @@ const SIGNALS_WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set([
   'SIGKILL',
 ]);
 
-export interface RunOptions extends StartOptions {
+export interface RunOptions extends StartOptions, CheckOptions {
   readonly home?: string;
   /** directory for the logs of a failed run */
   readonly keepLogs?: string;
@@ -68,7 +74,9 @@ export async function run(options: RunOptions & { readonly command: Words }): Pr
 }
 
 async function runToEnd(options: RunOptions & { readonly command: Words }): Promise<ExitStatus> {
-  const { command, home, keepLogs, ...start } = options;
+  const { command, home, keepLogs, check, checkReport, checkFail, ...start } = options;
+  const checking = { check, checkReport, checkFail };
+  validateCheckOptions(checking);
   const path = findProgram(command[0] ?? '');
   if (typeof path !== 'string') return path;
   const logs = keepLogs === undefined ? undefined : directoryFor(keepLogs);
@@ -76,9 +84,12 @@ async function runToEnd(options: RunOptions & { readonly command: Words }): Prom
   using seed = openSeed(start);
   using _signals = holdSignals();
   await using installation = await EphemeralInstallation.prepare(home);
-  const ended = await runOn(installation, { path, command }, () =>
-    installation.start(start, seed),
-  ).catch(toExitStatus);
+  const ended = await runOn(installation, { path, command }, async () => {
+    await installation.start(start, seed);
+    await startCheck(installation.home, checking);
+  })
+    .then((status) => reportOnCalls(installation.home, checking, status))
+    .catch(toExitStatus);
   if (ended.code !== 0 && logs !== undefined) copyLogs(installation.home, logs);
   return ended;
 }

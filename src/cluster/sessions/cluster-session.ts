@@ -121,6 +121,7 @@ export class ClusterSession extends SessionLogins {
         if (isApproved(fields)) await this.#deleteTokens(fields);
         return result;
       } catch (error) {
+        call.refusedBy = login.id;
         if (only !== undefined) throw error;
         failure = this.#options.ownsKeys ? error : moreDecisive(failure, error);
         if (!this.#canRetryElsewhere(error, login, call)) throw failure;

@@ -4,7 +4,7 @@ import { USERS } from '../../cluster/records/new-cluster.js';
 import { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
 import { storeShownPassword } from '../../front/hsm-users/user-change.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
-import type { Slot } from '../../front/p11-rpc/application.js';
+import type { CallObserver, Slot } from '../../front/p11-rpc/application.js';
 import type { DefaultToken } from '../../protocol/keyspan/admin.js';
 import type { DaemonContext } from '../context.js';
 import { getPkcs11SocketPath } from './group-socket.js';
@@ -20,11 +20,13 @@ interface Pkcs11Services {
 export async function openPkcs11(
   context: DaemonContext,
   clusters: Clusters,
+  observer: CallObserver,
 ): Promise<Pkcs11Services> {
   const { config, secrets, events, log, version } = context;
   const listSlots = numberSlots(context, clusters);
   const endpoint = new P11Endpoint({
     clusters: listSlots,
+    observer,
     events,
     log,
     version,

@@ -8,6 +8,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import type { P11CkVersion } from '../../protocol/p11/calls.js';
+import type { P11Request } from '../../protocol/p11/codec.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import { TokenApplication } from '../p11-tokens/token-application.js';
 import type { Catalogs } from './catalog.js';
@@ -32,7 +33,28 @@ export interface Slot {
   readonly wrongPins: Set<P11User>;
 }
 
+/** A request, and what the daemon learned while it ran. */
+export interface ObservedRequest extends P11Request {
+  readonly body: Uint8Array;
+  /** the context of its HSM requests, if it made any */
+  hsmCall: Call | undefined;
+}
+
+/** The values of a reply, or the error that refused the call. */
+export type CallResult =
+  | { readonly values: readonly unknown[] }
+  | { readonly values?: undefined; readonly error: unknown };
+
+/** Is told about every call that the daemon answers. */
+export interface CallObserver {
+  /** whether calls must pass through the daemon instead of going directly to an HSM */
+  readonly needsEveryCall: boolean;
+  /** Never throws, and never makes the application wait. */
+  observe(application: Application, request: ObservedRequest, result: CallResult): void;
+}
+
 export interface P11Options {
+  readonly observer: CallObserver;
   /** one slot for each cluster in the ACTIVE state */
   readonly slots: () => readonly Slot[];
   readonly catalogs: Catalogs;
@@ -51,6 +73,11 @@ export interface P11Options {
 
 /** The state of one PKCS #11 application, which has one connection. */
 export class Application {
+  static #count = 0;
+  /** identifies it in the trace */
+  readonly id = ++Application.#count;
+  /** the request whose handler is starting; handlers use `call` before they first await */
+  starting: ObservedRequest | undefined;
   readonly options: P11Options;
   readonly version: P11Version;
   readonly libraryVersion: P11CkVersion;
@@ -175,6 +202,8 @@ export class Application {
   }
 
   call(timeoutMs: number = LIMITS.request_timeout_ms): Call {
-    return { requestId: newRequestId(), deadline: deadlineIn(timeoutMs) };
+    const call = { requestId: newRequestId(), deadline: deadlineIn(timeoutMs) };
+    if (this.starting) this.starting.hsmCall = call;
+    return call;
   }
 }

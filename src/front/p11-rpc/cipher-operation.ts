@@ -1,6 +1,7 @@
 import type { Call } from '../../core/call.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKM } from '../../core/pkcs11.js';
+import { nameMechanism } from '../../protocol/p11/names.js';
 import { fail } from './failure.js';
 import type { KnownObject } from './known-object.js';
 import type { InputBudget } from './hsm-stream.js';
@@ -13,6 +14,18 @@ const COUNTER_BYTES = 16;
 const EMPTY = new Uint8Array(0);
 /** The largest whole number of blocks that fits in one frame, in bytes. */
 const CHUNK = LIMITS.p11_chunk_max_bytes - (LIMITS.p11_chunk_max_bytes % 16);
+
+/**
+ * How many bytes longer a GCM ciphertext is than its plaintext: the tag and, for CloudHSM's
+ * variant, the IV.
+ */
+export function cipherOverhead(
+  info: MechanismInfo,
+  { tagBits = 0 }: Pick<FrameMechanism, 'tagBits'>,
+): number {
+  if (info.pieces !== 'gathered') return 0;
+  return tagBits / 8 + (info.type === CKM.CLOUDHSM_AES_GCM ? IV_BYTES : 0);
+}
 
 export interface CipherOptions {
   readonly view: TokenView;
@@ -88,14 +101,8 @@ export class CipherOperation {
     return this.#result;
   }
 
-  /**
-   * How many bytes longer a GCM ciphertext is than its plaintext: the tag and, for CloudHSM's
-   * variant, the IV.
-   */
   get #overhead(): number {
-    const { info, mechanism } = this.#options;
-    if (info.pieces !== 'gathered') return 0;
-    return (mechanism.tagBits ?? 0) / 8 + (info.type === CKM.CLOUDHSM_AES_GCM ? IV_BYTES : 0);
+    return cipherOverhead(this.#options.info, this.#options.mechanism);
   }
 
   /** The maximum input of one operation in bytes. */
@@ -129,9 +136,9 @@ export class CipherOperation {
 
   async #whole(data: Uint8Array, call: Call): Promise<Uint8Array> {
     const { info, dataMax } = this.#options;
-    if (!this.#isValidLength(data.length)) throw this.#lengthFailure();
+    if (!this.#isValidLength(data.length)) throw this.#invalidLength(data.length);
     if (data.length <= this.#inputMax) return await this.#run(this.#options.mechanism, data, call);
-    if (info.pieces !== 'blocks' || dataMax) throw this.#lengthFailure();
+    if (info.pieces !== 'blocks' || dataMax) throw this.#tooLong(data.length);
     const first = await this.update(data, call);
     return Buffer.concat([first, await this.final(call)]);
   }
@@ -146,7 +153,11 @@ export class CipherOperation {
    * @throws P11Failure FUNCTION_NOT_SUPPORTED for a single-part mechanism
    */
   async update(data: Uint8Array, call: Call): Promise<Uint8Array> {
-    if (!this.takesPieces) throw fail('FUNCTION_NOT_SUPPORTED');
+    if (!this.takesPieces)
+      throw fail(
+        'FUNCTION_NOT_SUPPORTED',
+        `${nameMechanism(this.#options.info.type)} is single-part only`,
+      );
     this.isMultiPart = true;
     const ready = this.getUpdateOutputLength(data.length);
     this.#hold(data);
@@ -169,16 +180,16 @@ export class CipherOperation {
     const rest = Buffer.concat(this.#held);
     this.#release();
     if (info.pieces === 'gathered') {
-      if (!this.#isValidLength(rest.length)) throw this.#lengthFailure();
+      if (!this.#isValidLength(rest.length)) throw this.#invalidLength(rest.length);
       return await this.#run(mechanism, rest, call);
     }
     if (info.unpadded) {
       const isPadded = direction === 'decrypt' && rest.length !== this.#block;
-      if (isPadded) throw fail('ENCRYPTED_DATA_LEN_RANGE');
+      if (isPadded) throw this.#invalidLength(rest.length);
       return await this.#run({ ...mechanism, iv: this.#iv }, rest, call);
     }
     if (rest.length === 0) return EMPTY;
-    if (info.type !== CKM.AES_CTR) throw this.#lengthFailure();
+    if (info.type !== CKM.AES_CTR) throw this.#invalidLength(rest.length);
     return await this.#run({ ...mechanism, iv: this.#iv }, rest, call);
   }
 
@@ -234,7 +245,7 @@ export class CipherOperation {
       this.#options.info.pieces === 'gathered' &&
       this.#heldBytes + data.length > this.#inputMax
     ) {
-      throw this.#lengthFailure();
+      throw this.#tooLong(this.#heldBytes + data.length);
     }
     this.#options.budget.take(data.length);
     this.#held.push(data);
@@ -247,8 +258,21 @@ export class CipherOperation {
     this.#heldBytes = 0;
   }
 
-  #lengthFailure(): Error {
-    const isOut = this.#options.direction === 'encrypt';
-    return fail(isOut ? 'DATA_LEN_RANGE' : 'ENCRYPTED_DATA_LEN_RANGE');
+  #invalidLength(bytes: number): Error {
+    const { info, key } = this.#options;
+    if (info.family === 'rsa') return this.#lengthFailure(bytes, `${keyBytes(key)} with this key`);
+    const isGcm = info.pieces === 'gathered';
+    const rule = isGcm ? `at least ${this.#overhead}` : `whole blocks of ${this.#block}`;
+    return this.#lengthFailure(bytes, rule);
+  }
+
+  #tooLong(bytes: number): Error {
+    return this.#lengthFailure(bytes, `at most ${this.#inputMax}`);
+  }
+
+  #lengthFailure(bytes: number, rule: string): Error {
+    const { direction, info } = this.#options;
+    const reason = `the input has ${bytes} bytes; ${nameMechanism(info.type)} takes ${rule}`;
+    return fail(direction === 'encrypt' ? 'DATA_LEN_RANGE' : 'ENCRYPTED_DATA_LEN_RANGE', reason);
   }
 }

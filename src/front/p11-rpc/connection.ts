@@ -20,19 +20,20 @@ import { LIMITS } from '../../core/limits.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
 import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { TokenCall, TokenSession } from '../p11-tokens/token-session.js';
-import { Application, type P11Options } from './application.js';
+import { Application, type ObservedRequest, type P11Options } from './application.js';
 import { CRYPT_CALLS } from './crypt-calls.js';
 import { DIRECT_CALLS } from './direct-calls.js';
 import { P11Failure, fail, returnValue } from './failure.js';
 import { GENERAL_CALLS } from './general-calls.js';
 import type { Handlers } from './handlers.js';
 import { KEY_CALLS } from './key-calls.js';
-import { CALLS_NOT_IN_CLOUDHSM } from '../../protocol/p11/mechanism-table.js';
+import { CALLS_NOT_IN_CLOUDHSM, type Profile } from '../../protocol/p11/mechanism-table.js';
 import { OBJECT_CALLS } from './object-calls.js';
 import { SESSION_CALLS } from './session-calls.js';
 import type { P11Session } from './session.js';
 
 const VERSION_MAX = 2;
+const UNDECODABLE = "p11-kit's protocol cannot carry this mechanism; use Keyspan's module";
 
 type AnyHandler = (application: Application, args: readonly unknown[]) => unknown;
 
@@ -44,6 +45,10 @@ const HANDLERS = {
   ...CRYPT_CALLS,
   ...DIRECT_CALLS,
 } as Handlers as Readonly<Record<string, AnyHandler | undefined>>;
+
+/** @returns undefined if the profile does not have the call */
+export const findHandler = (call: P11CallName, profile: Profile): AnyHandler | undefined =>
+  profile === 'cloudhsm' && CALLS_NOT_IN_CLOUDHSM.has(call) ? undefined : HANDLERS[call];
 
 /** The calls that are audited. As in a real HSM, cryptographic uses of keys are not. */
 const MANAGEMENT: ReadonlySet<P11CallName> = new Set([
@@ -182,7 +187,7 @@ export class P11Connection {
     if (this.#isEnded) return;
     const { version } = this.#application as Application;
     const { code } = frame;
-    const request = { ...readRequest(frame.body, version), body: frame.body };
+    const request = { ...readRequest(frame.body, version), body: frame.body, hsmCall: undefined };
     if (version === P11_DIALECT && isQuiet(frame)) this.#quiet.add(code);
     const session = this.#findSession(request) ?? this.#findTokenSession(request);
     const running = session?.tail
@@ -228,21 +233,21 @@ export class P11Connection {
   }
 
   /** @returns undefined if the response was sent synchronously */
-  #run(code: number, request: P11Request): Promise<void> | undefined {
+  #run(code: number, request: ObservedRequest): Promise<void> | undefined {
     const { call } = request;
     if (this.#isEnded) return undefined;
     try {
       const values = this.#perform(request);
       if (!(values instanceof Promise)) {
-        this.#answer(code, call as P11CallName, values);
+        this.#answer(code, request, values);
         return undefined;
       }
       if (MANAGEMENT.has(call as P11CallName)) this.#audit(request, values);
       return values
-        .then((all: unknown) => this.#answer(code, call as P11CallName, all))
-        .catch((error: unknown) => this.#refuse(code, call, error));
+        .then((all: unknown) => this.#answer(code, request, all))
+        .catch((error: unknown) => this.#refuse(code, request, error));
     } catch (error) {
-      this.#refuse(code, call, error);
+      this.#refuse(code, request, error);
       return undefined;
     }
   }
@@ -269,36 +274,54 @@ export class P11Connection {
     );
   }
 
-  #perform(request: P11Request): unknown {
-    const { call, args, refusal } = request;
+  #perform(request: ObservedRequest): unknown {
+    const { call, refusal } = request;
     const application = this.#application as Application;
     if (!application.isInitialized && call !== 'C_Initialize') {
       throw fail('CRYPTOKI_NOT_INITIALIZED');
     }
+    if (call === 'C_DirectUse' && this.#options.observer.needsEveryCall) {
+      throw fail('FUNCTION_REJECTED');
+    }
     const isUnsupported = call === undefined || P11_CALLS[call].since > application.version;
     const { tokens } = application;
     if (tokens && !isUnsupported && !LIBRARY_CALLS.has(call)) {
-      if (refusal !== undefined) throw new P11Failure(refusal);
+      if (refusal !== undefined) throw new P11Failure(refusal, UNDECODABLE);
       return tokens.perform(request as TokenCall);
     }
     const { profile } = this.#options;
-    const isExcluded = profile === 'cloudhsm' && CALLS_NOT_IN_CLOUDHSM.has(call ?? '');
-    const handler = isUnsupported || isExcluded ? undefined : HANDLERS[call];
-    if (!handler) throw fail('FUNCTION_NOT_SUPPORTED');
-    if (refusal !== undefined) throw new P11Failure(refusal);
+    const handler = isUnsupported ? undefined : findHandler(call, profile);
+    if (!handler) {
+      throw fail('FUNCTION_NOT_SUPPORTED', `the ${profile} profile does not have this function`);
+    }
+    if (refusal !== undefined) throw new P11Failure(refusal, UNDECODABLE);
     const session = READS_OBJECTS.has(call as P11CallName) ? this.#findSession(request) : undefined;
     const refreshing = session?.view.refresh(application.call());
-    if (refreshing) return refreshing.then(() => handler(application, args));
-    return handler(application, args);
+    if (refreshing) return refreshing.then(() => this.#start(handler, request));
+    return this.#start(handler, request);
   }
 
-  #answer(code: number, call: P11CallName, values: unknown): void {
-    if (this.#quiet.delete(code)) return;
-    const version = this.#application?.version;
-    this.#send(writeReply(code, call, values as P11Values<P11CallName>, version));
+  #start(handler: AnyHandler, request: ObservedRequest): unknown {
+    const application = this.#application as Application;
+    application.starting = request;
+    try {
+      return handler(application, request.args);
+    } finally {
+      application.starting = undefined;
+    }
   }
 
-  #refuse(code: number, call: P11CallName | undefined, error: unknown): void {
+  #answer(code: number, request: ObservedRequest, given: unknown): void {
+    const application = this.#application as Application;
+    const values = given as P11Values<P11CallName>;
+    if (!this.#quiet.delete(code)) {
+      this.#send(writeReply(code, request.call as P11CallName, values, application.version));
+    }
+    this.#options.observer.observe(application, request, { values });
+  }
+
+  #refuse(code: number, request: ObservedRequest, error: unknown): void {
+    const { call } = request;
     this.#quiet.delete(code);
     const rv = returnValue(error);
     if (rv === undefined) {
@@ -306,6 +329,7 @@ export class P11Connection {
       this.#options.log.error({ err: error, call }, 'a PKCS #11 call failed');
     }
     this.#send(writeError(code, rv ?? CKR.GENERAL_ERROR));
+    this.#options.observer.observe(this.#application as Application, request, { error });
   }
 
   #send(frame: Buffer): void {

@@ -9,7 +9,7 @@ import { CipherOperation } from './cipher-operation.js';
 import { DigestOperation } from './digest-operation.js';
 import { fail, withReturnValues } from './failure.js';
 import type { Handlers } from './handlers.js';
-import { keyFor } from './key-use.js';
+import { keyFor, requireMechanismFlag } from './key-use.js';
 import { CKF_MECHANISM, dataMaxIn } from '../../protocol/p11/mechanism-table.js';
 import type { FrameMechanism } from '../../protocol/p11/hsm-mechanism.js';
 import { getMechanismInfo, frameMechanism, needsIv } from './parameters.js';
@@ -85,7 +85,8 @@ function prepare(
   const known = operations[kind];
   // clean up a finished operation that a protocol version 0 client could not end
   if (known instanceof CipherOperation && known.isFinished) session.end(kind);
-  if (operations[kind]) throw fail('OPERATION_ACTIVE');
+  if (operations[kind])
+    throw fail('OPERATION_ACTIVE', `the session's ${kind} operation is not finished`);
   const { profile } = application.options;
   const info = getMechanismInfo(mechanism, profile);
   const held = keyFor(view, key, info, kind);
@@ -130,7 +131,8 @@ function encryptInit(application: Application, init: Init): [] | Promise<[Uint8A
 /** Returns the active operation for a single-part call. */
 function wholeOperation<K extends Kind>(session: P11Session, kind: K): NonNullable<Operations[K]> {
   const operation = session.activeOperation(kind);
-  if (operation.isMultiPart) throw fail('OPERATION_ACTIVE');
+  if (operation.isMultiPart)
+    throw fail('OPERATION_ACTIVE', 'an operation that had an Update call must end with Final');
   return operation;
 }
 
@@ -286,7 +288,10 @@ async function verify(
 ): Promise<[]> {
   if (signature.length !== operation.length) {
     session.end('verify');
-    throw fail('SIGNATURE_LEN_RANGE');
+    throw fail(
+      'SIGNATURE_LEN_RANGE',
+      `the signature has ${signature.length} bytes; it must have ${operation.length}`,
+    );
   }
   const valid = await step(session, 'verify', operation.verify(call, signature, data), true);
   if (!valid) throw fail('SIGNATURE_INVALID');
@@ -298,9 +303,10 @@ const DIGEST_CALLS: Handlers = {
   C_DigestInit: (application, [handle, mechanism]) => {
     const session = application.session(handle);
     if (isCancel(session, 'digest', mechanism)) return [];
-    if (session.operations.digest) throw fail('OPERATION_ACTIVE');
+    if (session.operations.digest)
+      throw fail('OPERATION_ACTIVE', "the session's digest operation is not finished");
     const info = getMechanismInfo(mechanism, application.options.profile);
-    if ((info.flags & CKF_MECHANISM.DIGEST) === 0) throw fail('MECHANISM_INVALID');
+    requireMechanismFlag(info, 'DIGEST');
     frameMechanism(mechanism, info);
     session.operations.digest = new DigestOperation(session.view, info, application.budget);
     return [];
@@ -312,7 +318,8 @@ const DIGEST_CALLS: Handlers = {
     const operation = session.activeOperation('digest');
     const { view } = session;
     const key = view.objectAt(at);
-    if (key?.info.object.class !== 'secret-key') throw fail('KEY_HANDLE_INVALID');
+    if (key?.info.object.class !== 'secret-key')
+      throw fail('KEY_HANDLE_INVALID', 'the handle is not that of a secret key');
     // only keys that could be revealed can be digested
     if (key.has('sensitive') || !key.has('extractable')) throw fail('KEY_INDIGESTIBLE');
     const call = application.call();
@@ -341,7 +348,8 @@ const OTHER_CALLS: Handlers = {
   C_GenerateRandom: async (application, [handle, capacity]) => {
     const { view } = application.session(handle);
     const length = capacity === 'none' ? 0 : capacity;
-    if (length > LIMITS.p11_random_max_bytes) throw fail('ARGUMENTS_BAD');
+    if (length > LIMITS.p11_random_max_bytes)
+      throw fail('ARGUMENTS_BAD', `one call returns at most ${LIMITS.p11_random_max_bytes} bytes`);
     if (length === 0) return [EMPTY];
     const call = application.call();
     const parts: Uint8Array[] = [];

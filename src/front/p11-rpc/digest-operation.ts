@@ -63,7 +63,7 @@ export class MessageRepresentative {
 
   constructor({ info }: KnownObject, { hash }: MechanismInfo, mechanism: FrameMechanism) {
     const { public: spki } = info.object;
-    if (!spki) throw fail('KEY_TYPE_INCONSISTENT');
+    if (!spki) throw fail('KEY_TYPE_INCONSISTENT', 'the ML-DSA key has no public part');
     const named = hash ?? hashNamed(mechanism.hash);
     this.#mu = muHash(extractPublicKeyBits(spki), { context: mechanism.context, hash: named });
     this.#digest = hash && createHash(hash);

@@ -6,14 +6,21 @@ export class P11Failure extends Error {
   override readonly name = 'P11Failure';
   /** the return value */
   readonly rv: number;
+  /**
+   * Why the call was refused, for the trace. It must not contain a PIN, a key or data. It is
+   * omitted where the return value says it all.
+   */
+  readonly reason: string | undefined;
 
-  constructor(rv: number) {
+  constructor(rv: number, reason?: string) {
     super(ckrName(rv));
     this.rv = rv;
+    this.reason = reason;
   }
 }
 
-export const fail = (name: keyof typeof CKR): P11Failure => new P11Failure(CKR[name]);
+export const fail = (name: keyof typeof CKR, reason?: string): P11Failure =>
+  new P11Failure(CKR[name], reason);
 
 /** The default mapping from HSM and cluster errors to PKCS #11 return values. */
 const CODES: Readonly<Record<string, keyof typeof CKR>> = {
@@ -64,6 +71,6 @@ export async function withReturnValues<T>(
   } catch (error) {
     if (!(error instanceof KeyspanError)) throw error;
     const name = overrides[error.code];
-    throw name === undefined ? error : fail(name);
+    throw name === undefined ? error : fail(name, error.message);
   }
 }

@@ -1,6 +1,7 @@
 import { CKF } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
 import { P11_HANDSHAKE } from '../../protocol/p11/calls.js';
+import { nameMechanism } from '../../protocol/p11/names.js';
 import type { Slot } from './application.js';
 import { fail } from './failure.js';
 import type { Handlers } from './handlers.js';
@@ -37,7 +38,7 @@ export const listOrCount = (all: readonly number[], capacity: number): readonly 
 export const GENERAL_CALLS: Handlers = {
   C_Initialize: (application, [handshake]) => {
     if (Buffer.from(handshake ?? []).toString('latin1') !== P11_HANDSHAKE) {
-      throw fail('ARGUMENTS_BAD');
+      throw fail('ARGUMENTS_BAD', "the client does not speak p11-kit's protocol");
     }
     if (application.isInitialized) throw fail('CRYPTOKI_ALREADY_INITIALIZED');
     application.isInitialized = true;
@@ -98,7 +99,11 @@ export const GENERAL_CALLS: Handlers = {
   },
   C_GetMechanismInfo: (application, [id, type]) => {
     const info = application.mechanismsAt(id).find((one) => one.type === type);
-    if (!info) throw fail('MECHANISM_INVALID');
+    if (!info)
+      throw fail(
+        'MECHANISM_INVALID',
+        `the token does not offer ${nameMechanism(type)} to this client`,
+      );
     return [info.min, info.max, info.flags];
   },
   C_WaitForSlotEvent: async (application, [flags]) => {

@@ -13,7 +13,8 @@ export class InputBudget {
 
   /** @throws P11Failure DEVICE_MEMORY */
   take(bytes: number): void {
-    if (this.#used + bytes > LIMITS.p11_connection_input_max_bytes) throw fail('DEVICE_MEMORY');
+    if (this.#used + bytes > LIMITS.p11_connection_input_max_bytes)
+      throw fail('DEVICE_MEMORY', "the application's unfinished operations hold too much input");
     this.#used += bytes;
   }
 
@@ -134,7 +135,7 @@ export class HsmStream {
   async #begin(call: Call): Promise<void> {
     const { keyId } = this.#open;
     const { stream } = await this.#runner().run('stream-open', this.#open, call, keyId);
-    if (call.servedBy === undefined) throw fail('DEVICE_ERROR');
+    if (call.servedBy === undefined) throw fail('DEVICE_ERROR', 'no HSM took the operation');
     this.#at = { hsm: call.servedBy, stream };
   }
 
@@ -145,7 +146,11 @@ export class HsmStream {
       } catch (error) {
         if (!isKeyspanError(error) || !RETRYABLE.has(error.code)) throw error;
         const isSpent = attempt + 1 >= LIMITS.attempts_max || hasPassed(call.deadline);
-        if (!this.#isKept || isSpent) throw fail('DEVICE_REMOVED');
+        if (!this.#isKept || isSpent)
+          throw fail(
+            'DEVICE_REMOVED',
+            'the HSM was lost, and the operation could not be repeated on another',
+          );
         this.#at = undefined;
         this.#unsent = [...this.#kept];
         this.#unsentBytes = this.#keptBytes;

@@ -8,22 +8,18 @@ import type { HsmFields } from '../../protocol/hsm/frames.js';
 import { updatedParameter, type P11Mechanism } from '../../protocol/p11/mechanism.js';
 import {
   DES3_BYTES,
-  RSA_BITS,
   SECRET_LENGTH_MAX,
   type KeyType,
   type ObjectClass,
 } from '../../protocol/hsm/objects.js';
+import { nameClass, nameKeyType, nameMechanism } from '../../protocol/p11/names.js';
 import { encodeExtra } from './attribute-values.js';
 import type { Application } from './application.js';
 import { fail, withReturnValues } from './failure.js';
 import { requireUser, requireWritable, type Handlers } from './handlers.js';
 import type { KnownObject } from './known-object.js';
-import { keyBytes, keyFor } from './key-use.js';
-import {
-  CKF_MECHANISM,
-  type MechanismInfo,
-  type Profile,
-} from '../../protocol/p11/mechanism-table.js';
+import { keyBytes, keyFor, nameObject, requireMechanismFlag } from './key-use.js';
+import { type MechanismInfo, type Profile } from '../../protocol/p11/mechanism-table.js';
 import { registerObjects, CREATION_ERRORS } from './object-calls.js';
 import { derivation, getMechanismInfo, frameMechanism, needsIv } from './parameters.js';
 import type { P11Session } from './session.js';
@@ -31,7 +27,8 @@ import {
   CLASS_NUMBERS,
   Template,
   parseCurve,
-  isSecretLength,
+  checkRsaBits,
+  checkSecretLength,
   isToken,
   readMlDsaSet,
   newObjectAttributes,
@@ -48,11 +45,11 @@ type Named = ReturnType<typeof newObjectAttributes>;
 function generationMechanism(
   { options }: Application,
   mechanism: P11Mechanism | null,
-  flag: number,
+  flag: 'GENERATE' | 'GENERATE_KEY_PAIR',
 ): MechanismInfo {
-  if (!mechanism) throw fail('ARGUMENTS_BAD');
+  if (!mechanism) throw fail('ARGUMENTS_BAD', 'the mechanism is NULL');
   const info = getMechanismInfo(mechanism, options.profile);
-  if ((info.flags & flag) === 0) throw fail('MECHANISM_INVALID');
+  requireMechanismFlag(info, flag);
   if (info.parameter === 'none') frameMechanism(mechanism, info);
   return info;
 }
@@ -84,18 +81,34 @@ const SECRET_TYPES: Readonly<
   [CKM.GENERIC_SECRET_KEY_GEN]: { type: 'generic-secret', number: CKK.GENERIC_SECRET },
 };
 
+type SecretType = ReturnType<typeof readSecretType>;
+
+function requireSecretLength(type: SecretType, length: number): void {
+  const lengths = checkSecretLength(type, length);
+  if (lengths) throw fail('KEY_SIZE_RANGE', `CKA_VALUE_LEN is ${length}; ${lengths}`);
+}
+
+/** The secret key that a template asks a mechanism to generate. Pure. */
+export function readSecretSpec(
+  template: Template,
+  info: MechanismInfo,
+): { readonly type: SecretType; readonly length: number } {
+  const { type, number } = SECRET_TYPES[info.type] as (typeof SECRET_TYPES)[number];
+  requireKind(template, 'secret-key', number);
+  const isImplied = type === 'des3' && !template.has(CKA.VALUE_LEN);
+  const length = isImplied ? DES3_BYTES : template.requireNumber(CKA.VALUE_LEN);
+  requireSecretLength(type, length);
+  return { type, length };
+}
+
 /** Calls that create, wrap, unwrap and derive keys. */
 export const KEY_CALLS: Handlers = {
   C_GenerateKey: async (application, [handle, mechanism, attributes]) => {
-    const info = generationMechanism(application, mechanism, CKF_MECHANISM.GENERATE);
+    const info = generationMechanism(application, mechanism, 'GENERATE');
     const template = new Template(attributes);
     const onToken = isToken(template);
     const session = creationSession(application, handle, onToken);
-    const { type, number } = SECRET_TYPES[info.type] as (typeof SECRET_TYPES)[number];
-    requireKind(template, 'secret-key', number);
-    const length = template.number(CKA.VALUE_LEN) ?? (type === 'des3' ? DES3_BYTES : undefined);
-    if (length === undefined) throw fail('TEMPLATE_INCOMPLETE');
-    if (!isSecretLength(type, length)) throw fail('KEY_SIZE_RANGE');
+    const { type, length } = readSecretSpec(template, info);
     const consumed = new Set<number>([CKA.VALUE_LEN]);
     const { profile } = application.options;
     const named = newObjectAttributes(template, { class: 'secret-key', type, consumed, profile });
@@ -108,12 +121,12 @@ export const KEY_CALLS: Handlers = {
     return [(await registerObjects(session, [id], { isToken: onToken }, call))[0] as number];
   },
   C_GenerateKeyPair: async (application, [handle, mechanism, open, secret]) => {
-    const info = generationMechanism(application, mechanism, CKF_MECHANISM.GENERATE_KEY_PAIR);
+    const info = generationMechanism(application, mechanism, 'GENERATE_KEY_PAIR');
     const halves = { publicKey: new Template(open), privateKey: new Template(secret) };
     return await generatePair(application, handle, info, halves);
   },
   C_WrapKey: async (application, [handle, mechanism, wrapping, at, capacity]) => {
-    if (!mechanism) throw fail('ARGUMENTS_BAD');
+    if (!mechanism) throw fail('ARGUMENTS_BAD', 'the mechanism is NULL');
     const session = application.session(handle);
     const { view } = session;
     requireUser(view);
@@ -121,8 +134,10 @@ export const KEY_CALLS: Handlers = {
     const by = keyFor(view, wrapping, info, 'wrap');
     const payload = view.objectAt(at);
     if (!payload?.isKey) throw fail('KEY_HANDLE_INVALID');
-    if (payload.info.object.class === 'public-key') throw fail('KEY_NOT_WRAPPABLE');
-    if (!payload.has('extractable')) throw fail('KEY_UNEXTRACTABLE');
+    if (payload.info.object.class === 'public-key')
+      throw fail('KEY_NOT_WRAPPABLE', 'a public key cannot be wrapped; read its attributes');
+    if (!payload.has('extractable'))
+      throw fail('KEY_UNEXTRACTABLE', `CKA_EXTRACTABLE is false on ${nameObject(payload)}`);
     const call = application.call();
     const given = wrapMechanism(mechanism, info);
     const isOwnIv = given.name === 'aes-gcm' && needsIv(application, given, true);
@@ -134,7 +149,8 @@ export const KEY_CALLS: Handlers = {
     return isOwnIv && iv ? [data, iv] : [data];
   },
   C_UnwrapKey: async (application, [handle, mechanism, unwrapping, wrapped, attributes]) => {
-    if (!mechanism || !wrapped) throw fail('ARGUMENTS_BAD');
+    if (!mechanism || !wrapped)
+      throw fail('ARGUMENTS_BAD', 'the mechanism or the wrapped key is NULL');
     const template = new Template(attributes);
     const onToken = isToken(template);
     const session = creationSession(application, handle, onToken);
@@ -148,7 +164,11 @@ export const KEY_CALLS: Handlers = {
     const { session: clusterSession, cluster } = session.view;
     const how = wrapMechanism(mechanism, info);
     if (how.name === 'aes-gcm') needsIv(application, how, false);
-    if (!hasWrappedLength(wrapped.length, by, how)) throw fail('WRAPPED_KEY_LEN_RANGE');
+    if (!hasWrappedLength(wrapped.length, by, how))
+      throw fail(
+        'WRAPPED_KEY_LEN_RANGE',
+        `${nameMechanism(info.type)} never produces ${wrapped.length} bytes`,
+      );
     const length = as.class === 'secret-key' ? template.number(CKA.VALUE_LEN) : undefined;
     const asked = {
       wrappingId: by.id,
@@ -189,14 +209,14 @@ interface PairTemplates {
   readonly privateKey: Template;
 }
 
-const PAIR_TYPES: Readonly<Record<number, { type: KeyType; number: number }>> = {
-  [CKM.RSA_PKCS_KEY_PAIR_GEN]: { type: 'rsa', number: CKK.RSA },
-  [CKM.RSA_X9_31_KEY_PAIR_GEN]: { type: 'rsa', number: CKK.RSA },
-  [CKM.EC_KEY_PAIR_GEN]: { type: 'ec', number: CKK.EC },
-  [CKM.EC_EDWARDS_KEY_PAIR_GEN]: { type: 'ec', number: CKK.EC_EDWARDS },
-  [CKM.ML_DSA_KEY_PAIR_GEN]: { type: 'ml-dsa', number: CKK.ML_DSA },
+const PAIR_TYPES: Readonly<Record<number, number>> = {
+  [CKM.RSA_PKCS_KEY_PAIR_GEN]: CKK.RSA,
+  [CKM.RSA_X9_31_KEY_PAIR_GEN]: CKK.RSA,
+  [CKM.EC_KEY_PAIR_GEN]: CKK.EC,
+  [CKM.EC_EDWARDS_KEY_PAIR_GEN]: CKK.EC_EDWARDS,
+  [CKM.ML_DSA_KEY_PAIR_GEN]: CKK.ML_DSA,
 };
-const PUBLIC_PARTS = new Set<number>([
+export const PUBLIC_PARTS: ReadonlySet<number> = new Set([
   CKA.MODULUS_BITS,
   CKA.PUBLIC_EXPONENT,
   CKA.EC_PARAMS,
@@ -212,11 +232,8 @@ async function generatePair(
   const { publicKey: open, privateKey: secret } = halves;
   const onToken = { open: isToken(open), secret: isToken(secret) };
   const session = creationSession(application, handle, onToken.open || onToken.secret);
-  const { type, number } = PAIR_TYPES[info.type] as { type: KeyType; number: number };
-  requireKind(open, 'public-key', number);
-  requireKind(secret, 'private-key', number);
-  const spec = pairSpec(halves, info);
-  const as = { type, consumed: PUBLIC_PARTS, profile: application.options.profile };
+  const spec = readPairSpec(halves, info);
+  const as = { type: spec.type, consumed: PUBLIC_PARTS, profile: application.options.profile };
   const publicKey = newObjectAttributes(open, { ...as, class: 'public-key' });
   const privateKey = newObjectAttributes(secret, { ...as, class: 'private-key' });
   const call = application.call(LIMITS.key_generation_timeout_ms);
@@ -245,7 +262,14 @@ async function generatePair(
 
 type PairSpec = HsmFields<'key-pair-generate'>['spec'];
 
-function pairSpec({ publicKey, privateKey }: PairTemplates, info: MechanismInfo): PairSpec {
+/** The key pair that two templates ask a mechanism to generate. Pure. */
+export function readPairSpec(
+  { publicKey, privateKey }: PairTemplates,
+  info: MechanismInfo,
+): PairSpec {
+  const keyType = PAIR_TYPES[info.type] as number;
+  requireKind(publicKey, 'public-key', keyType);
+  requireKind(privateKey, 'private-key', keyType);
   if (info.family === 'rsa') return rsaSpec(publicKey);
   if (info.family !== 'ml-dsa') return ecSpec(publicKey, info);
   const parameterSet = readMlDsaSet(publicKey);
@@ -255,23 +279,29 @@ function pairSpec({ publicKey, privateKey }: PairTemplates, info: MechanismInfo)
 }
 
 function rsaSpec(template: Template): PairSpec {
-  const bits = template.number(CKA.MODULUS_BITS);
-  if (bits === undefined) throw fail('TEMPLATE_INCOMPLETE');
-  if (bits < RSA_BITS.min || bits > RSA_BITS.max || bits % RSA_BITS.step !== 0) {
-    throw fail('KEY_SIZE_RANGE');
-  }
+  const bits = template.requireNumber(CKA.MODULUS_BITS);
+  const sizes = checkRsaBits(bits);
+  if (sizes) throw fail('KEY_SIZE_RANGE', `CKA_MODULUS_BITS is ${bits}; ${sizes}`);
   const given = template.bytes(CKA.PUBLIC_EXPONENT);
   if (given === undefined || given.length === 0) return { type: 'rsa', bits };
   const exponent = Number(`0x${Buffer.from(given).toString('hex')}`);
   const fits = exponent >= 65_537 && exponent < 2 ** 32 && exponent % 2 === 1;
-  if (!fits) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (!fits)
+    throw fail(
+      'ATTRIBUTE_VALUE_INVALID',
+      'CKA_PUBLIC_EXPONENT must be odd, from 65537 to 2^32 - 1',
+    );
   return { type: 'rsa', bits, exponent };
 }
 
 function ecSpec(template: Template, info: MechanismInfo): PairSpec {
   const curve = parseCurve(template.requireBytes(CKA.EC_PARAMS));
   // CloudHSM's applications generate Ed25519 keys with CKM_EC_KEY_PAIR_GEN
-  if (info.family === 'edwards' && curve !== 'ed25519') throw fail('CURVE_NOT_SUPPORTED');
+  if (info.family === 'edwards' && curve !== 'ed25519')
+    throw fail(
+      'CURVE_NOT_SUPPORTED',
+      `${nameMechanism(info.type)} takes only ed25519, not ${curve}`,
+    );
   return { type: 'ec', curve };
 }
 
@@ -314,7 +344,7 @@ function hasWrappedLength(
 /** Converts a wrapping mechanism to the name and parameters that the HSM expects. */
 function wrapMechanism(mechanism: P11Mechanism, info: MechanismInfo): WrapMechanism {
   const { wraps: name } = info;
-  if (!name) throw fail('MECHANISM_INVALID');
+  if (!name) throw fail('MECHANISM_INVALID', `${nameMechanism(info.type)} cannot wrap keys`);
   const { hash, mgf, iv, aad, tagBits, label } = frameMechanism(mechanism, info);
   const { parameter } = mechanism;
   return {
@@ -330,23 +360,27 @@ function wrapMechanism(mechanism: P11Mechanism, info: MechanismInfo): WrapMechan
 
 type UnwrapKind = HsmFields<'key-unwrap'>['kind'];
 
-function unwrapKind(template: Template): {
+/** The kind of key that a template asks to unwrap. Pure. */
+export function unwrapKind(template: Template): {
   readonly kind: UnwrapKind;
   readonly as: { readonly class: ObjectClass; readonly type: KeyType };
 } {
-  const given = template.number(CKA.CLASS);
+  const given = template.requireNumber(CKA.CLASS);
   if (given === CLASS_NUMBERS['private-key']) {
-    const type = template.number(CKA.KEY_TYPE);
-    if (type === undefined) throw fail('TEMPLATE_INCOMPLETE');
+    const type = template.requireNumber(CKA.KEY_TYPE);
     if (type === CKK.RSA) return { kind: 'rsa-private', as: { class: 'private-key', type: 'rsa' } };
     if (type === CKK.ML_DSA) {
       return { kind: 'ml-dsa-private', as: { class: 'private-key', type: 'ml-dsa' } };
     }
-    if (type !== CKK.EC && type !== CKK.EC_EDWARDS) throw fail('ATTRIBUTE_VALUE_INVALID');
+    if (type !== CKK.EC && type !== CKK.EC_EDWARDS)
+      throw fail('ATTRIBUTE_VALUE_INVALID', `${nameKeyType(type)} keys are not supported`);
     return { kind: 'ec-private', as: { class: 'private-key', type: 'ec' } };
   }
-  if (given === undefined) throw fail('TEMPLATE_INCOMPLETE');
-  if (given !== CLASS_NUMBERS['secret-key']) throw fail('TEMPLATE_INCONSISTENT');
+  if (given !== CLASS_NUMBERS['secret-key'])
+    throw fail(
+      'TEMPLATE_INCONSISTENT',
+      `only secret and private keys can be unwrapped, not ${nameClass(given)}`,
+    );
   const type = readSecretType(template);
   return { kind: type, as: { class: 'secret-key', type } };
 }
@@ -368,9 +402,20 @@ const DERIVE_ERRORS = {
 
 const CONSUMED: ReadonlySet<number> = new Set([CKA.VALUE_LEN]);
 
+/** The type of the secret key that a template asks to derive. Pure. */
+export function readDerivedType(template: Template): 'aes' | 'generic-secret' {
+  template.requireValue(CKA.CLASS, CLASS_NUMBERS['secret-key']);
+  const type = readSecretType(template);
+  if (type === 'des3') throw fail('ATTRIBUTE_VALUE_INVALID', 'a 3DES key cannot be derived');
+  const length = template.number(CKA.VALUE_LEN);
+  if (length) requireSecretLength(type, length);
+  return type;
+}
+
 function derivedBy({ type: by }: MechanismInfo, template: Template, profile: Profile): Derived {
   const length = template.number(CKA.VALUE_LEN) || undefined;
-  if (length !== undefined && length > SECRET_LENGTH_MAX) throw fail('KEY_SIZE_RANGE');
+  if (length !== undefined && length > SECRET_LENGTH_MAX)
+    throw fail('KEY_SIZE_RANGE', `CKA_VALUE_LEN is ${length}; the limit is ${SECRET_LENGTH_MAX}`);
   const common = { consumed: CONSUMED, profile };
   if (by === CKM.HKDF_DATA) {
     template.requireValue(CKA.CLASS, CLASS_NUMBERS.data);
@@ -379,10 +424,7 @@ function derivedBy({ type: by }: MechanismInfo, template: Template, profile: Pro
     const given = { ...named.given, private: template.flag(CKA.PRIVATE) ?? true };
     return { type: 'data', named: { ...named, given }, length };
   }
-  template.requireValue(CKA.CLASS, CLASS_NUMBERS['secret-key']);
-  const type = readSecretType(template);
-  if (type === 'des3') throw fail('ATTRIBUTE_VALUE_INVALID');
-  if (length !== undefined && !isSecretLength(type, length)) throw fail('KEY_SIZE_RANGE');
+  const type = readDerivedType(template);
   const named = newObjectAttributes(template, { ...common, class: 'secret-key', type });
   return { type, named, length };
 }
@@ -393,7 +435,7 @@ async function derive(
   asked: { mechanism: P11Mechanism | null; base: number; template: Template },
 ): Promise<number> {
   const { mechanism, base, template } = asked;
-  if (!mechanism) throw fail('ARGUMENTS_BAD');
+  if (!mechanism) throw fail('ARGUMENTS_BAD', 'the mechanism is NULL');
   const { profile } = application.options;
   const info = getMechanismInfo(mechanism, profile);
   const onToken = isToken(template);
@@ -401,7 +443,11 @@ async function derive(
   const { view } = session;
   const key = keyFor(view, base, info, 'derive');
   const { parameter } = mechanism;
-  if (parameter?.kind !== info.parameter) throw fail('MECHANISM_PARAM_INVALID');
+  if (parameter?.kind !== info.parameter)
+    throw fail(
+      'MECHANISM_PARAM_INVALID',
+      `${nameMechanism(info.type)} needs its own kind of parameter`,
+    );
   const { type, named, length } = derivedBy(info, template, profile);
   const by = derivation(parameter, { view, key, mechanismInfo: info, length, profile });
   const call = application.call();

@@ -15,10 +15,12 @@ import { CURVES, type Curve } from '../../core/curves.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';
+import { nameKeyType } from '../../protocol/p11/names.js';
 import { fail } from './failure.js';
 import {
   parseCurve,
-  isSecretLength,
+  checkRsaBits,
+  checkSecretLength,
   readMlDsaSet,
   readSecretType,
   type Consumed,
@@ -46,7 +48,11 @@ const base64 = (bytes: Uint8Array): string => asBuffer(bytes).toString('base64ur
 export function importedObject(template: Template, kind: ObjectClass): ImportedObject {
   const material = read(template, kind);
   const { length } = material.content.value;
-  if (length > LIMITS.p11_object_max_bytes) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (length > LIMITS.p11_object_max_bytes)
+    throw fail(
+      'ATTRIBUTE_VALUE_INVALID',
+      `the value has ${length} bytes; the limit is ${LIMITS.p11_object_max_bytes}`,
+    );
   return material;
 }
 
@@ -73,7 +79,9 @@ function secretKey(template: Template): ImportedObject {
   const type = readSecretType(template);
   const value = template.requireBytes(CKA.VALUE);
   template.requireValue(CKA.VALUE_LEN, value.length);
-  if (!isSecretLength(type, value.length)) throw fail('ATTRIBUTE_VALUE_INVALID');
+  const lengths = checkSecretLength(type, value.length);
+  if (lengths)
+    throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_VALUE has ${value.length} bytes; ${lengths}`);
   const content = { kind: 'secret-key', type, value } as const;
   return { content, type, consumed: new Set([CKA.VALUE, CKA.VALUE_LEN]) };
 }
@@ -82,9 +90,9 @@ function secretKey(template: Template): ImportedObject {
 const X_509 = 0;
 
 function certificate(template: Template): ImportedObject {
-  const type = template.number(CKA.CERTIFICATE_TYPE);
-  if (type === undefined) throw fail('TEMPLATE_INCOMPLETE');
-  if (type !== X_509) throw fail('ATTRIBUTE_VALUE_INVALID');
+  const type = template.requireNumber(CKA.CERTIFICATE_TYPE);
+  if (type !== X_509)
+    throw fail('ATTRIBUTE_VALUE_INVALID', 'CKA_CERTIFICATE_TYPE must be CKC_X_509');
   const content = { kind: 'certificate', value: template.requireBytes(CKA.VALUE) } as const;
   return { content, type: 'none', consumed: new Set([CKA.VALUE]) };
 }
@@ -95,12 +103,11 @@ const EC_PUBLIC = [CKA.EC_PARAMS, CKA.EC_POINT] as const;
 type PairType = 'rsa' | 'ec' | 'ml-dsa';
 
 function pairType(template: Template): PairType {
-  const type = template.number(CKA.KEY_TYPE);
-  if (type === undefined) throw fail('TEMPLATE_INCOMPLETE');
+  const type = template.requireNumber(CKA.KEY_TYPE);
   if (type === CKK.RSA) return 'rsa';
   if (type === CKK.EC || type === CKK.EC_EDWARDS) return 'ec';
   if (type === CKK.ML_DSA) return 'ml-dsa';
-  throw fail('ATTRIBUTE_VALUE_INVALID');
+  throw fail('ATTRIBUTE_VALUE_INVALID', `${nameKeyType(type)} keys are not supported`);
 }
 
 function publicKey(template: Template): ImportedObject {
@@ -121,12 +128,23 @@ const PUBLIC_KEYS: Readonly<Record<PairType, (template: Template) => Buffer>> = 
 function mlDsaPublic(template: Template): Buffer {
   const set = readMlDsaSet(template);
   const spki = setSpki(set, template.requireBytes(CKA.VALUE));
-  if (setOfSpki(spki) !== set) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (setOfSpki(spki) !== set)
+    throw fail('ATTRIBUTE_VALUE_INVALID', 'CKA_VALUE has the wrong length for CKA_PARAMETER_SET');
   return spki;
 }
 
+/** The HSM checks the size too, but cannot say what is wrong in the template's terms. */
+function readModulus(template: Template): Uint8Array {
+  const modulus = template.requireBytes(CKA.MODULUS);
+  const start = modulus.findIndex((byte) => byte !== 0);
+  const bits = start < 0 ? 0 : 8 * (modulus.length - start) + 24 - Math.clz32(modulus[start] ?? 0);
+  const sizes = checkRsaBits(bits);
+  if (sizes) throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_MODULUS has ${bits} bits; ${sizes}`);
+  return modulus;
+}
+
 function rsaPublic(template: Template): Buffer {
-  const n = base64(template.requireBytes(CKA.MODULUS));
+  const n = base64(readModulus(template));
   const e = base64(template.requireBytes(CKA.PUBLIC_EXPONENT));
   return exported(() => createPublicKey({ format: 'jwk', key: { kty: 'RSA', n, e } }).export(SPKI));
 }
@@ -140,7 +158,7 @@ function exported(make: () => Buffer): Buffer {
     return make();
   } catch {
     // no cause, because it might reveal the key
-    throw fail('ATTRIBUTE_VALUE_INVALID');
+    throw fail('ATTRIBUTE_VALUE_INVALID', 'the attributes do not form a valid key');
   }
 }
 
@@ -204,17 +222,19 @@ function mlDsaPrivate(template: Template): Buffer {
   const set = readMlDsaSet(template);
   const seed = template.requireBytes(CKA.SEED);
   const expanded = template.bytes(CKA.VALUE);
-  if (seed.length !== seedBytes(set)) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (seed.length !== seedBytes(set))
+    throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_SEED must have ${seedBytes(set)} bytes`);
   return expanded ? pkcs8OfKeys({ set, seed, expanded }) : seedPkcs8(set, seed);
 }
 
 function rsaPrivate(template: Template): Buffer {
-  const n = base64(template.requireBytes(CKA.MODULUS));
+  const n = base64(readModulus(template));
   const e = base64(template.requireBytes(CKA.PUBLIC_EXPONENT));
   const parts = RSA_PRIVATE.map(
     ([name, type]) => [name, base64(template.requireBytes(type))] as const,
   );
-  if (!isConsistent(template)) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (!isConsistent(template))
+    throw fail('ATTRIBUTE_VALUE_INVALID', 'the parts of the RSA key do not match each other');
   const key = { kty: 'RSA', n, e, ...Object.fromEntries(parts) };
   return exported(() => createPrivateKey({ format: 'jwk', key }).export(PKCS8));
 }

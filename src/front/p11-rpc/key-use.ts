@@ -1,6 +1,7 @@
 import { CKA } from '../../core/pkcs11.js';
 import { CURVES } from '../../core/curves.js';
 import type { FlagName } from '../../protocol/hsm/objects.js';
+import { nameMechanism } from '../../protocol/p11/names.js';
 import { getAttribute } from './attribute-values.js';
 import { fail } from './failure.js';
 import type { KnownObject } from './known-object.js';
@@ -9,14 +10,14 @@ import type { TokenView } from './token-view.js';
 
 /** The mechanism flag and the object classes that each use of a key requires. */
 const USES = {
-  encrypt: { flag: CKF_MECHANISM.ENCRYPT, classes: ['secret-key', 'public-key'] },
-  decrypt: { flag: CKF_MECHANISM.DECRYPT, classes: ['secret-key', 'private-key'] },
-  sign: { flag: CKF_MECHANISM.SIGN, classes: ['secret-key', 'private-key'] },
-  verify: { flag: CKF_MECHANISM.VERIFY, classes: ['secret-key', 'public-key'] },
-  wrap: { flag: CKF_MECHANISM.WRAP, classes: ['secret-key', 'public-key'] },
-  unwrap: { flag: CKF_MECHANISM.UNWRAP, classes: ['secret-key', 'private-key'] },
-  derive: { flag: CKF_MECHANISM.DERIVE, classes: ['secret-key', 'private-key'] },
-} as const satisfies Partial<Record<FlagName, { flag: number; classes: readonly string[] }>>;
+  encrypt: { flag: 'ENCRYPT', classes: ['secret-key', 'public-key'] },
+  decrypt: { flag: 'DECRYPT', classes: ['secret-key', 'private-key'] },
+  sign: { flag: 'SIGN', classes: ['secret-key', 'private-key'] },
+  verify: { flag: 'VERIFY', classes: ['secret-key', 'public-key'] },
+  wrap: { flag: 'WRAP', classes: ['secret-key', 'public-key'] },
+  unwrap: { flag: 'UNWRAP', classes: ['secret-key', 'private-key'] },
+  derive: { flag: 'DERIVE', classes: ['secret-key', 'private-key'] },
+} as const satisfies Partial<Record<FlagName, { flag: string; classes: readonly string[] }>>;
 
 export type KeyUse = keyof typeof USES;
 
@@ -29,6 +30,20 @@ const WRAPPING_KEY_ERRORS = {
 const isOfFamily = ({ family }: KnownObject, info: MechanismInfo): boolean =>
   family === info.family ||
   (info.family === 'secret' && (family === 'aes' || family === 'generic-secret'));
+
+/** Names an object in a message, like `the aes secret key "backup"`. */
+export function nameObject({ info: { label, object }, isKey }: KnownObject): string {
+  const kind = isKey
+    ? `${object.type} ${object.class.replace('-', ' ')}`
+    : `${object.class} object`;
+  return label === '' ? `the ${kind}` : `the ${kind} ${JSON.stringify(label)}`;
+}
+
+/** @throws P11Failure MECHANISM_INVALID if the mechanism cannot be used this way */
+export function requireMechanismFlag(info: MechanismInfo, flag: keyof typeof CKF_MECHANISM): void {
+  if ((info.flags & CKF_MECHANISM[flag]) !== 0) return;
+  throw fail('MECHANISM_INVALID', `${nameMechanism(info.type)} does not have the flag CKF_${flag}`);
+}
 
 /**
  * Finds the key for a handle and checks that the mechanism can use it. The HSM checks this again,
@@ -46,14 +61,20 @@ export function keyFor(
   const errors = use === 'wrap' || use === 'unwrap' ? WRAPPING_KEY_ERRORS[use] : undefined;
   const key = view.objectAt(handle);
   if (!key?.isKey) throw fail(errors?.handle ?? 'KEY_HANDLE_INVALID');
-  if ((info.flags & flag) === 0) throw fail('MECHANISM_INVALID');
+  requireMechanismFlag(info, flag);
   const kinds: readonly string[] = classes;
   if (!isOfFamily(key, info) || !kinds.includes(key.info.object.class)) {
-    throw fail(errors?.type ?? 'KEY_TYPE_INCONSISTENT');
+    const reason = `${nameMechanism(info.type)} cannot ${use} with ${nameObject(key)}`;
+    throw fail(errors?.type ?? 'KEY_TYPE_INCONSISTENT', reason);
   }
-  if (!key.has(use)) throw fail('KEY_FUNCTION_NOT_PERMITTED');
+  if (!key.has(use))
+    throw fail('KEY_FUNCTION_NOT_PERMITTED', `CKA_${flag} is false on ${nameObject(key)}`);
   const allowed = getAttribute(key, CKA.ALLOWED_MECHANISMS) as readonly number[];
-  if (allowed.length > 0 && !allowed.includes(info.type)) throw fail('MECHANISM_INVALID');
+  if (allowed.length > 0 && !allowed.includes(info.type))
+    throw fail(
+      'MECHANISM_INVALID',
+      `${nameMechanism(info.type)} is not in CKA_ALLOWED_MECHANISMS of ${nameObject(key)}`,
+    );
   return key;
 }
 

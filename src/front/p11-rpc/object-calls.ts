@@ -11,11 +11,13 @@ import {
 } from '../../protocol/p11/attributes.js';
 import { FLAGS, FLAG_NAMES, maySetFlag, type KeyType } from '../../protocol/hsm/objects.js';
 import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
+import { nameAttribute } from '../../protocol/p11/names.js';
 import { getAttribute, encodeExtra, supportsAttribute, sameValue } from './attribute-values.js';
 import { fail, withReturnValues } from './failure.js';
 import { requireUser, requireWritable, type Handlers } from './handlers.js';
 import { KnownObject } from './known-object.js';
 import { importedObject, splitSecretAttributes } from './key-material.js';
+import { nameObject } from './key-use.js';
 import {
   Template,
   readObjectClass,
@@ -77,7 +79,7 @@ export async function registerObjects(
     for (const id of ids) {
       const { objects } = await view.objects({ ids: [id], limit: 1 }, call);
       const [info] = objects;
-      if (!info) throw fail('DEVICE_ERROR');
+      if (!info) throw fail('DEVICE_ERROR', 'the new session object was lost with its HSM');
       view.keep(new KnownObject(info, session.handle));
     }
   }
@@ -108,7 +110,8 @@ export const OBJECT_CALLS: Handlers = {
     const session = application.session(handle);
     const { view } = session;
     const object = objectAt(view, at);
-    if (getAttribute(object, CKA.COPYABLE) === false) throw fail('ACTION_PROHIBITED');
+    if (getAttribute(object, CKA.COPYABLE) === false)
+      throw fail('ACTION_PROHIBITED', `CKA_COPYABLE is false on ${nameObject(object)}`);
     const template = new Template(attributes);
     const onToken = template.flag(CKA.TOKEN) ?? object.has('token');
     requireWritable(session, onToken);
@@ -127,7 +130,8 @@ export const OBJECT_CALLS: Handlers = {
     const session = application.session(handle);
     const { view } = session;
     const object = writableObject(session, at);
-    if (!object.has('destroyable')) throw fail('ACTION_PROHIBITED');
+    if (!object.has('destroyable'))
+      throw fail('ACTION_PROHIBITED', `CKA_DESTROYABLE is false on ${nameObject(object)}`);
     const call = application.call();
     const ending = view.cluster.objects.delete(view.session, object.id, call);
     await withReturnValues({ HsmUsageRefused: 'ACTION_PROHIBITED' }, ending);
@@ -143,7 +147,7 @@ export const OBJECT_CALLS: Handlers = {
     const { view } = application.session(handle);
     const object = objectAt(view, at);
     // an empty response would fail an assertion in p11-kit's client and crash the application
-    if (buffers.length === 0) throw fail('ARGUMENTS_BAD');
+    if (buffers.length === 0) throw fail('ARGUMENTS_BAD', 'the template is empty');
     const needsContent = buffers.some(({ type }) => getAttribute(object, type) === 'content');
     if (!needsContent) return answer(object, buffers, { version: application.version });
     return readContent(view, object, application.call()).then((content) =>
@@ -154,7 +158,8 @@ export const OBJECT_CALLS: Handlers = {
     const session = application.session(handle);
     const { view } = session;
     const object = writableObject(session, at);
-    if (!object.has('modifiable')) throw fail('ACTION_PROHIBITED');
+    if (!object.has('modifiable'))
+      throw fail('ACTION_PROHIBITED', `CKA_MODIFIABLE is false on ${nameObject(object)}`);
     const changes = toRecordChanges(object, new Template(attributes));
     const call = application.call();
     for (const change of changes) {
@@ -285,8 +290,10 @@ function copyNamed(
 ): ReturnType<typeof newObjectAttributes> {
   const { class: kind, type, extra, id } = object.info.object;
   for (const one of template.types) {
-    if (!supportsAttribute(object, one)) throw fail('ATTRIBUTE_TYPE_INVALID');
-    if (FIXED_ON_COPY.has(one)) throw fail('ATTRIBUTE_READ_ONLY');
+    if (!supportsAttribute(object, one))
+      throw fail('ATTRIBUTE_TYPE_INVALID', `${nameObject(object)} has no ${nameAttribute(one)}`);
+    if (FIXED_ON_COPY.has(one))
+      throw fail('ATTRIBUTE_READ_ONLY', `a copy cannot change ${nameAttribute(one)}`);
   }
   const as = { class: kind, type, consumed: new Set<number>(), profile: 'pkcs11' } as const;
   const changed = newObjectAttributes(template, as);
@@ -327,13 +334,13 @@ function toRecordChanges(object: KnownObject, template: Template): RecordChange[
   for (const type of template.types) {
     const flag = flagNamed(type);
     if (!supportsAttribute(object, type) && type < 0x8000_0000)
-      throw fail('ATTRIBUTE_TYPE_INVALID');
+      throw fail('ATTRIBUTE_TYPE_INVALID', `${nameObject(object)} has no ${nameAttribute(type)}`);
     if (flag !== undefined) {
       const value = template.flag(type) ?? false;
       if (value === object.has(flag)) continue;
       const { class: kind, flags } = object.info.object;
       if (!maySetFlag({ class: kind, flags }, flag, value, 'owner')) {
-        throw fail('ATTRIBUTE_READ_ONLY');
+        throw fail('ATTRIBUTE_READ_ONLY', `${nameAttribute(type)} cannot be changed to ${value}`);
       }
       changes.push({ set: { name: flag, value } });
     } else if (type === CKA.LABEL) changes.push(...labelChange(template));
@@ -343,7 +350,7 @@ function toRecordChanges(object: KnownObject, template: Template): RecordChange[
     } else if (type === CKA.UNWRAP_TEMPLATE) {
       changes.push({ unwrapTemplate: flagTemplate(template.value(type)) });
     } else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
-    else throw fail('ATTRIBUTE_READ_ONLY');
+    else throw fail('ATTRIBUTE_READ_ONLY', `${nameAttribute(type)} cannot be changed`);
   }
   requireExtraSize(extra);
   if (Object.keys(extra).length > 0) changes.push({ extra });

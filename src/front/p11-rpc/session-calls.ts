@@ -17,15 +17,18 @@ interface Pin {
  * Parses a PIN, which is `user:password` as in CloudHSM.
  * @throws P11Failure PIN_INCORRECT if no user can be determined, PIN_LEN_RANGE
  */
-function readPin(pin: Uint8Array | null, defaultUser?: string): Pin {
+export function readPin(pin: Uint8Array | null, defaultUser?: string): Pin {
   // a NULL PIN asks for a protected authentication path, which these HSMs do not have
-  if (pin === null) throw fail('ARGUMENTS_BAD');
+  if (pin === null)
+    throw fail('ARGUMENTS_BAD', 'the PIN is NULL, and there is no protected authentication path');
   const max = LIMITS.hsm_user_name_max_chars + 1 + LIMITS.hsm_password_max_chars;
-  if (pin.length === 0 || pin.length > max) throw fail('PIN_LEN_RANGE');
+  if (pin.length === 0 || pin.length > max)
+    throw fail('PIN_LEN_RANGE', `a PIN must have 1 to ${max} bytes`);
   const text = Buffer.from(pin.buffer, pin.byteOffset, pin.length).toString('utf8');
   const at = text.indexOf(':');
   if (at > 0) return { username: text.slice(0, at).toLowerCase(), password: text.slice(at + 1) };
-  if (defaultUser === undefined || at === 0) throw fail('PIN_INCORRECT');
+  if (defaultUser === undefined || at === 0)
+    throw fail('PIN_INCORRECT', 'the PIN must have the form user:password');
   return { username: defaultUser.toLowerCase(), password: text };
 }
 
@@ -50,7 +53,10 @@ async function login(
     const opened = await cluster.login(username, password);
     if (opened.role !== ROLES[user]) {
       cluster.logout(opened);
-      throw fail('PIN_INCORRECT');
+      throw fail(
+        'PIN_INCORRECT',
+        `this user type needs the PIN of an HSM user whose role is ${ROLES[user]}`,
+      );
     }
     // in the meantime the application may have disconnected, or logged in through another session
     if (application.sessions.get(session.handle) !== session || view.user) {
@@ -119,7 +125,8 @@ export const SESSION_CALLS: Handlers = {
     const { username } = view.session;
     const old = readPin(before, username);
     const next = readPin(after, username);
-    if (old.username !== username || next.username !== username) throw fail('PIN_INCORRECT');
+    if (old.username !== username || next.username !== username)
+      throw fail('PIN_INCORRECT', 'both PINs must belong to the user who is logged in');
     // verify the old PIN with a separate login
     view.cluster.logout(await view.cluster.login(username, old.password));
     const fields = { username, role: ROLES[view.user], password: next.password };
@@ -142,7 +149,11 @@ async function logIn(
 ): Promise<void> {
   const session = application.session(handle);
   const { view } = session;
-  if (userType === CKU.CONTEXT_SPECIFIC) throw fail('OPERATION_NOT_INITIALIZED');
+  if (userType === CKU.CONTEXT_SPECIFIC)
+    throw fail(
+      'OPERATION_NOT_INITIALIZED',
+      'no key in this profile needs a context-specific login',
+    );
   if (userType !== CKU.USER && userType !== CKU.SO) throw fail('USER_TYPE_INVALID');
   const user: P11User = userType === CKU.SO ? 'so' : 'user';
   if (view.user === user) throw fail('USER_ALREADY_LOGGED_IN');

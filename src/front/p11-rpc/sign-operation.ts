@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { CKM } from '../../core/pkcs11.js';
 import { digestInfo, HASHES, hashNamed } from '../../core/hashes.js';
 import { isMlDsa, signatureBytes } from '../../core/post-quantum.js';
+import { nameMechanism } from '../../protocol/p11/names.js';
 import { DigestOperation, MessageRepresentative } from './digest-operation.js';
 import { fail } from './failure.js';
 import type { KnownObject } from './known-object.js';
@@ -59,7 +60,8 @@ export class SignOperation {
   /** @throws P11Failure FUNCTION_NOT_SUPPORTED for a single-part mechanism */
   async update(data: Uint8Array, call: Call): Promise<void> {
     const { info } = this.#options;
-    if (info.pieces !== 'hashed') throw fail('FUNCTION_NOT_SUPPORTED');
+    if (info.pieces !== 'hashed')
+      throw fail('FUNCTION_NOT_SUPPORTED', `${nameMechanism(info.type)} is single-part only`);
     this.isMultiPart = true;
     this.#count(data);
     if (MACS.has(info.family)) {
@@ -111,7 +113,8 @@ export class SignOperation {
     const { dataMax } = this.#options;
     if (dataMax === undefined) return;
     this.#taken += length;
-    if (this.#taken > dataMax) throw fail('DATA_LEN_RANGE');
+    if (this.#taken > dataMax)
+      throw fail('DATA_LEN_RANGE', `the input has ${this.#taken} bytes; the limit is ${dataMax}`);
   }
 
   /** Whether the data must go through updates because it cannot be sent to an HSM as it is. */
@@ -123,10 +126,15 @@ export class SignOperation {
     const { info, mechanism } = this.#options;
     if (info.type === CKM.HASH_ML_DSA) {
       const hash = hashNamed(mechanism.hash);
-      if (!hash || data.length !== HASHES[hash].bytes) throw fail('DATA_LEN_RANGE');
+      if (!hash || data.length !== HASHES[hash].bytes)
+        throw fail('DATA_LEN_RANGE', "the input must be as long as the parameter's hash");
       return this.#getMu().update(data);
     }
-    if (info.pieces !== 'hashed') throw fail('DATA_LEN_RANGE');
+    if (info.pieces !== 'hashed')
+      throw fail(
+        'DATA_LEN_RANGE',
+        `the input has ${data.length} bytes; the limit is ${LIMITS.p11_chunk_max_bytes}`,
+      );
     for (const chunk of inChunks([data])) await this.update(chunk, call);
   }
 

@@ -10,12 +10,14 @@ import {
   DES3_BYTES,
   FLAGS,
   FLAG_NAMES,
+  RSA_BITS,
   SECRET_LENGTH_MAX,
   withFlag,
   type FlagName,
   type ObjectClass,
 } from '../../protocol/hsm/objects.js';
 import type { UnnamedKey } from '../../cluster/users/key-creator.js';
+import { nameAttribute, nameClass, nameCurve, nameKeyType } from '../../protocol/p11/names.js';
 import { encodeExtra } from './attribute-values.js';
 import { fail } from './failure.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
@@ -67,6 +69,9 @@ const RECOVERS: ReadonlyMap<number, FlagName> = new Map([
 const VENDOR = 0x8000_0000;
 const EXTRA_LABEL = String(CKA.LABEL);
 
+const missing = (type: number): Error =>
+  fail('TEMPLATE_INCOMPLETE', `the template lacks ${nameAttribute(type)}`);
+
 /** A parsed template. */
 export class Template {
   readonly #values = new Map<number, P11Value>();
@@ -74,8 +79,10 @@ export class Template {
   /** @throws P11Failure TEMPLATE_INCONSISTENT for a duplicate attribute */
   constructor(attributes: readonly P11Attribute[]) {
     for (const { type, value } of attributes) {
-      if (value === undefined) throw fail('ATTRIBUTE_VALUE_INVALID');
-      if (this.#values.has(type)) throw fail('TEMPLATE_INCONSISTENT');
+      if (value === undefined)
+        throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} has no value`);
+      if (this.#values.has(type))
+        throw fail('TEMPLATE_INCONSISTENT', `${nameAttribute(type)} is given twice`);
       this.#values.set(type, value);
     }
   }
@@ -95,7 +102,8 @@ export class Template {
   number(type: number): number | undefined {
     const value = this.#values.get(type);
     if (value === undefined) return undefined;
-    if (typeof value !== 'number' || value < 0) throw fail('ATTRIBUTE_VALUE_INVALID');
+    if (typeof value !== 'number' || value < 0)
+      throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} must be a number`);
     return value;
   }
 
@@ -104,7 +112,8 @@ export class Template {
     if (value === undefined) return undefined;
     // the p11-kit protocol does not know CKA_DESTROYABLE, so it arrives as a raw byte
     if (value instanceof Uint8Array && value.length === 1) return value[0] === 1;
-    if (typeof value !== 'boolean') throw fail('ATTRIBUTE_VALUE_INVALID');
+    if (typeof value !== 'boolean')
+      throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} must be a CK_BBOOL`);
     return value;
   }
 
@@ -113,21 +122,34 @@ export class Template {
     const value = this.#values.get(type);
     if (value === undefined) return undefined;
     if (value === null) return new Uint8Array(0);
-    if (!(value instanceof Uint8Array)) throw fail('ATTRIBUTE_VALUE_INVALID');
+    if (!(value instanceof Uint8Array))
+      throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} must be a byte string`);
+    return value;
+  }
+
+  /** @throws P11Failure TEMPLATE_INCOMPLETE */
+  requireNumber(type: number): number {
+    const value = this.number(type);
+    if (value === undefined) throw missing(type);
     return value;
   }
 
   /** @throws P11Failure TEMPLATE_INCOMPLETE */
   requireBytes(type: number): Uint8Array {
     const bytes = this.bytes(type);
-    if (bytes === undefined || bytes.length === 0) throw fail('TEMPLATE_INCOMPLETE');
+    if (bytes === undefined || bytes.length === 0) throw missing(type);
     return bytes;
   }
 
   /** @throws P11Failure TEMPLATE_INCONSISTENT if the attribute has a different value */
   requireValue(type: number, value: number): void {
     const given = this.number(type);
-    if (given !== undefined && given !== value) throw fail('TEMPLATE_INCONSISTENT');
+    if (given === undefined || given === value) return;
+    const name = type === CKA.CLASS ? nameClass : type === CKA.KEY_TYPE ? nameKeyType : String;
+    throw fail(
+      'TEMPLATE_INCONSISTENT',
+      `${nameAttribute(type)} is ${name(given)}; it must be ${name(value)}`,
+    );
   }
 }
 
@@ -148,10 +170,10 @@ export const CLASS_NUMBERS: Readonly<Record<ObjectClass, number>> = {
 
 /** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
 export function readObjectClass(template: Template): ObjectClass {
-  const given = template.number(CKA.CLASS);
-  if (given === undefined) throw fail('TEMPLATE_INCOMPLETE');
+  const given = template.requireNumber(CKA.CLASS);
   const kind = CLASS_BY_NUMBER[given];
-  if (kind === undefined) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (kind === undefined)
+    throw fail('ATTRIBUTE_VALUE_INVALID', `${nameClass(given)} objects are not supported`);
   return kind;
 }
 
@@ -165,15 +187,19 @@ export function parseCurve(parameters: Uint8Array): Curve {
   // other encodings of Ed25519: its object identifier, and its name
   const hex = Buffer.from(parameters).toString('hex');
   if (hex === '06032b6570' || hex === '130765643235353139') return 'ed25519';
-  throw fail('CURVE_NOT_SUPPORTED');
+  const known = CURVE_NAMES.join(', ');
+  throw fail(
+    'CURVE_NOT_SUPPORTED',
+    `CKA_EC_PARAMS is ${nameCurve(parameters)}; the curves are ${known}`,
+  );
 }
 
 /** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
 export function readMlDsaSet(template: Template): MlDsaSet {
-  const number = template.number(CKA.PARAMETER_SET);
-  if (number === undefined) throw fail('TEMPLATE_INCOMPLETE');
+  const number = template.requireNumber(CKA.PARAMETER_SET);
   const set = mlDsaOfCkp(number);
-  if (!set) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (!set)
+    throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_PARAMETER_SET is ${number}; ML-DSA takes 1, 2 or 3`);
   return set;
 }
 
@@ -238,29 +264,38 @@ export function newObjectAttributes(
   let unwrapTemplate: FlagTemplate | undefined;
   for (const type of template.types) {
     if (CREATION_ATTRIBUTES.includes(type) || as.consumed.has(type)) continue;
-    if (READ_ONLY.has(type)) throw fail('ATTRIBUTE_READ_ONLY');
+    if (READ_ONLY.has(type))
+      throw fail('ATTRIBUTE_READ_ONLY', `${nameAttribute(type)} is set only by the HSM`);
     const name = FLAG_BY_ATTRIBUTE.get(type);
     if (name !== undefined) {
       explicit[name] = template.flag(type) ?? false;
       setFlag(flags, name, explicit[name]);
     } else if (type === CKA.WRAP_TEMPLATE) wrapTemplate = flagTemplate(template.value(type));
     else if (type === CKA.UNWRAP_TEMPLATE) unwrapTemplate = flagTemplate(template.value(type));
-    else if (NEVER_TRUE.has(type)) refuseTrue(template.flag(type));
+    else if (NEVER_TRUE.has(type)) refuseTrue(type, template.flag(type));
     else if (RECOVERS.has(type)) recovers.push(type);
     else if (isExtra(type)) extra[String(type)] = encodeExtra(template.value(type));
-    else throw fail('ATTRIBUTE_TYPE_INVALID');
+    else
+      throw fail(
+        'ATTRIBUTE_TYPE_INVALID',
+        `${nameAttribute(type)} cannot be given for this object`,
+      );
   }
   const { label, raw } = readLabel(template);
   if (raw) extra[EXTRA_LABEL] = raw;
   requireExtraSize(extra);
   const id = template.bytes(CKA.ID);
-  if (id && id.length > 128) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (id && id.length > 128)
+    throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_ID has ${id.length} bytes; the limit is 128`);
   // the HSM adds CloudHSM's defaults
   const isPlain = as.profile === 'pkcs11' || as.class === 'certificate' || as.class === 'data';
   const given = isPlain ? Object.fromEntries([...flags].map((flag) => [flag, true])) : explicit;
   for (const type of recovers) {
     if (template.flag(type) !== true) continue;
-    if (given[RECOVERS.get(type) ?? ''] !== true) throw fail('TEMPLATE_INCONSISTENT');
+    const use = RECOVERS.get(type) ?? 'sign';
+    const needed = nameAttribute(FLAGS[use].cka);
+    if (given[use] !== true)
+      throw fail('TEMPLATE_INCONSISTENT', `${nameAttribute(type)} needs ${needed}`);
     extra[String(type)] = encodeExtra(true);
   }
   return {
@@ -280,18 +315,23 @@ export function newObjectAttributes(
  */
 export function requireExtraSize(extra: Readonly<Record<string, Uint8Array>>): void {
   const bytes = Object.values(extra).reduce((sum, value) => sum + value.length, 0);
-  if (bytes > LIMITS.p11_extra_max_bytes) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (bytes > LIMITS.p11_extra_max_bytes)
+    throw fail(
+      'ATTRIBUTE_VALUE_INVALID',
+      `attributes such as CKA_SUBJECT exceed ${LIMITS.p11_extra_max_bytes} bytes`,
+    );
 }
 
 function setFlag(flags: Set<FlagName>, name: FlagName, value: boolean): void {
   // only an administrator can set CKA_TRUSTED
-  if (name === 'trusted' && value) throw fail('ATTRIBUTE_READ_ONLY');
+  if (name === 'trusted' && value)
+    throw fail('ATTRIBUTE_READ_ONLY', 'only an admin can set CKA_TRUSTED');
   if (value) flags.add(name);
   else flags.delete(name);
 }
 
-function refuseTrue(value: boolean | undefined): void {
-  if (value === true) throw fail('ATTRIBUTE_VALUE_INVALID');
+function refuseTrue(type: number, value: boolean | undefined): void {
+  if (value === true) throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} must be false`);
 }
 
 export const isExtra = (type: number): boolean => EXTRAS.has(type) || type >= VENDOR;
@@ -312,10 +352,15 @@ function readLabel(template: Template): { readonly label: string; readonly raw?:
 export function flagTemplate(value: P11Value): FlagTemplate {
   let mask = 0;
   let flags = 0;
-  if (!Array.isArray(value)) throw fail('ATTRIBUTE_VALUE_INVALID');
+  if (!Array.isArray(value))
+    throw fail('ATTRIBUTE_VALUE_INVALID', 'a nested template must be an array of attributes');
   for (const one of value as readonly P11Attribute[]) {
     const name = FLAG_BY_ATTRIBUTE.get(one.type);
-    if (name === undefined || typeof one.value !== 'boolean') throw fail('ATTRIBUTE_VALUE_INVALID');
+    if (name === undefined || typeof one.value !== 'boolean')
+      throw fail(
+        'ATTRIBUTE_VALUE_INVALID',
+        `a nested template takes only flags, not ${nameAttribute(one.type)}`,
+      );
     mask = withFlag(mask, name, true);
     flags = withFlag(flags, name, one.value);
   }
@@ -331,18 +376,31 @@ export function flagNamed(type: number): FlagName | undefined {
 
 /** @throws P11Failure TEMPLATE_INCOMPLETE, ATTRIBUTE_VALUE_INVALID */
 export function readSecretType(template: Template): 'aes' | 'des3' | 'generic-secret' {
-  const given = template.number(CKA.KEY_TYPE);
-  if (given === undefined) throw fail('TEMPLATE_INCOMPLETE');
+  const given = template.requireNumber(CKA.KEY_TYPE);
   if (given === CKK.AES) return 'aes';
   if (given === CKK.DES3) return 'des3';
   if (GENERIC_SECRET_TYPES.has(given)) return 'generic-secret';
-  throw fail('ATTRIBUTE_VALUE_INVALID');
+  throw fail('ATTRIBUTE_VALUE_INVALID', `${nameKeyType(given)} keys are not supported`);
 }
 
-/** Whether a secret key of this type can have this length. */
-export function isSecretLength(type: ReturnType<typeof readSecretType>, bytes: number): boolean {
-  if (type === 'aes') return (AES_LENGTHS as readonly number[]).includes(bytes);
-  return type === 'des3' ? bytes === DES3_BYTES : bytes >= 1 && bytes <= SECRET_LENGTH_MAX;
+/** @returns the lengths that a secret key of this type can have, if `bytes` is not one of them */
+export function checkSecretLength(
+  type: ReturnType<typeof readSecretType>,
+  bytes: number,
+): string | undefined {
+  if (type === 'des3') return bytes === DES3_BYTES ? undefined : `3DES takes ${DES3_BYTES}`;
+  if (type === 'aes') {
+    return AES_LENGTHS.some((one) => one === bytes) ? undefined : 'AES takes 16, 24 or 32';
+  }
+  const isValid = bytes >= 1 && bytes <= SECRET_LENGTH_MAX;
+  return isValid ? undefined : `a generic secret takes 1 to ${SECRET_LENGTH_MAX}`;
+}
+
+/** @returns the sizes that an RSA key can have, if `bits` is not one of them */
+export function checkRsaBits(bits: number): string | undefined {
+  const { min, max, step } = RSA_BITS;
+  const isValid = bits >= min && bits <= max && bits % step === 0;
+  return isValid ? undefined : `RSA takes ${min} to ${max} bits in steps of ${step}`;
 }
 
 /** HMAC key types are treated as generic secrets. */

@@ -46,9 +46,11 @@ export class PartitionHost implements HostedPartitions {
     try {
       using memory = callMemory;
       const types = memory.allocate(LIMITS.p11_mechanisms_max * WORD_BYTES);
-      const [count, info] = [memory.words([LIMITS.p11_mechanisms_max]), memory.words([0, 0, 0])];
+      const count = memory.words([LIMITS.p11_mechanisms_max]);
       library.require('C_GetMechanismList', [slot, types.address, count.address]);
       return types.words(count.word()).map((type) => {
+        // for some mechanisms, SoftHSM2 adds to the flags that it finds there
+        const info = memory.words([0, 0, 0]);
         library.require('C_GetMechanismInfo', [slot, type, info.address]);
         return [type, info.word(0), info.word(1), info.word(2)];
       });

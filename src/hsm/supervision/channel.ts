@@ -159,6 +159,11 @@ export class Channel {
     this.#writer.push(WAKE_UP);
   }
 
+  /** Makes applications that call this HSM directly go through the daemon again. */
+  revokeDirectUse(): void {
+    this.#permits.revoke();
+  }
+
   /** Closes the channel. Pending requests fail with KeyspanConnection. */
   close(): void {
     if (this.#closed.signal.aborted) return;

@@ -5,6 +5,8 @@
 #include "mechanism.h"
 
 #define KNOWN_INITS 64
+/* The daemon refuses the direct route while somebody traces, so a refusal is not for ever. */
+#define ASK_AGAIN_AFTER 1024
 
 struct known_init {
   unsigned long connection;
@@ -88,7 +90,8 @@ static bool hold_init(const struct request *request, struct session *session, bo
   session->is_idle = false;
   /* closing the last session logs the user out, which the HSM may not know yet */
   session->is_direct[request->operation] = known->route == DIRECT && session->user != 0;
-  *is_frequent = ++known->uses == DIRECT_AFTER && known->route == UNDECIDED && init.key != 0;
+  bool is_due = ++known->uses % ASK_AGAIN_AFTER == DIRECT_AFTER;
+  *is_frequent = is_due && known->route != DIRECT && init.key != 0;
   return true;
 }
 

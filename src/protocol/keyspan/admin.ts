@@ -8,6 +8,7 @@ import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 import { tokenSpecs } from './token-specs.js';
+import type { CheckReport, TracedCall, TracePage } from './pkcs11-trace.js';
 
 /**
  * The operator's interface: `POST /v1/<Action>` with a JSON body on the daemon's unix socket.
@@ -337,6 +338,15 @@ export const ADMIN_ACTIONS = {
   TokenDefault: empty,
   TokenList: empty,
   TokenDelete: object({ serial: text({ max: 16 }) }),
+  /** `from`: the previous page's `next`; without it, the trace starts now */
+  Pkcs11Trace: object({
+    from: optional(int({ min: 0, max: Number.MAX_SAFE_INTEGER })),
+    errors: orElse(flag, false),
+  }),
+  Pkcs11Refusals: empty,
+  /** checks all later calls against CloudHSM's rules, and forgets earlier findings */
+  Pkcs11CheckStart: empty,
+  Pkcs11CheckReport: empty,
   ClockShow: empty,
   ClockAdvance: object({ byMs: offset, force: orElse(flag, false) }),
   ClockReset: object({ force: orElse(flag, false) }),
@@ -400,6 +410,11 @@ export interface AdminResults extends HsmSessionResults {
   TokenDefault: { readonly token?: DefaultToken | undefined };
   TokenList: { readonly tokens: readonly TokenStatus[] };
   TokenDelete: TokenStatus;
+  Pkcs11Trace: TracePage;
+  /** the last refusals that are not routine, oldest first */
+  Pkcs11Refusals: { readonly calls: readonly TracedCall[] };
+  Pkcs11CheckStart: Record<string, never>;
+  Pkcs11CheckReport: CheckReport;
   ClockShow: ClockStatus;
   ClockAdvance: ClockStatus;
   ClockReset: ClockStatus;

@@ -14,7 +14,7 @@ const AES_BITS: ReadonlySet<number> = new Set([128, 192, 256]);
 const CONTEXT_MAX_BYTES = 255;
 const CKZ_DATA_SPECIFIED = 1;
 const LABEL_MAX_BYTES = 1_024;
-const GCM_TAG_BITS: ReadonlySet<number> = new Set([32, 64, 96, 104, 112, 120, 128]);
+export const GCM_TAG_BITS: ReadonlySet<number> = new Set([32, 64, 96, 104, 112, 120, 128]);
 
 /** Looks up a mechanism, taking its parameter into account. Undefined for an unknown mechanism. */
 export function findMechanismInfo({ type, parameter }: P11Mechanism): MechanismInfo | undefined {

@@ -1,0 +1,47 @@
+import { once } from 'node:events';
+import { pause } from '../../core/deadline.js';
+import { isKeyspanError } from '../../core/errors.js';
+import { findHome } from '../../core/system/home.js';
+import type { TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
+import { callAdmin } from '../admin-client.js';
+import type { SharedOptions } from '../global-options.js';
+import { EXIT, note, print } from '../terminal/output.js';
+import { formatTraceLine } from './trace-text.js';
+
+const POLL_MS = 50;
+
+interface TraceOptions extends SharedOptions {
+  readonly errors?: boolean;
+}
+
+/** Prints the calls of all applications until it is interrupted or the installation stops. */
+export async function pkcs11Trace(options: TraceOptions): Promise<number> {
+  const home = findHome(options.home);
+  const errors = options.errors ?? false;
+  let page = await callAdmin(home, 'Pkcs11Trace', { errors });
+  note(`Tracing ${errors ? 'refused ' : ''}PKCS #11 calls. Press Ctrl-C to stop.`);
+  for (;;) {
+    printPage(page, options);
+    // unread calls wait in the daemon, whose buffer is bounded
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+    await pause(POLL_MS);
+    try {
+      page = await callAdmin(home, 'Pkcs11Trace', { errors, from: page.next });
+    } catch (error) {
+      const isGone =
+        isKeyspanError(error, 'KeyspanNotRunning') || isKeyspanError(error, 'KeyspanConnection');
+      if (!isGone) throw error;
+      note('The installation has stopped.');
+      return EXIT.ok;
+    }
+  }
+}
+
+function printPage({ calls, dropped }: TracePage, { json }: TraceOptions): void {
+  const lines = calls.map((call) => (json ? JSON.stringify(call) : formatTraceLine(call)));
+  if (dropped > 0) {
+    const text = `${dropped} calls were dropped, because the trace was read too slowly.`;
+    lines.unshift(json ? JSON.stringify({ dropped }) : text);
+  }
+  if (lines.length > 0) print(lines.join('\n'));
+}

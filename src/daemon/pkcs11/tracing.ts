@@ -1,0 +1,41 @@
+import type { Clusters } from '../../cluster/clusters.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { Logger } from '../../core/system/log.js';
+import type { AdminHandlers } from '../../front/operator/admin.js';
+import type { CloudHsmCheck } from '../../front/p11-check/cloudhsm-check.js';
+import { Tracer } from '../../front/p11-trace/tracer.js';
+
+type TraceAction = Extract<keyof AdminHandlers, `Pkcs11${string}`>;
+
+export interface Tracing {
+  readonly tracer: Tracer;
+  readonly handlers: Pick<AdminHandlers, TraceAction>;
+}
+
+/** Creates the observer of PKCS #11 calls, and the operator's actions that read from it. */
+export function createTracing(clusters: Clusters, log: Logger): Tracing {
+  const revokeDirectUse = (): void => {
+    for (const { members } of clusters.all) {
+      for (const { channel } of members) channel?.revokeDirectUse();
+    }
+  };
+  const tracer = new Tracer({ revokeDirectUse, log });
+  let check: CloudHsmCheck | undefined;
+  return {
+    tracer,
+    handlers: {
+      Pkcs11Trace: (params) => tracer.read(params),
+      Pkcs11Refusals: async () => ({ calls: await tracer.lastRefusals() }),
+      Pkcs11CheckStart: async () => {
+        const loaded = await import('../../front/p11-check/cloudhsm-check.js');
+        check = new loaded.CloudHsmCheck();
+        tracer.listen((call) => check?.check(call));
+        return {};
+      },
+      Pkcs11CheckReport: async () => {
+        if (!check) throw new KeyspanError('KeyspanRefused', 'No check has been started.');
+        return check.report;
+      },
+    },
+  };
+}

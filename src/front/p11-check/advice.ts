@@ -1,0 +1,44 @@
+import type { P11CallName } from '../../protocol/p11/calls.js';
+
+/** What to use instead of the things that CloudHSM lacks. */
+
+/** The first pattern that matches the mechanism's name applies. */
+const MECHANISMS: readonly (readonly [RegExp, string])[] = [
+  [/MD5_HMAC|HMAC_GENERAL/, 'Use CKM_SHA256_HMAC, and truncate the result if necessary.'],
+  [/MD5_RSA/, 'Use CKM_SHA256_RSA_PKCS.'],
+  [/MD5|RIPEMD|SHA3/, 'Use CKM_SHA256, or hash in the application.'],
+  [/ML_DSA/, "Use CloudHSM's own ML-DSA mechanisms, from the header of AWS's client."],
+  [/EDWARDS/, 'Generate Ed25519 keys with CKM_EC_KEY_PAIR_GEN.'],
+  [/EDDSA/, 'Use CKM_CLOUDHSM_EDDSA with an Ed25519 key.'],
+  [/^CKM_DSA/, 'Use CKM_EC_KEY_PAIR_GEN and CKM_ECDSA.'],
+  [/DH|MONTGOMERY/, 'Use CKM_EC_KEY_PAIR_GEN and CKM_ECDH1_DERIVE.'],
+  [/ENCRYPT_DATA|KDF|CONCATENATE|DERIVATION/, 'Use CKM_CLOUDHSM_SP800_108_COUNTER_KDF.'],
+  [/MAC/, 'Use CKM_AES_CMAC.'],
+  [/KWP/, 'Use CKM_CLOUDHSM_AES_KEY_WRAP_ZERO_PAD.'],
+  [/PKCS7/, 'Use CKM_CLOUDHSM_AES_KEY_WRAP_PKCS5_PAD.'],
+  [/DES.*KEY_GEN/, 'Use CKM_AES_KEY_GEN.'],
+  [/DES|AES|CHACHA/, 'Use CKM_AES_GCM or CKM_AES_CBC_PAD to encrypt, and AES key wrap to wrap.'],
+];
+
+export const adviseOnMechanism = (name: string): string =>
+  MECHANISMS.find(([pattern]) => pattern.test(name))?.[1] ??
+  'Use a mechanism that C_GetMechanismList returns in the cloudhsm profile.';
+
+const CREATE_USER = 'Create a crypto-user with cloudhsm-cli; a cluster has exactly one token.';
+
+const CALLS: { readonly [N in P11CallName]?: string } = {
+  C_InitToken: CREATE_USER,
+  C_InitToken2: CREATE_USER,
+  C_InitPIN: CREATE_USER,
+  C_SetPIN: 'Change passwords with cloudhsm-cli user change-password.',
+  C_SetAttributeValue: 'Give the attribute at creation, or use cloudhsm-cli key set-attribute.',
+  C_CopyObject: 'Create the object with its final attributes, or wrap and unwrap it.',
+  C_GetObjectSize: 'Read the lengths of the attributes with C_GetAttributeValue.',
+  C_DigestKey: 'Identify the key by CKA_CHECK_VALUE, or by a MAC of fixed data.',
+  C_LoginUser: 'Use C_Login with the PIN user:password.',
+  C_SeedRandom: 'Leave the call out; the HSM seeds itself.',
+  C_SessionCancel: 'Finish the operation, or close the session.',
+};
+
+export const adviseOnCall = (call: P11CallName): string =>
+  CALLS[call] ?? 'Use the plain encrypt, decrypt, digest, sign and verify functions.';

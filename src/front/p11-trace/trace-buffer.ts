@@ -1,0 +1,56 @@
+import { LIMITS } from '../../core/limits.js';
+import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
+
+/** A promise while the reason for a refusal is being worked out. It never rejects. */
+export type PendingCall = TracedCall | Promise<TracedCall>;
+
+/**
+ * A ring of recent calls that any number of readers poll, each from its own position. Nothing waits
+ * for a reader. The ring is filled only while somebody has read it recently.
+ */
+export class TraceBuffer {
+  #ring: PendingCall[] = [];
+  /** the positions of the oldest call in the ring, and of the next call */
+  #first = 0;
+  #next = 0;
+  /** how far the last reader has come */
+  #read = 0;
+  #idle: NodeJS.Timeout | undefined;
+
+  get hasReader(): boolean {
+    return this.#idle !== undefined;
+  }
+
+  get hasUnread(): boolean {
+    return this.hasReader && this.#read < this.#next;
+  }
+
+  /** Counts a call, and keeps it if there is a reader. */
+  add(call: PendingCall | undefined): void {
+    const position = this.#next++;
+    if (call === undefined || !this.hasReader) {
+      this.#first = this.#next;
+      return;
+    }
+    this.#ring[position % LIMITS.p11_trace_buffer_max] = call;
+    this.#first = Math.max(this.#first, this.#next - LIMITS.p11_trace_buffer_max);
+  }
+
+  /** @param from the `next` of the previous page; undefined to start now */
+  async read(from = this.#next): Promise<TracePage> {
+    clearTimeout(this.#idle);
+    this.#idle = setTimeout(() => this.#stop(), LIMITS.p11_trace_idle_ms).unref();
+    const next = (this.#read = this.#next);
+    const start = Math.min(Math.max(from, this.#first), next);
+    const calls = Array.from({ length: next - start }, async (_, i) => {
+      return await (this.#ring[(start + i) % LIMITS.p11_trace_buffer_max] as PendingCall);
+    });
+    return { calls: await Promise.all(calls), dropped: Math.max(0, start - from), next };
+  }
+
+  #stop(): void {
+    this.#idle = undefined;
+    this.#ring = [];
+    this.#first = this.#next;
+  }
+}

@@ -1,0 +1,53 @@
+/** A decoded argument or result. Bytes that may be secret appear only as `{ bytes: LENGTH }`. */
+export type TraceValue = string | number | boolean | null | readonly TraceValue[] | TraceFields;
+
+export interface TraceFields {
+  readonly [name: string]: TraceValue;
+}
+
+/** One finished PKCS #11 call (docs/pkcs11-trace.md). */
+export interface TracedCall {
+  /** ISO 8601 */
+  readonly time: string;
+  /** numbers the connections since the daemon started */
+  readonly application: number;
+  readonly function: string;
+  readonly arguments: TraceFields;
+  readonly results: TraceFields;
+  /** the name of the return value */
+  readonly rv: string;
+  /** present unless `rv` is CKR_OK */
+  readonly reason?: string;
+  /** absent if the daemon answered by itself */
+  readonly hsm?: string;
+}
+
+export interface TracePage {
+  readonly calls: readonly TracedCall[];
+  /** how many calls before these were lost because the reader fell behind */
+  readonly dropped: number;
+  /** the position to read from next */
+  readonly next: number;
+}
+
+/** One thing that CloudHSM would refuse or do differently. */
+export interface Finding {
+  readonly kind: 'mechanism' | 'key-size' | 'attribute' | 'call' | 'iv' | 'data' | 'token';
+  readonly subject: string;
+  readonly outcome: 'refused' | 'different';
+  readonly reason: string;
+  /** what to use instead */
+  readonly advice: string;
+  readonly count: number;
+  readonly firstCall: TracedCall;
+}
+
+export interface CheckReport {
+  readonly version: 1;
+  readonly target: 'cloudhsm';
+  /** how many calls were checked */
+  readonly calls: number;
+  readonly findings: readonly Finding[];
+  /** how many more findings occurred after the list was full */
+  readonly omitted: number;
+}

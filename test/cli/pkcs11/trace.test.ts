@@ -1,0 +1,108 @@
+import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { callAdmin } from '../../../src/cli/admin-client.js';
+import { readVariables } from '../../../src/cli/commands/env.js';
+import { formatTraceLine } from '../../../src/cli/pkcs11/trace-text.js';
+import { pause } from '../../../src/core/deadline.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { packageFile } from '../../../src/core/package-file.js';
+import type { CheckReport, TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
+import { outputIn } from '../../support/installed-project.js';
+import { withoutNpm } from '../../support/manual-examples.js';
+import { ProfileFixture } from '../../support/p11-profile.js';
+import { RunDirectory, RunningCommand } from '../../support/run-directory.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { expectWalkthrough } from '../../support/walkthrough.js';
+
+function startNode(args: readonly string[], env: NodeJS.ProcessEnv = {}): RunningCommand {
+  const command = new RunningCommand(
+    spawn(process.execPath, args, { env: { ...process.env, ...env } }),
+  );
+  onTestFinished(() => command.kill('SIGKILL'));
+  return command;
+}
+
+test.each(['pkcs11', 'softhsm'] as const)(
+  'in the %s profile, calls leave the direct path for a trace and return to it',
+  async (profile) => {
+    await using fixture = new ProfileFixture();
+    await fixture.start(profile);
+    const { home } = fixture.daemon;
+    const { variables } = await readVariables(home);
+    const env = { ...variables, KEYSPAN_P11_PIN: fixture.pin };
+    const application = startNode([packageFile('test/support/p11-repeater.cjs')], env);
+    const encrypt = async (count: number): Promise<void> => {
+      application.child.stdin?.write(`${count}\n`);
+      await application.says(`encrypted ${count}\n`);
+    };
+    // the position of the trace counts the calls that reach the daemon
+    const countCalls = async (): Promise<number> => (await callAdmin(home, 'Pkcs11Trace')).next;
+    await encrypt(200);
+    expect(await countCalls()).toBeLessThan(100);
+
+    const words = ['pkcs11', 'trace', '--json', '--home', home.root];
+    const trace = startNode([packageFile('dist/cli/keyspan.cjs'), ...words]);
+    await expect.poll(() => trace.stderr, { timeout: 30_000 }).toContain('Tracing');
+    await encrypt(50);
+    await expect.poll(() => trace.stdout.split('\n').length, { timeout: 30_000 }).toBe(101);
+    const calls = trace.stdout
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line) as TracedCall);
+    expect(calls.filter((one) => one.function === 'C_EncryptInit')).toHaveLength(50);
+    expect(calls.filter((one) => one.function === 'C_Encrypt' && one.hsm)).toHaveLength(50);
+
+    trace.kill('SIGKILL');
+    await trace.ended;
+    const before = await countCalls();
+    await pause(LIMITS.p11_trace_idle_ms + 500);
+    await encrypt(3_000);
+    expect((await countCalls()) - before).toBeLessThan(3_000);
+  },
+  90_000,
+);
+
+test('a label stays quoted text on one line', () => {
+  const line = formatTraceLine({
+    time: '2026-01-02T03:04:05.678Z',
+    application: 2,
+    function: 'C_FindObjectsInit',
+    arguments: { template: { CKA_LABEL: 'a\n\u009b1', CKA_CLASS: 'CKO_DATA' } },
+    results: {},
+    rv: 'CKR_OK',
+  });
+  expect(line).toMatch(/^03:04:05.678 #2 .*CKA_LABEL="a\\n\\u009b1", CKA_CLASS=CKO_DATA.*CKR_OK$/);
+});
+
+test("the manual's examples print what it shows", async () => {
+  const folder = temporaryDirectory();
+  await expectWalkthrough(['docs/pkcs11-trace.md'], (script) =>
+    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', script], withoutNpm()),
+  );
+  const report = JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8')) as CheckReport;
+  expect(report.findings.map(({ kind }) => kind)).toContain('key-size');
+}, 120_000);
+
+test('--check-fail fails a command with findings, but keeps its own exit code', async () => {
+  using directory = new RunDirectory();
+  const hash = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --hash -m MD5 -i /dev/null';
+  const run = async (script: string): Promise<number | null> => {
+    const options = ['--hsms', '1', '--check', 'cloudhsm', '--check-fail'];
+    return (await directory.run([...options, '--', 'sh', '-c', script])).code;
+  };
+  expect(await run('true')).toBe(0);
+  expect(await run(`${hash}; true`)).toBe(1);
+  expect(await run(`${hash}; exit 7`)).toBe(7);
+}, 120_000);
+
+test.each([
+  [['--check-fail'], '--check-fail needs --check'],
+  [['--check', 'cloudhsm', '--check-report', '/nonexistent/report.json'], 'report.json'],
+])('%j is refused before the command runs', async (options, message) => {
+  using directory = new RunDirectory();
+  const { code, stdout, stderr } = await directory.run([...options, '--', 'echo', 'ran']);
+  expect({ code, stdout }).toEqual({ code: 252, stdout: '' });
+  expect(stderr).toContain(message);
+});
