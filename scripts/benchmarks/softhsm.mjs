@@ -3,6 +3,8 @@
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { LIMITS } from '../../dist/core/limits.js';
 import { loadModuleProfile } from '../../dist/token/softhsm.js';
 import { execFileSync, run, spawn } from './deadlines.mjs';
 import { middle } from './figures.mjs';
@@ -112,6 +114,7 @@ async function tracing(program, { traced, untraced }) {
   reader.kill();
   await ended;
   if (!hasRead) throw new Error('keyspan pkcs11 trace printed nothing.');
+  await pause(LIMITS.p11_trace_idle_ms + 1_000);
   return [
     compare('trace on', 'calls/s', during, ['traced', 'untraced']),
     compare('trace ended', 'calls/s', await measure(both), ['traced', 'untraced']),

@@ -18,7 +18,7 @@ echo "directories.tokendir = $PWD/tokens" > softhsm2.conf
 try() { "$@" > out 2> err; echo "$* => $?"; cat out; sed 's/^/stderr: /' err; }
 util() { try softhsm2-util "$@"; }
 p11() { pkcs11-tool --module "$MODULE" "$@"; }
-serial() { softhsm2-util --show-slots | sed -n 's/^ *Serial number: *\\([0-9a-f]\\{16\\}\\)/\\1/p'; }
+serial() { softhsm2-util --show-slots | grep Serial | grep -oE '[0-9a-f]{16}'; }
 `;
 
 /** Removes what is random, and the strings with which the module identifies itself. */
