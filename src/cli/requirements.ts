@@ -39,8 +39,7 @@ export function checkRequirements(home: Home): void {
 function checkPath({ root }: Home): void {
   const bytes = Buffer.byteLength(root);
   if (bytes > HOME_PATH_MAX_BYTES) {
-    const message =
-      `The home's path is ${bytes} bytes ` + `long, but the limit is ${HOME_PATH_MAX_BYTES}`;
+    const message = `The home's path is ${bytes} bytes long; the limit is ${HOME_PATH_MAX_BYTES}`;
     throw new KeyspanError('KeyspanConfig', `${message}: ${root}`);
   }
   const [wrong] = UNREADABLE.exec(root) ?? [];

@@ -71,8 +71,7 @@ function readProxyAccess({ url, credential, region = 'us-east-1' }: XksCheckOpti
   const content = readInputFile(credential, LIMITS.settings_file_max_bytes);
   const read = accept(credentialFile, parseInputJson(content));
   if (!read) {
-    const message =
-      `${credential} is not a credential in the ` + 'JSON format that the AWS console accepts';
+    const message = `${credential} is not a credential in the JSON format of the AWS console`;
     throw new KeyspanError('KeyspanUsage', message);
   }
   const { AccessKeyId, RawSecretAccessKey } = read.XksProxyAuthenticationCredential;

@@ -45,8 +45,7 @@ function readOwnProfile(path: string): ModuleProfileFile {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as ModuleProfileFile;
   } catch (cause) {
-    const message =
-      `${LIBRARY_VARIABLE} does not point to a ` + `profile from keyspan pkcs11 probe: ${path}`;
+    const message = `${LIBRARY_VARIABLE} is not a profile from keyspan pkcs11 probe: ${path}`;
     throw new KeyspanError('KeyspanConfig', message, { cause });
   }
 }

@@ -69,8 +69,7 @@ export class QuorumTokens {
     const isSame = (one: IssuedToken): boolean =>
       one.username === username && one.service === service && !this.#isExpired(one);
     if (ONE_AT_A_TIME.has(service) && [...this.#issued.values()].some(isSame)) {
-      const message =
-        'The user already has an active token ' + `for the service ${service}. Delete it first`;
+      const message = `The user already has an active ${service} token. Delete it first`;
       throw new KeyspanError('HsmAlreadyExists', message);
     }
     this.#ensureCapacity();

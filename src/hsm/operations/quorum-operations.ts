@@ -38,8 +38,7 @@ export function createToken(
   { service, key }: HsmFields<'token-create'>,
 ): HsmResults['token-create'] {
   if (!SERVICES_BY_ROLE[session.role]?.has(service)) {
-    const message =
-      `a user with the role ${session.role} cannot ` + `get a token for the service ${service}`;
+    const message = `the role ${session.role} cannot get a token for the service ${service}`;
     throw new KeyspanError('HsmRoleRefused', message);
   }
   const isKeyService = service === 'key-usage' || service === 'key-management';

@@ -75,7 +75,5 @@ export function quorumValueError(
     return 'The value must not be greater than that of the quorum service. Raise that one first';
   }
   if (wanted >= Math.max(values.user, values.cluster)) return undefined;
-  return (
-    'The value must not be less than those ' + 'of the user and cluster services. Lower those first'
-  );
+  return 'The value must not be less than those of the user and cluster services. Lower them first';
 }

@@ -249,10 +249,7 @@ describe('quorum approval', () => {
     expect(await desk.listed('dave')).toMatchObject({ 'cluster-coverage': 'inconsistent' });
     // the unused token still exists
     await expect(approval()).rejects.toEqual(
-      refused(
-        'HsmAlreadyExists',
-        'The user already has an active token for the service user. Delete it first',
-      ),
+      refused('HsmAlreadyExists', 'The user already has an active user token. Delete it first'),
     );
     await desk.ask('QuorumDelete', { session: admin, scope: 'all' });
     await create('dave', { approval: await approval() });
