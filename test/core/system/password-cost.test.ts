@@ -11,7 +11,7 @@ test('the cost is 14 unless the environment lowers it', () => {
 });
 
 test.each(['0', '15', '-1', '4.5', '0x4', ' ', 'low'])('%j is refused', (cost) => {
-  expect(() => readPasswordCost(at(cost))).toThrow(/^KEYSPAN_PASSWORD_COST is not .* 1 to 14$/);
+  expect(() => readPasswordCost(at(cost))).toThrow(/^KEYSPAN_PASSWORD_COST must be .* 1 to 14$/);
 });
 
 test('a daemon does not start with an invalid cost', async () => {

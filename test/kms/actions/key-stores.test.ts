@@ -134,7 +134,7 @@ describe('a custom key store', () => {
     await using scene = await Scene.open();
     const id = await scene.create();
     expect(await scene.create()).toBe(id);
-    const inUse = 'CustomKeyStoreNameInUseException: A custom key store named ours. already exists';
+    const inUse = 'CustomKeyStoreNameInUseException: A custom key store named ours already exists.';
     const other = { ...CLUSTER, KeyStorePassword: 'another1' };
     expect(await scene.at.refused('CreateCustomKeyStore', other)).toBe(inUse);
     await scene.at.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
@@ -279,7 +279,7 @@ describe('a change', () => {
       at.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, ...params });
     await change({ NewCustomKeyStoreName: 'renamed' });
     await expect(change({ KeyStorePassword: 'another1' })).rejects.toThrow(/must be DISCONNECTED/);
-    await expect(change({ NewCustomKeyStoreName: 'theirs' })).rejects.toThrow(/is named theirs/);
+    await expect(change({ NewCustomKeyStoreName: 'theirs' })).rejects.toThrow(/named theirs/);
     await expect(change({ XksProxyUriPath: '/kms/xks/v1' })).rejects.toThrow(/not valid/);
     await at.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
     await change({ KeyStorePassword: 'another1', CloudHsmClusterId: 'cluster-hijklmn2345' });
