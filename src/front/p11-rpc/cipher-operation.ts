@@ -117,7 +117,8 @@ export class CipherOperation {
    */
   #isValidLength(bytes: number): boolean {
     const { info, key, direction } = this.#options;
-    if (direction === 'encrypt') return true;
+    const needsWholeBlocks = info.pieces === 'blocks' && !info.unpadded;
+    if (direction === 'encrypt' && !needsWholeBlocks) return true;
     switch (info.type) {
       case CKM.RSA_X_509:
         return bytes <= keyBytes(key);

@@ -1,4 +1,4 @@
-import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { ERRORS, KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 
 /** The failure of a PKCS #11 call: any return value other than CKR_OK. */
@@ -71,6 +71,8 @@ export async function withReturnValues<T>(
   } catch (error) {
     if (!(error instanceof KeyspanError)) throw error;
     const name = overrides[error.code];
-    throw name === undefined ? error : fail(name, error.message);
+    if (name === undefined) throw error;
+    // an error's default message says less than the specific return value
+    throw fail(name, error.message === ERRORS[error.code] ? undefined : error.message);
   }
 }

@@ -27,7 +27,7 @@ const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
   DEVICE_ERROR: 'the HSM failed during the call',
   DEVICE_MEMORY: 'a limit on the number of tokens or objects, or on their size, was reached',
   DEVICE_REMOVED: 'the token was deleted, or no HSM that has it is in service',
-  ENCRYPTED_DATA_INVALID: 'the ciphertext does not match the key, IV or additional data',
+  ENCRYPTED_DATA_INVALID: 'the ciphertext does not match the key, IV, padding or additional data',
   ENCRYPTED_DATA_LEN_RANGE: 'the mechanism never produces a ciphertext of this length',
   FUNCTION_NOT_PARALLEL: 'this legacy function always fails',
   FUNCTION_NOT_SUPPORTED: 'the token does not implement this function',
@@ -113,6 +113,8 @@ export function findGivenReason(
 function explainUnread(attributes: readonly P11Attribute[], rv: number): string {
   const unread = attributes.filter(({ value }) => value === undefined);
   const names = unread.map(({ type }) => nameAttribute(type)).join(', ') || 'an attribute';
+  // the reply has one return value for all of them
+  if (unread.length > 1) return `${names} are each sensitive, absent or too long for the buffer`;
   if (rv === CKR.BUFFER_TOO_SMALL) return `the buffer is too small for ${names}`;
   if (rv !== CKR.ATTRIBUTE_SENSITIVE) return `the object does not have ${names}`;
   return `${names} cannot be read, because the key is sensitive or not extractable`;

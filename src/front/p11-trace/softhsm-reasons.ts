@@ -173,6 +173,8 @@ function explainTemplates(refusal: SoftHsmRefusal): string | undefined {
   return undefined;
 }
 
+const SINGLE_PART = /^CKM_(?:RSA_|DSA$|ECDSA$|EDDSA$)/;
+
 function explainData({ call, args, rv, mechanism, objects }: SoftHsmRefusal): string | undefined {
   if (!mechanism) return undefined;
   const name = nameMechanism(mechanism.type);
@@ -189,7 +191,12 @@ function explainData({ call, args, rv, mechanism, objects }: SoftHsmRefusal): st
     case CKR.ENCRYPTED_DATA_LEN_RANGE:
     case CKR.WRAPPED_KEY_LEN_RANGE:
       return `${name} cannot process input of ${size}${hint}`;
+    case CKR.OPERATION_NOT_INITIALIZED:
+      if (!call.endsWith('Update') || !SINGLE_PART.test(name)) return undefined;
+      return `the session's last Init was for ${name}, which is single-part only`;
     case CKR.SIGNATURE_LEN_RANGE:
+      if (name === 'CKM_ECDSA')
+        return `ECDSA takes r and s without DER; ${size} do not fit this key`;
       return `${name} with this key never makes a signature of ${size}${hint}`;
     case CKR.ARGUMENTS_BAD:
       return args.includes(null) || input?.length === 0 ? 'the input is NULL or empty' : undefined;

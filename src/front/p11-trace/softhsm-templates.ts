@@ -87,7 +87,7 @@ export function explainTemplate(refused: RefusedTemplate): string | undefined {
     case CKR.KEY_SIZE_RANGE:
     case CKR.GENERAL_ERROR:
     case CKR.FUNCTION_FAILED:
-      return template.findConflict() ?? template.findBadSize();
+      return template.findConflict() ?? template.findUnknownKind() ?? template.findBadSize();
     default:
       return undefined;
   }
@@ -172,6 +172,12 @@ class InspectedTemplate {
     if (odd) return `the value of ${names.nameAttribute(odd.type)} has the wrong length`;
     if (!this.#values.has(CKA.CHECK_VALUE)) return undefined;
     return 'CKA_CHECK_VALUE must be empty, or match the key';
+  }
+
+  findUnknownKind(): string | undefined {
+    const kinds = [names.nameClass(this.#class ?? 0), names.nameKeyType(this.#keyType ?? 0)];
+    const unknown = kinds.find((name) => /_(?:0x|ML_|HW_|MECHANISM|PROFILE)/.test(name));
+    return unknown && `SoftHSM2 does not have ${unknown} objects`;
   }
 
   findBadSize(): string | undefined {

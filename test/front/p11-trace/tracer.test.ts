@@ -68,6 +68,16 @@ const REFUSALS: readonly (readonly [string, Scenario, RegExp])[] = [
     /15 bytes.* blocks of 16/,
   ],
   [
+    'a partial block of plaintext',
+    ({ client, session }, key) => client.encrypt(session, ECB, key, Buffer.alloc(17)),
+    /17 bytes.* blocks of 16/,
+  ],
+  [
+    'an unknown key type',
+    ({ client, session }) => client.create(session, aesKey(SECRET, { [CKA.KEY_TYPE]: 0x77 })),
+    /CKK_0x77/,
+  ],
+  [
     'a sensitive value',
     async ({ client, session }) => {
       const key = await client.create(session, aesKey(SECRET, { [CKA.SENSITIVE]: true }));
