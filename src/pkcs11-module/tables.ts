@@ -14,7 +14,7 @@ import {
   type ParameterKind,
   type P11Variant,
 } from '../protocol/p11/parameter.js';
-import { P11_DIALECT, P11_STRICT_DIALECT } from '../protocol/p11/wire.js';
+import { NO_POINTER, P11_DIALECT, P11_STRICT_DIALECT } from '../protocol/p11/wire.js';
 import { LAYOUTS, type ItemLayout, type Layout } from './layouts.js';
 
 /**
@@ -42,6 +42,7 @@ export function tablesHeader(version: string): string {
     define('VERSION_MINOR', minor),
     define('DIALECT', P11_DIALECT),
     define('STRICT_DIALECT', P11_STRICT_DIALECT),
+    define('NO_POINTER', hex(NO_POINTER)),
     define('HANDSHAKE', JSON.stringify(P11_HANDSHAKE)),
     define('BODY_MAX', LIMITS.p11_body_max_bytes),
     define('ATTRIBUTES_MAX', LIMITS.p11_attributes_max),

@@ -8,9 +8,9 @@
 static CK_RV take(struct values *values, ...) {
   va_list list;
   va_start(list, values);
-  CK_RV rv = take_values(values, CALL_C_Sign, list);
+  take_values(values, CALL_C_Sign, list);
   va_end(list);
-  return rv;
+  return values->lacks_pointer ? CKR_ARGUMENTS_BAD : CKR_OK;
 }
 
 /*

@@ -10,7 +10,7 @@ import {
   type P11Value,
 } from '../../protocol/p11/attributes.js';
 import { FLAGS, FLAG_NAMES, maySetFlag, type KeyType } from '../../protocol/hsm/objects.js';
-import { P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
+import { NO_POINTER, P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import { nameAttribute } from '../../protocol/p11/names.js';
 import { getAttribute, encodeExtra, supportsAttribute, sameValue } from './attribute-values.js';
 import { fail, withReturnValues } from './failure.js';
@@ -189,12 +189,15 @@ export const OBJECT_CALLS: Handlers = {
     );
   },
   C_FindObjects: (application, [handle, capacity]) => {
-    const session = application.session(handle);
-    const find = session.activeOperation('find');
+    const lacksBuffer = capacity === NO_POINTER && application.version === P11_DIALECT;
+    if (lacksBuffer && application.options.profile !== 'cloudhsm') {
+      throw fail('ARGUMENTS_BAD', 'the buffer for handles is NULL');
+    }
+    const find = application.session(handle).activeOperation('find');
     // a request for 0 handles is a count query only in Keyspan's dialect, because p11-kit's client
     // also sends it when its caller's buffer is empty
     const counts = capacity === 0 && application.version === P11_DIALECT;
-    if (counts) return [find.handles.length - find.at];
+    if (counts || lacksBuffer) return [find.handles.length - find.at];
     const handles = find.handles.slice(find.at, find.at + capacity);
     find.at += handles.length;
     return [handles];

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { LIMITS } from '../../core/limits.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
 import { CURVES, CURVE_NAMES, type Curve } from '../../core/curves.js';
@@ -76,13 +77,13 @@ const missing = (type: number): Error =>
 export class Template {
   readonly #values = new Map<number, P11Value>();
 
-  /** @throws P11Failure TEMPLATE_INCONSISTENT for a duplicate attribute */
+  /** @throws P11Failure TEMPLATE_INCONSISTENT for an attribute with two different values */
   constructor(attributes: readonly P11Attribute[]) {
     for (const { type, value } of attributes) {
       if (value === undefined)
         throw fail('ATTRIBUTE_VALUE_INVALID', `${nameAttribute(type)} has no value`);
-      if (this.#values.has(type))
-        throw fail('TEMPLATE_INCONSISTENT', `${nameAttribute(type)} is given twice`);
+      if (this.#values.has(type) && !isDeepStrictEqual(this.#values.get(type), value))
+        throw fail('TEMPLATE_INCONSISTENT', `${nameAttribute(type)} has two different values`);
       this.#values.set(type, value);
     }
   }

@@ -188,7 +188,8 @@ export class TokenClient {
     if (isStep || isContextLogin) session.record(request.body, objects);
     const handles = outcome.objects?.map((object) => this.objects.add(object));
     if (effect === 'create') return handles ?? [];
-    if (handles) session.found = handles.reverse();
+    // SoftHSM2 lists objects by their handles, whose order another instance does not keep
+    if (handles) session.found = handles.sort((a, b) => b - a);
     return [...values];
   }
 

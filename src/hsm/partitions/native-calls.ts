@@ -9,6 +9,7 @@ import {
   type P11BufferSize,
 } from '../../protocol/p11/calls.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
+import { NO_POINTER } from '../../protocol/p11/wire.js';
 import { clearOpensslErrors } from '../../token/ckr.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import {
@@ -61,6 +62,7 @@ class NativeCall {
     const memory = this.#memory;
     if (token === 'u') this.words.push(arg as number);
     else if (token === 'M') this.words.push(writeMechanism(memory, arg as P11Mechanism | null));
+    else if (arg === NO_POINTER) this.words.push(0, 0);
     else if (token === 'fy') this.#addOutput(arg as P11BufferSize);
     else if (token === 'ay') {
       const bytes = arg as Uint8Array | null;

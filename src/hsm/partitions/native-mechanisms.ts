@@ -18,6 +18,9 @@ export function writeMechanism(memory: NativeMemory, mechanism: P11Mechanism | n
   if (mechanism === null) return 0;
   const { type, parameter } = mechanism;
   if (!parameter) return memory.words([type, 0, 0]).address;
+  if (parameter.kind === 'bytes' && parameter.bytes.length === 0) {
+    return memory.words([type, memory.copy(parameter.bytes), 0]).address;
+  }
   // the caller's bytes must never be taken for a struct with pointers
   const isExpected =
     parameter.kind === (PLAIN.has(type) ? 'bytes' : MECHANISM_PARAMETERS.get(type));

@@ -1,4 +1,6 @@
+#define _POSIX_C_SOURCE 200809L
 #include "call.h"
+#include <time.h>
 #include "direct.h"
 #include "inits.h"
 #include "connection.h"
@@ -93,23 +95,62 @@ static CK_RV explain(CK_SESSION_HANDLE handle, CK_RV rv) {
 }
 
 /*
- * Takes the held Init that must be sent before this call, if any. In the strict dialect that is the
- * session's only one, because it decides the result of every other call.
+ * Takes the held Init that must be sent before a call, if any. In the strict dialect that is the
+ * session's only one, because it decides the result of every other call. Needs the lock.
  */
-static struct buffer *take_held(const struct request *request, uint32_t *code) {
-  struct buffer *init = NULL;
-  pthread_mutex_lock(&module_lock);
-  struct session *session = session_find(request->values.arguments[0].number);
-  for (int i = 0; session != NULL && init == NULL && i < OPERATIONS; i++) {
-    bool is_due = (enum operation)i == request->operation || connection_is_strict();
-    if (!is_due || session->states[i] != HELD) continue;
-    init = session->held[i];
+static struct buffer *take_held(struct session *session, enum operation operation, uint32_t *code) {
+  for (int i = 0; session != NULL && i < OPERATIONS; i++) {
+    bool is_due = (enum operation)i == operation || connection_is_strict();
+    struct buffer *init = session->held[i];
+    if (!is_due || session->states[i] != HELD || init == NULL) continue;
     *code = session->held_codes[i];
     session->held[i] = NULL;
     session->states[i] = STARTED;
+    return init;
   }
+  return NULL;
+}
+
+/* Waits until no other thread is sending the session's Init, and takes the one that is held. */
+static struct buffer *prepare_session(struct request *request, uint32_t *code) {
+  static const struct timespec PAUSE = {0, 100000};
+  struct session *session;
+  pthread_mutex_lock(&module_lock);
+  while ((session = session_find(request->values.arguments[0].number)) && session->is_sending) {
+    pthread_mutex_unlock(&module_lock);
+    nanosleep(&PAUSE, NULL);
+    pthread_mutex_lock(&module_lock);
+  }
+  request->is_strict = connection_is_strict();
+  struct buffer *init = take_held(session, request->operation, code);
   pthread_mutex_unlock(&module_lock);
   return init;
+}
+
+/* Sends the held Inits of all sessions. */
+static void send_held(struct connection *connection) {
+  struct session *session;
+  pthread_mutex_lock(&module_lock);
+  for (CK_ULONG index = 0; (session = session_next(&index)) != NULL;) {
+    if (session->connection != connection_number(connection)) continue;
+    uint32_t code;
+    struct buffer *init = take_held(session, NO_OPERATION, &code);
+    if (init == NULL) continue;
+    CK_ULONG handle = session->handle, remote = session->remote;
+    session->is_sending = true;
+    pthread_mutex_unlock(&module_lock);
+    request_send_init(connection, remote, init, code);
+    buffer_free(init);
+    pthread_mutex_lock(&module_lock);
+    if ((session = session_find(handle)) != NULL) session->is_sending = false;
+  }
+  pthread_mutex_unlock(&module_lock);
+}
+
+/* In SoftHSM2 an operation that has started outlives its key, and the login. */
+static bool can_end_keys(enum call_id id) {
+  return id == CALL_C_DestroyObject || id == CALL_C_SetAttributeValue || id == CALL_C_Logout ||
+         id == CALL_C_CloseSession || id == CALL_C_CloseAllSessions;
 }
 
 /* Tracks whether a session is known to have no operation at all. */
@@ -131,8 +172,14 @@ static CK_RV try_once(struct request *request) {
   struct buffer *init = NULL;
   uint32_t init_code = 0;
   CK_RV rv = in_session ? enter(connection, handle, &remote) : CKR_OK;
-  if (rv == CKR_OK && in_session) init = take_held(request, &init_code);
+  if (rv == CKR_OK && in_session) init = prepare_session(request, &init_code);
+  bool ends_keys = rv == CKR_OK && can_end_keys(request->id) && call_is_strict();
+  if (ends_keys) {
+    forget_inits();
+    send_held(connection);
+  }
   if (rv == CKR_OK) rv = request_exchange(connection, request, remote, init, init_code);
+  if (ends_keys) forget_inits();
   buffer_free(init);
   if (in_session && rv != CKR_UNSENT) {
     pthread_mutex_lock(&module_lock);
@@ -150,6 +197,52 @@ static bool is_ready(void) {
   bool found = is_initialized;
   pthread_mutex_unlock(&module_lock);
   return found;
+}
+
+bool call_is_strict(void) {
+  struct connection *connection = is_ready() ? connection_take() : NULL;
+  if (connection == NULL) return false;
+  pthread_mutex_lock(&module_lock);
+  bool is_strict = connection_is_strict();
+  pthread_mutex_unlock(&module_lock);
+  connection_release(connection);
+  return is_strict;
+}
+
+CK_RV bad_arguments(void) { return is_ready() ? CKR_ARGUMENTS_BAD : CKR_CRYPTOKI_NOT_INITIALIZED; }
+
+/* SoftHSM2 refuses more NULL pointers than the standard does, mostly before anything else. */
+static CK_RV check_pointers(const struct request *request) {
+  const struct values *values = &request->values;
+  bool has_null = values->lacks_pointer || values->has_null_input || values->has_null_template;
+  if (!has_null) return CKR_OK;
+  if (!call_is_strict()) return values->lacks_pointer ? bad_arguments() : CKR_OK;
+  switch (request->id) {
+    case CALL_C_FindObjectsInit:
+    case CALL_C_GenerateKey:
+    case CALL_C_GenerateKeyPair:
+      return values->lacks_pointer || values->has_null_input ? CKR_ARGUMENTS_BAD : CKR_OK;
+    /* here it looks at the slot or session first, or never looks at the pointers */
+    case CALL_C_InitToken2:
+    case CALL_C_InitPIN:
+    case CALL_C_SetPIN:
+    case CALL_C_Login:
+    case CALL_C_EncryptFinal:
+    case CALL_C_DecryptFinal:
+    case CALL_C_GetOperationState:
+    case CALL_C_SetOperationState:
+    case CALL_C_SignRecoverInit:
+    case CALL_C_SignRecover:
+    case CALL_C_VerifyRecoverInit:
+    case CALL_C_VerifyRecover:
+    case CALL_C_DigestEncryptUpdate:
+    case CALL_C_DecryptDigestUpdate:
+    case CALL_C_SignEncryptUpdate:
+    case CALL_C_DecryptVerifyUpdate:
+      return CKR_OK;
+    default:
+      return CKR_ARGUMENTS_BAD;
+  }
 }
 
 /* Makes the call. If the daemon exited before the call was sent, reconnects and retries. */
@@ -177,8 +270,9 @@ CK_RV call(enum call_id id, ...) {
   struct request request = {.id = id, .operation = NO_OPERATION};
   va_list list;
   va_start(list, id);
-  CK_RV rv = take_values(&request.values, id, list);
+  take_values(&request.values, id, list);
   va_end(list);
+  CK_RV rv = check_pointers(&request);
   if (rv == CKR_OK) rv = perform(&request);
   return rv == CKR_NO_DAEMON && request.id != CALL_C_GetSlotList ? CKR_DEVICE_ERROR : rv;
 }
@@ -200,8 +294,9 @@ CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...) 
   struct request request = {.id = id, .operation = operation, .part = part};
   va_list list;
   va_start(list, id);
-  CK_RV rv = take_values(&request.values, id, list);
+  take_values(&request.values, id, list);
   va_end(list);
+  CK_RV rv = check_pointers(&request);
   if (rv != CKR_OK) return rv;
   bool is_frequent = false;
   if (part == INIT && answer_init(&request, &rv, &is_frequent)) {

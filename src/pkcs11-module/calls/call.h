@@ -18,4 +18,10 @@ CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...);
 /* Opens the daemon's side of a session. Every call also does this if needed. */
 CK_RV call_open(CK_SESSION_HANDLE session);
 
+/* Whether the daemon has the softhsm profile. Connects to it if necessary. */
+bool call_is_strict(void);
+
+/* The error for a bad argument: CKR_ARGUMENTS_BAD, unless the library is not initialized. */
+CK_RV bad_arguments(void);
+
 #endif

@@ -12,6 +12,7 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
   const struct call_format *format = request->values.format;
   struct values values = request->values;
   if (format->in_session) values.arguments[0].number = remote;
+  to->keeps_mistakes = request->is_strict;
   put_u32(to, code);
   put_u32(to, is_quiet ? 1 : 0);
   put_u32(to, 0);
@@ -53,6 +54,7 @@ CK_RV request_exchange(struct connection *connection, struct request *request, C
   exchange.code = connection_code(connection);
   exchange.init_code = init_code;
   CK_RV rv = request_put(&message, request, exchange.code, remote, false, &exchange.reply_max);
+  if (rv != CKR_OK && init_code != 0) request_send_init(connection, remote, init, init_code);
   if (rv == CKR_OK) rv = connection_exchange(connection, &exchange, init, &message);
   if (rv == CKR_OK) {
     /* if the Init failed, the daemon has rejected the call too */
@@ -62,4 +64,14 @@ CK_RV request_exchange(struct connection *connection, struct request *request, C
   buffer_end(&message);
   buffer_end(&exchange.reply);
   return rv;
+}
+
+/* An Init that succeeds has no reply, so a call without any effect follows it. */
+void request_send_init(struct connection *connection, CK_ULONG remote, const struct buffer *init,
+                       uint32_t init_code) {
+  CK_ULONG ignored;
+  struct request info = {.id = CALL_C_GetSessionInfo, .operation = NO_OPERATION};
+  info.values.format = &CALL_FORMATS[info.id];
+  for (int i = 0; i < RESULTS_MAX; i++) info.values.results[i] = &ignored;
+  request_exchange(connection, &info, remote, init, init_code);
 }

@@ -19,6 +19,8 @@ struct request {
   enum operation operation;
   enum part part;
   struct values values;
+  /* whether it goes to a daemon with the softhsm profile */
+  bool is_strict;
 };
 
 struct connection;
@@ -33,5 +35,9 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
  */
 CK_RV request_exchange(struct connection *connection, struct request *request, CK_ULONG remote,
                        const struct buffer *init, uint32_t init_code);
+
+/* Sends an Init that was held, without the call that uses it. */
+void request_send_init(struct connection *connection, CK_ULONG remote, const struct buffer *init,
+                       uint32_t init_code);
 
 #endif

@@ -16,6 +16,14 @@ struct session *session_find(CK_SESSION_HANDLE handle) {
   return sessions + index;
 }
 
+struct session *session_next(CK_ULONG *index) {
+  while (*index < capacity) {
+    struct session *session = sessions + (*index)++;
+    if (session->handle != 0) return session;
+  }
+  return NULL;
+}
+
 static struct session *find_free_entry(void) {
   for (CK_ULONG i = 0; i < capacity; i++) {
     if (sessions[i].handle == 0) return sessions + i;
@@ -78,6 +86,7 @@ void session_remove_all(CK_SLOT_ID slot, bool every) {
 void session_opened(struct session *session, unsigned long connection, CK_ULONG remote) {
   drop_all(session);
   session->is_idle = true;
+  session->is_sending = false;
   session->connection = connection;
   session->remote = remote;
 }

@@ -32,6 +32,8 @@ struct session {
   unsigned long user_connection;
   /* whether it is known to have no operation of any kind, and no search */
   bool is_idle;
+  /* another thread is sending its held Init, which its own calls must not overtake */
+  bool is_sending;
   enum operation_state states[OPERATIONS];
   struct buffer *held[OPERATIONS];
   uint32_t held_codes[OPERATIONS];
@@ -43,6 +45,8 @@ struct session {
 
 /* Returns NULL for an unknown handle. */
 struct session *session_find(CK_SESSION_HANDLE handle);
+/* The first session at or after `*index` in the table, which it moves past it; or NULL. */
+struct session *session_next(CK_ULONG *index);
 /* Returns NULL if out of memory. The new session shares the login of the slot's other sessions. */
 struct session *session_add(CK_SLOT_ID slot, CK_FLAGS flags);
 void session_remove(struct session *session);

@@ -22,16 +22,23 @@ static void in_child(void) {
   pthread_mutex_unlock(&module_lock);
 }
 
-/* The module uses its own locks, so it accepts any locking option. */
-CK_RV C_Initialize(CK_VOID_PTR given) {
-  const CK_C_INITIALIZE_ARGS *args = given;
-  if (args != NULL) {
-    int mutexes = (args->CreateMutex != NULL) + (args->DestroyMutex != NULL) +
-                  (args->LockMutex != NULL) + (args->UnlockMutex != NULL);
-    if (mutexes != 0 && mutexes != 4) return CKR_ARGUMENTS_BAD;
-  }
+/*
+ * The module uses its own locks, so it accepts any locking option. NSS, which always passes its
+ * mutex functions, puts the parameters from its configuration in the place of pReserved.
+ */
+static bool are_valid(const CK_C_INITIALIZE_ARGS *args) {
+  int mutexes = (args->CreateMutex != NULL) + (args->DestroyMutex != NULL) +
+                (args->LockMutex != NULL) + (args->UnlockMutex != NULL);
+  return mutexes == 4 || (mutexes == 0 && args->pReserved == NULL);
+}
+
+CK_RV C_Initialize(CK_VOID_PTR args) {
   CK_RV rv = CKR_OK;
   pthread_mutex_lock(&module_lock);
+  if ((!is_initialized || is_inherited) && args != NULL && !are_valid(args)) {
+    pthread_mutex_unlock(&module_lock);
+    return CKR_ARGUMENTS_BAD;
+  }
   /* a child process may or may not call C_Initialize again */
   if (is_initialized && !is_inherited) rv = CKR_CRYPTOKI_ALREADY_INITIALIZED;
   is_initialized = true;
@@ -44,7 +51,7 @@ CK_RV C_Initialize(CK_VOID_PTR given) {
 }
 
 CK_RV C_Finalize(CK_VOID_PTR reserved) {
-  if (reserved != NULL) return CKR_ARGUMENTS_BAD;
+  if (reserved != NULL) return bad_arguments();
   pthread_mutex_lock(&module_lock);
   CK_RV rv = is_initialized ? CKR_OK : CKR_CRYPTOKI_NOT_INITIALIZED;
   is_initialized = is_inherited = false;
@@ -63,7 +70,7 @@ static void set_text(CK_UTF8CHAR *into, size_t size, const char *text) {
 }
 
 CK_RV C_GetInfo(CK_INFO *info) {
-  if (info == NULL) return CKR_ARGUMENTS_BAD;
+  if (info == NULL) return bad_arguments();
   pthread_mutex_lock(&module_lock);
   bool is_ready = is_initialized;
   pthread_mutex_unlock(&module_lock);
@@ -85,13 +92,13 @@ CK_RV C_GetSlotList(CK_BBOOL present, CK_SLOT_ID *slots, CK_ULONG_PTR count) {
 }
 
 CK_RV C_GetSlotInfo(CK_SLOT_ID slot, CK_SLOT_INFO *info) {
-  if (info == NULL) return CKR_ARGUMENTS_BAD;
+  if (info == NULL) return bad_arguments();
   return call(CALL_C_GetSlotInfo, slot, info->slotDescription, info->manufacturerID, &info->flags,
               &info->hardwareVersion, &info->firmwareVersion);
 }
 
 CK_RV C_GetTokenInfo(CK_SLOT_ID slot, CK_TOKEN_INFO *info) {
-  if (info == NULL) return CKR_ARGUMENTS_BAD;
+  if (info == NULL) return bad_arguments();
   return call(CALL_C_GetTokenInfo, slot, info->label, info->manufacturerID, info->model,
               info->serialNumber, &info->flags, &info->ulMaxSessionCount, &info->ulSessionCount,
               &info->ulMaxRwSessionCount, &info->ulRwSessionCount, &info->ulMaxPinLen,
@@ -105,22 +112,28 @@ CK_RV C_GetMechanismList(CK_SLOT_ID slot, CK_MECHANISM_TYPE *types, CK_ULONG_PTR
 }
 
 CK_RV C_GetMechanismInfo(CK_SLOT_ID slot, CK_MECHANISM_TYPE type, CK_MECHANISM_INFO *info) {
-  if (info == NULL) return CKR_ARGUMENTS_BAD;
+  if (info == NULL) return bad_arguments();
   return call(CALL_C_GetMechanismInfo, slot, type, &info->ulMinKeySize, &info->ulMaxKeySize,
               &info->flags);
 }
 
 CK_RV C_InitToken(CK_SLOT_ID slot, CK_UTF8CHAR *pin, CK_ULONG pin_length, CK_UTF8CHAR *label) {
+  /* the daemon checks the slot first, and then refuses a missing PIN in the same way */
+  if (label == NULL) {
+    static const CK_UTF8CHAR NO_LABEL[32];
+    return call_is_strict() ? call(CALL_C_InitToken2, slot, NULL, 0UL, NO_LABEL) : bad_arguments();
+  }
   return call(CALL_C_InitToken2, slot, pin, pin_length, label);
 }
 
 /*
  * Clusters come and go with the daemon, so there are no slot events. A blocking call waits for
- * C_Finalize.
+ * C_Finalize, except that SoftHSM2 does not support it.
  */
 CK_RV C_WaitForSlotEvent(CK_FLAGS flags, CK_SLOT_ID *slot, CK_VOID_PTR reserved) {
   static const CK_FLAGS DONT_BLOCK = 1;
-  if (slot == NULL || reserved != NULL) return CKR_ARGUMENTS_BAD;
+  if (call_is_strict()) return flags & DONT_BLOCK ? CKR_NO_EVENT : CKR_FUNCTION_NOT_SUPPORTED;
+  if (slot == NULL || reserved != NULL) return bad_arguments();
   pthread_mutex_lock(&module_lock);
   bool is_ready = is_initialized;
   while (is_initialized && (flags & DONT_BLOCK) == 0) pthread_cond_wait(&finalized, &module_lock);

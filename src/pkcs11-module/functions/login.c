@@ -14,7 +14,7 @@ CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK
                     CK_SESSION_HANDLE *handle) {
   (void)application;
   (void)notify;
-  if (handle == NULL) return CKR_ARGUMENTS_BAD;
+  if (handle == NULL) return bad_arguments();
   pthread_mutex_lock(&module_lock);
   struct session *session = is_initialized ? session_add(slot, flags) : NULL;
   CK_RV rv = is_initialized ? CKR_HOST_MEMORY : CKR_CRYPTOKI_NOT_INITIALIZED;
@@ -71,13 +71,14 @@ static CK_ULONG get_state(const struct session *session, unsigned long connectio
  * Answered locally, because the state changes only through this application or a lost connection.
  */
 CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
-  if (info == NULL) return CKR_ARGUMENTS_BAD;
   pthread_mutex_lock(&module_lock);
   CK_RV rv = is_initialized ? CKR_SESSION_HANDLE_INVALID : CKR_CRYPTOKI_NOT_INITIALIZED;
   const struct session *session = session_find(handle);
-  if (session != NULL) {
+  if (session != NULL && info == NULL) {
+    rv = CKR_ARGUMENTS_BAD;
+  } else if (session != NULL) {
     info->slotID = session->slot;
-    info->flags = session->flags;
+    info->flags = session->flags & (CKF_SERIAL_SESSION | CKF_RW_SESSION);
     info->ulDeviceError = 0;
     info->state = get_state(session, connection_current());
     rv = CKR_OK;

@@ -37,14 +37,16 @@ CK_RV C_FindObjectsInit(CK_SESSION_HANDLE session, CK_ATTRIBUTE *template, CK_UL
 }
 
 /*
- * Without a buffer for handles, it only counts the objects, up to `max`, as CloudHSM's library
- * does.
+ * Without a buffer for handles, the cloudhsm profile counts the objects, up to `max`, as CloudHSM's
+ * library does. The other profiles refuse that.
  */
 CK_RV C_FindObjects(CK_SESSION_HANDLE session, CK_OBJECT_HANDLE *objects, CK_ULONG max,
                     CK_ULONG_PTR count) {
-  if (count == NULL) return CKR_ARGUMENTS_BAD;
+  if (count == NULL || (objects == NULL && call_is_strict())) return bad_arguments();
   CK_ULONG found = max;
-  CK_RV rv = call(CALL_C_FindObjects, session, max == 0 ? NULL : objects, &found);
+  CK_RV rv = call(CALL_C_FindObjects, session, objects, &found);
+  /* the daemon answers an empty buffer with a count */
+  if (rv == CKR_BUFFER_TOO_SMALL && max == 0) rv = CKR_OK;
   if (rv == CKR_OK) *count = found < max ? found : max;
   return rv;
 }

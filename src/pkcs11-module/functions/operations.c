@@ -121,18 +121,16 @@ CK_RV C_SeedRandom(CK_SESSION_HANDLE session, CK_BYTE_PTR seed, CK_ULONG length)
 
 CK_RV C_GenerateRandom(CK_SESSION_HANDLE session, CK_BYTE_PTR data, CK_ULONG length) {
   CK_ULONG made = length;
-  if (data == NULL) return CKR_ARGUMENTS_BAD;
+  if (data == NULL) return bad_arguments();
   CK_RV rv = call(CALL_C_GenerateRandom, session, data, &made);
   return rv == CKR_OK && made != length ? CKR_DEVICE_ERROR : rv;
 }
 
 /* Legacy functions from before PKCS #11 2.01, when calls could run in parallel. */
 CK_RV C_GetFunctionStatus(CK_SESSION_HANDLE session) {
-  (void)session;
-  return CKR_FUNCTION_NOT_PARALLEL;
+  CK_SESSION_INFO info;
+  CK_RV rv = C_GetSessionInfo(session, &info);
+  return rv == CKR_OK ? CKR_FUNCTION_NOT_PARALLEL : rv;
 }
 
-CK_RV C_CancelFunction(CK_SESSION_HANDLE session) {
-  (void)session;
-  return CKR_FUNCTION_NOT_PARALLEL;
-}
+CK_RV C_CancelFunction(CK_SESSION_HANDLE session) { return C_GetFunctionStatus(session); }

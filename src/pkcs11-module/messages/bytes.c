@@ -18,7 +18,7 @@ void buffer_begin(struct buffer *buffer) {
   buffer->bytes = buffer->own;
   buffer->length = 0;
   buffer->capacity = sizeof buffer->own;
-  buffer->is_full = false;
+  buffer->is_full = buffer->keeps_mistakes = false;
 }
 
 void buffer_end(struct buffer *buffer) {

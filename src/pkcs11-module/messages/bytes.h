@@ -13,6 +13,8 @@ struct buffer {
   size_t length, capacity;
   /* set when memory ran out or the size limit was reached; nothing more is written */
   bool is_full;
+  /* whether a value of the wrong size is sent on for SoftHSM2 to judge, instead of refused */
+  bool keeps_mistakes;
   unsigned char own[BUFFER_OWN_BYTES];
 };
 

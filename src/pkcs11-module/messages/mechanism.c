@@ -176,24 +176,40 @@ static bool has_parameter(const CK_MECHANISM *mechanism) {
   return mechanism->pParameter != NULL && mechanism->ulParameterLen != 0;
 }
 
+static CK_RV put_parameter(struct buffer *to, const CK_MECHANISM *mechanism) {
+  if (!has_parameter(mechanism)) {
+    put_u8(to, 0);
+    /* SoftHSM2 tells an empty parameter from a missing one */
+    bool is_empty = mechanism->pParameter != NULL && to->keeps_mistakes;
+    return mechanism->ulParameterLen == 0 && !is_empty ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
+  }
+  const struct layout *layout = find_layout(mechanism);
+  if (layout == NULL) return CKR_MECHANISM_PARAM_INVALID;
+  /* SoftHSM2 knows only the first struct of each parameter */
+  bool is_variant = layout != PARAMETER_LAYOUTS && layout[-1].code == layout->code;
+  bool is_too_long = layout->size == 0 && mechanism->ulParameterLen > PLAIN_MAX;
+  if (is_too_long || (is_variant && to->keeps_mistakes)) return CKR_MECHANISM_PARAM_INVALID;
+  put_u8(to, layout->code);
+  return put_fields(to, layout, mechanism->pParameter, mechanism->ulParameterLen);
+}
+
 CK_RV put_mechanism(struct buffer *to, const CK_MECHANISM *mechanism) {
   if (mechanism == NULL) {
     put_u32(to, NO_MECHANISM);
     return CKR_OK;
   }
-  if (mechanism->mechanism >= NO_MECHANISM) return CKR_MECHANISM_INVALID;
-  put_u32(to, (uint32_t)mechanism->mechanism);
-  if (!has_parameter(mechanism)) {
-    put_u8(to, 0);
-    return mechanism->ulParameterLen == 0 ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
-  }
-  const struct layout *layout = find_layout(mechanism);
-  bool is_plain = layout != NULL && layout->size == 0;
-  if (layout == NULL || (is_plain && mechanism->ulParameterLen > PLAIN_MAX)) {
-    return CKR_MECHANISM_PARAM_INVALID;
-  }
-  put_u8(to, layout->code);
-  return put_fields(to, layout, mechanism->pParameter, mechanism->ulParameterLen);
+  bool is_beyond = mechanism->mechanism >= NO_MECHANISM;
+  if (is_beyond && !to->keeps_mistakes) return CKR_MECHANISM_INVALID;
+  put_u32(to, is_beyond ? NO_MECHANISM - 1 : (uint32_t)mechanism->mechanism);
+  size_t start = to->length;
+  CK_RV rv = put_parameter(to, mechanism);
+  if (rv == CKR_OK || !to->keeps_mistakes) return rv;
+  /* no mechanism accepts one byte or none, so SoftHSM2 answers as it would for the original */
+  wipe(to->bytes + start, to->length - start);
+  to->length = start;
+  put_u8(to, PARAMETER_BYTES);
+  put_array(to, "", has_parameter(mechanism) ? 1 : 0);
+  return CKR_OK;
 }
 
 /* The field that the HSM may choose, if any. */

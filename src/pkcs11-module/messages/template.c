@@ -12,6 +12,8 @@
 struct budget {
   CK_ULONG left;
   unsigned depth;
+  /* SoftHSM2 takes any byte but 0 for true, except in a search, where only 1 is */
+  bool is_one_true;
 };
 
 static enum attribute_kind find_kind(CK_ATTRIBUTE_TYPE type) {
@@ -39,7 +41,8 @@ static CK_RV put_attributes(struct buffer *to, const CK_ATTRIBUTE *all, CK_ULONG
 
 static CK_RV put_mechanisms(struct buffer *to, const CK_ATTRIBUTE *attribute) {
   CK_ULONG count = attribute->ulValueLen / sizeof(CK_MECHANISM_TYPE);
-  if (attribute->ulValueLen % sizeof(CK_MECHANISM_TYPE) != 0 || count > MECHANISMS_MAX) {
+  bool is_ragged = attribute->ulValueLen % sizeof(CK_MECHANISM_TYPE) != 0;
+  if ((is_ragged && !to->keeps_mistakes) || count > MECHANISMS_MAX) {
     return CKR_ATTRIBUTE_VALUE_INVALID;
   }
   put_u32(to, (uint32_t)count);
@@ -53,7 +56,8 @@ static CK_RV put_mechanisms(struct buffer *to, const CK_ATTRIBUTE *attribute) {
 }
 
 static CK_RV put_nested(struct buffer *to, const CK_ATTRIBUTE *attribute, struct budget *budget) {
-  if (attribute->ulValueLen % sizeof(CK_ATTRIBUTE) != 0) return CKR_ATTRIBUTE_VALUE_INVALID;
+  bool is_ragged = attribute->ulValueLen % sizeof(CK_ATTRIBUTE) != 0;
+  if (is_ragged && !to->keeps_mistakes) return CKR_ATTRIBUTE_VALUE_INVALID;
   budget->depth++;
   CK_RV rv = put_attributes(to, attribute->pValue, attribute->ulValueLen / sizeof(CK_ATTRIBUTE),
                             budget);
@@ -66,12 +70,13 @@ static CK_RV put_value(struct buffer *to, const CK_ATTRIBUTE *attribute, struct 
   CK_ULONG number = 0;
   switch (find_kind(attribute->type)) {
     case ATTRIBUTE_BYTE:
-      if (length > 1) return CKR_ATTRIBUTE_VALUE_INVALID;
-      put_u8(to, length == 0 ? 0 : *(const CK_BBOOL *)attribute->pValue);
+      if (length > 1 && !to->keeps_mistakes) return CKR_ATTRIBUTE_VALUE_INVALID;
+      if (length != 0) number = *(const CK_BBOOL *)attribute->pValue;
+      put_u8(to, budget->is_one_true ? number == 1 : number != 0);
       return CKR_OK;
     case ATTRIBUTE_ULONG:
-      if (length != 0 && length != sizeof number) return CKR_ATTRIBUTE_VALUE_INVALID;
-      if (length != 0) memcpy(&number, attribute->pValue, sizeof number);
+      if (length == sizeof number) memcpy(&number, attribute->pValue, sizeof number);
+      else if (length != 0 && !to->keeps_mistakes) return CKR_ATTRIBUTE_VALUE_INVALID;
       put_ulong(to, number);
       return CKR_OK;
     case ATTRIBUTE_MECHANISMS:
@@ -108,8 +113,9 @@ static CK_RV put_attributes(struct buffer *to, const CK_ATTRIBUTE *all, CK_ULONG
   return CKR_OK;
 }
 
-CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count) {
-  struct budget budget = {ATTRIBUTES_MAX, 0};
+CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count,
+                   bool is_search) {
+  struct budget budget = {ATTRIBUTES_MAX, 0, is_search && to->keeps_mistakes};
   return put_attributes(to, attributes, count, &budget);
 }
 
@@ -141,7 +147,7 @@ static CK_RV put_capacities_within(struct buffer *to, const CK_ATTRIBUTE *all, C
 
 CK_RV put_capacities(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count,
                      size_t *capacity) {
-  struct budget budget = {ATTRIBUTES_MAX, 0};
+  struct budget budget = {ATTRIBUTES_MAX, 0, false};
   for (CK_ULONG i = 0; i < count && count <= ATTRIBUTES_MAX; i++) {
     if (attributes[i].type > UINT32_MAX) return CKR_ATTRIBUTE_TYPE_INVALID;
   }

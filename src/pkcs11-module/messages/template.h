@@ -5,7 +5,8 @@
 #include "pkcs11.h"
 
 /* Writes attributes with their values. Returns an error if they are invalid. */
-CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count);
+CK_RV put_template(struct buffer *to, const CK_ATTRIBUTE *attributes, CK_ULONG count,
+                   bool is_search);
 
 /*
  * Writes the types and buffer sizes of attributes to be read. Adds the largest possible result to

@@ -11,56 +11,55 @@ static int next_token(const char **signature) {
   return first == 'a' || first == 'f' ? TWO(first, *(*signature)++) : first;
 }
 
-static CK_RV take_argument(struct argument *argument, int token, va_list *list) {
-  argument->number = 0;
-  argument->data = NULL;
-  argument->length = NULL;
+static struct argument take_argument(struct values *values, int token, va_list *list) {
+  struct argument argument = {0, NULL, NULL};
+  if (token == 'u' || token == 'y') {
+    argument.number = va_arg(*list, CK_ULONG);
+    return argument;
+  }
+  argument.data = va_arg(*list, void *);
+  bool is_null = argument.data == NULL;
   switch (token) {
-    case 'u':
-    case 'y':
-      argument->number = va_arg(*list, CK_ULONG);
-      return CKR_OK;
     case 'M':
-      argument->data = va_arg(*list, void *);
-      return CKR_OK;
+      values->has_null_input |= is_null;
+      break;
     case 's':
-      argument->data = va_arg(*list, void *);
-      return argument->data == NULL ? CKR_ARGUMENTS_BAD : CKR_OK;
+      values->lacks_pointer |= is_null;
+      break;
     case TWO('f', 'y'):
     case TWO('f', 'u'):
-      argument->data = va_arg(*list, void *);
-      argument->length = va_arg(*list, CK_ULONG *);
-      if (argument->length == NULL) return CKR_ARGUMENTS_BAD;
-      argument->number = *argument->length;
-      return CKR_OK;
+      argument.length = va_arg(*list, CK_ULONG *);
+      values->lacks_pointer |= argument.length == NULL;
+      if (argument.length != NULL) argument.number = *argument.length;
+      break;
     default:
-      argument->data = va_arg(*list, void *);
-      argument->number = va_arg(*list, CK_ULONG);
-      return argument->data == NULL && argument->number != 0 ? CKR_ARGUMENTS_BAD : CKR_OK;
+      argument.number = va_arg(*list, CK_ULONG);
+      values->lacks_pointer |= is_null && argument.number != 0;
+      *(token == TWO('a', 'y') ? &values->has_null_input : &values->has_null_template) |= is_null;
   }
+  return argument;
 }
 
-CK_RV take_values(struct values *values, enum call_id call, va_list given) {
-  CK_RV rv = CKR_OK;
+void take_values(struct values *values, enum call_id call, va_list given) {
   va_list list;
   va_copy(list, given);
   values->format = &CALL_FORMATS[call];
   values->is_complete = true;
+  values->lacks_pointer = values->has_null_input = values->has_null_template = false;
   struct argument *argument = values->arguments;
-  for (const char *at = values->format->request; *at != '\0' && rv == CKR_OK;) {
-    rv = take_argument(argument++, next_token(&at), &list);
+  for (const char *at = values->format->request; *at != '\0';) {
+    *argument++ = take_argument(values, next_token(&at), &list);
   }
   void **result = values->results;
-  for (const char *at = values->format->reply; *at != '\0' && rv == CKR_OK;) {
+  for (const char *at = values->format->reply; *at != '\0';) {
     int token = next_token(&at);
     /* the attributes are followed by the call's own return value */
     if (token == TWO('a', 'A')) break;
     if (token != 'u' && token != 'v' && token != 's') continue;
     *result = va_arg(list, void *);
-    if (*result++ == NULL) rv = CKR_ARGUMENTS_BAD;
+    values->lacks_pointer |= *result++ == NULL;
   }
   va_end(list);
-  return rv;
 }
 
 /* Encodes the size of a buffer: 0 if there is none, and all bits set for an empty one. */
@@ -71,7 +70,7 @@ static uint32_t capacity_word(const struct argument *argument) {
 }
 
 static CK_RV put_argument(struct buffer *to, const struct argument *argument, int token,
-                          const unsigned char **text_size, size_t *capacity) {
+                          bool is_search, const unsigned char **text_size, size_t *capacity) {
   uint32_t word;
   switch (token) {
     case 'u':
@@ -86,23 +85,23 @@ static CK_RV put_argument(struct buffer *to, const struct argument *argument, in
     case 'M':
       return put_mechanism(to, argument->data);
     case TWO('a', 'y'):
-      if (argument->number > BODY_MAX) return CKR_DATA_LEN_RANGE;
+      if (argument->data != NULL && argument->number > BODY_MAX) return CKR_DATA_LEN_RANGE;
       put_u8(to, 1);
       put_array(to, argument->data, argument->number);
       return CKR_OK;
     case TWO('a', 'A'):
-      return put_template(to, argument->data, argument->number);
+      return put_template(to, argument->data, argument->number, is_search);
     case TWO('f', 'A'):
       return put_capacities(to, argument->data, argument->number, capacity);
     case TWO('f', 'y'):
       word = capacity_word(argument);
-      put_u32(to, word);
+      put_u32(to, argument->length == NULL ? NO_POINTER : word);
       *capacity += word == UINT32_MAX ? 0 : word;
       return CKR_OK;
     case TWO('f', 'u'):
       word = capacity_word(argument);
       if (word == UINT32_MAX) word = 0;
-      put_u32(to, word);
+      put_u32(to, is_search && argument->data == NULL ? NO_POINTER : word);
       *capacity += (size_t)word * sizeof(uint64_t);
       return CKR_OK;
     default:
@@ -113,8 +112,10 @@ static CK_RV put_argument(struct buffer *to, const struct argument *argument, in
 CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *capacity) {
   const struct argument *argument = values->arguments;
   const unsigned char *text_size = values->format->text_sizes;
+  bool is_search = values->format == &CALL_FORMATS[CALL_C_FindObjects] ||
+                   values->format == &CALL_FORMATS[CALL_C_FindObjectsInit];
   for (const char *at = values->format->request; *at != '\0';) {
-    CK_RV rv = put_argument(to, argument++, next_token(&at), &text_size, capacity);
+    CK_RV rv = put_argument(to, argument++, next_token(&at), is_search, &text_size, capacity);
     if (rv != CKR_OK) return rv;
   }
   return to->is_full ? CKR_HOST_MEMORY : CKR_OK;
@@ -140,7 +141,12 @@ static CK_RV get_length(struct values *values, struct argument *into, CK_ULONG l
 
 static CK_RV get_bytes_result(struct reader *from, struct values *values) {
   struct argument *into = filled_by(values, TWO('f', 'y'));
-  if (get_u8(from) == 0) return get_length(values, into, get_u32(from));
+  if (into->length == NULL) {
+    from->is_bad = true;
+    return CKR_OK;
+  }
+  /* the sign is kept, because SoftHSM2 reports some lengths below zero */
+  if (get_u8(from) == 0) return get_length(values, into, (CK_ULONG)(int32_t)get_u32(from));
   size_t count;
   const unsigned char *bytes = get_array(from, &count);
   if (into->data == NULL) return get_length(values, into, count);

@@ -24,6 +24,10 @@ struct values {
   void *results[RESULTS_MAX];
   /* whether the reply had the result itself, not just its length */
   bool is_complete;
+  /* whether a pointer is NULL that is needed: for a result, or for data that has a length */
+  bool lacks_pointer;
+  /* whether a mechanism or data is NULL, or a template; the standard allows that in some calls */
+  bool has_null_input, has_null_template;
 };
 
 /*
@@ -34,10 +38,9 @@ struct values {
  * v, s (in the reply): where the result goes
  * ay, aA, fA: a pointer and a CK_ULONG
  * fy, fu: a buffer and a pointer to its length
- * Results that fill a buffer, attributes or a mechanism's parameter are not passed again. Returns
- * CKR_ARGUMENTS_BAD for a NULL pointer.
+ * Results that fill a buffer, attributes or a mechanism's parameter are not passed again.
  */
-CK_RV take_values(struct values *values, enum call_id call, va_list list);
+void take_values(struct values *values, enum call_id call, va_list list);
 
 /* Writes the request's arguments. Adds the length of the result to `capacity`. */
 CK_RV put_arguments(struct buffer *to, const struct values *values, size_t *capacity);

@@ -186,7 +186,8 @@ function writeValue(writer: P11Writer, field: P11ReplyField, value: P11ReplyValu
 function writeBytes(writer: P11Writer, value: Uint8Array | number): void {
   if (typeof value === 'number') {
     writer.u8(0);
-    writer.u32(value);
+    // SoftHSM2 reports a negative length for padded ciphertext that is shorter than a block
+    writer.u32(value >>> 0);
     return;
   }
   writer.u8(1);

@@ -24,6 +24,12 @@ export const P11_DIALECT = 0x4b;
  */
 export const P11_STRICT_DIALECT = 0x4c;
 
+/**
+ * In Keyspan's dialect, the size of a buffer when a pointer that the call needs is NULL: the
+ * buffer of C_FindObjects, or the length of any other result.
+ */
+export const NO_POINTER = 0xffff_fffe;
+
 /** The offered or negotiated protocol version, in the byte before the first frame. */
 export type P11Version = StockVersion | typeof P11_DIALECT;
 
