@@ -1,0 +1,56 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Comparison } from './comparison/comparison.js';
+import { writeEpisode, writeTour } from './comparison/episodes.js';
+import { useOwnKeys } from './comparison/operations.js';
+import { Random } from './comparison/random.js';
+import { Script } from './comparison/script.js';
+import { begin } from './comparison/tokens.js';
+
+/** `CALLS[:SEED]`; see CONTRIBUTING.md */
+const [count = '20000', SEED = 'keyspan'] = process.env['TESTS_COMPARISON']?.split(':') ?? [];
+const CALLS = Number(count);
+/** An HSM is killed three times in a short run, and less often in a long one. */
+const CALLS_PER_KILL = Math.min(CALLS / 3, 40_000);
+const DIFFERENCES_MAX = 25;
+/** SoftHSM2 lists single DES even where its OpenSSL lacks it. */
+const SINGLE_DES = [0x120, 0x121, 0x122, 0x125, 0x1100, 0x1101];
+
+const comparison = new Comparison();
+beforeAll(() => comparison.start());
+afterAll(() => comparison[Symbol.asyncDispose]());
+
+test(
+  'random calls get the same results as from SoftHSM2, also while an HSM is killed',
+  { timeout: 180_000 + 5 * CALLS },
+  async () => {
+    const { counts, differences, listedMechanisms, provenMechanisms } = comparison;
+    await comparison.run('the tour', writeTour(SEED));
+    for (let i = 0; counts.calls < CALLS && differences.length < DIFFERENCES_MAX; i += 1) {
+      const isDurable = counts.calls > (counts.kills + 0.5) * CALLS_PER_KILL;
+      const seed = `${SEED}/${i}`;
+      await comparison.run(seed, writeEpisode(seed, { calls: isDurable ? 400 : 1_500, isDurable }));
+    }
+    if (process.env['TESTS_COMPARISON']) console.log(counts);
+    expect(differences.join('\n\n')).toBe('');
+    expect(counts.kills).toBeGreaterThan(0);
+    expect(counts.successes).toBeGreaterThanOrEqual(counts.calls / 2);
+    expect(listedMechanisms.size).toBeGreaterThan(60);
+    const unproven = [...listedMechanisms].filter((type) => !provenMechanisms.has(type));
+    expect(unproven.filter((type) => !SINGLE_DES.includes(type))).toEqual([]);
+  },
+);
+
+test('threads that create, use and destroy keys get the results of a single thread', async () => {
+  const threads = 8;
+  const script = new Script(new Random(SEED), { isDurable: false });
+  script.carefully(() => begin(script));
+  const setup = script.calls.splice(0).map(({ line }) => line);
+  for (let i = 0; i < 4; i += 1) script.carefully(() => script.play(useOwnKeys));
+  const work = script.calls.map(({ line }) => line);
+  const alone = await comparison.startSoftHsm().send(setup).send(work).finish();
+  const keyspan = await comparison.startKeyspan();
+  const together = await keyspan.send([...setup, `threads n${threads}`, ...work]).finish();
+  const expected = Array.from({ length: threads }, () => alone.slice(setup.length)).flat();
+  expect(expected).toHaveLength(threads * work.length);
+  expect(together.slice(setup.length)).toEqual(expected);
+});
