@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { CKA, CKR } from '../../core/pkcs11.js';
+import { CKR } from '../../core/pkcs11.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import { findCallById, type P11CallName, type P11ReplyValue } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
@@ -10,6 +10,7 @@ import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import type { PermitFile } from '../supervision/permit-file.js';
 import type { CrashGuard } from './crash-guard.js';
 import { callNative } from './native-calls.js';
+import type { WorkingCopies } from './working-copies.js';
 
 interface DirectKeysOptions {
   readonly library: LibraryCopy;
@@ -17,12 +18,13 @@ interface DirectKeysOptions {
   readonly session: number;
   readonly openSession: () => number;
   readonly guard: CrashGuard;
+  readonly copies: WorkingCopies;
 }
 
 interface DirectUse {
-  /** the key, or its copy in memory */
   readonly key: number;
-  readonly file: string | undefined;
+  /** the key's working copy, or else the key */
+  readonly used: number;
   readonly generation: number | undefined;
 }
 
@@ -37,8 +39,8 @@ export class DirectKeys {
   readonly ticket = randomBytes(LIMITS.direct_ticket_chars / 2).toString('hex');
   readonly #options: DirectKeysOptions;
   readonly #uses = new Map<string, DirectUse>();
-  /** copies of token objects, because SoftHSM2 reads two files at each use of an original */
-  readonly #copies = new Map<string, number>();
+  /** the handles of working copies, by the handle of their key */
+  readonly #copies = new Map<number, number>();
   readonly #copyHandles = new Set<number>();
   /** runs the operations */
   #session: number | undefined;
@@ -51,42 +53,33 @@ export class DirectKeys {
     return this.#copyHandles.has(handle);
   }
 
-  /**
-   * @param file of the key, unless it is a session object
-   * @throws KeyspanError HsmUsageRefused
-   */
-  permit(fields: HsmFields<'partition-direct'>, file: string | undefined): void {
+  /** @throws KeyspanError HsmUsageRefused */
+  permit(fields: HsmFields<'partition-direct'>): void {
     const { init, mechanism, handle, key, generation } = fields;
     const call = findCallById(init)?.name;
     if (!call || !this.#options.guard.allowsDirect(call, mechanism, key)) {
       throw new KeyspanError('HsmUsageRefused');
     }
-    if (this.#uses.size >= LIMITS.direct_uses_max) this.revoke();
-    const used = file === undefined ? key : this.#copy(key, file);
-    this.#uses.set(useName(init, mechanism, handle), { key: used, file, generation });
+    if (this.#uses.size >= LIMITS.direct_uses_max) this.revoke(() => true);
+    const copy = this.#copies.get(key) ?? this.#copy(key);
+    this.#uses.set(useName(init, mechanism, handle), { key, used: copy ?? key, generation });
   }
 
-  /** Returns the key itself if it cannot be copied. */
-  #copy(key: number, file: string): number {
-    const known = this.#copies.get(file);
-    if (known !== undefined) return known;
-    const { library, session } = this.#options;
-    const template = [{ type: CKA.TOKEN, value: false }];
-    const [copy] = callNative(library, 'C_CopyObject', [session, key, template]).values;
-    if (typeof copy !== 'number') return key;
-    this.#copies.set(file, copy);
+  #copy(key: number): number | undefined {
+    const copy = this.#options.copies.create(key);
+    if (copy === undefined) return undefined;
+    this.#copies.set(key, copy);
     this.#copyHandles.add(copy);
     return copy;
   }
 
-  /** Ends the uses of one token object, or all uses. */
-  revoke(file?: string): void {
-    const isMeant = (one: string | undefined): boolean => file === undefined || one === file;
-    for (const [name, use] of this.#uses) if (isMeant(use.file)) this.#uses.delete(name);
+  /** Ends the uses of the keys whose handles match. */
+  revoke(isMeant: (key: number) => boolean): void {
+    for (const [name, { key }] of this.#uses) if (isMeant(key)) this.#uses.delete(name);
     const { library, session } = this.#options;
-    for (const [one, copy] of this.#copies) {
-      if (!isMeant(one)) continue;
-      this.#copies.delete(one);
+    for (const [key, copy] of this.#copies) {
+      if (!isMeant(key)) continue;
+      this.#copies.delete(key);
       // a copy with CKA_DESTROYABLE false stays, and stays hidden
       const rv = library.call('C_DestroyObject', [session, copy]);
       if (rv === CKR.OK) this.#copyHandles.delete(copy);
@@ -112,7 +105,7 @@ export class DirectKeys {
     if (data === null || data.length === 0) return undefined;
     const { library, openSession } = this.#options;
     const session = (this.#session ??= openSession());
-    const begun = callNative(library, init.call as P11CallName, [session, mechanism, use.key]);
+    const begun = callNative(library, init.call as P11CallName, [session, mechanism, use.used]);
     if (begun.rv !== CKR.OK) return undefined;
     const output = typeof last === 'number' ? Math.min(last, data.length + GROWTH_MAX_BYTES) : last;
     const { rv, values } = callNative(library, request.call as P11CallName, [

@@ -2,6 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import { type CallOutcome, type FileChanges } from '../../protocol/hsm/partition-frames.js';
+import type { HsmFields } from '../../protocol/hsm/frames.js';
 import { attributeLength, type P11Attribute } from '../../protocol/p11/attributes.js';
 import type { P11Arg, P11CallName } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
@@ -14,6 +15,7 @@ import { DirectKeys } from './direct-keys.js';
 import { InstanceObjects, readSearch } from './instance-objects.js';
 import type { OpenLibrary } from './library-pool.js';
 import type { Mount } from './mount.js';
+import { WorkingCopies } from './working-copies.js';
 import { callNative, callNativeInThread, refused } from './native-calls.js';
 
 /** A call with the instance's own handles. */
@@ -71,7 +73,15 @@ export class Instance {
     const session = openSession();
     this.objects = new InstanceObjects(library, mount.directory, session);
     this.#guard = new CrashGuard(library, session);
-    this.direct = new DirectKeys({ library, session, openSession, guard: this.#guard });
+    const copies = new WorkingCopies(library, mount.directory, session);
+    this.direct = new DirectKeys({ library, session, openSession, copies, guard: this.#guard });
+  }
+
+  /** @returns the application's ticket */
+  permitDirect(fields: HsmFields<'partition-direct'>): string {
+    this.#catchUp();
+    this.direct.permit(fields);
+    return this.direct.ticket;
   }
 
   /** @param handles replace the application's handles: the session, then the objects */
@@ -107,11 +117,15 @@ export class Instance {
   }
 
   #prepare({ name, effect, object, writes }: Call): void {
-    if (name === 'C_Logout') this.direct.revoke();
+    if (name === 'C_Logout') this.direct.revoke(() => true);
+    if (effect === 'change') this.direct.revoke((key) => key === object);
     const file = effect === 'change' ? this.objects.findFile(object) : undefined;
     if (file !== undefined) this.mount.revokeFile(file);
-    if (!writes) return;
-    // SoftHSM2 misses what other instances created if it writes before it has looked at the token
+    if (writes) this.#catchUp();
+  }
+
+  /** SoftHSM2 misses what other instances created if it writes before it has read the token. */
+  #catchUp(): void {
     using memory = callMemory;
     this.library.call('C_GetTokenInfo', [this.#slot, memory.allocate(TOKEN_INFO_BYTES).address]);
   }
@@ -144,7 +158,9 @@ export class Instance {
     if (name !== 'C_CloseSession') return [];
     this.#guard.forget(session);
     this.transfers.delete(session);
-    return this.objects.forgetSession(session);
+    const owned = this.objects.forgetSession(session);
+    this.direct.revoke((key) => owned.includes(key));
+    return owned;
   }
 
   /** @param half 0 for the public key of a pair, 1 for the private key */

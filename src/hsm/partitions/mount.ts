@@ -69,7 +69,9 @@ export class Mount {
 
   /** Ends the direct uses of an object in all applications, before it changes. */
   revokeFile(file: string): void {
-    for (const instance of this.#instances) instance.direct.revoke(file);
+    for (const { direct, objects } of this.#instances) {
+      direct.revoke((key) => objects.findFile(key) === file);
+    }
   }
 
   noteTokenChange(): FileChanges {

@@ -36,9 +36,8 @@ const hosted =
 
 const permitDirect: Handler<'partition-direct'> = async (machine, session, fields) => {
   const socket = await listenForApplications(machine);
-  const { direct, objects } = (await loadHost(machine, session)).instance(session, fields.instance);
-  direct.permit(fields, objects.findFile(fields.key));
-  return { socket, ticket: direct.ticket };
+  const instance = (await loadHost(machine, session)).instance(session, fields.instance);
+  return { socket, ticket: instance.permitDirect(fields) };
 };
 
 export const PARTITION_HANDLERS: { readonly [Op in Operation]: Handler<Op> } = {

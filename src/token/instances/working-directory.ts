@@ -131,6 +131,13 @@ export class WorkingDirectory {
     );
   }
 
+  /** Overwrites boolean attributes of an object. */
+  setFlags(name: string, flags: ReadonlyMap<number, boolean>): void {
+    this.#rewrite(name, ({ type, bytes }) =>
+      flags.has(type) ? bytes.fill(flags.get(type) ? 0xff : 0, bytes.length - 1) : bytes,
+    );
+  }
+
   remove(): void {
     rmSync(this.root, { recursive: true, force: true });
   }
@@ -149,7 +156,7 @@ export class WorkingDirectory {
   }
 
   #assignNumber(name: string): number {
-    const number = this.#unused.pop() ?? this.#names.length;
+    const number = this.#numbers.get(name) ?? this.#unused.pop() ?? this.#names.length;
     this.#names[number] = name;
     this.#numbers.set(name, number);
     return number;

@@ -42,14 +42,38 @@ async function findElsewhere({ slot }: Scene): Promise<OpenedSession & { key: nu
 
 test.each([
   ['a token key', {}],
+  ['a sensitive key', { [CKA.SENSITIVE]: true, [CKA.DESTROYABLE]: false }],
   ['a key that cannot be copied', { [CKA.COPYABLE]: false }],
   ['a session key', { [CKA.TOKEN]: false }],
 ])('%s is used directly, and no other key or copy shows', async (_, attributes) => {
   using scene = await useDirectly(await fixture.openNew(), attributes);
   expect(await scene.client.find(scene.session)).toEqual([scene.key]);
+  expect(await scene.client.attribute(scene.session, scene.key, CKA.VALUE)).toBeUndefined();
   expect(await scene.encrypt({ handle: await createAes(scene, 2) })).toBe(CKR.FUNCTION_REJECTED);
   expect(await scene.encrypt({ capacity: 1 })).toBe(CKR.FUNCTION_REJECTED);
   expect(await scene.encrypt()).toEqual(ENCRYPTED);
+});
+
+test("a working copy has its key's limits, and a session key's ends with its session", async () => {
+  const user = await fixture.openNew();
+  const attributes = {
+    [CKA.TOKEN]: false,
+    [CKA.ALLOWED_MECHANISMS]: [CKM.AES_ECB],
+    [CKA.DECRYPT]: false,
+  };
+  using scene = await useDirectly(user, attributes);
+  const { client, session, key } = scene;
+  const cmac = [P11_CALLS.C_SignInit.id, CKM.AES_CMAC, key] as const;
+  await client.call('C_DirectUse', [session, P11_CALLS.C_DecryptInit.id, CKM.AES_ECB, key]);
+  using direct = new DirectApplication(...(await client.call('C_DirectUse', [session, ...cmac])));
+  const results = [
+    await direct.run('C_Decrypt', { type: CKM.AES_ECB }, BLOCK, { handle: key }),
+    await direct.run('C_Sign', { type: CKM.AES_CMAC }, BLOCK, { handle: key }),
+  ];
+  await client.open(user.slot);
+  await client.call('C_CloseSession', [session]);
+  results.push(await scene.encrypt());
+  expect(results).toEqual(results.map(() => CKR.FUNCTION_REJECTED));
 });
 
 const REVOCATIONS: Readonly<Record<string, (scene: Scene) => Promise<unknown>>> = {
