@@ -50,7 +50,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   store: rule('core', 'better-sqlite3'),
   iam: rule('core protocol store'),
   audit: rule('core', 'prom-client'),
-  token: rule('core', 'graphene-pk11 pkcs11js @noble/curves @noble/post-quantum'),
+  token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),
   // the daemon's side of an HSM imports neither the HSM process's code nor the token
   'hsm/supervision': rule('core protocol'),
   hsm: rule('core protocol audit token'),

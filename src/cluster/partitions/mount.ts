@@ -90,7 +90,8 @@ export class Mount {
     const { instance, body, handles } = call;
     const place = { instance, session: handles[0] ?? 0 };
     const isLarge = body.length > PIECE_BYTES;
-    for (let offset = 0; isLarge && offset < body.length; offset += PIECE_BYTES) {
+    const uploaded = isLarge ? body.length : 0;
+    for (let offset = 0; offset < uploaded; offset += PIECE_BYTES) {
       const piece = body.subarray(offset, offset + PIECE_BYTES);
       await this.ask('partition-upload', { ...place, offset, piece });
     }

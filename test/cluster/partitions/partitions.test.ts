@@ -102,7 +102,7 @@ test('a snapshot brings back tokens, PINs and objects, and removes later ones', 
   ];
   await erased.client.create(erased.session, dataObject('c'));
   const describeAll = async (): Promise<object[]> =>
-    (await fixture.operate('TokenList')).tokens.map(({ hsm: _, ...rest }) => rest);
+    (await fixture.operate('TokenList')).tokens.map((token) => ({ ...token, hsm: null }));
   const before = await describeAll();
   const { id } = await fixture.operate('SnapshotTake');
 
