@@ -90,6 +90,8 @@ export class Partition {
 
   /** Follows a change of the ledger. If it was not this object's own, the mount is out of date. */
   changed(): void {
+    // if a snapshot brings the token back, another object serves it
+    if (!this.info) this.#incarnation += 1;
     this.#closeIf((mount) => !mount.holds(this.#files));
   }
 
@@ -119,7 +121,10 @@ export class Partition {
     return (this.#mounting ??= this.#options.hosts
       .mount(this.serial, new Map(this.#files))
       .then((mount) => (this.#mount = mount))
-      .finally(() => (this.#mounting = undefined)));
+      .finally(() => {
+        this.#mounting = undefined;
+        this.#closeWhenIdle();
+      }));
   }
 
   /** Commits what a call changed. Call it within exclusive work. */

@@ -121,6 +121,16 @@ test('a snapshot brings back tokens, PINs and objects, and removes later ones', 
   await fixture.operate('SnapshotDelete', { id });
 });
 
+test('the sessions of a token end when a snapshot removes it, even if it returns', async () => {
+  const without = await fixture.operate('SnapshotTake');
+  const user = await fixture.openNew();
+  const withToken = await fixture.operate('SnapshotTake');
+  for (const { id } of [without, withToken]) await fixture.operate('SnapshotRestore', { id });
+  expect(await refusal(listLabels(user))).toBe(CKR.SESSION_HANDLE_INVALID);
+  expect(await listLabels(await fixture.open(user.slot))).toEqual([]);
+  for (const { id } of [without, withToken]) await fixture.operate('SnapshotDelete', { id });
+});
+
 test('a backup carries tokens to another installation', async () => {
   const user = await fixture.openNew();
   const value = randomBytes(LIMITS.partition_file_max_bytes - 8_192);

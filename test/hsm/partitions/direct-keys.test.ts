@@ -42,7 +42,7 @@ async function findElsewhere({ slot }: Scene): Promise<OpenedSession & { key: nu
 
 test.each([
   ['a token key', {}],
-  ['a sensitive key', { [CKA.SENSITIVE]: true, [CKA.DESTROYABLE]: false }],
+  ['a sensitive key', { [CKA.SENSITIVE]: true, [CKA.DESTROYABLE]: Buffer.of(0) }],
   ['a key that cannot be copied', { [CKA.COPYABLE]: false }],
   ['a session key', { [CKA.TOKEN]: false }],
 ])('%s is used directly, and no other key or copy shows', async (_, attributes) => {
