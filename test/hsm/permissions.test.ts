@@ -71,6 +71,11 @@ const ROWS: readonly Row[] = [
     ],
   },
   {
+    what: 'serving partitions',
+    may: ['appliance-user'],
+    operations: Object.keys(HSM_OPERATIONS).filter((name) => name.startsWith('partition-')),
+  },
+  {
     what: 'managing keys',
     may: ['crypto-user'],
     operations: [

@@ -19,7 +19,7 @@ export interface StoredPartition {
 
 /**
  * The ledger's purpose of a file is `partition/1/SERIAL/FILE`, and for the token's own file also
- * `/FLAGS/LABEL` in hex. So the ledger alone describes all partitions, also in backups and snapshots.
+ * `/FLAGS/LABEL` in hex. So the ledger alone describes all partitions, even in a backup.
  */
 const PREFIX = 'partition/1/';
 

@@ -1,26 +1,8 @@
 import { ERRORS, KeyspanError, isKeyspanError } from '../../core/errors.js';
-import { CKR, ckrName } from '../../core/pkcs11.js';
+import { CKR } from '../../core/pkcs11.js';
+import { P11Failure, fail } from '../p11-failure.js';
 
-/** The failure of a PKCS #11 call: any return value other than CKR_OK. */
-export class P11Failure extends Error {
-  override readonly name = 'P11Failure';
-  /** the return value */
-  readonly rv: number;
-  /**
-   * Why the call was refused, for the trace. It must not contain a PIN, a key or data. It is
-   * omitted where the return value says it all.
-   */
-  readonly reason: string | undefined;
-
-  constructor(rv: number, reason?: string) {
-    super(ckrName(rv));
-    this.rv = rv;
-    this.reason = reason;
-  }
-}
-
-export const fail = (name: keyof typeof CKR, reason?: string): P11Failure =>
-  new P11Failure(CKR[name], reason);
+export { P11Failure, fail };
 
 /** The default mapping from HSM and cluster errors to PKCS #11 return values. */
 const CODES: Readonly<Record<string, keyof typeof CKR>> = {

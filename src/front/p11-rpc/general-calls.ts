@@ -2,6 +2,7 @@ import { CKF } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
 import { P11_HANDSHAKE } from '../../protocol/p11/calls.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
+import { listOrCount } from '../../protocol/p11/codec.js';
 import type { Slot } from './application.js';
 import { fail } from './failure.js';
 import type { Handlers } from './handlers.js';
@@ -29,10 +30,6 @@ const getTokenFlags = ({ wrongPins }: Slot): number =>
   TOKEN_FLAGS |
   (wrongPins.has('user') ? CKF.USER_PIN_COUNT_LOW : 0) |
   (wrongPins.has('so') ? CKF.SO_PIN_COUNT_LOW : 0);
-
-/** Returns the list if the caller's buffer is large enough, and otherwise its length. */
-export const listOrCount = (all: readonly number[], capacity: number): readonly number[] | number =>
-  capacity >= all.length && capacity > 0 ? all : all.length;
 
 /** Calls about the library, its slots and its tokens. */
 export const GENERAL_CALLS: Handlers = {

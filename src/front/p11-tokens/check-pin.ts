@@ -1,7 +1,7 @@
 import type { Partition } from '../../cluster/partitions/partition.js';
 import { CKF, CKR, CKU } from '../../core/pkcs11.js';
 import { RELAYED_CALLS, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
-import { P11Failure } from '../p11-rpc/failure.js';
+import { P11Failure } from '../p11-failure.js';
 import { encodeCall } from './encode-call.js';
 import { TokenClient } from './token-client.js';
 

@@ -1,17 +1,28 @@
+import type { Partition } from '../../cluster/partitions/partition.js';
+import type { Partitions } from '../../cluster/partitions/partitions.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { CKF, CKR } from '../../core/pkcs11.js';
 import type { MechanismInfo } from '../../protocol/hsm/partition-frames.js';
-import type { P11Args, P11CallName, P11Values } from '../../protocol/p11/calls.js';
+import type { P11Args, P11CallName, P11CkVersion, P11Values } from '../../protocol/p11/calls.js';
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
-import { P11_DIALECT, UNAVAILABLE } from '../../protocol/p11/wire.js';
-import { P11Failure, fail } from '../p11-rpc/failure.js';
-import { listOrCount } from '../p11-rpc/general-calls.js';
-import type { TokenApplication } from './token-application.js';
+import { P11_DIALECT, UNAVAILABLE, type P11Version } from '../../protocol/p11/wire.js';
+import { P11Failure, fail } from '../p11-failure.js';
+import { listOrCount } from '../../protocol/p11/codec.js';
+import type { Slots } from './slots.js';
+
+/** What these calls need from the application. */
+interface SlotContext {
+  readonly slots: Slots;
+  readonly partitions: Partitions;
+  readonly version: P11Version;
+  readonly ownVersion: P11CkVersion;
+  hasSessions(partition: Partition): boolean;
+}
 
 type Handlers = {
   readonly [N in P11CallName]?: (
-    application: TokenApplication,
+    application: SlotContext,
     args: P11Args<N>,
   ) => P11Values<N> | Promise<P11Values<N>>;
 };
@@ -30,7 +41,7 @@ const FREE_FLAGS =
   CKF.SO_PIN_LOCKED |
   CKF_SO_PIN_TO_BE_CHANGED;
 
-function describeToken(application: TokenApplication, id: number): P11Values<'C_GetTokenInfo'> {
+function describeToken(application: SlotContext, id: number): P11Values<'C_GetTokenInfo'> {
   const partition = application.slots.find(id);
   const { label = '', flags = FREE_FLAGS } = partition?.info ?? {};
   const utcTime = `${new Date().toISOString().slice(0, 19).replace(/\D/g, '')}00`;
@@ -58,7 +69,7 @@ function describeToken(application: TokenApplication, id: number): P11Values<'C_
 
 /** SoftHSM2's mechanisms, without those that the client's protocol cannot carry. */
 async function listMechanisms(
-  application: TokenApplication,
+  application: SlotContext,
   id: number,
 ): Promise<readonly MechanismInfo[]> {
   application.slots.find(id);
@@ -70,7 +81,7 @@ async function listMechanisms(
 }
 
 async function initToken(
-  application: TokenApplication,
+  application: SlotContext,
   [id, soPin, label]: P11Args<'C_InitToken'>,
 ): Promise<[]> {
   const partition = application.slots.find(id);

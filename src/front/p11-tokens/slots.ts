@@ -1,6 +1,6 @@
 import type { Partition } from '../../cluster/partitions/partition.js';
 import type { Partitions } from '../../cluster/partitions/partitions.js';
-import { fail } from '../p11-rpc/failure.js';
+import { fail } from '../p11-failure.js';
 
 /**
  * The slots as one application sees them. As in SoftHSM2, the free slot's id is the number of

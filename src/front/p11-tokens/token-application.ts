@@ -7,11 +7,11 @@ import type { P11Args, P11CkVersion, P11Values } from '../../protocol/p11/calls.
 import { updatedParameter } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
-import { fail } from '../p11-rpc/failure.js';
+import { fail } from '../p11-failure.js';
 import { SLOT_CALLS } from './slot-calls.js';
 import { Slots } from './slots.js';
-import { TokenClient, type ClientContext } from './token-client.js';
-import type { TokenCall, TokenSession } from './token-session.js';
+import { TokenClient, type ClientContext, type TokenSession } from './token-client.js';
+import type { TokenCall } from './token-session.js';
 
 export interface TokenApplicationOptions {
   /** undefined while there is no cluster */

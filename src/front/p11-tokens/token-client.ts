@@ -6,12 +6,14 @@ import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frame
 import { SINGLE_PART_CALLS, type P11Args, type P11ReplyValue } from '../../protocol/p11/calls.js';
 import { mayWrite, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
-import { P11Failure, fail } from '../p11-rpc/failure.js';
+import { P11Failure, fail } from '../p11-failure.js';
 import { encodeCall } from './encode-call.js';
 import { ObjectHandles } from './object-handles.js';
 import { TokenInstance } from './token-instance.js';
 import { TokenLogin } from './token-login.js';
-import { TokenSession, type ReplayBudget, type TokenCall } from './token-session.js';
+import { RelayedSession, type ReplayBudget, type TokenCall } from './token-session.js';
+
+export type TokenSession = RelayedSession<TokenClient>;
 
 /** What all tokens of one application share. */
 export interface ClientContext {
@@ -70,7 +72,7 @@ export class TokenClient {
           client: this,
           opening,
         };
-        const session = new TokenSession(parts, budget);
+        const session = new RelayedSession<TokenClient>(parts, budget);
         session.native = values[0] as number;
         this.sessions.add(session);
         this.#release ??= this.partition.hold();

@@ -3,15 +3,15 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { CKR } from '../../core/pkcs11.js';
 import { TOKEN_FILE, type CallOutcome } from '../../protocol/hsm/partition-frames.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
-import { P11Failure } from '../p11-rpc/failure.js';
+import { P11Failure } from '../p11-failure.js';
 import { encodeCall } from './encode-call.js';
 import type { ObjectHandles } from './object-handles.js';
 import type { TokenLogin } from './token-login.js';
-import type { TokenSession } from './token-session.js';
+import type { RelayedSession } from './token-session.js';
 
 /** What an application has built up in an instance, and a new instance must get. */
 export interface InstanceState {
-  readonly sessions: ReadonlySet<TokenSession>;
+  readonly sessions: ReadonlySet<RelayedSession>;
   readonly login: TokenLogin;
   readonly objects: ObjectHandles;
 }
@@ -83,14 +83,14 @@ export class TokenInstance {
     for (const session of sessions) await this.#repeatOperation(session, objects);
   }
 
-  async #reopen(session: TokenSession): Promise<void> {
+  async #reopen(session: RelayedSession): Promise<void> {
     const { rv, values } = await this.call(session.opening.body, [0]);
     if (rv !== CKR.OK) throw new P11Failure(rv);
     session.native = values[0] as number;
   }
 
   /** An operation whose key is gone ends, because it would go on with a wrong state. */
-  async #repeatOperation(session: TokenSession, objects: ObjectHandles): Promise<void> {
+  async #repeatOperation(session: RelayedSession, objects: ObjectHandles): Promise<void> {
     for (const step of session.operation) {
       const handles = [session.native, ...step.objects.map((one) => objects.toNative(one))];
       if ((await this.call(step.body, handles)).rv === CKR.OK) continue;

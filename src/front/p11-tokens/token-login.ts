@@ -3,7 +3,7 @@ import { CKF, CKR, CKU } from '../../core/pkcs11.js';
 import { encodeCall } from './encode-call.js';
 import type { TokenCall } from './token-session.js';
 
-/** An application's login to a token. The PIN is kept until the logout, to log in on another HSM. */
+/** An application's login to a token. The PIN is kept until the logout, for a failover. */
 export class TokenLogin {
   readonly #partition: Partition;
   #login: { readonly user: number; readonly pin: Buffer } | undefined;

@@ -1,7 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
-import type { TokenClient } from './token-client.js';
 
 /** A request of a known call, with the bytes that it was read from. */
 export interface TokenCall extends P11Request {
@@ -25,11 +24,11 @@ export interface ReplayBudget {
 const CALL_OVERHEAD_BYTES = 128;
 
 /** An application's session with a token. */
-export class TokenSession {
+export class RelayedSession<Client = unknown> {
   readonly handle: number;
   /** as the application named it */
   readonly slot: number;
-  readonly client: TokenClient;
+  readonly client: Client;
   /** the C_OpenSession that opens it again */
   readonly opening: RecordedCall;
   /** its handle in the present instance */
@@ -44,7 +43,7 @@ export class TokenSession {
   #bytes = 0;
 
   constructor(
-    parts: Pick<TokenSession, 'handle' | 'slot' | 'client' | 'opening'>,
+    parts: Pick<RelayedSession<Client>, 'handle' | 'slot' | 'client' | 'opening'>,
     budget: ReplayBudget,
   ) {
     this.handle = parts.handle;

@@ -5,7 +5,7 @@ import type { P11Request } from '../../protocol/p11/codec.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import type { TokenApplication } from '../p11-tokens/token-application.js';
-import type { TokenSession } from '../p11-tokens/token-session.js';
+import type { TokenSession } from '../p11-tokens/token-client.js';
 import { readObjectSummary, type ObjectSummary } from './softhsm-keys.js';
 import { explainSoftHsmRefusal } from './softhsm-reasons.js';
 

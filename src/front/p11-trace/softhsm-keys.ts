@@ -5,7 +5,7 @@ import { nameClass, nameKeyType } from '../../protocol/p11/names.js';
 import { RELAYED_CALLS, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { encodeCall } from '../p11-tokens/encode-call.js';
-import type { TokenSession } from '../p11-tokens/token-session.js';
+import type { TokenSession } from '../p11-tokens/token-client.js';
 import { describeText } from './describe-values.js';
 
 /** The attributes of an object that help to explain a refusal. None is secret. */

@@ -39,8 +39,8 @@ function countDigits(value: P11Value): number {
 }
 
 /**
- * Refuses the arguments that are known to crash SoftHSM2 2.6.1. It accepts a key of any type for RSA
- * and DSA signatures, and never checks the numbers of a key. Only the call that would crash is
+ * Refuses the arguments that are known to crash SoftHSM2 2.6.1. It accepts a key of any type for
+ * RSA and DSA signatures, and never checks the numbers of a key. Only the call that would crash is
  * refused, with the error that SoftHSM2 returns for similar calls that it survives.
  */
 export class CrashGuard {

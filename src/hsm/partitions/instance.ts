@@ -10,13 +10,25 @@ import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { mayWrite, RELAYED_CALLS, type RelayedCall } from '../../protocol/p11/relayed-calls.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import { callMemory } from '../../token/instances/native-memory.js';
+import type { WorkingDirectory } from '../../token/instances/working-directory.js';
 import { CrashGuard } from './crash-guard.js';
 import { DirectKeys } from './direct-keys.js';
 import { InstanceObjects, readSearch } from './instance-objects.js';
 import type { OpenLibrary } from './library-pool.js';
-import type { Mount } from './mount.js';
 import { WorkingCopies } from './working-copies.js';
 import { callNative, callNativeInThread, refused } from './native-calls.js';
+
+/** The mount of an instance's partition. */
+export interface InstanceMount {
+  readonly directory: WorkingDirectory;
+  readonly owner: number;
+  readonly isBusy: boolean;
+  requireIdle(): void;
+  whileBusy<T>(work: Promise<T>): Promise<T>;
+  detach(instance: Instance): void;
+  revokeFile(file: string): void;
+  noteTokenChange(): FileChanges;
+}
 
 /** A call with the instance's own handles. */
 interface Call {
@@ -53,7 +65,7 @@ function isTooLarge(arg: P11Arg): boolean {
 
 /** One application's own SoftHSM2 for one partition. */
 export class Instance {
-  readonly mount: Mount;
+  readonly mount: InstanceMount;
   readonly library: LibraryCopy;
   readonly objects: InstanceObjects;
   readonly direct: DirectKeys;
@@ -62,7 +74,7 @@ export class Instance {
   readonly #slot: number;
   readonly #guard: CrashGuard;
 
-  constructor(mount: Mount, { library, slot }: OpenLibrary) {
+  constructor(mount: InstanceMount, { library, slot }: OpenLibrary) {
     this.mount = mount;
     this.library = library;
     this.#slot = slot;

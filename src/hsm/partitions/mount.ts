@@ -8,12 +8,12 @@ import {
 } from '../../protocol/hsm/partition-frames.js';
 import { callMemory } from '../../token/instances/native-memory.js';
 import type { WorkingDirectory } from '../../token/instances/working-directory.js';
-import { Instance } from './instance.js';
+import { Instance, type InstanceMount } from './instance.js';
 import type { LibraryPool, OpenLibrary } from './library-pool.js';
 import { callNative, refused } from './native-calls.js';
 
 /** A partition that this HSM serves: its working directory, and the instances that use it. */
-export class Mount {
+export class Mount implements InstanceMount {
   readonly serial: string;
   readonly directory: WorkingDirectory;
   /** the appliance user's session, with which the mount ends */

@@ -14,7 +14,7 @@ type Handler<Op extends Operation> = (
   fields: HsmFields<Op>,
 ) => Result<Op>;
 
-/** The host and its FFI library are loaded with the first use, because most HSMs never need them. */
+/** The host and its FFI library are loaded on first use, because most HSMs never need them. */
 async function loadHost(machine: Machine, session: Session): Promise<PartitionHost> {
   const { PartitionHost: Host } = await import('./host.js');
   const directory = machine.partitionDirectory;

@@ -57,7 +57,7 @@ export class WorkingCopies {
   }
 
   /**
-   * SoftHSM2 never makes a private object public. But the flags in its files are not encrypted, so a
+   * SoftHSM2 never makes a private object public. But the flags in its files are in clear, so a
    * copy on the token can be made readable. That file is gone before any other call runs.
    */
   #copyInClear(key: number): number | undefined {

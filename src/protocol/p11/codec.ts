@@ -204,3 +204,7 @@ function writeNumbers(writer: P11Writer, value: readonly number[] | number): voi
   writer.u32(value.length);
   for (const one of value) writer.u64(one);
 }
+
+/** Returns the list if the caller's buffer is large enough, and otherwise its length. */
+export const listOrCount = (all: readonly number[], capacity: number): readonly number[] | number =>
+  capacity >= all.length && capacity > 0 ? all : all.length;

@@ -197,7 +197,7 @@ describe('fields', () => {
     ['token-create', 'service', ['key-usage', 'cluster'], ['mfa', 'keys']],
     ['quorum-set', 'value', [1, 8], [0, 9, 1.5]],
     ['quorum-set', 'service', ['user'], ['registration', 'key-usage']],
-    ['insert', 'masked', [bytes(40_960)], [bytes(63), bytes(40_961)]],
+    ['insert', 'masked', [bytes(401_408)], [bytes(63), bytes(401_409)]],
     ['handover', 'certificates', [['a', 'b', 'c', 'd']], [[], ['a', 'b', 'c', 'd', 'e'], ['']]],
     ['handover', 'hsm', [], [newClusterId(), 'hsm-x']],
   ])('%s %s', (operation, member, taken, refused) => {

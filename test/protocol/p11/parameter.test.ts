@@ -37,6 +37,9 @@ describe('a parameter', () => {
       [11, 'kdf'],
       [12, 'hkdf'],
       [13, 'sign-context'],
+      [14, 'data'],
+      [15, 'des-cbc-data'],
+      [16, 'aes-cbc-data'],
     ]);
     expect(findParameterKind(12)).toBe('hkdf');
     for (const code of [0, 14, 255]) expect(() => findParameterKind(code)).toThrow(P11WireError);
