@@ -192,7 +192,7 @@ export class TokenClient {
     if (effect === 'create') return handles ?? [];
     // SoftHSM2 lists objects by their handles, whose order another instance does not keep
     if (handles) session.found = handles.sort((a, b) => b - a);
-    return [...values];
+    return values as P11ReplyValue[];
   }
 
   /** Lets the application take a repeated operation to the HSM itself. */

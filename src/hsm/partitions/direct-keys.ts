@@ -113,7 +113,7 @@ export class DirectKeys {
       data,
       output,
     ]);
-    if (rv === CKR.OK && typeof values[0] !== 'number') return values;
+    if (rv === CKR.OK && typeof values[0] !== 'number') return values as P11ReplyValue[];
     // the operation may still be active
     library.call('C_CloseSession', [session]);
     this.#session = undefined;

@@ -1,7 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
 import { bytes, int, list, nullable, object, oneOf, optional, text } from '../schema.js';
-import type { P11ReplyValue } from '../p11/calls.js';
-import { P11_DIALECT } from '../p11/wire.js';
 import { keyId, stamp } from './key-schemas.js';
 
 /** The operations for partitions (src/cluster/partitions/DESIGN.md). */
@@ -31,7 +29,8 @@ export const PARTITION_FIELDS = {
     instance: number,
     /** the application's request; `null`: it was uploaded */
     body: nullable(piece),
-    version: oneOf(0, 1, 2, P11_DIALECT),
+    /** of p11-kit's protocol, or Keyspan's dialect */
+    version: oneOf(0, 1, 2, 0x4b),
     /** the instance's handles for those in the request: the session, then the objects */
     handles: list(number, { min: 1, max: 3 }),
   }),
@@ -65,7 +64,7 @@ export interface FileChanges {
 export interface CallOutcome {
   readonly rv: number;
   /** the values of the reply, if the call succeeded */
-  readonly values: readonly P11ReplyValue[];
+  readonly values: readonly unknown[];
   /** whether the session has an active operation now */
   readonly isActive?: boolean;
   /** the objects that the call created or found */

@@ -42,7 +42,7 @@ describe('a parameter', () => {
       [16, 'aes-cbc-data'],
     ]);
     expect(findParameterKind(12)).toBe('hkdf');
-    for (const code of [0, 14, 255]) expect(() => findParameterKind(code)).toThrow(P11WireError);
+    for (const code of [0, 17, 255]) expect(() => findParameterKind(code)).toThrow(P11WireError);
   });
 
   test('of a key derivation has its inputs in order', () => {
