@@ -6,7 +6,7 @@
 
 #define KNOWN_INITS 64
 /* The daemon refuses the direct route while somebody traces, so a refusal is not for ever. */
-#define ASK_AGAIN_AFTER 1024
+#define ASK_AGAIN_AFTER 256
 
 struct known_init {
   unsigned long connection;

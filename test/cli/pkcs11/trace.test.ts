@@ -58,8 +58,9 @@ test.each(['pkcs11', 'softhsm'] as const)(
     await trace.ended;
     const before = await countCalls();
     await pause(LIMITS.p11_trace_idle_ms + 500);
-    await encrypt(3_000);
-    expect((await countCalls()) - before).toBeLessThan(3_000);
+    // these would be 800 calls through the daemon
+    await encrypt(400);
+    expect((await countCalls()) - before).toBeLessThan(600);
   },
   90_000,
 );

@@ -91,7 +91,7 @@ const importRsa =
   };
 
 /** Each scenario works with SoftHSM2. The subject is that of its refusal, if there is one. */
-const SCENARIOS: readonly (readonly [title: string, Scenario, subject?: string])[] = [
+const SCENARIOS: readonly (readonly [title: string, run: Scenario, subject?: string])[] = [
   ['AES-256', aes({})],
   ['DES', generate(0x120, {}), 'CKM_DES_KEY_GEN'],
   ['3DES', generate(CKM.DES3_KEY_GEN, {})],
@@ -120,8 +120,7 @@ const SCENARIOS: readonly (readonly [title: string, Scenario, subject?: string])
   ['copying', withKey(({ client, session }, key) => client.copy(session, key, [])), 'C_CopyObject'],
 ];
 
-test.each(SCENARIOS)('the check and the profile agree on %s', async (...row) => {
-  const [, scenario, subject] = row;
+test.for(SCENARIOS)('the check and the profile agree on %s', async ([, scenario, subject]) => {
   const refusals = (await findWith(scenario)).filter(({ outcome }) => outcome === 'refused');
   expect(refusals.map((one) => one.subject)).toEqual(subject ? [subject] : []);
   await using user = await cloudhsm.logIn();
