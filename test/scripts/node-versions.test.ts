@@ -8,13 +8,19 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 /** Processes of the cluster run on the same Node.js as the program that starts it. */
 const PROGRAM = `
+import { execFileSync } from 'node:child_process';
 import { startKeyspan } from ${JSON.stringify(packageFile('dist/testing/testing.js'))};
-const keyspan = await startKeyspan({ hsms: 2 });
+const keyspan = await startKeyspan({ hsms: 2, token: 'test:1234' });
 try {
   const { kms } = await keyspan.client();
   const { KeyId } = await kms.createKey();
   const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('secret') });
+  const tool = (...args) => execFileSync('pkcs11-tool', [
+    '--module', keyspan.env.KEYSPAN_PKCS11_MODULE, '--login', '--pin', '1234', ...args,
+  ], { env: { ...process.env, ...keyspan.env }, input: 'message', stdio: 'pipe' });
+  tool('--keypairgen', '--key-type', 'EC:prime256v1');
   await keyspan.hsm('a').kill();
+  tool('--sign', '--mechanism', 'ECDSA');
   const { Plaintext } = await kms.decrypt({ CiphertextBlob });
   console.log(process.version, Buffer.from(Plaintext).toString());
 } finally {

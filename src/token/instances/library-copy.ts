@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { CKF, CKR, ckrName } from '../../core/pkcs11.js';
+import { clearOpensslErrors } from '../ckr.js';
 import type { ModuleProfile } from '../softhsm.js';
 import { koffi } from './koffi.js';
 import { callMemory } from './native-memory.js';
@@ -42,8 +43,7 @@ export class LibraryCopy {
 
   /** @param directory holds the copy on systems without files in memory */
   constructor(profile: ModuleProfile, directory: string) {
-    // `deep`: it uses the OpenSSL that it was built for, as in an application, and not Node's
-    this.#library = koffi.load(writeCopy(profile.library, directory), { deep: true });
+    this.#library = koffi.load(writeCopy(profile.library, directory));
     this.#variable = profile.configuration.variable;
   }
 
@@ -55,6 +55,8 @@ export class LibraryCopy {
     try {
       this.require('C_Initialize', [memory.words([0, 0, 0, 0, CKF.OS_LOCKING_OK, 0]).address]);
     } finally {
+      // even a successful start leaves errors, such as that of a missing RDRAND engine
+      clearOpensslErrors();
       if (before !== undefined) process.env[this.#variable] = before;
     }
   }
