@@ -59,7 +59,7 @@ describe('completion works in a real shell', () => {
       return shell('fish', '--no-config', '-c', script).trim().split('\n');
     };
     expect(complete('keyspan hsm pa')).toEqual([
-      'pause\tsuspend an HSM, like a hung machine, until resume',
+      'pause\tsuspend an HSM, like a hung machine, until resumed',
     ]);
     expect(complete('keyspan up --auth=a')).toEqual(['--auth=any']);
     expect(complete('keyspan encrypt le')).toEqual(['letter.txt']);
