@@ -8,8 +8,17 @@ import { data, mechanism, named, template, type Template } from './comparison/ar
 import { Interpreter } from './comparison/interpreter.js';
 
 const TRANSFORMS = [
-  ...['Encrypt', 'EncryptUpdate', 'Decrypt', 'DecryptUpdate', 'Digest', 'Sign', 'SignRecover'],
-  ...['VerifyRecover', 'DigestEncryptUpdate', 'DecryptDigestUpdate', 'SignEncryptUpdate'],
+  'Encrypt',
+  'EncryptUpdate',
+  'Decrypt',
+  'DecryptUpdate',
+  'Digest',
+  'Sign',
+  'SignRecover',
+  'VerifyRecover',
+  'DigestEncryptUpdate',
+  'DecryptDigestUpdate',
+  'SignEncryptUpdate',
   'DecryptVerifyUpdate',
 ];
 const FINALS = ['EncryptFinal', 'DecryptFinal', 'DigestFinal', 'SignFinal', 'GetOperationState'];

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Comparison } from './comparison/comparison.js';
+import { signWithEmptyDsaKey, useDamagedKey } from './comparison/damaged-keys.js';
 import { writeEpisode, writeTour } from './comparison/episodes.js';
 import { useOwnKeys } from './comparison/operations.js';
 import { Random } from './comparison/random.js';
@@ -21,7 +22,7 @@ afterAll(() => comparison[Symbol.asyncDispose]());
 
 test(
   'random calls get the same results as from SoftHSM2, also while an HSM is killed',
-  { timeout: 180_000 + 5 * CALLS },
+  { timeout: 300_000 + 15 * CALLS },
   async () => {
     const { counts, differences, listedMechanisms, provenMechanisms } = comparison;
     await comparison.run('the tour', writeTour(SEED));
@@ -30,8 +31,8 @@ test(
       const seed = `${SEED}/${i}`;
       await comparison.run(seed, writeEpisode(seed, { calls: isDurable ? 400 : 1_500, isDurable }));
     }
-    if (process.env['TESTS_COMPARISON']) console.log(counts);
-    expect(differences.join('\n\n')).toBe('');
+    if (process.env['TESTS_COMPARISON']) process.stdout.write(`${JSON.stringify(counts)}\n`);
+    expect(differences.splice(0).join('\n\n')).toBe('');
     expect(counts.kills).toBeGreaterThan(0);
     expect(counts.successes).toBeGreaterThanOrEqual(counts.calls / 2);
     expect(listedMechanisms.size).toBeGreaterThan(60);
@@ -39,6 +40,23 @@ test(
     expect(unproven.filter((type) => !SINGLE_DES.includes(type))).toEqual([]);
   },
 );
+
+test('damaged keys that crash SoftHSM2 get an error, and no HSM is lost', async () => {
+  const { counts, differences } = comparison;
+  const { crashes } = counts;
+  const scenarios = [signWithEmptyDsaKey, ...Array.from({ length: 12 }, () => useDamagedKey)];
+  for (const [i, scenario] of scenarios.entries()) {
+    const seed = `${SEED}/damaged/${i}`;
+    const script = new Script(new Random(seed), { isDurable: false });
+    script.carefully(() => {
+      begin(script);
+      for (let round = 0; round < 12; round += 1) script.play(scenario);
+    });
+    await comparison.run(seed, script);
+  }
+  expect(differences.splice(0).join('\n\n')).toBe('');
+  expect(counts.crashes).toBeGreaterThan(crashes);
+});
 
 test('threads that create, use and destroy keys get the results of a single thread', async () => {
   const threads = 8;

@@ -117,10 +117,12 @@ export class CrashGuard {
     return { ...common, size: 2 * countDigits(subprime), isKeyUnusable };
   }
 
-  /** Whether a DSA or DH key has an empty number. A sensitive value cannot be checked. */
+  /** Whether a DSA or DH key has an empty number. */
   #isIncompleteGroupKey(key: number): boolean {
     const numbers = this.#keys.read(key, [CKA.PRIME, CKA.SUBPRIME, CKA.BASE, CKA.VALUE]);
-    return numbers[0] !== undefined && numbers.some((one) => one !== undefined && isEmpty(one));
+    if (numbers[0] === undefined) return false;
+    if (numbers.some((one) => one !== undefined && isEmpty(one))) return true;
+    return numbers[3] === undefined && this.#keys.hasEmptyValue(key);
   }
 
   #isIncompleteRsa(key: number): boolean {

@@ -21,6 +21,18 @@ export function readSearch(library: LibraryCopy, session: number): number[] {
   return handles;
 }
 
+/** Runs a whole search in a session that the application does not see. */
+export function searchObjects(
+  library: LibraryCopy,
+  session: number,
+  template: readonly P11Attribute[],
+): number[] {
+  callNative(library, 'C_FindObjectsInit', [session, template]);
+  const handles = readSearch(library, session);
+  library.require('C_FindObjectsFinal', [session]);
+  return handles;
+}
+
 /** The handles that an instance has given out, and which file or session is behind each. */
 export class InstanceObjects {
   readonly #library: LibraryCopy;
@@ -79,10 +91,7 @@ export class InstanceObjects {
   }
 
   #search(template: readonly P11Attribute[]): number[] {
-    callNative(this.#library, 'C_FindObjectsInit', [this.#session, template]);
-    const handles = readSearch(this.#library, this.#session);
-    this.#library.require('C_FindObjectsFinal', [this.#session]);
-    return handles;
+    return searchObjects(this.#library, this.#session, template);
   }
 
   /** @returns the same handles */

@@ -1,6 +1,7 @@
-import { CKA, CKM, CKR } from '../../core/pkcs11.js';
+import { CKA, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
 import type { LibraryCopy } from '../../token/instances/library-copy.js';
+import { searchObjects } from './instance-objects.js';
 import { callNative } from './native-calls.js';
 
 /** more than the numbers of the largest key that SoftHSM2 generates */
@@ -27,6 +28,15 @@ export class KeyInspector {
     const args = [this.#session, object, buffers];
     const [attributes = []] = callNative(this.#library, 'C_GetAttributeValue', args).values;
     return types.map((_, i) => (attributes as readonly P11Attribute[])[i]?.value);
+  }
+
+  /** The value of a sensitive private key cannot be read, but a search compares it. */
+  hasEmptyValue(key: number): boolean {
+    const template = [
+      { type: CKA.CLASS, value: CKO.PRIVATE_KEY },
+      { type: CKA.VALUE, value: null },
+    ];
+    return searchObjects(this.#library, this.#session, template).includes(key);
   }
 
   /** Key generation, unlike the use of a key, refuses an unknown curve without crashing. */

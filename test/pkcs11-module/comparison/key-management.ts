@@ -14,8 +14,16 @@ type Scenario = (script: Script) => void;
 const PRIME_BITS = 0x133;
 /** attributes that do not depend on a key's value */
 const PROPERTIES = [
-  ...[CKA.CLASS, CKA.KEY_TYPE, CKA.LOCAL, CKA.KEY_GEN_MECHANISM, CKA.PRIVATE, CKA.LABEL],
-  ...[CKA.SENSITIVE, CKA.ALWAYS_SENSITIVE, CKA.EXTRACTABLE, CKA.NEVER_EXTRACTABLE],
+  CKA.CLASS,
+  CKA.KEY_TYPE,
+  CKA.LOCAL,
+  CKA.KEY_GEN_MECHANISM,
+  CKA.PRIVATE,
+  CKA.LABEL,
+  CKA.SENSITIVE,
+  CKA.ALWAYS_SENSITIVE,
+  CKA.EXTRACTABLE,
+  CKA.NEVER_EXTRACTABLE,
 ];
 
 /** A generated key differs between the modules, so it only has to undo its own work. */

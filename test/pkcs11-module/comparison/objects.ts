@@ -76,7 +76,7 @@ export function readAttributes(script: Script, object: Handle, types: readonly n
   const size = (): number | null => random.pick([null, 0, 1, 8, 24, 96, ...Array(14).fill(600)]);
   const wanted = random.chance(30)
     ? types.map((type) => [type, null] as const)
-    : types.map((type) => [type, size() as number | null] as const);
+    : types.map((type) => [type, size()] as const);
   script.inSession('C_GetAttributeValue', objectHandle(script, object), buffers(wanted));
 }
 

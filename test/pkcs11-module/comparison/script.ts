@@ -86,6 +86,11 @@ export class Script {
     if (!call.followsMistake) call.proves = mechanism;
   }
 
+  /** Marks the rest of the scenario as following a wrong argument. */
+  noteMistake(): void {
+    this.#hasWrongCall = true;
+  }
+
   /** Adds calls without wrong arguments. */
   carefully<T>(write: () => T): T {
     const before = this.#isCareful;
