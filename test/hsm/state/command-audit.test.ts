@@ -364,11 +364,14 @@ test('a backup is logged once, not for each key', async () => {
 
 /** operations that are not audited */
 const SILENT = `
-backup-keys data-key data-key-pair decrypt digest direct-use encrypt fault-add fault-clear
-fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
-key-encapsulate key-find key-renew key-sign key-verify mfa-challenge object-find p11-cipher p11-sign
-p11-verify quorum-values random record-extract reencrypt reencrypt-any store-seen
-stream-close stream-final stream-open stream-update token-check token-list user-list users-extract
+  backup-keys data-key data-key-pair decrypt digest direct-use encrypt fault-add fault-clear
+  fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
+  key-encapsulate key-find key-renew key-sign key-verify mfa-challenge object-find p11-cipher
+  p11-sign p11-verify partition-attach partition-call partition-close partition-detach
+  partition-direct partition-download partition-init partition-mechanisms partition-objects
+  partition-open partition-seal partition-upload quorum-values random record-extract reencrypt
+  reencrypt-any store-seen stream-close stream-final stream-open stream-update token-check
+  token-list user-list users-extract
 `;
 
 test('only management commands are wrapped', () => {
