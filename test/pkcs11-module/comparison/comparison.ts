@@ -32,7 +32,7 @@ const GUARDED: Readonly<Record<string, number>> = {
 
 /** Keyspan refuses what can crash SoftHSM2 first, even if SoftHSM2 would stop at another error. */
 const isPrecaution = (call: Call, code: number): boolean =>
-  call.hasDanglingPointer ? code !== CKR.OK : call.followsMistake && GUARDED[call.name] === code;
+  call.followsMistake && GUARDED[call.name] === code;
 
 function describe(call: Call, results: string | undefined): string {
   if (results === undefined) return 'a crash';
@@ -85,7 +85,9 @@ export class Comparison implements AsyncDisposable {
 
   /** Compares a script up to its end or SoftHSM2's crash. A durable one has its HSM killed. */
   async run(name: string, script: Script): Promise<void> {
-    const all = script.calls.map(({ line }) => line);
+    // after a dangling pointer, SoftHSM2 may have a search or half an object that Keyspan has not
+    const end = script.calls.findIndex((call) => call.hasDanglingPointer) + 1 || undefined;
+    const all = script.calls.slice(0, end).map(({ line }) => line);
     const expected = await this.startSoftHsm().send(all).finish();
     const lines = all.slice(0, expected.length + 1);
     const keyspan = await this.startKeyspan();
@@ -95,8 +97,7 @@ export class Comparison implements AsyncDisposable {
     const at = calls.findIndex((call, i) => !this.#agrees(call, expected[i], actual[i]));
     const restarts = await this.#countRestarts();
     const call = calls[at];
-    // if SoftHSM2 survived a dangling pointer and succeeded, the rest cannot be compared
-    if (call && !(call.hasDanglingPointer && getCode(actual[at] ?? '0') !== CKR.OK)) {
+    if (call) {
       const [own, wanted] = [actual, expected].map((results) => describe(call, results[at]));
       const history = lines.map((line, i) => `  ${line} -> ${expected[i]?.slice(0, 20)}`);
       const shown = history
@@ -147,6 +148,7 @@ export class Comparison implements AsyncDisposable {
       this.counts.crashes += 1;
       return !isDone;
     }
+    if (call.hasDanglingPointer && !isDone) return true;
     if (isPrecaution(call, getCode(actual)) && getCode(expected) !== CKR.OK) return true;
     if (isDone && call.proves !== undefined) this.provenMechanisms.add(call.proves);
     if (call.name === 'C_GetMechanismList') this.#noteMechanisms(expected);

@@ -102,10 +102,13 @@ export function search(script: Script): void {
     ? []
     : randomAttributes(script, [CKA.LABEL, CKA.CLASS, CKA.SIGN]);
   script.inSession('C_FindObjectsInit', template(wanted));
-  for (const max of [...random.some([0, 1, 2], 2), 64]) {
+  const pages = random.chance(50) ? [] : random.some([0, 1, 2], 2);
+  for (const max of [...pages, 64]) {
     const found = `F${max.toString(16)} ${word(max)}`;
     const buffer = oneOf(found, `${NULL} ${word(max)}`);
-    script.inSession('C_FindObjects', buffer, oneOf('[ v0 ]', NULL));
+    // objects that no call has returned, such as the remains of a failed one, have no fixed place
+    script.inSession('C_FindObjects', buffer, oneOf('[ v0 ]', NULL)).mask = (results) =>
+      results.replaceAll(pages.length === 0 ? / h0\b/g : / h\w+/g, '');
   }
   script.inSession('C_FindObjectsFinal');
 }

@@ -18,6 +18,8 @@ export const READ_ONLY = 4;
 export const READ_WRITE = 6;
 /** how many calls get a wrong argument */
 const WRONG_PERCENT = 6;
+/** A dangling pointer ends the comparison of its script, so it comes late. */
+const DANGLING_AFTER_CALLS = 1_000;
 
 /** The calls of one application, which are written before any of them is made. */
 export class Script {
@@ -61,7 +63,9 @@ export class Script {
     if (!this.#isCareful && args.length > 0 && this.random.chance(WRONG_PERCENT)) {
       // the first argument is a session or a slot, which has few ways to be wrong
       const at = Math.max(this.random.below(args.length), this.random.below(args.length));
-      texts[at] = args[at]?.wrong?.(this.random) ?? texts[at] ?? '';
+      const wrong = args[at]?.wrong?.(this.random);
+      const isTooEarly = wrong?.includes(DANGLING) && this.calls.length < DANGLING_AFTER_CALLS;
+      if (wrong !== undefined && !isTooEarly) texts[at] = wrong;
       this.#hasWrongCall = true;
     }
     const line = [name, ...texts].join(' ');
