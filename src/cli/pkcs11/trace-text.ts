@@ -1,7 +1,7 @@
 import { printable } from '../../core/text/printable-text.js';
 import type { TracedCall, TraceFields, TraceValue } from '../../protocol/keyspan/pkcs11-trace.js';
 
-/** The fields whose values are an application's text, not the names of constants. */
+/** Matches the fields that hold text from the application rather than the name of a constant. */
 const TEXT_FIELD = /^(?:label|CKA_LABEL|CKA_APPLICATION)/;
 
 function formatValue(value: TraceValue, name = ''): string {
@@ -18,11 +18,14 @@ const formatFields = (fields: TraceFields): string =>
     .map(([name, value]) => `${name}=${formatValue(value, name)}`)
     .join(', ');
 
-/** The function with its arguments, on one line. */
+/** Formats the function name and its arguments on one line. */
 export const formatCall = (call: TracedCall): string =>
   printable(`${call.function}(${formatFields(call.arguments)})`);
 
-/** The return value with its reason or results, and the HSM. */
+/**
+ * Formats the return value, the reason for a failure or else the results, and the HSM that handled
+ * the call.
+ */
 export function formatOutcome({ rv, reason, results, hsm }: TracedCall): string {
   const details = reason === undefined ? ` ${formatFields(results)}`.trimEnd() : `: ${reason}`;
   return printable(`${rv}${details}${hsm === undefined ? '' : ` [${hsm}]`}`);

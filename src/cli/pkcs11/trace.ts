@@ -14,7 +14,10 @@ interface TraceOptions extends SharedOptions {
   readonly errors?: boolean;
 }
 
-/** Prints the calls of all applications until it is interrupted or the installation stops. */
+/**
+ * Prints the PKCS #11 calls of all applications until the command is interrupted or the
+ * installation stops.
+ */
 export async function pkcs11Trace(options: TraceOptions): Promise<number> {
   const home = findHome(options.home);
   const errors = options.errors ?? false;
@@ -22,7 +25,7 @@ export async function pkcs11Trace(options: TraceOptions): Promise<number> {
   note(`Tracing ${errors ? 'refused ' : ''}PKCS #11 calls. Press Ctrl-C to stop.`);
   for (;;) {
     printPage(page, options);
-    // unread calls wait in the daemon, whose buffer is bounded
+    // wait for slow output; meanwhile, new calls collect in the daemon's bounded buffer
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
     await pause(POLL_MS);
     try {

@@ -4,7 +4,7 @@ import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { callLongRunning } from '../admin-client.js';
 import { note } from '../terminal/output.js';
 
-/** Creates those of the tokens that a running daemon does not have yet. */
+/** Creates the given tokens in a running daemon, skipping any that already exist. */
 export async function createTokens(tokens: readonly TokenSpec[], home: Home): Promise<void> {
   if (tokens.length === 0) return;
   warnOfOtherPins((await callLongRunning(home, 'TokenSeed', { tokens })).withOtherPin);

@@ -4,7 +4,10 @@ import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
 import { note, print } from '../terminal/output.js';
 
-/** Tells the wrapper to pass the arguments to the real tool, which prints its usage for them. */
+/**
+ * The exit code that tells the wrapper script to pass the arguments to the real tool, which then
+ * prints its usage.
+ */
 const NOT_A_DELETION = 3;
 const SERIAL_BYTES = 16;
 const LABEL_BYTES = 32;
@@ -14,7 +17,8 @@ const WITH_VALUE = 'file-pin id import label module pin serial slot so-pin token
 const OPTIONS = [...new Set([...ACTIONS, ...WITH_VALUE, 'aes', 'force', 'free', 'no-public-key'])];
 
 /**
- * Parses like getopt_long: options may be abbreviated, and other words are ignored.
+ * Parses the arguments as getopt_long does: options may be abbreviated, and non-option arguments
+ * are ignored.
  * @returns undefined unless `--delete-token` is the only action and all options are valid
  */
 function parseDeletion(args: readonly string[]): Map<string, string> | undefined {

@@ -7,7 +7,9 @@ import { SchemaError } from '../../protocol/schema.js';
 import type { DaemonOptions } from '../../settings/flags.js';
 
 export interface TokenOption {
-  /** tokens to create, each as `LABEL:PIN[:SO_PIN]`; they select the `softhsm` profile */
+  /**
+   * the tokens to create, each as `LABEL:PIN[:SO_PIN]`; giving any selects the `softhsm` profile
+   */
   readonly token?: string | readonly string[];
 }
 
@@ -16,7 +18,8 @@ const FIELDS: Readonly<Record<string, string>> = { label: 'label', pin: 'PIN', s
 const usage = (message: string): KeyspanError => new KeyspanError('KeyspanUsage', message);
 
 /**
- * Parses the values of `--token`. Commander does not do this, because its errors quote the value.
+ * Parses the values of `--token`. This is not left to Commander, whose errors would quote the
+ * value, including the PIN.
  * @throws KeyspanError KeyspanUsage
  */
 export function parseTokens({ token = [] }: TokenOption): readonly TokenSpec[] {
@@ -40,9 +43,9 @@ export function parseTokens({ token = [] }: TokenOption): readonly TokenSpec[] {
 }
 
 /**
- * The options that a daemon needs for these tokens. The tokens themselves go through its socket, so
- * that no PIN is on its command line.
- * @throws KeyspanError KeyspanUsage if the options or the home's settings rule tokens out
+ * Returns the daemon options that these tokens require. The tokens themselves are sent over the
+ * daemon's socket, so that no PIN appears on its command line.
+ * @throws KeyspanError KeyspanUsage if the options or the home's settings do not allow tokens
  */
 export async function selectProfile(
   tokens: readonly TokenSpec[],

@@ -8,13 +8,14 @@ import { applicationSocket, formatSocketAddress } from '../pkcs11/module.js';
 import { applicationModule } from '../pkcs11/own-module.js';
 
 const PROGRAM = 'softhsm2-util';
-/** Where programs are looked up without a PATH. */
+/** The search path to use when PATH is not set. */
 const DEFAULT_PATH = '/usr/bin:/bin';
 
 /**
- * Sets up a `softhsm2-util` that acts on a running installation, and lasts as long as its sockets.
- * It is a link into the package, because temporary directories may be mounted with `noexec`.
- * @returns the PATH that finds it first
+ * Sets up a `softhsm2-util` wrapper that acts on a running installation and exists for as long as
+ * the installation's sockets do. The wrapper is a symlink into the package, because temporary
+ * directories may be mounted with `noexec`.
+ * @returns a PATH value with the wrapper's folder first
  * @throws KeyspanError KeyspanConfig if there is no PKCS #11 module
  */
 export async function wrapSofthsmUtil(home: Home): Promise<string> {
@@ -32,7 +33,8 @@ export async function wrapSofthsmUtil(home: Home): Promise<string> {
     home: home.root,
   };
   const script = packageFile(`native-config/bin/${PROGRAM}`);
-  // a shell would skip it, and the real tool would change the machine's own tokens
+  // a shell would skip a non-executable wrapper and run the real tool, which would change the
+  // machine's own tokens
   accessSync(script, constants.X_OK);
   for (const one of [folder, tokens]) mkdirSync(one);
   writeFileSync(variables.configuration, `directories.tokendir = ${tokens}\n`);
@@ -42,7 +44,7 @@ export async function wrapSofthsmUtil(home: Home): Promise<string> {
   return `${folder}${delimiter}${path}`;
 }
 
-/** Skips the wrapper of an enclosing `keyspan run`. */
+/** Finds the real `softhsm2-util`, skipping the wrapper of any enclosing `keyspan run`. */
 function findRealProgram(path: string): string | undefined {
   const isReal = (folder: string): boolean =>
     isOnPath(PROGRAM, { PATH: folder }) && !existsSync(join(folder, `${PROGRAM}.conf`));

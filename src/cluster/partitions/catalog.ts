@@ -13,13 +13,14 @@ export interface TokenInfo {
 export interface StoredPartition {
   readonly serial: string;
   readonly files: ReadonlyMap<string, HsmKeyId>;
-  /** undefined without the token's own file */
+  /** undefined if the partition has no token file (the file with the label and PINs) */
   readonly info: TokenInfo | undefined;
 }
 
 /**
- * The ledger's purpose of a file is `partition/1/SERIAL/FILE`, and for the token's own file also
- * `/FLAGS/LABEL` in hex. So the ledger alone describes all partitions, even in a backup.
+ * In the ledger, a file's `purpose` is `partition/1/SERIAL/FILE`. For the token file,
+ * `/FLAGS/LABEL` is appended in hex. The ledger alone therefore describes all partitions, even in a
+ * backup.
  */
 const PREFIX = 'partition/1/';
 
@@ -37,13 +38,13 @@ interface Entry {
   info: TokenInfo | undefined;
 }
 
-/** An index of the ledger's live entries that are files of partitions. */
+/** An index of the live ledger entries that represent partition files. */
 export class PartitionCatalog {
   readonly #ledger: KeyLedger;
   readonly #partitions = new Map<string, Entry>();
   readonly #places = new Map<HsmKeyId, { readonly entry: Entry; readonly file: string }>();
 
-  /** @param changed called with each partition whose files have changed */
+  /** @param changed called with the serial number of each partition whose files have changed */
   constructor(ledger: KeyLedger, changed: (serial: string) => void) {
     this.#ledger = ledger;
     for (const id of ledger.all().keys()) this.#update(id);
@@ -85,7 +86,7 @@ export class PartitionCatalog {
     if (!place) return undefined;
     this.#places.delete(id);
     const { entry, file } = place;
-    // the file's next version may have been indexed first
+    // a newer version of the file may already have been indexed
     if (entry.files.get(file) !== id) return entry.serial;
     entry.files.delete(file);
     if (file === TOKEN_FILE) entry.info = undefined;

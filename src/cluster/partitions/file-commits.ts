@@ -16,7 +16,7 @@ export interface FileCommitOptions {
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly watermarkAt: (revision: number) => number;
-  /** only with fault injection */
+  /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
 }
 
@@ -28,12 +28,12 @@ export interface WrittenFiles {
   readonly info: TokenInfo;
 }
 
-/** One change of a partition. */
+/** One atomic change to a partition. */
 export interface FileCommit {
   readonly written?: WrittenFiles;
-  /** the entries of files that were replaced or removed */
+  /** the ledger entries of the files that were replaced or removed */
   readonly obsolete: readonly HsmKeyId[];
-  /** an entry that must still be live */
+  /** a ledger entry that must still be live for the commit to succeed */
   readonly unchanged?: HsmKeyId | undefined;
 }
 
@@ -43,9 +43,10 @@ export const newCall = (): Call => ({
 });
 
 /**
- * Copies the written files to the HSMs. Then one commit makes them live and deletes the obsolete
- * ones. The mount learns the new entries.
- * @throws KeyspanError VaultNotDurable; StoreConflict or VaultKeyMissing after a snapshot's restore
+ * Copies the written files to the HSMs, then marks them live and deletes the obsolete files in a
+ * single commit. Also records the new ledger entries in the mount.
+ * @throws KeyspanError VaultNotDurable; StoreConflict or VaultKeyMissing after a snapshot was
+ * restored
  */
 export async function commitFiles(options: FileCommitOptions, change: FileCommit): Promise<void> {
   const { store, ledger, step } = options;

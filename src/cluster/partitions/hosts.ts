@@ -24,8 +24,9 @@ export class Hosts {
   }
 
   /**
-   * Unpacks a partition on the HSM that has all its files and serves the fewest others.
-   * @throws KeyspanError VaultUnavailable when there is none
+   * Unpacks a partition on an HSM that has all its files, preferring the HSM that serves the fewest
+   * partitions.
+   * @throws KeyspanError VaultUnavailable if no HSM can serve the partition
    */
   async mount(serial: string, files: ReadonlyMap<string, HsmKeyId>): Promise<Mount> {
     const { members, repair } = this.#options;
@@ -49,7 +50,10 @@ export class Hosts {
     throw new KeyspanError('VaultUnavailable', 'no HSM can serve the token', { cause });
   }
 
-  /** HSMs that are known to lack a file come last, because that may be out of date. */
+  /**
+   * Sorts the HSMs by preference. Those recorded as missing a file come last but are still tried,
+   * because that information may be out of date.
+   */
   #rank(files: ReadonlyMap<string, HsmKeyId>): Member[] {
     const { members, missingCopies } = this.#options;
     for (const mount of this.#mounts) if (!mount.isOpen) this.#mounts.delete(mount);

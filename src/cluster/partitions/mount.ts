@@ -10,15 +10,18 @@ import type { Member } from '../records/member.js';
 const PIECE_BYTES = LIMITS.p11_chunk_max_bytes;
 const POLL_MS = 5;
 
-/** A call for an instance, whose request may be larger than a frame. */
+/** A call to a SoftHSM2 instance. Its request may be larger than one frame. */
 export type InstanceCall = Omit<HsmFields<'partition-call'>, 'body'> & {
   readonly body: Uint8Array;
 };
 
-/** A partition's working directory on one HSM. It ends with the channel to that HSM. */
+/**
+ * A partition's working directory on one HSM. The mount is lost when the channel to that HSM
+ * closes.
+ */
 export class Mount {
   readonly member: Member;
-  /** the ledger's entries that the directory holds, by file */
+  /** the ledger entry of each file in the directory, by file name */
   readonly files: Map<string, HsmKeyId>;
   readonly #channel: Channel | undefined;
   readonly #pid: number | undefined;
@@ -53,7 +56,7 @@ export class Mount {
     return !this.#isClosed && !this.isLost;
   }
 
-  /** Its HSM died, hung or left. */
+  /** Whether the mount's HSM has died, hung or left the cluster. */
   get isLost(): boolean {
     return this.#channel?.closed.aborted !== false;
   }
@@ -64,12 +67,15 @@ export class Mount {
     return true;
   }
 
-  /** After a loss: whether the HSM's process crashed, as opposed to being killed or stopped. */
+  /**
+   * Whether the HSM's process crashed, as opposed to being killed or stopped. Call this after the
+   * mount is lost.
+   */
   async hasCrashed(): Promise<boolean> {
     const { supervisor } = this.member;
     const deadline = deadlineIn(LIMITS.partition_exit_wait_ms);
     const hasCrashed = (): boolean => supervisor.crashes > this.#crashes;
-    // the socket closes a moment before the process is reported as ended
+    // the socket closes shortly before the process's exit is reported
     while (!hasCrashed() && supervisor.pid === this.#pid && !hasPassed(deadline)) {
       await pause(POLL_MS);
     }
@@ -81,7 +87,7 @@ export class Mount {
     fields: HsmFields<Op>,
     timeoutMs: number = LIMITS.request_timeout_ms,
   ): Promise<HsmResults[Op]> {
-    // the HSM's next process would know other mounts and instances under the same numbers
+    // a restarted HSM would use the same ids for different mounts and instances
     if (this.isLost) return Promise.reject(channelLost());
     return this.member.ask(operation, fields, deadlineIn(timeoutMs));
   }
@@ -105,7 +111,10 @@ export class Mount {
     return decodeCbor(Buffer.concat(pieces), 'HsmBadFrame') as CallOutcome;
   }
 
-  /** Ends its instances and their direct uses, and wipes the directory. */
+  /**
+   * Stops the mount's instances, revokes their direct access to keys, and wipes the working
+   * directory.
+   */
   close(): void {
     if (!this.isOpen) return;
     this.#isClosed = true;

@@ -27,14 +27,17 @@ export interface TokenSettings {
 
 const WRONG_PIN_FLAGS = CKF.USER_PIN_COUNT_LOW | CKF.SO_PIN_COUNT_LOW;
 
-/** As in SoftHSM2, a token's slot is the last 31 bits of its serial number. */
+/** As in SoftHSM2, a token's slot id is the lowest 31 bits of its serial number. */
 export const slotOfSerial = (serial: string): number => parseInt(serial.slice(-8), 16) % 2 ** 31;
 
-/** One token of the profile `softhsm`. One HSM at a time serves it. */
+/** One token of the `softhsm` profile. It is served by one HSM at a time. */
 export class Partition {
   readonly serial: string;
   readonly slot: number;
-  /** CKF_USER_PIN_COUNT_LOW and CKF_SO_PIN_COUNT_LOW; they last while the daemon runs */
+  /**
+   * CKF_USER_PIN_COUNT_LOW and CKF_SO_PIN_COUNT_LOW; kept only in memory, so they are lost when the
+   * daemon stops
+   */
   wrongPinFlags = 0;
   readonly #options: PartitionOptions;
   readonly #lock = new ReadWriteLock();
@@ -50,7 +53,7 @@ export class Partition {
     this.#options = options;
   }
 
-  /** undefined before it is initialized and after it is deleted */
+  /** undefined before the token is initialized and after it is deleted */
   get info(): TokenInfo | undefined {
     return this.#options.catalog.get(this.serial)?.info;
   }
@@ -59,12 +62,15 @@ export class Partition {
     return Math.max(0, this.#files.size - 1);
   }
 
-  /** Rises when the token is reinitialized or deleted, which ends all its sessions. */
+  /**
+   * A counter that increases when the token is reinitialized or deleted, which invalidates all its
+   * sessions.
+   */
   get incarnation(): number {
     return this.#incarnation;
   }
 
-  /** the HSM that serves it now */
+  /** the id of the HSM that currently serves the partition */
   get host(): string | undefined {
     return this.#mount?.isOpen ? this.#mount.member.id : undefined;
   }
@@ -73,7 +79,10 @@ export class Partition {
     return this.#options.catalog.get(this.serial)?.files ?? new Map();
   }
 
-  /** Keeps the partition on its HSM. @returns a function that ends this */
+  /**
+   * Keeps the partition mounted on its HSM.
+   * @returns a function that releases the hold
+   */
   hold(): () => void {
     this.#users += 1;
     return () => {
@@ -88,9 +97,12 @@ export class Partition {
     this.#idle = setTimeout(close, LIMITS.partition_idle_ms).unref();
   }
 
-  /** Follows a change of the ledger. If it was not this object's own, the mount is out of date. */
+  /**
+   * Handles a change to the partition's ledger entries. If this object did not make the change, the
+   * mount is out of date and is closed.
+   */
   changed(): void {
-    // if a snapshot brings the token back, another object serves it
+    // if restoring a snapshot brings the token back, a new Partition object represents it
     if (!this.info) this.#incarnation += 1;
     this.#closeIf((mount) => !mount.holds(this.#files));
   }
@@ -101,15 +113,16 @@ export class Partition {
     });
   }
 
-  /** Runs a task while no call runs, without asking an HSM to serve the partition. */
+  /** Runs a task under the exclusive lock, without mounting the partition on an HSM. */
   alone<T>(task: () => Promise<T>): Promise<T> {
     return this.#lock.exclusive(task);
   }
 
   /**
-   * Runs work on the HSM that serves the partition, and again on another one if that HSM is lost.
-   * @throws KeyspanError VaultKeyMissing when the partition is deleted; HsmDeviceError when the HSM
-   * crashed meanwhile
+   * Runs `work` on the HSM that serves the partition, and retries on another HSM if that one is
+   * lost.
+   * @throws KeyspanError VaultKeyMissing if the partition has been deleted; HsmDeviceError if the
+   * HSM crashed during the work
    */
   run<T>(access: 'shared' | 'exclusive', work: (mount: Mount) => Promise<T>): Promise<T> {
     return this.#lock[access](() => withFailover(() => this.#open(), work));
@@ -127,7 +140,7 @@ export class Partition {
       }));
   }
 
-  /** Commits what a call changed. Call it within exclusive work. */
+  /** Commits the files that a call changed. The caller must hold the exclusive lock. */
   async commit(mount: Mount, { written, removed, flags }: FileChanges): Promise<void> {
     const { label = '', flags: before = 0 } = this.info ?? {};
     const info = { label, flags: (flags ?? before) & ~WRONG_PIN_FLAGS };
@@ -145,7 +158,7 @@ export class Partition {
    */
   initialize(settings: TokenSettings): Promise<number> {
     return this.#lock.exclusive(() => {
-      // the old objects stay out of the new directory
+      // mount only the token file, so that the new directory has none of the old objects
       const own = new Map([...this.#files].filter(([file]) => file === TOKEN_FILE));
       const open = (): Promise<Mount> => this.#options.hosts.mount(this.serial, own);
       return withFailover(open, async (mount) => {
@@ -203,7 +216,8 @@ async function withFailover<T>(
     } catch (error) {
       const isLost = mount.isLost && isKeyspanError(error, 'KeyspanConnection');
       if (!isLost || attempt >= LIMITS.partition_attempts_max) throw error;
-      // the call itself may have crashed SoftHSM2, and must not crash the next HSM
+      // do not retry after a crash: the call itself may have crashed SoftHSM2, and would crash the
+      // next HSM too
       if (await mount.hasCrashed()) throw hsmCrashed(error);
     }
   }

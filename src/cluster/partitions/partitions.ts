@@ -11,19 +11,19 @@ import type { FileCommitOptions } from './file-commits.js';
 import { Hosts, type HostsOptions } from './hosts.js';
 import { Partition, slotOfSerial, type TokenSettings } from './partition.js';
 
-/** Slots of tokens are far above the small numbers of free slots, and below 2^31. */
+/** The slot ids of tokens are far above the small ids of free slots, and below 2^31. */
 const FIRST_SLOT = 2 ** 28;
 const SLOT_END = 2 ** 31;
 const SLOT_GAP_MAX = 2 ** 12;
 
-/** The tokens of the profile `softhsm` in one cluster (DESIGN.md). */
+/** The tokens of the `softhsm` profile in one cluster (see DESIGN.md). */
 export class Partitions {
   readonly #options: FileCommitOptions & HostsOptions;
   readonly #hosts: Hosts;
   /** by slot; includes partitions that are being created */
   readonly #partitions = new Map<number, Partition>();
   readonly #creating = new Set<Partition>();
-  /** built with the first use, which other profiles never pay for */
+  /** built on first use, so that it costs nothing in other profiles */
   #index: PartitionCatalog | undefined;
   #mechanisms: readonly MechanismInfo[] | undefined;
 
@@ -90,7 +90,7 @@ export class Partitions {
     return randomBytes(4).toString('hex') + slot.toString(16).padStart(8, '0');
   }
 
-  /** The mechanisms of the HSMs' SoftHSM2. */
+  /** Lists the mechanisms that SoftHSM2 supports on the HSMs. */
   async mechanisms(): Promise<readonly MechanismInfo[]> {
     if (this.#mechanisms) return this.#mechanisms;
     const { members } = this.#options;

@@ -1,7 +1,10 @@
 import type { ClusterRecord } from '../records/cluster.js';
 import { isActivated } from '../records/cluster-states.js';
 
-/** The cluster whose tokens local applications see: the installation's own, or else the first. */
+/**
+ * Finds the cluster whose tokens local applications see: the installation's own cluster, or else
+ * the first activated one.
+ */
 export function findTokenCluster<Cluster extends { readonly record: ClusterRecord }>(
   clusters: readonly Cluster[],
 ): Cluster | undefined {

@@ -1,4 +1,7 @@
-/** Runs shared tasks together and exclusive tasks alone, in the order of their arrival. */
+/**
+ * Runs shared tasks concurrently and exclusive tasks alone. Tasks start in the order in which they
+ * arrive.
+ */
 export class ReadWriteLock {
   readonly #waiting: { readonly isExclusive: boolean; readonly start: () => void }[] = [];
   #running = 0;

@@ -8,13 +8,15 @@ import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/admin
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import type { DaemonContext } from '../context.js';
 
-/** Creates the tokens of seeds and `--token`, and remembers one of them for `keyspan env`. */
+/**
+ * Creates the tokens that seeds and `--token` request, and remembers one of them for `keyspan env`.
+ */
 export class SeededTokens {
   readonly #context: DaemonContext;
   readonly #clusters: Clusters;
-  /** keeps concurrent requests from creating a label twice */
+  /** prevents concurrent requests from creating two tokens with the same label */
   readonly #lock = new ReadWriteLock();
-  /** the first token of the latest request; its PIN is never stored */
+  /** the first token of the most recent request; its PIN is kept only in memory */
   #named: { readonly serial: string; readonly pin: string } | undefined;
 
   constructor(context: DaemonContext, clusters: Clusters) {
@@ -23,8 +25,8 @@ export class SeededTokens {
   }
 
   /**
-   * Creates the tokens whose labels do not exist yet, and leaves the others as they are.
-   * @throws KeyspanError KeyspanUsage in another profile
+   * Creates the tokens whose labels do not exist yet, and leaves existing tokens unchanged.
+   * @throws KeyspanError KeyspanUsage unless the profile is `softhsm`
    */
   async apply(specs: readonly TokenSpec[]): Promise<TokenSeedResult> {
     const { config, ending } = this.#context;
@@ -49,7 +51,10 @@ export class SeededTokens {
     });
   }
 
-  /** The token that was named last, or else the oldest one, or else the free slot. */
+  /**
+   * Returns the first token of the most recent request, or else the oldest token, or else the free
+   * slot.
+   */
   findDefault(): DefaultToken {
     const tokens = this.#list();
     const named = tokens.find(({ serial }) => serial === this.#named?.serial);

@@ -62,7 +62,7 @@ export const describeToken = ({
   hsm: host ?? null,
 });
 
-/** PKCS #11 pads labels with blanks, so trailing ones do not count. */
+/** Validates a label and removes its trailing spaces, which PKCS #11 treats as padding. */
 function checkLabel(label: string): string {
   if (Buffer.byteLength(label) <= TOKEN_LABEL_BYTES && !label.includes('\0')) {
     return label.replace(/ +$/, '');

@@ -1,6 +1,6 @@
 import type { P11CallName } from '../../protocol/p11/calls.js';
 
-/** What to use instead of the things that CloudHSM lacks. */
+/** Suggests alternatives to the mechanisms and functions that CloudHSM does not support. */
 
 /** The first pattern that matches the mechanism's name applies. */
 const MECHANISMS: readonly (readonly [RegExp, string])[] = [

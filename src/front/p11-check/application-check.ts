@@ -20,18 +20,18 @@ type Problems = readonly (Problem | undefined)[];
 
 interface Operation {
   readonly info: MechanismInfo;
-  /** the input so far, without the tag of a ciphertext */
+  /** the number of input bytes so far, excluding a ciphertext's authentication tag */
   bytes: number;
 }
 
 const OPERATION_CALL = /^C_(Encrypt|Decrypt|Sign|Verify)(Init|Update|)$/;
 const SECRET_VALUES: ReadonlySet<number> = new Set([CKA.VALUE, CKA.PRIVATE_EXPONENT]);
 
-/** Checks the calls of one application, and remembers what later calls depend on. */
+/** Checks the calls of one application, and keeps the state needed to check its later calls. */
 export class ApplicationCheck {
   /** the flags that CloudHSM would have given the keys that this application created */
   readonly #keys = new BoundedMap<number>(LIMITS.p11_check_keys_max);
-  /** by session and kind */
+  /** the operations that were started, by session and kind (Encrypt, Decrypt, Sign or Verify) */
   readonly #operations = new BoundedMap<Operation>(4 * LIMITS.p11_sessions_max);
 
   check(finished: FinishedCall): Problems {
@@ -62,7 +62,7 @@ export class ApplicationCheck {
     if (call === 'C_CreateObject') return this.#checkCreation(call, undefined, finished);
     if (!use) return [this.#checkInput(call, finished)];
     const mechanism = args[1] as P11Mechanism | null;
-    // the length query of C_WrapKey is followed by the real call
+    // skip a C_WrapKey that only queries the length, because the real call follows
     if (!mechanism || (call === 'C_WrapKey' && typeof result.values?.[0] === 'number')) return [];
     const { info, problem } = checkMechanism(mechanism, use, application.options.profile);
     if (result.values) this.#startOperation(call, args[0] as number, mechanism, info);
@@ -133,7 +133,7 @@ export class ApplicationCheck {
     const [, kind, step] = OPERATION_CALL.exec(call) ?? [];
     const [session, data] = request.args as [number, Uint8Array | null];
     const operation = this.#operations.get(`${session} ${kind}`);
-    // a reply with only a length has not consumed the input
+    // a call that returned only a length has not consumed its input
     if (!operation || typeof result.values?.[0] === 'number') return undefined;
     const { info } = operation;
     const name = nameMechanism(info.type);
@@ -142,7 +142,7 @@ export class ApplicationCheck {
       const advice = `Pass all the data to C_${kind}.`;
       return refused({ kind: 'call', subject: `${call} with ${name}`, reason, advice });
     }
-    // block modes have no limit when the data comes in parts
+    // block modes have no size limit in multi-part operations
     const max = step === 'Update' && info.pieces === 'blocks' ? 0 : dataMaxIn('cloudhsm', info);
     const before = operation.bytes;
     operation.bytes += data?.length ?? 0;

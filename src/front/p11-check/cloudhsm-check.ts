@@ -20,7 +20,8 @@ export class CloudHsmCheck {
   check(finished: FinishedCall): void {
     const { application, result } = finished;
     this.#calls += 1;
-    // a suite that passes with SoftHSM2 expects these refusals
+    // skip calls that SoftHSM2 also refused: a test suite that passes with SoftHSM2 expects them to
+    // fail
     if (application.tokens && !result.values) return;
     const check = this.#applications.get(application) ?? new ApplicationCheck();
     this.#applications.set(application, check);

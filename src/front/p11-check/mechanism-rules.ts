@@ -16,13 +16,13 @@ import {
 import { adviseOnMechanism } from './advice.js';
 import { attempt, explainFailure, refused, type Problem } from './problem.js';
 
-/** AWS's client can return a generated IV, as Keyspan's module can. */
+/** Like Keyspan's module, AWS's client can return a generated IV to the application. */
 const CLOUDHSM_CLIENT = { version: P11_DIALECT, options: { profile: 'cloudhsm' } } as const;
 
 /**
- * Applies the `cloudhsm` profile's rules to a mechanism. Pure.
- * @param profile the one that the application runs under
- * @returns `info` if CloudHSM has the mechanism for this use
+ * Applies the `cloudhsm` profile's rules to a mechanism, without side effects.
+ * @param profile the profile that the application runs under
+ * @returns any problem found, and `info` if CloudHSM supports the mechanism for this use
  */
 export function checkMechanism(
   mechanism: P11Mechanism,
@@ -81,7 +81,7 @@ function checkIv(
   const reason = 'CloudHSM generates the IV itself, with 12 bytes';
   const result = attempt(() => needsIv(CLOUDHSM_CLIENT, { iv }, true));
   if (result instanceof P11Failure) return refused({ kind: 'iv', subject, reason, advice });
-  // only SoftHSM2 encrypts with the zeros
+  // only SoftHSM2 uses an all-zero IV as given; the other profiles generate an IV instead
   if (profile !== 'softhsm') return undefined;
   return { kind: 'iv', subject, outcome: 'different', reason, advice };
 }

@@ -1,7 +1,7 @@
 import type { Finding } from '../../protocol/keyspan/pkcs11-trace.js';
 import { P11Failure } from '../p11-rpc/failure.js';
 
-/** What one call does that CloudHSM would refuse or do differently. */
+/** An aspect of one call that CloudHSM would refuse or handle differently. */
 export type Problem = Omit<Finding, 'count' | 'firstCall'>;
 
 export const refused = (problem: Omit<Problem, 'outcome'>): Problem => ({

@@ -27,14 +27,14 @@ import {
 } from '../p11-rpc/template.js';
 import { attempt, explainFailure, refused, type Problem } from './problem.js';
 
-/** Applies the `cloudhsm` profile's rules to the templates of new objects. Pure. */
+/** Applies the `cloudhsm` profile's rules to the templates of new objects, without side effects. */
 
 export interface Creation {
   readonly call: P11CallName;
   readonly templates: readonly (readonly P11Attribute[])[];
   /** undefined for C_CreateObject */
   readonly info: MechanismInfo | undefined;
-  /** the one that the application runs under */
+  /** the profile that the application runs under */
   readonly profile: Profile;
 }
 
@@ -46,7 +46,10 @@ export interface CheckedCreation {
 
 const VALUE_LENGTH: Consumed = new Set([CKA.VALUE_LEN]);
 
-/** The profile stops at the first refusal. This goes on, to report all attributes at once. */
+/**
+ * Checks a call that creates objects. The `cloudhsm` profile stops at the first refusal, but this
+ * function continues, so that it can report every problematic attribute.
+ */
 export function checkCreation(creation: Creation): CheckedCreation {
   const problems: Problem[] = [];
   const apply = <T>(rule: () => T): T | undefined => {
@@ -66,7 +69,10 @@ export function checkCreation(creation: Creation): CheckedCreation {
   return { problems, flags };
 }
 
-/** Checks type and size. Returns each new object's class, and the attributes already checked. */
+/**
+ * Checks the type and size of each new object. Returns each object's class and the attributes that
+ * have already been checked.
+ */
 function planObjects(
   { call, info }: Creation,
   [template, privateKey]: readonly Template[],
@@ -95,7 +101,7 @@ function planObjects(
 }
 
 function describeFailure(failure: P11Failure): Problem {
-  // such as "CKA_VALUE_LEN is 20; AES takes 16, 24 or 32"
+  // the explanation has a form such as "CKA_VALUE_LEN is 20; AES takes 16, 24 or 32"
   const [subject = '', rule] = explainFailure(failure).split('; ');
   const isSize =
     failure.rv === CKR.KEY_SIZE_RANGE ||
@@ -111,7 +117,10 @@ function describeFailure(failure: P11Failure): Problem {
   });
 }
 
-/** CKA_SIGN_RECOVER and CKA_VERIFY_RECOVER are valid only together with these. */
+/**
+ * CKA_SIGN_RECOVER is valid only together with CKA_SIGN, and CKA_VERIFY_RECOVER only with
+ * CKA_VERIFY.
+ */
 const COMPANIONS = new Map<number, number>([
   [CKA.SIGN_RECOVER, CKA.SIGN],
   [CKA.VERIFY_RECOVER, CKA.VERIFY],

@@ -7,12 +7,12 @@ import { readPin } from '../p11-rpc/session-calls.js';
 import { adviseOnCall } from './advice.js';
 import { attempt, refused, type Problem } from './problem.js';
 
-/** The rules for functions, tokens and logins. Pure. */
+/** Checks functions, tokens and logins against CloudHSM's rules, without side effects. */
 
 /** The label of the token in AWS's Client SDK 5. */
 const CLOUDHSM_LABEL = 'hsm1';
 
-/** Applies the `cloudhsm` profile's list of functions. */
+/** Reports a problem if the `cloudhsm` profile does not support the function. */
 export function checkFunction(call: P11CallName): Problem | undefined {
   if (findHandler(call, 'cloudhsm')) return undefined;
   return refused({

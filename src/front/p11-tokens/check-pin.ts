@@ -7,7 +7,7 @@ import { TokenClient } from './token-client.js';
 
 const REFUSED: ReadonlySet<number> = new Set([CKR.PIN_INCORRECT, CKR.USER_PIN_NOT_INITIALIZED]);
 
-/** Logs in to a token as an application would, to learn whether this is its user's PIN. */
+/** Checks whether `pin` is the token's user PIN, by logging in as an application would. */
 export async function isUserPin(partition: Partition, pin: Uint8Array): Promise<boolean> {
   const context = { version: 1, newHandle: () => 1, budget: { bytes: 0 } } as const;
   const client = new TokenClient(partition, context);

@@ -4,8 +4,9 @@ import { P11Writer } from '../../protocol/p11/wire.js';
 const FRAME_HEAD_BYTES = 12;
 
 /**
- * Encodes a request that the daemon makes for an application.
- * @param writeRest writes the arguments after the session, which the HSM fills in
+ * Encodes a request that the daemon sends on behalf of an application. The HSM fills in the session
+ * handle.
+ * @param writeRest writes the arguments that follow the session handle
  */
 export function encodeCall(call: P11CallName, writeRest?: (writer: P11Writer) => void): Buffer {
   const writer = new P11Writer(1);

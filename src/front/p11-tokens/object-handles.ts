@@ -4,14 +4,17 @@ interface KnownObject {
   readonly handle: number;
   /** `null` for a session object */
   readonly file: string | null;
-  /** its handle in the present instance */
+  /** the object's handle in the current SoftHSM2 instance */
   native: number;
 }
 
-/** CK_INVALID_HANDLE, which SoftHSM2 refuses in each call's own way. */
+/** CK_INVALID_HANDLE. SoftHSM2 rejects it with the error that is appropriate for each call. */
 const INVALID = 0;
 
-/** The handles that an application has for one token's objects. They outlive the instance. */
+/**
+ * An application's handles for the objects of one token. Handles of token objects stay valid when
+ * the SoftHSM2 instance is replaced.
+ */
 export class ObjectHandles {
   readonly #newHandle: () => number;
   readonly #byHandle = new Map<number, KnownObject>();
@@ -63,7 +66,10 @@ export class ObjectHandles {
     }
   }
 
-  /** Moves to a new instance with these token objects. All other handles become invalid. */
+  /**
+   * Maps the handles to a new instance that has the given token objects. Handles of all other
+   * objects become invalid.
+   */
   rebind(objects: readonly InstanceObject[]): void {
     const kept = objects.flatMap(([native, file]) => {
       const object = file === null ? undefined : this.#byFile.get(file);

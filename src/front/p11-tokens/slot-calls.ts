@@ -11,7 +11,7 @@ import { P11Failure, fail } from '../p11-failure.js';
 import { listOrCount } from '../../protocol/p11/codec.js';
 import type { Slots } from './slots.js';
 
-/** What these calls need from the application. */
+/** The application state that the slot and token calls need. */
 interface SlotContext {
   readonly slots: Slots;
   readonly partitions: Partitions;
@@ -67,7 +67,7 @@ function describeToken(application: SlotContext, id: number): P11Values<'C_GetTo
   ];
 }
 
-/** SoftHSM2's mechanisms, without those that the client's protocol cannot carry. */
+/** Lists SoftHSM2's mechanisms, except those that the client's protocol version cannot encode. */
 async function listMechanisms(
   application: SlotContext,
   id: number,

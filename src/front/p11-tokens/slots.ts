@@ -5,28 +5,34 @@ import { fail } from '../p11-failure.js';
 /**
  * The slots as one application sees them. As in SoftHSM2, the free slot's id is the number of
  * tokens, and a token keeps that id in the application that initialized it. All other applications
- * find it under the id that comes from its serial number.
+ * find the token under the id derived from its serial number.
  */
 export class Slots {
   readonly #partitions: () => Partitions | undefined;
-  /** the permanent ids of the tokens that this application initialized, by the id that it uses */
+  /**
+   * for the tokens that this application initialized: maps the slot id that it uses to the
+   * permanent id
+   */
   readonly #initialized = new Map<number, number>();
   #free: number | undefined;
-  /** whether the application has yet to learn of the free slot that followed its C_InitToken */
+  /**
+   * true while the application has not yet seen the free slot that was added after its C_InitToken
+   */
   #isFreeNew = false;
 
   constructor(partitions: () => Partitions | undefined) {
     this.#partitions = partitions;
   }
 
-  /** @param capacity how many ids the caller's buffer takes */
+  /** @param capacity how many ids fit in the caller's buffer */
   list(capacity: number): number[] {
     const partitions = this.#partitions();
     if (!partitions) return [];
     const own = new Map([...this.#initialized].map(([id, permanent]) => [permanent, id]));
     const ids = partitions.list().map(({ slot }) => own.get(slot) ?? slot);
     ids.sort((a, b) => a - b);
-    // SoftHSM2 adds the slot only when it is asked for the count, so an earlier count stays enough
+    // SoftHSM2 adds the new free slot only when the count is queried, so a buffer sized by an
+    // earlier count is still large enough
     if (this.#isFreeNew && capacity === ids.length && capacity > 0) return ids;
     this.#isFreeNew = false;
     return [...ids, this.#findFree(partitions)];
@@ -43,7 +49,7 @@ export class Slots {
     throw fail('SLOT_ID_INVALID');
   }
 
-  /** Notes that the free slot has a token now. */
+  /** Records that a token has been initialized in the free slot. */
   fill(id: number, partition: Partition): void {
     this.#initialized.set(id, partition.slot);
     this.#free = undefined;

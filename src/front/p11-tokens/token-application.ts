@@ -19,17 +19,21 @@ export interface TokenApplicationOptions {
   readonly version: P11Version;
   /** Keyspan's version */
   readonly ownVersion: P11CkVersion;
-  /** the application is on this machine, and so can reach the HSMs' own sockets */
+  /**
+   * whether the application runs on this machine, and can therefore connect to the HSMs' sockets
+   * directly
+   */
   readonly isLocal: boolean;
 }
 
 /**
- * Handles count up from a random start, so that those of an earlier connection mean nothing. They
- * fit into 31 bits for a long time, because some programs keep them in an int.
+ * Handles count up from a random value, so that handles from an earlier connection are not valid.
+ * The start is low enough for them to fit in 31 bits for a long time, because some programs store
+ * them in an int.
  */
 const FIRST_HANDLE_MAX = 2 ** 30;
 
-/** One PKCS #11 application in the profile `softhsm` (src/cluster/partitions/DESIGN.md). */
+/** One PKCS #11 application in the `softhsm` profile (see src/cluster/partitions/DESIGN.md). */
 export class TokenApplication {
   readonly slots: Slots;
   readonly version: P11Version;
@@ -38,7 +42,7 @@ export class TokenApplication {
   readonly #options: TokenApplicationOptions;
   readonly #clients = new Map<Partition, TokenClient>();
   readonly #context: ClientContext;
-  /** sessions that are being opened */
+  /** the number of sessions that are being opened */
   #opening = 0;
 
   constructor(options: TokenApplicationOptions) {
@@ -63,8 +67,8 @@ export class TokenApplication {
   }
 
   /**
-   * Answers a call about slots, tokens or sessions.
-   * @returns the values of its reply, or a promise of them
+   * Handles a call about slots, tokens or sessions.
+   * @returns the values of the reply, or a promise of them
    */
   perform(request: TokenCall): unknown {
     const { call, args } = request;
@@ -139,7 +143,10 @@ export class TokenApplication {
   }
 }
 
-/** C_FindObjectsInit has fetched all results. */
+/**
+ * Handles C_FindObjects in the daemon, because C_FindObjectsInit has already fetched all the
+ * results.
+ */
 function fetchFound({ found }: TokenSession, capacity: number): P11Values<'C_FindObjects'> {
   if (!found) throw fail('OPERATION_NOT_INITIALIZED');
   return [found.splice(Math.max(0, found.length - capacity)).reverse()];

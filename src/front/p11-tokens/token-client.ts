@@ -15,14 +15,14 @@ import { RelayedSession, type ReplayBudget, type TokenCall } from './token-sessi
 
 export type TokenSession = RelayedSession<TokenClient>;
 
-/** What all tokens of one application share. */
+/** The state that all TokenClients of one application share. */
 export interface ClientContext {
   readonly version: P11Version;
   readonly newHandle: () => number;
   readonly budget: ReplayBudget;
 }
 
-/** A call on its way to an instance. */
+/** A call to be relayed to a SoftHSM2 instance. */
 interface Relay {
   readonly session: TokenSession;
   readonly request: TokenCall;
@@ -52,7 +52,7 @@ export class TokenClient {
     this.objects = new ObjectHandles(context.newHandle);
   }
 
-  /** The token was reinitialized or deleted, so its sessions have ended. */
+  /** Whether the token was reinitialized or deleted, which invalidates this client's sessions. */
   get isOver(): boolean {
     return this.#incarnation !== this.partition.incarnation || !this.partition.info;
   }
@@ -83,7 +83,10 @@ export class TokenClient {
     });
   }
 
-  /** Closes one session, or all. It succeeds without an HSM too. */
+  /**
+   * Closes the given session, or all sessions if none is given. Succeeds even if no HSM is
+   * available.
+   */
   close(session?: TokenSession): Promise<void> {
     return this.partition.alone(async () => {
       for (const one of session ? [session] : [...this.sessions]) {
@@ -98,7 +101,7 @@ export class TokenClient {
     });
   }
 
-  /** The end of the last session is a logout, and ends all handles. */
+  /** Closing the last session logs the application out and invalidates all its object handles. */
   async #reset(): Promise<void> {
     await this.#stopInstance();
     this.login.end();
@@ -113,7 +116,10 @@ export class TokenClient {
     await instance?.stop();
   }
 
-  /** The instance on this mount, which is started if the previous one was lost. */
+  /**
+   * Returns this client's instance on the given mount, starting a new one if there is none or the
+   * previous one was lost.
+   */
   #enter(mount: Mount): TokenInstance | Promise<TokenInstance> {
     if (this.#instance?.mount === mount) return this.#instance;
     return (this.#starting ??= TokenInstance.start(mount, this.#context.version, this)
@@ -121,7 +127,7 @@ export class TokenClient {
       .finally(() => (this.#starting = undefined)));
   }
 
-  /** Lets SoftHSM2 answer a call, and commits what it changed. */
+  /** Relays a call to SoftHSM2, and commits any changes that it made. */
   relay(session: TokenSession, request: TokenCall, how: RelayedCall): Promise<P11ReplyValue[]> {
     const { call, args } = request;
     const { effect } = how;
@@ -142,7 +148,10 @@ export class TokenClient {
     if (this.isOver || !this.sessions.has(session)) throw fail('SESSION_HANDLE_INVALID');
   }
 
-  /** The module repeats a direct call that got no answer, which may have crashed the HSM. */
+  /**
+   * Fails the call if the HSM crashed while the application had direct access to it. The module
+   * retries an unanswered direct call through the daemon, and that call may have caused the crash.
+   */
   async #checkDirectCrash({ call }: TokenCall): Promise<void> {
     const instance = this.#instance;
     if (!instance?.hasTicket || !instance.mount.isLost) return;
@@ -151,7 +160,10 @@ export class TokenClient {
     if (await instance.mount.hasCrashed()) throw hsmCrashed();
   }
 
-  /** A new instance knows a PIN that another application has set, but loses the session objects. */
+  /**
+   * Whether to restart the instance so that it sees a PIN set by another application. A restart
+   * would lose the session objects, so it is done only when there are none and nobody is logged in.
+   */
   #needsNewPins({ call }: TokenCall): boolean {
     if (call !== 'C_Login' && call !== 'C_SetPIN') return false;
     const hasState = this.login.user !== undefined || this.objects.hasSessionObjects;
@@ -171,31 +183,37 @@ export class TokenClient {
       if (knowsPins) instance.pins = mount.files.get(TOKEN_FILE);
       return outcome;
     } catch (error) {
-      // the working directory may differ from what is committed
+      // discard the working directory, which may no longer match the committed files
       if (writes) mount.close();
       throw error;
     }
   }
 
-  /** Follows the outcome of a call. @returns the values of its reply */
+  /**
+   * Updates the login, handles and session from the outcome of a call.
+   * @returns the values of the reply
+   */
   #apply({ session, request, effect, objects }: Relay, outcome: CallOutcome): P11ReplyValue[] {
     const { rv, values, isActive, invalidated } = outcome;
     this.login.note(request, rv);
     if (invalidated) this.objects.invalidate(invalidated);
     if (isActive === false) session.endOperation();
     if (rv !== CKR.OK) throw new P11Failure(rv);
-    // a reply with only a length has not advanced the operation
+    // a call that returned only a length has not advanced the operation
     const isStep = isActive === true && typeof values[0] !== 'number';
     const isContextLogin = request.call === 'C_Login' && request.args[1] === CKU.CONTEXT_SPECIFIC;
     if (isStep || isContextLogin) session.record(request.body, objects);
     const handles = outcome.objects?.map((object) => this.objects.add(object));
     if (effect === 'create') return handles ?? [];
-    // SoftHSM2 lists objects by their handles, whose order another instance does not keep
+    // SoftHSM2 lists objects in handle order; sort by the application's handles, because another
+    // instance would order them differently
     if (handles) session.found = handles.sort((a, b) => b - a);
     return values as P11ReplyValue[];
   }
 
-  /** Lets the application take a repeated operation to the HSM itself. */
+  /**
+   * Permits the application to send a repeated operation directly to the HSM, bypassing the daemon.
+   */
   permitDirect(
     session: TokenSession,
     [, init, mechanism, handle]: P11Args<'C_DirectUse'>,

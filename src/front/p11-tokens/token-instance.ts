@@ -9,20 +9,20 @@ import type { ObjectHandles } from './object-handles.js';
 import type { TokenLogin } from './token-login.js';
 import type { RelayedSession } from './token-session.js';
 
-/** What an application has built up in an instance, and a new instance must get. */
+/** The application's state in an instance, which must be restored when a new instance starts. */
 export interface InstanceState {
   readonly sessions: ReadonlySet<RelayedSession>;
   readonly login: TokenLogin;
   readonly objects: ObjectHandles;
 }
 
-/** An application's own SoftHSM2 on the HSM that serves a token. */
+/** An application's private copy of SoftHSM2, running on the HSM that serves a token. */
 export class TokenInstance {
   readonly mount: Mount;
   readonly id: number;
-  /** the version of the token's own file whose PINs it knows */
+  /** the version of the token file from which this instance read the PINs */
   pins: HsmKeyId | undefined;
-  /** the application may go to this HSM directly */
+  /** whether the application has been permitted to call this HSM directly */
   hasTicket = false;
   readonly #version: P11Version;
 
@@ -33,7 +33,10 @@ export class TokenInstance {
     this.#version = version;
   }
 
-  /** Starts an instance, with the sessions, login, handles and operations of the previous one. */
+  /**
+   * Starts an instance, and restores the sessions, login, handles and operations of the previous
+   * one.
+   */
   static async start(
     mount: Mount,
     version: P11Version,
@@ -50,17 +53,20 @@ export class TokenInstance {
     }
   }
 
-  /** SoftHSM2 reads the PINs only when it starts. */
+  /**
+   * Whether the token file has changed since this instance read the PINs. SoftHSM2 reads them only
+   * at startup.
+   */
   get hasOldPins(): boolean {
     return this.pins !== this.mount.files.get(TOKEN_FILE);
   }
 
-  /** @param handles the instance's own: the session, then the objects */
+  /** @param handles the handles as this instance knows them: first the session, then the objects */
   call(body: Uint8Array, handles: readonly number[], timeoutMs?: number): Promise<CallOutcome> {
     return this.mount.call({ instance: this.id, version: this.#version, body, handles }, timeoutMs);
   }
 
-  /** Ends its login and its direct uses. Never rejects. */
+  /** Stops the instance, which logs it out and revokes its direct access to keys. Never rejects. */
   async stop(): Promise<void> {
     if (!this.mount.isOpen) return;
     await this.mount.ask('partition-detach', { instance: this.id }).catch(() => undefined);
@@ -73,7 +79,7 @@ export class TokenInstance {
     const request = login.encode();
     if (request) {
       const { rv } = await this.call(request, [first.native]).finally(() => request.fill(0));
-      // another application or a snapshot has changed the PIN
+      // the login fails if another application or a snapshot restore has changed the PIN
       if (rv !== CKR.OK) login.end();
     }
     const listed = objects.hasTokenObjects
@@ -89,7 +95,10 @@ export class TokenInstance {
     session.native = values[0] as number;
   }
 
-  /** An operation whose key is gone ends, because it would go on with a wrong state. */
+  /**
+   * Replays the session's active operation. If its key no longer exists, the operation is aborted,
+   * because it would otherwise continue in the wrong state.
+   */
   async #repeatOperation(session: RelayedSession, objects: ObjectHandles): Promise<void> {
     for (const step of session.operation) {
       const handles = [session.native, ...step.objects.map((one) => objects.toNative(one))];

@@ -3,7 +3,10 @@ import { CKF, CKR, CKU } from '../../core/pkcs11.js';
 import { encodeCall } from './encode-call.js';
 import type { TokenCall } from './token-session.js';
 
-/** An application's login to a token. The PIN is kept until the logout, for a failover. */
+/**
+ * An application's login to a token. The PIN is kept until logout, so that the login can be
+ * repeated after a failover.
+ */
 export class TokenLogin {
   readonly #partition: Partition;
   #login: { readonly user: number; readonly pin: Buffer } | undefined;
@@ -12,7 +15,7 @@ export class TokenLogin {
     this.#partition = partition;
   }
 
-  /** CKU_SO or CKU_USER; undefined without a login */
+  /** CKU_SO or CKU_USER; undefined if nobody is logged in */
   get user(): number | undefined {
     return this.#login?.user;
   }
@@ -22,7 +25,9 @@ export class TokenLogin {
     return this.#login && (this.#login.user === CKU.SO ? 'token-so' : 'token-user');
   }
 
-  /** The request that repeats the login. The caller wipes it. */
+  /**
+   * Encodes the request that repeats the login. It contains the PIN, so the caller must wipe it.
+   */
   encode(): Buffer | undefined {
     if (!this.#login) return undefined;
     const { user, pin } = this.#login;
@@ -33,7 +38,7 @@ export class TokenLogin {
     });
   }
 
-  /** Follows a call that SoftHSM2 has answered. */
+  /** Updates the login and the wrong-PIN flags after SoftHSM2 has handled a call. */
   note({ call, args }: TokenCall, rv: number): void {
     const isDone = rv === CKR.OK;
     if (call === 'C_Login') {

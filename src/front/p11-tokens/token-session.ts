@@ -2,43 +2,46 @@ import { LIMITS } from '../../core/limits.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
 
-/** A request of a known call, with the bytes that it was read from. */
+/** A parsed request for a known function, together with its raw bytes. */
 export interface TokenCall extends P11Request {
   readonly call: P11CallName;
   readonly body: Uint8Array;
 }
 
-/** A call that is kept to be repeated on another HSM. */
+/** A call that is saved so that it can be replayed on another HSM. */
 export interface RecordedCall {
   readonly body: Buffer;
-  /** the application's handles of its objects */
+  /** the application's handles for the objects that the call uses */
   readonly objects: readonly number[];
 }
 
-/** The bytes of recorded calls in all sessions of an application. */
+/** The total size of the recorded calls in all sessions of an application. */
 export interface ReplayBudget {
   bytes: number;
 }
 
-/** Counted for each call, so that many short ones are bounded too. */
+/**
+ * Added to the size of each recorded call, so that the byte limit also bounds the number of short
+ * calls.
+ */
 const CALL_OVERHEAD_BYTES = 128;
 
 /** An application's session with a token. */
 export class RelayedSession<Client = unknown> {
   readonly handle: number;
-  /** as the application named it */
+  /** the slot id that the application used */
   readonly slot: number;
   readonly client: Client;
-  /** the C_OpenSession that opens it again */
+  /** the C_OpenSession call that reopens the session in a new instance */
   readonly opening: RecordedCall;
-  /** its handle in the present instance */
+  /** the session's handle in the current SoftHSM2 instance */
   native = 0;
-  /** the last call that runs or waits */
+  /** the session's most recent call that is running or queued */
   tail: Promise<void> | undefined;
-  /** the results of the active search that were not fetched yet, the next one last */
+  /** the results of the active search that have not been fetched yet, in reverse order */
   found: number[] | undefined;
   readonly #budget: ReplayBudget;
-  /** undefined if the active operation has had too much input to be repeated */
+  /** undefined if the active operation has received too much input to be replayed */
   #operation: RecordedCall[] | undefined = [];
   #bytes = 0;
 
@@ -53,7 +56,7 @@ export class RelayedSession<Client = unknown> {
     this.#budget = budget;
   }
 
-  /** the calls that bring a new session to the state of the active operation */
+  /** the calls to replay in a new session to restore the active operation */
   get operation(): readonly RecordedCall[] {
     return this.#operation ?? [];
   }
@@ -75,7 +78,7 @@ export class RelayedSession<Client = unknown> {
   }
 
   endOperation(): void {
-    // they hold plaintext, and perhaps a PIN
+    // the recorded calls contain plaintext, and possibly a PIN
     for (const { body } of this.operation) body.fill(0);
     this.#operation = [];
     this.#budget.bytes -= this.#bytes;

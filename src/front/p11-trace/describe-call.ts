@@ -23,7 +23,10 @@ import {
 
 type NamesByCall = { readonly [N in P11CallName]?: string };
 
-/** The arguments after the session, where `DEFAULT_NAMES` do not fit. `-` hides one. */
+/**
+ * The names of the arguments that follow the session, for calls where `DEFAULT_NAMES` do not fit.
+ * `-` hides an argument.
+ */
 const ARGUMENT_NAMES: NamesByCall = {
   C_Initialize: '- - -',
   C_GetSlotList: 'tokenPresent',
@@ -67,7 +70,7 @@ const DEFAULT_NAMES: Readonly<Record<P11RequestField['token'], string>> = {
   M: 'mechanism',
 };
 
-/** The names of the results that are shown, besides the length of any output. */
+/** The names of the results that the trace shows, in addition to the length of any output. */
 const RESULT_NAMES: NamesByCall = {
   C_GetSlotList: 'slots',
   C_GetTokenInfo: 'label',
@@ -83,7 +86,10 @@ const RESULT_NAMES: NamesByCall = {
   C_DeriveKey2: '- - key',
 };
 
-/** The function that the application called. The protocol has two versions of some. */
+/**
+ * Returns the name of the function that the application called, without the suffix `2` that the
+ * protocol uses for the second version of some functions.
+ */
 export const nameFunction = ({ call, id }: P11Request): string =>
   call?.replace(/2$/, '') ?? `function ${id}`;
 
@@ -137,7 +143,7 @@ export function describeResults({ call }: P11Request, { values }: CallResult): T
   return fields;
 }
 
-/** The return value that the application sees, which some replies only imply. */
+/** Determines the return value that the application sees. Some replies only imply it. */
 export function findReturnValue({ call, args }: P11Request, result: CallResult): number {
   if (!result.values) return returnValue(result.error) ?? CKR.GENERAL_ERROR;
   const [first, second] = result.values;
@@ -145,7 +151,8 @@ export function findReturnValue({ call, args }: P11Request, result: CallResult):
   if (call === undefined || typeof first !== 'number') return CKR.OK;
   const { signature } = callNamed(call).reply;
   const capacity = args.at(-1);
-  // a length in place of the output; without a buffer, that is what the caller asked for
+  // a reply with a length instead of output means that the buffer was too small, unless the caller
+  // passed none to query the length
   const isLength = signature === 'ay' || (signature === 'au' && capacity !== 0);
   const isTooSmall = isLength && typeof capacity === 'number' && capacity < first;
   return isTooSmall ? CKR.BUFFER_TOO_SMALL : CKR.OK;

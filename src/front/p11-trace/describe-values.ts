@@ -26,7 +26,7 @@ const SHOWN_BYTES = new Map<number, (bytes: Uint8Array) => TraceValue>([
   [CKA.ID, describeHex],
   [CKA.PUBLIC_EXPONENT, describeHex],
   [CKA.EC_PARAMS, names.nameCurve],
-  // the protocol does not know that this one is a flag
+  // the protocol does not know that this attribute is a boolean, so it arrives as bytes
   [CKA.DESTROYABLE, (bytes) => (bytes.length === 1 ? bytes[0] !== 0 : describeLength(bytes))],
 ]);
 
@@ -46,7 +46,7 @@ export function describeAttribute({ type, value, length }: P11Attribute): TraceV
   return describeList(value as readonly number[], names.nameMechanism);
 }
 
-/** An attribute that is given again appears as `CKA_LABEL#2`. */
+/** Describes a template. A repeated attribute gets a numbered name, such as `CKA_LABEL#2`. */
 export function describeTemplate(template: readonly P11Attribute[]): TraceFields {
   const fields: Record<string, TraceValue> = {};
   const counts = new Map<number, number>();

@@ -9,7 +9,7 @@ import { P11Failure } from '../p11-rpc/failure.js';
 const NO_OBJECT =
   'it was destroyed, is private and nobody is logged in, or was lost with its session or HSM';
 
-/** What each return value means. For many, this is all there is to say. */
+/** The general meaning of each return value. For many of them, no more specific reason exists. */
 const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
   HOST_MEMORY: 'the token ran out of memory',
   SLOT_ID_INVALID: 'no slot has this id; C_GetSlotList returns the current ones',
@@ -89,8 +89,9 @@ export const explainReturnValue = (rv: number): string =>
   'the token returned a code that Keyspan cannot explain';
 
 /**
- * The reason that was given where the call was refused, or that its reply shows.
- * @returns undefined if there is only the return value
+ * Returns the reason given by the code that refused the call, or the reason that is evident from
+ * the reply.
+ * @returns undefined if only the return value is known
  */
 export function findGivenReason(
   { call, args }: P11Request,
@@ -105,7 +106,7 @@ export function findGivenReason(
   const { error } = result;
   if (error instanceof P11Failure) return error.reason;
   if (!isKeyspanError(error)) return 'an internal error occurred; see keyspan logs';
-  // the HSM's message could quote the user name, which is a part of the PIN
+  // the HSM's message could quote the user name, which is part of the PIN
   if (rv === CKR.PIN_INCORRECT) return 'the user name or password is wrong';
   return rv === CKR.PIN_LOCKED ? undefined : error.message;
 }
@@ -113,7 +114,8 @@ export function findGivenReason(
 function explainUnread(attributes: readonly P11Attribute[], rv: number): string {
   const unread = attributes.filter(({ value }) => value === undefined);
   const names = unread.map(({ type }) => nameAttribute(type)).join(', ') || 'an attribute';
-  // the reply has one return value for all of them
+  // the reply has a single return value for all the attributes, so their individual reasons are
+  // unknown
   if (unread.length > 1) return `${names} are each sensitive, absent or too long for the buffer`;
   if (rv === CKR.BUFFER_TOO_SMALL) return `the buffer is too small for ${names}`;
   if (rv !== CKR.ATTRIBUTE_SENSITIVE) return `the object does not have ${names}`;

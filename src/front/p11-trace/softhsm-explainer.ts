@@ -17,7 +17,7 @@ const KEY_INITS: ReadonlySet<string | undefined> = new Set([
 ]);
 const OPERATION_STEP = /^C_(?:Encrypt|Decrypt|Sign|Verify)(?:Update|Final)?$/;
 
-/** Refusals about which the objects have nothing to say. */
+/** Return values for which looking up the call's objects would not help to explain the refusal. */
 const NEEDS_NO_OBJECT: ReadonlySet<number> = new Set([
   CKR.DEVICE_ERROR,
   CKR.DEVICE_MEMORY,
@@ -33,13 +33,16 @@ export class SoftHsmExplainer {
   readonly #lastInits = new WeakMap<TokenSession, P11Request>();
   #lookups = 0;
 
-  /** Remembers the mechanism and key of an operation, for when one of its steps fails. */
+  /** Remembers an operation's mechanism and key, in case one of its later steps fails. */
   noteSuccess(tokens: TokenApplication, request: P11Request): void {
     const session = KEY_INITS.has(request.call) && tokens.sessions.get(request.args[0] as number);
     if (session) this.#lastInits.set(session, request);
   }
 
-  /** The lookups start at once, so they run before the application's next call. */
+  /**
+   * Works out why SoftHSM2 refused a call. The object lookups start immediately, so they run before
+   * the application's next call.
+   */
   async explain(
     tokens: TokenApplication,
     request: P11Request,

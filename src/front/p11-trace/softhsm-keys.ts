@@ -31,7 +31,9 @@ const WANTED = [
 ];
 const BUFFER_BYTES = 2_048;
 
-/** Asks SoftHSM2 about an object. This does not affect the session's operation. */
+/**
+ * Reads an object's attributes from SoftHSM2. This does not affect the session's active operation.
+ */
 export async function readObjectSummary(
   session: TokenSession,
   handle: number,

@@ -9,15 +9,20 @@ import { nameKdf, nameMechanism, nameMgf } from '../../protocol/p11/names.js';
 import type { ObjectSummary } from './softhsm-keys.js';
 import { explainTemplate } from './softhsm-templates.js';
 
-/** SoftHSM2 returns only a code, so the reason is worked out from the call. Pure. */
+/**
+ * SoftHSM2 returns only an error code, so this file infers the reason from the call, without side
+ * effects.
+ */
 
 export interface SoftHsmRefusal {
   readonly call: P11CallName;
   readonly args: readonly P11Arg[];
   readonly rv: number;
-  /** the call's own mechanism, or that of the operation which it continues */
+  /** the mechanism passed to the call, or the mechanism of the operation that the call continues */
   readonly mechanism: P11Mechanism | undefined;
-  /** the mechanism's CKF_ flags; 0 if SoftHSM2 does not have it, undefined if unknown */
+  /**
+   * the mechanism's CKF_ flags; 0 if SoftHSM2 does not support the mechanism, undefined if unknown
+   */
   readonly mechanismFlags: number | undefined;
   /** the objects among the arguments, or the key of the operation */
   readonly objects: readonly (ObjectSummary | undefined)[];

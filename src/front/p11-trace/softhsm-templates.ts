@@ -3,7 +3,10 @@ import type { P11Attribute, P11Value } from '../../protocol/p11/attributes.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import * as names from '../../protocol/p11/names.js';
 
-/** Works out why SoftHSM2 refused a template. These tables only explain; SoftHSM2 decides. */
+/**
+ * Works out why SoftHSM2 refused a template. The tables in this file are used only for
+ * explanations; SoftHSM2 alone decides what is valid.
+ */
 
 export interface RefusedTemplate {
   readonly call: P11CallName;
@@ -20,7 +23,10 @@ const parse = (text: string): number[] =>
 
 const CKA_PRIME_BITS = 0x133;
 
-/** The key type that a mechanism generates, and what its (public) template needs. */
+/**
+ * For each mechanism, the key type that it generates and the attributes that its template requires
+ * (for a key pair, the public key's template).
+ */
 const GENERATORS = new Map<number, readonly [keyType: number, ...required: number[]]>([
   [CKM.AES_KEY_GEN, [CKK.AES, CKA.VALUE_LEN]],
   [CKM.GENERIC_SECRET_KEY_GEN, [CKK.GENERIC_SECRET, CKA.VALUE_LEN]],
@@ -44,7 +50,7 @@ const SECRET_USES = 'DECRYPT SIGN UNWRAP UNWRAP_TEMPLATE WRAP_WITH_TRUSTED';
 const SECRECY = 'SENSITIVE EXTRACTABLE ALWAYS_SENSITIVE NEVER_EXTRACTABLE';
 const PAIR = `${KEY} SUBJECT PUBLIC_KEY_INFO`;
 
-/** The attributes of each class, without the parts of asymmetric keys. */
+/** The attributes of each object class, excluding the components of asymmetric keys. */
 const CLASS_ATTRIBUTES = new Map<number, readonly number[]>([
   [CKO.DATA, parse(`${STORAGE} APPLICATION OBJECT_ID VALUE`)],
   [CKO.PUBLIC_KEY, parse(`${PAIR} ${PUBLIC_USES} VERIFY_RECOVER`)],
@@ -55,7 +61,7 @@ const CLASS_ATTRIBUTES = new Map<number, readonly number[]>([
   ],
 ]);
 
-/** The parts that an imported public key and private key need. */
+/** For each key type, the components required to import a public key and a private key. */
 const KEY_PARTS = new Map<number, readonly [string, string]>([
   [CKK.RSA, ['MODULUS PUBLIC_EXPONENT', 'MODULUS PRIVATE_EXPONENT']],
   [CKK.EC, ['EC_PARAMS EC_POINT', 'EC_PARAMS VALUE']],
@@ -227,7 +233,7 @@ class InspectedTemplate {
     return typeof value === 'number' ? value : undefined;
   }
 
-  /** The name of the first of these attributes that the template has. */
+  /** Returns the name of the first attribute in `types` that the template contains. */
   #findAny(types: readonly number[]): string | undefined {
     const found = types.find((type) => this.#values.has(type));
     return found === undefined ? undefined : names.nameAttribute(found);

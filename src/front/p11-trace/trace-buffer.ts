@@ -1,19 +1,22 @@
 import { LIMITS } from '../../core/limits.js';
 import type { TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 
-/** A promise while the reason for a refusal is being worked out. It never rejects. */
+/**
+ * A traced call, or a promise of it while the reason for its refusal is being worked out. The
+ * promise never rejects.
+ */
 export type PendingCall = TracedCall | Promise<TracedCall>;
 
 /**
- * A ring of recent calls that any number of readers poll, each from its own position. Nothing waits
- * for a reader. The ring is filled only while somebody has read it recently.
+ * A ring buffer of recent calls. Any number of readers can poll it, each from its own position, and
+ * a slow reader never blocks a call. Calls are stored only if the buffer has been read recently.
  */
 export class TraceBuffer {
   #ring: PendingCall[] = [];
   /** the positions of the oldest call in the ring, and of the next call */
   #first = 0;
   #next = 0;
-  /** how far the last reader has come */
+  /** the position that the most recent reader has reached */
   #read = 0;
   #idle: NodeJS.Timeout | undefined;
 
@@ -25,7 +28,7 @@ export class TraceBuffer {
     return this.hasReader && this.#read < this.#next;
   }
 
-  /** Counts a call, and keeps it if there is a reader. */
+  /** Counts a call, and stores it if there is a reader. */
   add(call: PendingCall | undefined): void {
     const position = this.#next++;
     if (call === undefined || !this.hasReader) {
@@ -36,7 +39,9 @@ export class TraceBuffer {
     this.#first = Math.max(this.#first, this.#next - LIMITS.p11_trace_buffer_max);
   }
 
-  /** @param from the `next` of the previous page; undefined to start now */
+  /**
+   * @param from the `next` field of the previous page; undefined to start at the current position
+   */
   async read(from = this.#next): Promise<TracePage> {
     clearTimeout(this.#idle);
     this.#idle = setTimeout(() => this.#stop(), LIMITS.p11_trace_idle_ms).unref();

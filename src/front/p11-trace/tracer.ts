@@ -28,12 +28,12 @@ export interface FinishedCall {
 }
 
 interface TracerOptions {
-  /** ends all permits to call an HSM directly */
+  /** revokes all permits to call an HSM directly */
   readonly revokeDirectUse: () => void;
   readonly log: Logger;
 }
 
-/** Refusals that working applications provoke on purpose. */
+/** Errors that correctly working applications cause on purpose. */
 const ROUTINE: ReadonlySet<number> = new Set([
   CKR.BUFFER_TOO_SMALL,
   CKR.CRYPTOKI_ALREADY_INITIALIZED,
@@ -46,7 +46,10 @@ const isRoutine = ({ call }: ObservedRequest, rv: number): boolean =>
   call === 'C_WaitForSlotEvent' ||
   (call === 'C_GetAttributeValue' && rv === CKR.ATTRIBUTE_TYPE_INVALID);
 
-/** Records the calls of all applications for `keyspan pkcs11 trace`, and the last refusals. */
+/**
+ * Records the calls of all applications for `keyspan pkcs11 trace`, and keeps the most recent
+ * refusals.
+ */
 export class Tracer implements CallObserver, AsyncDisposable {
   readonly #options: TracerOptions;
   readonly #calls = new TraceBuffer();
@@ -59,7 +62,10 @@ export class Tracer implements CallObserver, AsyncDisposable {
     this.#options = options;
   }
 
-  /** A reader of errors does not need this, because the module repeats failed direct calls here. */
+  /**
+   * Whether every call must pass through the daemon. Tracing only errors does not require this,
+   * because the module retries failed direct calls through the daemon.
+   */
   get needsEveryCall(): boolean {
     return this.#calls.hasReader || this.#listener !== undefined;
   }
@@ -70,7 +76,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
     return this.#calls.read(from);
   }
 
-  /** Passes every call from now on to `listener`, in place of an earlier one. */
+  /** Passes all future calls to `listener`, which replaces any previous listener. */
   listen(listener: (call: FinishedCall) => void): void {
     this.#listener = listener;
     this.#options.revokeDirectUse();
@@ -82,7 +88,8 @@ export class Tracer implements CallObserver, AsyncDisposable {
 
   observe(application: Application, request: ObservedRequest, result: CallResult): void {
     try {
-      // the module's own call, not the application's; a permit may have been under way
+      // C_DirectUse comes from the module, not the application, so it is not traced. Its permit is
+      // revoked because the request may have been in progress when tracing began.
       if (request.call !== 'C_DirectUse') this.#record(application, request, result);
       else if (this.needsEveryCall) this.#options.revokeDirectUse();
     } catch (error) {

@@ -8,10 +8,10 @@ import { callNative } from './native-calls.js';
 
 const CKM_DSA = 0x11;
 const SINGLE_PART_RSA = [CKM.RSA_PKCS, CKM.RSA_X_509, CKM.RSA_PKCS_OAEP, CKM.RSA_PKCS_PSS];
-/** with MD5, SHA-1 and SHA-2, padded by PKCS #1 v1.5 or PSS */
+/** the RSA mechanisms that hash with MD5, SHA-1 or SHA-2, and pad with PKCS #1 v1.5 or PSS */
 const HASHING_RSA = [0x05, 0x06, 0x0e, 0x40, 0x41, 0x42, 0x43, 0x44, 0x45, 0x46, 0x47];
 const RSA: ReadonlySet<number> = new Set([...SINGLE_PART_RSA, ...HASHING_RSA]);
-/** alone, and with SHA-1 and SHA-2 */
+/** plain DSA, and DSA with SHA-1 or SHA-2 */
 const DSA: ReadonlySet<number> = new Set([CKM_DSA, 0x12, 0x13, 0x14, 0x15, 0x16]);
 const SINGLE_PART: ReadonlySet<number> = new Set([...SINGLE_PART_RSA, CKM_DSA]);
 
@@ -25,23 +25,23 @@ interface Operation {
   readonly mechanism: number;
   /** the length of a signature or block */
   readonly size: number;
-  /** the key has another type, or lacks a number */
+  /** whether the key has the wrong type or lacks a component */
   readonly isKeyUnusable: boolean;
   hasParts: boolean;
 }
 
 const isEmpty = (value: P11Value): boolean => !(value instanceof Uint8Array) || value.length === 0;
 
-/** The length of a big-endian number without leading zeros. */
+/** Returns the length in bytes of a big-endian number, ignoring leading zeros. */
 function countDigits(value: P11Value): number {
   const first = value instanceof Uint8Array ? value.findIndex((byte) => byte !== 0) : -1;
   return first < 0 ? 0 : (value as Uint8Array).length - first;
 }
 
 /**
- * Refuses the arguments that are known to crash SoftHSM2 2.6.1. It accepts a key of any type for
- * RSA and DSA signatures, and never checks the numbers of a key. Only the call that would crash is
- * refused, with the error that SoftHSM2 returns for similar calls that it survives.
+ * Refuses the arguments that are known to crash SoftHSM2 2.6.1, which accepts a key of any type for
+ * RSA and DSA signatures and never validates a key's components. Only the call that would crash is
+ * refused, with the error that SoftHSM2 returns for similar calls that do not crash it.
  */
 export class CrashGuard {
   readonly #library: LibraryCopy;
@@ -49,13 +49,16 @@ export class CrashGuard {
   /** by session */
   readonly #operations = new Map<number, Operation>();
 
-  /** @param session one that the application does not see */
+  /** @param session a session that is hidden from the application */
   constructor(library: LibraryCopy, session: number) {
     this.#library = library;
     this.#keys = new KeyInspector(library, session);
   }
 
-  /** Returns the error for a call that must not be made. As any error, it ends the operation. */
+  /**
+   * Returns an error code if the call must not reach SoftHSM2. Like any other error, this
+   * terminates the active operation.
+   */
   check(name: P11CallName, args: readonly P11Arg[]): number | undefined {
     const [session, mechanism, key] = args as [number, P11Mechanism | null, number];
     if (name === 'C_WrapKey' || name === 'C_UnwrapKey') {
@@ -76,7 +79,7 @@ export class CrashGuard {
     return rv;
   }
 
-  /** Follows a call that belongs to an operation. */
+  /** Updates the tracked state of an operation after one of its calls. */
   note(
     name: P11CallName,
     args: readonly P11Arg[],
@@ -96,7 +99,10 @@ export class CrashGuard {
     this.#operations.delete(session);
   }
 
-  /** Direct calls are not checked, so only those that are safe with any data are allowed. */
+  /**
+   * Whether an operation may be called directly. Direct calls bypass this guard, so only operations
+   * that are safe with any data are allowed.
+   */
   allowsDirect(init: P11CallName, mechanism: number, key: number): boolean {
     const purpose = INIT.exec(init)?.[1] as Purpose | undefined;
     if (!purpose || mechanism === CKM.RSA_X_509) return false;
@@ -117,7 +123,7 @@ export class CrashGuard {
     return { ...common, size: 2 * countDigits(subprime), isKeyUnusable };
   }
 
-  /** Whether a DSA or DH key has an empty number. */
+  /** Whether a DSA or DH key has an empty component. */
   #isIncompleteGroupKey(key: number): boolean {
     const numbers = this.#keys.read(key, [CKA.PRIME, CKA.SUBPRIME, CKA.BASE, CKA.VALUE]);
     if (numbers[0] === undefined) return false;
@@ -139,7 +145,10 @@ export class CrashGuard {
     return type === CKK.EC && curve instanceof Uint8Array && !this.#keys.isKnownCurve(curve);
   }
 
-  /** SoftHSM2 crashes if it has a point but no curve, as with an Edwards key. */
+  /**
+   * SoftHSM2 crashes if the key has a point but no curve that ECDSA can use, as with an Edwards
+   * key.
+   */
   #checkEcdsa(key: number): number | undefined {
     const [mayVerify, curve, point] = this.#keys.read(key, [
       CKA.VERIFY,
@@ -152,7 +161,10 @@ export class CrashGuard {
       : CKR.KEY_TYPE_INCONSISTENT;
   }
 
-  /** PKCS #11 2.40 cannot cancel an operation, but these misuses end it. */
+  /**
+   * Aborts the active operation. PKCS #11 2.40 has no function for this, but these deliberately
+   * invalid calls terminate it.
+   */
   #abort(session: number, purpose: Purpose): void {
     if (purpose === 'Encrypt' || purpose === 'Decrypt') {
       this.#library.call(`C_${purpose}Final`, [session, 0, 0]);
@@ -173,7 +185,8 @@ function checkResult(
   const isFinal = name === `C_${purpose}Final` && !SINGLE_PART.has(mechanism);
   const isWhole = name === `C_${purpose}` && !hasParts && args[1] !== null;
   const last = args.at(-1);
-  // otherwise SoftHSM2 returns the length, or finds the signature's length wrong
+  // with any other size, SoftHSM2 only returns the required length or rejects the signature's
+  // length
   const computes =
     last instanceof Uint8Array ? last.length === size : typeof last === 'number' && last >= size;
   if (!computes || !(isFinal || isWhole)) return undefined;

@@ -14,7 +14,7 @@ import type { WorkingCopies } from './working-copies.js';
 
 interface DirectKeysOptions {
   readonly library: LibraryCopy;
-  /** a session that the application does not see; it owns the copies */
+  /** a session that is hidden from the application and owns the working copies */
   readonly session: number;
   readonly openSession: () => number;
   readonly guard: CrashGuard;
@@ -23,26 +23,26 @@ interface DirectKeysOptions {
 
 interface DirectUse {
   readonly key: number;
-  /** the key's working copy, or else the key */
+  /** the handle of the key's working copy, or of the key itself if it has no copy */
   readonly used: number;
   readonly generation: number | undefined;
 }
 
-/** No result is longer than its input by more than this. */
+/** The maximum number of bytes by which a result can be longer than its input. */
 const GROWTH_MAX_BYTES = 4_096;
 
 const useName = (init: number, mechanism: number, handle: number): string =>
   `${init} ${mechanism} ${handle}`;
 
-/** The keys that an application may use in its instance without the daemon. */
+/** The keys that an application may use directly in its instance, bypassing the daemon. */
 export class DirectKeys {
   readonly ticket = randomBytes(LIMITS.direct_ticket_chars / 2).toString('hex');
   readonly #options: DirectKeysOptions;
   readonly #uses = new Map<string, DirectUse>();
-  /** the handles of working copies, by the handle of their key */
+  /** the handles of the working copies, by the handle of the original key */
   readonly #copies = new Map<number, number>();
   readonly #copyHandles = new Set<number>();
-  /** runs the operations */
+  /** the session in which direct operations run */
   #session: number | undefined;
 
   constructor(options: DirectKeysOptions) {
@@ -73,25 +73,25 @@ export class DirectKeys {
     return copy;
   }
 
-  /** Ends the uses of the keys whose handles match. */
+  /** Revokes direct use of the keys whose handles match, and destroys their working copies. */
   revoke(isMeant: (key: number) => boolean): void {
     for (const [name, { key }] of this.#uses) if (isMeant(key)) this.#uses.delete(name);
     const { library, session } = this.#options;
     for (const [key, copy] of this.#copies) {
       if (!isMeant(key)) continue;
       this.#copies.delete(key);
-      // a copy with CKA_DESTROYABLE false stays, and stays hidden
+      // a copy with CKA_DESTROYABLE false cannot be destroyed, so it must remain hidden
       const rv = library.call('C_DestroyObject', [session, copy]);
       if (rv === CKR.OK) this.#copyHandles.delete(copy);
     }
   }
 
-  /** Ends all uses without touching the library, which is about to be finalized. */
+  /** Revokes all direct uses without calling the library, which is about to be finalized. */
   end(): void {
     this.#uses.clear();
   }
 
-  /** Runs a whole operation. Returns undefined unless it is permitted and succeeds. */
+  /** Runs a complete operation. Returns undefined if it is not permitted or does not succeed. */
   perform(
     init: P11Request,
     request: P11Request,
@@ -114,7 +114,7 @@ export class DirectKeys {
       output,
     ]);
     if (rv === CKR.OK && typeof values[0] !== 'number') return values as P11ReplyValue[];
-    // the operation may still be active
+    // close the session, because the operation may still be active
     library.call('C_CloseSession', [session]);
     this.#session = undefined;
     return undefined;

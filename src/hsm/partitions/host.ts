@@ -49,7 +49,8 @@ export class PartitionHost implements HostedPartitions {
       const count = memory.words([LIMITS.p11_mechanisms_max]);
       library.require('C_GetMechanismList', [slot, types.address, count.address]);
       return types.words(count.word()).map((type) => {
-        // for some mechanisms, SoftHSM2 adds to the flags that it finds there
+        // start with zeros: for some mechanisms, SoftHSM2 adds to the flags that are already in the
+        // struct
         const info = memory.words([0, 0, 0]);
         library.require('C_GetMechanismInfo', [slot, type, info.address]);
         return [type, info.word(0), info.word(1), info.word(2)];
@@ -92,7 +93,9 @@ export class PartitionHost implements HostedPartitions {
     return mount;
   }
 
-  /** @throws KeyspanError HsmKeyNotFound; HsmBusy while its partition generates a key */
+  /**
+   * @throws KeyspanError HsmKeyNotFound; HsmBusy while the instance's partition is generating a key
+   */
   instance(session: Session, id: number): Instance {
     const instance = this.#instances.get(id);
     if (instance?.mount.owner !== session.id) throw new KeyspanError('HsmKeyNotFound');
@@ -138,7 +141,7 @@ export class PartitionHost implements HostedPartitions {
     return { size: encoded.length };
   }
 
-  /** Takes a piece of a request that is too large for a frame. */
+  /** Receives one piece of a request that is too large for a frame. */
   upload(session: Session, fields: HsmFields<'partition-upload'>): void {
     const { transfers } = this.instance(session, fields.instance);
     const pieces = (fields.offset > 0 && transfers.get(fields.session)) || [];
@@ -147,7 +150,7 @@ export class PartitionHost implements HostedPartitions {
     transfers.set(fields.session, [...pieces, Buffer.from(fields.piece)]);
   }
 
-  /** Returns a piece of an outcome that is too large for a frame. */
+  /** Returns one piece of an outcome that is too large for a frame. */
   download(session: Session, fields: HsmFields<'partition-download'>): Uint8Array {
     const { transfers } = this.instance(session, fields.instance);
     const [encoded = Buffer.alloc(0)] = transfers.get(fields.session) ?? [];
@@ -156,7 +159,10 @@ export class PartitionHost implements HostedPartitions {
     return encoded.subarray(fields.offset, end);
   }
 
-  /** What serves the application with this ticket; undefined if the ticket is not valid. */
+  /**
+   * Returns the function that runs direct calls for the application with this ticket, or undefined
+   * if the ticket is not valid.
+   */
   findPerformer(ticket: string): DirectPerformer | undefined {
     const instance = [...this.#instances.values()].find(({ direct }) => direct.ticket === ticket);
     if (!instance) return undefined;

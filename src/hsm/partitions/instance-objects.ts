@@ -9,7 +9,7 @@ import { callNative } from './native-calls.js';
 const PAGE = 1_024;
 const ON_TOKEN: P11Attribute = { type: CKA.TOKEN, value: true };
 
-/** Reads all results of a session's search, which stays active. */
+/** Reads all results of a session's search, and leaves the search active. */
 export function readSearch(library: LibraryCopy, session: number): number[] {
   using memory = callMemory;
   const [page, count] = [memory.allocate(PAGE * WORD_BYTES), memory.words([0])];
@@ -21,7 +21,7 @@ export function readSearch(library: LibraryCopy, session: number): number[] {
   return handles;
 }
 
-/** Runs a whole search in a session that the application does not see. */
+/** Runs a complete search in a session that is hidden from the application. */
 export function searchObjects(
   library: LibraryCopy,
   session: number,
@@ -33,11 +33,11 @@ export function searchObjects(
   return handles;
 }
 
-/** The handles that an instance has given out, and which file or session is behind each. */
+/** Tracks the handles that an instance has issued, and the file or session that each belongs to. */
 export class InstanceObjects {
   readonly #library: LibraryCopy;
   readonly #directory: WorkingDirectory;
-  /** a session that the application does not see */
+  /** a session that is hidden from the application */
   readonly #session: number;
   readonly #files = new Map<number, string>();
   readonly #owners = new Map<number, number>();
@@ -52,7 +52,7 @@ export class InstanceObjects {
     return this.#owners.size;
   }
 
-  /** Undefined for session objects and unknown handles. */
+  /** Returns a token object's file name, or undefined for session objects and unknown handles. */
   findFile(handle: number): string | undefined {
     return this.#files.get(handle);
   }
@@ -63,19 +63,22 @@ export class InstanceObjects {
     return [handle, place.file ?? null];
   }
 
-  /** Finds out what the results of a search are. */
+  /** Pairs each handle from a search with its file name, or with `null` for a session object. */
   describe(handles: readonly number[]): InstanceObject[] {
     if (handles.some((one) => !this.#files.has(one) && !this.#owners.has(one))) this.#readTags();
     return handles.map((handle) => [handle, this.#files.get(handle) ?? null]);
   }
 
-  /** All token objects that the login can see. */
+  /** Lists all token objects that are visible with the current login. */
   listTokenObjects(): InstanceObject[] {
     this.#readTags();
     return [...this.#files];
   }
 
-  /** One search for each bit gives the numbers of all visible token objects. */
+  /**
+   * Finds the file of every visible token object. The files' numbers are read from their tags, with
+   * one search per bit.
+   */
   #readTags(): void {
     const numbers = new Map<number, number>();
     for (let bit = 0; bit < this.#directory.tagBits; bit += 1) {

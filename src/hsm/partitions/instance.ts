@@ -18,7 +18,7 @@ import type { OpenLibrary } from './library-pool.js';
 import { WorkingCopies } from './working-copies.js';
 import { callNative, callNativeInThread, refused } from './native-calls.js';
 
-/** The mount of an instance's partition. */
+/** What an instance needs from the mount of its partition. */
 export interface InstanceMount {
   readonly directory: WorkingDirectory;
   readonly owner: number;
@@ -30,7 +30,7 @@ export interface InstanceMount {
   noteTokenChange(): FileChanges;
 }
 
-/** A call with the instance's own handles. */
+/** A call whose handles have been translated to those of the instance. */
 interface Call {
   readonly name: P11CallName;
   readonly args: readonly P11Arg[];
@@ -46,7 +46,7 @@ const DH_PKCS_PARAMETER_GEN = 0x2001;
 const NO_MECHANISM = 0x7fff_ffff;
 const TOKEN_INFO_BYTES = 208;
 
-/** Generating primes can take seconds. */
+/** Whether the call may generate primes, which can take seconds. */
 function isSlow({ name, args }: Call): boolean {
   const type = (args[1] as P11Mechanism | null)?.type;
   if (name === 'C_GenerateKey') return type === DSA_PARAMETER_GEN || type === DH_PKCS_PARAMETER_GEN;
@@ -54,7 +54,10 @@ function isSlow({ name, args }: Call): boolean {
   return type !== CKM.EC_KEY_PAIR_GEN && type !== CKM.EC_EDWARDS_KEY_PAIR_GEN;
 }
 
-/** What a file has besides the values of its template: other attributes, padding and IVs. */
+/**
+ * An allowance for what an object's file holds besides the template's values: other attributes,
+ * padding and IVs.
+ */
 const FILE_OVERHEAD_BYTES = 4_096;
 
 function isTooLarge(arg: P11Arg): boolean {
@@ -63,7 +66,7 @@ function isTooLarge(arg: P11Arg): boolean {
   return bytes + FILE_OVERHEAD_BYTES > LIMITS.partition_file_max_bytes;
 }
 
-/** One application's own SoftHSM2 for one partition. */
+/** One application's private copy of SoftHSM2 for one partition. */
 export class Instance {
   readonly mount: InstanceMount;
   readonly library: LibraryCopy;
@@ -78,7 +81,7 @@ export class Instance {
     this.mount = mount;
     this.library = library;
     this.#slot = slot;
-    // read-write, because a read-only session would keep the security officer out
+    // read-write, because a read-only session would prevent the security officer from logging in
     const openSession = (): number =>
       callNative(library, 'C_OpenSession', [slot, CKF.SERIAL_SESSION | CKF.RW_SESSION])
         .values[0] as number;
@@ -96,7 +99,10 @@ export class Instance {
     return this.direct.ticket;
   }
 
-  /** @param handles replace the application's handles: the session, then the objects */
+  /**
+   * @param handles the instance's handles, which replace those in the request: first the session,
+   * then the objects
+   */
   call(request: P11Request, handles: readonly number[]): CallOutcome | Promise<CallOutcome> {
     const call = this.#translate(request, handles);
     const refusal = this.#checkLimits(call) ?? this.#guard.check(call.name, call.args);
@@ -136,13 +142,19 @@ export class Instance {
     if (writes) this.#catchUp();
   }
 
-  /** SoftHSM2 misses what other instances created if it writes before it has read the token. */
+  /**
+   * Makes SoftHSM2 read the token again. If it wrote first, it would miss the objects that other
+   * instances have created.
+   */
   #catchUp(): void {
     using memory = callMemory;
     this.library.call('C_GetTokenInfo', [this.#slot, memory.allocate(TOKEN_INFO_BYTES).address]);
   }
 
-  /** Adds what the daemon needs to commit the call, and to repeat its effect on another HSM. */
+  /**
+   * Adds to the outcome what the daemon needs to commit the call and to reproduce its effect on
+   * another HSM.
+   */
   #finish(call: Call, outcome: CallOutcome): CallOutcome {
     const { name, effect, session } = call;
     const changes = call.writes ? this.#findChanges(call, outcome) : undefined;
@@ -184,7 +196,7 @@ export class Instance {
     );
   }
 
-  /** A call that fails can leave a file too. */
+  /** Finds the files that a call changed. Even a failed call can leave a file behind. */
   #findChanges({ name, effect, object }: Call, { rv }: CallOutcome): FileChanges | undefined {
     if (effect === 'pin') return rv === CKR.OK ? this.mount.noteTokenChange() : undefined;
     const { added: written, removed } = this.mount.directory.scan();
@@ -193,7 +205,10 @@ export class Instance {
     return written.length + removed.length > 0 ? { written, removed } : undefined;
   }
 
-  /** SoftHSM2 checks for an active operation before it looks at the mechanism. */
+  /**
+   * Probes for an active operation with an invalid C_DigestInit. This works because SoftHSM2 checks
+   * for an active operation before it validates the mechanism.
+   */
   #isActive(session: number): boolean {
     using memory = callMemory;
     const mechanism = memory.words([NO_MECHANISM, 0, 0]).address;

@@ -4,15 +4,18 @@ import type { LibraryCopy } from '../../token/instances/library-copy.js';
 import { searchObjects } from './instance-objects.js';
 import { callNative } from './native-calls.js';
 
-/** more than the numbers of the largest key that SoftHSM2 generates */
+/** larger than any component of the largest key that SoftHSM2 generates */
 const VALUE_BYTES = 4_096;
 const CURVES_MAX = 64;
 const PUBLIC: P11Attribute = { type: CKA.PRIVATE, value: false };
 
-/** Whether SoftHSM2 knows a curve, by its CKA_EC_PARAMS. All instances have the same library. */
+/**
+ * Caches whether SoftHSM2 supports a curve, by its CKA_EC_PARAMS. The cache is shared, because all
+ * instances run the same library.
+ */
 const knownCurves = new Map<string, boolean>();
 
-/** Reads the public parts of keys, in a session that the application does not see. */
+/** Reads the public parts of keys, in a session that is hidden from the application. */
 export class KeyInspector {
   readonly #library: LibraryCopy;
   readonly #session: number;
@@ -22,7 +25,10 @@ export class KeyInspector {
     this.#session = session;
   }
 
-  /** Returns undefined for attributes that the object lacks, and for all if there is no object. */
+  /**
+   * Reads attributes. A value is undefined if the object lacks that attribute, and all are
+   * undefined if the object does not exist.
+   */
   read(object: number, types: readonly number[]): P11Value[] {
     const buffers = types.map((type) => ({ type, capacity: VALUE_BYTES }));
     const args = [this.#session, object, buffers];
@@ -30,7 +36,10 @@ export class KeyInspector {
     return types.map((_, i) => (attributes as readonly P11Attribute[])[i]?.value);
   }
 
-  /** The value of a sensitive private key cannot be read, but a search compares it. */
+  /**
+   * Whether a private key's value is empty. A sensitive value cannot be read, but a search can
+   * match it.
+   */
   hasEmptyValue(key: number): boolean {
     const template = [
       { type: CKA.CLASS, value: CKO.PRIVATE_KEY },
@@ -39,7 +48,10 @@ export class KeyInspector {
     return searchObjects(this.#library, this.#session, template).includes(key);
   }
 
-  /** Key generation, unlike the use of a key, refuses an unknown curve without crashing. */
+  /**
+   * Tests a curve by generating a key pair. Key generation refuses an unknown curve, whereas using
+   * a key with that curve would crash.
+   */
   isKnownCurve(parameters: Uint8Array): boolean {
     const name = Buffer.from(parameters).toString('base64');
     const known = knownCurves.get(name);

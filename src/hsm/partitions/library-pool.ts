@@ -7,7 +7,7 @@ import { callMemory, WORD_BYTES } from '../../token/instances/native-memory.js';
 import type { WorkingDirectory } from '../../token/instances/working-directory.js';
 import { loadModuleProfile } from '../../token/softhsm.js';
 
-/** An initialized copy of SoftHSM2 that shows one token. */
+/** An initialized copy of SoftHSM2 that exposes one token. */
 export interface OpenLibrary {
   readonly library: LibraryCopy;
   /** the token's slot; the free slot if the directory has no token yet */
@@ -30,11 +30,12 @@ export class LibraryPool {
     return this.#unused.length === 0 && this.#loaded >= LIMITS.partition_instances_max;
   }
 
-  /** @throws KeyspanError HsmBusy at the limit */
+  /** @throws KeyspanError HsmBusy if the maximum number of copies is in use */
   open({ root }: WorkingDirectory): OpenLibrary {
     const library = this.#unused.pop() ?? this.#load();
     try {
-      // always the same path, because the C library never frees a value of a variable
+      // always use the same path, because the C library never frees the old values of an
+      // environment variable
       const { file } = this.#profile.configuration;
       copyFileSync(join(root, file), join(this.#directory, file));
       library.initialize(join(this.#directory, file));

@@ -16,7 +16,7 @@ import { callNative, refused } from './native-calls.js';
 export class Mount implements InstanceMount {
   readonly serial: string;
   readonly directory: WorkingDirectory;
-  /** the appliance user's session, with which the mount ends */
+  /** the appliance user's session; the mount is closed when that session ends */
   readonly owner: number;
   readonly #pool: LibraryPool;
   readonly #instances = new Set<Instance>();
@@ -30,7 +30,10 @@ export class Mount implements InstanceMount {
     this.#pool = pool;
   }
 
-  /** Another thread may be writing the files, which file locks do not guard within a process. */
+  /**
+   * Whether another thread may be writing the files. File locks give no protection between the
+   * threads of one process.
+   */
   get isBusy(): boolean {
     return this.#running !== undefined;
   }
@@ -57,7 +60,7 @@ export class Mount implements InstanceMount {
     this.#whenIdle(() => this.#pool.release(instance.library));
   }
 
-  /** Call it after all instances were detached. */
+  /** Removes the working directory. Call this after all instances have been detached. */
   close(): void {
     this.#whenIdle(() => this.directory.remove());
   }
@@ -67,7 +70,7 @@ export class Mount implements InstanceMount {
     else work();
   }
 
-  /** Ends the direct uses of an object in all applications, before it changes. */
+  /** Revokes direct use of an object in all applications. Called before the object changes. */
   revokeFile(file: string): void {
     for (const { direct, objects } of this.#instances) {
       direct.revoke((key) => objects.findFile(key) === file);
@@ -78,7 +81,7 @@ export class Mount implements InstanceMount {
     return { written: [TOKEN_FILE], removed: [], flags: this.directory.tokenFlags };
   }
 
-  /** Initializes the token, or reinitializes it if the directory has one. */
+  /** Initializes the token, or reinitializes it if the directory already contains one. */
   initialize(fields: HsmFields<'partition-init'>): CallOutcome {
     const opened = this.#pool.open(this.directory);
     try {

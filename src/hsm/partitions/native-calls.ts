@@ -30,7 +30,7 @@ const PARTIAL: ReadonlySet<number> = new Set([
 
 export const refused = (rv: number): CallOutcome => ({ rv, values: [] });
 
-/** The C arguments of a call, laid out by its signature in the protocol, and its results. */
+/** Builds the C arguments of a call from its signature in the protocol, and reads its results. */
 class NativeCall {
   readonly words: number[] = [];
   readonly #memory: NativeMemory;
@@ -47,7 +47,7 @@ class NativeCall {
     }
     // no callback for notifications
     if (name === 'C_OpenSession') this.words.push(0, 0);
-    // its length is a number, not a pointer to one
+    // C_GenerateRandom takes the length by value, not by pointer
     if (name === 'C_GenerateRandom') this.words[2] = this.#output?.length.word() ?? 0;
     if (this.#attributes) return;
     this.#count = reply.fields.filter(({ token }) => token === 'u').length;
@@ -84,7 +84,10 @@ class NativeCall {
     this.words.push(data?.address ?? 0, this.#output.length.address);
   }
 
-  /** The protocol reports a buffer that is too small as a success with only the length. */
+  /**
+   * Reads the results. The protocol reports a buffer that is too small as a success that carries
+   * only the required length.
+   */
   read(rv: number): CallOutcome {
     if (this.#attributes && (rv === CKR.OK || PARTIAL.has(rv))) {
       return { rv: CKR.OK, values: [this.#attributes.read(), rv] };
@@ -100,7 +103,7 @@ class NativeCall {
   }
 }
 
-/** Makes a call of the protocol on a copy of SoftHSM2. */
+/** Runs a protocol call on a copy of SoftHSM2. */
 export function callNative(
   library: LibraryCopy,
   name: P11CallName,
@@ -111,7 +114,7 @@ export function callNative(
   return call.read(library.call(name, call.words));
 }
 
-/** Like `callNative`, while the HSM's main thread goes on. */
+/** Like `callNative`, but runs in another thread so that the HSM's main thread is not blocked. */
 export async function callNativeInThread(
   library: LibraryCopy,
   name: P11CallName,

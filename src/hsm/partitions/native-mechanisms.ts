@@ -10,7 +10,10 @@ type Parameter = readonly [address: number, length: number];
 
 const AES_BLOCK_BYTES = 16;
 
-/** Mechanisms without a struct in the protocol whose parameter is known to have no pointers. */
+/**
+ * Mechanisms whose parameter the protocol carries as raw bytes, and which is known to contain no
+ * pointers.
+ */
 const PLAIN: ReadonlySet<number> = new Set([CKM.AES_KEY_WRAP, CKM.AES_KEY_WRAP_PAD]);
 
 /** Writes a CK_MECHANISM, and returns its address; 0 for `null`. */
@@ -21,14 +24,14 @@ export function writeMechanism(memory: NativeMemory, mechanism: P11Mechanism | n
   if (parameter.kind === 'bytes' && parameter.bytes.length === 0) {
     return memory.words([type, memory.copy(parameter.bytes), 0]).address;
   }
-  // the caller's bytes must never be taken for a struct with pointers
+  // SoftHSM2 must never interpret the caller's raw bytes as a struct that contains pointers
   const isExpected =
     parameter.kind === (PLAIN.has(type) ? 'bytes' : MECHANISM_PARAMETERS.get(type));
   const [address, length] = isExpected ? writeParameter(memory, parameter) : invalid(memory);
   return memory.words([type, address, length]).address;
 }
 
-/** A parameter with the size of no struct, which SoftHSM2 refuses or ignores. */
+/** A parameter whose size matches no struct, so that SoftHSM2 refuses or ignores it. */
 const invalid = (memory: NativeMemory): Parameter => [memory.allocate(1).address, 1];
 
 function writeParameter(memory: NativeMemory, parameter: P11Parameter): Parameter {

@@ -20,10 +20,11 @@ export function writeTemplate(
   isNested = false,
 ): number {
   const words = attributes.flatMap(({ type, value, length }) => {
-    // SoftHSM2 would store the pointers of a template at this depth
+    // drop a template inside a nested template, because SoftHSM2 would store its raw pointers
     const given = isNested && attributeKind(type) === 'templates' ? null : value;
     const own = attributeLength(given);
-    // a wrong length stays wrong, but never reaches beyond the value's memory
+    // an incorrect length is passed on as incorrect, but capped so that it stays within the value's
+    // memory
     return [type, writeValue(memory, type, given), Math.min(length ?? own, own + 1)];
   });
   return memory.words(words).address;
@@ -64,7 +65,7 @@ export class AttributeBuffers {
     return this.#array.address;
   }
 
-  /** The first `count` attributes, after the call. */
+  /** Reads the first `count` attributes after the call has filled them in. */
   read(count = this.#values.length): P11Attribute[] {
     return this.#values.slice(0, count).map((buffer, i) => {
       const type = this.#array.word(i * ATTRIBUTE_WORDS);

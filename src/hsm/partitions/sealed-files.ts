@@ -10,7 +10,7 @@ import { proveSecret } from '../state/proofs.js';
 import type { Mount } from './mount.js';
 
 /**
- * Seals a file of a partition, so that it can travel and be stored as a key is. Its record names
+ * Seals a partition's file, so that it can be replicated and stored like a key. Its record names
  * the partition and the file.
  * @throws KeyspanError HsmBusy if the file is too large
  */
@@ -43,8 +43,8 @@ export function sealFile(
 }
 
 /**
- * Opens this HSM's copies of a partition's files.
- * @throws KeyspanError HsmKeyNotFound if one is missing, or is not a file of this partition
+ * Decrypts this HSM's copies of a partition's files.
+ * @throws KeyspanError HsmKeyNotFound if a file is missing or does not belong to this partition
  */
 export function openFiles(
   machine: Machine,

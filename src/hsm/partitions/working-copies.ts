@@ -6,7 +6,10 @@ import type { WorkingDirectory } from '../../token/instances/working-directory.j
 import { KeyInspector } from './key-inspector.js';
 import { callNative } from './native-calls.js';
 
-/** What a secret or EC key needs to work, and all that limits its use. */
+/**
+ * The attributes that a secret or EC key needs in order to work, and all those that restrict its
+ * use.
+ */
 const COPIED = [
   CKA.CLASS,
   CKA.KEY_TYPE,
@@ -25,9 +28,9 @@ const READABLE: ReadonlyMap<number, boolean> = new Map([
 ]);
 
 /**
- * Makes faster copies of keys for direct use, in a session that the application does not see. At
- * each use, SoftHSM2 reads two files for a token object and decrypts the value of a private one.
- * Either takes longer than AES-GCM itself.
+ * Creates faster copies of keys for direct use, in a session that is hidden from the application.
+ * On every use of a key, SoftHSM2 reads two files if it is a token object, and decrypts its value
+ * if it is private. Either step takes longer than AES-GCM itself.
  */
 export class WorkingCopies {
   readonly #library: LibraryCopy;
@@ -57,8 +60,9 @@ export class WorkingCopies {
   }
 
   /**
-   * SoftHSM2 never makes a private object public. But the flags in its files are in clear, so a
-   * copy on the token can be made readable. That file is gone before any other call runs.
+   * Creates a non-private copy of a key, which SoftHSM2 itself never allows for a private object.
+   * The flags in its files are not encrypted, however, so a temporary copy on the token can be
+   * edited to make its value readable. That copy's file is deleted before any other call runs.
    */
   #copyInClear(key: number): number | undefined {
     const copy = this.#copy(key, { isOnToken: true });

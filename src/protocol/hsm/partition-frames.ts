@@ -2,9 +2,12 @@ import { LIMITS } from '../../core/limits.js';
 import { bytes, int, list, nullable, object, oneOf, optional, text } from '../schema.js';
 import { keyId, stamp } from './key-schemas.js';
 
-/** The operations for partitions (src/cluster/partitions/DESIGN.md). */
+/** The HSM operations for partitions (see src/cluster/partitions/DESIGN.md). */
 
-/** The name of the file with a partition's label and PINs. Each other file is one object. */
+/**
+ * The name of the token file, which holds a partition's label and PINs. Every other file holds one
+ * object.
+ */
 export const TOKEN_FILE = 'token';
 export const TOKEN_LABEL_BYTES = 32;
 
@@ -27,45 +30,51 @@ export const PARTITION_FIELDS = {
   instance: object({ instance: number }),
   call: object({
     instance: number,
-    /** the application's request; `null`: it was uploaded */
+    /** the application's request; `null` if it was uploaded in pieces beforehand */
     body: nullable(piece),
-    /** of p11-kit's protocol, or Keyspan's dialect */
+    /** the version of p11-kit's protocol, or 0x4b for Keyspan's dialect */
     version: oneOf(0, 1, 2, 0x4b),
-    /** the instance's handles for those in the request: the session, then the objects */
+    /**
+     * the instance's handles, which replace those in the request: first the session, then the
+     * objects
+     */
     handles: list(number, { min: 1, max: 3 }),
   }),
   upload: object({ instance: number, session: number, offset: number, piece }),
   download: object({ instance: number, session: number, offset: number }),
   direct: object({
     instance: number,
-    /** the number of the Init call */
+    /** the protocol's id of the Init call */
     init: number,
     mechanism: number,
-    /** the key's handle in the application, and in the instance */
+    /** `handle` is the key's handle in the application, and `key` is its handle in the instance */
     handle: number,
     key: number,
-    /** of the HSM's permits; set by the channel */
+    /** the generation of the HSM's permits; set by the channel */
     generation: optional(number),
   }),
 } as const;
 
-/** An object's handle in an instance, and its file; `null` for a session object. */
+/** An object's handle in an instance, and its file name, which is `null` for a session object. */
 export type InstanceObject = readonly [handle: number, file: string | null];
 
-/** The files of a partition that a call changed. They count once they are committed. */
+/**
+ * The files of a partition that a call changed. The changes take effect only when they are
+ * committed.
+ */
 export interface FileChanges {
   readonly written: readonly string[];
   readonly removed: readonly string[];
-  /** CK_TOKEN_INFO.flags, if the token's own file was written */
+  /** CK_TOKEN_INFO.flags, if the token file was written */
   readonly flags?: number | undefined;
 }
 
-/** What SoftHSM2 did with a call. */
+/** The outcome of a call to SoftHSM2. */
 export interface CallOutcome {
   readonly rv: number;
   /** the values of the reply, if the call succeeded */
   readonly values: readonly unknown[];
-  /** whether the session has an active operation now */
+  /** whether the session has an active operation after the call */
   readonly isActive?: boolean;
   /** the objects that the call created or found */
   readonly objects?: readonly InstanceObject[];
@@ -85,7 +94,10 @@ export interface PartitionResults {
   'partition-attach': { readonly instance: number };
   'partition-detach': Record<string, never>;
   'partition-objects': { readonly objects: readonly InstanceObject[] };
-  /** `size`: the outcome is too large for a frame; its CBOR must be downloaded */
+  /**
+   * only `size` is returned if the outcome is too large for a frame; it must then be downloaded as
+   * CBOR
+   */
   'partition-call': CallOutcome | { readonly size: number };
   'partition-upload': Record<string, never>;
   'partition-download': { readonly piece: Uint8Array };

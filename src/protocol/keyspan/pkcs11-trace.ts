@@ -9,7 +9,7 @@ export interface TraceFields {
 export interface TracedCall {
   /** ISO 8601 */
   readonly time: string;
-  /** numbers the connections since the daemon started */
+  /** the number of the application's connection, counted since the daemon started */
   readonly application: number;
   readonly function: string;
   readonly arguments: TraceFields;
@@ -18,7 +18,7 @@ export interface TracedCall {
   readonly rv: string;
   /** present unless `rv` is CKR_OK */
   readonly reason?: string;
-  /** absent if the daemon answered by itself */
+  /** the HSM that handled the call; absent if the daemon handled it without an HSM */
   readonly hsm?: string;
 }
 

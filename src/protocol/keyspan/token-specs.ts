@@ -1,18 +1,21 @@
 import { LIMITS } from '../../core/limits.js';
 import { list, object, optional, SchemaError, type Schema } from '../schema.js';
 
-/** A token that `--token` or a seed asks for. */
+/** A token requested by `--token` or by a seed. */
 export interface TokenSpec {
   readonly label: string;
   readonly pin: string;
-  /** by default the same as `pin` */
+  /** defaults to `pin` */
   readonly soPin?: string;
 }
 
 /** The size of the label in CK_TOKEN_INFO. */
 const LABEL_MAX_BYTES = 32;
 
-/** Errors never quote the value, which may be a PIN. */
+/**
+ * A string whose length in bytes is within a range. Errors never quote the value, because it may be
+ * a PIN.
+ */
 const sized =
   (min: number, max: number): Schema<string> =>
   (value) => {
@@ -33,7 +36,7 @@ const label: Schema<string> = (value) => {
 const pin = sized(LIMITS.partition_pin_min_bytes, LIMITS.partition_pin_max_bytes);
 const specs = list(object({ label, pin, soPin: optional(pin) }), { max: LIMITS.partitions_max });
 
-/** Tokens with distinct labels. */
+/** A list of tokens with distinct labels. */
 export const tokenSpecs: Schema<readonly TokenSpec[]> = (value) => {
   const tokens = specs(value);
   const labels = tokens.map((token) => token.label);

@@ -3,7 +3,10 @@ import type { CKF_MECHANISM } from './mechanism-table.js';
 
 export type MechanismUse = keyof typeof CKF_MECHANISM;
 
-/** The mechanism flag that each call needs. For a call with a key, it also names an attribute. */
+/**
+ * The mechanism flag that each call requires. For a call that uses a key, the key attribute that
+ * permits the use has the same name, as with CKF_SIGN and CKA_SIGN.
+ */
 export const MECHANISM_USES: { readonly [N in P11CallName]?: MechanismUse } = {
   C_EncryptInit: 'ENCRYPT',
   C_DecryptInit: 'DECRYPT',

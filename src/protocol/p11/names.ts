@@ -5,14 +5,17 @@ import { CKA, CKK, CKM, CKO, CKU } from '../../core/pkcs11.js';
 
 type Constants = Readonly<Record<string, number>>;
 
-/** Returns a function that names a constant, or writes an unknown one like `CKM_0x1234`. */
+/**
+ * Creates a function that returns a constant's name, or a string like `CKM_0x1234` for an unknown
+ * value.
+ */
 function createNamer(prefix: string, ...tables: readonly Constants[]): (value: number) => string {
   const entries = tables.flatMap((table) => Object.entries(table));
   const names = new Map(entries.map(([name, value]) => [value, name]));
   return (value) => `${prefix}_${names.get(value) ?? `0x${value.toString(16)}`}`;
 }
 
-/** Mechanisms that only SoftHSM2 has, and common ones that no profile has. */
+/** Mechanisms that only SoftHSM2 supports, and common ones that no profile supports. */
 const OTHER_MECHANISMS: Constants = {
   MD5_RSA_PKCS: 0x5,
   DSA_KEY_PAIR_GEN: 0x10,
@@ -80,7 +83,7 @@ const OTHER_CURVES: Readonly<Record<string, string>> = {
 };
 const NAMED_CURVE_MAX_BYTES = 16;
 
-/** Names the curve of CKA_EC_PARAMS. */
+/** Returns the name of the curve that a CKA_EC_PARAMS value specifies. */
 export function nameCurve(parameters: Uint8Array): string {
   if (parameters.length > NAMED_CURVE_MAX_BYTES) return 'explicit parameters';
   const hex = Buffer.from(parameters).toString('hex');

@@ -2,14 +2,17 @@ import { CKA } from '../../core/pkcs11.js';
 import type { P11Attribute } from './attributes.js';
 import type { P11Arg, P11CallName } from './calls.js';
 
-/** What the daemon and the HSMs must know about a call that SoftHSM2 answers. */
+/** What the daemon and the HSMs need to know about a call that is relayed to SoftHSM2. */
 export interface RelayedCall {
   /** the positions of object handles among its arguments */
   readonly objects: readonly number[];
   /**
-   * `operation`: it starts, continues or ends the session's operation. `create`: its results are
-   * new objects. `change`: it changes or destroys its object. `pin`: it sets a PIN. `session`: it
-   * opens or closes a session, or changes the login.
+   * What the call does.
+   * `operation`: starts, continues or ends the session's operation.
+   * `create`: returns new objects.
+   * `change`: changes or destroys the object passed to it.
+   * `pin`: sets a PIN.
+   * `session`: opens or closes a session, or changes the login.
    */
   readonly effect: 'none' | 'operation' | 'create' | 'change' | 'pin' | 'session';
 }
@@ -21,7 +24,7 @@ const relayed = (effect: RelayedCall['effect'], ...objects: number[]): RelayedCa
 const STEP = relayed('operation');
 const KEY_INIT = relayed('operation', 2);
 
-/** The calls that an instance of SoftHSM2 answers in the profile `softhsm`. */
+/** The calls that are relayed to a SoftHSM2 instance in the `softhsm` profile. */
 export const RELAYED_CALLS: { readonly [N in P11CallName]?: RelayedCall } = {
   C_OpenSession: relayed('session'),
   C_CloseSession: relayed('session'),

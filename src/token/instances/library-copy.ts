@@ -15,7 +15,7 @@ let copies = 0;
 
 /**
  * Writes a copy of the library, because the dynamic loader loads each file only once. On Linux the
- * copy is in memory, since the directory may be mounted with `noexec`.
+ * copy is an in-memory file, since the directory may be mounted with `noexec`.
  */
 function writeCopy(library: string, directory: string): string {
   const bytes = readFileSync(library);
@@ -41,7 +41,7 @@ export class LibraryCopy {
   readonly #variable: string;
   readonly #functions = new Map<string, NativeFunction>();
 
-  /** @param directory holds the copy on systems without files in memory */
+  /** @param directory where the copy is written on systems that have no in-memory files */
   constructor(profile: ModuleProfile, directory: string) {
     this.#library = koffi.load(writeCopy(profile.library, directory));
     this.#variable = profile.configuration.variable;
@@ -55,13 +55,14 @@ export class LibraryCopy {
     try {
       this.require('C_Initialize', [memory.words([0, 0, 0, 0, CKF.OS_LOCKING_OK, 0]).address]);
     } finally {
-      // even a successful start leaves errors, such as that of a missing RDRAND engine
+      // even a successful initialization leaves errors in OpenSSL's queue, for example about a
+      // missing RDRAND engine
       clearOpensslErrors();
       if (before !== undefined) process.env[this.#variable] = before;
     }
   }
 
-  /** Ends all sessions. The copy can be initialized again. */
+  /** Closes all sessions. The copy can be initialized again afterwards. */
   finalize(): void {
     this.call('C_Finalize', [0]);
   }
@@ -71,7 +72,7 @@ export class LibraryCopy {
     return this.#find(name, args.length)(...args) as number;
   }
 
-  /** Like `call`, while the main thread goes on. */
+  /** Like `call`, but runs in another thread so that the main thread is not blocked. */
   callInThread(name: string, args: readonly number[]): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#find(name, args.length).async(...args, (error: Error | null, rv: number) =>
@@ -81,8 +82,8 @@ export class LibraryCopy {
   }
 
   /**
-   * Makes a call that has no reason to fail.
-   * @throws KeyspanError HsmDeviceError
+   * Calls a function that is expected to succeed.
+   * @throws KeyspanError HsmDeviceError if it fails
    */
   require(name: string, args: readonly number[]): void {
     const rv = this.call(name, args);

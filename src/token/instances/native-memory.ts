@@ -17,7 +17,10 @@ export class Block {
     this.address = address;
   }
 
-  /** Reads the word at this index. CK_UNAVAILABLE_INFORMATION is -1. */
+  /**
+   * Reads the word at this index as a signed number, so CK_UNAVAILABLE_INFORMATION is returned as
+   * -1.
+   */
   word(index = 0): number {
     const at = this.#start + index * WORD_BYTES;
     return this.#buffer.readInt32LE(at + 4) * HIGH_WORD + this.#buffer.readUInt32LE(at);
@@ -37,7 +40,7 @@ export class Block {
     this.#buffer.set(bytes, this.#start + offset);
   }
 
-  /** A copy of the first bytes. */
+  /** Returns a copy of the first `length` bytes. */
   bytes(length: number): Buffer {
     return Buffer.from(this.#buffer.subarray(this.#start, this.#start + length));
   }
@@ -49,11 +52,17 @@ const addressOf = (buffer: Buffer): number => Number(koffi.address(buffer));
 export class NativeMemory implements Disposable {
   readonly #arena = Buffer.alloc(ARENA_BYTES);
   readonly #address = addressOf(this.#arena);
-  /** blocks that do not fit into the arena; referenced until the call has ended */
+  /**
+   * blocks that do not fit in the arena; kept here so that they are not garbage-collected during
+   * the call
+   */
   #large: Buffer[] = [];
   #used = 0;
 
-  /** Even an empty block has a readable word, because SoftHSM2 does not check every length. */
+  /**
+   * Allocates a block. Even an empty block has one readable word, because SoftHSM2 does not check
+   * every length.
+   */
   allocate(length: number): Block {
     const size = (Math.floor(length / WORD_BYTES) + 1) * WORD_BYTES;
     const start = this.#used;
@@ -74,7 +83,7 @@ export class NativeMemory implements Disposable {
     return block.address;
   }
 
-  /** A struct whose fields are numbers and pointers. */
+  /** Allocates a struct whose fields are all numbers or pointers. */
   words(values: readonly number[]): Block {
     const block = this.allocate(values.length * WORD_BYTES);
     for (let i = 0; i < values.length; i += 1) block.setWord(i, values[i] as number);
@@ -89,5 +98,8 @@ export class NativeMemory implements Disposable {
   }
 }
 
-/** For calls on the main thread, which never overlap. Dispose of it after each. */
+/**
+ * The memory shared by calls on the main thread, which never overlap. Dispose of it after each
+ * call.
+ */
 export const callMemory = new NativeMemory();

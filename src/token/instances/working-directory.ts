@@ -16,19 +16,20 @@ import { hasFreeSpace, prepareTokenDirectory, tokenFolders } from '../softhsm.js
 const SUFFIX = '.object';
 /** The name of the file with the token's label, serial number and PINs. */
 const TOKEN = 'token';
-/** SoftHSM2's attributes in that file */
+/** the attribute types under which SoftHSM2 stores the serial number and flags in the token file */
 const OS_SERIAL = 0x8000_534a;
 const OS_FLAGS = 0x8000_534b;
 
 /**
- * PKCS #11 cannot tell which file is behind a handle. So each object file gets a number, stored as
- * one boolean attribute for each bit that is set. Searches can match these attributes, but
- * C_GetAttributeValue does not show them. This is the type of the lowest bit.
+ * PKCS #11 cannot tell which file a handle refers to. Each object file therefore gets a number,
+ * which is stored as tags: one boolean attribute for each bit that is set. Searches can match these
+ * attributes, but C_GetAttributeValue does not show them. This constant is the attribute type of
+ * the lowest bit.
  */
 const FIRST_TAG = 0xcb53_0000;
 const BOOLEAN = 1;
 
-/** The attribute type for a bit of the objects' numbers. */
+/** The attribute type of the tag for one bit of a file's number. */
 export const tagType = (bit: number): number => FIRST_TAG + bit;
 
 function encodeTags(number: number): Buffer[] {
@@ -43,21 +44,21 @@ function encodeTags(number: number): Buffer[] {
   return tags;
 }
 
-/** The number in the last four bytes of an attribute. */
+/** Reads the number stored in the last four bytes of an attribute. */
 function readNumber(attributes: readonly FileAttribute[], wanted: number): number | undefined {
   const bytes = attributes.find(({ type }) => type === wanted)?.bytes;
   return bytes?.readUInt32BE(bytes.length - 4);
 }
 
 /**
- * The SoftHSM2 token of one partition while an HSM serves it. Files are named without their suffix.
- * Their content is given and returned without the generation and without tags.
+ * The SoftHSM2 token directory of one partition while an HSM serves it. In this class's interface,
+ * file names have no suffix, and file contents exclude SoftHSM2's generation counter and the tags.
  */
 export class WorkingDirectory {
   readonly root: string;
   readonly #folder: string;
   readonly #numbers = new Map<string, number>();
-  /** by number; 0 stands for no file */
+  /** file names by number; the number 0 is never assigned */
   readonly #names: (string | undefined)[] = [undefined];
   readonly #unused: number[] = [];
 
@@ -79,12 +80,12 @@ export class WorkingDirectory {
     return this.#numbers.size;
   }
 
-  /** how many bits the objects' numbers have */
+  /** the number of bits needed for the highest file number */
   get tagBits(): number {
     return 32 - Math.clz32(this.#names.length - 1);
   }
 
-  /** SoftHSM2 reports no error on a full disk. */
+  /** Must be checked before writing, because SoftHSM2 reports no error when the disk is full. */
   get hasFreeSpace(): boolean {
     return hasFreeSpace(statfsSync(this.root));
   }
@@ -106,7 +107,7 @@ export class WorkingDirectory {
     return Buffer.concat(this.#parse(name).attributes.map(({ bytes }) => bytes));
   }
 
-  /** Finds the object files that SoftHSM2 created and removed since the last scan. */
+  /** Finds the object files that SoftHSM2 has created or removed since the last scan. */
   scan(): { added: string[]; removed: string[] } {
     const files = readdirSync(this.#folder).filter((file) => file.endsWith(SUFFIX));
     const present = new Set(files.map((file) => file.slice(0, -SUFFIX.length)));
@@ -142,7 +143,10 @@ export class WorkingDirectory {
     rmSync(this.root, { recursive: true, force: true });
   }
 
-  /** The higher generation makes SoftHSM2 read the file again. */
+  /**
+   * Rewrites a file and increments its generation counter, which makes SoftHSM2 read the file
+   * again.
+   */
   #rewrite(name: string, change: (attribute: FileAttribute) => Buffer): void {
     const { generation, attributes } = this.#parse(name);
     this.#write(name, generation + 1, Buffer.concat(attributes.map(change)));

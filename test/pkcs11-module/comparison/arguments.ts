@@ -47,7 +47,10 @@ export function data(value: Uint8Array | string): Argument {
   };
 }
 
-/** A buffer for a result. @param kind `X` if the result is random, so only its length counts */
+/**
+ * A buffer for a result.
+ * @param kind `X` if the result is random, so only its length counts
+ */
 export function output(buffer: number, size: number, kind: 'O' | 'X' = 'O'): Argument {
   const withSize = (bytes: number): string => `${kind}${buffer}:${bytes.toString(16)}`;
   return oneOf(withSize(size), withSize(0), withSize(7), `x${size.toString(16)} ${NULL}`);
