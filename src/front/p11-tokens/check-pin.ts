@@ -16,6 +16,8 @@ export async function isUserPin(partition: Partition, pin: Uint8Array): Promise<
     writer.u8(1);
     writer.array(pin);
   });
+  // the check is not an application's attempt, so it must not show in the token's flags
+  const { wrongPinFlags } = partition;
   try {
     const session = await client.open({
       id: 0,
@@ -30,6 +32,7 @@ export async function isUserPin(partition: Partition, pin: Uint8Array): Promise<
     if (error instanceof P11Failure && REFUSED.has(error.rv)) return false;
     throw error;
   } finally {
+    partition.wrongPinFlags = wrongPinFlags;
     body.fill(0);
     await client.close();
   }

@@ -120,7 +120,9 @@ function explainParameter({ call, rv, mechanism }: SoftHsmRefusal): string | und
     case 'pss':
       return `${name} needs a matching hash and MGF, not ${nameHashes(parameter)}`;
     case 'gcm':
-      return `the tag has ${parameter.tagBits} bits; GCM takes a multiple of 8 up to 128`;
+      return parameter.tagBits > 128 || parameter.tagBits % 8 !== 0
+        ? `the tag has ${parameter.tagBits} bits; GCM takes a multiple of 8 up to 128`
+        : 'the IV or the additional data of GCM is missing or has an invalid length';
     case 'ctr':
       return `the counter has ${parameter.bits} bits; CTR takes 1 to 128`;
     case 'ecdh':

@@ -56,7 +56,7 @@ export class NativeMemory implements Disposable {
    * blocks that do not fit in the arena; kept here so that they are not garbage-collected during
    * the call
    */
-  #large: Buffer[] = [];
+  readonly #large: Buffer[] = [];
   #used = 0;
 
   /**
@@ -90,11 +90,11 @@ export class NativeMemory implements Disposable {
     return block;
   }
 
-  /** Wipes the arena for the next call. */
+  /** Wipes the memory for the next call. */
   [Symbol.dispose](): void {
     this.#arena.fill(0, 0, this.#used);
     this.#used = 0;
-    if (this.#large.length > 0) this.#large = [];
+    for (const buffer of this.#large.splice(0)) buffer.fill(0);
   }
 }
 

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -157,7 +158,12 @@ describe('up', () => {
     expect(await output('up', '--token', 'first:wrong-secret')).toContain(
       'Warning: the token first already exists with another PIN',
     );
-    expect(await variables('env')).toMatchObject({ KEYSPAN_P11_PIN: '' });
+    const env = await variables('env');
+    expect(env).toMatchObject({ KEYSPAN_P11_PIN: '' });
+    const list = ['--module', env['KEYSPAN_PKCS11_MODULE'] ?? '', '--list-slots'];
+    const slots = execFileSync('pkcs11-tool', list, { env: { ...process.env, ...env } }).toString();
+    expect(slots).toContain('PIN initialized');
+    expect(slots).not.toContain('PIN count low');
     expect(await output('up', '--token', `first:${PIN}`)).not.toContain('Warning');
     expect(await variables('env')).toMatchObject({ KEYSPAN_P11_PIN: PIN });
   });
