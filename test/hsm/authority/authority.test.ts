@@ -119,6 +119,18 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'data-key-pair': ['member', ['crypto-user'], false],
   'key-encapsulate': ['member', ['crypto-user'], false],
   'key-decapsulate': ['member', ['crypto-user'], false],
+  'partition-mechanisms': ['member', ['appliance-user'], false],
+  'partition-open': ['member', ['appliance-user'], false],
+  'partition-close': ['member', ['appliance-user'], false],
+  'partition-init': ['member', ['appliance-user'], false],
+  'partition-seal': ['member', ['appliance-user'], false],
+  'partition-attach': ['member', ['appliance-user'], false],
+  'partition-detach': ['member', ['appliance-user'], false],
+  'partition-objects': ['member', ['appliance-user'], false],
+  'partition-call': ['member', ['appliance-user'], false],
+  'partition-upload': ['member', ['appliance-user'], false],
+  'partition-download': ['member', ['appliance-user'], false],
+  'partition-direct': ['member', ['appliance-user'], false],
 };
 
 describe('admission', () => {

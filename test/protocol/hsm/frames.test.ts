@@ -16,7 +16,7 @@ const key = { keyId, reference: '0x0000000000000001', label: 'a key', given: { s
 const fault = { operation: '*', when: 'before', nth: 1, times: 1, action: { do: 'crash' } };
 
 /** Valid fields for each operation. */
-const VALID_FIELDS: Record<HsmOperation, Record<string, unknown>> = {
+const VALID_FIELDS: Partial<Record<HsmOperation, Record<string, unknown>>> = {
   info: {},
   'fault-add': { rule: fault },
   'fault-list': {},
