@@ -12,8 +12,8 @@ import { middle } from './figures.mjs';
 const CLIENT = new URL('./pkcs11-client.mjs', import.meta.url).pathname;
 const PIN = '1234';
 const ROUNDS = 5;
-const ROUND_MS = 250;
-const WARM_MS = 600;
+const ROUND_MS = 800;
+const WARM_MS = 2_000;
 const TOKENS = { few: 2, many: 200 };
 const OBJECTS = 20;
 
