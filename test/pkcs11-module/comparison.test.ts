@@ -41,6 +41,12 @@ test(
   },
 );
 
+test('a search that fails at its start stays active, as in SoftHSM2', async () => {
+  const seed = 'long-a/73';
+  await comparison.run(seed, writeEpisode(seed, { calls: 1_500, isDurable: false }));
+  expect(comparison.differences.splice(0).join('\n\n')).toBe('');
+});
+
 test('damaged keys that crash SoftHSM2 get an error, and no HSM is lost', async () => {
   const { counts, differences } = comparison;
   const { crashes } = counts;

@@ -149,5 +149,6 @@ export class TokenApplication {
  */
 function fetchFound({ found }: TokenSession, capacity: number): P11Values<'C_FindObjects'> {
   if (!found) throw fail('OPERATION_NOT_INITIALIZED');
+  if (found === 'failed') throw fail('GENERAL_ERROR');
   return [found.splice(Math.max(0, found.length - capacity)).reverse()];
 }

@@ -198,6 +198,9 @@ export class TokenClient {
     this.login.note(request, rv);
     if (invalidated) this.objects.invalidate(invalidated);
     if (isActive === false) session.endOperation();
+    // SoftHSM2 leaves such a search active, and fails each C_FindObjects
+    const hasFailed = request.call === 'C_FindObjectsInit' && rv === CKR.GENERAL_ERROR;
+    if (hasFailed && isActive) session.found = 'failed';
     if (rv !== CKR.OK) throw new P11Failure(rv);
     // a call that returned only a length has not advanced the operation
     const isStep = isActive === true && typeof values[0] !== 'number';

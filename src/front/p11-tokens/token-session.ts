@@ -39,7 +39,7 @@ export class RelayedSession<Client = unknown> {
   /** the session's most recent call that is running or queued */
   tail: Promise<void> | undefined;
   /** the results of the active search that have not been fetched yet, in reverse order */
-  found: number[] | undefined;
+  found: number[] | 'failed' | undefined;
   readonly #budget: ReplayBudget;
   /** undefined if the active operation has received too much input to be replayed */
   #operation: RecordedCall[] | undefined = [];
