@@ -1,0 +1,49 @@
+/** The limits of the client library and the operator's tools. */
+export const CLIENT_LIMITS = {
+  // client library
+  client_request_timeout_ms: 15_000,
+  /** RSA keys take seconds, and HSMs may have others to generate first */
+  client_key_pair_timeout_ms: 40_000,
+  client_connect_timeout_ms: 10_000,
+  client_handshake_timeout_ms: 3_000,
+  client_silence_ms: 3_000,
+  /** the daemon pings a PKCS #11 connection every 15 s */
+  client_p11_silence_ms: 35_000,
+  client_sweep_interval_ms: 20,
+  client_backoff_first_ms: 25,
+  client_backoff_max_ms: 1_000,
+  client_sends_max: 32,
+  client_inflight_max: 512,
+  client_pending_max: 65_536,
+  /** ENIs that a client learns from the daemon */
+  client_endpoints_max: 64,
+  client_answer_max_bytes: 4 << 20,
+  // operator's tools
+  admin_timeout_ms: 10_000,
+  /**
+   * for commands whose duration grows with the number of keys, as long as the daemon stays
+   * responsive
+   */
+  admin_long_timeout_ms: 86_400_000,
+  /** passwords set with cloudhsm-cli */
+  cli_password_min_chars: 8,
+  cli_password_max_chars: 32,
+  /** the operator's cloudhsm-cli sessions */
+  cli_sessions_max: 64,
+  cli_session_idle_ms: 1_800_000,
+  cli_activations_waiting_max: 16,
+  cli_history_max_lines: 500,
+  /** nesting of lists and objects in users' JSON and YAML */
+  input_nesting_max: 64,
+  token_file_max_bytes: 1 << 20,
+  pem_file_max_bytes: 16_384,
+  /** a certificate chain, or a whole trust store */
+  certificate_file_max_bytes: 1 << 20,
+  passphrase_file_max_bytes: 1 << 20,
+  settings_file_max_bytes: 1 << 20,
+  /** more than any action accepts, including base64 */
+  params_file_max_bytes: 16 << 20,
+  cli_data_file_max_bytes: 16_384,
+  up_timeout_ms: 60_000,
+  down_timeout_ms: 30_000,
+} as const;

@@ -1,0 +1,37 @@
+/** The limits of clusters and of the CloudHSM API. */
+export const CLUSTER_LIMITS = {
+  // cluster
+  attempts_max: 6,
+  replicate_concurrent_max: 16,
+  create_concurrent_max: 256,
+  create_wait_ms: 5_000,
+  repair_pause_ms: 250,
+  status_timeout_ms: 500,
+  check_keys_listed_max: 100,
+  discard_keys_max: 1_000,
+  backup_batch_keys_max: 32,
+  /** an HSM closes a batch of keys when it reaches this size */
+  backup_batch_max_bytes: 524_288,
+  backup_file_max_bytes: 512 << 20,
+  /**
+   * per cluster; at the limit, the oldest backup that is allowed to expire is deleted before a new
+   * one is taken
+   */
+  backups_per_cluster_max: 1_000,
+  backup_poll_interval_ms: 5_000,
+  /** a cluster is backed up after this long without a change */
+  backup_quiet_ms: 1_000,
+  backup_quiet_poll_ms: 200,
+  /** after this long, a cluster is backed up without waiting for HSMs that are still joining */
+  backup_joining_wait_ms: 30_000,
+  backup_retry_first_ms: 1_000,
+  backup_retry_max_ms: 300_000,
+  backup_passphrase_min_chars: 8,
+  backup_passphrase_max_chars: 1_024,
+  trust_anchor_max_bytes: 16_384,
+  trust_anchor_certificates_max: 4,
+  /** client logins per cluster; CloudHSM allows as many connections */
+  cluster_logins_max: 900,
+  // CloudHSM (CloudHSM V2 API)
+  resource_tags_max: 50,
+} as const;

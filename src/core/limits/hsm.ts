@@ -1,0 +1,106 @@
+/** The limits of an HSM process and of its supervision. */
+export const HSM_LIMITS = {
+  // HSM frames
+  frame_size_max_bytes: 1 << 20,
+  epoch_max: 2 ** 31,
+  frame_hello_timeout_ms: 10_000,
+  channel_inflight_max: 4_096,
+  hsm_connections_max: 256,
+  batch_frames_max: 12,
+  /**
+   * how long responses wait for the rest of their batch, plus the time to finish the operation
+   * running then
+   */
+  answer_hold_ms: 4,
+  /** KMS requests in flight at one HSM before the next HSM gets any */
+  vault_inflight_per_hsm_max: 32,
+  batch_messages_max: 32,
+  hsm_sessions_max: 4_096,
+  hsm_users_max: 1_024,
+  hsm_user_name_max_chars: 31,
+  hsm_password_min_chars: 7,
+  hsm_password_max_chars: 64,
+  hsm_login_failures_max: 5,
+  hsm_hot_keys_max: 9_728,
+  hsm_hash_concurrent_max: 4,
+  hsm_record_max_bytes: 4_096,
+  hsm_data_max_bytes: 16_384,
+  /** a masked key sent between HSMs: its record, plus the wrapped key or a partition's file */
+  masked_max_bytes: 401_408,
+  hsm_random_max_bytes: 1_024,
+  hsm_token_sessions_max: 64,
+  /** user changes run one at a time, and this many may wait */
+  user_changes_waiting_max: 1_024,
+  /** quorum tokens per HSM; expired ones are removed when the limit is reached */
+  quorum_tokens_max: 1_024,
+  quorum_token_ttl_ms: 600_000,
+  /** used MFA tokens that are remembered to prevent replay */
+  mfa_tokens_used_max: 4_096,
+  /** the largest M in M-of-N, and the most signatures in one approval */
+  quorum_approvals_max: 8,
+  /** session keys per session; each exists on one HSM */
+  session_keys_max: 1_024,
+  /** key references that a daemon reserves at a time */
+  key_references_block: 64,
+  /** key references cached per login */
+  key_names_max: 8_192,
+  /** how long creating a key waits for the remaining HSMs once enough have it */
+  key_settle_ms: 2_000,
+  /** generating an RSA key can take seconds */
+  key_generation_timeout_ms: 30_000,
+  hsm_hot_secrets_max: 256,
+  attribute_value_max_chars: 1_024,
+  wrap_aad_max_bytes: 1_024,
+  key_page_max: 1_000,
+  token_disk_reserve_bytes: 1 << 20,
+  token_disk_reserve_files: 64,
+  /** the share of its time that an HSM may spend on noting the files of new objects */
+  token_scan_time_share: 0.02,
+  /** free space for a new home: enough for the tokens, keys and logs of the first few hours */
+  home_disk_reserve_bytes: 8 << 20,
+  start_disk_reserve_bytes: 256 << 10,
+  hsm_inventory_page_max: 2_000,
+  request_id_max_chars: 64,
+  // supervision of HSM processes
+  /** how often the daemon checks an HSM's process */
+  heartbeat_interval_ms: 100,
+  /**
+   * the heartbeat interval of an HSM that the daemon can watch through /proc; others send a
+   * heartbeat every heartbeat_interval_ms
+   */
+  heartbeat_slow_ms: 1_000,
+  heartbeat_missed_ms: 600,
+  /**
+   * counted from when an HSM starts listening, because its heartbeat thread starts after the other
+   * threads
+   */
+  heartbeat_begin_ms: 1_000,
+  heartbeat_first_ms: 2_000,
+  /**
+   * applies to an HSM that gets no CPU time while others are responsive and can take over its work
+   */
+  heartbeat_starved_max_ms: 5_000,
+  /**
+   * code that waits for an HSM is notified of its progress immediately, and rechecks everything
+   * else this often
+   */
+  hsm_recheck_ms: 100,
+  hsm_busy_max_ms: 15_000,
+  hsm_start_timeout_ms: 20_000,
+  hsm_stop_timeout_ms: 3_000,
+  /** the stop timeout on an overloaded machine */
+  hsm_stop_busy_max_ms: 12_000,
+  hung_restart_ms: 10_000,
+  fault_delay_max_ms: 600_000,
+  faults_max: 256,
+  restart_backoff_first_ms: 100,
+  restart_backoff_max_ms: 10_000,
+  hsms_per_cluster_max: 28,
+  /** each HSM is a process on this machine */
+  hsms_per_installation_max: 64,
+  subnets_per_cluster_max: 10,
+  /** how long a joining HSM may go without receiving a key */
+  join_timeout_ms: 60_000,
+  repair_interval_ms: 30_000,
+  store_compare_wait_ms: 3_000,
+} as const;

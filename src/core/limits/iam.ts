@@ -1,0 +1,25 @@
+/** The limits of IAM and STS, most of which are AWS's quotas. */
+export const IAM_LIMITS = {
+  iam_users_max: 5_000,
+  iam_roles_max: 1_000,
+  iam_policies_max: 1_500,
+  iam_instance_profiles_max: 1_000,
+  iam_policy_versions_max: 5,
+  iam_access_keys_per_user_max: 2,
+  iam_attached_policies_max: 10,
+  iam_tags_max: 50,
+  /** the total size of one principal's inline policies, excluding whitespace */
+  iam_user_policies_max_chars: 2_048,
+  iam_role_policies_max_chars: 10_240,
+  iam_managed_policy_max_chars: 6_144,
+  iam_trust_policy_max_chars: 2_048,
+  /** one policy document as submitted */
+  iam_document_max_chars: 131_072,
+  iam_inline_policies_max: 1_000,
+  /** content of a session token, which is sent in a header */
+  session_content_max_bytes: 4_096,
+  /** cache size for decrypted session tokens */
+  session_cache_max: 1_024,
+  /** unknown access keys that were accepted with `--auth any` */
+  unknown_access_keys_max: 1_024,
+} as const;

@@ -1,0 +1,90 @@
+/** The limits of the PKCS #11 endpoint and module. */
+export const PKCS11_LIMITS = {
+  /** data per frame to an HSM */
+  p11_chunk_max_bytes: 983_040,
+  p11_aad_max_bytes: 16_384,
+  /** each piece of input data for a key derivation */
+  p11_kdf_data_max_bytes: 16_384,
+  /** the total size of the attributes that are stored verbatim */
+  p11_extra_max_bytes: 2_048,
+  /** a certificate or data object */
+  p11_object_max_bytes: 32_768,
+  p11_object_page_max: 500,
+  /** the size of the object descriptions in one frame */
+  p11_page_max_bytes: 786_432,
+  /** multi-part digests and MACs per login and HSM, and in total */
+  p11_streams_max: 64,
+  p11_streams_total_max: 1_024,
+  /** multi-part MACs, each of which occupies a token session */
+  p11_mac_streams_max: 32,
+  /** a user's object catalog is kept this long for the next connection */
+  p11_catalog_idle_ms: 60_000,
+  p11_connections_max: 512,
+  /** direct uses per login and HSM */
+  direct_uses_max: 1_024,
+  direct_ticket_chars: 32,
+  /** the length of a socket path (sockaddr_un) */
+  direct_path_max_bytes: 108,
+  /** how often an application repeats an operation before it requests a direct HSM connection */
+  direct_after_uses: 8,
+  /** bytes in flight in each direction to a remote application */
+  p11_window_bytes: 1 << 20,
+  /** objects that `pkcs11 show` lists per token */
+  p11_shown_objects_max: 10_000,
+  /** how long examining a module may take */
+  p11_examination_timeout_ms: 120_000,
+  /** how long a remote application may take to reconnect to another ENI */
+  p11_resume_timeout_ms: 30_000,
+  p11_sessions_max: 1_024,
+  /** pending calls per connection */
+  p11_inflight_max: 1_024,
+  p11_inflight_max_bytes: 64 << 20,
+  /** input that a multi-part operation retains so that it can restart on another HSM */
+  p11_replay_max_bytes: 16 << 20,
+  /** the total input of all operations on one connection */
+  p11_connection_input_max_bytes: 64 << 20,
+  p11_random_max_bytes: 1 << 20,
+  /** calls that wait for the readers of the trace, and how long they are kept without a reader */
+  p11_trace_buffer_max: 4_096,
+  p11_trace_idle_ms: 3_000,
+  /** how long a daemon that stops waits for those readers */
+  p11_trace_linger_ms: 300,
+  /** how much of a list, and of a label or id, the trace shows */
+  p11_trace_items_max: 64,
+  p11_trace_value_max_bytes: 128,
+  /** objects that are read at the same time to explain refusals */
+  p11_trace_lookups_max: 64,
+  p11_last_refusals_max: 10,
+  /** findings of `run --check`, and the keys of one application that it remembers */
+  p11_check_findings_max: 500,
+  p11_check_keys_max: 10_000,
+  /** tokens of the `softhsm` profile in one cluster */
+  partitions_max: 1_000,
+  /** token objects of one partition, and session objects of one application in it */
+  partition_objects_max: 10_000,
+  /** one token object as SoftHSM2 stores it */
+  partition_file_max_bytes: 393_216,
+  partition_pin_min_bytes: 4,
+  partition_pin_max_bytes: 255,
+  /** copies of SoftHSM2 in one HSM: one for each application and token with an open session */
+  partition_instances_max: 512,
+  /** how long an HSM keeps the working directory of a partition without sessions */
+  partition_idle_ms: 30_000,
+  /** DSA and DH parameters can take this long; below the module's timeout */
+  partition_generate_timeout_ms: 55_000,
+  /** HSMs on which one call is tried */
+  partition_attempts_max: 4,
+  /** how long a call waits to learn whether its HSM crashed or was killed */
+  partition_exit_wait_ms: 250,
+  p11_options_max_bytes: 4_096,
+  /** 16 MiB of data and the rest of the message */
+  p11_body_max_bytes: (16 << 20) + (64 << 10),
+  /** per list, including nested templates */
+  p11_attributes_max: 256,
+  p11_template_depth_max: 8,
+  /** entries in CKA_ALLOWED_MECHANISMS */
+  p11_mechanisms_max: 1_024,
+  /** the timeout of a call in the PKCS #11 module, longer than any timeout in the daemon */
+  p11_module_timeout_ms: 60_000,
+  module_compile_timeout_ms: 60_000,
+} as const;

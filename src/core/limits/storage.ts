@@ -1,0 +1,63 @@
+/** The limits of the store, the audit log, snapshots and seeds. */
+export const STORAGE_LIMITS = {
+  // store
+  store_key_max_bytes: 1_024,
+  store_value_max_bytes: 1 << 20,
+  store_commit_writes_max: 128,
+  /** a snapshot's restore is one commit */
+  store_bulk_writes_max: 1_000_000,
+  store_range_max: 1_000,
+  store_history_max: 10_000,
+  store_session_ttl_ms: 10_000,
+  store_group_max: 512,
+  store_retry_ms: 200,
+  commit_attempts_max: 8,
+  // audit
+  audit_file_max_bytes: 32 << 20,
+  audit_files_max: 8,
+  /** large enough for the longest key policy in JSON */
+  audit_line_max_bytes: 98_304,
+  audit_buffer_max_chars: 4 << 20,
+  audit_flush_ms: 25,
+  audit_cached_resources_max: 1_024,
+  /** delay before the newest seal is copied to the store */
+  audit_anchor_ms: 10_000,
+  /** CloudTrail's limit for user agents and error messages */
+  audit_text_max_chars: 1_024,
+  audit_slab_bytes: 65_536,
+  audit_slab_kept_bytes: 2 << 20,
+  audit_tail_max_lines: 100_000,
+  log_waiting_max_bytes: 1 << 20,
+  log_file_max_bytes: 8 << 20,
+  /** per log, including the current file */
+  log_files_max: 4,
+  hsm_audit_file_max_bytes: 4 << 20,
+  hsm_audit_files_max: 4,
+  hsm_audit_waiting_max: 1_024,
+  metrics_series_max: 2_048,
+  metrics_connections_max: 16,
+  // snapshots of the installation, which are held in the daemon's memory
+  snapshots_max: 100,
+  /** attempts that a restore makes when concurrent requests change the same records */
+  restore_attempts_max: 16,
+  // seeds
+  seed_file_max_bytes: 16 << 20,
+  seed_keys_max: 10_000,
+  /** per kind and account */
+  seed_principals_max: 5_000,
+  seed_access_keys_max: 16,
+  seed_attached_policies_max: 16,
+  /** keys created concurrently; more would only wait for the HSMs */
+  seed_keys_concurrent_max: 32,
+  /** attempts to create a key while no HSM is available */
+  seed_attempts_max: 6,
+  seed_retry_ms: 250,
+  kms_grants_per_key_max: 50_000,
+  /** encryption context pairs in a grant's constraints */
+  kms_grant_pairs_max: 8,
+  kms_grant_pair_max_chars: 384,
+  /** the longest simulated delay before creating or ending a grant takes effect */
+  kms_grant_delay_max_ms: 3_600_000,
+  /** retired or revoked grants that are cleaned up as part of another change */
+  kms_ended_grants_max: 32,
+} as const;
