@@ -6,7 +6,7 @@ import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import { callAdmin } from './admin-client.js';
 import { getCredentialSource, type CallerOptions } from './caller.js';
-import { openInput } from './file-stream.js';
+import { openInput } from './kms/file-stream.js';
 import { withProgress } from './terminal/progress.js';
 
 /**

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { makeAttestation } from '../../src/cli/commands/attest.js';
+import { makeAttestation } from '../../src/cli/kms/attest.js';
 import { verifyAttestation } from '../../src/kms/recipients/attestation.js';
 import { rsaPair } from '../support/rsa-pair.js';
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { readSignedFile } from '../../src/cli/signed-file.js';
+import { readSignedFile } from '../../src/cli/kms/signed-file.js';
 import { OpenSsl } from '../support/openssl.js';
 
 test('ML-DSA signs the μ of a file of any size, as OpenSSL computes it', async () => {

@@ -1,5 +1,5 @@
 import { X509Certificate, type KeyObject } from 'node:crypto';
-import { attest, makeRoot } from '../../src/cli/attestation.js';
+import { attest, makeRoot } from '../../src/cli/kms/attestation.js';
 import { OpenSsl } from './openssl.js';
 import { rsaPair } from './rsa-pair.js';
 

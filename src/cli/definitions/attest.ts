@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { AttestOptions } from '../commands/attest.js';
+import type { AttestOptions } from '../kms/attest.js';
 import { onePair } from '../terminal/option-values.js';
 import { withShared, type Act } from './shared-options.js';
 
@@ -12,7 +12,7 @@ export function addAttest(program: Command, act: Act): void {
     .option('--root <file>', 'the signing root, created if missing; stored in the home by default')
     .option('-o, --output <file>', 'output file; by default standard output')
     .action(async (_: unknown, command: Command) => {
-      const { makeAttestation } = await import('../commands/attest.js');
+      const { makeAttestation } = await import('../kms/attest.js');
       await act(() => makeAttestation(command.optsWithGlobals<AttestOptions>()));
     });
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { LIMITS } from '../../core/limits.js';
-import type { TailOptions } from '../commands/audit.js';
+import type { TailOptions } from '../audit/audit.js';
 import { integer } from '../terminal/option-values.js';
 import { withShared, type Act } from './shared-options.js';
 
@@ -13,7 +13,7 @@ export function addAudit(program: Command, act: Act): void {
     .option('--event <name>', 'only this event: Encrypt, hsm.state, …')
     .option('--key <key>', 'only this key or alias: an ARN, an id, or a part of either')
     .action(async (_: unknown, command: Command) => {
-      const { tailAudit } = await import('../commands/audit.js');
+      const { tailAudit } = await import('../audit/audit.js');
       await act(() => tailAudit(command.optsWithGlobals<TailOptions>()));
     });
   withShared(audit.command('verify'))
@@ -21,7 +21,7 @@ export function addAudit(program: Command, act: Act): void {
       "check the log's integrity; exit code 1 if a line was altered, removed, moved or cut off",
     )
     .action(async (_: unknown, command: Command) => {
-      const { verifyAudit } = await import('../commands/audit.js');
+      const { verifyAudit } = await import('../audit/audit.js');
       await act(() => verifyAudit(command.optsWithGlobals()));
     });
 }

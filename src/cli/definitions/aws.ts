@@ -31,7 +31,7 @@ export function addCeremony(program: Command, act: Act): void {
     )
     .option('--folder <path>', 'directory for keys and certificates; by default the current one')
     .action(async (_: unknown, command: Command) => {
-      const { rehearse } = await import('../commands/ceremony.js');
+      const { rehearse } = await import('../clusters/ceremony.js');
       await act(() => rehearse(command.optsWithGlobals()));
     });
 }

@@ -10,7 +10,7 @@ export function addBackups(program: Command, act: Act): void {
   withShared(backup.command('list'))
     .description('list the backups of all clusters')
     .action((options) =>
-      act(async () => await (await import('../commands/backup.js')).listBackups(options)),
+      act(async () => await (await import('../clusters/backup.js')).listBackups(options)),
     );
   withShared(backup.command('export'))
     .description('write a backup to a file, encrypted with a passphrase')
@@ -19,7 +19,7 @@ export function addBackups(program: Command, act: Act): void {
     .option(file, fromFile)
     .action((id: string, options) =>
       act(
-        async () => await (await import('../commands/backup.js')).exportBackup({ ...options, id }),
+        async () => await (await import('../clusters/backup.js')).exportBackup({ ...options, id }),
       ),
     );
   withShared(backup.command('import'))
@@ -30,7 +30,7 @@ export function addBackups(program: Command, act: Act): void {
     .action((path: string, options) =>
       act(
         async () =>
-          await (await import('../commands/backup.js')).importBackup({ ...options, file: path }),
+          await (await import('../clusters/backup.js')).importBackup({ ...options, file: path }),
       ),
     );
 }

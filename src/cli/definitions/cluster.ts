@@ -9,7 +9,7 @@ export function addCluster(program: Command, act: Act): void {
     )
     .option('--repair', 'repair first')
     .action(async (_: unknown, command: Command) => {
-      const { checkCluster } = await import('../commands/cluster.js');
+      const { checkCluster } = await import('../clusters/cluster.js');
       await act(() => checkCluster(command.optsWithGlobals()));
     });
   withShared(cluster.command('discard-unknown'))
@@ -17,7 +17,7 @@ export function addCluster(program: Command, act: Act): void {
     .argument('[key...]', 'ids from cluster check')
     .option('--all', 'all unknown copies')
     .action(async (keys: string[], _: unknown, command: Command) => {
-      const { discardUnknown } = await import('../commands/cluster.js');
+      const { discardUnknown } = await import('../clusters/cluster.js');
       await act(() => discardUnknown({ ...command.optsWithGlobals(), keys }));
     });
 }

@@ -14,7 +14,7 @@ export function addCryptography(program: Command, act: Act): void {
     .option('--debug', 'print which HSM served the request')
     .addOption(caller())
     .action(async (action: string, params: string, _: unknown, command: Command) => {
-      const { call } = await import('../commands/call.js');
+      const { call } = await import('../kms/call.js');
       await act(() => call({ ...command.optsWithGlobals(), action, params }));
     });
   withShared(program.command('encrypt'))
@@ -30,7 +30,7 @@ export function addCryptography(program: Command, act: Act): void {
     )
     .addOption(caller())
     .action(async (file: string, _: unknown, command: Command) => {
-      const { encrypt } = await import('../commands/encrypt.js');
+      const { encrypt } = await import('../kms/encrypt.js');
       await act(() => encrypt({ ...command.optsWithGlobals<{ key: string }>(), file }));
     });
   withShared(program.command('decrypt'))
@@ -46,7 +46,7 @@ export function addCryptography(program: Command, act: Act): void {
     )
     .addOption(caller())
     .action(async (file: string, _: unknown, command: Command) => {
-      const { decrypt } = await import('../commands/decrypt.js');
+      const { decrypt } = await import('../kms/decrypt.js');
       await act(() => decrypt({ ...command.optsWithGlobals(), file }));
     });
 }

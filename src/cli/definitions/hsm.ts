@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { HsmVerb } from '../commands/hsm.js';
+import type { HsmVerb } from '../clusters/hsm.js';
 import { withShared, type Act } from './shared-options.js';
 
 const HSM_VERBS: Readonly<Record<HsmVerb, string>> = {
@@ -19,28 +19,28 @@ export function addHsm(program: Command, act: Act): void {
   withShared(hsm.command('list'))
     .description('list the HSMs and their states')
     .action(async (_: unknown, command: Command) => {
-      const { listHsms } = await import('../commands/hsm.js');
+      const { listHsms } = await import('../clusters/hsm.js');
       await act(() => listHsms(command.optsWithGlobals()));
     });
   withShared(hsm.command('add'))
     .description('add a new HSM to the cluster')
     .option('--az <zone>', 'its availability zone; by default the one with the fewest HSMs')
     .action(async (_: unknown, command: Command) => {
-      const { addHsm: add } = await import('../commands/hsm.js');
+      const { addHsm: add } = await import('../clusters/hsm.js');
       await act(() => add(command.optsWithGlobals()));
     });
   withShared(hsm.command('remove'))
     .description('remove an HSM after checking that the others have every key')
     .argument('<id>', 'hsm-…')
     .action(async (id: string, _: unknown, command: Command) => {
-      const { removeHsm } = await import('../commands/hsm.js');
+      const { removeHsm } = await import('../clusters/hsm.js');
       await act(() => removeHsm({ ...command.optsWithGlobals(), id }));
     });
   withShared(hsm.command('audit'))
     .description("print an HSM's log of management commands")
     .argument('<id>', 'hsm-…; removed HSMs work too')
     .action(async (id: string, _: unknown, command: Command) => {
-      const { printHsmAudit } = await import('../commands/hsm-audit.js');
+      const { printHsmAudit } = await import('../clusters/hsm-audit.js');
       await act(async () => printHsmAudit({ ...command.optsWithGlobals(), id }));
     });
   for (const [verb, description] of Object.entries(HSM_VERBS)) {
@@ -48,7 +48,7 @@ export function addHsm(program: Command, act: Act): void {
       .description(description)
       .argument('<id>', 'hsm-…')
       .action(async (id: string, _: unknown, command: Command) => {
-        const { changeHsm } = await import('../commands/hsm.js');
+        const { changeHsm } = await import('../clusters/hsm.js');
         await act(() => changeHsm({ ...command.optsWithGlobals(), verb: verb as HsmVerb, id }));
       });
   }

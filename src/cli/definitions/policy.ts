@@ -31,7 +31,7 @@ export function addPolicy(program: Command, act: Act): void {
       {},
     )
     .action(async (_: unknown, command: Command) => {
-      const { explainPolicy } = await import('../commands/policy.js');
+      const { explainPolicy } = await import('../kms/policy.js');
       await act(() => explainPolicy(command.optsWithGlobals<RequiredExplainOptions>()));
     });
 }

@@ -1,6 +1,6 @@
 import { Option, type Command } from 'commander';
 import { SIGNING_ALGORITHMS } from '../../protocol/aws/kms-fields.js';
-import type { SignOptions, VerifyOptions } from '../commands/signatures.js';
+import type { SignOptions, VerifyOptions } from '../kms/signatures.js';
 import { withCaller, type Act } from './shared-options.js';
 
 const DEFAULTS = `
@@ -18,7 +18,7 @@ export function addSignatures(program: Command, act: Act): void {
     .addOption(algorithm())
     .addHelpText('after', DEFAULTS)
     .action(async (file: string, _: unknown, command: Command) => {
-      const { sign } = await import('../commands/signatures.js');
+      const { sign } = await import('../kms/signatures.js');
       await act(() => sign({ ...command.optsWithGlobals<SignOptions>(), file }));
     });
   withCaller(program.command('verify'))
@@ -29,7 +29,7 @@ export function addSignatures(program: Command, act: Act): void {
     .addOption(algorithm())
     .addHelpText('after', DEFAULTS)
     .action(async (file: string, _: unknown, command: Command) => {
-      const { verify } = await import('../commands/signatures.js');
+      const { verify } = await import('../kms/signatures.js');
       await act(() => verify({ ...command.optsWithGlobals<VerifyOptions>(), file }));
     });
 }

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { makeRoot } from '../../../src/cli/attestation.js';
+import { makeRoot } from '../../../src/cli/kms/attestation.js';
 import { readAttestationRoots } from '../../../src/daemon/kms/attestation-roots.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -9,8 +9,8 @@ import { findHome } from '../../core/system/home.js';
 import { readInputFile, withFile } from '../../core/text/input-file.js';
 import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';
-import { attest, makeRoot } from '../attestation.js';
-import { writeOutput } from '../file-stream.js';
+import { attest, makeRoot } from './attestation.js';
+import { writeOutput } from './file-stream.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, note, printJson } from '../terminal/output.js';
 

@@ -4,8 +4,8 @@ import { LIMITS } from '../../core/limits.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readSignature } from '../../core/text/input-pem.js';
 import { sendFile } from '../cluster-client.js';
-import { inputName, isStandardOutput, refuseTerminal, writeOutput } from '../file-stream.js';
-import { readSignedFile, type SignedFileOptions } from '../signed-file.js';
+import { inputName, isStandardOutput, refuseTerminal, writeOutput } from './file-stream.js';
+import { readSignedFile, type SignedFileOptions } from './signed-file.js';
 import { EXIT, printJson, printResult } from '../terminal/output.js';
 
 export interface SignOptions extends SignedFileOptions {

@@ -1,14 +1,14 @@
 import { generateKeyPair, sign, type KeyObject } from 'node:crypto';
 import { promisify } from 'node:util';
-import { contentOfPem } from '../core/der.js';
-import { KeyspanError } from '../core/errors.js';
+import { contentOfPem } from '../../core/der.js';
+import { KeyspanError } from '../../core/errors.js';
 import {
   describeKey,
   readCertificates,
   readPrivateKey,
   type KeyInput,
-} from '../core/text/input-keys.js';
-import { explainInput } from '../core/text/input-text.js';
+} from '../../core/text/input-keys.js';
+import { explainInput } from '../../core/text/input-text.js';
 import {
   basicConstraints,
   encodeName,
@@ -16,11 +16,11 @@ import {
   readSubject,
   writeCertificate,
   type Issuer,
-} from '../protocol/x509.js';
+} from '../../protocol/x509.js';
 import {
   encodeAttestation,
   type AttestationDocument,
-} from '../protocol/aws/attestation-document.js';
+} from '../../protocol/aws/attestation-document.js';
 
 /** Creates attestation documents like those of Nitro enclaves, signed under a test root. */
 const HOUR_MS = 3_600_000;

@@ -1,7 +1,7 @@
 import { decryptStream } from '../../client/client.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { sendFile } from '../cluster-client.js';
-import { inputName, isStandardOutput, writeOutput } from '../file-stream.js';
+import { inputName, isStandardOutput, writeOutput } from './file-stream.js';
 import { EXIT, printJson } from '../terminal/output.js';
 import type { CallerOptions } from '../caller.js';
 

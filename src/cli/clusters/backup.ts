@@ -7,7 +7,7 @@ import { readChunks } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
-import { writeOutput } from '../file-stream.js';
+import { writeOutput } from '../kms/file-stream.js';
 import { DaemonFile } from '../files/daemon-file.js';
 import { findOutput, reachesStandardOutput } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';

@@ -1,6 +1,6 @@
 import { encryptStream } from '../../client/client.js';
 import { sendFile } from '../cluster-client.js';
-import { isStandardOutput, refuseTerminal, writeOutput } from '../file-stream.js';
+import { isStandardOutput, refuseTerminal, writeOutput } from './file-stream.js';
 import { EXIT, printJson } from '../terminal/output.js';
 import type { CallerOptions } from '../caller.js';
 

@@ -1,10 +1,10 @@
 import { createHash, type Hash } from 'node:crypto';
-import type { KmsActions, KmsRequest } from '../client/client.js';
-import { KeyspanError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import { muHash } from '../core/post-quantum.js';
-import { extractPublicKeyBits } from '../core/spki.js';
-import type { CallerOptions } from './caller.js';
+import type { KmsActions, KmsRequest } from '../../client/client.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { muHash } from '../../core/post-quantum.js';
+import { extractPublicKeyBits } from '../../core/spki.js';
+import type { CallerOptions } from '../caller.js';
 
 type SignRequest = KmsRequest<'Sign'>;
 type Algorithm = SignRequest['SigningAlgorithm'];

@@ -10,7 +10,7 @@ import { LIMITS } from '../../core/limits.js';
 import { unlessMissing } from '../../core/text/input-file.js';
 import { printable } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
-import { verifyChain, type AuditText, type ChainReport } from '../audit-chain.js';
+import { verifyChain, type AuditText, type ChainReport } from './audit-chain.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
 

@@ -3,9 +3,9 @@ import { constants, createReadStream, rmSync, write } from 'node:fs';
 import { access, chmod, open, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { KeyspanError } from '../core/errors.js';
-import { toFileError, withFileAsync } from '../core/text/input-file.js';
-import { findOutput, reachesStandardOutput, standardStream } from './files/file-target.js';
+import { KeyspanError } from '../../core/errors.js';
+import { toFileError, withFileAsync } from '../../core/text/input-file.js';
+import { findOutput, reachesStandardOutput, standardStream } from '../files/file-target.js';
 
 const READ_BYTES = 256 * 1024;
 

@@ -10,7 +10,7 @@ import {
   SEAL_START,
   type ChainHead,
   type Seal,
-} from '../core/audit-seal.js';
+} from '../../core/audit-seal.js';
 
 /** The content of one audit log file. */
 export interface AuditText {
