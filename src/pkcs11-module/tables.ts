@@ -7,7 +7,7 @@ import {
   P11_HANDSHAKE,
   type P11CallName,
 } from '../protocol/p11/calls.js';
-import { MECHANISM_PARAMETERS } from '../protocol/p11/mechanism.js';
+import { isIgnoredBySoftHsm, MECHANISM_PARAMETERS } from '../protocol/p11/mechanism.js';
 import {
   PARAMETER_FORMATS,
   type P11Field,
@@ -53,6 +53,8 @@ export function tablesHeader(version: string): string {
     define('DIRECT_PATH_BYTES', LIMITS.direct_path_max_bytes),
     define('DIRECT_DATA_MAX', LIMITS.p11_chunk_max_bytes),
     define('MECHANISMS_MAX', LIMITS.p11_mechanisms_max),
+    define('TOKEN_PIN_MIN', LIMITS.partition_pin_min_bytes),
+    define('TOKEN_PIN_MAX', LIMITS.partition_pin_max_bytes),
     '#ifndef CALL_TIMEOUT_MS',
     define('CALL_TIMEOUT_MS', LIMITS.p11_module_timeout_ms),
     '#endif',
@@ -121,11 +123,14 @@ function parameterTables(): string[] {
     `const size_t PARAMETER_LAYOUTS_COUNT = ${rows.length};\n`,
     `const unsigned char PARAMETER_BYTES = ${PARAMETER_FORMATS.bytes.code};`,
     'const struct mechanism_format MECHANISM_FORMATS[] = {',
-    ...mechanisms.map(([type, kind]) => `  {${hex(type)}, ${PARAMETER_FORMATS[kind].code}},`),
+    ...mechanisms.map(formatMechanism),
     '};',
     `const size_t MECHANISM_FORMATS_COUNT = ${mechanisms.length};\n`,
   ];
 }
+
+const formatMechanism = ([type, kind]: readonly [number, ParameterKind]): string =>
+  `  {${hex(type)}, ${PARAMETER_FORMATS[kind].code}, ${isIgnoredBySoftHsm(type, kind)}},`;
 
 interface Row {
   readonly layout: Layout | ItemLayout;

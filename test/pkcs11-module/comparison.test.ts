@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { data, mechanism, number } from './comparison/arguments.js';
 import { Comparison } from './comparison/comparison.js';
 import { signWithEmptyDsaKey, useDamagedKey } from './comparison/damaged-keys.js';
 import { writeEpisode, writeTour } from './comparison/episodes.js';
@@ -44,6 +45,34 @@ test(
 test('a search that fails at its start stays active, as in SoftHSM2', async () => {
   const seed = 'long-a/73';
   await comparison.run(seed, writeEpisode(seed, { calls: 1_500, isDurable: false }));
+  expect(comparison.differences.splice(0).join('\n\n')).toBe('');
+});
+
+test("a parameter that SoftHSM2 ignores may hold another mechanism's struct", async () => {
+  const script = new Script(new Random(SEED), { isDurable: false });
+  script.carefully(() => {
+    begin(script);
+    // EdDSA, cofactor ECDH, SP 800-108, HKDF, and CloudHSM's GCM and SP 800-108
+    for (const type of [0x1057, 0x1051, 0x3ac, 0x402a, 0x8000_1087, 0x8000_0001]) {
+      for (let words = 1; words <= 9; words += 1) {
+        // as a pointer, 1 is invalid
+        const parameter = Array.from({ length: words }, () => 1);
+        script.inSession('C_DigestInit', mechanism(type, parameter));
+      }
+    }
+  });
+  await comparison.run('ignored parameters', script);
+  expect(comparison.differences.splice(0).join('\n\n')).toBe('');
+});
+
+test('C_InitToken checks the PIN before a missing label, as SoftHSM2 does', async () => {
+  const script = new Script(new Random(SEED), { isDurable: false });
+  script.carefully(() => {
+    for (const pin of ['123', '1234', 'p'.repeat(256)]) {
+      script.call('C_InitToken', number(0), data(pin), number(0));
+    }
+  });
+  await comparison.run('missing label', script);
   expect(comparison.differences.splice(0).join('\n\n')).toBe('');
 });
 

@@ -118,12 +118,13 @@ CK_RV C_GetMechanismInfo(CK_SLOT_ID slot, CK_MECHANISM_TYPE type, CK_MECHANISM_I
 }
 
 CK_RV C_InitToken(CK_SLOT_ID slot, CK_UTF8CHAR *pin, CK_ULONG pin_length, CK_UTF8CHAR *label) {
-  /* the daemon checks the slot first, and then refuses a missing PIN in the same way */
-  if (label == NULL) {
-    static const CK_UTF8CHAR NO_LABEL[32];
-    return call_is_strict() ? call(CALL_C_InitToken2, slot, NULL, 0UL, NO_LABEL) : bad_arguments();
-  }
-  return call(CALL_C_InitToken2, slot, pin, pin_length, label);
+  static const CK_UTF8CHAR NO_LABEL[32];
+  if (label != NULL) return call(CALL_C_InitToken2, slot, pin, pin_length, label);
+  if (!call_is_strict()) return bad_arguments();
+  /* SoftHSM2 checks the slot and the PIN's length first; a missing PIN fails like a missing label */
+  bool is_too_short_or_long = pin_length < TOKEN_PIN_MIN || pin_length > TOKEN_PIN_MAX;
+  if (is_too_short_or_long) return call(CALL_C_InitToken2, slot, pin, pin_length, NO_LABEL);
+  return call(CALL_C_InitToken2, slot, NULL, 0UL, NO_LABEL);
 }
 
 /*

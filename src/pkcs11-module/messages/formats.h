@@ -79,6 +79,8 @@ struct layout {
 struct mechanism_format {
   CK_MECHANISM_TYPE type;
   unsigned char code;
+  /* whether SoftHSM2 never reads the parameter, whose pointers may then be invalid */
+  bool is_ignored;
 };
 
 extern const struct call_format CALL_FORMATS[];

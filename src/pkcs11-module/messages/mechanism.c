@@ -6,11 +6,11 @@
 /* the maximum size of a parameter that is sent as plain bytes */
 #define PLAIN_MAX 65536
 
-static unsigned char find_parameter_code(CK_MECHANISM_TYPE type) {
+static struct mechanism_format find_format(CK_MECHANISM_TYPE type) {
   for (size_t i = 0; i < MECHANISM_FORMATS_COUNT; i++) {
-    if (MECHANISM_FORMATS[i].type == type) return MECHANISM_FORMATS[i].code;
+    if (MECHANISM_FORMATS[i].type == type) return MECHANISM_FORMATS[i];
   }
-  return PARAMETER_BYTES;
+  return (struct mechanism_format){type, PARAMETER_BYTES, false};
 }
 
 static CK_ULONG ulong_at(const unsigned char *base, size_t at) {
@@ -66,7 +66,7 @@ static bool matches_layout(const struct layout *layout, const CK_MECHANISM *mech
 
 /* Finds the parameter's layout by its size and items. Returns NULL if none matches. */
 static const struct layout *find_layout(const CK_MECHANISM *mechanism) {
-  unsigned char code = find_parameter_code(mechanism->mechanism);
+  unsigned char code = find_format(mechanism->mechanism).code;
   for (size_t i = 0; i < PARAMETER_LAYOUTS_COUNT; i++) {
     const struct layout *one = PARAMETER_LAYOUTS + i;
     if (one->code == code && matches_layout(one, mechanism)) return one;
@@ -183,7 +183,8 @@ static CK_RV put_parameter(struct buffer *to, const CK_MECHANISM *mechanism) {
     bool is_empty = mechanism->pParameter != NULL && to->keeps_mistakes;
     return mechanism->ulParameterLen == 0 && !is_empty ? CKR_OK : CKR_MECHANISM_PARAM_INVALID;
   }
-  const struct layout *layout = find_layout(mechanism);
+  bool is_ignored = to->keeps_mistakes && find_format(mechanism->mechanism).is_ignored;
+  const struct layout *layout = is_ignored ? NULL : find_layout(mechanism);
   if (layout == NULL) return CKR_MECHANISM_PARAM_INVALID;
   /* SoftHSM2 knows only the first struct of each parameter */
   bool is_variant = layout != PARAMETER_LAYOUTS && layout[-1].code == layout->code;
@@ -235,7 +236,7 @@ bool is_chosen_by_hsm(const CK_MECHANISM *mechanism) {
 }
 
 CK_ULONG hash_parameter_shape(const CK_MECHANISM *mechanism) {
-  if (!has_parameter(mechanism)) return 0;
+  if (!has_parameter(mechanism) || find_format(mechanism->mechanism).is_ignored) return 0;
   const struct layout *layout = find_layout(mechanism);
   CK_ULONG hash = mechanism->ulParameterLen;
   for (unsigned i = 0; layout != NULL && i < layout->count; i++) {

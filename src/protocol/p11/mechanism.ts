@@ -109,6 +109,14 @@ export const MECHANISM_PARAMETERS: ReadonlyMap<number, ParameterKind> = new Map(
 export const NULL_MECHANISM = 0xffff_ffff;
 
 const VENDOR_DEFINED = 0x8000_0000;
+const UNREAD_BY_SOFTHSM: readonly ParameterKind[] = ['eddsa', 'sign-context', 'kdf', 'hkdf'];
+
+/**
+ * Whether SoftHSM2 never reads the parameter of this mechanism. Its applications may then pass
+ * anything there, so the `softhsm` profile must not follow the parameter's pointers either.
+ */
+export const isIgnoredBySoftHsm = (type: number, kind: ParameterKind): boolean =>
+  type >= VENDOR_DEFINED || type === CKM.ECDH1_COFACTOR_DERIVE || UNREAD_BY_SOFTHSM.includes(kind);
 
 /**
  * Whether a mechanism is vendor-defined. Its encoding in p11-kit's versions is unknown, so the rest
