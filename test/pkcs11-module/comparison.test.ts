@@ -68,6 +68,7 @@ test("a parameter that SoftHSM2 ignores may hold another mechanism's struct", as
 test('C_InitToken checks the PIN before a missing label, as SoftHSM2 does', async () => {
   const script = new Script(new Random(SEED), { isDurable: false });
   script.carefully(() => {
+    script.call('C_Initialize', number(0));
     for (const pin of ['123', '1234', 'p'.repeat(256)]) {
       script.call('C_InitToken', number(0), data(pin), number(0));
     }

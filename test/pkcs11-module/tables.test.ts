@@ -20,7 +20,7 @@ test('the tables have signatures, attribute kinds and the offsets of struct memb
     '  [6] = {"u", "ssssuuuuuuuuuuuvvs", {32, 32, 16, 16, 16}, false},',
     '  [60] = {"uMuufy", "ayaP", {0}, true},',
     '  {0x162UL, ATTRIBUTE_BYTE},',
-    '  {0x80001087UL, 6},',
+    '  {0x80001087UL, 6, true},',
     '  {FIELD_RETURNED, offsetof(CK_GCM_PARAMS, pIv), offsetof(CK_GCM_PARAMS, ulIvLen), NULL},',
   ]) {
     expect(lines).toContain(line);

@@ -75,6 +75,7 @@ const LIBRARY_CALLS: ReadonlySet<P11CallName> = new Set([
   'C_Finalize',
   'C_GetInfo',
   'C_WaitForSlotEvent',
+  'C_LocalAnswer',
 ]);
 
 /** Calls that read cached objects, so the cache must be up to date first. */

@@ -45,6 +45,7 @@ export const GENERAL_CALLS: Handlers = {
     application.end();
     return [];
   },
+  C_LocalAnswer: ({ options }) => [Number(options.observer.needsEveryCall)],
   C_GetInfo: (application) => [
     CRYPTOKI,
     MANUFACTURER,

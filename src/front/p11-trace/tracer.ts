@@ -17,6 +17,7 @@ import {
   nameFunction,
 } from './describe-call.js';
 import { explainReturnValue, findGivenReason } from './general-reasons.js';
+import { readLocalAnswer } from './local-answers.js';
 import { SoftHsmExplainer } from './softhsm-explainer.js';
 import { TraceBuffer, type PendingCall } from './trace-buffer.js';
 
@@ -88,6 +89,10 @@ export class Tracer implements CallObserver, AsyncDisposable {
 
   observe(application: Application, request: ObservedRequest, result: CallResult): void {
     try {
+      if (request.call === 'C_LocalAnswer') {
+        if (result.values) this.#record(application, ...readLocalAnswer(request));
+        return;
+      }
       // C_DirectUse comes from the module, not the application, so it is not traced. Its permit is
       // revoked because the request may have been in progress when tracing began.
       if (request.call !== 'C_DirectUse') this.#record(application, request, result);

@@ -4,6 +4,7 @@
 #include "direct.h"
 #include "inits.h"
 #include "connection.h"
+#include "report.h"
 #include "request.h"
 
 #define ATTEMPTS 3
@@ -209,19 +210,21 @@ bool call_is_strict(void) {
   return is_strict;
 }
 
-CK_RV bad_arguments(void) { return is_ready() ? CKR_ARGUMENTS_BAD : CKR_CRYPTOKI_NOT_INITIALIZED; }
+CK_RV bad_arguments(enum call_id id) {
+  return report_answer(id, is_ready() ? CKR_ARGUMENTS_BAD : CKR_CRYPTOKI_NOT_INITIALIZED);
+}
 
 /* SoftHSM2 refuses more NULL pointers than the standard does, mostly before anything else. */
-static CK_RV check_pointers(const struct request *request) {
+static bool has_bad_pointer(const struct request *request) {
   const struct values *values = &request->values;
   bool has_null = values->lacks_pointer || values->has_null_input || values->has_null_template;
-  if (!has_null) return CKR_OK;
-  if (!call_is_strict()) return values->lacks_pointer ? bad_arguments() : CKR_OK;
+  if (!has_null) return false;
+  if (!call_is_strict()) return values->lacks_pointer;
   switch (request->id) {
     case CALL_C_FindObjectsInit:
     case CALL_C_GenerateKey:
     case CALL_C_GenerateKeyPair:
-      return values->lacks_pointer || values->has_null_input ? CKR_ARGUMENTS_BAD : CKR_OK;
+      return values->lacks_pointer || values->has_null_input;
     /* here it looks at the slot or session first, or never looks at the pointers */
     case CALL_C_InitToken2:
     case CALL_C_InitPIN:
@@ -239,9 +242,9 @@ static CK_RV check_pointers(const struct request *request) {
     case CALL_C_DecryptDigestUpdate:
     case CALL_C_SignEncryptUpdate:
     case CALL_C_DecryptVerifyUpdate:
-      return CKR_OK;
+      return false;
     default:
-      return CKR_ARGUMENTS_BAD;
+      return true;
   }
 }
 
@@ -251,7 +254,9 @@ static CK_RV perform(struct request *request) {
   for (int i = 0; i < ATTEMPTS && rv == CKR_UNSENT; i++) {
     rv = is_ready() ? try_once(request) : CKR_CRYPTOKI_NOT_INITIALIZED;
   }
-  return rv == CKR_UNSENT ? CKR_DEVICE_ERROR : rv;
+  if (rv == CKR_UNSENT) return CKR_DEVICE_ERROR;
+  bool is_own = !request->is_sent && rv != CKR_NO_DAEMON && rv != CKR_DEVICE_ERROR;
+  return is_own ? report_refusal(request, rv) : rv;
 }
 
 CK_RV call_open(CK_SESSION_HANDLE session) {
@@ -272,8 +277,7 @@ CK_RV call(enum call_id id, ...) {
   va_start(list, id);
   take_values(&request.values, id, list);
   va_end(list);
-  CK_RV rv = check_pointers(&request);
-  if (rv == CKR_OK) rv = perform(&request);
+  CK_RV rv = has_bad_pointer(&request) ? bad_arguments(id) : perform(&request);
   return rv == CKR_NO_DAEMON && request.id != CALL_C_GetSlotList ? CKR_DEVICE_ERROR : rv;
 }
 
@@ -296,12 +300,12 @@ CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...) 
   va_start(list, id);
   take_values(&request.values, id, list);
   va_end(list);
-  CK_RV rv = check_pointers(&request);
-  if (rv != CKR_OK) return rv;
+  if (has_bad_pointer(&request)) return bad_arguments(id);
+  CK_RV rv;
   bool is_frequent = false;
   if (part == INIT && answer_init(&request, &rv, &is_frequent)) {
     if (is_frequent) set_init_route(&request, request_direct(&request));
-    return rv;
+    return rv == CKR_OK ? rv : report_refusal(&request, rv);
   }
   if (part == LAST && direct_call(&request)) return CKR_OK;
   rv = perform(&request);

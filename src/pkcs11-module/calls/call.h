@@ -21,7 +21,7 @@ CK_RV call_open(CK_SESSION_HANDLE session);
 /* Whether the daemon has the softhsm profile. Connects to it if necessary. */
 bool call_is_strict(void);
 
-/* The error for a bad argument: CKR_ARGUMENTS_BAD, unless the library is not initialized. */
-CK_RV bad_arguments(void);
+/* Refuses a call with CKR_ARGUMENTS_BAD, unless the library is not initialized. */
+CK_RV bad_arguments(enum call_id id);
 
 #endif

@@ -55,6 +55,7 @@ CK_RV request_exchange(struct connection *connection, struct request *request, C
   exchange.init_code = init_code;
   CK_RV rv = request_put(&message, request, exchange.code, remote, false, &exchange.reply_max);
   if (rv != CKR_OK && init_code != 0) request_send_init(connection, remote, init, init_code);
+  request->is_sent = rv == CKR_OK;
   if (rv == CKR_OK) rv = connection_exchange(connection, &exchange, init, &message);
   if (rv == CKR_OK) {
     /* if the Init failed, the daemon has rejected the call too */

@@ -21,6 +21,8 @@ struct request {
   struct values values;
   /* whether it goes to a daemon with the softhsm profile */
   bool is_strict;
+  /* whether it was given to a connection, instead of being refused by the module */
+  bool is_sent;
 };
 
 struct connection;

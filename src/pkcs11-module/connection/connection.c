@@ -178,6 +178,11 @@ void connection_break(struct connection *connection) {
   pthread_mutex_unlock(&module_lock);
 }
 
+void connection_send_last(const struct buffer *message) {
+  if (current->users > 0 || peer_identity(current->socket) != current->identity) return;
+  peer_send(current->socket, NULL, 0, message->bytes, message->length, 0);
+}
+
 void connection_end(void) {
   if (current != NULL) connection_drop(current);
 }

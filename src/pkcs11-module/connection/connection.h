@@ -84,6 +84,12 @@ uint32_t connection_next_code(void);
 CK_RV connection_exchange(struct connection *connection, struct exchange *exchange,
                           const struct buffer *init, const struct buffer *message);
 
+/*
+ * Sends a message on the current connection, which is about to be closed, if that is possible
+ * without waiting. The caller holds the lock.
+ */
+void connection_send_last(const struct buffer *message);
+
 /* Close a connection whose daemon violates the protocol, or that is no longer needed. */
 void connection_break(struct connection *connection);
 void connection_end(void);

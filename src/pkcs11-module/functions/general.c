@@ -3,6 +3,7 @@
 #include "call.h"
 #include "direct.h"
 #include "connection.h"
+#include "report.h"
 
 static bool is_inherited;
 static bool has_fork_handlers;
@@ -47,15 +48,17 @@ CK_RV C_Initialize(CK_VOID_PTR args) {
   has_fork_handlers = true;
   pthread_mutex_unlock(&module_lock);
   if (is_first) pthread_atfork(before_fork, after_fork, in_child);
-  return rv;
+  /* the daemon sees a successful call when the module connects */
+  return rv == CKR_OK ? rv : report_answer(CALL_C_Initialize, rv);
 }
 
 CK_RV C_Finalize(CK_VOID_PTR reserved) {
-  if (reserved != NULL) return bad_arguments();
+  if (reserved != NULL) return bad_arguments(CALL_C_Finalize);
   pthread_mutex_lock(&module_lock);
   CK_RV rv = is_initialized ? CKR_OK : CKR_CRYPTOKI_NOT_INITIALIZED;
   is_initialized = is_inherited = false;
   session_remove_all(0, true);
+  report_finalize();
   connection_end();
   direct_end();
   pthread_cond_broadcast(&finalized);
@@ -70,7 +73,7 @@ static void set_text(CK_UTF8CHAR *into, size_t size, const char *text) {
 }
 
 CK_RV C_GetInfo(CK_INFO *info) {
-  if (info == NULL) return bad_arguments();
+  if (info == NULL) return bad_arguments(CALL_C_GetInfo);
   pthread_mutex_lock(&module_lock);
   bool is_ready = is_initialized;
   pthread_mutex_unlock(&module_lock);
@@ -80,7 +83,7 @@ CK_RV C_GetInfo(CK_INFO *info) {
   info->libraryVersion = (CK_VERSION){VERSION_MAJOR, VERSION_MINOR};
   set_text(info->manufacturerID, sizeof info->manufacturerID, "Keyspan");
   set_text(info->libraryDescription, sizeof info->libraryDescription, "Keyspan PKCS #11 module");
-  return CKR_OK;
+  return report_answer(CALL_C_GetInfo, CKR_OK);
 }
 
 /* Without a daemon there are no slots. */
@@ -92,13 +95,13 @@ CK_RV C_GetSlotList(CK_BBOOL present, CK_SLOT_ID *slots, CK_ULONG_PTR count) {
 }
 
 CK_RV C_GetSlotInfo(CK_SLOT_ID slot, CK_SLOT_INFO *info) {
-  if (info == NULL) return bad_arguments();
+  if (info == NULL) return bad_arguments(CALL_C_GetSlotInfo);
   return call(CALL_C_GetSlotInfo, slot, info->slotDescription, info->manufacturerID, &info->flags,
               &info->hardwareVersion, &info->firmwareVersion);
 }
 
 CK_RV C_GetTokenInfo(CK_SLOT_ID slot, CK_TOKEN_INFO *info) {
-  if (info == NULL) return bad_arguments();
+  if (info == NULL) return bad_arguments(CALL_C_GetTokenInfo);
   return call(CALL_C_GetTokenInfo, slot, info->label, info->manufacturerID, info->model,
               info->serialNumber, &info->flags, &info->ulMaxSessionCount, &info->ulSessionCount,
               &info->ulMaxRwSessionCount, &info->ulRwSessionCount, &info->ulMaxPinLen,
@@ -112,7 +115,7 @@ CK_RV C_GetMechanismList(CK_SLOT_ID slot, CK_MECHANISM_TYPE *types, CK_ULONG_PTR
 }
 
 CK_RV C_GetMechanismInfo(CK_SLOT_ID slot, CK_MECHANISM_TYPE type, CK_MECHANISM_INFO *info) {
-  if (info == NULL) return bad_arguments();
+  if (info == NULL) return bad_arguments(CALL_C_GetMechanismInfo);
   return call(CALL_C_GetMechanismInfo, slot, type, &info->ulMinKeySize, &info->ulMaxKeySize,
               &info->flags);
 }
@@ -120,7 +123,7 @@ CK_RV C_GetMechanismInfo(CK_SLOT_ID slot, CK_MECHANISM_TYPE type, CK_MECHANISM_I
 CK_RV C_InitToken(CK_SLOT_ID slot, CK_UTF8CHAR *pin, CK_ULONG pin_length, CK_UTF8CHAR *label) {
   static const CK_UTF8CHAR NO_LABEL[32];
   if (label != NULL) return call(CALL_C_InitToken2, slot, pin, pin_length, label);
-  if (!call_is_strict()) return bad_arguments();
+  if (!call_is_strict()) return bad_arguments(CALL_C_InitToken);
   /* SoftHSM2 checks the slot and the PIN's length first; a missing PIN fails like a missing label */
   bool is_too_short_or_long = pin_length < TOKEN_PIN_MIN || pin_length > TOKEN_PIN_MAX;
   if (is_too_short_or_long) return call(CALL_C_InitToken2, slot, pin, pin_length, NO_LABEL);
@@ -133,11 +136,15 @@ CK_RV C_InitToken(CK_SLOT_ID slot, CK_UTF8CHAR *pin, CK_ULONG pin_length, CK_UTF
  */
 CK_RV C_WaitForSlotEvent(CK_FLAGS flags, CK_SLOT_ID *slot, CK_VOID_PTR reserved) {
   static const CK_FLAGS DONT_BLOCK = 1;
-  if (call_is_strict()) return flags & DONT_BLOCK ? CKR_NO_EVENT : CKR_FUNCTION_NOT_SUPPORTED;
-  if (slot == NULL || reserved != NULL) return bad_arguments();
+  if (call_is_strict()) {
+    CK_RV rv = flags & DONT_BLOCK ? CKR_NO_EVENT : CKR_FUNCTION_NOT_SUPPORTED;
+    return report_answer(CALL_C_WaitForSlotEvent, rv);
+  }
+  if (slot == NULL || reserved != NULL) return bad_arguments(CALL_C_WaitForSlotEvent);
   pthread_mutex_lock(&module_lock);
   bool is_ready = is_initialized;
   while (is_initialized && (flags & DONT_BLOCK) == 0) pthread_cond_wait(&finalized, &module_lock);
   pthread_mutex_unlock(&module_lock);
-  return is_ready && (flags & DONT_BLOCK) != 0 ? CKR_NO_EVENT : CKR_CRYPTOKI_NOT_INITIALIZED;
+  if (!is_ready || (flags & DONT_BLOCK) == 0) return CKR_CRYPTOKI_NOT_INITIALIZED;
+  return report_answer(CALL_C_WaitForSlotEvent, CKR_NO_EVENT);
 }

@@ -3,6 +3,7 @@
 #include "direct.h"
 #include "inits.h"
 #include "connection.h"
+#include "report.h"
 
 /* CK_SESSION_INFO.state */
 enum { RO_PUBLIC, RO_USER, RW_PUBLIC, RW_USER, RW_SO };
@@ -14,7 +15,7 @@ CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK
                     CK_SESSION_HANDLE *handle) {
   (void)application;
   (void)notify;
-  if (handle == NULL) return bad_arguments();
+  if (handle == NULL) return bad_arguments(CALL_C_OpenSession);
   pthread_mutex_lock(&module_lock);
   struct session *session = is_initialized ? session_add(slot, flags) : NULL;
   CK_RV rv = is_initialized ? CKR_HOST_MEMORY : CKR_CRYPTOKI_NOT_INITIALIZED;
@@ -40,7 +41,7 @@ CK_RV C_CloseSession(CK_SESSION_HANDLE handle) {
   bool is_known = session != NULL && session->connection == connection_current();
   CK_RV rv = is_initialized ? CKR_SESSION_HANDLE_INVALID : CKR_CRYPTOKI_NOT_INITIALIZED;
   pthread_mutex_unlock(&module_lock);
-  if (session == NULL) return rv;
+  if (session == NULL) return report_answer(CALL_C_CloseSession, rv);
   if (is_known) call(CALL_C_CloseSession, handle);
   pthread_mutex_lock(&module_lock);
   session = session_find(handle);
@@ -84,7 +85,7 @@ CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
     rv = CKR_OK;
   }
   pthread_mutex_unlock(&module_lock);
-  return rv;
+  return report_answer(CALL_C_GetSessionInfo, rv);
 }
 
 /* Records who is logged in; 0 means nobody. */

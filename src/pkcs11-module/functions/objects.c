@@ -42,7 +42,8 @@ CK_RV C_FindObjectsInit(CK_SESSION_HANDLE session, CK_ATTRIBUTE *template, CK_UL
  */
 CK_RV C_FindObjects(CK_SESSION_HANDLE session, CK_OBJECT_HANDLE *objects, CK_ULONG max,
                     CK_ULONG_PTR count) {
-  if (count == NULL || (objects == NULL && call_is_strict())) return bad_arguments();
+  bool lacks_pointer = count == NULL || (objects == NULL && call_is_strict());
+  if (lacks_pointer) return bad_arguments(CALL_C_FindObjects);
   CK_ULONG found = max;
   CK_RV rv = call(CALL_C_FindObjects, session, objects, &found);
   /* the daemon answers an empty buffer with a count */

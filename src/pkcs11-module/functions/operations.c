@@ -121,7 +121,7 @@ CK_RV C_SeedRandom(CK_SESSION_HANDLE session, CK_BYTE_PTR seed, CK_ULONG length)
 
 CK_RV C_GenerateRandom(CK_SESSION_HANDLE session, CK_BYTE_PTR data, CK_ULONG length) {
   CK_ULONG made = length;
-  if (data == NULL) return bad_arguments();
+  if (data == NULL) return bad_arguments(CALL_C_GenerateRandom);
   CK_RV rv = call(CALL_C_GenerateRandom, session, data, &made);
   return rv == CKR_OK && made != length ? CKR_DEVICE_ERROR : rv;
 }

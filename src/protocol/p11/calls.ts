@@ -110,6 +110,12 @@ const DIRECT_USE = {
   since: P11_DIALECT,
 } as const;
 
+/**
+ * Keyspan's module reports a call that it answered itself, for the trace: the call's id, its return
+ * value and its mechanism. The reply is 1 if successful calls are wanted too.
+ */
+const LOCAL_ANSWER = { ...call(129, 'uuu', 'u'), since: P11_DIALECT } as const;
+
 /** Every call of the protocol. */
 export const P11_CALLS = {
   C_Initialize: call(1, 'ayyay', ''),
@@ -202,6 +208,7 @@ export const P11_CALLS = {
   C_InitToken2: call(88, 'uays', '', { sizes: [32] }),
   C_DeriveKey2: call(89, 'uMuaA', 'uPu'),
   C_DirectUse: DIRECT_USE,
+  C_LocalAnswer: LOCAL_ANSWER,
 } as const;
 
 export type P11CallName = keyof typeof P11_CALLS;
@@ -229,6 +236,7 @@ export const CALLS_WITHOUT_SESSION: ReadonlySet<P11CallName> = new Set<P11CallNa
   'C_OpenSession',
   'C_CloseAllSessions',
   'C_WaitForSlotEvent',
+  'C_LocalAnswer',
 ]);
 
 /** The values of a call's request, in the order of its signature. */

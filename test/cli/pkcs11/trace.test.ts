@@ -9,8 +9,10 @@ import { pause } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { CheckReport, TracedCall } from '../../../src/protocol/keyspan/pkcs11-trace.js';
+import { Interpreter } from '../../pkcs11-module/comparison/interpreter.js';
 import { outputIn } from '../../support/installed-project.js';
 import { withoutNpm } from '../../support/manual-examples.js';
+import { ModulePrograms } from '../../support/p11-module.js';
 import { ProfileFixture } from '../../support/p11-profile.js';
 import { RunDirectory, RunningCommand } from '../../support/run-directory.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -64,6 +66,42 @@ test.each(['pkcs11', 'softhsm'] as const)(
   },
   90_000,
 );
+
+test('calls that the module answers itself are traced, and its refusals explained', async () => {
+  await using fixture = new ProfileFixture();
+  using programs = new ModulePrograms();
+  await fixture.start('pkcs11');
+  const { home } = fixture.daemon;
+  const interpreter = await programs.program('interpreter', { isSanitized: false });
+  const module = await programs.module();
+  const words = ['pkcs11', 'trace', '--home', home.root];
+  const trace = startNode([packageFile('dist/cli/keyspan.cjs'), ...words]);
+  await expect.poll(() => trace.stderr).toContain('Tracing');
+  await new Interpreter(interpreter, module, { KEYSPAN_PKCS11_SOCKET: home.pkcs11Socket })
+    .send([
+      'C_Initialize n0',
+      'C_GetInfo x58',
+      'C_OpenSession n1 n4 n0 n0 H2',
+      'C_GetSessionInfo h2 x20',
+      'C_GetTokenInfo n1 n0',
+      'C_Logout n77',
+      'C_EncryptInit h2 [ n1087 b00 n1 ] n1',
+      'C_Finalize n0',
+    ])
+    .finish();
+  await expect.poll(() => trace.stdout).toContain('C_Finalize');
+  expect(trace.stdout.replaceAll(/^\S+ #\d+ /gm, '').split('\n')).toEqual([
+    'C_Initialize() -> CKR_OK',
+    'C_GetInfo() -> CKR_OK',
+    expect.stringMatching(/^C_OpenSession.* -> CKR_OK/),
+    'C_GetSessionInfo() -> CKR_OK',
+    expect.stringMatching(/^C_GetTokenInfo\(\) -> CKR_ARGUMENTS_BAD: a pointer .* is NULL/),
+    'C_Logout() -> CKR_SESSION_HANDLE_INVALID: no open session has this handle',
+    expect.stringMatching(/^C_EncryptInit.*PARAM_INVALID: .*CKM_AES_GCM has the wrong size/),
+    'C_Finalize() -> CKR_OK',
+    '',
+  ]);
+});
 
 test('a label stays quoted text on one line', () => {
   const line = formatTraceLine({

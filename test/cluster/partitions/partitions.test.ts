@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { LIMITS } from '../../../src/core/limits.js';
-import { CKA, CKM, CKR } from '../../../src/core/pkcs11.js';
+import { CKA, CKM, CKR, CKU } from '../../../src/core/pkcs11.js';
 import { CloudHsmAccount } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { P11Client } from '../../support/p11-client.js';
@@ -65,6 +65,29 @@ describe('isolation', () => {
     await fixture.restart('softhsm');
     expect(await listLabels(await fixture.open(token.slot))).toEqual(['of the token']);
     expect((await fixture.operate('ClusterCheck')).live).toBe(1);
+  });
+
+  test("neither of a token's PINs reaches a KMS key", async () => {
+    const kms = await fixture.daemon.client();
+    const KeyId = (await kms.createKey()).KeyMetadata.KeyId;
+    const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: Buffer.from('a') });
+    const { client, slot, session } = await fixture.openNew();
+    const handles = Array.from({ length: 64 }, (_, i) => i + 1);
+    const expectNoKey = async (): Promise<void> => {
+      expect(await client.find(session)).toEqual([]);
+      for (const handle of handles) {
+        const code = await client.code('C_DestroyObject', [session, handle]);
+        expect(code).toBe(CKR.OBJECT_HANDLE_INVALID);
+      }
+    };
+    await expectNoKey();
+    await client.logout(session);
+    await client.login(session, SO_PIN, CKU.SO);
+    await expectNoKey();
+    await client.call('C_CloseAllSessions', [slot]);
+    await client.call('C_InitToken2', [slot, Buffer.from(SO_PIN), 'erased']);
+    const { Plaintext } = await kms.call('Decrypt', { CiphertextBlob });
+    expect(Buffer.from(Plaintext ?? []).toString()).toBe('a');
   });
 });
 
