@@ -68,9 +68,9 @@ describe('isolation', () => {
   });
 
   test("neither of a token's PINs reaches a KMS key", async () => {
-    const kms = await fixture.daemon.client();
-    const KeyId = (await kms.createKey()).KeyMetadata.KeyId;
-    const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: Buffer.from('a') });
+    const { kms } = await fixture.daemon.client();
+    const { KeyId } = await kms.createKey();
+    const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('a') });
     const { client, slot, session } = await fixture.openNew();
     const handles = Array.from({ length: 64 }, (_, i) => i + 1);
     const expectNoKey = async (): Promise<void> => {
@@ -86,8 +86,8 @@ describe('isolation', () => {
     await expectNoKey();
     await client.call('C_CloseAllSessions', [slot]);
     await client.call('C_InitToken2', [slot, Buffer.from(SO_PIN), 'erased']);
-    const { Plaintext } = await kms.call('Decrypt', { CiphertextBlob });
-    expect(Buffer.from(Plaintext ?? []).toString()).toBe('a');
+    const { Plaintext } = await kms.decrypt({ CiphertextBlob });
+    expect(Buffer.from(Plaintext).toString()).toBe('a');
   });
 });
 
