@@ -5,6 +5,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { LIMITS } from '../../dist/core/limits.js';
+import { CKM } from '../../dist/core/pkcs11.js';
+import { Tracer } from '../../dist/front/p11-trace/tracer.js';
 import { loadModuleProfile } from '../../dist/token/softhsm.js';
 import { execFileSync, run, spawn } from './deadlines.mjs';
 import { middle } from './figures.mjs';
@@ -16,6 +18,7 @@ const ROUND_MS = 800;
 const WARM_MS = 2_000;
 const TOKENS = { few: 2, many: 200 };
 const OBJECTS = 20;
+const IDLE_SIGNATURES = 200_000;
 
 /** Runs the benchmark's application in one mode, with the module and PIN of `variables`. */
 async function ask(variables, mode, amount = ROUND_MS) {
@@ -98,9 +101,28 @@ async function start(program) {
 }
 
 /**
- * The code that checks for a reader cannot be left out, so there is no reference without it. This
- * compares an installation that had a reader with an equal one that never had.
+ * The tracer cannot be switched off, so this times it alone: the work that it does without a reader
+ * for the two calls of a signature, against the time of a whole signature.
  */
+async function idleTracer(variables) {
+  const tracer = new Tracer({ revokeDirectUse() {}, log: console });
+  const application = { tokens: { sessions: new Map([[1, {}]]) } };
+  const init = { call: 'C_SignInit', args: [1, { type: CKM.ECDSA }, 2] };
+  const sign = { call: 'C_Sign', args: [1, Buffer.alloc(32), 64] };
+  const signature = Buffer.alloc(64);
+  const observe = () => {
+    const begin = performance.now();
+    for (let at = 0; at < IDLE_SIGNATURES; at += 1) {
+      tracer.observe(application, init, { values: [] });
+      tracer.observe(application, sign, { values: [signature] });
+    }
+    return ((performance.now() - begin) * 1_000) / IDLE_SIGNATURES;
+  };
+  const whole = async () => (await ask(variables, 'ec')).medianUs;
+  return compare('trace idle', 'us', await measure({ observe, whole }), ['observe', 'whole']);
+}
+
+/** Compares an installation that has, and then had, a reader with an equal one that never had. */
 async function tracing(program, { traced, untraced }) {
   await ask(traced, 'ec', WARM_MS);
   const words = [program, 'pkcs11', 'trace', '--home', traced.KEYSPAN_HOME];
@@ -141,6 +163,7 @@ export async function softhsm({ root, cli, program }) {
       ...(await operation('gcm', 'gcm', { token: few, standard, bare })),
       starting,
       await search(few, many),
+      await idleTracer(few),
       ...(await tracing(program, { traced: many, untraced: few })),
     ];
   } finally {
