@@ -29,13 +29,23 @@ export type Write = Put | Delete;
 export interface CommitPart {
   readonly compares: readonly Compare[];
   readonly writes: readonly Write[];
-  /** allows `store_bulk_writes_max` writes; only for rare changes that cannot be divided */
+  /**
+   * Lifts the limits on the size of a commit; only for rare changes that cannot be divided. etcd
+   * cannot do so, and refuses a bulk commit that exceeds them.
+   */
   readonly isBulk?: boolean;
+  /**
+   * The writer's right to commit, such as the leader's entry. If it does not hold, the commit fails
+   * with StoreFenced, which nobody retries.
+   */
+  readonly fence?: Compare;
 }
 
+/** The result has no fence: add one to the whole commit. */
 export function joinParts(...parts: readonly CommitPart[]): CommitPart {
   return {
     compares: parts.flatMap((part) => part.compares),
     writes: parts.flatMap((part) => part.writes),
+    ...(parts.some((part) => part.isBulk) && { isBulk: true }),
   };
 }

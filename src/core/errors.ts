@@ -131,9 +131,13 @@ export const ERRORS = {
   StoreConflict: 'a value changed between reading and writing; read it again',
   StoreCorrupt: 'a stored value cannot be read or decrypted',
   StoreFailed: 'the store could not read or write its files',
+  StoreFenced: 'this daemon no longer has the right to change the store',
+  StoreFull: 'etcd has used up its space quota and refuses changes',
   StoreInUse: 'another daemon uses this store',
+  StoreOutcomeUnknown: 'etcd stopped answering during a change, which may or may not have happened',
   StoreSessionLost: 'the store session ended, and its entries were deleted',
   StoreTooLarge: 'a key, a value or a commit exceeds its limit',
+  StoreUnavailable: 'etcd did not answer within the deadline; nothing was changed',
   StoreVersion: 'the store was written by a newer version of Keyspan',
   // the installation
   KeyspanBackupRefused: 'the backup is truncated, altered, or encrypted with another key',

@@ -1,5 +1,5 @@
 import { assert } from '../core/assert.js';
-import type { CommitPart, Compare } from '../core/commit.js';
+import { joinParts, type CommitPart, type Compare, type Write } from '../core/commit.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Entry, WatchEvent } from './store.js';
@@ -30,6 +30,46 @@ function checkCount(count: number, what: string, max: number): void {
   );
 }
 
+function countBytes({ compares, writes }: CommitPart): number {
+  let bytes = 0;
+  for (const { key } of compares) bytes += Buffer.byteLength(key);
+  for (const write of writes) {
+    bytes += Buffer.byteLength(write.key) + (write.op === 'put' ? write.value.length : 0);
+  }
+  return bytes;
+}
+
+/**
+ * Joins as many of the first parts as fit into one commit, and at least one.
+ * @param spare the number of small compares and writes that the caller will add
+ */
+export function fillCommit(
+  parts: Iterable<CommitPart>,
+  spare = 0,
+): { part: CommitPart; count: number } {
+  const taken: CommitPart[] = [];
+  let [compares, writes, bytes] = [spare, spare, spare * LIMITS.store_key_max_bytes];
+  for (const part of parts) {
+    compares += part.compares.length;
+    writes += part.writes.length;
+    bytes += countBytes(part);
+    const isTooMany = Math.max(compares, writes) > LIMITS.store_commit_writes_max;
+    if (taken.length > 0 && (isTooMany || bytes > LIMITS.store_commit_max_bytes)) break;
+    taken.push(part);
+  }
+  return { part: joinParts(...taken), count: taken.length };
+}
+
+/** Divides writes that need not be atomic into commits. */
+export function* divideWrites(writes: readonly Write[]): Iterable<CommitPart> {
+  for (let at = 0; at < writes.length;) {
+    const next = writes.slice(at, at + LIMITS.store_commit_writes_max);
+    const { part, count } = fillCommit(next.map((write) => ({ compares: [], writes: [write] })));
+    yield part;
+    at += count;
+  }
+}
+
 /**
  * Checks everything about a commit that does not depend on the content of the store.
  * @throws StoreTooLarge
@@ -38,6 +78,7 @@ export function checkPart(part: CommitPart): void {
   const max = part.isBulk ? LIMITS.store_bulk_writes_max : LIMITS.store_commit_writes_max;
   checkCount(part.compares.length, 'compares', max);
   checkCount(part.writes.length, 'writes', max);
+  if (!part.isBulk) checkCount(countBytes(part), 'bytes', LIMITS.store_commit_max_bytes);
   for (const compare of part.compares) checkKey(compare.key);
   const written = new Set<string>();
   for (const write of part.writes) {
@@ -60,20 +101,18 @@ export interface EntryTable {
   delete(key: string): void;
 }
 
-function assertHolds(table: EntryTable, compare: Compare): void {
-  const found = table.find(compare.key)?.modRevision ?? null;
-  if (found === compare.modRevision) return;
-  throw new KeyspanError('StoreConflict');
-}
+const holds = (table: EntryTable, compare: Compare): boolean =>
+  (table.find(compare.key)?.modRevision ?? null) === compare.modRevision;
 
 /**
- * Applies the writes of a checked commit if all its compares hold. Every store uses this function.
+ * Applies the writes of a checked commit if all its compares hold. The embedded stores use it.
  * @param revision the revision of the commit, if it changes anything
  * @returns what changed
- * @throws StoreConflict if a compare fails, in which case nothing is written
+ * @throws StoreFenced, or StoreConflict if a compare fails; nothing is written then
  */
 export function applyPart(table: EntryTable, part: CommitPart, revision: number): WatchEvent[] {
-  for (const compare of part.compares) assertHolds(table, compare);
+  if (part.fence && !holds(table, part.fence)) throw new KeyspanError('StoreFenced');
+  if (!part.compares.every((one) => holds(table, one))) throw new KeyspanError('StoreConflict');
   const events: WatchEvent[] = [];
   for (const write of part.writes) {
     const before = table.find(write.key);

@@ -49,6 +49,9 @@ export class LeaseTable {
     return {
       id: lease.id,
       lost: lease.lost.signal,
+      get validUntil() {
+        return lease.ended ? -Infinity : lease.deadline;
+      },
       [Symbol.asyncDispose]: () => this.#release(lease),
     };
   }

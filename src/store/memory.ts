@@ -56,6 +56,7 @@ function copyValue(write: Write): Write {
 export class MemoryStore implements Store {
   readonly id = randomBytes(16).toString('hex');
   readonly openedAt = 0;
+  readonly isShared = false;
   readonly #table = new MemoryTable();
   readonly #hub = new WatchHub();
   readonly #leases: LeaseTable;
@@ -95,7 +96,7 @@ export class MemoryStore implements Store {
     this.#assertOpen();
     checkPart(part);
     this.#leases.check(part);
-    const owned = { compares: part.compares, writes: part.writes.map(copyValue) };
+    const owned = { ...part, writes: part.writes.map(copyValue) };
     this.#record(applyPart(this.#table, owned, this.#revision + 1));
     return this.#revision;
   }

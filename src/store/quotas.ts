@@ -1,6 +1,7 @@
 import type { CommitPart } from '../core/commit.js';
 import { isKeyspanError, type KeyspanError } from '../core/errors.js';
 import { changeValue } from './change.js';
+import { currentRevision } from './revision.js';
 import type { Store } from './store.js';
 import { encodeValue } from './value.js';
 
@@ -96,8 +97,7 @@ export class Quotas {
   }
 
   async #synchronize(): Promise<void> {
-    const { revision } = await this.#store.range(this.#key, { limit: 1 });
-    await this.#waitFor(revision);
+    await this.#waitFor(await currentRevision(this.#store));
   }
 
   async #takeOwnership(): Promise<number> {

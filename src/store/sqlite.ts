@@ -58,6 +58,7 @@ async function firstMessage(worker: Worker): Promise<WorkerMessage> {
 export class SqliteStore implements Store {
   readonly id: string;
   readonly openedAt: number;
+  readonly isShared = false;
   readonly #worker: Worker;
   readonly #hub = new WatchHub();
   readonly #leases: LeaseTable;
@@ -113,7 +114,7 @@ export class SqliteStore implements Store {
     this.#assertOpen();
     checkPart(part);
     this.#leases.check(part);
-    const owned = { compares: part.compares, writes: part.writes.map(copyIfView) };
+    const owned = { ...part, writes: part.writes.map(copyIfView) };
     return (await this.#request({ op: 'commit', part: owned })) as number;
   }
 

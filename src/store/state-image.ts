@@ -1,6 +1,7 @@
 import { asBuffer } from '../core/bytes.js';
 import type { CommitPart, Write } from '../core/commit.js';
 import { KEYSPACE } from './keyspace.js';
+import { currentRevision } from './revision.js';
 import { waitForAllCaches, WatchCache } from './watch-cache.js';
 import type { Store } from './store.js';
 
@@ -55,8 +56,7 @@ export class StateMirror implements AsyncDisposable {
 
   /** Reads the current entries under these prefixes, once all caches have caught up with them. */
   async read(prefixes: readonly string[]): Promise<StateImage> {
-    const { revision } = await this.#store.range(KEYSPACE.schema, { limit: 1 });
-    await waitForAllCaches(this.#store, revision);
+    await waitForAllCaches(this.#store, await currentRevision(this.#store));
     // no await from here on, so that all entries come from one revision
     const found = prefixes.flatMap((prefix) => this.#entries.entries(prefix));
     return new Map(found.map((entry) => [entry.key, entry]));

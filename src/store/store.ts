@@ -1,8 +1,9 @@
 import type { CommitPart } from '../core/commit.js';
+import type { Deadline } from '../core/deadline.js';
 
 /**
- * A stored entry. Revisions come from a single counter per store: each commit that writes takes the
- * next number.
+ * A stored entry. Revisions come from a single counter per store: each commit that writes takes a
+ * higher number. In etcd the numbers have gaps.
  */
 export interface Entry {
   readonly key: string;
@@ -61,6 +62,13 @@ export interface StoreSession extends AsyncDisposable {
   readonly id: string;
   /** aborted when the session was lost */
   readonly lost: AbortSignal;
+  /**
+   * The monotonic time until which the session certainly exists; -Infinity once it has ended. Each
+   * renewal moves it. Check this before acting on the session, because `lost` comes late in a
+   * process that was suspended. In a shared store, this process's watches have also delivered
+   * every change that was committed more than the session's TTL before this time.
+   */
+  readonly validUntil: Deadline;
 }
 
 export interface StoreReader {
@@ -73,22 +81,28 @@ export interface StoreReader {
   watch(prefix: string, afterRevision: number): Promise<Watch>;
 }
 
-/** The store of all metadata. Its interface follows etcd's, so that etcd can implement it. */
+/**
+ * The store of all metadata. Its interface follows etcd's. A shared store gives up on a call after
+ * `store_call_timeout_ms` and throws StoreUnavailable; the call then had no effect. Its watches do
+ * not fail while it is unreachable, so only a session shows that they are current.
+ */
 export interface Store extends StoreReader, AsyncDisposable {
   /** random, created with the store; tokens record it */
   readonly id: string;
   /** the store's revision when this process opened it */
   readonly openedAt: number;
+  /** whether other processes can open the store at the same time */
+  readonly isShared: boolean;
   /**
    * Applies all writes or none; they are durable when it resolves. No two writes may have the same
-   * key. A commit without effect (no writes, or only deletes of absent keys) does not use up a
-   * revision.
+   * key. A commit without writes does not use up a revision.
    * @returns the revision of the commit, or the current one if nothing changed
-   * @throws StoreConflict if a compare fails, StoreTooLarge, StoreSessionLost, StoreClosed,
-   * StoreFailed
+   * @throws StoreConflict if a compare fails, StoreFenced, StoreTooLarge, StoreSessionLost,
+   * StoreClosed, StoreFailed, StoreFull, StoreUnavailable. After StoreOutcomeUnknown the commit may
+   * have been applied, and all sessions of this store are lost.
    */
   commit(part: CommitPart): Promise<number>;
-  /** @param ttlMs how long the session survives without being renewed */
+  /** @param ttlMs how long the session survives without being renewed; etcd may round it up */
   session(ttlMs: number): Promise<StoreSession>;
   /** Deletes the history up to `revision`. Watches from before it fail with StoreCompacted. */
   compact(revision: number): Promise<void>;

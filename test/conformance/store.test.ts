@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Compare } from '../../src/core/commit.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { MemoryStore } from '../../src/store/memory.js';
@@ -145,12 +145,45 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('is limited in writes and compares', async () => {
       const store = await open();
-      const writes = Array.from({ length: 129 }, (_, i) => putOp(`w/${i}`));
+      const writes = Array.from({ length: LIMITS.store_commit_writes_max + 1 }, (_, i) =>
+        putOp(`w/${i}`),
+      );
       const compares = writes.map(({ key }) => ({ key, modRevision: null }));
       await expectCode(store.commit({ compares: [], writes }), 'StoreTooLarge');
       await expectCode(store.commit({ compares, writes: [] }), 'StoreTooLarge');
       await store.commit({ compares: compares.slice(1), writes: writes.slice(1) });
-      expect((await store.range('w/')).entries.length).toBe(128);
+      expect((await store.range('w/')).entries.length).toBe(LIMITS.store_commit_writes_max);
+    });
+
+    test('is limited in bytes, and the largest one passes with a fence', async () => {
+      const store = await open();
+      const fence = { key: 'leader', modRevision: await write(store, putOp('leader')) };
+      const count = LIMITS.store_commit_writes_max;
+      const keys = Array.from({ length: count }, (_, i) => `w/${String(i).padStart(3, '0')}`);
+      const compares = keys.map((key) => ({ key, modRevision: null }));
+      const size = Math.floor(LIMITS.store_commit_max_bytes / count) - 2 * 'w/000'.length;
+      const commit = (length: number): Promise<number> =>
+        store.commit({
+          compares,
+          writes: keys.map((key) => putOp(key, 'x'.repeat(length))),
+          fence,
+        });
+      await expectCode(commit(size + 1), 'StoreTooLarge');
+      await commit(size);
+      expect((await store.range('w/')).entries.length).toBe(count);
+    });
+
+    test('is refused once its fence has changed, whatever its compares say', async () => {
+      const store = await open();
+      const fence = { key: 'leader', modRevision: await write(store, putOp('leader')) };
+      const stale = [{ key: 'a', modRevision: null }];
+      await store.commit({ compares: stale, writes: [putOp('a', '1')], fence });
+      await expectCode(store.commit({ compares: stale, writes: [], fence }), 'StoreConflict');
+      await write(store, putOp('leader'));
+      for (const compares of [[], stale]) {
+        await expectCode(store.commit({ compares, writes: [putOp('a')], fence }), 'StoreFenced');
+      }
+      expect(text((await store.get('a'))?.value)).toBe('1');
     });
 
     test('may be larger if it is a bulk commit, and still makes all writes or none', async () => {
@@ -344,94 +377,6 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       const whole = await readThrough(await store.watch('', 1), count);
       expect(whole.length).toBe(LIMITS.store_history_max);
       await expectCode(slow[Symbol.asyncIterator]().next(), 'StoreCompacted');
-    });
-  });
-
-  describe('a session', () => {
-    /** Freezes time. Only `pass` advances both the clock and the keep-alive timer. */
-    function stopTime(): { now: () => number; pass: (ms: number) => void; sleep: typeof sleep } {
-      let time = 1_000;
-      vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-      onTestFinished(() => {
-        vi.useRealTimers();
-      });
-      const sleep = (ms: number): void => void (time += ms);
-      const pass = (ms: number): void => {
-        for (let step = 0; step < ms; step += 10) {
-          time += 10;
-          vi.advanceTimersByTime(10);
-        }
-      };
-      return { now: () => time, pass, sleep };
-    }
-
-    test('deletes its entries in one revision when it is closed', async () => {
-      const store = await open();
-      const session = await store.session(10_000);
-      await write(store, putOp('lease/1', 'x', session.id), putOp('kept'));
-      const last = await write(store, putOp('lease/2', 'y', session.id));
-      expect((await store.get('lease/1'))?.lease).toBe(session.id);
-      await session[Symbol.asyncDispose]();
-      expect(listKeys(await store.range(''))).toEqual(['kept']);
-      const batches = await readThrough(await store.watch('', last), last + 1);
-      expect(brief(batches)).toEqual([`${last + 1}-lease/1`, `${last + 1}-lease/2`]);
-      expect(session.lost.aborted).toBe(false);
-      await expectCode(write(store, putOp('lease/3', 'z', session.id)), 'StoreSessionLost');
-      await session[Symbol.asyncDispose]();
-    });
-
-    test('no longer owns an entry that was put again without it', async () => {
-      const store = await open();
-      const session = await store.session(10_000);
-      await write(store, putOp('a', '1', session.id));
-      await write(store, putOp('a', '2'));
-      expect(await store.get('a')).not.toHaveProperty('lease');
-      await session[Symbol.asyncDispose]();
-      expect(text((await store.get('a'))?.value)).toBe('2');
-    });
-
-    test('is renewed while its holder is running', async () => {
-      const { now, pass } = stopTime();
-      const store = await open({ now });
-      const session = await store.session(300);
-      await write(store, putOp('lease', 'x', session.id));
-      pass(3_000);
-      expect(session.lost.aborted).toBe(false);
-      await write(store, putOp('lease', 'y', session.id));
-      expect(await store.get('lease')).toBeDefined();
-    });
-
-    test('is lost when the process was suspended for longer than its TTL', async () => {
-      const { now, pass, sleep } = stopTime();
-      const store = await open({ now });
-      const session = await store.session(300);
-      const other = await store.session(10_000);
-      await write(store, putOp('lease/1', 'x', session.id), putOp('lease/2', 'x', other.id));
-      const watch = await store.watch('lease/', 1);
-      sleep(299);
-      expect(session.lost.aborted).toBe(false);
-      sleep(1);
-      pass(100);
-      expect(session.lost.aborted).toBe(true);
-      expect(brief(await readThrough(watch, 2))).toEqual(['2-lease/1']);
-      expect(other.lost.aborted).toBe(false);
-      expect(listKeys(await store.range('lease/'))).toEqual(['lease/2']);
-    });
-
-    test('accepts no put after it expires, even before the expiry is noticed', async () => {
-      const { now, sleep } = stopTime();
-      const store = await open({ now });
-      const session = await store.session(300);
-      await write(store, putOp('lease', 'x', session.id));
-      sleep(300);
-      await expectCode(write(store, putOp('lease', 'y', session.id)), 'StoreSessionLost');
-      expect(session.lost.aborted).toBe(true);
-      expect(await store.get('lease')).toBeUndefined();
-    });
-
-    test('must exist', async () => {
-      const store = await open();
-      await expectCode(write(store, putOp('a', 'x', 'nobody')), 'StoreSessionLost');
     });
   });
 

@@ -1,6 +1,6 @@
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import type { BackupId, ClusterId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
+import { divideWrites } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { encodeCluster, type ClusterRecord } from '../records/cluster.js';
@@ -54,10 +54,7 @@ export async function createFromBackup(
     restoreFrom: source,
   });
   const entries = [...keys.values()].map(({ id, entry }) => putEntry(record.id, id, entry));
-  const batchSize = LIMITS.store_commit_writes_max;
-  for (let at = 0; at < entries.length; at += batchSize) {
-    await store.commit({ compares: [], writes: entries.slice(at, at + batchSize) });
-  }
+  for (const part of divideWrites(entries)) await store.commit(part);
   const password = Buffer.from(head.appliancePassword);
   const secret = secrets.put(KEYSPACE.userSecret(record.id, USERS.appliance), password);
   await store.commit(joinParts(put(record), secret));

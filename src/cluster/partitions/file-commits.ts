@@ -62,8 +62,7 @@ export async function commitFiles(options: FileCommitOptions, change: FileCommit
     }
     const compares = parts.flatMap((part) => part.compares);
     const writes = parts.flatMap((part) => part.writes);
-    const isBulk = compares.length > LIMITS.store_commit_writes_max;
-    revision = await store.commit({ compares, writes, isBulk });
+    revision = await store.commit({ compares, writes, isBulk: true });
   } catch (error) {
     for (const key of prepared) key.abandon();
     throw error;

@@ -3,7 +3,10 @@ export const STORAGE_LIMITS = {
   // store
   store_key_max_bytes: 1_024,
   store_value_max_bytes: 1 << 20,
-  store_commit_writes_max: 128,
+  /** also limits compares; etcd allows 128 of each, including a commit's marker and its fence */
+  store_commit_writes_max: 126,
+  /** of keys and values; etcd allows 1.5 MiB, including the encoding and each key's prefix */
+  store_commit_max_bytes: 1_310_720,
   /** a snapshot's restore is one commit */
   store_bulk_writes_max: 1_000_000,
   store_range_max: 1_000,
@@ -12,6 +15,26 @@ export const STORAGE_LIMITS = {
   store_group_max: 512,
   store_retry_ms: 200,
   commit_attempts_max: 8,
+  // etcd
+  /** for one call of the store, over all attempts and endpoints */
+  store_call_timeout_ms: 8_000,
+  etcd_endpoints_max: 16,
+  /** the first attempt of a call; short, because a call sent during an election hangs */
+  etcd_attempt_ms: 500,
+  etcd_attempt_max_ms: 4_000,
+  etcd_retry_ms: 50,
+  /** a connection that does not answer a ping is replaced; etcd allows one ping in 5 s */
+  etcd_keepalive_ms: 10_000,
+  etcd_reconnect_max_ms: 1_000,
+  /** how long the watch may lag behind a known revision before it is prompted or reopened */
+  etcd_progress_ms: 100,
+  etcd_watch_stall_ms: 750,
+  /** commits kept in memory for watches that begin in the past */
+  etcd_history_max: 1_000,
+  /** markers are used for half of this time, so that they outlive every commit that uses them */
+  etcd_marker_ttl_ms: 600_000,
+  /** commits in flight; more wait for their turn */
+  etcd_commits_max: 64,
   // audit
   audit_file_max_bytes: 32 << 20,
   audit_files_max: 8,
@@ -43,6 +66,8 @@ export const STORAGE_LIMITS = {
   // seeds
   seed_file_max_bytes: 16 << 20,
   seed_keys_max: 10_000,
+  /** records of one key, with its materials, aliases and grants */
+  seed_key_writes_max: 128,
   /** per kind and account */
   seed_principals_max: 5_000,
   seed_access_keys_max: 16,

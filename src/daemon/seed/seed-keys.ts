@@ -95,7 +95,7 @@ const keySchema = strictObject({
     ),
     [],
   ),
-  grants: orElse(list(grant, { max: LIMITS.store_commit_writes_max }), []),
+  grants: orElse(list(grant, { max: LIMITS.seed_key_writes_max }), []),
 });
 
 const keysSchema = list(keySchema, { max: LIMITS.seed_keys_max });
@@ -149,7 +149,7 @@ function seededKey(key: Infer<typeof keySchema>): SeededKey {
   // count the writes: the key and its due date, HSM keys and materials, aliases, and grants with
   // their names
   const writes = 2 + 2 * Math.max(1, all.length) + aliases.length + 2 * grants.length;
-  if (writes > LIMITS.store_commit_writes_max) {
+  if (writes > LIMITS.seed_key_writes_max) {
     throw new SchemaError('has too many materials, aliases and grants for one commit');
   }
   return {

@@ -2,7 +2,7 @@ import { rootArn } from '../../core/arn.js';
 import type { CommitPart, Compare, Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
+import { fillCommit } from '../../store/conditional-commit.js';
 import { awsManagedPolicy } from '../policies/aws-managed.js';
 import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
 import type { Directory } from './directory.js';
@@ -110,7 +110,8 @@ export async function seedPrincipals(
   while (at < steps.length) {
     let taken = 0;
     await directory.change(() => {
-      const { part, count } = nextBatch(steps.slice(at));
+      // leave space for the one compare that the directory adds
+      const { part, count } = fillCommit(evaluate(steps.slice(at)), 1);
       taken = count;
       return part;
     });
@@ -137,21 +138,9 @@ function requirePolicies(
   throw new KeyspanError('NoSuchEntity', message);
 }
 
-/** Joins as many steps as fit into one commit. */
-function nextBatch(steps: readonly (() => Step)[]): { part: CommitPart; count: number } {
-  const compares: Compare[] = [];
-  const writes: Write[] = [];
-  let count = 0;
-  for (const step of steps) {
-    const { compares: more, writes: those } = step();
-    const size = Math.max(compares.length + more.length, writes.length + those.length);
-    // leave space for the one compare that the directory adds
-    if (count > 0 && size >= LIMITS.store_commit_writes_max) break;
-    compares.push(...more);
-    writes.push(...those);
-    count += 1;
-  }
-  return { part: { compares, writes }, count };
+/** Evaluates steps only as they are needed. */
+function* evaluate(steps: readonly (() => Step)[]): Iterable<CommitPart> {
+  for (const step of steps) yield step();
 }
 
 const sameAs = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);

@@ -134,12 +134,16 @@ export async function seedKey(
     createKeyPart(key),
     ...materials.map((material) => putMaterial(key, material)),
     ...aliasAndGrantParts(kms, key, seed),
+    SEED_SIZE,
   );
   // omit the quota's compare: a large seed would exceed the commit limit, and no other daemon seeds
   // the same home
   await commitPrepared(kms, request.call, prepared, () => part, keyQuota(kms.records, key));
   return { KeyMetadata: toKeyMetadata(key) };
 }
+
+/** A seeded key may have slightly more records than an ordinary commit (`seed_key_writes_max`). */
+const SEED_SIZE: CommitPart = { compares: [], writes: [], isBulk: true };
 
 /** Replicates a key with everything in the seed, in one commit. */
 async function seedReplica(
@@ -155,7 +159,7 @@ async function seedReplica(
   requireState(primary, 'ReplicateKey');
   const own: KeyRecord = { ...base, state: seed.isEnabled ? 'Enabled' : 'Disabled' };
   const replica = await addReplica(kms, call, primary, own, (record) =>
-    joinParts(...aliasAndGrantParts(kms, record, seed)),
+    joinParts(...aliasAndGrantParts(kms, record, seed), SEED_SIZE),
   );
   const regions = [...(primary.replicaRegions ?? []), replica.region].sort();
   return { KeyMetadata: toKeyMetadata(replica, regions) };
