@@ -66,6 +66,8 @@ export interface ApiCallEvent {
   readonly message?: string | undefined;
   /** a reason that is withheld from the response, for example why a ciphertext was rejected */
   readonly reason?: string | undefined;
+  /** why access was denied, and the statements that would allow it */
+  readonly denial?: unknown;
   /** the enclave for which the response is encrypted */
   readonly recipient?: Fields | undefined;
   /** the HSM that served the request */
@@ -222,6 +224,7 @@ function formatAdditionalData(event: ApiCallEvent): string {
   const to = answer?.['DestinationKeyMaterialId'];
   return JSON.stringify({
     reason: reason && cut(reason),
+    denial: event.denial,
     recipient: event.recipient,
     keyMaterialId: answer?.['KeyMaterialId'],
     // both or neither

@@ -113,7 +113,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
 
   /** Writes the audit line of a successful request. */
   answered(arrival: Arrival<C, R>, answer: A): void {
-    this.#audit(arrival, answer, undefined);
+    this.#audit(arrival, answer);
   }
 
   /**
@@ -122,11 +122,13 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
    */
   refused(arrival: Arrival<C, R>, error: unknown): Error {
     const answered = this.#steps.publicError(error, arrival);
-    this.#audit(arrival, undefined, answered);
+    // the public error may be a translation that has lost the explanation
+    const denial = error instanceof Error && 'denial' in error ? error.denial : undefined;
+    this.#audit(arrival, undefined, answered, denial);
     return answered;
   }
 
-  #audit(arrival: Arrival<C, R>, answer: A | undefined, error: Error | undefined): void {
+  #audit(arrival: Arrival<C, R>, answer: A | undefined, error?: Error, denial?: unknown): void {
     const { action, caller, call, door, beganMs, request } = arrival;
     const steps = this.#steps;
     const { requestId, servedBy: hsm, vaultAskedAt } = call;
@@ -152,6 +154,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       code,
       message: isKeyspanError(error) ? error.message : undefined,
       reason: isKeyspanError(error) && request ? steps.reason?.(error, request) : undefined,
+      denial,
       hsm,
       entry: call.entry,
       latencyMs,

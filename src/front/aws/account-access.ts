@@ -1,5 +1,6 @@
-import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import type { ErrorCode } from '../../core/errors.js';
 import type { Conditions } from '../../iam/policies/action-conditions.js';
+import { DeniedError, explainDenial } from '../../iam/policies/denial-advice.js';
 import { formatDenial } from '../../iam/policies/denial.js';
 import {
   evaluate,
@@ -31,6 +32,8 @@ export interface Permission {
   readonly action: string;
   /** an ARN, or `*` */
   readonly resource: string;
+  /** whether `resource` is a pattern that stands for a resource without an id yet */
+  readonly isPattern?: boolean;
   /** condition keys in addition to the global ones; evaluated only if a policy has conditions */
   readonly conditions?: () => Conditions;
 }
@@ -56,16 +59,24 @@ export function accountPolicies(parts: AccessParts, caller: AwsCaller): Policies
 
 /**
  * Evaluates the caller's identity-based policies.
- * @throws KeyspanError with the code given in `denied`
+ * @param needed all permissions of the request, so that a denial can name every missing one
+ * @throws DeniedError with the code given in `denied`
  */
 export function authorize(
   parts: AccessParts,
-  permission: Permission,
+  needed: Permission | readonly Permission[],
   caller: AwsCaller,
   denied: ErrorCode = 'AccessDeniedException',
 ): void {
-  const request = accessRequest(parts, permission, caller);
-  const decision = evaluate(request, accountPolicies(parts, caller));
-  if (decision.allowed) return;
-  throw new KeyspanError(denied, formatDenial(request, decision.reason));
+  const policies = accountPolicies(parts, caller);
+  const checks = [needed].flat().map((permission) => ({
+    request: accessRequest(parts, permission, caller),
+    policies,
+    resourcePattern: permission.isPattern ? permission.resource : undefined,
+  }));
+  for (const { request } of checks) {
+    const decision = evaluate(request, policies);
+    if (decision.allowed) continue;
+    throw new DeniedError(denied, formatDenial(request, decision.reason), explainDenial(checks));
+  }
 }

@@ -89,7 +89,7 @@ export function queryService(options: QueryServiceOptions): AwsOperations {
       };
     },
     authorize: ({ found, permissions, caller }) => {
-      if (!found.isOpen) for (const one of permissions) authorize(options, one, caller);
+      if (!found.isOpen) authorize(options, permissions, caller);
     },
     run: async ({ found, params, caller }) => await found.run(params, caller),
   };

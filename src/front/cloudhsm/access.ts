@@ -1,12 +1,11 @@
 import {
   getActionConditions,
   type ActionAttributes,
-  type Conditions,
   type Tag,
 } from '../../iam/policies/action-conditions.js';
 import { CLOUDHSM_ACCESS } from '../../iam/policies/service-authorization.js';
 import type { CloudHsmAction, CloudHsmRequest } from '../../protocol/aws/cloudhsm.js';
-import { authorize } from '../aws/account-access.js';
+import { authorize, type Permission } from '../aws/account-access.js';
 import type { AwsCaller } from '../aws/service.js';
 import type { CloudHsmParts } from './operation.js';
 import { isOwnResource } from './tags.js';
@@ -66,19 +65,18 @@ export async function authorizeRequest(
     requestTags,
     untagged: named.TagKeyList,
   };
-  const check = (
-    permission: CloudHsmAction,
-    arn: string,
-    conditionAttributes: ActionAttributes,
-  ): void => {
-    const conditions = (): Conditions => getActionConditions(access, conditionAttributes);
-    const needed = { action: `cloudhsm:${permission}`, resource: arn, conditions };
-    authorize(parts, needed, caller, 'CloudHsmAccessDeniedException');
-  };
-  check(action, resource, attributes);
+  const permission = (name: CloudHsmAction, arn: string, given: ActionAttributes): Permission => ({
+    action: `cloudhsm:${name}`,
+    resource: arn,
+    conditions: () => getActionConditions(access, given),
+  });
+  const needed = [permission(action, resource, attributes)];
   // creating a resource with tags also requires permission to tag it
-  if (access.tagging === undefined || requestTags === undefined) return;
-  check(access.tagging, newResourceArn(named, caller), { requestTags });
+  if (access.tagging !== undefined && requestTags !== undefined) {
+    const tagging = permission(access.tagging, newResourceArn(named, caller), { requestTags });
+    needed.push({ ...tagging, isPattern: true });
+  }
+  authorize(parts, needed, caller, 'CloudHsmAccessDeniedException');
 }
 
 /**

@@ -6,13 +6,9 @@ import {
   type Conditions,
   type Tag,
 } from '../../iam/policies/action-conditions.js';
+import { DeniedError, explainDenial } from '../../iam/policies/denial-advice.js';
 import { formatDenial } from '../../iam/policies/denial.js';
-import {
-  evaluate,
-  ownPolicies,
-  type DenyReason,
-  type Policies,
-} from '../../iam/policies/evaluate.js';
+import { evaluate, ownPolicies, type Policies } from '../../iam/policies/evaluate.js';
 import { cachedPolicy, parsePolicy } from '../../iam/policies/policy-document.js';
 import type { ConditionContext } from '../../iam/policies/policy-variables.js';
 import type { StoredRole } from '../../iam/directory/principal-records.js';
@@ -133,7 +129,7 @@ function resolveSourceIdentity(
 export function refuseMfa({ SerialNumber, TokenCode }: StsParams<'GetSessionToken'>): void {
   if (SerialNumber === undefined && TokenCode === undefined) return;
   const message = 'MultiFactorAuthentication failed with invalid MFA one time pass code. ';
-  throw new KeyspanError('AccessDeniedException', message);
+  throw new DeniedError('AccessDeniedException', message);
 }
 
 /**
@@ -169,7 +165,7 @@ function authorized(
 ): StoredRole {
   const { principal, region, origin } = caller;
   if (principal.type === 'Account' && !parts.rootMayAssume) {
-    throw new KeyspanError('AccessDeniedException', 'Roles may not be assumed by root accounts.');
+    throw new DeniedError('AccessDeniedException', 'Roles may not be assumed by root accounts.');
   }
   const identity = parts.directory.of(principal);
   const { role, attributes } = wanted;
@@ -182,19 +178,21 @@ function authorized(
   if (attributes.tags.length > 0) actions.push('sts:TagSession');
   if (attributes.sourceIdentity !== undefined) actions.push('sts:SetSourceIdentity');
   const resource = params.RoleArn;
-  const denied = (action: string, reason: DenyReason): KeyspanError =>
-    new KeyspanError(
-      'AccessDeniedException',
-      formatDenial({ principal, action, resource }, reason),
-    );
-  if (!role) throw denied('sts:AssumeRole', 'no resource-based policy');
-  for (const action of actions) {
-    const request = { principal, action, resource, context };
-    const decision = evaluate(request, {
-      ...ownPolicies(identity),
-      resource: getTrustPolicy(role),
-    });
-    if (!decision.allowed) throw denied(action, decision.reason);
+  if (!role) {
+    const refused = { principal, action: 'sts:AssumeRole', resource };
+    const message = formatDenial(refused, 'no resource-based policy');
+    throw new DeniedError('AccessDeniedException', message, `There is no role ${resource}.`);
+  }
+  const policies = { ...ownPolicies(identity), resource: getTrustPolicy(role) };
+  const checks = actions.map((action) => ({
+    request: { principal, action, resource, context },
+    policies,
+  }));
+  for (const { request } of checks) {
+    const decision = evaluate(request, policies);
+    if (decision.allowed) continue;
+    const message = formatDenial(request, decision.reason);
+    throw new DeniedError('AccessDeniedException', message, explainDenial(checks));
   }
   return role;
 }

@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { DeniedError } from '../../iam/policies/denial-advice.js';
 import { STS_REQUESTS, type StsParams } from '../../protocol/aws/sts.js';
 import {
   assumeRole,
@@ -65,7 +66,7 @@ function getSessionToken(
   const of = parts.directory.findId(principal);
   if (principal.session || principal.type === 'AssumedRole' || of === undefined) {
     const message = 'Cannot call GetSessionToken with session credentials';
-    throw new KeyspanError('AccessDeniedException', message);
+    throw new DeniedError('AccessDeniedException', message);
   }
   // sessions of an account root last at most an hour (AWS STS API, GetSessionToken)
   const isRoot = principal.type === 'Account';

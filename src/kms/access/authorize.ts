@@ -1,4 +1,5 @@
-import { KeyspanError } from '../../core/errors.js';
+import { keyArn } from '../../core/arn.js';
+import { DeniedError, explainDenial } from '../../iam/policies/denial-advice.js';
 import { formatDenial, formatRefusal, formatUndisclosedDenial } from '../../iam/policies/denial.js';
 import {
   evaluate,
@@ -10,6 +11,7 @@ import {
   type Policies,
 } from '../../iam/policies/evaluate.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
+import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
 import { AccessContext, type Access, type AccessDetails } from './access-context.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { grantAllows, readTokens, type IdentityVerdict } from './grant-access.js';
@@ -21,6 +23,8 @@ export interface AccessCheck {
   readonly access: Access;
   /** an ARN, or `*` */
   readonly resource: string;
+  /** whether the resource is a key that is being created, and so differs with each request */
+  readonly isNew?: boolean;
 }
 
 /**
@@ -46,6 +50,7 @@ function endSimulation(permission: string, questions: readonly AccessCheck[]): v
 
 /**
  * Authorizes a request on a key, using the key's policy, the caller's own policies, and grants.
+ * @param next a key that the request is authorized on afterwards; a denial explains both
  * @throws AccessDeniedException
  */
 export function authorizeKey<A extends KmsAction>(
@@ -53,6 +58,7 @@ export function authorizeKey<A extends KmsAction>(
   request: KmsRequest<A>,
   key: StoredKey,
   details: AccessDetails = NO_DETAILS,
+  next?: { readonly key: StoredKey; readonly details: AccessDetails },
 ): void {
   request.resource ??= key.arn;
   request.key = key.arn;
@@ -62,7 +68,18 @@ export function authorizeKey<A extends KmsAction>(
   const tokens = readTokens(kms, request);
   const decision = evaluate(toAccessRequest(access, key.arn), policiesOn(access));
   if (decision.allowed || isGranted(access, decision, tokens)) return;
-  requireAllowed(decision, access, key.arn);
+  const later = next && {
+    ...access,
+    ...next,
+    action: permissionName(next.details.permission ?? request.action),
+  };
+  const checks = [access, ...(later ? [later] : [])]
+    .filter(
+      (one) =>
+        !isGranted(one, evaluate(toAccessRequest(one, one.key.arn), policiesOn(one)), tokens),
+    )
+    .map((one) => ({ access: one, resource: one.key.arn }));
+  throw denied(denialMessage(access, key.arn, decision.reason), checks);
 }
 
 /**
@@ -95,7 +112,13 @@ export function authorizeAccount<A extends KmsAction>(
   const access = { kms, caller, action: permissionName(request.action), key: undefined, details };
   if (request.simulated) return endSimulation(request.simulated, [{ access, resource }]);
   const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
-  requireAllowed(decision, access, resource);
+  if (decision.allowed) return;
+  const checks: AccessCheck[] = [{ access, resource }];
+  if (request.action === 'CreateKey' && details.requestTags?.length) {
+    const tagging = { ...access, action: permissionName('TagResource') };
+    checks.push({ access: tagging, resource: anyKeyArn(access), isNew: true });
+  }
+  throw denied(denialMessage(access, resource, decision.reason), checks);
 }
 
 /**
@@ -114,11 +137,9 @@ export function authorizeAlias(
   request.resource ??= alias;
   for (const { access, resource } of questions) {
     if (access.key) request.key = resource;
-    requireAllowed(
-      evaluate(toAccessRequest(access, resource), policiesOn(access)),
-      access,
-      resource,
-    );
+    const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
+    if (!decision.allowed)
+      throw denied(denialMessage(access, resource, decision.reason), questions);
   }
 }
 
@@ -153,7 +174,7 @@ export function authorizeTags(
   const decision = evaluate(toAccessRequest(access, arn), policiesOn(access));
   if (decision.allowed) return;
   const message = formatRefusal({ principal: caller.principal, action }, '', decision.reason);
-  throw new KeyspanError('AccessDeniedException', message);
+  throw denied(message, [{ access, resource: arn, isNew: true }]);
 }
 
 const NO_DETAILS: AccessDetails = {};
@@ -220,10 +241,32 @@ export function policiesOn({ kms, caller, key }: Access): Policies {
 const callerPolicies = ({ kms, caller }: Access): Policies =>
   ownPolicies(kms.identities.of(caller.principal));
 
-function requireAllowed(decision: Decision, access: Access, resource: string): void {
-  if (decision.allowed) return;
-  throw new KeyspanError('AccessDeniedException', denialMessage(access, resource, decision.reason));
-}
+const denied = (message: string, checks: readonly AccessCheck[]): DeniedError =>
+  new DeniedError('AccessDeniedException', message, explainChecks(checks));
+
+const anyKeyArn = ({ caller }: Access): string =>
+  keyArn(caller.region, caller.principal.account, '*');
+
+const AWS_MANAGED = 'The policy of an AWS managed key cannot be changed.';
+
+/** Explains the denial of permissions that no grant gives. */
+export const explainChecks = (checks: readonly AccessCheck[]): DenialExplanation =>
+  explainDenial(
+    checks.map(({ access, resource, isNew }) => ({
+      request: toAccessRequest(access, resource),
+      policies: policiesOn(access),
+      resourcePattern: isNew ? anyKeyArn(access) : undefined,
+      unchangeable: access.key?.manager === 'AWS' ? AWS_MANAGED : undefined,
+    })),
+  );
+
+/** Explains why the caller's own policies do not allow an access. */
+export const explainIdentityVerdict = (
+  access: Access & { readonly key: StoredKey },
+): DenialExplanation =>
+  explainDenial([
+    { request: toAccessRequest(access, access.key.arn), policies: callerPolicies(access) },
+  ]);
 
 /** Builds a denial message that tells other accounts nothing new about the key. */
 function denialMessage(access: Access, resource: string, reason: DenyReason): string {

@@ -7,9 +7,20 @@ import { parsePrincipal } from '../../iam/principal.js';
 import { isKmsAction } from '../../protocol/aws/kms.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import type { Access } from './access-context.js';
-import { isGranted, policiesOn, toAccessRequest, type AccessCheck } from './authorize.js';
+import {
+  explainChecks,
+  isGranted,
+  policiesOn,
+  toAccessRequest,
+  type AccessCheck,
+} from './authorize.js';
 import { simulatedChecks, type Operations } from './simulation.js';
-import { findKey, worksAcrossAccounts, type FoundKey } from '../keys/key-lookup.js';
+import {
+  describeAccountLimit,
+  findKey,
+  worksAcrossAccounts,
+  type FoundKey,
+} from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import type { KmsCaller, KmsContext } from '../requests/request.js';
 
@@ -31,9 +42,9 @@ export async function explainAccess(
   const found = given === undefined ? undefined : findAnyKey(kms, caller, given);
   const checks = await simulatedChecks(kms, operations, { question, caller, found });
   const explanations = checks.map((one) => explainOne(one));
-  const denied = explanations.find(({ allowed }) => !allowed) ?? explanations.at(-1);
-  assert(denied, 'a request needs at least one permission');
-  return denied;
+  const shown = explanations.find(({ allowed }) => !allowed) ?? explanations.at(-1);
+  assert(shown, 'a request needs at least one permission');
+  return shown.allowed ? shown : { ...shown, denial: shown.denial ?? explainChecks(checks) };
 }
 
 function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
@@ -48,8 +59,8 @@ function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
     key.account !== principal.account &&
     !worksAcrossAccounts(stripServicePrefix(action))
   ) {
-    const reason = `${action} is only allowed within the key's account, regardless of policies`;
-    return { ...result, allowed: false, reason };
+    const reason = describeAccountLimit(action);
+    return { ...result, allowed: false, reason, denial: { reason: `${reason}.`, fixes: [] } };
   }
   if (key && isGranted({ ...access, key }, decision)) {
     return { ...result, allowed: true, reason: `a grant on ${resource} allows ${action}` };

@@ -1,5 +1,6 @@
-import { KeyspanError } from '../../core/errors.js';
+import { DeniedError } from '../../iam/policies/denial-advice.js';
 import type { Principal } from '../../iam/principal.js';
+import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
 import {
   comparableRequest,
   isWithin,
@@ -114,7 +115,7 @@ export function requireRetirable(
   kms: Pick<KmsContext, 'identities'>,
   caller: KmsCaller,
   grant: StoredGrant,
-  verdict: IdentityVerdict,
+  { verdict, explain }: { verdict: IdentityVerdict; explain: () => DenialExplanation },
 ): void {
   const { principal } = caller;
   if (verdict !== 'denied') {
@@ -128,7 +129,9 @@ export function requireRetirable(
       ? 'with an explicit deny in an identity-based policy'
       : 'because no grant allows the kms:RetireGrant action';
   const message = `${who} on resource: ${grant.keyArn} ${why}`;
-  throw new KeyspanError('AccessDeniedException', message);
+  const isUpToPolicies = verdict === 'denied' || isInvolvedAccount(principal, grant);
+  const unrelated = 'The grant lets neither the caller nor its account retire it.';
+  throw new DeniedError('AccessDeniedException', message, isUpToPolicies ? explain() : unrelated);
 }
 
 /**

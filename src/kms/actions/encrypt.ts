@@ -1,5 +1,6 @@
 import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
+import { DeniedError } from '../../iam/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../iam/policies/denial.js';
 import { missingField, validationError } from '../../protocol/aws/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';
@@ -101,21 +102,23 @@ export async function reEncrypt(
   const reEncryptOnSameKey = from.arn === to.arn;
   const fromAlgorithm = params.SourceEncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
   const toAlgorithm = params.DestinationEncryptionAlgorithm ?? 'SYMMETRIC_DEFAULT';
-  authorizeKey(kms, request, from, {
+  const fromDetails = {
     permission: 'ReEncryptFrom',
     alias: source.alias,
     isOfCiphertext: source.isOfCiphertext,
     encryptionContext: params.SourceEncryptionContext,
     encryptionAlgorithm: fromAlgorithm,
     reEncryptOnSameKey,
-  });
-  authorizeKey(kms, request, to, {
+  };
+  const toDetails = {
     permission: 'ReEncryptTo',
     alias,
     encryptionContext: params.DestinationEncryptionContext,
     encryptionAlgorithm: toAlgorithm,
     reEncryptOnSameKey,
-  });
+  };
+  authorizeKey(kms, request, from, fromDetails, { key: to, details: toDetails });
+  authorizeKey(kms, request, to, toDetails);
   requireSourceKey(source, 'ReEncrypt', fromAlgorithm);
   requireUse(to, 'ReEncrypt', 'ENCRYPT_DECRYPT', toAlgorithm);
   const method = { algorithm: toAlgorithm, context: params.DestinationEncryptionContext };
@@ -227,7 +230,8 @@ function otherAccountsKey(
 function unknownSource({ caller, action }: LookupContext): KeyspanError {
   const refused = { principal: caller.principal, action: `kms:${action}` };
   const message = formatUndisclosedDenial(refused, OF_CIPHERTEXT);
-  return new KeyspanError('AccessDeniedException', message);
+  const reason = `The key of the ciphertext does not exist in ${caller.region}.`;
+  return new DeniedError('AccessDeniedException', message, reason);
 }
 
 /** Whether the request only checks permissions, without a ciphertext (DryRunModifiers). */

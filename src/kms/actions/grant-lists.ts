@@ -1,5 +1,6 @@
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
+import { DeniedError } from '../../iam/policies/denial-advice.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
 import type { StoredGrant } from '../records/grant-records.js';
 import { readGrantPrincipal } from '../grants/grant-terms.js';
@@ -120,7 +121,7 @@ export async function listRetirableGrants(
 }
 
 const servicesOnly = (field: string): KeyspanError =>
-  new KeyspanError(
+  new DeniedError(
     'AccessDeniedException',
     `The ${field} filter is only usable by callers in a service principal.`,
   );

@@ -6,7 +6,12 @@ import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
 import { requireQuota, type QuotaItem } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { authorizeKey, findAuthorized, identityVerdict } from '../access/authorize.js';
+import {
+  authorizeKey,
+  findAuthorized,
+  explainIdentityVerdict,
+  identityVerdict,
+} from '../access/authorize.js';
 import { dryRun } from './dry-run.js';
 import { hasEnded, requireRetirable } from '../access/grant-access.js';
 import {
@@ -130,8 +135,11 @@ export async function retireGrant(
   if (!key) throw grantNotFound(grant.id);
   const encryptionContext = getConstraintContext(grant);
   const details = { encryptionContext, keys: () => constraintType(grant) };
-  const verdict = identityVerdict({ kms, caller, action: 'kms:RetireGrant', key, details });
-  requireRetirable(kms, caller, grant, verdict);
+  const access = { kms, caller, action: 'kms:RetireGrant', key, details };
+  requireRetirable(kms, caller, grant, {
+    verdict: identityVerdict(access),
+    explain: () => explainIdentityVerdict(access),
+  });
   if (params.DryRun) throw dryRun();
   return endOrRemoveGrant(kms, request, key, grant);
 }

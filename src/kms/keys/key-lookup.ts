@@ -1,6 +1,7 @@
 import { aliasArn, isAccount, keyArn, parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isKmsKeyId, type KmsKeyId } from '../../core/ids.js';
+import { DeniedError } from '../../iam/policies/denial-advice.js';
 import { formatUndisclosedDenial } from '../../iam/policies/denial.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import type { StoredKey } from '../records/records.js';
@@ -52,7 +53,7 @@ export function findKeyById(
   const key = keyById(records, account, request, resource.slice('key/'.length));
   if (account === caller.principal.account || worksAcrossAccounts(action)) return key;
   request.resource ??= key.arn;
-  throw undisclosed(request);
+  throw undisclosed(request, `${describeAccountLimit(`kms:${action}`)}.`);
 }
 
 /** AWS KMS permissions, "Cross-account use": reading metadata, grants and cryptography. */
@@ -68,10 +69,14 @@ const CRYPTOGRAPHY =
 export const worksAcrossAccounts = (permission: string): boolean =>
   ACROSS_ACCOUNTS.test(permission) || CRYPTOGRAPHY.test(permission);
 
-const undisclosed = ({ caller, action }: LookupContext): KeyspanError =>
-  new KeyspanError(
+export const describeAccountLimit = (permission: string): string =>
+  `${permission} is only allowed within the key's account, regardless of policies`;
+
+const undisclosed = ({ caller, action }: LookupContext, reason: string): KeyspanError =>
+  new DeniedError(
     'AccessDeniedException',
     formatUndisclosedDenial({ principal: caller.principal, action: `kms:${action}` }),
+    reason,
   );
 
 function splitArn(caller: KmsCaller, given: string): { account: string; resource: string } {
@@ -94,8 +99,8 @@ function keyById(
   const { principal, region } = lookup.caller;
   const key = records.key(account, region, id);
   if (key) return key;
-  if (account !== principal.account) throw undisclosed(lookup);
   const message = `Key '${keyArn(region, account, id)}' does not exist`;
+  if (account !== principal.account) throw undisclosed(lookup, `${message}.`);
   throw new KeyspanError('NotFoundException', message);
 }
 

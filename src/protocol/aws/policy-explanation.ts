@@ -5,7 +5,7 @@ const value = text({ min: 0, max: LIMITS.kms_context_max_bytes });
 
 /** The operator's question whether a principal may perform an action. */
 export const POLICY_QUESTION = object({
-  /** an ARN */
+  /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
   principal: text({ max: 2_048 }),
   /** for example `kms:Decrypt` */
   action: text({ max: 128, pattern: /^kms:[A-Za-z]+$/ }),
@@ -39,6 +39,27 @@ export interface ExplainedStatement {
   readonly parts: readonly ExplainedPart[];
 }
 
+/** A statement that a denied request needs, and the policy to add it to. */
+export interface PolicyFix {
+  /** resource-based policy, identity-based policy, permissions boundary or session policy */
+  readonly policy: string;
+  /** in words, for example `the key policy of ARN` */
+  readonly where: string;
+  readonly statement: {
+    readonly Effect: 'Allow';
+    readonly Principal?: { readonly AWS: string };
+    readonly Action: string | readonly string[];
+    readonly Resource?: string;
+  };
+}
+
+/** Why a request was denied. Audit records have it in `additionalEventData.denial`. */
+export interface DenialExplanation {
+  readonly reason: string;
+  /** together they allow the request; empty if no statement can */
+  readonly fixes: readonly PolicyFix[];
+}
+
 /** A decision, with all evaluated statements. */
 export interface PolicyExplanation {
   readonly principal: string;
@@ -48,6 +69,8 @@ export interface PolicyExplanation {
   readonly allowed: boolean;
   /** AWS's access denied message, or what allows the request */
   readonly reason: string;
+  /** only if it is denied */
+  readonly denial?: DenialExplanation;
   readonly policies: readonly {
     /** resource-based policy, identity-based policy, permissions boundary or session policy */
     readonly type: string;

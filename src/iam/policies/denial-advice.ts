@@ -1,0 +1,139 @@
+import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DenialExplanation, PolicyFix } from '../../protocol/aws/policy-explanation.js';
+import {
+  describeDenies,
+  describeGaps,
+  findPolicyHolder,
+  getResourcePolicyName,
+  RESOURCE,
+} from './denial-reasons.js';
+import { evaluate, type AccessRequest, type Policies, type PolicyType } from './evaluate.js';
+import { cachedPolicy } from './policy-document.js';
+
+/** One permission that a request needs, with the policies that decide it. */
+export interface PermissionCheck {
+  readonly request: AccessRequest;
+  readonly policies: Policies;
+  /** what a statement must name instead of a resource whose id is new with each request */
+  readonly resourcePattern?: string | undefined;
+  /** why the resource policy cannot be changed, if it cannot */
+  readonly unchangeable?: string | undefined;
+}
+
+/** An access denial. Its explanation goes to the audit log, and never to the caller. */
+export class DeniedError extends KeyspanError {
+  readonly denial: DenialExplanation;
+
+  /** @param denial for a denial that no policy can change: the reason, by default the message */
+  constructor(code: ErrorCode, message: string, denial: DenialExplanation | string = message) {
+    super(code, message);
+    this.denial = typeof denial === 'string' ? hopeless(denial) : denial;
+  }
+}
+
+const shorten = (reason: string): string => reason.slice(0, LIMITS.audit_text_max_chars);
+
+const hopeless = (reason: string): DenialExplanation => ({ reason: shorten(reason), fixes: [] });
+
+/**
+ * Explains why policies deny a request, and finds the smallest statements that would allow it.
+ * Pure.
+ * @param checks the permissions that the request needs; those that are allowed are skipped
+ */
+export function explainDenial(checks: readonly PermissionCheck[]): DenialExplanation {
+  const reasons: string[] = [];
+  const fixes: PolicyFix[] = [];
+  for (const check of checks) {
+    const { request, policies, unchangeable } = check;
+    const gaps = findGaps(request, policies);
+    if (!gaps) return hopeless(describeDenies(request, policies));
+    if (gaps.length === 0) continue;
+    const reason = describeGaps(request, policies, gaps);
+    if (unchangeable && gaps.includes(RESOURCE)) return hopeless(`${reason} ${unchangeable}`);
+    reasons.push(reason);
+    fixes.push(...gaps.map((policy) => buildFix(check, policy)));
+  }
+  return { reason: shorten(reasons.join(' ')), fixes: mergeActions(fixes) };
+}
+
+/**
+ * Finds the types of policies that lack an Allow. It fills each gap that `evaluate` reports and
+ * asks again, so the advice cannot disagree with the real decision.
+ * @returns undefined if a Deny applies
+ */
+function findGaps(request: AccessRequest, given: Policies): PolicyType[] | undefined {
+  const gaps: PolicyType[] = [];
+  for (let policies = given; ;) {
+    const decision = evaluate(request, policies);
+    if (decision.allowed) return gaps;
+    const gap = decision.reason.slice('no '.length) as PolicyType;
+    if (!decision.reason.startsWith('no ') || gaps.includes(gap)) return undefined;
+    gaps.push(gap);
+    policies = fillGap(request, policies, gap);
+  }
+}
+
+function fillGap(request: AccessRequest, policies: Policies, gap: PolicyType): Policies {
+  const allow = (kind: 'key' | 'identity', Principal?: object) => {
+    const Statement = { Effect: 'Allow', Principal, Action: '*', Resource: '*' };
+    return cachedPolicy(JSON.stringify({ Version: '2012-10-17', Statement }), kind);
+  };
+  switch (gap) {
+    case RESOURCE: {
+      const document = allow('key', { AWS: findPolicyHolder(request, policies) });
+      return { ...policies, resource: policies.resource && { ...policies.resource, document } };
+    }
+    case 'identity-based policy':
+      return { ...policies, identity: [allow('identity')] };
+    case 'permissions boundary':
+      return { ...policies, boundary: allow('identity') };
+    case 'session policy':
+      return { ...policies, session: [allow('identity')] };
+  }
+}
+
+function buildFix(check: PermissionCheck, policy: PolicyType): PolicyFix {
+  const { request, policies } = check;
+  const holder = findPolicyHolder(request, policies);
+  const Action = request.action;
+  const Resource = check.resourcePattern ?? escapeResource(request.resource);
+  if (policy !== RESOURCE) {
+    const where = locateOwnPolicy(check, policy, holder);
+    return { policy, where, statement: { Effect: 'Allow', Action, Resource } };
+  }
+  const name = getResourcePolicyName(request);
+  const owner = name === 'bucket policy' ? request.resource.split('/')[0] : request.resource;
+  const statement = {
+    Effect: 'Allow',
+    Principal: { AWS: holder },
+    Action,
+    // a key policy calls its key `*`, and a trust policy has no Resource
+    ...(name !== 'trust policy' && { Resource: name === 'key policy' ? '*' : Resource }),
+  } as const;
+  return { policy, where: `the ${name} of ${owner}`, statement };
+}
+
+function locateOwnPolicy(check: PermissionCheck, policy: PolicyType, holder: string): string {
+  if (policy === 'permissions boundary') return `the permissions boundary of ${holder}`;
+  if (policy === 'session policy') return `the session policy, when you next assume ${holder}`;
+  const isUnknown = check.policies.names === undefined;
+  return `an identity policy of ${holder}${isUnknown ? ' (create it in IAM first)' : ''}`;
+}
+
+/** Keeps wildcards and variables in a resource's name from matching other resources. */
+const escapeResource = (resource: string): string =>
+  resource.startsWith('arn:') ? resource.replaceAll(/[*?$]/g, (one) => `\${${one}}`) : '*';
+
+/** Joins statements for the same policy that differ only in their action. */
+function mergeActions(fixes: readonly PolicyFix[]): PolicyFix[] {
+  const merged = new Map<string, PolicyFix>();
+  for (const fix of fixes) {
+    const id = `${fix.where}\n${fix.statement.Resource}`;
+    const before = merged.get(id)?.statement.Action ?? [];
+    const actions = [...new Set([before, fix.statement.Action].flat())];
+    const Action = actions.length > 1 ? actions : fix.statement.Action;
+    merged.set(id, { ...fix, statement: { ...fix.statement, Action } });
+  }
+  return [...merged.values()];
+}

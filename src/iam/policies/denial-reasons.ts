@@ -1,0 +1,92 @@
+import type { ExplainedPart, ExplainedStatement } from '../../protocol/aws/policy-explanation.js';
+import type { AccessRequest, Policies, PolicyType } from './evaluate.js';
+import { explain } from './explain.js';
+
+/** Says in plain words why policies deny a request. Only the operator may read this. */
+export const RESOURCE = 'resource-based policy';
+
+const RESOURCE_POLICIES: Readonly<Record<string, string>> = {
+  kms: 'key policy',
+  s3: 'bucket policy',
+  sts: 'trust policy',
+};
+/** the most statements that a reason names */
+const STATEMENTS_MAX = 3;
+
+export const getResourcePolicyName = ({ action }: AccessRequest): string =>
+  RESOURCE_POLICIES[action.slice(0, action.indexOf(':'))] ?? 'resource policy';
+
+/** The ARN that policies should name: for a session, its role. */
+export function findPolicyHolder({ principal }: AccessRequest, { names }: Policies): string {
+  if (principal.type !== 'AssumedRole') return principal.arn;
+  const all = [...(names ?? []), ...principal.names];
+  return all.find((name) => name.includes(':role/')) ?? principal.arn;
+}
+
+/** Names the statements that explicitly deny a request. */
+export function describeDenies(request: AccessRequest, policies: Policies): string {
+  const denies = listStatements(request, policies)
+    .filter(({ effect, applies }) => effect === 'Deny' && applies)
+    .slice(0, STATEMENTS_MAX)
+    .map(({ name, parts }) => {
+      const conditions = parts.filter(isCondition).map(describeCondition).join('; ');
+      const because = conditions === '' ? '' : ` (${conditions})`;
+      return `${name} explicitly denies ${request.action}${because}.`;
+    });
+  return [...denies, 'An Allow never overrides a Deny, so remove or narrow the Deny.'].join(' ');
+}
+
+/** Names the policies that lack an Allow, and the statements that fail only on a condition. */
+export function describeGaps(
+  request: AccessRequest,
+  policies: Policies,
+  gaps: readonly PolicyType[],
+): string {
+  const nearMisses = listStatements(request, policies)
+    .filter(({ type, effect }) => effect === 'Allow' && (type === RESOURCE || gaps.includes(type)))
+    .map(({ name, parts }) => ({ name, unmet: parts.filter(({ matched }) => !matched) }))
+    .filter(({ unmet }) => unmet.length > 0 && unmet.every(isCondition))
+    .slice(0, STATEMENTS_MAX)
+    .map(({ name, unmet }) => `${name} fails on ${unmet.map(describeCondition).join('; ')}.`);
+  return [...gaps.map((gap) => describeGap(request, policies, gap)), ...nearMisses].join(' ');
+}
+
+function describeGap(request: AccessRequest, { resource }: Policies, gap: PolicyType): string {
+  const { action, principal } = request;
+  const policy = getResourcePolicyName(request);
+  const isForeign = resource !== undefined && resource.account !== principal.account;
+  if (gap === RESOURCE) {
+    const whose = isForeign ? `${policy} in account ${resource.account}` : policy;
+    return `The ${whose} allows ${action} neither to the caller nor to its account.`;
+  }
+  if (gap !== 'identity-based policy') return `The caller's ${gap} does not allow ${action}.`;
+  const none = `identity policy of the caller allows ${action}`;
+  if (isForeign) return `Access to another account needs both sides, and no ${none}.`;
+  return resource ? `The ${policy} leaves the decision to IAM, and no ${none}.` : `No ${none}.`;
+}
+
+type NamedStatement = ExplainedStatement & { readonly type: PolicyType; readonly name: string };
+
+function listStatements(request: AccessRequest, policies: Policies): NamedStatement[] {
+  return explain(request, policies).policies.flatMap(({ type, statements }) =>
+    statements.map((statement) => {
+      const sid = statement.sid === null ? '' : ` ${JSON.stringify(statement.sid)}`;
+      const name = `Statement ${statement.number}${sid} of ${namePolicy(request, type)}`;
+      return { ...statement, type, name };
+    }),
+  );
+}
+
+function namePolicy(request: AccessRequest, type: PolicyType): string {
+  if (type === 'identity-based policy') return 'an identity policy';
+  return `the ${type === RESOURCE ? getResourcePolicyName(request) : type}`;
+}
+
+const isCondition = ({ part }: ExplainedPart): boolean =>
+  !/^(?:Not)?(?:Principal|Action|Resource)$/.test(part);
+
+function describeCondition({ part, wanted, given }: ExplainedPart): string {
+  const quote = (values: readonly string[]): string =>
+    values.map((value) => JSON.stringify(value)).join(', ');
+  return `${part} ${quote(wanted)}: the request has ${given === null ? 'no value' : quote(given)}`;
+}
