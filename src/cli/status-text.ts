@@ -16,13 +16,16 @@ export function hsmTable(hsms: readonly HsmStatus[]): string {
       hsm.id,
       hsm.az,
       hsm.state,
-      hsm.eniIp,
+      formatEni(hsm),
       String(hsm.pid ?? '-'),
       String(hsm.keys ?? '-'),
       ...(hasReasons ? [inOneLine(hsm.reason ?? '')] : []),
     ]),
   );
 }
+
+const formatEni = ({ eniIp, privateIp = eniIp }: HsmStatus): string =>
+  privateIp === eniIp ? eniIp : `${privateIp} (listens on ${eniIp})`;
 
 function tokenTable(tokens: readonly TokenStatus[]): string {
   if (tokens.length === 0) return 'There are no tokens yet; slot 0 is free.';

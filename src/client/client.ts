@@ -9,6 +9,7 @@ import {
   type Subprotocol,
 } from '../protocol/keyspan/client-frames.js';
 import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
+import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { Connection, isFatal, type ClientIdentity, type ConnectionOptions } from './connection.js';
 import { backoffMs, Failover } from './failover.js';
 import { HsmSession } from './hsm-session.js';
@@ -36,6 +37,7 @@ export type { ErrorCode } from '../core/errors.js';
 export { ServiceError } from './service-error.js';
 export { decryptStream, encryptStream } from './envelope.js';
 export type { Answer, CallOptions } from './requests.js';
+export { findCluster, type FoundCluster, type LookupOptions } from './address-lookup.js';
 export type { ClientIdentity } from './connection.js';
 export type { CredentialSource } from './signed-identity.js';
 export type { Credentials } from '../protocol/aws/signing.js';
@@ -48,10 +50,11 @@ export type * from '../protocol/hsm/session.js';
 export type * from '../protocol/hsm/session-results.js';
 
 /** Which cluster to connect to, and how. `ClientIdentity` holds the credentials. */
-export interface ConnectOptions {
+export interface ConnectOptions extends LookupOptions {
   /**
    * `wss://ADDRESS:PORT/v1/REGION` of each ENI; the first reachable one is used. Once connected,
-   * the client learns additional ENIs from the daemon.
+   * the client learns additional ENIs from the daemon. An HSM's private address, such as
+   * 10.42.0.10, is looked up in the installation instead of being dialled.
    */
   readonly endpoints: readonly string[];
   /** PEM or DER: the CA that signed the cluster's certificate (`customerCA.crt`) */
@@ -122,7 +125,8 @@ export class KeyspanClient {
       const message = 'give either a certificate with its privateKey, or credentials';
       throw new KeyspanError('KeyspanUsage', message);
     }
-    const client = new KeyspanClient(options);
+    const endpoints = await resolveEndpoints(options.endpoints, options);
+    const client = new KeyspanClient({ ...options, endpoints });
     const timeoutMs = options.connectTimeoutMs ?? LIMITS.client_connect_timeout_ms;
     await client.#connect(deadlineIn(timeoutMs));
     return client;

@@ -11,12 +11,13 @@ import {
   P11_STREAM_HEADER,
 } from '../protocol/keyspan/client-frames.js';
 import { ResumableStream } from '../protocol/keyspan/resumable-stream.js';
+import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { parseRegion } from './signed-identity.js';
 
 /** The ENIs of a cluster, and the client's identity; certificates and keys are PEM. */
-export interface Pkcs11StreamOptions {
+export interface Pkcs11StreamOptions extends LookupOptions {
   /** `wss://…`, as `keyspan status` shows them; the first that responds is used */
   readonly endpoints: readonly string[];
   readonly ca: string;
@@ -34,7 +35,8 @@ const REFUSAL = /response: 4\d\d$/;
  * responds
  */
 export async function openPkcs11Stream(options: Pkcs11StreamOptions): Promise<Duplex> {
-  const connection = new StreamConnection(options);
+  const endpoints = await resolveEndpoints(options.endpoints, options);
+  const connection = new StreamConnection({ ...options, endpoints });
   await connection.connect();
   return connection.stream;
 }

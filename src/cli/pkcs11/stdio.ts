@@ -18,6 +18,9 @@ export interface RemoteOptions {
   readonly ca?: string;
   readonly certificate?: string;
   readonly privateKey?: string;
+  /** for looking up private addresses */
+  readonly home?: string | undefined;
+  readonly clusterId?: string;
 }
 
 interface Ends {
@@ -76,6 +79,8 @@ export const remoteCluster = (
   options: RemoteOptions & { readonly endpoint: string },
 ): Pkcs11StreamOptions => ({
   endpoints: options.endpoint.split(',').map((one) => one.trim()),
+  home: options.home,
+  clusterId: options.clusterId,
   ca: pem(options.ca ?? readVariable('KEYSPAN_CA'), '--ca'),
   certificate: pem(options.certificate ?? readVariable('KEYSPAN_CERTIFICATE'), '--certificate'),
   privateKey: pem(

@@ -9,7 +9,7 @@ import type { Backups } from '../backups/backups.js';
 import { claim, prepareClaim, type Claim } from './claiming.js';
 import { dueAt, isActivated, shownState } from '../records/cluster-states.js';
 import type { Clusters } from '../clusters.js';
-import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
+import { getEniIp, type ClusterRecord, type HsmRecord } from '../records/cluster.js';
 import { createCallerCluster, createFromBackup } from './cluster-creation.js';
 import type { Member } from '../records/member.js';
 import { newHsm } from '../repair/membership.js';
@@ -43,6 +43,8 @@ export interface ControlPlaneOptions {
   readonly allowsHsm1: boolean;
   /** called when a cluster receives its certificate */
   readonly claimed: (cluster: ClusterId) => void;
+  /** called before CreateHsm reveals the new HSM's address */
+  readonly hsmAdded: () => void;
   readonly log: Logger;
 }
 
@@ -240,6 +242,7 @@ export class ControlPlane implements AsyncDisposable {
     // check early as well, before waiting for another HSM to finish joining
     this.#checkCapacity(cluster);
     const id = await cluster.membership.enter(() => this.#newHsmRecord(cluster, az, ip));
+    this.#options.hsmAdded();
     return cluster.member(id);
   }
 
@@ -252,8 +255,17 @@ export class ControlPlane implements AsyncDisposable {
     // fail now if the backup is unusable, because the HSM could never become active
     if (record.restoreFrom !== null) await this.#read(record.restoreFrom);
     const eni = await subnets.eni(record, subnetId, clusters.takenEnis(), ip);
+    if (eni.privateIp !== undefined) this.#requireUnused(record, eni.privateIp);
     const readyMs = dueAt('createHsm', simulated(), timeScale);
     return { ...newHsm({ az, subnetId, eni, eniId: newEniId() }), readyMs };
+  }
+
+  #requireUnused({ vpcId }: ClusterRecord, ip: string): void {
+    const neighbours = this.present().filter(({ record }) => record.vpcId === vpcId);
+    const hsms = neighbours.flatMap(({ members }) => members);
+    if (hsms.some(({ record }) => getEniIp(record) === ip)) {
+      throw refused(`The IpAddress ${ip} is already in use.`);
+    }
   }
 
   #checkCapacity(cluster: RunningCluster): void {

@@ -5,7 +5,7 @@ import type {
   CloudHsmCluster,
   CloudHsmHsm,
 } from '../../protocol/aws/cloudhsm.js';
-import type { ClusterRecord, HsmRecord } from './cluster.js';
+import { getEniIp, type ClusterRecord, type HsmRecord } from './cluster.js';
 import {
   isBeingCreated,
   getStateMessage,
@@ -55,7 +55,7 @@ export function describeCluster(
     }),
     Mode: record.mode,
     NetworkType: record.networkType,
-    SecurityGroup: deriveSecurityGroupId(record.id),
+    SecurityGroup: record.securityGroupId ?? deriveSecurityGroupId(record.id),
     ...(record.sourceBackupId !== null && { SourceBackupId: record.sourceBackupId }),
     State: state,
     ...(message !== undefined && { StateMessage: message }),
@@ -78,7 +78,7 @@ export function describeHsm(
     ClusterId: cluster.id,
     SubnetId: record.subnetId,
     EniId: record.eniId,
-    EniIp: record.eniIp,
+    EniIp: getEniIp(record),
     HsmId: record.id,
     HsmType: cluster.hsmType,
     State: state,
@@ -122,6 +122,6 @@ function describeCertificates(
   };
 }
 
-/** Derives an id for the cluster's security group. Security groups are not emulated. */
+/** Makes up the security group of a cluster whose subnets EC2 does not know. */
 const deriveSecurityGroupId = (cluster: string): string =>
   `sg-${createHash('sha256').update(cluster).digest('hex').slice(0, 17)}`;

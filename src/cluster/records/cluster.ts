@@ -6,6 +6,7 @@ import {
   nullable,
   object,
   oneOf,
+  optional,
   orElse,
   text,
   type Infer,
@@ -58,6 +59,8 @@ const clusterSchema = object({
   /** simulated time, in milliseconds since 1970; null in records from older versions */
   createdMs: orElse(nullable(int({ min: 0 })), null),
   vpcId: name,
+  /** present if EC2 knows the cluster's subnets */
+  securityGroupId: optional(name),
   /** subnet ids by availability zone */
   subnets: mapOf(name),
   /** starts at 1 and is incremented by each membership change */
@@ -93,8 +96,11 @@ const hsmSchema = object({
   az: name,
   subnetId: name,
   eniId: name,
+  /** where the HSM listens */
   eniIp: name,
   eniPort: int({ min: 0 }),
+  /** its address in its subnet, which is never dialled; absent if that is simply `eniIp` */
+  privateIp: optional(name),
   /** the token's serial number; null until the token is created, which happens only once */
   serial: nullable(name),
   /** whether the HSM has the masking keys */
@@ -106,6 +112,9 @@ const hsmSchema = object({
   leaveMs: orElse(moment, null),
 });
 export type HsmRecord = Omit<Infer<typeof hsmSchema>, 'v'>;
+
+/** The address that the CloudHSM API shows for an HSM. */
+export const getEniIp = ({ privateIp, eniIp }: HsmRecord): string => privateIp ?? eniIp;
 
 /**
  * Returns the id of a cluster's family, which is embedded in masked objects, transcripts and HSMs.

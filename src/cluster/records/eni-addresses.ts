@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import { createServer } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { isLoopback, isWildcardAddress } from '../../core/system/server.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
 import type { Reservations } from './address-reservations.js';
 
@@ -13,6 +15,8 @@ export type Block =
 export interface Eni {
   readonly ip: string;
   readonly port: number;
+  /** the address in the subnet, for an ENI that may listen elsewhere */
+  readonly privateIp?: string | undefined;
 }
 
 const TRIES_MAX = 64;
@@ -30,6 +34,12 @@ export async function canListen(eni: Eni): Promise<boolean> {
     server.listen(eni.port, eni.ip, () => server.close(() => resolve(true)));
   });
 }
+
+/** Whether an address belongs to this machine. */
+export const isOwnAddress = (ip: string): boolean =>
+  isLoopback(ip) ||
+  isWildcardAddress(ip) ||
+  Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === ip));
 
 /** Returns the ENI at a zero-based index in a block. */
 export function eniAt(block: Block, index: number): Eni {

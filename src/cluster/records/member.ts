@@ -121,6 +121,7 @@ export async function fetchHsmStatus(member: Member): Promise<HsmStatus> {
     az: record.az,
     state: supervisor.state,
     eniIp: record.eniIp,
+    ...(record.privateIp !== undefined && { privateIp: record.privateIp }),
     pid: supervisor.pid ?? null,
     keys: info?.keys ?? null,
     ...(supervisor.reason === undefined ? {} : { reason: supervisor.reason }),

@@ -1,3 +1,4 @@
+import { isIPv4 } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
@@ -10,6 +11,7 @@ import {
   canListen,
   claimFirst,
   freeEni,
+  isOwnAddress,
   searchOrder,
   type Block,
   type Eni,
@@ -121,7 +123,7 @@ export class Subnets {
 
   /**
    * Picks an address for an ENI in a subnet.
-   * @param ip the requested address
+   * @param ip the requested address; if it is not this machine's, the ENI listens on another one
    * @throws KeyspanError CloudHsmInvalidRequestException if the requested address is not available
    */
   async eni(place: AccountRegion, id: string, taken: readonly Eni[], ip?: string): Promise<Eni> {
@@ -129,8 +131,10 @@ export class Subnets {
     const prefix = entry ? decode(entry.value).prefix : null;
     const block: Block = prefix === null ? this.#block : { mode: 'addresses', prefix };
     if (ip === undefined) return await freeEni(block, taken);
+    if (!isIPv4(ip)) throw refused(`The IpAddress ${ip} is not a valid IPv4 address.`);
     const wanted = await wantedEni(block, taken, ip);
     if (wanted) return wanted;
+    if (!isOwnAddress(ip)) return { ...(await freeEni(block, taken)), privateIp: ip };
     throw refused(
       `This machine cannot listen on the IpAddress ${ip}, or an HSM is already using it.`,
     );

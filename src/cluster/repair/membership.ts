@@ -350,6 +350,7 @@ export const newHsm = ({ az, subnetId, eni, eniId }: HsmLocation): HsmRecord => 
   eniId,
   eniIp: eni.ip,
   eniPort: eni.port,
+  ...(eni.privateIp !== undefined && { privateIp: eni.privateIp }),
   serial: null,
   joined: false,
   intent: 'run',
@@ -359,9 +360,9 @@ export const newHsm = ({ az, subnetId, eni, eniId }: HsmLocation): HsmRecord => 
 
 /** Builds the record of a new HSM that takes over a departing HSM's ENI. */
 function replacementFor({
-  record: { az, subnetId, eniIp: ip, eniPort: port, eniId },
+  record: { az, subnetId, eniIp: ip, eniPort: port, privateIp, eniId },
 }: Member): HsmRecord {
-  return newHsm({ az, subnetId, eni: { ip, port }, eniId });
+  return newHsm({ az, subnetId, eni: { ip, port, privateIp }, eniId });
 }
 
 const isZoneInRegion = (region: string, az: string): boolean =>

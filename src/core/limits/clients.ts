@@ -17,6 +17,8 @@ export const CLIENT_LIMITS = {
   client_pending_max: 65_536,
   /** ENIs that a client learns from the daemon */
   client_endpoints_max: 64,
+  /** addresses of deleted HSMs that clients are still told not to dial */
+  client_retired_addresses_max: 1_000,
   client_answer_max_bytes: 4 << 20,
   // operator's tools
   admin_timeout_ms: 10_000,

@@ -17,6 +17,7 @@ const matching =
   (name) =>
     pattern.test(name);
 const stem = (name: string): string => name.slice(0, name.indexOf('.'));
+const CERTIFICATE = /^(customerCA|root|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
@@ -24,7 +25,7 @@ const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 const LOGS = 'logs';
 const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['secrets', matching(/^(installation\.key(\.[0-9a-f]{12})?|root\.key)$/)],
-  ['public', matching(/^(customerCA|root|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/)],
+  ['public', (name) => CERTIFICATE.test(name) || /^hsm-addresses\.json(\.new)?$/.test(name)],
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
   ['hsms', isHsmId],

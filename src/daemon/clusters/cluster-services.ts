@@ -27,6 +27,7 @@ export interface ClusterServicesOptions extends Pick<ClustersOptions, 'changed' 
   readonly simulated: () => number;
   /** called when a cluster receives its certificate */
   readonly claimed: (cluster: ClusterId) => void;
+  readonly hsmAdded: () => void;
   readonly log: Logger;
   readonly cleanup: Cleanup;
 }
@@ -94,6 +95,7 @@ export async function openClusterServices(
       quotas: { clusters: clustersPerRegion, hsms: hsmsPerRegion },
       allowsHsm1: allowHsm1,
       claimed: options.claimed,
+      hsmAdded: options.hsmAdded,
     }),
   );
   const present = (): readonly RunningCluster[] => control.present();

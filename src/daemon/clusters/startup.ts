@@ -20,6 +20,8 @@ export interface HsmServices extends ClusterServices {
     hsm: [cluster: ClusterId, hsm: HsmId, state: HsmState | undefined];
     /** a cluster received its certificate */
     claimed: [cluster: ClusterId];
+    /** CreateHsm added an HSM, which has no state yet */
+    added: [];
   }>;
 }
 
@@ -33,6 +35,7 @@ export async function openClusters(context: DaemonContext): Promise<HsmServices>
   const services = await openClusterServices({
     ...context,
     claimed: (cluster) => changes.emit('claimed', cluster),
+    hsmAdded: () => changes.emit('added'),
     changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
     repaired: (cluster, hsm, repair) => events.repairEvent({ cluster, hsm, ...repair }),
   });

@@ -3,6 +3,7 @@ import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import type { ClientServices } from '../kms/kms-services.js';
+import { AddressFile } from './address-file.js';
 import { CustomerEnis } from './customer-enis.js';
 import { InstallationEnis } from './installation-enis.js';
 
@@ -30,6 +31,10 @@ export function prepareEnis(context: DaemonContext, hsms: HsmServices): Enis {
   changes.on('hsm', (cluster, hsm, state) => {
     if (cluster === clusters.own?.id) own.changed(hsm, state);
   });
+  const addresses = new AddressFile(context.config.home.public, context.log);
+  const publish = (): void => addresses.update(clusters.all);
+  changes.on('added', publish).on('hsm', publish);
+  publish();
   const admit: Enis['admit'] = (served, pkcs11) => {
     cleanup.use(own).admit({ served, pkcs11 });
     const customers = new CustomerEnis({ ...context, clusters, served, dataPlane, pkcs11 });

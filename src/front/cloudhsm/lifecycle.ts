@@ -1,4 +1,5 @@
 import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { getEniIp } from '../../cluster/records/cluster.js';
 import type { Member } from '../../cluster/records/member.js';
 import { toClusterView } from '../../cluster/clusters.js';
 import { getStateMessage, shownState } from '../../cluster/records/cluster-states.js';
@@ -82,7 +83,7 @@ function requireMember(cluster: RunningCluster, params: CloudHsmParams<'DeleteHs
     throw invalidRequest('Specify exactly one of HsmId, EniId and EniIp.');
   }
   const member = cluster.members.find(
-    ({ id, record }) => id === HsmId || record.eniId === EniId || record.eniIp === EniIp,
+    ({ id, record }) => id === HsmId || record.eniId === EniId || getEniIp(record) === EniIp,
   );
   if (member) return member;
   throw notFound(`Cluster '${cluster.id}' has no HSM '${given[0]}'.`);

@@ -33,7 +33,10 @@ export interface HsmStatus {
   readonly id: string;
   readonly az: string;
   readonly state: HsmState;
+  /** the address on which it listens */
   readonly eniIp: string;
+  /** its address in its subnet, which the CloudHSM API then shows as `EniIp` */
+  readonly privateIp?: string;
   readonly pid: number | null;
   /** HSM keys on the token; null while the HSM does not respond */
   readonly keys: number | null;

@@ -36,6 +36,7 @@ describe('the HSM type', () => {
       timeScale,
       quotas: { clusters: 2, hsms: 2 },
       allowsHsm1: true,
+      hsmAdded: () => undefined,
       claimed: () => undefined,
       log: silentLog(),
     });

@@ -94,9 +94,10 @@ describe('an ENI', () => {
       ...INVALID,
       message: message(wanted),
     });
-    await expect(subnets.eni(HERE, A, [], '192.0.2.1')).rejects.toMatchObject({
-      ...INVALID,
-      message: message('192.0.2.1'),
+    expect(await subnets.eni(HERE, A, [], '203.0.113.1')).toEqual({
+      ip: expect.stringMatching(/^127\./) as string,
+      port: 2225,
+      privateIp: '203.0.113.1',
     });
     const server = createServer().listen(2225, wanted);
     onTestFinished(() => void server.close());

@@ -163,10 +163,9 @@ describe("a customer's cluster", () => {
       ...INVALID,
       message: `Cluster '${ClusterId}' has no subnet in ${REGION}c.`,
     });
-    await expect(account.createHsm(ClusterId, { IpAddress: '192.0.2.1' })).rejects.toMatchObject({
+    await expect(account.createHsm(ClusterId, { IpAddress: '192.0.2.256' })).rejects.toMatchObject({
       ...INVALID,
-      message:
-        'This machine cannot listen on the IpAddress 192.0.2.1, or an HSM is already using it.',
+      message: 'The IpAddress 192.0.2.256 is not a valid IPv4 address.',
     });
     expect((await account.cluster(ClusterId)).Hsms).toEqual([]);
   });

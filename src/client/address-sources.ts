@@ -1,0 +1,76 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { KeyspanError } from '../core/errors.js';
+import { recoverFrom, tryOr } from '../core/fallback.js';
+import { LIMITS } from '../core/limits.js';
+import { readVariable } from '../core/system/environment.js';
+import { findHome } from '../core/system/home.js';
+import {
+  ADDRESS_FILE,
+  hsmAddressesSchema,
+  NO_ADDRESSES,
+  type HsmAddresses,
+} from '../protocol/keyspan/hsm-addresses.js';
+
+/** Where to look up the addresses of HSMs. */
+export interface AddressSources {
+  /** the installation on this machine; by default KEYSPAN_HOME or `~/.keyspan` */
+  readonly home?: string | undefined;
+  /**
+   * the AWS endpoint of an installation elsewhere, which is asked if the home has no answer; by
+   * default AWS_ENDPOINT_URL_CLOUDHSM_V2 or AWS_ENDPOINT_URL
+   */
+  readonly awsEndpoint?: string | undefined;
+}
+
+/** An installation's addresses. */
+export interface KnownAddresses extends HsmAddresses {
+  /** the host through which this machine reaches the installation */
+  readonly via: string;
+}
+
+/**
+ * Reads the addresses of the first installation that has an answer.
+ * @throws KeyspanError KeyspanConnection if the AWS endpoint does not respond
+ */
+export async function readAddresses(
+  sources: AddressSources,
+  hasAnswer: (addresses: HsmAddresses) => boolean,
+): Promise<KnownAddresses | undefined> {
+  const local = await readFromHome(sources.home);
+  if (hasAnswer(local)) return { ...local, via: '127.0.0.1' };
+  const endpoint =
+    sources.awsEndpoint ??
+    readVariable('AWS_ENDPOINT_URL_CLOUDHSM_V2') ??
+    readVariable('AWS_ENDPOINT_URL');
+  if (endpoint === undefined || !URL.canParse(endpoint)) return undefined;
+  const url = new URL(`/public/${ADDRESS_FILE}`, endpoint);
+  const remote = await download(url);
+  return hasAnswer(remote) ? { ...remote, via: url.hostname } : undefined;
+}
+
+async function readFromHome(option: string | undefined): Promise<HsmAddresses> {
+  // a user in a container may have no home directory
+  const home = recoverFrom('KeyspanConfig', () => findHome(option), undefined);
+  if (!home) return NO_ADDRESSES;
+  return parse(await readFile(join(home.public, ADDRESS_FILE), 'utf8').catch(() => ''));
+}
+
+/** An older Keyspan, or another emulator, responds with an error and so has no addresses. */
+async function download(url: URL): Promise<HsmAddresses> {
+  const signal = AbortSignal.timeout(LIMITS.client_connect_timeout_ms);
+  try {
+    const response = await fetch(url, { signal, redirect: 'manual' });
+    const length = Number(response.headers.get('content-length') ?? Infinity);
+    if (response.ok && length <= LIMITS.client_answer_max_bytes)
+      return parse(await response.text());
+    await response.body?.cancel();
+    return NO_ADDRESSES;
+  } catch (cause) {
+    const message = `The HSM's address cannot be looked up: ${url.origin} does not respond.`;
+    throw new KeyspanError('KeyspanConnection', message, { cause });
+  }
+}
+
+const parse = (text: string): HsmAddresses =>
+  tryOr(() => hsmAddressesSchema(JSON.parse(text)), NO_ADDRESSES);
