@@ -1,8 +1,13 @@
-import { createCipheriv, createDecipheriv } from 'node:crypto';
+import { ByteReader } from '../core/streams/byte-reader.js';
 import { asBuffer, equalConstantTime, wipe } from '../core/bytes.js';
+import {
+  CHUNK_BYTES,
+  openChunk,
+  SEALED_CHUNK_BYTES,
+  sealChunk,
+} from '../core/streams/chunked-gcm.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { ByteReader } from './byte-reader.js';
 import {
   COMMITMENT_BYTES,
   damagedHeader,
@@ -15,12 +20,6 @@ import {
   type EnvelopeHeader,
 } from './envelope-header.js';
 import type { EncryptionContext, KmsActions } from './kms-actions.js';
-
-/** plaintext bytes per chunk, except for the last */
-export const CHUNK_BYTES = 64 * 1024;
-const TAG_BYTES = 16;
-const NONCE_BYTES = 12;
-const COUNTER_MAX = 0xffffffff;
 
 export type ByteSource = AsyncIterable<Uint8Array>;
 
@@ -88,10 +87,10 @@ export async function* sealEnvelope(
   const reader = new ByteReader(source);
   try {
     yield Buffer.concat([head, commitment]);
-    let counter = 0;
+    let index = 0;
     for await (const { bytes, last } of reader.blocks(CHUNK_BYTES)) {
-      yield sealChunk(chunkKey, buildNonce(counter, last), bytes);
-      counter += 1;
+      yield Buffer.concat(sealChunk(chunkKey, { index, last }, bytes));
+      index += 1;
     }
   } finally {
     wipe(chunkKey);
@@ -118,13 +117,11 @@ export async function* openEnvelope(
     const keys = deriveDataKey(dataKey, head);
     chunkKey = keys.chunkKey;
     if (!equalConstantTime(keys.commitment, stated)) throw damagedHeader();
-    let counter = 0;
-    for await (const { bytes, last } of reader.blocks(CHUNK_BYTES + TAG_BYTES)) {
-      const plaintext = openChunk(chunkKey, buildNonce(counter, last), bytes);
-      // the last chunk may be empty only in an empty file
-      if (plaintext.length === 0 && counter > 0) throw damagedChunk();
+    let index = 0;
+    for await (const { bytes, last } of reader.blocks(SEALED_CHUNK_BYTES)) {
+      const plaintext = openChunk(chunkKey, { index, last }, bytes);
       if (plaintext.length > 0) yield plaintext;
-      counter += 1;
+      index += 1;
     }
   } finally {
     wipe(dataKey, chunkKey);
@@ -137,39 +134,6 @@ function deriveDataKey(dataKey: Uint8Array, head: Uint8Array): ReturnType<typeof
     throw new KeyspanError('KeyspanFileFormat', 'the data key is not 256 bits long');
   }
   return deriveKeys(dataKey, head);
-}
-
-/**
- * Builds the nonce of the STREAM construction: seven zero bytes, the chunk number, and a flag byte
- * that is 1 for the last chunk.
- */
-function buildNonce(counter: number, last: boolean): Buffer {
-  if (counter > COUNTER_MAX) throw new KeyspanError('KeyspanFileFormat', 'the file is too long');
-  const nonce = Buffer.alloc(NONCE_BYTES);
-  nonce.writeUInt32BE(counter, 7);
-  nonce[NONCE_BYTES - 1] = last ? 1 : 0;
-  return nonce;
-}
-
-function sealChunk(key: Uint8Array, nonce: Buffer, plaintext: Buffer): Buffer {
-  const cipher = createCipheriv('aes-256-gcm', key, nonce);
-  const ciphertext = cipher.update(plaintext);
-  return Buffer.concat([ciphertext, cipher.final(), cipher.getAuthTag()]);
-}
-
-function openChunk(key: Uint8Array, nonce: Buffer, sealed: Buffer): Buffer {
-  if (sealed.length < TAG_BYTES) throw damagedChunk();
-  const end = sealed.length - TAG_BYTES;
-  const decipher = createDecipheriv('aes-256-gcm', key, nonce, { authTagLength: TAG_BYTES });
-  decipher.setAuthTag(sealed.subarray(end));
-  const plaintext = decipher.update(sealed.subarray(0, end));
-  try {
-    decipher.final();
-  } catch {
-    wipe(plaintext);
-    throw damagedChunk();
-  }
-  return plaintext;
 }
 
 /** Reads the header. `head` is its raw bytes, which key derivation needs. */
@@ -202,6 +166,3 @@ async function readExactly(reader: ByteReader, length: number): Promise<Buffer> 
   }
   return asBuffer(bytes);
 }
-
-const damagedChunk = (): KeyspanError =>
-  new KeyspanError('KeyspanFileFormat', 'the file was changed, truncated or extended');

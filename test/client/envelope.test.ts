@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
-  CHUNK_BYTES,
   decryptStream,
   encryptStream,
   openEnvelope,
@@ -11,6 +10,7 @@ import {
   type ByteSource,
 } from '../../src/client/envelope.js';
 import type { EnvelopeHeader } from '../../src/client/envelope-header.js';
+import { CHUNK_BYTES } from '../../src/core/streams/chunked-gcm.js';
 import { KeyspanError } from '../../src/core/errors.js';
 
 interface Vector {

@@ -1,4 +1,4 @@
-import { asBuffer } from '../core/bytes.js';
+import { asBuffer } from '../bytes.js';
 
 /** A block of a stream. `last` is true for the final block. */
 export interface Block {
