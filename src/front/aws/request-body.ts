@@ -1,10 +1,22 @@
-import type { IncomingMessage } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { LIMITS } from '../../core/limits.js';
 
 /**
  * An oversized body is read up to this multiple of the limit, so that the client receives the
  * response instead of a reset connection.
  */
 const DISCARD_FACTOR = 16;
+
+/** Closes the connection unless the rest of the request arrives in time. */
+export function limitBodyTime(request: IncomingMessage, response: ServerResponse): void {
+  const expire = (): void => {
+    if (request.complete) return;
+    if (!response.headersSent) response.writeHead(408, { connection: 'close' }).flushHeaders();
+    request.socket.destroySoon();
+  };
+  const timer = setTimeout(expire, LIMITS.handshake_timeout_ms).unref();
+  request.on('close', () => clearTimeout(timer));
+}
 
 /**
  * Reads a body, or returns undefined if it exceeds `maxBytes`.

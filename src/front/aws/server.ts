@@ -27,8 +27,9 @@ import { Listener, type ListenerOptions } from './listener.js';
 import { refuseOtherService, readSigningName, type OtherRequest } from './other-services.js';
 import { isPublicRequest, servePublicFile } from './public-files.js';
 import type { QueryEndpoint } from './query-endpoint.js';
-import { readBody } from './request-body.js';
+import { limitBodyTime, readBody } from './request-body.js';
 import { sendBody } from './response-body.js';
+import { isS3Request, type StreamingEndpoint } from './s3-requests.js';
 import { allowLocalPage, refuseRemotePage } from './web-page.js';
 import {
   isQueryRequest,
@@ -41,6 +42,8 @@ import {
 export interface AwsServerOptions {
   readonly services: readonly AwsService[];
   readonly queryServices?: readonly AwsQueryService[] | undefined;
+  /** returns S3's endpoint, which is loaded on first use */
+  readonly s3?: (() => Promise<StreamingEndpoint>) | undefined;
   readonly keys: AccessKeys;
   /**
    * whether to trust a caller's claim that it comes through another service (kms:ViaService); for
@@ -84,17 +87,22 @@ export class AwsServer implements AsyncDisposable {
 
   constructor(options: AwsServerOptions) {
     this.#options = options;
+    const serve = limitPipelining((request, response) => this.#route(request, response), {
+      __type: 'ThrottlingException',
+      message: 'Rate exceeded',
+    });
     const server = createServer(
       {
         maxHeaderSize: LIMITS.aws_header_max_bytes,
         ...HTTP_TIMEOUTS,
+        // an upload to S3 may take hours, so `limitBodyTime` takes the place of this timeout
+        requestTimeout: 0,
         keepAliveTimeout: LIMITS.aws_keep_alive_ms,
       },
-      limitPipelining((request, response) => void this.#serve(request, response), {
-        __type: 'ThrottlingException',
-        message: 'Rate exceeded',
-      }),
+      serve,
     );
+    // S3 asks for a body only after it has accepted the request
+    server.on('checkContinue', serve);
     server.maxConnections = LIMITS.aws_connections_max;
     this.#listener = new Listener({ server, identity: options.identity, log: options.log });
   }
@@ -118,7 +126,37 @@ export class AwsServer implements AsyncDisposable {
     await this.#listener[Symbol.asyncDispose]();
   }
 
-  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  #route(request: IncomingMessage, response: ServerResponse): void {
+    const head = readHead(request);
+    const { s3 } = this.#options;
+    if (s3 && isS3Request(head)) return void this.#handOver(s3, request, response, head);
+    limitBodyTime(request, response);
+    if (head.headers.has('expect')) response.writeContinue();
+    void this.#serve(request, response, head);
+  }
+
+  /** These requests are not counted as in flight, so that slow uploads cannot throttle KMS. */
+  async #handOver(
+    load: () => Promise<StreamingEndpoint>,
+    request: IncomingMessage,
+    response: ServerResponse,
+    head: RequestHead,
+  ): Promise<void> {
+    try {
+      if (!allowLocalPage(head, response)) await (await load()).serve(request, response, head);
+      // many clients read no response before their upload is complete
+      if (!request.complete) limitBodyTime(request.resume(), response);
+    } catch (error) {
+      this.#options.log.error({ err: error }, 'an S3 request could not be answered');
+      response.destroy();
+    }
+  }
+
+  async #serve(
+    request: IncomingMessage,
+    response: ServerResponse,
+    head: RequestHead,
+  ): Promise<void> {
     const requestId = newRequestId();
     this.#inflight += 1;
     try {
@@ -131,7 +169,6 @@ export class AwsServer implements AsyncDisposable {
         response.writeHead(this.#options.isReady() ? 200 : 503).end();
         return;
       }
-      const head = readHead(request);
       if (allowLocalPage(head, response)) return;
       const isQuery = isQueryRequest(head);
       const form = isQuery ? await readBody(request, LIMITS.request_size_max_bytes) : undefined;

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { AuditLog } from '../../../src/audit/audit-log.js';
 import { Events } from '../../../src/audit/events.js';
 import { SEAL_START } from '../../../src/core/audit-seal.js';
@@ -39,7 +39,7 @@ interface Scene {
 /** Starts an AWS server with one service, which echoes its request or runs `perform`. */
 async function scene(
   perform?: AwsOperations['perform'],
-  more: Pick<AwsServerOptions, 'trustServiceHeader'> = {},
+  more: Pick<AwsServerOptions, 'trustServiceHeader' | 's3'> = {},
 ): Promise<Scene> {
   const directory = temporaryDirectory();
   const log = await AuditLog.open(join(directory, 'audit'));
@@ -418,4 +418,42 @@ test('an unavailable port is named in the error', async () => {
       message: `Cannot listen on port ${port} of 127.0.0.1.`,
     }),
   );
+});
+
+describe('S3', () => {
+  const scope = (name: string): string => `a/20300101/us-east-1/${name}/aws4_request`;
+  const signed = (name: string) => ({ authorization: `X Credential=${scope(name)}` });
+  const s3: AwsServerOptions['s3'] = async () => ({
+    serve: async (_request, response) => void response.writeHead(418).end(),
+  });
+
+  test.each([
+    [418, 'GET /', signed('s3')],
+    [418, 'GET /ping', signed('s3')],
+    [418, 'GET /public/a', { authorization: 'AWS test:signature' }],
+    [418, `GET /public/a?X-Amz-Credential=${encodeURIComponent(scope('s3'))}`, {}],
+    [418, 'GET /public/a?AWSAccessKeyId=test', {}],
+    [418, 'PUT /letters/a', {}],
+    [200, 'GET /ping', {}],
+    [404, 'GET /public/a', {}],
+    [400, 'GET /functions', signed('lambda')],
+  ])('gets only its own requests: %i for %s', async (status, line, headers) => {
+    const { url } = await scene(undefined, { s3 });
+    const [method, path] = line.split(' ');
+    expect(await wire(url + path, { method, headers })).toMatchObject({ status });
+  });
+
+  test.each([
+    ['POST /', 408],
+    ['PUT /letters/a', 418],
+  ])('does not lift the time limit for an unread body: %s', async (line, status) => {
+    const { url } = await scene(undefined, { s3 });
+    vi.useFakeTimers({ toFake: ['setTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const ticks = setInterval(() => vi.advanceTimersByTime(LIMITS.handshake_timeout_ms), 10);
+    onTestFinished(() => clearInterval(ticks));
+    const socket = connect(Number(new URL(url).port), '127.0.0.1');
+    socket.write(`${line} HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{`);
+    expect(await text(socket)).toContain(`HTTP/1.1 ${status}`);
+  });
 });
