@@ -10,6 +10,8 @@ const QUERY = [
   'InvalidParameterValue',
   'NoSuchEntity',
   'PackedPolicyTooLarge',
+  'PolicyNotAttachable',
+  'UnmodifiableEntity',
 ];
 const isAwsError = (code) =>
   code.endsWith('Exception') || code === 'InternalFailure' || QUERY.includes(code);

@@ -30,8 +30,9 @@ const LOGGED_FIELDS = `
   AccessKeyId AssumeRolePolicyDocument DurationSeconds ExternalId MaxItems MaxSessionDuration Path
   PathPrefix PermissionsBoundary PolicyArn PolicyDocument RoleArn RoleName RoleSessionName
   SerialNumber SourceIdentity Status TransitiveTagKeys UserName
+  AWSServiceName CustomSuffix DeletionTaskId GroupName NewGroupName NewPath
 
-  AccessKey AssumedRoleUser Credentials PackedPolicySize Role User
+  AccessKey AssumedRoleUser Credentials Group PackedPolicySize Role User
 `;
 
 /** Never logged, even when nested inside a logged field. */

@@ -28,11 +28,13 @@ export const ERRORS = {
   CloudHsmTagException: 'a tag is invalid',
   // AWS: IAM and STS
   DeleteConflict: 'other resources are still attached to this one and must be removed first',
-  EntityAlreadyExists: 'a user, role or policy with this name exists',
+  EntityAlreadyExists: 'a user, group, role or policy with this name exists',
   InvalidInput: 'a parameter conflicts with the others',
   InvalidParameterValue: 'the session tags conflict with each other or with inherited ones',
-  NoSuchEntity: 'unknown user, role, policy or access key',
+  NoSuchEntity: 'unknown user, group, role, policy or access key',
   PackedPolicyTooLarge: "the session's policies and tags do not fit into its token",
+  PolicyNotAttachable: 'the policy is reserved for a service-linked role',
+  UnmodifiableEntity: 'only its service may change a service-linked role',
   // AWS: KMS
   AlreadyExistsException: 'a resource with this name exists',
   CloudHsmClusterInUseException:

@@ -65,6 +65,7 @@ export const newEniId = (): string => `eni-${randomBytes(9).toString('hex').slic
 /** An IAM id: a prefix of four letters for its type, then [A-Z2-7] */
 const iamId = (kind: string, length: number): string => kind + base32(length).toUpperCase();
 export const newUserId = (): string => iamId('AIDA', 17);
+export const newGroupId = (): string => iamId('AGPA', 17);
 export const newRoleId = (): string => iamId('AROA', 17);
 export const newPolicyId = (): string => iamId('ANPA', 17);
 export const newInstanceProfileId = (): string => iamId('AIPA', 17);

@@ -39,6 +39,7 @@ import { RequestQuotas } from './requests/request-quotas.js';
 import { isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
 import { toKmsError } from './requests/vault-errors.js';
+import type { StoredKeyStore } from './records/key-store-records.js';
 import { WrappingKeyRecords } from './records/wrapping-key-records.js';
 import { findOperation } from './action-table.js';
 
@@ -220,6 +221,11 @@ export class Kms implements AsyncDisposable {
     } catch (error) {
       throw this.#service.refused(arrival, error);
     }
+  }
+
+  /** The custom key stores of all accounts and regions. */
+  listKeyStores(): readonly StoredKeyStore[] {
+    return this.#parts.records.keyStores();
   }
 
   /** The in-memory state that taking or restoring a snapshot has to handle. */

@@ -32,10 +32,14 @@ export const KEYSPACE = {
   /** `uriPath` begins with a slash */
   xksTenant: (uriPath: string): string => `xks-tenant${uriPath}`,
 
-  /** users, roles and managed policies by account; names are in lower case */
+  /** users, groups, roles and managed policies by account; names are in lower case */
   iam: 'iam/',
   iamUsers: (account: string): string => `iam/user/${account}/`,
   iamUser: (account: string, name: string): string => `iam/user/${account}/${name.toLowerCase()}`,
+  iamGroups: (account: string): string => `iam/group/${account}/`,
+  iamGroup: (account: string, name: string): string => `iam/group/${account}/${name.toLowerCase()}`,
+  iamRoleDeletions: (account: string, name: string): string =>
+    `iam/role-deletions/${account}/${name.toLowerCase()}`,
   iamRoles: (account: string): string => `iam/role/${account}/`,
   iamRole: (account: string, name: string): string => `iam/role/${account}/${name.toLowerCase()}`,
   iamPolicies: (account: string): string => `iam/policy/${account}/`,

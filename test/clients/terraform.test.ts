@@ -66,7 +66,10 @@ async function expectNothingLeft({ client, account }: KeyStoreScene): Promise<vo
     const { KeyMetadata: key } = await client.send(new DescribeKeyCommand({ KeyId }));
     if (key?.KeyManager === 'CUSTOMER') expect(key.KeyState).toMatch(/^Pending\w*Deletion$/);
   }
-  expect((await query(account.url, 'iam', 'ListRoles')).all('RoleName')).toEqual([]);
+  const roles = await query(account.url, 'iam', 'ListRoles');
+  // this role came with the cluster, which is not Terraform's
+  expect(roles.all('RoleName')).toEqual(['AWSServiceRoleForCloudHSM']);
+  expect((await query(account.url, 'iam', 'ListGroups')).all('GroupName')).toEqual([]);
   expect((await query(account.url, 'iam', 'ListUsers')).all('UserName')).toEqual([]);
 }
 

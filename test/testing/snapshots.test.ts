@@ -75,7 +75,14 @@ beforeAll(async () => {
   const seed = {
     accounts: {
       '000000000000': {
-        users: [{ name: 'alice', accessKeys: [{ id: ALICE, secret: 'secret-of-alice' }] }],
+        groups: [{ name: 'readers', attached: ['arn:aws:iam::aws:policy/IAMReadOnlyAccess'] }],
+        users: [
+          {
+            name: 'alice',
+            groups: ['readers'],
+            accessKeys: [{ id: ALICE, secret: 'secret-of-alice' }],
+          },
+        ],
       },
     },
     keys: [{ id: SEEDED, aliases: ['alias/letters'], tags: { team: 'post' } }],
@@ -158,6 +165,18 @@ describe('a restore', () => {
     await keyspan.restore(snapshot);
     await expect(decrypt(late)).rejects.toThrow();
     expect(await decrypt(letter)).toBe('letter');
+  });
+
+  test('undoes changes to groups and their members', async () => {
+    const { endpoint, credentials: root } = keyspan.aws;
+    const alice = { accessKeyId: ALICE, secretAccessKey: 'secret-of-alice' };
+    const member = { GroupName: 'readers', UserName: 'alice' };
+    await query(endpoint, 'iam', 'RemoveUserFromGroup', member, root);
+    await query(endpoint, 'iam', 'UpdateGroup', { ...member, NewGroupName: 'late' }, root);
+    await expect(query(endpoint, 'iam', 'ListGroups', {}, alice)).rejects.toThrow('not authorized');
+    await keyspan.restore(snapshot);
+    const groups = await query(endpoint, 'iam', 'ListGroups', {}, alice);
+    expect(groups.all('GroupName')).toEqual(['readers']);
   });
 
   test('undoes changes to users and access keys', async () => {

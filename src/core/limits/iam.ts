@@ -1,6 +1,8 @@
 /** The limits of IAM and STS, most of which are AWS's quotas. */
 export const IAM_LIMITS = {
   iam_users_max: 5_000,
+  iam_groups_max: 300,
+  iam_groups_per_user_max: 10,
   iam_roles_max: 1_000,
   iam_policies_max: 1_500,
   iam_instance_profiles_max: 1_000,
@@ -8,14 +10,19 @@ export const IAM_LIMITS = {
   iam_access_keys_per_user_max: 2,
   iam_attached_policies_max: 10,
   iam_tags_max: 50,
-  /** the total size of one principal's inline policies, excluding whitespace */
+  /** the total size of one user's, group's or role's inline policies, excluding whitespace */
   iam_user_policies_max_chars: 2_048,
+  iam_group_policies_max_chars: 5_120,
   iam_role_policies_max_chars: 10_240,
   iam_managed_policy_max_chars: 6_144,
   iam_trust_policy_max_chars: 2_048,
   /** one policy document as submitted */
   iam_document_max_chars: 131_072,
   iam_inline_policies_max: 1_000,
+  /** the latest deletions of one service-linked role, whose status can be read */
+  iam_deletion_tasks_max: 20,
+  /** the resources that a failed deletion lists */
+  iam_role_usages_max: 100,
   /** content of a session token, which is sent in a header */
   session_content_max_bytes: 4_096,
   /** cache size for decrypted session tokens */

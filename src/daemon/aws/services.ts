@@ -8,6 +8,7 @@ import { isSlow } from '../../protocol/aws/slow-requests.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import type { ClientServices } from '../kms/kms-services.js';
+import { findServiceResources } from './service-resources.js';
 
 export interface AwsOptions extends DaemonContext, ClientServices {
   readonly hsms: HsmServices;
@@ -65,10 +66,13 @@ function createStsService({ callers, simulated, events, log }: AwsOptions): AwsQ
   };
 }
 
-function createIamService({ callers, simulated, events, log }: AwsOptions): AwsQueryService {
+function createIamService(options: AwsOptions): AwsQueryService {
+  const { callers, simulated, events, log } = options;
   const open = async (): Promise<AwsOperations> => {
     const { iamService } = await import('../../front/iam/iam.js');
-    return iamService({ directory: callers.directory, simulated }, { events, log });
+    const findResources = findServiceResources.bind(undefined, options);
+    const parts = { directory: callers.directory, simulated, findServiceResources: findResources };
+    return iamService(parts, { events, log });
   };
   return {
     version: '2010-05-08',

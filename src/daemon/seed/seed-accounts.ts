@@ -21,6 +21,7 @@ export interface SeededAccounts {
   readonly policies: readonly (InAccount<Omit<Infer<typeof managedSchema>, 'policy'>> & {
     readonly text: string;
   })[];
+  readonly groups: readonly InAccount<Infer<typeof groupSchema>>[];
   readonly users: readonly InAccount<Infer<typeof userSchema>>[];
   readonly roles: readonly InAccount<Infer<typeof roleSchema>>[];
 }
@@ -32,7 +33,7 @@ const NAME = /^[\w+=,.@-]{1,128}$/;
 const PATH = /^\/(?:[!-.0-~]+\/)*$/;
 
 const identityPolicy = policy((json) => parseSeededPolicy(json, 'identity'));
-const name = checked((value) => NAME.test(value), 'letters, digits and + = , . @ - _');
+const name = checked<string>((value) => NAME.test(value), 'letters, digits and + = , . @ - _');
 const path = optional(
   checked((value) => PATH.test(value) && value.length <= 512, 'a path that begins and ends with /'),
 );
@@ -53,15 +54,19 @@ const inline: Schema<readonly { readonly name: string; readonly text: string }[]
     return { name: called, text: identityPolicy(document) };
   });
 
-const withPolicies = {
+const groupFields = {
   name,
   path,
-  tags: optional(tags),
   policies: optional(inline),
   attached: optional(list(arn, { max: LIMITS.seed_attached_policies_max })),
-  boundary: optional(arn),
 };
-const userSchema = strictObject({ ...withPolicies, accessKeys: optional(accessKeys) });
+const withPolicies = { ...groupFields, tags: optional(tags), boundary: optional(arn) };
+const groupSchema = strictObject(groupFields);
+const userSchema = strictObject({
+  ...withPolicies,
+  accessKeys: optional(accessKeys),
+  groups: optional(list(name, { max: LIMITS.iam_groups_per_user_max })),
+});
 const roleSchema = strictObject({
   ...withPolicies,
   trust: policy((json) => parseSeededPolicy(json, 'trust')),
@@ -75,6 +80,7 @@ const accountSchema = strictObject({
   /** the access keys of the account's root */
   accessKeys: orElse(accessKeys, []),
   policies: orElse(list(managedSchema, { max: LISTED_MAX }), []),
+  groups: orElse(list(groupSchema, { max: LISTED_MAX }), []),
   users: orElse(list(userSchema, { max: LISTED_MAX }), []),
   roles: orElse(list(roleSchema, { max: LISTED_MAX }), []),
 });
@@ -97,6 +103,7 @@ export function readAccounts(value: unknown): SeededAccounts {
   return {
     roots: accounts.filter((one) => one.accessKeys.length > 0).map(toRoot),
     policies: accounts.flatMap(({ account, policies }) => policies.map(managedIn(account))),
+    groups: accounts.flatMap(({ account, groups }) => groups.map((one) => ({ account, ...one }))),
     users: accounts.flatMap(({ account, users }) => users.map((one) => ({ account, ...one }))),
     roles: accounts.flatMap(({ account, roles }) => roles.map((one) => ({ account, ...one }))),
   };
@@ -132,7 +139,7 @@ function refuseDuplicates(accounts: readonly Account[]): void {
       });
     keys(one.accessKeys);
     one.users.forEach((user, at) => keys(user.accessKeys ?? [], 'users', `${at}`));
-    for (const kind of ['policies', 'users', 'roles'] as const) {
+    for (const kind of ['policies', 'groups', 'users', 'roles'] as const) {
       one[kind].forEach(({ name: called }, at) => {
         const id = `${account}/${kind}/${called.toLowerCase()}`;
         take(id, [account, kind, `${at}`, 'name'], 'is a duplicate name');

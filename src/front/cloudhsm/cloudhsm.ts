@@ -32,9 +32,16 @@ import {
 import type { CloudHsmParts, Operation } from './operation.js';
 import { listTags, tagResource, untagResource } from './tags.js';
 
+/** The first cluster of an account creates CloudHSM's service-linked role. */
+const linkAndCreateCluster: Operation<'CreateCluster'> = async (parts, params, caller) => {
+  const { account } = caller.principal;
+  await parts.identities?.linkService?.(account, 'cloudhsm.amazonaws.com', parts.simulated());
+  return await createCluster(parts, params, caller);
+};
+
 const OPERATIONS: { readonly [A in CloudHsmAction]: Operation<A> } = {
   CopyBackupToRegion: copyBackupToRegion,
-  CreateCluster: createCluster,
+  CreateCluster: linkAndCreateCluster,
   CreateHsm: createHsm,
   DeleteBackup: deleteBackup,
   DeleteCluster: deleteCluster,

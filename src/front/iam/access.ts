@@ -4,6 +4,11 @@ import {
 } from '../../iam/policies/action-conditions.js';
 import type { Directory } from '../../iam/directory/directory.js';
 import { iamArn, type StoredIamRecord } from '../../iam/directory/principal-records.js';
+import {
+  isLinkedService,
+  serviceRoleName,
+  serviceRolePath,
+} from '../../iam/directory/service-roles.js';
 import type { Principal } from '../../iam/principal.js';
 import {
   IAM_ACCESS,
@@ -13,11 +18,15 @@ import {
 import type { RequestTags, IamAction } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
 import type { IamParts } from './entities.js';
+import { parseTaskId } from './service-roles.js';
 import type { Permission } from '../aws/account-access.js';
 import { lastPart } from '../../core/arn.js';
 
 /** The fields of IAM requests that authorization reads. */
 interface AccessFields {
+  readonly AWSServiceName?: string;
+  readonly DeletionTaskId?: string;
+  readonly GroupName?: string;
   readonly InstanceProfileName?: string;
   readonly Path?: string;
   readonly PathPrefix?: string;
@@ -75,6 +84,7 @@ function resolveResource(
   const { account } = principal;
   switch (resource) {
     case 'user':
+    case 'group':
     case 'role':
     case 'policy':
     case 'instance-profile':
@@ -87,11 +97,24 @@ function resolveResource(
     const record = directory.managed(named.PolicyArn);
     return { arn: named.PolicyArn, record: record?.account === account ? record : undefined };
   }
-  const name = getResourceName(resource, named);
+  const linked = findServiceRoleName(named);
+  const name = linked?.name ?? getResourceName(resource, named);
   if (name === undefined) return callerAsResource(directory, principal);
-  if (isNew) return { arn: iamArn(resource, { account, path: named.Path ?? '/', name }) };
+  const path = linked?.path ?? named.Path ?? '/';
+  if (isNew) return { arn: iamArn(resource, { account, path, name }) };
   const record = findRecord(directory, resource, account, name);
-  return { arn: record?.arn ?? iamArn(resource, { account, path: '/', name }), record };
+  return { arn: record?.arn ?? iamArn(resource, { account, path, name }), record };
+}
+
+/** The requests about service-linked roles that name the role only indirectly. */
+function findServiceRoleName({
+  AWSServiceName: service,
+  DeletionTaskId: task,
+}: AccessFields): { readonly path: string; readonly name: string } | undefined {
+  if (task !== undefined) return parseTaskId(task) ?? { path: '/', name: '*' };
+  if (service === undefined) return undefined;
+  const name = isLinkedService(service) ? serviceRoleName(service) : '*';
+  return { path: serviceRolePath(service), name };
 }
 
 /** A request without a user name applies to the caller. */
@@ -102,6 +125,7 @@ function callerAsResource(directory: Directory, { type, arn, account }: Principa
 
 function getResourceName(kind: StoredIamRecord['kind'], named: AccessFields): string | undefined {
   if (kind === 'user') return named.UserName;
+  if (kind === 'group') return named.GroupName;
   if (kind === 'role') return named.RoleName;
   return kind === 'policy' ? named.PolicyName : named.InstanceProfileName;
 }
@@ -113,6 +137,7 @@ function findRecord(
   name: string,
 ): StoredIamRecord | undefined {
   if (kind === 'user') return directory.user(account, name);
+  if (kind === 'group') return directory.group(account, name);
   if (kind === 'role') return directory.role(account, name);
   return kind === 'policy'
     ? directory.managedNamed(account, name)
@@ -129,12 +154,13 @@ function collectAttributes(
 ): ActionAttributes {
   const { PermissionsBoundary, PolicyArn, TagKeys, Tags } = named;
   return {
-    resourceTags: record?.tags,
+    resourceTags: record && 'tags' in record ? record.tags : undefined,
     requestTags: Tags?.map(({ Key, Value }) => ({ key: Key, value: Value })),
     untagged: TagKeys,
     // the new boundary, or else the current one
     boundary: PermissionsBoundary ?? (record && 'boundary' in record ? record.boundary : undefined),
     policyArn: PolicyArn,
+    linkedService: named.AWSServiceName,
     passedTo: { service: EC2, resource: `arn:aws:ec2:*:${account}:instance/*` },
   };
 }

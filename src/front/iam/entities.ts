@@ -5,10 +5,14 @@ import { lastPart } from '../../core/arn.js';
 import type { Tag } from '../../iam/policies/action-conditions.js';
 import { awsManagedDocument } from '../../iam/policies/aws-managed.js';
 import type { Directory } from '../../iam/directory/directory.js';
+import { SERVICE_ROLE_POLICIES } from '../../iam/directory/service-roles.js';
+import type { LinkedService } from '../../iam/policies/identities.js';
 import { parsePolicy, type PolicyDocument } from '../../iam/policies/policy-document.js';
 import {
   putManaged,
   unchanged,
+  type PolicyHolder,
+  type StoredGroup,
   type StoredPolicy,
   type StoredPrincipal,
   type StoredProfile,
@@ -23,15 +27,9 @@ export interface IamParts {
   readonly directory: Directory;
   /** simulated time in milliseconds since 1970 */
   readonly simulated: () => number;
+  /** lists the ARNs of the resources that keep a service-linked role from being deleted */
+  readonly findServiceResources?: (account: string, service: LinkedService) => readonly string[];
 }
-
-/** Users and roles share most of their actions. */
-export type PrincipalKind = 'user' | 'role';
-
-/** A request that names a user or a role. */
-export type PrincipalParams = { readonly UserName: string } | { readonly RoleName: string };
-export const principalName = (params: PrincipalParams): string =>
-  'UserName' in params ? params.UserName : params.RoleName;
 
 export const simulatedSeconds = ({ simulated }: IamParts): number =>
   Math.floor(simulated() / 1_000);
@@ -82,22 +80,44 @@ export function requireRole({ directory }: IamParts, account: string, name: stri
   throw noSuchEntity(`The role with name ${name} cannot be found.`);
 }
 
+/**
+ * Finds a role whose policies, trust or existence is about to change.
+ * @throws NoSuchEntity; UnmodifiableEntity for a service-linked role
+ */
+export function requireModifiableRole(parts: IamParts, account: string, name: string): StoredRole {
+  const role = requireRole(parts, account, name);
+  if (role.linkedService === undefined) return role;
+  const message =
+    `Cannot perform the operation on the protected role '${role.name}' - ` +
+    'this role is only modifiable by AWS';
+  throw new KeyspanError('UnmodifiableEntity', message);
+}
+
 /** @throws NoSuchEntity */
-export function requirePrincipal(
-  parts: IamParts,
-  kind: PrincipalKind,
-  account: string,
-  name: string,
-): StoredPrincipal {
-  return kind === 'user' ? requireUser(parts, account, name) : requireRole(parts, account, name);
+export function requireGroup({ directory }: IamParts, account: string, name: string): StoredGroup {
+  const group = directory.group(account, name);
+  if (group) return group;
+  throw noSuchEntity(`The group with name ${name} cannot be found.`);
+}
+
+/** @throws DeleteConflict */
+export function requireNoPolicies({ policies, attached }: PolicyHolder): void {
+  const must = 'Cannot delete entity, must';
+  if (policies.length > 0) throw deleteConflict(`${must} delete policies first.`);
+  if (attached.length > 0) throw deleteConflict(`${must} detach all policies first.`);
 }
 
 /**
  * Returns a commit part that rewrites a managed policy unchanged, which keeps it from being deleted
  * while it is being attached.
- * @throws NoSuchEntity if the account has no such policy; InvalidInput if it is not a policy ARN
+ * @throws NoSuchEntity if the account has no such policy; InvalidInput if it is not a policy ARN;
+ * PolicyNotAttachable
  */
 export function requirePolicy({ directory }: IamParts, account: string, arn: string): CommitPart {
+  if (awsManagedDocument(arn) && arn.startsWith(SERVICE_ROLE_POLICIES)) {
+    const message = 'Cannot attach a Service Role Policy to a Customer Role.';
+    throw new KeyspanError('PolicyNotAttachable', message);
+  }
   if (awsManagedDocument(arn)) return { compares: [], writes: [] };
   requirePolicyArn(arn);
   const policy = directory.managed(arn);
@@ -108,16 +128,18 @@ export function requirePolicy({ directory }: IamParts, account: string, arn: str
 }
 
 /**
- * Finds the users and roles that a managed policy is attached to, and those that use it as their
- * boundary.
+ * Finds the users, groups and roles that a managed policy is attached to, and those that use it as
+ * their boundary.
  */
 export function findPolicyUses(
   { directory }: IamParts,
   { account, arn }: Pick<StoredPolicy, 'account' | 'arn'>,
-): { readonly attachedTo: StoredPrincipal[]; readonly bounds: StoredPrincipal[] } {
+): { readonly attachedTo: PolicyHolder[]; readonly bounds: StoredPrincipal[] } {
   const all = [...directory.users(account), ...directory.roles(account)];
   return {
-    attachedTo: all.filter(({ attached }) => attached.includes(arn)),
+    attachedTo: [...all, ...directory.groups(account)].filter(({ attached }) =>
+      attached.includes(arn),
+    ),
     bounds: all.filter(({ boundary }) => boundary === arn),
   };
 }
@@ -150,6 +172,10 @@ export function checkPolicy(text: string): PolicyDocument {
 const POLICY_ARN = /^arn:aws[a-z-]*:iam::(?:\d{12}|aws):policy\/[!-~]*$/;
 
 export const isPolicyArn = (arn: string): boolean => POLICY_ARN.test(arn);
+
+/** The path in the ARN of a managed policy. */
+export const getPolicyPath = (arn: string): string =>
+  arn.slice(arn.indexOf('/'), arn.lastIndexOf('/') + 1);
 
 /** @throws InvalidInput if it is not a managed policy ARN */
 export function requirePolicyArn(arn: string): void {

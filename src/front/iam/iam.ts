@@ -6,23 +6,27 @@ import type { AwsCaller, AwsOperations } from '../aws/service.js';
 import { accessKeyActions } from './access-keys.js';
 import { iamAccess } from './access.js';
 import type { IamParts } from './entities.js';
+import { groupActions } from './groups.js';
 import { managedActions } from './managed-policies.js';
 import { policyActions } from './policies.js';
 import { profileActions } from './profiles.js';
 import { roleActions } from './roles.js';
+import { serviceRoleActions } from './service-roles.js';
 import { userActions } from './users.js';
 import { queryService, type QueryActions } from '../aws/query-service.js';
 
 const iamActions = (parts: IamParts): QueryActions => ({
   ...userActions(parts),
+  ...groupActions(parts),
   ...roleActions(parts),
+  ...serviceRoleActions(parts),
   ...policyActions(parts),
   ...managedActions(parts),
   ...profileActions(parts),
   ...accessKeyActions(parts),
 });
 
-/** AWS Identity and Access Management (2010-05-08): users, roles and their policies. */
+/** AWS Identity and Access Management (2010-05-08): users, groups, roles and their policies. */
 export const iamService = (parts: IamParts, options: AuditOptions): AwsOperations =>
   queryService({
     ...options,

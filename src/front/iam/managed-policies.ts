@@ -11,7 +11,7 @@ import {
   unchanged,
   type StoredPolicy,
   type ManagedRecord,
-  type StoredPrincipal,
+  type PolicyHolder,
 } from '../../iam/directory/principal-records.js';
 import { IAM_REQUESTS, type IamParams } from '../../protocol/aws/iam.js';
 import type { AwsCaller } from '../aws/service.js';
@@ -29,6 +29,7 @@ import {
   describeTags,
   toDate,
   findPolicyUses,
+  getPolicyPath,
   withoutTags,
   type IamParts,
 } from './entities.js';
@@ -63,7 +64,7 @@ export function managedActions(parts: IamParts): QueryActions {
     }),
     ListPolicyVersions: action(IAM_REQUESTS.ListPolicyVersions, {
       run: (params, caller) => {
-        const versions = requireManagedPolicy(parts, params, caller).versions.toReversed();
+        const versions = readPolicy(parts, params, caller).versions.toReversed();
         const { items, fields } = getPage(versions, {}, ({ id }) => id);
         return { Versions: items.map(describeVersion), ...fields };
       },
@@ -99,7 +100,7 @@ function usageActions(parts: IamParts): QueryActions {
         })),
     }),
     ListPolicyTags: action(IAM_REQUESTS.ListPolicyTags, {
-      run: (params, caller) => tagPage(requireManagedPolicy(parts, params, caller).tags, params),
+      run: (params, caller) => tagPage(readPolicy(parts, params, caller).tags, params),
     }),
     ListEntitiesForPolicy: action(IAM_REQUESTS.ListEntitiesForPolicy, {
       run: (params, caller) => listEntities(parts, params, caller),
@@ -122,7 +123,21 @@ function requireManagedPolicy(
   throw noSuchEntity(`Policy ${PolicyArn} was not found.`);
 }
 
-function requireVersion({ versions }: StoredPolicy, id: string): Version {
+/**
+ * Reads a policy of the caller's account or of AWS. Those of AWS have only their current version.
+ * @throws NoSuchEntity
+ */
+function readPolicy(
+  parts: IamParts,
+  params: PolicyParams,
+  caller: AwsCaller,
+): Pick<ManagedRecord, 'versions' | 'tags'> {
+  const text = awsManagedPolicy(params.PolicyArn);
+  if (text === undefined) return requireManagedPolicy(parts, params, caller);
+  return { versions: [{ id: 'v1', text, createdAt: 0, isDefault: true }], tags: [] };
+}
+
+function requireVersion({ versions }: Pick<ManagedRecord, 'versions'>, id: string): Version {
   const version = versions.find((one) => one.id === id);
   if (version) return version;
   throw noSuchEntity(`Policy version ${id} was not found.`);
@@ -156,14 +171,14 @@ const describeVersion = ({ id, isDefault, createdAt }: Version): QueryResult => 
 });
 
 /**
- * Describes an AWS managed policy. Only its name and document are real, and the attachment counts
+ * Describes an AWS managed policy. Only its ARN and document are real, and the attachment counts
  * are for the caller's account.
  */
 const describeAwsManaged = (parts: IamParts, arn: string, account: string): QueryResult => ({
   PolicyName: lastPart(arn),
   PolicyId: 'ANPAAAAAAAAAAAAAAAAAA',
   Arn: arn,
-  Path: '/',
+  Path: getPolicyPath(arn),
   DefaultVersionId: 'v1',
   ...countUses(parts, { account, arn }),
   IsAttachable: true,
@@ -240,12 +255,7 @@ function getPolicyVersion(
   params: IamParams<'GetPolicyVersion'>,
   caller: AwsCaller,
 ): QueryResult {
-  const { PolicyArn, VersionId } = params;
-  const text = VersionId === 'v1' ? awsManagedPolicy(PolicyArn) : undefined;
-  const version: Version =
-    text === undefined
-      ? requireVersion(requireManagedPolicy(parts, params, caller), VersionId)
-      : { id: VersionId, text, createdAt: 0, isDefault: true };
+  const version = requireVersion(readPolicy(parts, params, caller), params.VersionId);
   return { PolicyVersion: { ...describeVersion(version), Document: encodePolicy(version.text) } };
 }
 
@@ -262,7 +272,7 @@ function listPolicies(
   const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
   const all = Scope === 'Local' ? own : [...own, ...AWS_MANAGED_POLICIES];
   const wanted = all
-    .filter((arn) => arn.slice(arn.indexOf('/')).startsWith(PathPrefix))
+    .filter((arn) => getPolicyPath(arn).startsWith(PathPrefix))
     .filter(
       (arn) => !OnlyAttached || findPolicyUses(parts, { account, arn }).attachedTo.length > 0,
     );
@@ -363,10 +373,7 @@ async function changePolicy(
   return {};
 }
 
-/**
- * Lists the users and roles that have a policy attached or use it as their boundary. IAM groups are
- * not supported.
- */
+/** Lists the users, groups and roles that have a policy attached or use it as their boundary. */
 function listEntities(
   parts: IamParts,
   params: IamParams<'ListEntitiesForPolicy'>,
@@ -374,19 +381,20 @@ function listEntities(
 ): QueryResult {
   const { PolicyArn: arn, EntityFilter, PathPrefix = '/', PolicyUsageFilter } = params;
   const { account } = caller.principal;
-  if (awsManagedPolicy(arn) === undefined) requireManagedPolicy(parts, params, caller);
+  readPolicy(parts, params, caller);
   const { attachedTo, bounds } = findPolicyUses(parts, { account, arn });
   const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
   const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
   const wanted = [...new Set([...holders, ...bounded])]
     .filter(({ path }) => path.startsWith(PathPrefix))
     .filter(({ kind }) => EntityFilter === undefined || EntityFilter.toLowerCase() === kind);
-  const getSortName = ({ kind, name }: StoredPrincipal): string => `${kind}/${name}`;
+  const getSortName = ({ kind, name }: PolicyHolder): string => `${kind}/${name}`;
   const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
   const users = items.filter(({ kind }) => kind === 'user');
+  const groups = items.filter(({ kind }) => kind === 'group');
   const roles = items.filter(({ kind }) => kind === 'role');
   return {
-    PolicyGroups: [],
+    PolicyGroups: groups.map(({ name, id }) => ({ GroupName: name, GroupId: id })),
     PolicyUsers: users.map(({ name, id }) => ({ UserName: name, UserId: id })),
     PolicyRoles: roles.map(({ name, id }) => ({ RoleName: name, RoleId: id })),
     ...fields,

@@ -30,7 +30,7 @@ export function getPage<T>(
   return { items, fields: isLast ? { IsTruncated: false } : { IsTruncated: true, Marker: next } };
 }
 
-/** One page of the users, roles or instance profiles under `PathPrefix`. */
+/** One page of the users, groups, roles or instance profiles under `PathPrefix`. */
 export const pageUnderPath = <T extends { readonly name: string; readonly path: string }>(
   all: readonly T[],
   { PathPrefix = '/', ...page }: PageParams & { readonly PathPrefix?: string },

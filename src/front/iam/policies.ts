@@ -1,8 +1,10 @@
+import { lastPart } from '../../core/arn.js';
 import type { CommitPart } from '../../core/commit.js';
 import { LIMITS } from '../../core/limits.js';
 import {
-  putPrincipal,
+  putHolder,
   unchanged,
+  type PolicyHolder,
   type StoredPrincipal,
 } from '../../iam/directory/principal-records.js';
 import { IAM_REQUESTS } from '../../protocol/aws/iam.js';
@@ -13,68 +15,78 @@ import {
   limitExceeded,
   requirePolicy,
   mergeTags,
-  principalName,
+  getPolicyPath,
   noSuchEntity,
   part,
   policyLength,
-  requirePrincipal,
+  requireGroup,
+  requireModifiableRole,
+  requireRole,
+  requireUser,
   type IamParts,
-  type PrincipalParams,
-  type PrincipalKind,
   withoutTags,
 } from './entities.js';
 import { getPage, sortedByName, tagPage } from './pagination.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
-/** Reads and changes the user or role that a request names. */
-interface PrincipalAccess {
-  readonly kind: PrincipalKind;
-  readonly find: (params: PrincipalParams, caller: AwsCaller) => StoredPrincipal;
-  /** changes the user or role in one commit, which is retried after a conflict */
+type Title = 'User' | 'Group' | 'Role';
+
+/** A request that names a user, a group or a role. */
+type HolderParams = { readonly [T in Title as `${T}Name`]?: string };
+
+type Finder<H> = (parts: IamParts, account: string, name: string) => H;
+
+/** Reads and changes the user, group or role that a request names. */
+interface HolderAccess<H extends PolicyHolder = PolicyHolder> {
+  readonly find: (params: HolderParams, caller: AwsCaller) => H;
+  /** changes it in one commit, which is retried after a conflict */
   readonly change: (
-    params: PrincipalParams,
+    params: HolderParams,
     caller: AwsCaller,
-    to: (find: StoredPrincipal) => CommitPart,
+    to: (found: H) => CommitPart,
   ) => Promise<QueryResult>;
 }
 
-/** The actions on the policies, boundaries and tags of users and roles. */
+/** The actions on the policies of users, groups and roles, and on boundaries and tags. */
 export function policyActions(parts: IamParts): QueryActions {
-  const user = principalAccess(parts, 'user');
-  const role = principalAccess(parts, 'role');
+  const user = holderAccess(parts, 'User', requireUser);
+  const group = holderAccess(parts, 'Group', requireGroup);
+  const role = holderAccess(parts, 'Role', requireRole, requireModifiableRole);
   return {
     ...inlineActions(user, 'User'),
+    ...inlineActions(group, 'Group'),
     ...inlineActions(role, 'Role'),
     ...attachActions(parts, user, 'User'),
+    ...attachActions(parts, group, 'Group'),
     ...attachActions(parts, role, 'Role'),
     ...boundaryActions(parts, user, 'User'),
     ...boundaryActions(parts, role, 'Role'),
     ...tagActions(user, 'User'),
-    ...tagActions(role, 'Role'),
+    // even service-linked roles can be tagged
+    ...tagActions(holderAccess(parts, 'Role', requireRole), 'Role'),
   };
 }
 
-function principalAccess(parts: IamParts, kind: PrincipalKind): PrincipalAccess {
-  const find = (params: PrincipalParams, { principal }: AwsCaller): StoredPrincipal =>
-    requirePrincipal(parts, kind, principal.account, principalName(params));
+function holderAccess<H extends PolicyHolder>(
+  parts: IamParts,
+  title: Title,
+  findToRead: Finder<H>,
+  findToChange = findToRead,
+): HolderAccess<H> {
+  const getName = (params: HolderParams): string => params[`${title}Name`] ?? '';
   return {
-    kind,
-    find,
-    change: async (params, caller, to) => {
-      await parts.directory.change(() => to(find(params, caller)));
+    find: (params, { principal }) => findToRead(parts, principal.account, getName(params)),
+    change: async (params, { principal }, to) => {
+      const name = getName(params);
+      await parts.directory.change(() => to(findToChange(parts, principal.account, name)));
       return {};
     },
   };
 }
 
-/** The UserName or RoleName field of a result. */
-const nameField = ({ kind, name }: StoredPrincipal): QueryResult =>
-  kind === 'user' ? { UserName: name } : { RoleName: name };
-
-function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): QueryActions {
-  const { kind, find, change } = principals;
+function inlineActions({ find, change }: HolderAccess, title: Title): QueryActions {
   const missing = (name: string) =>
-    noSuchEntity(`The ${kind} policy with name ${name} cannot be found.`);
+    noSuchEntity(`The ${title.toLowerCase()} policy with name ${name} cannot be found.`);
   return {
     [`Put${title}Policy`]: action(IAM_REQUESTS[`Put${title}Policy`], {
       run: (params, caller) => {
@@ -84,7 +96,7 @@ function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): Que
           const others = found.policies.filter((one) => one.name !== name);
           const policies = sortedByName([...others, { name, text }], (one) => one.name);
           checkInlineSize(found, policies);
-          return part([unchanged(found)], putPrincipal(found, { policies }));
+          return part([unchanged(found)], putHolder(found, { policies }));
         });
       },
     }),
@@ -94,7 +106,11 @@ function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): Que
         const policy = found.policies.find(({ name }) => name === params.PolicyName);
         if (!policy) throw missing(params.PolicyName);
         const { name, text } = policy;
-        return { ...nameField(found), PolicyName: name, PolicyDocument: encodePolicy(text) };
+        return {
+          [`${title}Name`]: found.name,
+          PolicyName: name,
+          PolicyDocument: encodePolicy(text),
+        };
       },
     }),
     [`List${title}Policies`]: action(IAM_REQUESTS[`List${title}Policies`], {
@@ -109,7 +125,7 @@ function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): Que
         change(params, caller, (found) => {
           const policies = found.policies.filter(({ name }) => name !== params.PolicyName);
           if (policies.length === found.policies.length) throw missing(params.PolicyName);
-          return part([unchanged(found)], putPrincipal(found, { policies }));
+          return part([unchanged(found)], putHolder(found, { policies }));
         }),
     }),
   };
@@ -117,11 +133,10 @@ function inlineActions(principals: PrincipalAccess, title: 'User' | 'Role'): Que
 
 /** @throws LimitExceededException */
 function checkInlineSize(
-  { kind, name }: StoredPrincipal,
+  { kind, name }: PolicyHolder,
   policies: readonly { readonly text: string }[],
 ): void {
-  const max =
-    kind === 'user' ? LIMITS.iam_user_policies_max_chars : LIMITS.iam_role_policies_max_chars;
+  const max = LIMITS[`iam_${kind}_policies_max_chars`];
   const size = policies.reduce((sum, { text }) => sum + policyLength(text), 0);
   if (size > max)
     throw limitExceeded(`Maximum policy size of ${max} bytes exceeded for ${kind} ${name}`);
@@ -129,10 +144,9 @@ function checkInlineSize(
 
 function attachActions(
   parts: IamParts,
-  principals: PrincipalAccess,
-  title: 'User' | 'Role',
+  { find, change }: HolderAccess,
+  title: Title,
 ): QueryActions {
-  const { find, change } = principals;
   return {
     [`Attach${title}Policy`]: action(IAM_REQUESTS[`Attach${title}Policy`], {
       run: (params, caller) =>
@@ -148,7 +162,7 @@ function attachActions(
           return part(
             [...held.compares, unchanged(found)],
             ...held.writes,
-            putPrincipal(found, { attached }),
+            putHolder(found, { attached }),
           );
         }),
     }),
@@ -160,21 +174,17 @@ function attachActions(
           if (attached.length === found.attached.length) {
             throw noSuchEntity(`Policy ${arn} was not found.`);
           }
-          return part([unchanged(found)], putPrincipal(found, { attached }));
+          return part([unchanged(found)], putHolder(found, { attached }));
         }),
     }),
     [`ListAttached${title}Policies`]: action(IAM_REQUESTS[`ListAttached${title}Policies`], {
       run: (params, caller) => {
         const { PathPrefix = '/' } = params;
-        const all = find(params, caller).attached.map((arn) => {
-          const [, path = '/', name = arn] = /:policy(\/(?:.*\/)?)([^/]+)$/.exec(arn) ?? [];
-          return { arn, path, name };
-        });
-        const wanted = all.filter(({ path }) => path.startsWith(PathPrefix));
-        const sorted = sortedByName(wanted, ({ arn }) => arn);
-        const { items, fields } = getPage(sorted, params, ({ arn }) => arn);
-        const AttachedPolicies = items.map(({ name, arn }) => ({
-          PolicyName: name,
+        const { attached } = find(params, caller);
+        const wanted = attached.filter((arn) => getPolicyPath(arn).startsWith(PathPrefix));
+        const { items, fields } = getPage(sortedByName(wanted, String), params, String);
+        const AttachedPolicies = items.map((arn) => ({
+          PolicyName: lastPart(arn),
           PolicyArn: arn,
         }));
         return { AttachedPolicies, ...fields };
@@ -185,7 +195,7 @@ function attachActions(
 
 function boundaryActions(
   parts: IamParts,
-  { change }: PrincipalAccess,
+  { change }: HolderAccess<StoredPrincipal>,
   title: 'User' | 'Role',
 ): QueryActions {
   return {
@@ -197,7 +207,7 @@ function boundaryActions(
           return part(
             [...held.compares, unchanged(found)],
             ...held.writes,
-            putPrincipal(found, { boundary }),
+            putHolder(found, { boundary }),
           );
         }),
     }),
@@ -206,27 +216,30 @@ function boundaryActions(
       {
         run: (params, caller) =>
           change(params, caller, (found) =>
-            part([unchanged(found)], putPrincipal(found, { boundary: undefined })),
+            part([unchanged(found)], putHolder(found, { boundary: undefined })),
           ),
       },
     ),
   };
 }
 
-function tagActions({ find, change }: PrincipalAccess, title: 'User' | 'Role'): QueryActions {
+function tagActions(
+  { find, change }: HolderAccess<StoredPrincipal>,
+  title: 'User' | 'Role',
+): QueryActions {
   return {
     [`Tag${title}`]: action(IAM_REQUESTS[`Tag${title}`], {
       run: (params, caller) =>
         change(params, caller, (found) => {
           const tags = mergeTags(found.tags, params.Tags);
-          return part([unchanged(found)], putPrincipal(found, { tags }));
+          return part([unchanged(found)], putHolder(found, { tags }));
         }),
     }),
     [`Untag${title}`]: action(IAM_REQUESTS[`Untag${title}`], {
       run: (params, caller) =>
         change(params, caller, (found) => {
           const tags = withoutTags(found.tags, params.TagKeys);
-          return part([unchanged(found)], putPrincipal(found, { tags }));
+          return part([unchanged(found)], putHolder(found, { tags }));
         }),
     }),
     [`List${title}Tags`]: action(IAM_REQUESTS[`List${title}Tags`], {

@@ -8,7 +8,6 @@ import {
   iamArn,
   putRole,
   unchanged,
-  type StoredRole,
   type RoleRecord,
 } from '../../iam/directory/principal-records.js';
 import { malformed, parsePolicy } from '../../iam/policies/policy-document.js';
@@ -19,6 +18,8 @@ import {
   deleteConflict,
   encodePolicy,
   limitExceeded,
+  requireModifiableRole,
+  requireNoPolicies,
   requirePolicy,
   mergeTags,
   part,
@@ -132,7 +133,9 @@ async function changeRole(
   change: Partial<RoleRecord>,
 ): Promise<void> {
   await parts.directory.change(() => {
-    const role = requireRole(parts, account, name);
+    // of a service-linked role, only the description can change
+    const isDescription = Object.keys(change).every((field) => field === 'description');
+    const role = (isDescription ? requireRole : requireModifiableRole)(parts, account, name);
     return part([unchanged(role)], putRole({ ...role, ...change }));
   });
 }
@@ -180,12 +183,10 @@ async function deleteRole(
   { principal }: AwsCaller,
 ): Promise<QueryResult> {
   await parts.directory.change(() => {
-    const role: StoredRole = requireRole(parts, principal.account, RoleName);
-    const must = 'Cannot delete entity, must';
-    if (role.policies.length > 0) throw deleteConflict(`${must} delete policies first.`);
-    if (role.attached.length > 0) throw deleteConflict(`${must} detach all policies first.`);
+    const role = requireModifiableRole(parts, principal.account, RoleName);
+    requireNoPolicies(role);
     if (profilesWith(parts, role).length > 0) {
-      throw deleteConflict(`${must} remove roles from instance profile first.`);
+      throw deleteConflict('Cannot delete entity, must remove roles from instance profile first.');
     }
     return part([unchanged(role)], { op: 'delete', key: role.key });
   });

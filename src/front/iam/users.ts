@@ -17,6 +17,7 @@ import {
   simulatedSeconds,
   deleteConflict,
   limitExceeded,
+  requireNoPolicies,
   requirePolicy,
   mergeTags,
   noSuchEntity,
@@ -31,7 +32,7 @@ import { pageUnderPath } from './pagination.js';
 import { action, type QueryActions, type QueryResult } from '../aws/query-service.js';
 
 /** Builds the API's User object (IAM API, User). */
-const describeUser = (user: StoredUser): QueryResult => ({
+export const describeUser = (user: StoredUser): QueryResult => ({
   Path: user.path,
   UserName: user.name,
   UserId: user.id,
@@ -46,12 +47,6 @@ export const describeBoundary = (arn: string | undefined): QueryResult | undefin
     : { PermissionsBoundaryType: 'PermissionsBoundaryPolicy', PermissionsBoundaryArn: arn };
 
 export function userActions(parts: IamParts): QueryActions {
-  const always = (fields: QueryResult) => {
-    return ({ UserName }: { UserName: string }, { principal }: AwsCaller): QueryResult => {
-      requireUser(parts, principal.account, UserName);
-      return fields;
-    };
-  };
   /** Console passwords are not supported. */
   const noLogin = (params: { UserName?: string }, caller: AwsCaller): never => {
     const { name } = requireUserOrCaller(parts, params, caller);
@@ -72,9 +67,6 @@ export function userActions(parts: IamParts): QueryActions {
         const { items, fields } = pageUnderPath(parts.directory.users(principal.account), params);
         return { Users: items.map(describeUser), ...fields };
       },
-    }),
-    ListGroupsForUser: action(IAM_REQUESTS.ListGroupsForUser, {
-      run: always({ Groups: [], IsTruncated: false }),
     }),
     UpdateUser: action(IAM_REQUESTS.UpdateUser, {
       run: (params, caller) => updateUser(parts, params, caller),
@@ -195,8 +187,8 @@ async function deleteUser(
     const user = requireUser(parts, principal.account, UserName);
     const must = 'Cannot delete entity, must';
     if (user.accessKeys.length > 0) throw deleteConflict(`${must} delete access keys first.`);
-    if (user.policies.length > 0) throw deleteConflict(`${must} delete policies first.`);
-    if (user.attached.length > 0) throw deleteConflict(`${must} detach all policies first.`);
+    if (user.groups?.length) throw deleteConflict(`${must} remove users from group first.`);
+    requireNoPolicies(user);
     return part([unchanged(user)], { op: 'delete', key: user.key });
   });
   return {};

@@ -9,17 +9,23 @@ import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
-import type { Identities, Identity } from '../policies/identities.js';
+import type { Identities, Identity, LinkedService } from '../policies/identities.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 import {
+  absent,
   decodeIamRecord,
-  type StoredIamRecord,
+  putRole,
+  type DeletionsRecord,
+  type PolicyHolder,
+  type StoredGroup,
+  type DirectoryEntry,
   type StoredPolicy,
   type StoredPrincipal,
   type StoredProfile,
   type StoredRole,
   type StoredUser,
 } from './principal-records.js';
+import { newServiceRole, serviceRoleName } from './service-roles.js';
 import type { Principal } from '../principal.js';
 
 /** Cached information about a principal, valid until IAM data changes. */
@@ -30,12 +36,9 @@ interface CachedPrincipal {
   readonly identity: Identity;
 }
 
-type RecordOfKind<K extends StoredIamRecord['kind']> = Extract<
-  StoredIamRecord,
-  { readonly kind: K }
->;
-const isOfKind = <K extends StoredIamRecord['kind']>(
-  record: StoredIamRecord,
+type RecordOfKind<K extends DirectoryEntry['kind']> = Extract<DirectoryEntry, { readonly kind: K }>;
+const isOfKind = <K extends DirectoryEntry['kind']>(
+  record: DirectoryEntry,
   kind: K,
 ): record is RecordOfKind<K> => record.kind === kind;
 
@@ -46,13 +49,13 @@ const DENY_ALL = JSON.stringify({
 });
 
 /**
- * The users, roles and managed policies of all accounts. Reads are synchronous, from a cache that
- * watches the store. Results for each principal are cached until the next change.
+ * The users, groups, roles and managed policies of all accounts. Reads are synchronous, from a
+ * cache that watches the store. Results for each principal are cached until the next change.
  */
 export class Directory implements Identities, AsyncDisposable {
   readonly keys: StoredAccessKeys;
   readonly #store: Store;
-  readonly #cache: WatchCache<StoredIamRecord>;
+  readonly #cache: WatchCache<DirectoryEntry>;
   /**
    * quota checks depend on the current counts, which other daemons must not change in the meantime
    */
@@ -66,7 +69,7 @@ export class Directory implements Identities, AsyncDisposable {
   private constructor(parts: {
     keys: StoredAccessKeys;
     store: Store;
-    snapshot: WatchCache<StoredIamRecord>;
+    snapshot: WatchCache<DirectoryEntry>;
     changes: { count: number };
   }) {
     this.keys = parts.keys;
@@ -107,6 +110,10 @@ export class Directory implements Identities, AsyncDisposable {
     return this.#record(KEYSPACE.iamUser(account, name), 'user');
   }
 
+  group(account: string, name: string): StoredGroup | undefined {
+    return this.#record(KEYSPACE.iamGroup(account, name), 'group');
+  }
+
   role(account: string, name: string): StoredRole | undefined {
     return this.#record(KEYSPACE.iamRole(account, name), 'role');
   }
@@ -129,6 +136,15 @@ export class Directory implements Identities, AsyncDisposable {
     return this.#records(KEYSPACE.iamUsers(account), 'user');
   }
 
+  groups(account: string): StoredGroup[] {
+    return this.#records(KEYSPACE.iamGroups(account), 'group');
+  }
+
+  /** The groups that a user belongs to. */
+  groupsWith({ account, groups: ids = [] }: StoredUser): StoredGroup[] {
+    return ids.length === 0 ? [] : this.groups(account).filter(({ id }) => ids.includes(id));
+  }
+
   roles(account: string): StoredRole[] {
     return this.#records(KEYSPACE.iamRoles(account), 'role');
   }
@@ -143,6 +159,20 @@ export class Directory implements Identities, AsyncDisposable {
 
   profiles(account: string): StoredProfile[] {
     return this.#records(KEYSPACE.iamProfiles(account), 'instance-profile');
+  }
+
+  /** The latest attempts to delete a service-linked role. */
+  deletionTasks(account: string, role: string): DeletionsRecord['tasks'] {
+    return this.#record(KEYSPACE.iamRoleDeletions(account, role), 'role-deletions')?.tasks ?? [];
+  }
+
+  async linkService(account: string, service: LinkedService, nowMs: number): Promise<void> {
+    const exists = (): boolean => this.role(account, serviceRoleName(service)) !== undefined;
+    if (exists()) return;
+    const put = putRole(newServiceRole(account, service, Math.floor(nowMs / 1_000)));
+    await this.change(() =>
+      exists() ? { compares: [], writes: [] } : { compares: [absent(put)], writes: [put] },
+    );
   }
 
   /**
@@ -181,12 +211,12 @@ export class Directory implements Identities, AsyncDisposable {
     await Promise.all([this.#cache.waitFor(revision), this.keys.reached(revision)]);
   }
 
-  #record<K extends StoredIamRecord['kind']>(key: string, kind: K): RecordOfKind<K> | undefined {
+  #record<K extends DirectoryEntry['kind']>(key: string, kind: K): RecordOfKind<K> | undefined {
     const record = this.#cache.get(key)?.value;
     return record && isOfKind(record, kind) ? record : undefined;
   }
 
-  #records<K extends StoredIamRecord['kind']>(prefix: string, kind: K): RecordOfKind<K>[] {
+  #records<K extends DirectoryEntry['kind']>(prefix: string, kind: K): RecordOfKind<K>[] {
     const records = this.#cache.entries(prefix).map(({ value }) => value);
     return records.filter((record) => isOfKind(record, kind));
   }
@@ -215,7 +245,7 @@ export class Directory implements Identities, AsyncDisposable {
       arn: record.arn,
       names: type === 'AssumedRole' ? [arn, record.arn] : [arn],
       userId,
-      policies: [...record.documents(), ...record.attached.flatMap((one) => this.#attached(one))],
+      policies: [...this.#ownPolicies(record), ...this.#groupPolicies(record)],
       boundary:
         record.boundary === undefined ? undefined : this.#restrictingPolicy(record.boundary),
       session: session && this.#sessionPolicies(session),
@@ -230,6 +260,17 @@ export class Directory implements Identities, AsyncDisposable {
     const name = lastPart(arn);
     const record = type === 'User' ? this.user(account, name) : this.role(account, name);
     return record?.arn === arn ? record : undefined;
+  }
+
+  #ownPolicies({ documents, attached }: PolicyHolder): PolicyDocument[] {
+    return [...documents(), ...attached.flatMap((arn) => this.#attached(arn))];
+  }
+
+  #groupPolicies(record: StoredPrincipal): PolicyDocument[] {
+    if (record.kind !== 'user') return [];
+    return this.groupsWith(record).flatMap((group) =>
+      this.#ownPolicies(group).map((document) => ({ ...document, group: group.name })),
+    );
   }
 
   #attached(arn: string): readonly PolicyDocument[] {

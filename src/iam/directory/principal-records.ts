@@ -19,8 +19,8 @@ import { pickFields, decodeValue, encodeValue } from '../../store/value.js';
 import { cachedPolicy, type PolicyDocument } from '../policies/policy-document.js';
 
 /**
- * The stored records of users, roles, managed policies and instance profiles, and their parsed
- * versions in the cache.
+ * The stored records of users, groups, roles, managed policies and instance profiles, and their
+ * parsed versions in the cache.
  */
 const VERSION = 1;
 
@@ -32,9 +32,9 @@ const tags = list(object({ key: word, value: text({ min: 0, max: 1_024 }) }), {
   max: LIMITS.iam_tags_max,
 });
 
-const common = {
+const named = {
   v: oneOf(VERSION),
-  /** `AIDA…`, `AROA…`, `ANPA…` or `AIPA…`; a resource recreated with the same name gets a new id */
+  /** such as `AIDA…` or `AROA…`; a resource recreated with the same name gets a new id */
   id: word,
   account,
   name: word,
@@ -42,14 +42,17 @@ const common = {
   path: word,
   /** simulated time in seconds since 1970 */
   createdAt: number,
-  tags,
 };
-const withPolicies = {
-  ...common,
+const common = { ...named, tags };
+const policyLists = {
   /** inline policies, sorted by name */
   policies: list(object({ name: word, text: content }), { max: LIMITS.iam_inline_policies_max }),
   /** ARNs of managed policies, in the order of attachment */
   attached: list(arn, { max: LIMITS.iam_inline_policies_max }),
+};
+const withPolicies = {
+  ...common,
+  ...policyLists,
   /** the ARN of its permissions boundary */
   boundary: optional(arn),
 };
@@ -57,13 +60,18 @@ const userSchema = object({
   ...withPolicies,
   /** ids, oldest first; the keys are stored separately and encrypted */
   accessKeys: list(word, { max: 1_000 }),
+  /** the ids of its groups */
+  groups: optional(list(word, { max: LIMITS.iam_groups_per_user_max })),
 });
+const groupSchema = object({ ...named, ...policyLists });
 const roleSchema = object({
   ...withPolicies,
   /** its trust policy */
   trust: content,
   description: optional(content),
   maxSessionSeconds: int({ min: 1 }),
+  /** for a service-linked role, the service that owns it */
+  linkedService: optional(word),
 });
 const managedSchema = object({
   ...common,
@@ -82,7 +90,20 @@ const profileSchema = object({
   /** the name of its role */
   role: optional(word),
 });
+/** The attempts to delete a service-linked role, oldest first. They outlive the role. */
+const deletionsSchema = object({
+  v: oneOf(VERSION),
+  account,
+  name: word,
+  tasks: list(
+    // the deletion succeeded if nothing used the role
+    object({ id: word, usedBy: list(arn, { max: LIMITS.iam_role_usages_max }) }),
+    { max: LIMITS.iam_deletion_tasks_max },
+  ),
+});
 
+export type DeletionsRecord = Omit<Infer<typeof deletionsSchema>, 'v'>;
+export type GroupRecord = Omit<Infer<typeof groupSchema>, 'v'>;
 export type UserRecord = Omit<Infer<typeof userSchema>, 'v'>;
 export type RoleRecord = Omit<Infer<typeof roleSchema>, 'v'>;
 export type ManagedRecord = Omit<Infer<typeof managedSchema>, 'v'>;
@@ -97,11 +118,18 @@ interface StoredRecord {
   readonly documents: () => readonly PolicyDocument[];
 }
 export type StoredUser = UserRecord & StoredRecord & { readonly kind: 'user' };
+export type StoredGroup = GroupRecord & StoredRecord & { readonly kind: 'group' };
 export type StoredRole = RoleRecord & StoredRecord & { readonly kind: 'role' };
 export type StoredPolicy = ManagedRecord & StoredRecord & { readonly kind: 'policy' };
 export type StoredPrincipal = StoredUser | StoredRole;
+/** Anything that has inline and attached policies. */
+export type PolicyHolder = StoredPrincipal | StoredGroup;
 export type StoredProfile = ProfileRecord & StoredRecord & { readonly kind: 'instance-profile' };
-export type StoredIamRecord = StoredPrincipal | StoredPolicy | StoredProfile;
+export type StoredIamRecord = PolicyHolder | StoredPolicy | StoredProfile;
+/** Anything under IAM's prefix in the store. */
+export type DirectoryEntry =
+  | StoredIamRecord
+  | (DeletionsRecord & { readonly kind: 'role-deletions' });
 
 export const iamArn = (
   kind: StoredIamRecord['kind'],
@@ -109,12 +137,17 @@ export const iamArn = (
 ): string => `arn:aws:iam::${owner}:${kind}${path}${name}`;
 
 /** @throws StoreCorrupt */
-export function decodeIamRecord(entry: Entry): StoredIamRecord {
+export function decodeIamRecord(entry: Entry): DirectoryEntry {
   const [, kind] = entry.key.split('/');
   if (kind === 'user') {
     const record = decodeValue(entry.value, userSchema);
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
   }
+  if (kind === 'group') {
+    const record = decodeValue(entry.value, groupSchema);
+    return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
+  }
+  if (kind === 'role-deletions') return { ...decodeValue(entry.value, deletionsSchema), kind };
   if (kind === 'role') {
     const record = decodeValue(entry.value, roleSchema);
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
@@ -135,7 +168,7 @@ function storedRecord(entry: Entry, name: string, texts: readonly string[]): Sto
   return { key: entry.key, modRevision: entry.modRevision, arn: name, documents: compile };
 }
 
-const inlineTexts = ({ policies }: UserRecord | RoleRecord): string[] =>
+const inlineTexts = ({ policies }: Pick<GroupRecord, 'policies'>): string[] =>
   policies.map((policy) => policy.text);
 
 export function defaultVersion({ versions }: ManagedRecord): ManagedRecord['versions'][number] {
@@ -167,15 +200,27 @@ const putter =
     value: encodeValue(VERSION, pickFields(record, fields)),
   });
 
-const COMMON = ['id', 'account', 'name', 'path', 'createdAt', 'tags'] as const;
+const NAMED = ['id', 'account', 'name', 'path', 'createdAt'] as const;
+const COMMON = [...NAMED, 'tags'] as const;
 const WITH_POLICIES = [...COMMON, 'policies', 'attached', 'boundary'] as const;
 
-export const putUser = putter<UserRecord>(KEYSPACE.iamUser, [...WITH_POLICIES, 'accessKeys']);
+export const putUser = putter<UserRecord>(KEYSPACE.iamUser, [
+  ...WITH_POLICIES,
+  'accessKeys',
+  'groups',
+]);
+export const putGroup = putter<GroupRecord>(KEYSPACE.iamGroup, [...NAMED, 'policies', 'attached']);
 export const putRole = putter<RoleRecord>(KEYSPACE.iamRole, [
   ...WITH_POLICIES,
   'trust',
   'description',
   'maxSessionSeconds',
+  'linkedService',
+]);
+export const putDeletions = putter<DeletionsRecord>(KEYSPACE.iamRoleDeletions, [
+  'account',
+  'name',
+  'tasks',
 ]);
 export const putManaged = putter<ManagedRecord>(KEYSPACE.iamPolicy, [
   ...COMMON,
@@ -186,11 +231,11 @@ export const putManaged = putter<ManagedRecord>(KEYSPACE.iamPolicy, [
 ]);
 export const putProfile = putter<ProfileRecord>(KEYSPACE.iamProfile, [...COMMON, 'role']);
 
-/** The changed fields of a user or role. */
-export type PrincipalChange = Partial<
-  Pick<UserRecord, 'policies' | 'attached' | 'boundary' | 'tags'>
->;
-export const putPrincipal = (principal: StoredPrincipal, change: PrincipalChange): Put =>
-  principal.kind === 'user'
-    ? putUser({ ...principal, ...change })
-    : putRole({ ...principal, ...change });
+/** The changed fields of a user, group or role. Groups have no boundary and no tags. */
+export type HolderChange = Partial<Pick<UserRecord, 'policies' | 'attached' | 'boundary' | 'tags'>>;
+
+export function putHolder(holder: PolicyHolder, change: HolderChange): Put {
+  if (holder.kind === 'group') return putGroup({ ...holder, ...change });
+  if (holder.kind === 'user') return putUser({ ...holder, ...change });
+  return putRole({ ...holder, ...change });
+}

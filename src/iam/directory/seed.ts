@@ -1,7 +1,7 @@
 import { rootArn } from '../../core/arn.js';
 import type { CommitPart, Compare, Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
-import { newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
+import { newGroupId, newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
 import { fillCommit } from '../../store/conditional-commit.js';
 import { awsManagedPolicy } from '../policies/aws-managed.js';
 import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
@@ -10,9 +10,11 @@ import { parseSeededPolicy } from '../policies/policy-document.js';
 import { parsePrincipal } from '../principal.js';
 import {
   iamArn,
+  putGroup,
   putManaged,
   putRole,
   putUser,
+  type GroupRecord,
   type ManagedRecord,
   type RoleRecord,
   type UserRecord,
@@ -45,7 +47,11 @@ interface SeededKey {
   readonly secret: string;
 }
 
+export type SeededGroup = Omit<SeededPrincipal, 'tags' | 'boundary'>;
+
 export interface SeededUser extends SeededPrincipal {
+  /** the names of its groups */
+  readonly groups?: readonly string[] | undefined;
   readonly accessKeys?: readonly SeededKey[] | undefined;
 }
 
@@ -69,6 +75,7 @@ export interface SeededManaged extends Seeded {
 export interface PrincipalSeed {
   readonly roots?: readonly SeededRoot[] | undefined;
   readonly policies?: readonly SeededManaged[] | undefined;
+  readonly groups?: readonly SeededGroup[] | undefined;
   readonly users?: readonly SeededUser[] | undefined;
   readonly roles?: readonly SeededRole[] | undefined;
 }
@@ -83,29 +90,40 @@ const NONE: Step = { compares: [], writes: [] };
 const SESSION_SECONDS = 3_600;
 
 /**
- * Creates managed policies, users, roles and access keys, in as few commits as possible. Existing
- * ones are updated and keep their ids; anything not in the seed is left alone. Idempotent.
+ * Creates managed policies, groups, users, roles and access keys, in as few commits as possible.
+ * Existing ones are updated and keep their ids; anything not in the seed is left alone.
+ * Idempotent.
  * @param createdAt simulated time in seconds since 1970
  * @throws MalformedPolicyDocumentException, ValidationException, NoSuchEntity for an unknown
- * policy, EntityAlreadyExists for another principal's access key
+ * policy or group, EntityAlreadyExists for another principal's access key
  */
 export async function seedPrincipals(
   directory: Directory,
   seed: PrincipalSeed,
   createdAt: number,
 ): Promise<void> {
-  const { roots = [], policies = [], users = [], roles = [] } = seed;
+  const { roots = [], policies = [], groups = [], users = [], roles = [] } = seed;
   const seededArns = new Set(policies.map((one) => iamArn('policy', nameAndPath(one))));
+  for (const one of groups) requirePolicies(directory, seededArns, `group ${one.name}`, one);
+  for (const one of users) requireGroups(directory, groups, one);
   for (const one of users) requirePolicies(directory, seededArns, `user ${one.name}`, one);
   for (const one of roles) requirePolicies(directory, seededArns, `role ${one.name}`, one);
-  const steps = [
+  // users refer to their groups by id, so the groups must exist first
+  await commitSteps(
+    directory,
+    groups.map((one) => () => groupStep(directory, one, createdAt)),
+  );
+  await commitSteps(directory, [
     ...roots.flatMap(({ account, accessKeys }) =>
       accessKeys.map((key) => () => keyStep(directory, rootArn(account), { ...key, createdAt })),
     ),
     ...policies.map((one) => () => managedStep(directory, one, createdAt)),
     ...users.map((one) => () => userStep(directory, one, createdAt)),
     ...roles.map((one) => () => roleStep(directory, one, createdAt)),
-  ];
+  ]);
+}
+
+async function commitSteps(directory: Directory, steps: readonly (() => Step)[]): Promise<void> {
   let at = 0;
   while (at < steps.length) {
     let taken = 0;
@@ -138,6 +156,20 @@ function requirePolicies(
   throw new KeyspanError('NoSuchEntity', message);
 }
 
+function requireGroups(
+  directory: Directory,
+  seeded: readonly SeededGroup[],
+  { account, name: user, groups = [] }: SeededUser,
+): void {
+  const exists = (name: string): boolean =>
+    directory.group(account, name) !== undefined ||
+    seeded.some((one) => one.account === account && one.name.toLowerCase() === name.toLowerCase());
+  const absent = groups.find((name) => !exists(name));
+  if (absent === undefined) return;
+  const message = `user ${user}: The group with name ${absent} cannot be found.`;
+  throw new KeyspanError('NoSuchEntity', message);
+}
+
 /** Evaluates steps only as they are needed. */
 function* evaluate(steps: readonly (() => Step)[]): Iterable<CommitPart> {
   for (const step of steps) yield step();
@@ -167,14 +199,28 @@ function managedStep(directory: Directory, given: SeededManaged, createdAt: numb
   return putStep(putManaged(record), present?.modRevision);
 }
 
+function groupStep(directory: Directory, given: SeededGroup, createdAt: number): Step {
+  const present = directory.group(given.account, given.name);
+  const record: GroupRecord = {
+    ...principalRecord(given),
+    id: present?.id ?? newGroupId(),
+    createdAt: present?.createdAt ?? createdAt,
+  };
+  const put = putGroup(record);
+  if (present && sameBytes(putGroup(present), put)) return NONE;
+  return putStep(put, present?.modRevision);
+}
+
 function userStep(directory: Directory, given: SeededUser, createdAt: number): Step {
-  const { accessKeys = [] } = given;
+  const { accessKeys = [], groups = [] } = given;
+  const groupIds = groups.flatMap((name) => directory.group(given.account, name)?.id ?? []);
   const present = directory.user(given.account, given.name);
   const record: UserRecord = {
     ...principalRecord(given),
     id: present?.id ?? newUserId(),
     createdAt: present?.createdAt ?? createdAt,
     accessKeys: [...new Set([...(present?.accessKeys ?? []), ...accessKeys.map(({ id }) => id)])],
+    ...(groupIds.length > 0 && { groups: [...new Set(groupIds)] }),
   };
   const arn = iamArn('user', record);
   const keys = accessKeys.map((key) => keyStep(directory, arn, { ...key, createdAt }));

@@ -18,6 +18,8 @@ export interface ActionAttributes {
   readonly untagged?: readonly string[] | undefined;
   readonly boundary?: string | undefined;
   readonly policyArn?: string | undefined;
+  /** the service that gets a service-linked role */
+  readonly linkedService?: string | undefined;
   /** the service and resource that receive a role */
   readonly passedTo?: { readonly service: string; readonly resource: string } | undefined;
   readonly externalId?: string | undefined;
@@ -31,6 +33,7 @@ const VALUES: Readonly<Record<ConditionKey, (attributes: ActionAttributes) => Co
   'aws:ResourceTag': ({ resourceTags }) => tagConditions('aws:resourcetag/', resourceTags),
   'aws:TagKeys': ({ requestTags, untagged }) =>
     some('aws:tagkeys', untagged ?? requestTags?.map(({ key }) => key)),
+  'iam:AWSServiceName': ({ linkedService }) => one('iam:awsservicename', linkedService),
   'iam:AssociatedResourceArn': ({ passedTo }) =>
     one('iam:associatedresourcearn', passedTo?.resource),
   'iam:PassedToService': ({ passedTo }) => one('iam:passedtoservice', passedTo?.service),

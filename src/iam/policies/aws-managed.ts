@@ -1,45 +1,18 @@
+import { AWS_MANAGED_STATEMENTS } from './aws-managed-statements.js';
 import { parsePolicy, type PolicyDocument } from './policy-document.js';
-
-/**
- * The AWS managed policies (`arn:aws:iam::aws:policy/…`) for the supported services. Their actions
- * come from AWS's reference, omitting those of other services.
- */
-const ALLOWED: Readonly<Record<string, readonly string[]>> = {
-  AdministratorAccess: ['*'],
-  IAMFullAccess: ['iam:*'],
-  IAMReadOnlyAccess: ['iam:Get*', 'iam:List*'],
-  AWSCloudHSMFullAccess: ['cloudhsm:*'],
-  AWSCloudHSMReadOnlyAccess: ['cloudhsm:Describe*', 'cloudhsm:Get*', 'cloudhsm:List*'],
-  AWSKeyManagementServicePowerUser: [
-    'kms:CreateAlias',
-    'kms:CreateKey',
-    'kms:DeleteAlias',
-    'kms:Describe*',
-    'kms:GenerateRandom',
-    'kms:Get*',
-    'kms:List*',
-    'kms:TagResource',
-    'kms:UntagResource',
-    'iam:ListGroups',
-    'iam:ListRoles',
-    'iam:ListUsers',
-  ],
-};
 
 const PREFIX = 'arn:aws:iam::aws:policy/';
 const documents = new Map<string, PolicyDocument>();
 
-export const AWS_MANAGED_POLICIES: readonly string[] = Object.keys(ALLOWED).map(
+export const AWS_MANAGED_POLICIES: readonly string[] = Object.keys(AWS_MANAGED_STATEMENTS).map(
   (name) => PREFIX + name,
 );
 
 /** The text of an AWS managed policy. */
 export function awsManagedPolicy(arn: string): string | undefined {
   const name = arn.startsWith(PREFIX) ? arn.slice(PREFIX.length) : '';
-  const actions = Object.hasOwn(ALLOWED, name) ? ALLOWED[name] : undefined;
-  if (!actions) return undefined;
-  const Statement = [{ Effect: 'Allow', Action: actions, Resource: '*' }];
-  return JSON.stringify({ Version: '2012-10-17', Statement });
+  if (!Object.hasOwn(AWS_MANAGED_STATEMENTS, name)) return undefined;
+  return JSON.stringify({ Version: '2012-10-17', Statement: AWS_MANAGED_STATEMENTS[name] });
 }
 
 /** The parsed policy, cached. */

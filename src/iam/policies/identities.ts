@@ -4,7 +4,7 @@ import type { Principal } from '../principal.js';
 
 /** The policies, names and tags that a principal's account defines for it. */
 export interface Identity {
-  /** its identity policies; for a session, those of its role */
+  /** its identity policies and those of its groups; for a session, those of its role */
   readonly policies: readonly PolicyDocument[];
   /** its permissions boundary: identity policies allow nothing beyond it */
   readonly boundary?: PolicyDocument | undefined;
@@ -36,8 +36,18 @@ export function findUserId(identities: Identities, principal: Principal): string
   return tryOr(() => identities.of(principal).userId, undefined);
 }
 
-/** Looks up principals. This runs for every request, so it must not do I/O. */
+/** The services that have a service-linked role. */
+export type LinkedService = 'cloudhsm.amazonaws.com' | 'cks.kms.amazonaws.com';
+
+/** What other services need from IAM. */
 export interface Identities {
-  /** an unknown principal has no policies */
+  /**
+   * An unknown principal has no policies. This runs for every request, so it must not do I/O.
+   */
   of(principal: Principal): Identity;
+  /**
+   * Creates a service's role in an account, unless it exists.
+   * @param nowMs simulated time
+   */
+  linkService?(account: string, service: LinkedService, nowMs: number): Promise<void>;
 }

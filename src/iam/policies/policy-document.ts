@@ -20,6 +20,8 @@ export type PolicyKind = 'key' | 'resource' | 'identity' | 'trust';
 export interface PolicyDocument {
   readonly statements: readonly Statement[];
   readonly index: PolicyIndex;
+  /** the name of the group through which a user has this policy */
+  readonly group?: string;
 }
 
 type Json = Readonly<Record<string, unknown>>;

@@ -22,6 +22,7 @@ export interface ActionAccess<Permission extends string = string> {
 
 export type ResourceType =
   | 'user'
+  | 'group'
   | 'role'
   | 'policy'
   | 'instance-profile'
@@ -34,6 +35,7 @@ export type ConditionKey =
   | 'aws:RequestTag'
   | 'aws:ResourceTag'
   | 'aws:TagKeys'
+  | 'iam:AWSServiceName'
   | 'iam:AssociatedResourceArn'
   | 'iam:PassedToService'
   | 'iam:PermissionsBoundary'
@@ -55,6 +57,7 @@ const BOUNDARY = 'iam:PermissionsBoundary';
 const POLICY = 'iam:PolicyARN';
 
 const user = on('user', ['aws:ResourceTag', 'iam:ResourceTag']);
+const group = on('group', []);
 const role = on('role', ['aws:ResourceTag', 'iam:ResourceTag']);
 const policy = on('policy', ['aws:ResourceTag']);
 const profile = on('instance-profile', ['aws:ResourceTag']);
@@ -76,15 +79,21 @@ export type IamPermission = IamAction | 'PassRole';
 
 export const IAM_ACCESS: Readonly<Record<IamPermission, ActionAccess<IamPermission>>> = {
   AddRoleToInstanceProfile: { ...profile(), also: 'PassRole' },
+  AddUserToGroup: group(),
+  AttachGroupPolicy: group(POLICY),
   AttachRolePolicy: role(BOUNDARY, POLICY),
   AttachUserPolicy: user(BOUNDARY, POLICY),
   CreateAccessKey: user(),
+  CreateGroup: { ...group(), isNew: true },
   CreateInstanceProfile: { ...profile(...TAGS), isNew: true, tagging: 'TagInstanceProfile' },
   CreatePolicy: { ...policy(...TAGS), isNew: true, tagging: 'TagPolicy' },
   CreatePolicyVersion: policy(),
   CreateRole: { ...role(...TAGS, BOUNDARY), isNew: true, tagging: 'TagRole' },
+  CreateServiceLinkedRole: { ...role('iam:AWSServiceName'), isNew: true },
   CreateUser: { ...user(...TAGS, BOUNDARY), isNew: true, tagging: 'TagUser' },
   DeleteAccessKey: user(),
+  DeleteGroup: group(),
+  DeleteGroupPolicy: group(),
   DeleteInstanceProfile: profile(),
   DeleteLoginProfile: user(),
   DeletePolicy: policy(),
@@ -92,24 +101,32 @@ export const IAM_ACCESS: Readonly<Record<IamPermission, ActionAccess<IamPermissi
   DeleteRole: role(BOUNDARY),
   DeleteRolePermissionsBoundary: role(BOUNDARY),
   DeleteRolePolicy: role(BOUNDARY),
+  DeleteServiceLinkedRole: role(),
   DeleteUser: user(),
   DeleteUserPermissionsBoundary: user(BOUNDARY),
   DeleteUserPolicy: user(BOUNDARY),
+  DetachGroupPolicy: group(POLICY),
   DetachRolePolicy: role(BOUNDARY, POLICY),
   DetachUserPolicy: user(BOUNDARY, POLICY),
+  GetGroup: group(),
+  GetGroupPolicy: group(),
   GetInstanceProfile: profile(),
   GetLoginProfile: user(),
   GetPolicy: policy(),
   GetPolicyVersion: policy(),
   GetRole: role(BOUNDARY),
   GetRolePolicy: role(),
+  GetServiceLinkedRoleDeletionStatus: role(),
   GetUser: user(),
   GetUserPolicy: user(),
   ListAccessKeys: user(),
   ListAccountAliases: everything,
+  ListAttachedGroupPolicies: group(),
   ListAttachedRolePolicies: role(),
   ListAttachedUserPolicies: user(),
   ListEntitiesForPolicy: policy(),
+  ListGroupPolicies: group(),
+  ListGroups: list('group'),
   ListGroupsForUser: user(),
   ListInstanceProfileTags: profile(),
   ListInstanceProfiles: list('instance-profile'),
@@ -129,11 +146,13 @@ export const IAM_ACCESS: Readonly<Record<IamPermission, ActionAccess<IamPermissi
   ListUsers: list('user'),
   ListVirtualMFADevices: everything,
   PassRole: role('iam:AssociatedResourceArn', 'iam:PassedToService'),
+  PutGroupPolicy: group(),
   PutRolePermissionsBoundary: role(BOUNDARY),
   PutRolePolicy: role(BOUNDARY),
   PutUserPermissionsBoundary: user(BOUNDARY),
   PutUserPolicy: user(BOUNDARY),
   RemoveRoleFromInstanceProfile: profile(),
+  RemoveUserFromGroup: group(),
   SetDefaultPolicyVersion: policy(),
   TagInstanceProfile: profile(...TAGS),
   TagPolicy: policy(...TAGS),
@@ -145,6 +164,7 @@ export const IAM_ACCESS: Readonly<Record<IamPermission, ActionAccess<IamPermissi
   UntagUser: user(UNTAGGED),
   UpdateAccessKey: user(),
   UpdateAssumeRolePolicy: role(BOUNDARY),
+  UpdateGroup: group(),
   UpdateRole: role(BOUNDARY),
   UpdateRoleDescription: role(BOUNDARY),
   UpdateUser: user(),

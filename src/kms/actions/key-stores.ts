@@ -61,6 +61,9 @@ async function create(
   const id = newKeyStoreId();
   const path = KEYSPACE.kmsKeyStore(account, region, id);
   await check(kms, { id, account, region, place, secret, step: 'create' });
+  if (place.type === 'AWS_CLOUDHSM') {
+    await kms.identities.linkService?.(account, 'cks.kms.amazonaws.com', kms.clock.simulated());
+  }
   const secrets = [connections.seal(secret, { path })];
   const createdAt = simulatedSeconds(kms.clock);
   const connection = 'DISCONNECTED';

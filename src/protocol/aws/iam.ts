@@ -22,6 +22,7 @@ const PATH_REFUSAL =
 const NEW_USER = string({ min: 1, max: 64, pattern: NAME });
 const USER = string({ min: 1, max: 128, pattern: NAME });
 const ROLE = string({ min: 1, max: 64, pattern: NAME });
+const GROUP = string({ min: 1, max: 128, pattern: NAME });
 const POLICY = string({ min: 1, max: 128, pattern: NAME });
 const PATH = string({
   min: 1,
@@ -72,6 +73,7 @@ const page = {
 };
 const user = { UserName: required(USER) };
 const ofUser = { UserName: required(NEW_USER) };
+const group = { GroupName: required(GROUP) };
 const role = { RoleName: required(ROLE) };
 const inline = { PolicyName: required(POLICY) };
 const document = { PolicyDocument: required(DOCUMENT) };
@@ -82,9 +84,12 @@ const version = { ...managed, VersionId: required(VERSION_ID) };
 
 export const IAM_REQUESTS = {
   AddRoleToInstanceProfile: { ...profile, ...role },
+  AddUserToGroup: { ...group, ...user },
+  AttachGroupPolicy: { ...group, ...managed },
   AttachRolePolicy: { ...role, ...managed },
   AttachUserPolicy: { ...ofUser, ...managed },
   CreateAccessKey: { UserName: USER },
+  CreateGroup: { Path: PATH, ...group },
   CreateInstanceProfile: { ...profile, Path: PATH, Tags: TAGS },
   CreatePolicy: {
     ...inline,
@@ -103,8 +108,15 @@ export const IAM_REQUESTS = {
     PermissionsBoundary: ARN,
     Tags: TAGS,
   },
+  CreateServiceLinkedRole: {
+    AWSServiceName: required(string({ min: 1, max: 128, pattern: NAME })),
+    Description: ROLE_DESCRIPTION,
+    CustomSuffix: string({ min: 1, max: 64, pattern: NAME }),
+  },
   CreateUser: { Path: PATH, ...ofUser, PermissionsBoundary: ARN, Tags: TAGS },
   DeleteAccessKey: { UserName: USER, AccessKeyId: required(ACCESS_KEY) },
+  DeleteGroup: group,
+  DeleteGroupPolicy: { ...group, ...inline },
   DeleteInstanceProfile: profile,
   DeleteLoginProfile: { UserName: NEW_USER },
   DeletePolicy: managed,
@@ -112,21 +124,27 @@ export const IAM_REQUESTS = {
   DeleteRole: role,
   DeleteRolePermissionsBoundary: role,
   DeleteRolePolicy: { ...role, ...inline },
+  DeleteServiceLinkedRole: role,
   DeleteUser: user,
   DeleteUserPermissionsBoundary: ofUser,
   DeleteUserPolicy: { ...user, ...inline },
+  DetachGroupPolicy: { ...group, ...managed },
   DetachRolePolicy: { ...role, ...managed },
   DetachUserPolicy: { ...ofUser, ...managed },
+  GetGroup: { ...group, ...page },
+  GetGroupPolicy: { ...group, ...inline },
   GetInstanceProfile: profile,
   GetLoginProfile: { UserName: NEW_USER },
   GetPolicy: managed,
   GetPolicyVersion: version,
   GetRole: role,
   GetRolePolicy: { ...role, ...inline },
+  GetServiceLinkedRoleDeletionStatus: { DeletionTaskId: required(string({ min: 1, max: 1_000 })) },
   GetUser: { UserName: USER },
   GetUserPolicy: { ...user, ...inline },
   ListAccessKeys: { UserName: USER, ...page },
   ListAccountAliases: page,
+  ListAttachedGroupPolicies: { ...group, PathPrefix: POLICY_PATH, ...page },
   ListAttachedRolePolicies: { ...role, PathPrefix: POLICY_PATH, ...page },
   ListAttachedUserPolicies: { ...ofUser, PathPrefix: POLICY_PATH, ...page },
   ListEntitiesForPolicy: {
@@ -136,6 +154,8 @@ export const IAM_REQUESTS = {
     PolicyUsageFilter: oneOf('PermissionsPolicy', 'PermissionsBoundary'),
     ...page,
   },
+  ListGroupPolicies: { ...group, ...page },
+  ListGroups: { PathPrefix: PREFIX, ...page },
   ListGroupsForUser: { ...user, ...page },
   ListInstanceProfiles: { PathPrefix: PREFIX, ...page },
   ListInstanceProfileTags: { ...profile, ...page },
@@ -159,11 +179,13 @@ export const IAM_REQUESTS = {
   ListUserTags: { ...user, ...page },
   ListUsers: { PathPrefix: PREFIX, ...page },
   ListVirtualMFADevices: { AssignmentStatus: oneOf('Assigned', 'Unassigned', 'Any'), ...page },
+  PutGroupPolicy: { ...group, ...inline, ...document },
   PutRolePermissionsBoundary: { ...role, ...boundary },
   PutRolePolicy: { ...role, ...inline, ...document },
   PutUserPermissionsBoundary: { ...ofUser, ...boundary },
   PutUserPolicy: { ...user, ...inline, ...document },
   RemoveRoleFromInstanceProfile: { ...profile, ...role },
+  RemoveUserFromGroup: { ...group, ...user },
   SetDefaultPolicyVersion: version,
   TagInstanceProfile: { ...profile, Tags: required(TAGS) },
   TagPolicy: { ...managed, Tags: required(TAGS) },
@@ -179,6 +201,7 @@ export const IAM_REQUESTS = {
     Status: required(oneOf('Active', 'Inactive')),
   },
   UpdateAssumeRolePolicy: { ...role, ...document },
+  UpdateGroup: { ...group, NewPath: PATH, NewGroupName: GROUP },
   UpdateRole: { ...role, Description: ROLE_DESCRIPTION, MaxSessionDuration: SESSION_SECONDS },
   UpdateRoleDescription: { ...role, Description: required(ROLE_DESCRIPTION) },
   UpdateUser: { ...user, NewPath: PATH, NewUserName: NEW_USER },

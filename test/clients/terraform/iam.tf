@@ -76,6 +76,7 @@ resource "aws_iam_policy_attachment" "use" {
   name       = "use"
   policy_arn = aws_iam_policy.use.arn
   roles      = [aws_iam_role.app.name]
+  groups     = [aws_iam_group.admins.name]
   users      = local.first ? [] : [aws_iam_user.deploy.name]
 }
 
@@ -83,4 +84,49 @@ resource "aws_iam_instance_profile" "app" {
   name = "app"
   role = aws_iam_role.app.name
   tags = local.tags
+}
+
+resource "aws_iam_group" "admins" {
+  name = "hsm-admins"
+}
+
+resource "aws_iam_group" "auditors" {
+  name = "auditors"
+}
+
+resource "aws_iam_group" "renamed" {
+  name = "group-${var.generation}"
+  path = "/generation-${var.generation}/"
+}
+
+resource "aws_iam_group_membership" "admins" {
+  name  = "admins"
+  group = aws_iam_group.admins.name
+  users = local.first ? [] : [aws_iam_user.deploy.name]
+}
+
+resource "aws_iam_user_group_membership" "deploy" {
+  user   = aws_iam_user.deploy.name
+  groups = [aws_iam_group.auditors.name]
+}
+
+resource "aws_iam_group_policy" "admins" {
+  group  = aws_iam_group.admins.name
+  policy = local.identity_policy
+}
+
+data "aws_iam_policy" "managed" {
+  name = local.first ? "AmazonSSMManagedInstanceCore" : "AWSLambdaVPCAccessExecutionRole"
+}
+
+resource "aws_iam_group_policy_attachment" "admins" {
+  group      = aws_iam_group.admins.name
+  policy_arn = data.aws_iam_policy.managed.arn
+}
+
+# The key store would create this role if it came first, and uses it until it is deleted.
+resource "aws_iam_service_linked_role" "key_stores" {
+  aws_service_name = "cks.kms.amazonaws.com"
+  description      = "generation ${var.generation}"
+  tags             = local.tags
 }

@@ -91,6 +91,7 @@ resource "aws_kms_custom_key_store" "store" {
   cloud_hsm_cluster_id     = var.cluster.id
   key_store_password       = var.cluster.password
   trust_anchor_certificate = var.cluster.trust_anchor
+  depends_on               = [aws_iam_service_linked_role.key_stores]
 }
 
 data "aws_kms_key" "letters" { key_id = aws_kms_alias.letters.arn }

@@ -34,7 +34,7 @@ const buildKey = (at: number, changes: Partial<SeededKey> = {}): SeededKey => ({
 const NO_KEYS: Pick<KmsFixture['kms'], 'seedKey'> = {
   seedKey: () => Promise.reject(new Error('no key is wanted')),
 };
-const NONE = { roots: [], policies: [], users: [], roles: [] };
+const NONE = { roots: [], policies: [], groups: [], users: [], roles: [] };
 const buildSeed = (keys: readonly SeededKey[]): Seed => ({ accounts: NONE, keys });
 
 type Kms = SeedTarget['served']['kms'];

@@ -41,6 +41,7 @@ test("an account with its root's keys, policies, users and roles", async () => {
   };
   expect(await read(given)).toEqual({
     roots: [{ account: ACCOUNT, accessKeys: given.accessKeys }],
+    groups: [],
     policies: [{ account: ACCOUNT, name: 'keys', text: JSON.stringify(DOCUMENT) }],
     users: [
       {
@@ -67,7 +68,7 @@ test("an account with its root's keys, policies, users and roles", async () => {
 });
 
 test('an empty account', async () => {
-  expect(await read({})).toEqual({ roots: [], policies: [], users: [], roles: [] });
+  expect(await read({})).toEqual({ roots: [], policies: [], groups: [], users: [], roles: [] });
 });
 
 describe('errors name the location, and never quote values', () => {

@@ -14,7 +14,7 @@ const BASE64 = MATERIAL.toString('base64');
 const HEX = MATERIAL.toString('hex');
 
 const GRANT = { name: 'a', grantee: 'arn:aws:iam::111122223333:root', operations: ['Decrypt'] };
-const NONE = { roots: [], policies: [], users: [], roles: [] };
+const NONE = { roots: [], policies: [], groups: [], users: [], roles: [] };
 const seedWithKey = (fields: object): string => JSON.stringify({ keys: [{ id: ID, ...fields }] });
 const first = async (text: string): Promise<Seed['keys'][number]> => {
   const [key] = (await parseSeed(text)).keys;
@@ -140,7 +140,7 @@ keys:
     const example = /## Seeds[^]*?```yaml\n([^]*?)```/.exec(page)?.[1] ?? '';
     const { accounts, keys } = await parseSeed(example);
     expect(Object.values(accounts).map((kind: readonly unknown[]) => kind.length)).toEqual([
-      1, 1, 1, 1,
+      1, 1, 1, 1, 1,
     ]);
     const bytes = Buffer.from([...Array(32).keys()]);
     expect(keys).toMatchObject([

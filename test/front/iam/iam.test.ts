@@ -308,7 +308,7 @@ describe('policies', () => {
     expect((await names({})).slice(0, 3)).toEqual([
       'AdministratorAccess',
       'AdministratorAccess',
-      'AWSCloudHSMFullAccess',
+      'AmazonEC2FullAccess',
     ]);
     expect(await names({ Scope: 'AWS' })).not.toContain('zeta');
   });
@@ -420,6 +420,9 @@ describe('authorization', () => {
 });
 
 const GOOD: Readonly<Record<string, unknown>> = {
+  GroupName: 'admins',
+  AWSServiceName: 'cloudhsm.amazonaws.com',
+  DeletionTaskId: 'task/aws-service-role/cloudhsm.amazonaws.com/reader/1',
   UserName: 'alice',
   RoleName: 'reader',
   PolicyName: 'p',

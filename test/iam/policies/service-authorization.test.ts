@@ -57,7 +57,10 @@ const Tags = [{ Key: 'team', Value: 'blue' }];
 /** A value for every field that an IAM request may have. */
 const FIELDS: Readonly<Record<string, unknown>> = {
   UserName: 'bob',
+  GroupName: 'staff',
   RoleName: 'reader',
+  AWSServiceName: 'cloudhsm.amazonaws.com',
+  DeletionTaskId: 'task/aws-service-role/cloudhsm.amazonaws.com/reader/1',
   PolicyName: 'p',
   InstanceProfileName: 'web',
   PolicyArn: POLICY,
@@ -109,7 +112,7 @@ describe('what policies are evaluated against', () => {
       const fields = Object.keys(IAM_REQUESTS[action as keyof typeof IAM_REQUESTS]);
       const params = fields.flatMap((name) => (name in FIELDS ? [[name, FIELDS[name]]] : []));
       const refusal = await fixture.refused(action, Object.fromEntries(params), ALICE);
-      const isNew = /^Create(User|Role|Policy|InstanceProfile)$/.test(action);
+      const isNew = /^Create(User|Role|ServiceLinkedRole|Policy|InstanceProfile)$/.test(action);
       // a resource that is being created has no tags yet
       const isWanted = row.keys.includes(key) && !(isNew && key.endsWith(':ResourceTag'));
       if (refusal.includes('explicit deny') !== isWanted) wrong.push(`${action}: ${refusal}`);

@@ -1,0 +1,32 @@
+import { DeleteCustomKeyStoreCommand } from '@aws-sdk/client-kms';
+import { expect, test } from 'vitest';
+import { KeyStoreScene } from '../../support/key-store-scene.js';
+import { query, type QueryAnswer } from '../../support/query-client.js';
+
+const CLOUDHSM = 'AWSServiceRoleForCloudHSM';
+const KMS = 'AWSServiceRoleForKeyManagementServiceCustomKeyStores';
+
+test('a cluster and a key store create their roles, and keep them from being deleted', async () => {
+  await using scene = await KeyStoreScene.open();
+  const iam = query.bind(undefined, scene.account.url, 'iam');
+  const listRoles = async (): Promise<string[]> => (await iam('ListRoles')).all('RoleName');
+  async function deleteRole(RoleName: string): Promise<QueryAnswer> {
+    const task = await iam('DeleteServiceLinkedRole', { RoleName });
+    const DeletionTaskId = task.one('DeletionTaskId');
+    return await iam('GetServiceLinkedRoleDeletionStatus', { DeletionTaskId });
+  }
+  expect(await listRoles()).toEqual([CLOUDHSM]);
+  const CustomKeyStoreId = await scene.create();
+  expect(await listRoles()).toEqual([CLOUDHSM, KMS]);
+  for (const [role, resource] of [
+    [CLOUDHSM, scene.cluster],
+    [KMS, CustomKeyStoreId],
+  ] as const) {
+    const status = await deleteRole(role);
+    expect(status.one('Status')).toBe('FAILED');
+    expect(status.one('member')).toContain(resource);
+  }
+  await scene.client.send(new DeleteCustomKeyStoreCommand({ CustomKeyStoreId }));
+  expect((await deleteRole(KMS)).one('Status')).toBe('SUCCEEDED');
+  expect(await listRoles()).toEqual([CLOUDHSM]);
+});
