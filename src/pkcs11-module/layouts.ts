@@ -79,14 +79,12 @@ const CLOUDHSM_KDF_INPUTS: readonly ItemLayout[] = [
 
 /**
  * The type numbers of the counter, length and bytes items that CloudHSM's library also accepts in
- * the application's own order (AWS's sample aes_cmac_kdf.c). AWS publishes the numbers in the first
- * row. The sample uses other names, whose numbers we assume to be either those that CloudHSM had
- * left free or those of PKCS #11.
+ * the application's own order (AWS's sample aes_cmac_kdf.c). The first row is from the header of
+ * AWS's samples, and the second from that of its client.
  */
 const CLOUDHSM_ORDERED_TYPES = [
   [4, 7, 8],
   [1, 2, 3],
-  [1, 3, 4],
 ] as const;
 
 const CLOUDHSM_KDF = {

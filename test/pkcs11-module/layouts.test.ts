@@ -85,7 +85,7 @@ const PASSED: readonly P11Mechanism[] = [
       ],
     },
   },
-  ...Array.from({ length: 3 }, () => ORDERED),
+  ...Array.from({ length: 2 }, () => ORDERED),
   {
     type: 0x402a,
     parameter: {

@@ -51,13 +51,13 @@ static void pass_own(void) {
                                     {5, one, 1}};
   CLOUDHSM_KDF_PARAMS own_kdf = {0x251, 4, own_inputs};
   /* inputs in an order that the application chooses, once for each set of type numbers */
-  CK_ULONG types[][3] = {{4, 7, 8}, {1, 2, 3}, {1, 3, 4}};
+  CK_ULONG types[][3] = {{4, 7, 8}, {1, 2, 3}};
   CK_HKDF_PARAMS hkdf = {1, 0, 0x250, 2, two, 2, 7, NULL, 0};
   PASS(0x1054, rsa_aes);
   PASS(0x1057, eddsa);
   PASS(0x3ac, kdf);
   PASS(0x80000001, own_kdf);
-  for (int i = 0; i < 3; i++) {
+  for (int i = 0; i < 2; i++) {
     CK_PRF_DATA_PARAM ordered[] = {{types[i][2], block, sizeof block},
                                    {types[i][0], &own_counter, sizeof own_counter},
                                    {types[i][2], two, 2},
@@ -75,6 +75,11 @@ static void pass_own(void) {
   CHECK(CKR_MECHANISM_PARAM_INVALID, pass(0x402a, &hkdf, sizeof hkdf - 1));
   all.dkmLengthMethod = 3;
   CHECK(CKR_MECHANISM_PARAM_INVALID, pass(0x3ac, &kdf, sizeof kdf));
+  /* CloudHSM's structs do not take the type numbers of PKCS #11 */
+  CK_PRF_DATA_PARAM standard[] = {
+      {1, &own_counter, sizeof own_counter}, {4, two, 2}, {3, &own_all, sizeof own_all}};
+  CLOUDHSM_KDF_PARAMS standard_kdf = {0x108a, 3, standard};
+  CHECK(CKR_MECHANISM_PARAM_INVALID, pass(0x80000001, &standard_kdf, sizeof standard_kdf));
   own_inputs[3].type = 6;
   CHECK(CKR_MECHANISM_PARAM_INVALID, pass(0x80000001, &own_kdf, sizeof own_kdf));
   kdf = (CK_SP800_108_KDF_PARAMS){0x251, 1, inputs, 1, NULL};

@@ -11,10 +11,17 @@ import { nameMechanism } from '../../protocol/p11/names.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import { cipherOverhead } from '../p11-rpc/cipher-operation.js';
 import type { FinishedCall } from '../p11-trace/tracer.js';
+import { CertificateHandles } from './certificate-handles.js';
 import { checkMechanism } from './mechanism-rules.js';
 import { refused, type Problem } from './problem.js';
 import { checkCreation } from './template-rules.js';
-import { checkFunction, checkLabel, checkLogin, WITHOUT_LOGIN } from './token-rules.js';
+import {
+  CHANGED_KEY,
+  checkFunction,
+  checkLabel,
+  checkLogin,
+  WITHOUT_LOGIN,
+} from './token-rules.js';
 
 type Problems = readonly (Problem | undefined)[];
 
@@ -33,6 +40,7 @@ export class ApplicationCheck {
   readonly #keys = new BoundedMap<number>(LIMITS.p11_check_keys_max);
   /** the operations that were started, by session and kind (Encrypt, Decrypt, Sign or Verify) */
   readonly #operations = new BoundedMap<Operation>(4 * LIMITS.p11_sessions_max);
+  readonly #certificates = new CertificateHandles();
 
   check(finished: FinishedCall): Problems {
     const { application, request, result } = finished;
@@ -40,6 +48,8 @@ export class ApplicationCheck {
     if (call === undefined || request.refusal !== undefined) return [];
     const unsupported = checkFunction(call);
     if (unsupported || CALLS_WITHOUT_SESSION.has(call)) return [unsupported];
+    this.#certificates.observe(finished);
+    if (call === 'C_SetAttributeValue' && !this.#certificates.has(args[1])) return [CHANGED_KEY];
     const client = application.tokens?.sessions.get(args[0] as number)?.client;
     if (call === 'C_Login') {
       const label = client?.partition.info?.label;

@@ -55,6 +55,13 @@ export function checkLogin(user: number, pin: Uint8Array | null): Problem | unde
   });
 }
 
+export const CHANGED_KEY: Problem = refused({
+  kind: 'call',
+  subject: 'C_SetAttributeValue',
+  reason: 'CloudHSM has this function only for certificates',
+  advice: adviseOnCall('C_SetAttributeValue'),
+});
+
 export const WITHOUT_LOGIN: Problem = refused({
   kind: 'call',
   subject: 'changing objects without a login',

@@ -157,6 +157,9 @@ export const OBJECT_CALLS: Handlers = {
   C_SetAttributeValue: async (application, [handle, at, attributes]) => {
     const session = application.session(handle);
     const { view } = session;
+    const isCertificate = objectAt(view, at).info.object.class === 'certificate';
+    if (application.options.profile === 'cloudhsm' && !isCertificate)
+      throw fail('FUNCTION_NOT_SUPPORTED', 'CloudHSM changes only the attributes of certificates');
     const object = writableObject(session, at);
     if (!object.has('modifiable'))
       throw fail('ACTION_PROHIBITED', `CKA_MODIFIABLE is false on ${nameObject(object)}`);

@@ -288,6 +288,9 @@ export function newObjectAttributes(
   const id = template.bytes(CKA.ID);
   if (id && id.length > 128)
     throw fail('ATTRIBUTE_VALUE_INVALID', `CKA_ID has ${id.length} bytes; the limit is 128`);
+  const isSecret = as.class === 'secret-key' || as.class === 'private-key';
+  if (as.profile === 'cloudhsm' && isSecret && explicit['private'] === false)
+    throw fail('TEMPLATE_INCONSISTENT', 'CKA_PRIVATE must be true for secret and private keys');
   // the HSM adds CloudHSM's defaults
   const isPlain = as.profile === 'pkcs11' || as.class === 'certificate' || as.class === 'data';
   const given = isPlain ? Object.fromEntries([...flags].map((flag) => [flag, true])) : explicit;

@@ -55,11 +55,12 @@ export function maySee(session: Session, record: KeyRecord): boolean {
 
 /**
  * Whether a session can find an object through PKCS #11. Crypto-users find everything they may see;
- * other roles find only objects that are not private. Records without an object, which KMS creates,
- * are visible only to their owner.
+ * other roles find only objects that are not private, and never a secret or private key, whose
+ * `private` attribute cloudhsm-cli can clear. Records without an object, which KMS creates, are
+ * visible only to their owner.
  */
 export function mayFind(session: Session, record: KeyRecord): boolean {
-  if (session.role !== 'crypto-user') return !isPrivate(record);
+  if (session.role !== 'crypto-user') return isPublic(record) && !isPrivate(record);
   return record.object ? maySee(session, record) : record.owner === session.username;
 }
 
@@ -71,7 +72,6 @@ export function checkReveal(session: Session, record: KeyRecord): Refusal | unde
   const object = getKeyObject(record);
   if (!object || !mayFind(session, record)) return { refuse: 'HsmKeyNotFound' };
   if (!isSecretKey(object)) return undefined;
-  if (session.role !== 'crypto-user') return { refuse: 'HsmRoleRefused' };
   const isExportable = hasFlag(object.flags, 'extractable') && !hasFlag(object.flags, 'sensitive');
   if (isExportable) return undefined;
   return { refuse: 'HsmUsageRefused', message: 'the key is sensitive, or not extractable' };

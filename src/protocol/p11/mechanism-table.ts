@@ -265,7 +265,6 @@ export const CALLS_NOT_IN_CLOUDHSM: ReadonlySet<string> = new Set([
   'C_LoginUser',
   'C_SeedRandom',
   'C_SessionCancel',
-  'C_SetAttributeValue',
   'C_SetPIN',
 ]);
 

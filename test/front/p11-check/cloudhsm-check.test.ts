@@ -1,4 +1,5 @@
-import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callAdmin } from '../../../src/cli/admin-client.js';
 import { CURVES } from '../../../src/core/curves.js';
@@ -90,6 +91,19 @@ const importRsa =
     return client.create(session, template(attributes));
   };
 
+const relabel = ({ client, session }: UserSession, object: number): Promise<unknown> =>
+  client.call('C_SetAttributeValue', [session, object, template({ [CKA.LABEL]: Buffer.of(1) })]);
+
+const relabelCertificate: Scenario = async (user) => {
+  const attributes = {
+    [CKA.CLASS]: CKO.CERTIFICATE,
+    [CKA.CERTIFICATE_TYPE]: 0,
+    [CKA.SUBJECT]: Buffer.from('3000', 'hex'),
+    [CKA.VALUE]: new X509Certificate(readFileSync(cloudhsm.daemon.home.customerCa)).raw,
+  };
+  await relabel(user, await user.client.create(user.session, template(attributes)));
+};
+
 /** Each scenario works with SoftHSM2. The subject is that of its refusal, if there is one. */
 const SCENARIOS: readonly (readonly [title: string, run: Scenario, subject?: string])[] = [
   ['AES-256', aes({})],
@@ -107,6 +121,9 @@ const SCENARIOS: readonly (readonly [title: string, run: Scenario, subject?: str
   ['Ed25519', ec(CURVES.ed25519.parameters, 0x1055), 'CKM_EC_EDWARDS_KEY_PAIR_GEN'],
   ['a sensitive key', aes({ [CKA.SENSITIVE]: true })],
   ['a readable key', aes({ [CKA.SENSITIVE]: false }), 'CKA_SENSITIVE=false on a secret key'],
+  ['a key that is not private', aes({ [CKA.PRIVATE]: false }), 'CKA_PRIVATE=false on a secret key'],
+  ['relabelling a key', withKey(relabel), 'C_SetAttributeValue'],
+  ['relabelling a certificate', relabelCertificate],
   ['a long id', aes({ [CKA.ID]: Buffer.alloc(129) }), 'CKA_ID on a secret key'],
   ['SHA-256', digest(CKM.SHA256)],
   ['MD5', digest(0x210), 'CKM_MD5'],

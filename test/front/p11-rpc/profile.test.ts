@@ -1,5 +1,5 @@
-import { writeFileSync, mkdirSync } from 'node:fs';
-import { randomBytes } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { randomBytes, X509Certificate } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
@@ -114,6 +114,42 @@ describe("with Keyspan's module, the cloudhsm profile", () => {
     for (const one of tooLong)
       await expect(one()).rejects.toMatchObject({ rv: CKR.DATA_LEN_RANGE });
   });
+});
+
+test('the cloudhsm profile shows no secret key without a login', async () => {
+  const open = template({ [CKA.VALUE_LEN]: 32, [CKA.TOKEN]: true, [CKA.PRIVATE]: false });
+  expect(await client.code('C_GenerateKey', [session, { type: CKM.AES_KEY_GEN }, open])).toBe(
+    CKR.TEMPLATE_INCONSISTENT,
+  );
+  const { cryptoUser } = await callAdmin(daemon.home, 'Credentials');
+  const user = { username: 'crypto_user', role: 'crypto-user', password: cryptoUser?.password };
+  const login = await callAdmin(daemon.home, 'UserLogin', user);
+  const key = { label: 'not private', attributes: { private: false } };
+  const spec = { type: 'aes', length: 32 };
+  await callAdmin(daemon.home, 'KeyGenerate', { session: login.session, spec, key });
+  const named = template({ [CKA.LABEL]: Buffer.from(key.label) });
+  const stranger = await P11Client.connect(daemon.home.pkcs11Socket);
+  expect(await stranger.find(await stranger.open(slot), named)).toEqual([]);
+  await stranger.close();
+  expect(await client.find(session, named)).toHaveLength(1);
+});
+
+test('the cloudhsm profile changes the attributes of certificates, but not of keys', async () => {
+  const content = {
+    [CKA.CLASS]: CKO.CERTIFICATE,
+    [CKA.CERTIFICATE_TYPE]: 0,
+    [CKA.TOKEN]: true,
+    [CKA.SUBJECT]: Buffer.from('3000', 'hex'),
+    [CKA.VALUE]: new X509Certificate(readFileSync(daemon.home.customerCa)).raw,
+  };
+  const certificate = await client.create(session, template(content));
+  const renamed = template({ [CKA.LABEL]: Buffer.from('renamed') });
+  await client.call('C_SetAttributeValue', [session, certificate, renamed]);
+  expect(await client.find(session, renamed)).toEqual([certificate]);
+  const key = await client.create(session, aesKey(randomBytes(32)));
+  expect(await client.code('C_SetAttributeValue', [session, key, renamed])).toBe(
+    CKR.FUNCTION_NOT_SUPPORTED,
+  );
 });
 
 test("the cloudhsm profile uses CloudHSM's defaults, even inconvenient ones", async () => {

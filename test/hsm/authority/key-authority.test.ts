@@ -100,7 +100,7 @@ describe('a PKCS #11 object', () => {
 
   test.each<[ObjectClass, boolean, boolean[]]>([
     ['secret-key', true, [true, true, false, false, false]],
-    ['private-key', false, [true, true, false, true, true]],
+    ['private-key', false, [true, true, false, false, false]],
     ['public-key', true, [true, true, true, false, false]],
     ['public-key', false, [true, true, true, true, true]],
     ['certificate', true, [true, true, false, false, false]],
@@ -127,7 +127,7 @@ describe('a PKCS #11 object', () => {
     ]);
     expect(may(admin, free)).toBe('HsmKeyNotFound');
     expect(may(admin, objectRecord('secret-key', { sensitive: false, private: false }))).toBe(
-      'HsmRoleRefused',
+      'HsmKeyNotFound',
     );
     expect(may(owner, objectRecord('secret-key'))).toBe('HsmUsageRefused');
     expect(may(owner, objectRecord('secret-key', { sensitive: false, extractable: false }))).toBe(
