@@ -22,6 +22,7 @@ export interface RequestEvent extends Pick<
   | 'action'
   | 'resource'
   | 'code'
+  | 'denial'
   | 'hsm'
   | 'entry'
   | 'latencyMs'
@@ -159,7 +160,7 @@ export class Events {
     const { requestId, door, principal, action, resource, code, hsm, entry } = event;
     const latencyMs = roundMs(event.latencyMs);
     const fields = { requestId, door, principal, action, resource, code, hsm, latencyMs, entry };
-    this.#write('request', fields);
+    this.#write('request', event.denial ? { ...fields, denial: event.denial } : fields);
   }
 
   hsmStateEvent(event: HsmStateEvent): void {

@@ -8,10 +8,12 @@ import { clusterHandlers } from '../front/operator/cluster-actions.js';
 import { credentialHandlers } from '../front/operator/credential-actions.js';
 import { faultHandlers } from '../front/operator/fault-actions.js';
 import { hsmHandlers } from '../front/operator/hsm-actions.js';
+import { keyHandlers } from '../front/operator/key-actions.js';
 import { MetricsServer } from '../front/operator/metrics.js';
 import { policyHandlers } from '../front/operator/policy-actions.js';
 import { snapshotHandlers, type SnapshotAction } from '../front/operator/snapshot-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { KeyResults } from '../protocol/keyspan/key-actions.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
@@ -22,7 +24,13 @@ import { InstallationSnapshots } from './snapshots/installation-snapshots.js';
 import type { XksEndpoint } from './xks/endpoint.js';
 
 /** The actions that need KMS or IAM, and are refused until the daemon accepts clients. */
-type ServiceAction = 'PolicyExplain' | 'IssueCredentials' | 'Seed' | 'TokenSeed' | SnapshotAction;
+type ServiceAction =
+  | 'PolicyExplain'
+  | 'IssueCredentials'
+  | 'Seed'
+  | 'TokenSeed'
+  | SnapshotAction
+  | keyof KeyResults;
 
 interface AdminParts {
   readonly hsms: HsmServices;
@@ -45,7 +53,7 @@ export async function openAdminSocket(
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
   const handlers: Omit<AdminHandlers, ServiceAction | 'Credentials' | 'TokenDefault'> = {
     ...dataPlane.operator(),
-    ...hsmHandlers(clusters, events),
+    ...hsmHandlers({ ...hsms, signal: context.ending.signal }, events),
     ...clusterHandlers(clusters, events, status),
     ...faultHandlers(clusters),
     ...backupHandlers({ ...context, backups, account, region: config.region }),
@@ -76,12 +84,13 @@ export function serviceHandlers(
   { config, store, clock, events, cleanup }: DaemonContext,
   parts: { hsms: HsmServices; served: ClientServices; seedTarget: SeedTarget },
 ): Pick<AdminHandlers, ServiceAction> {
-  const { control, account } = parts.hsms;
+  const { clusters, control, account, region } = parts.hsms;
   const { kms, callers } = parts.served;
   const options = { store, events, kms: kms.memory, clusters: () => control.present() };
   let snapshots: InstallationSnapshots | undefined;
   return {
-    ...policyHandlers(kms, callers.sessions, config.region),
+    ...policyHandlers(kms, { callers, account }, config.region),
+    ...keyHandlers({ kms, callers, clusters, account, region }),
     ...credentialHandlers({ callers, account, events }),
     ...seedHandlers(parts.seedTarget),
     // nothing is set up until snapshots are first used

@@ -1,5 +1,5 @@
 import { findTokenCluster } from '../cluster/partitions/token-cluster.js';
-import { shownState } from '../cluster/records/cluster-states.js';
+import { isActivated, shownState } from '../cluster/records/cluster-states.js';
 import type { RunningCluster } from '../cluster/running-cluster.js';
 import { describeToken } from '../front/operator/token-actions.js';
 import type {
@@ -8,6 +8,7 @@ import type {
   InstallationStatus,
   TokenStatus,
 } from '../protocol/keyspan/admin.js';
+import { findNextStep } from '../protocol/keyspan/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext, DaemonState } from './context.js';
@@ -26,8 +27,8 @@ export async function collectStatus(
   for (const { urls } of context.endpoints) Object.assign(endpoints, urls);
   const others = hsms.control.present().filter((one) => one !== own);
   const [cluster, clusters] = await Promise.all([
-    own && clusterStatus(own, nowMs),
-    Promise.all(others.map((one) => clusterStatus(one, nowMs))),
+    own && clusterStatus(own, nowMs, hsms.account),
+    Promise.all(others.map((one) => clusterStatus(one, nowMs, hsms.account))),
   ]);
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
@@ -51,10 +52,25 @@ export async function collectStatus(
 const listTokens = ({ clusters }: HsmServices): TokenStatus[] =>
   findTokenCluster(clusters.all)?.partitions.list().map(describeToken) ?? [];
 
-async function clusterStatus(cluster: RunningCluster, nowMs: number): Promise<ClusterStatus> {
+async function clusterStatus(
+  cluster: RunningCluster,
+  nowMs: number,
+  ownAccount: string,
+): Promise<ClusterStatus> {
   const { id, region, account } = cluster.record;
   const hsms = await cluster.status();
-  return { id, state: shownState(cluster.record, nowMs), region, account, hsms };
+  const { record } = cluster;
+  const status = { id, state: shownState(record, nowMs), region, account, hsms };
+  // the installation initializes and activates its own cluster
+  if (record.origin === 'installation') return status;
+  const nextStep = findNextStep({
+    ...status,
+    otherAccount: account === ownAccount ? undefined : account,
+    zones: Object.keys(record.subnets).sort(),
+    hasCsr: record.ceremony !== null,
+    isActivated: isActivated(record),
+  });
+  return { ...status, ...(nextStep && { nextStep }) };
 }
 
 const describeHealth = (

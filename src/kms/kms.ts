@@ -18,6 +18,7 @@ import type { Sealer } from '../store/sealed.js';
 import type { Entry, Store } from '../store/store.js';
 import { ConsistencyDelay } from './cache/consistency-delay.js';
 import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
+import { KeyInventory } from './keys/key-inventory.js';
 import { ExplainedError } from './explained-error.js';
 import { explainAccess } from './access/explanation.js';
 import { RecordCache } from './cache/record-cache.js';
@@ -100,11 +101,13 @@ export class Kms implements AsyncDisposable {
 
   /** runs scheduled key deletions and rotations, once started */
   readonly jobs: KeyJobs;
+  readonly inventory: KeyInventory;
 
   private constructor(dependencies: KmsDependencies, parts: KmsContext, jobs: KeyJobs) {
     const { clock, settings } = dependencies;
     this.#parts = parts;
     this.jobs = jobs;
+    this.inventory = new KeyInventory(parts.records);
     const quotas = settings?.requestQuotas ?? false;
     this.#quotas = quotas ? new RequestQuotas(quotas, () => clock.monotonic()) : undefined;
     const steps = {

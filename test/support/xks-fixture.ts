@@ -65,7 +65,9 @@ export class XksFixture implements AsyncDisposable {
     const log = silentLog();
     const events = new Events(audit, clock);
     const parts = { tenants: this.tenants, cluster, secrets, clock, events, log };
-    this.proxy = this.#keep(new XksProxy({ ...parts, version: '1.2.3' }));
+    this.proxy = this.#keep(
+      new XksProxy({ ...parts, findCluster: () => cluster, version: '1.2.3' }),
+    );
     const tls = await loadXksTls({ bind: '127.0.0.1', names: [] }, secrets);
     const server = this.#keep(new XksServer({ proxy: this.proxy, tls, log }));
     this.url = await server.listen({ port: 0, host: '127.0.0.1' });

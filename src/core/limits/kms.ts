@@ -1,5 +1,8 @@
 /** The limits of KMS and its key stores. */
 export const KMS_LIMITS = {
+  // the operator's view of keys
+  listed_keys_max: 10_000,
+  shown_grants_max: 100,
   // KMS (KMS API reference and quotas)
   kms_plaintext_max_bytes: 4_096,
   kms_ciphertext_max_bytes: 6_144,

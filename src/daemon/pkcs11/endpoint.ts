@@ -4,6 +4,7 @@ import { USERS } from '../../cluster/records/new-cluster.js';
 import { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
 import { storeShownPassword } from '../../front/hsm-users/user-change.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
+import { selectCluster } from '../../front/operator/cluster-actions.js';
 import type { CallObserver, Slot } from '../../front/p11-rpc/application.js';
 import type { DefaultToken } from '../../protocol/keyspan/admin.js';
 import type { DaemonContext } from '../context.js';
@@ -41,13 +42,18 @@ export async function openPkcs11(
   await endpoint.listen(getPkcs11SocketPath(config), pkcs11Group && home.pkcs11Socket);
   context.cleanup.use(endpoint);
   const tokens = new SeededTokens(context, clusters);
-  const findDefault = (): DefaultToken | undefined => {
+  const findDefault = (id: string | undefined): DefaultToken | undefined => {
     if (config.pkcs11Profile === 'softhsm') return tokens.findDefault();
     const slots = listSlots();
-    const slot = slots.find(({ cluster }) => cluster === clusters.own) ?? slots[0];
+    const wanted = id === undefined ? clusters.own : selectCluster(clusters, id);
+    const slot = slots.find(({ cluster }) => cluster === wanted) ?? (id ? undefined : slots[0]);
     return slot && { label: slot.cluster.id, slot: slot.id };
   };
-  return { endpoint, tokens, handlers: { TokenDefault: async () => ({ token: findDefault() }) } };
+  return {
+    endpoint,
+    tokens,
+    handlers: { TokenDefault: async ({ cluster }) => ({ token: findDefault(cluster) }) },
+  };
 }
 
 /** @returns a function that lists the active clusters, each always with the same slot id */

@@ -2,7 +2,7 @@ import type { Clusters } from '../../cluster/clusters.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { isLoopback } from '../../core/system/server.js';
 import type { AdminHandlers } from '../../front/operator/admin.js';
-import { requireOwnCluster } from '../../front/operator/cluster-actions.js';
+import { selectCluster } from '../../front/operator/cluster-actions.js';
 import { xksHandlers, type XksAction } from '../../front/operator/xks-actions.js';
 import { XksServer } from '../../front/xks/server.js';
 import { XksProxy } from '../../front/xks/proxy.js';
@@ -11,8 +11,8 @@ import { describeEndpoint, type DaemonContext } from '../context.js';
 import { loadXksTls } from './tls.js';
 
 interface XksEndpointOptions extends DaemonContext {
-  /** @throws KeyspanError KeyspanRefused if the installation has no cluster of its own */
-  readonly cluster: () => RunningCluster;
+  /** see `selectCluster` */
+  readonly cluster: (id?: string) => RunningCluster;
 }
 
 /** The XKS proxy. Its tenants can be managed even when it is not listening. */
@@ -27,7 +27,7 @@ export class XksEndpoint implements AsyncDisposable {
   }
 
   static async open(context: DaemonContext, clusters: Clusters): Promise<XksEndpoint> {
-    const options = { ...context, cluster: () => requireOwnCluster(clusters) };
+    const options = { ...context, cluster: (id?: string) => selectCluster(clusters, id) };
     return new XksEndpoint(options, await XksTenants.open(context.store, context.sealer));
   }
 
@@ -40,7 +40,12 @@ export class XksEndpoint implements AsyncDisposable {
     const { xksPort: port, bind: host } = config;
     if (port === undefined) return;
     const tls = await loadXksTls(config, parts.secrets);
-    const proxy = new XksProxy({ ...parts, cluster: parts.cluster(), tenants: this.#tenants });
+    const proxy = new XksProxy({
+      ...parts,
+      cluster: parts.cluster(),
+      findCluster: parts.cluster,
+      tenants: this.#tenants,
+    });
     const server = new XksServer({ proxy, tls, log: parts.log });
     const xks = await server.listen({ port, host });
     this.#served = { server, proxy };

@@ -7,7 +7,7 @@ import type { Principal } from '../../iam/principal.js';
 import { faultRule, readFaultRule } from '../../protocol/fault.js';
 import { SchemaError, object, text } from '../../protocol/schema.js';
 import type { AdminHandlers } from './admin.js';
-import { requireOwnCluster } from './cluster-actions.js';
+import { selectCluster } from './cluster-actions.js';
 
 /** Fault injection (needs `up --faults`). */
 export interface FaultControl {
@@ -56,7 +56,7 @@ async function addFault(control: FaultControl, params: unknown): Promise<{ Id: n
   }
 }
 
-/** The actions of `keyspan fault`. The own cluster holds the faults for `daemon` and `next`. */
+/** The actions of `keyspan fault`. The selected cluster holds those for `daemon` and `next`. */
 export function faultHandlers(
   clusters: Clusters,
 ): Pick<AdminHandlers, 'FaultAdd' | 'FaultList' | 'FaultClear'> {
@@ -66,8 +66,8 @@ export function faultHandlers(
   };
   const injectors = (): FaultInjector[] => clusters.all.map(requireInjector);
   return {
-    FaultAdd: async ({ hsm, rule }) => {
-      const injector = requireInjector(clusters.withHsm(hsm) ?? requireOwnCluster(clusters));
+    FaultAdd: async ({ cluster, hsm, rule }) => {
+      const injector = requireInjector(clusters.withHsm(hsm) ?? selectCluster(clusters, cluster));
       return { id: await injector.add(hsm, readFaultRule(rule)) };
     },
     FaultList: async () => {

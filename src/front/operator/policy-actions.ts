@@ -1,8 +1,8 @@
 import { parsePrincipal } from '../../iam/principal.js';
-import type { Sessions } from '../../iam/callers/sessions.js';
 import type { Kms } from '../../kms/kms.js';
 import type { AdminHandlers } from './admin.js';
 import { LOCAL_ORIGIN } from '../aws/service.js';
+import { findCaller, type CallerParts } from './operator-caller.js';
 
 /**
  * Explains how policies would decide a request that reached the AWS endpoint from this machine.
@@ -10,12 +10,16 @@ import { LOCAL_ORIGIN } from '../aws/service.js';
  */
 export function policyHandlers(
   kms: Kms,
-  sessions: Pick<Sessions, 'asCaller'>,
+  parts: CallerParts,
   region: string,
 ): Pick<AdminHandlers, 'PolicyExplain'> {
   return {
     PolicyExplain: async (question) => {
-      const principal = sessions.asCaller(parsePrincipal(question.principal));
+      const { principal: given, accessKey } = question;
+      // an ARN need not exist in IAM, because a client certificate can name any principal
+      const principal = given.startsWith('arn:')
+        ? parts.callers.sessions.asCaller(parsePrincipal(given))
+        : findCaller(parts, given, accessKey);
       return kms.explain(question, { principal, region, origin: LOCAL_ORIGIN });
     },
   };

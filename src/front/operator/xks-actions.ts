@@ -11,8 +11,8 @@ interface XksActionsOptions {
   readonly tenants: XksTenants;
   /** called after each change to a tenant */
   readonly changed: () => void;
-  /** @throws KeyspanError KeyspanRefused if the installation has no cluster of its own */
-  readonly cluster: () => Pick<RunningCluster, 'login' | 'logout'>;
+  /** see `selectCluster` */
+  readonly cluster: (id?: string) => Pick<RunningCluster, 'login' | 'logout' | 'record'>;
   /** simulated time, in milliseconds since 1970 */
   readonly simulated: () => number;
   readonly events: Pick<Events, 'operatorEvent'>;
@@ -28,18 +28,22 @@ export function xksHandlers(options: XksActionsOptions): Pick<AdminHandlers, Xks
     events.operatorEvent({ action, target });
   };
   return {
-    XksCredentialCreate: async ({ path, user, policy }) => {
+    XksCredentialCreate: async ({ path, cluster: id, user, policy }) => {
+      const other = id !== undefined && cluster(id).record.origin === 'caller' ? id : undefined;
+      if (other && !user) {
+        throw new KeyspanError('KeyspanUsage', `Name a crypto-user of ${other} with --user.`);
+      }
       const username = (user?.name ?? USERS.cryptoUser).toLowerCase();
-      if (user) await checkLogin(cluster(), username, user.password);
+      if (user) await checkLogin(cluster(id), username, user.password);
       const password = user && Buffer.from(user.password);
-      const terms = { uriPath: path, user: username, password, policy };
-      const { id, secret } = await tenants.create(terms, simulated());
+      const terms = { uriPath: path, user: username, cluster: other, password, policy };
+      const { id: accessKeyId, secret } = await tenants.create(terms, simulated());
       wipe(password);
-      recordChange('xks credential create', `${id} ${path}`);
+      recordChange('xks credential create', `${accessKeyId} ${path}`);
       return {
         XksProxyUriPath: path,
         XksProxyAuthenticationCredential: {
-          AccessKeyId: id,
+          AccessKeyId: accessKeyId,
           RawSecretAccessKey: asBuffer(secret).toString('latin1'),
         },
       };
@@ -63,11 +67,13 @@ export function xksHandlers(options: XksActionsOptions): Pick<AdminHandlers, Xks
 const toTenantStatus = ({
   uriPath: path,
   user,
+  cluster,
   policyText,
   credentials,
 }: XksTenant): XksTenantStatus => ({
   path,
   user,
+  ...(cluster !== undefined && { cluster }),
   ...(policyText !== undefined && { policy: policyText }),
   credentials: credentials.map(({ id, createdAt }) => ({
     accessKeyId: id,

@@ -12,7 +12,7 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
-import { isAllowedBy } from '../../iam/xks/metadata-access.js';
+import { explainPathDenial, isAllowedBy } from '../../iam/xks/metadata-access.js';
 import type { XksTenant, XksTenants } from '../../iam/xks/tenants.js';
 import { readHeaders } from '../../protocol/aws/canonical-request.js';
 import { validate } from '../../protocol/schema.js';
@@ -26,7 +26,10 @@ import { KeyUser } from './key-user.js';
 
 export interface XksProxyOptions {
   readonly tenants: Pick<XksTenants, 'find' | 'all'>;
+  /** the cluster of tenants that name none */
   readonly cluster: RunningCluster;
+  /** @throws KeyspanError if the cluster was deleted */
+  readonly findCluster: (id: string) => RunningCluster;
   readonly secrets: Pick<Secrets, 'getPassword'>;
   readonly clock: Pick<Clock, 'real'>;
   readonly events: Pick<Events, 'requestEvent' | 'refusalEvent'>;
@@ -74,23 +77,22 @@ export class XksProxy implements Disposable {
 
   /** Logs in the users of all tenants, and logs out users that no longer have a tenant. */
   prepare(): void {
-    const wanted = new Set(this.#options.tenants.all().map(({ user }) => user));
+    const wanted = new Map(this.#options.tenants.all().map((one) => [nameUser(one), one]));
     for (const [name, { user }] of this.#users) {
       if (wanted.has(name)) continue;
       user[Symbol.dispose]();
       this.#users.delete(name);
     }
-    for (const name of wanted) {
-      const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) };
-      this.#getUser(name)
-        .user.prepare(call)
-        .catch((error: unknown) => {
-          this.#options.log.warn(
-            { err: error, user: name },
-            'the XKS proxy cannot use its keys yet',
-          );
-        });
+    for (const [name, tenant] of wanted) {
+      this.#prepareUser(tenant).catch((error: unknown) => {
+        this.#options.log.warn({ err: error, user: name }, 'the XKS proxy cannot use its keys yet');
+      });
     }
+  }
+
+  async #prepareUser(tenant: XksTenant): Promise<void> {
+    const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.request_timeout_ms) };
+    await this.#getUser(tenant).user.prepare(call);
   }
 
   /** @throws XksRefusal */
@@ -138,13 +140,15 @@ export class XksProxy implements Disposable {
   }
 
   async #answer({ tenant, target, params }: VerifiedRequest, call: Call): Promise<Answer> {
-    const { user, check } = this.#getUser(tenant.user);
+    const { user, check } = this.#getUser(tenant);
     if (target.operation === 'GetHealthStatus') return await check.health(await user.session(call));
     const { operation, keyId } = target;
     const { requestMetadata: metadata } = params as XksRequests['GetKeyMetadata'];
-    if (tenant.policy && !isAllowedBy(tenant.policy, { operation, keyId, metadata })) {
+    const request = { operation, keyId, metadata };
+    if (tenant.policy && !isAllowedBy(tenant.policy, request)) {
+      const cause = explainPathDenial(tenant.policy, request, tenant.uriPath);
       const message = `The policy of this path does not allow xks:${operation} for this caller.`;
-      throw new XksRefusal('AccessDeniedException', message);
+      throw new XksRefusal('AccessDeniedException', message, { cause });
     }
     const keyRequest = { user, keyId, call };
     switch (operation) {
@@ -160,26 +164,27 @@ export class XksProxy implements Disposable {
     }
   }
 
-  #getUser(username: string): ServedUser {
-    const known = this.#users.get(username);
+  #getUser(tenant: XksTenant): ServedUser {
+    const known = this.#users.get(nameUser(tenant));
     if (known) return known;
-    const { cluster, version, log } = this.#options;
-    const password = (): Promise<string> => this.#getPassword(username);
-    const user = new KeyUser({ cluster, username, password });
+    const { cluster: own, findCluster, version, log } = this.#options;
+    const cluster = tenant.cluster === undefined ? own : findCluster(tenant.cluster);
+    const password = (): Promise<string> => this.#getPassword(tenant);
+    const user = new KeyUser({ cluster, username: tenant.user, password });
     const created = {
       user,
       check: new HealthCheck({ members: () => cluster.members, version, log }),
     };
-    this.#users.set(username, created);
+    this.#users.set(nameUser(tenant), created);
     return created;
   }
 
   /** Returns the most recent password that any tenant has for this user. */
-  async #getPassword(username: string): Promise<string> {
+  async #getPassword(tenant: XksTenant): Promise<string> {
     const { tenants, secrets, cluster } = this.#options;
-    const given = tenants.all().find(({ user, password }) => user === username && password);
+    const given = tenants.all().find((one) => nameUser(one) === nameUser(tenant) && one.password);
     if (given?.password) return asBuffer(given.password).toString('utf8');
-    return await secrets.getPassword(cluster.id, username);
+    return await secrets.getPassword(cluster.id, tenant.user);
   }
 
   /**
@@ -210,6 +215,7 @@ export class XksProxy implements Disposable {
       action: target.operation,
       resource: target.operation === 'GetHealthStatus' ? tenant.uriPath : target.keyId,
       code: failure?.errorName,
+      denial: failure?.errorName === 'AccessDeniedException' ? failure.cause : undefined,
       hsm: servedBy,
       latencyMs: monotonic() - begin,
       hsmMs,
@@ -221,6 +227,9 @@ export class XksProxy implements Disposable {
     this.#users.clear();
   }
 }
+
+/** Users of different clusters may have the same name. */
+const nameUser = ({ cluster, user }: XksTenant): string => (cluster ? `${cluster}/${user}` : user);
 
 const TOO_LARGE = `A request must not exceed ${LIMITS.xks_body_max_bytes} bytes.`;
 

@@ -1,6 +1,8 @@
 import { rootArn } from '../../core/arn.js';
+import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
 import type { XksKeyOperation } from '../../protocol/xks/operations.js';
-import { evaluate } from '../policies/evaluate.js';
+import { explainDenial } from '../policies/denial-advice.js';
+import { evaluate, type AccessRequest } from '../policies/evaluate.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import type { ConditionContext } from '../policies/policy-variables.js';
 import { parsePrincipal } from '../principal.js';
@@ -34,19 +36,32 @@ const CONDITIONS: ReadonlyMap<string, keyof RequestMetadata> = new Map([
  */
 const ANYBODY = parsePrincipal(rootArn('000000000000'));
 
-/**
- * Whether a tenant's policy allows an operation with an external key. The resource is the KMS key,
- * or `*` if that key does not exist yet. Pure.
- */
-export function isAllowedBy(
+interface ProxyRequest {
+  readonly operation: XksKeyOperation;
+  readonly keyId: string;
+  readonly metadata: RequestMetadata;
+}
+
+/** Whether a tenant's policy allows an operation with an external key. Pure. */
+export const isAllowedBy = (policy: PolicyDocument, request: ProxyRequest): boolean =>
+  evaluate(toAccessRequest(request), { identity: [], session: [policy] }).allowed;
+
+/** Explains why the policy of a tenant's path denies an operation. Pure. */
+export function explainPathDenial(
   policy: PolicyDocument,
-  request: {
-    readonly operation: XksKeyOperation;
-    readonly keyId: string;
-    readonly metadata: RequestMetadata;
-  },
-): boolean {
-  const { operation, keyId, metadata } = request;
+  request: ProxyRequest,
+  path: string,
+): DenialExplanation {
+  const policies = { identity: [], session: [policy] };
+  const { reason, fixes } = explainDenial([{ request: toAccessRequest(request), policies }]);
+  return {
+    reason: reason.replaceAll(/(?:caller's )?session policy/g, "path's policy"),
+    fixes: fixes.map((fix) => ({ ...fix, policy: 'XKS policy', where: `the policy of ${path}` })),
+  };
+}
+
+/** The resource is the KMS key, or `*` if that key does not exist yet. */
+function toAccessRequest({ operation, keyId, metadata }: ProxyRequest): AccessRequest {
   const context = (): ConditionContext => ({
     get: (name) => {
       if (name === 'xks:externalkeyid') return [keyId];
@@ -56,6 +71,5 @@ export function isAllowedBy(
     },
   });
   const resource = metadata.kmsKeyArn ?? '*';
-  const accessRequest = { principal: ANYBODY, action: `xks:${operation}`, resource, context };
-  return evaluate(accessRequest, { identity: [], session: [policy] }).allowed;
+  return { principal: ANYBODY, action: `xks:${operation}`, resource, context };
 }

@@ -13,6 +13,8 @@ import { decodeValue, encodeValue } from '../../store/value.js';
 
 /** The stored record of a tenant. It contains secrets, so it is encrypted as a whole. */
 const VERSION = 1;
+/** The version for tenants with a `cluster`, which older releases must not serve from their own. */
+const CLUSTER_VERSION = 2;
 
 const credential = object({
   id: text({ max: 30 }),
@@ -23,7 +25,9 @@ const credential = object({
 });
 
 const record = object({
-  v: oneOf(VERSION),
+  v: oneOf(VERSION, CLUSTER_VERSION),
+  /** the id of the user's cluster; absent for the installation's own */
+  cluster: optional(text({ max: 64 })),
   /** the crypto-user whose keys the tenant uses */
   user: text({ max: LIMITS.hsm_user_name_max_chars }),
   /** absent for the crypto-user that `up` creates, whose password is stored elsewhere */
@@ -36,7 +40,8 @@ const record = object({
 export type TenantCredential = Infer<typeof credential>;
 export type TenantRecord = Omit<Infer<typeof record>, 'v'>;
 
-export const encodeTenant = (tenant: TenantRecord): Uint8Array => encodeValue(VERSION, tenant);
+export const encodeTenant = (tenant: TenantRecord): Uint8Array =>
+  encodeValue(tenant.cluster === undefined ? VERSION : CLUSTER_VERSION, tenant);
 
 /** @throws StoreCorrupt */
 export const decodeTenant = (value: Uint8Array): TenantRecord => decodeValue(value, record);

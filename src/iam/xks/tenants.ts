@@ -38,6 +38,8 @@ export interface XksKey extends SigningKey {
 export interface TenantTerms {
   readonly uriPath: string;
   readonly user: string;
+  /** absent for the installation's own cluster */
+  readonly cluster?: string | undefined;
   /** absent if the password is stored elsewhere */
   readonly password?: Uint8Array | undefined;
   /** if absent, the current policy is kept */
@@ -110,13 +112,17 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
    * MalformedPolicyDocumentException
    */
   async create(terms: TenantTerms, nowMs: number): Promise<TenantCredential> {
-    const { uriPath, user, password, policy } = terms;
+    const { uriPath, user, cluster, password, policy } = terms;
     if (policy !== undefined) parsePolicy(policy, 'identity');
     const secret = Buffer.from(randomBytes(32).toString('base64'));
     const credential = { id: newXksAccessKeyId(), secret, createdAt: nowMs };
     await this.#change(uriPath, (present) => {
-      if (present && present.user !== user) {
-        const message = `The path ${uriPath} belongs to the user ${present.user}.`;
+      if (present && (present.user !== user || present.cluster !== cluster)) {
+        const where =
+          present.cluster === cluster
+            ? ''
+            : ` of ${present.cluster ?? "the installation's cluster"}`;
+        const message = `The path ${uriPath} belongs to the user ${present.user}${where}.`;
         throw new KeyspanError('KeyspanRefused', message);
       }
       const credentials = [...(present?.credentials ?? []), credential];
@@ -125,6 +131,7 @@ export class XksTenants implements AccessKeys<XksKey>, AsyncDisposable {
       return {
         ...present,
         user,
+        ...(cluster && { cluster }),
         ...(password && { password }),
         ...(policy && { policy }),
         credentials,

@@ -197,6 +197,13 @@ export class RecordCache implements AsyncDisposable {
     return keys;
   }
 
+  /** The keys of all accounts and regions as of the current simulated time, sorted by path. */
+  allKeys(): StoredKey[] {
+    return this.#cache
+      .entries(`${KEYSPACE.kms}key/`)
+      .flatMap(({ value }) => (value.kind === 'key' && this.#present(value)) || []);
+  }
+
   aliases(account: string, region: string, page: PageRequest): StoredAlias[] {
     return this.#page(KEYSPACE.kmsAliases(account, region), page).flatMap((record) =>
       record.kind === 'alias' ? [record] : [],

@@ -3,10 +3,19 @@ import { list, mapOf, object, optional, orElse, text, type Infer } from '../sche
 
 const value = text({ min: 0, max: LIMITS.kms_context_max_bytes });
 
+/** Names a caller by its access key. The operator may act as anyone, so no secret is needed. */
+export const OPERATOR_ACCESS_KEY = object({
+  accessKeyId: text({ max: 128 }),
+  sessionToken: optional(text({ max: 16_384 })),
+});
+export type OperatorAccessKey = Infer<typeof OPERATOR_ACCESS_KEY>;
+
 /** The operator's question whether a principal may perform an action. */
 export const POLICY_QUESTION = object({
   /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
   principal: text({ max: 2_048 }),
+  /** names the caller instead of `principal` */
+  accessKey: optional(OPERATOR_ACCESS_KEY),
   /** for example `kms:Decrypt` */
   action: text({ max: 128, pattern: /^kms:[A-Za-z]+$/ }),
   /** id, ARN, or alias; absent for actions without a key */

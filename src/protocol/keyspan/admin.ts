@@ -7,6 +7,8 @@ import { LIMITS } from '../../core/limits.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
+import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
+import type { NextStep } from './next-step.js';
 import { tokenSpecs } from './token-specs.js';
 import type { CheckReport, TracedCall, TracePage } from './pkcs11-trace.js';
 
@@ -72,6 +74,16 @@ export interface ClusterStatus {
   readonly region: string;
   readonly account: string;
   readonly hsms: readonly HsmStatus[];
+  /** only while the cluster is not active yet */
+  readonly nextStep?: NextStep | undefined;
+}
+
+/** How clients connect to a cluster's HSMs. */
+export interface ClusterEndpoints {
+  readonly region: string;
+  readonly websocket: readonly string[];
+  /** PEM; absent for the installation's own cluster, whose CA is in the home */
+  readonly trustAnchor?: string | undefined;
 }
 
 /** The status of an installation that has its own cluster. */
@@ -213,6 +225,8 @@ export interface XksTenantStatus {
   readonly path: string;
   /** the crypto-user whose keys it uses */
   readonly user: string;
+  /** the user's cluster, unless it is the installation's own */
+  readonly cluster?: string | undefined;
   /** JSON */
   readonly policy?: string | undefined;
   readonly credentials: readonly {
@@ -268,6 +282,8 @@ export interface SnapshotStatus {
 const snapshot = object({ id: text({ max: 64 }) });
 const hsm = object({ id: text({ max: 64 }) });
 const empty = object({});
+/** a cluster's id; by default the installation's own cluster */
+const cluster = optional(text({ max: 64 }));
 /** an absolute path that the daemon reads or writes */
 const path = text({ max: 4_096 });
 const passphrase = text({
@@ -286,7 +302,7 @@ const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated
 /** The actions, with the schemas of their requests. */
 export const ADMIN_ACTIONS = {
   Status: empty,
-  Credentials: empty,
+  Credentials: object({ cluster }),
   AuditHead: empty,
   Shutdown: empty,
   /** creates everything in a seed that is missing */
@@ -297,17 +313,19 @@ export const ADMIN_ACTIONS = {
   HsmCrash: hsm,
   HsmPause: hsm,
   HsmResume: hsm,
-  HsmAdd: object({ az: optional(text({ min: 2, max: 32 })) }),
+  HsmAdd: object({ cluster, az: optional(text({ min: 2, max: 32 })) }),
   HsmRemove: hsm,
   HsmReplace: hsm,
   HsmWipe: hsm,
-  FaultAdd: object({ hsm: text({ max: 64 }), rule: anything }),
+  FaultAdd: object({ cluster, hsm: text({ max: 64 }), rule: anything }),
   FaultList: empty,
   FaultClear: empty,
-  StoreAdopt: empty,
-  ClusterCheck: object({ repair: orElse(flag, false) }),
+  StoreAdopt: object({ cluster }),
+  ClusterEndpoints: object({ cluster }),
+  ClusterCheck: object({ cluster, repair: orElse(flag, false) }),
   /** without `keys`: all copies that are not in the ledger */
   ClusterDiscardUnknown: object({
+    cluster,
     keys: optional(list(id(isHsmKeyId), { min: 1, max: LIMITS.discard_keys_max })),
   }),
   BackupList: empty,
@@ -317,8 +335,10 @@ export const ADMIN_ACTIONS = {
     passphrase,
     region: optional(text({ max: 32, pattern: REGION })),
   }),
+  ...KEY_ACTIONS,
   PolicyExplain: POLICY_QUESTION,
   XksCredentialCreate: object({
+    cluster,
     path: xksPath,
     /** a crypto-user; defaults to the one that `up` creates, whose password is known */
     user: optional(
@@ -338,7 +358,7 @@ export const ADMIN_ACTIONS = {
   TokenCreate: object({ label: tokenText, soPin: tokenText, pin: optional(tokenText) }),
   /** creates the tokens whose labels do not exist yet */
   TokenSeed: object({ tokens: tokenSpecs }),
-  TokenDefault: empty,
+  TokenDefault: object({ cluster }),
   TokenList: empty,
   TokenDelete: object({ serial: text({ max: 16 }) }),
   /** `from`: the previous page's `next`; without it, the trace starts now */
@@ -375,7 +395,7 @@ export const ADMIN_ACTIONS = {
 export type AdminAction = keyof typeof ADMIN_ACTIONS;
 
 /** The results of the actions. */
-export interface AdminResults extends HsmSessionResults {
+export interface AdminResults extends HsmSessionResults, KeyResults {
   Status: InstallationStatus;
   Credentials: CredentialsDocument;
   /** the latest seal in the audit log's file */
@@ -397,6 +417,7 @@ export interface AdminResults extends HsmSessionResults {
   FaultList: { readonly faults: readonly PlacedFault[] };
   FaultClear: Record<string, never>;
   StoreAdopt: InstallationStatus;
+  ClusterEndpoints: ClusterEndpoints;
   ClusterCheck: ClusterCheck;
   ClusterDiscardUnknown: DiscardedCopies;
   BackupList: { readonly backups: readonly BackupStatus[] };

@@ -1,0 +1,115 @@
+import { isAccount, REGION } from '../../core/arn.js';
+import { isKmsKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { OPERATOR_ACCESS_KEY } from '../aws/policy-explanation.js';
+import { anything, id, int, object, optional, orElse, text } from '../schema.js';
+
+/** The operator's actions on KMS keys. */
+const account = optional(id<string>((value): value is string => isAccount(value)));
+const region = optional(text({ max: 32, pattern: REGION }));
+
+export const KEY_ACTIONS = {
+  /** without `account` or `region`: the keys of all of them. No policy is evaluated. */
+  KeyList: object({
+    account,
+    region,
+    /** part of an id, ARN, alias or description, in any case */
+    search: optional(text({ min: 0, max: 2_048 })),
+    /** the previous page's `next` */
+    after: optional(text({ max: 256 })),
+    limit: orElse(int({ min: 1, max: LIMITS.listed_keys_max }), LIMITS.listed_keys_max),
+  }),
+  /** `account` and `region` say where an alias is; by default in the installation's */
+  KeyShow: object({ key: text({ max: 2_048 }), account, region }),
+  /** runs a KMS action, which is authorized and audited like any other request of its caller */
+  KmsCall: object({
+    action: text({ max: 128 }),
+    /** as in KMS's JSON protocol */
+    params: anything,
+    /** an ARN, a user name or `role/NAME`; by default the installation's root */
+    as: optional(text({ max: 2_048 })),
+    /** names the caller instead of `as` */
+    accessKey: optional(OPERATOR_ACCESS_KEY),
+    region,
+  }),
+} as const;
+
+/** Dates are ISO 8601 in UTC, by the simulated clock. Enumerations have the values of KMS. */
+export interface KeySummary {
+  readonly id: string;
+  readonly arn: string;
+  readonly account: string;
+  readonly region: string;
+  /** each begins with `alias/` */
+  readonly aliases: readonly string[];
+  readonly state: string;
+  readonly spec: string;
+  readonly usage: string;
+  readonly origin: string;
+  readonly manager: 'AWS' | 'CUSTOMER';
+  readonly description: string;
+  readonly multiRegion: boolean;
+  readonly created: string;
+  /** the id of its custom key store */
+  readonly keyStore?: string | undefined;
+  readonly deletionDate?: string | undefined;
+}
+
+export interface MaterialSummary {
+  readonly id: string;
+  readonly created: string;
+  readonly current: boolean;
+  /** AUTOMATIC or ON_DEMAND; absent on the first material */
+  readonly rotation?: string | undefined;
+  /** the id of the cluster or custom key store that holds it */
+  readonly vault: string;
+  /** absent if imported material was deleted or has expired */
+  readonly hsmKey?: string | undefined;
+  /** the HSMs that are not known to lack a copy, whether or not they are running */
+  readonly hsms: readonly string[];
+}
+
+export interface GrantSummary {
+  readonly id: string;
+  readonly name?: string | undefined;
+  readonly grantee: string;
+  readonly operations: readonly string[];
+}
+
+export interface KeyDetails extends KeySummary {
+  readonly algorithms: readonly string[];
+  /** JSON */
+  readonly policy: string;
+  readonly tags: Readonly<Record<string, string>>;
+  /** absent without automatic rotation */
+  readonly rotation?: { readonly periodDays: number; readonly next: string } | undefined;
+  /** oldest first */
+  readonly materials: readonly MaterialSummary[];
+  /** at most `shown_grants_max`; ListGrants has all */
+  readonly grants: readonly GrantSummary[];
+  readonly hasMoreGrants: boolean;
+}
+
+export interface KeyPage {
+  /** in the order of account, region and id */
+  readonly keys: readonly KeySummary[];
+  /** the number of matching keys on all pages */
+  readonly total: number;
+  readonly next?: string | undefined;
+}
+
+export interface KeyResults {
+  KeyList: KeyPage;
+  KeyShow: KeyDetails;
+  /** the action's result, with blobs in base64 */
+  KmsCall: Readonly<Record<string, unknown>>;
+}
+
+/** Looks like a mistyped key id, for which KMS has the better message. */
+const ALMOST_AN_ID = /^(?:mrk-[\da-f]+|[\da-f]{8}-[\da-f-]{20,})$/i;
+
+/** Reads `app` as `alias/app`. Everything that KMS could accept as a KeyId stays as it is. */
+export function toKeyReference(given: string): string {
+  const isName = /^[\w/-]+$/.test(given) && !given.startsWith('alias/');
+  return isName && !isKmsKeyId(given) && !ALMOST_AN_ID.test(given) ? `alias/${given}` : given;
+}
