@@ -42,8 +42,11 @@ test(
   },
 );
 
-test('a search that fails at its start stays active, as in SoftHSM2', async () => {
-  const seed = 'long-a/73';
+test.each([
+  ['a search that fails at its start stays active', 'long-a/73'],
+  ['a repeated Init fails with an empty OAEP label that is not NULL', 'long-b/46'],
+  ['an RSA key with the wrong exponent signs', 'long-f/2'],
+])('%s, as in SoftHSM2', async (_, seed) => {
   await comparison.run(seed, writeEpisode(seed, { calls: 1_500, isDurable: false }));
   expect(comparison.differences.splice(0).join('\n\n')).toBe('');
 });

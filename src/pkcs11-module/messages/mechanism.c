@@ -236,15 +236,17 @@ bool is_chosen_by_hsm(const CK_MECHANISM *mechanism) {
 }
 
 CK_ULONG hash_parameter_shape(const CK_MECHANISM *mechanism) {
-  if (!has_parameter(mechanism) || find_format(mechanism->mechanism).is_ignored) return 0;
+  CK_ULONG hash = 2 * mechanism->ulParameterLen + (mechanism->pParameter != NULL);
+  if (!has_parameter(mechanism) || find_format(mechanism->mechanism).is_ignored) return hash;
   const struct layout *layout = find_layout(mechanism);
-  CK_ULONG hash = mechanism->ulParameterLen;
   for (unsigned i = 0; layout != NULL && i < layout->count; i++) {
     const struct field *field = layout->fields + i;
     hash *= 1000003;
     if (field->format == FIELD_ULONG) hash += ulong_at(mechanism->pParameter, field->at);
     if (field->format == FIELD_RETURNED) hash += ulong_at(mechanism->pParameter, field->more);
     if (field->format == FIELD_BYTES) hash += ulong_at(mechanism->pParameter, field->more) != 0;
+    bool is_pointer = field->format == FIELD_RETURNED || field->format == FIELD_BYTES;
+    if (is_pointer) hash = 2 * hash + (pointer_at(mechanism->pParameter, field->at) != NULL);
   }
   return hash;
 }

@@ -22,7 +22,10 @@ bool is_chosen_by_hsm(const CK_MECHANISM *mechanism);
  */
 void get_parameter(struct reader *from, const CK_MECHANISM *mechanism);
 
-/* Hashes a parameter's numbers and lengths, but not its bytes or the exact length of its data. */
+/*
+ * Hashes a parameter's numbers and lengths, and which of its pointers are NULL, but not its bytes
+ * or the exact length of its data.
+ */
 CK_ULONG hash_parameter_shape(const CK_MECHANISM *mechanism);
 
 #endif

@@ -94,6 +94,7 @@ export class Comparison implements AsyncDisposable {
     const kills = script.isDurable && lines.length > KILLED_CALLS_MIN ? 1 : 0;
     const actual = await (kills ? this.#runWithKill(keyspan, lines) : keyspan.send(lines).finish());
     const calls = script.calls.slice(0, lines.length);
+    await this.#hideRandomResults(calls, expected, actual);
     const at = calls.findIndex((call, i) => !this.#agrees(call, expected[i], actual[i]));
     const restarts = await this.#countRestarts();
     const call = calls[at];
@@ -109,6 +110,23 @@ export class Comparison implements AsyncDisposable {
     if (restarts !== kills) {
       this.differences.push(`${name}: ${restarts} HSMs restarted, up to ${lines.at(-1)}`);
     }
+  }
+
+  /**
+   * Some mistakes make a result random: blinding does that to the signatures of an RSA key with the
+   * wrong exponent. Such a result differs in a second run of SoftHSM2 too, so only its code counts.
+   */
+  async #hideRandomResults(calls: Call[], expected: string[], actual: string[]): Promise<void> {
+    const hasOtherOutput = (results: string[], i: number): boolean => {
+      const [call, wanted, own] = [calls[i] as Call, expected[i], results[i]];
+      if (wanted === undefined || own === undefined) return false;
+      return getCode(wanted) === getCode(own) && describe(call, wanted) !== describe(call, own);
+    };
+    const suspects = [...calls.keys()].filter((i) => hasOtherOutput(actual, i));
+    if (suspects.length === 0) return;
+    const lines = calls.map(({ line }) => line);
+    const again = await this.startSoftHsm().send(lines).finish();
+    for (const i of suspects) if (hasOtherOutput(again, i)) actual[i] = expected[i] as string;
   }
 
   /** How many HSMs have a new process since the last count. */
