@@ -2,10 +2,10 @@ import type { CredentialSource, Credentials } from '../client/client.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
 import { callAdmin } from './admin-client.js';
-import type { SharedOptions } from './global-options.js';
+import type { ClusterOptions } from './global-options.js';
 
 /** Options of commands that act as a principal. The default is the account's root. */
-export interface CallerOptions extends SharedOptions {
+export interface CallerOptions extends ClusterOptions {
   /** a user's name, `role/NAME`, an ARN, or `env` */
   readonly as?: string;
 }
@@ -21,6 +21,19 @@ export const ENVIRONMENT = 'env';
 export function getCredentialSource(home: Home, as: string): CredentialSource {
   if (as === ENVIRONMENT) return environmentCredentials(process.env);
   return () => callAdmin(home, 'IssueCredentials', { principal: as });
+}
+
+/**
+ * Names the caller of `--as` in a request to the daemon.
+ * @throws the same error as `getCredentialSource`
+ */
+export function nameCaller(as: string | undefined): {
+  as?: string | undefined;
+  accessKey?: object;
+} {
+  if (as !== ENVIRONMENT) return { as };
+  const { accessKeyId, sessionToken } = environmentCredentials(process.env);
+  return { as, accessKey: { accessKeyId, sessionToken } };
 }
 
 function environmentCredentials(env: NodeJS.ProcessEnv): Credentials {

@@ -20,13 +20,15 @@ export async function connectToCluster(
 ): Promise<KeyspanClient> {
   const home = findHome(options.home);
   const credentials = options.as === undefined ? undefined : getCredentialSource(home, options.as);
-  const [status, { ca, ...certificate }] = await Promise.all([
+  const { cluster } = options;
+  const [status, { ca, ...certificate }, named] = await Promise.all([
     callAdmin(home, 'Status'),
     readPems(home),
+    cluster === undefined ? undefined : callAdmin(home, 'ClusterEndpoints', { cluster }),
   ]);
   return await KeyspanClient.connect({
-    endpoints: orderEndpoints(status),
-    ca,
+    endpoints: named?.websocket ?? orderEndpoints(status),
+    ca: named?.trustAnchor ?? ca,
     ...(credentials ? { credentials } : certificate),
     subprotocol,
     connectTimeoutMs: 0,

@@ -3,3 +3,9 @@ export interface SharedOptions {
   readonly home?: string;
   readonly json?: boolean;
 }
+
+/** Options of commands that act on one cluster. */
+export interface ClusterOptions extends SharedOptions {
+  /** a cluster's id; by default the installation's own cluster */
+  readonly cluster?: string;
+}

@@ -13,6 +13,7 @@ import { addCryptography } from './definitions/cryptography.js';
 import { addFaults } from './definitions/faults.js';
 import { addHsm } from './definitions/hsm.js';
 import { addLifecycle, addInformation } from './definitions/installation.js';
+import { addKeys } from './definitions/keys.js';
 import { addPkcs11 } from './definitions/pkcs11.js';
 import { addPolicy } from './definitions/policy.js';
 import { withShared, type Act } from './definitions/shared-options.js';
@@ -20,8 +21,11 @@ import { addSignatures } from './definitions/signatures.js';
 import { addSnapshots } from './definitions/snapshots.js';
 import { addRun, addUp } from './definitions/start.js';
 import { addXks } from './definitions/xks.js';
+import { withHint } from './terminal/error-text.js';
 import {
+  errorStyle,
   EXIT,
+  isErrorForPeople,
   getExitCode,
   note,
   printError,
@@ -40,18 +44,47 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   };
   handleUncaughtErrors();
   exitOnOutputError(() => code);
+  const program = buildProgram(act, args);
+  let current = program;
+  Object.assign(errorStyle, { json: wantsJson(args), command: program.name() });
+  followSubcommands(program, (command) => {
+    current = command;
+    errorStyle.command += ` ${command.name()}`;
+  });
   try {
-    await buildProgram(act, args).parseAsync([...args], { from: 'user' });
+    await program.parseAsync([...args], { from: 'user' });
     return code;
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode === 0) return EXIT.ok;
       if (wantsJson(args)) printError(toUsageError(error));
+      else if (isErrorForPeople()) await explainUsageError(error, current);
       return EXIT.usage;
     }
     printError(error);
     return getExitCode(error);
   }
+}
+
+/** Reports each subcommand as parsing reaches it. */
+function followSubcommands(parent: Command, reached: (command: Command) => void): void {
+  parent.hook('preSubcommand', (_, command) => {
+    reached(command);
+    followSubcommands(command, reached);
+  });
+}
+
+/** Prints one of commander's errors like any other error, with its suggestion as the hint. */
+async function explainUsageError(error: CommanderError, command: Command): Promise<void> {
+  // the help has been printed already
+  if (error.code === 'commander.help') return;
+  const [, message = '', similar] =
+    /^(?:error: )?([^]*?)(?:\n\((Did you mean .*)\))?$/.exec(error.message) ?? [];
+  const { suggestCommand } = await import('./usage-hints.js');
+  const isCommand = error.code === 'commander.unknownCommand';
+  const meant = isCommand ? suggestCommand(command, command.args[0] ?? '') : undefined;
+  const hint = meant === undefined ? similar : `Did you mean \`${meant}\`?`;
+  printError(withHint(new KeyspanError('KeyspanUsage', message), hint));
 }
 
 /** Looks at the arguments themselves, because parsing may fail before it reaches the option. */
@@ -71,14 +104,15 @@ function toUsageError({ code, message }: CommanderError): KeyspanError {
  * man page need all other commands to be registered.
  */
 const COMMANDS: readonly (readonly [names: string, add: (program: Command, act: Act) => void])[] = [
-  ['up', addUp],
+  ['up start', addUp],
   ['run', addRun],
-  ['down status', addLifecycle],
+  ['down stop status version', addLifecycle],
   ['credentials env top logs', addInformation],
   ['aws', addAws],
   ['ceremony', addCeremony],
   ['cloudhsm-cli', addCloudhsmCli],
   ['pkcs11 doctor', addPkcs11],
+  ['key', addKeys],
   ['call encrypt decrypt', addCryptography],
   ['sign verify', addSignatures],
   ['hsm', addHsm],
@@ -105,7 +139,10 @@ function buildProgram(act: Act, args: readonly string[]): Command {
     .description('A CloudHSM on your machine: a cluster of SoftHSM2 tokens')
     .version(readVersion())
     .exitOverride()
-    .configureOutput({ writeErr: (text) => (wantsJson(args) ? undefined : note(text.trimEnd())) })
+    .configureOutput({
+      writeErr: (text) => (wantsJson(args) ? undefined : note(text.trimEnd())),
+      outputError: (text, write) => (isErrorForPeople() ? undefined : write(text)),
+    })
     // arguments after `aws` may look like keyspan's options
     .enablePositionalOptions()
     .configureHelp({ showGlobalOptions: false });

@@ -1,5 +1,5 @@
 import { line } from '../core/text/printable-text.js';
-import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import type { ClusterStatus, InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { MetricSample } from './metrics-text.js';
 import { table } from './terminal/output.js';
 
@@ -8,6 +8,8 @@ export interface Observation {
   /** monotonic time in milliseconds */
   readonly at: number;
   readonly status: InstallationStatus;
+  /** the cluster to show instead of the installation's own */
+  readonly cluster?: ClusterStatus | undefined;
   readonly samples: readonly MetricSample[];
 }
 
@@ -77,7 +79,8 @@ export function computeFrame(before: Observation, after: Observation): Frame {
   const [old, now] = [new Sums(before.samples), new Sums(after.samples)];
   const rate = (name: string, labels: Labels = {}): number =>
     (growth(old.of(name, labels), now.of(name, labels)) * 1_000) / intervalMs;
-  const { cluster, state, region } = after.status;
+  const { state, region } = after.cluster ?? after.status;
+  const cluster = after.cluster ?? after.status.cluster;
   const names = new Set(now.named('keyspan_requests_total').map(({ labels }) => labels['action']));
   const actions = [...names].map((action = '') => {
     const perSecond = rate('keyspan_requests_total', { action });

@@ -32,7 +32,7 @@ test('--help lists every command', async () => {
   const verbs = `up run down status credentials env aws call encrypt decrypt sign verify hsm cluster
     fault top logs cert`;
   for (const verb of verbs.split(/\s+/))
-    expect(stdout.toString()).toMatch(new RegExp(`^ +${verb} `, 'm'));
+    expect(stdout.toString()).toMatch(new RegExp(`^ +${verb}[ |]`, 'm'));
 });
 
 test('each command is available when only its own part of the program is loaded', async () => {
@@ -104,7 +104,7 @@ describe('a usage error exits with 252', () => {
     ['hsm lsit --json', "unknown command 'lsit' (Did you mean list?)"],
     ['--json hsm', 'a command is missing'],
     ['up --hsms x --json', "argument 'x' is invalid"],
-    ['policy explain --json --principal p --action ListKeys', 'such as kms:ListKeys'],
+    ['policy explain --json --principal p --action s3:GetObject', 'such as kms:Decrypt'],
   ])('%s says why in JSON', async (command, why) => {
     const { code, stderr } = await quickKeyspan(command.split(' '), { home: join(folder, 'none') });
     const error = { code: 'KeyspanUsage', message: expect.stringContaining(why) as string };

@@ -11,8 +11,9 @@ import { unlessMissing } from '../../core/text/input-file.js';
 import { printable } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
 import { verifyChain, type AuditText, type ChainReport } from './audit-chain.js';
+import { explainEntry, isDenied, mentionsDenial } from './denials.js';
 import type { SharedOptions } from '../global-options.js';
-import { EXIT, print, printJson } from '../terminal/output.js';
+import { EXIT, note, print, printJson } from '../terminal/output.js';
 
 const POLL_MS = 200;
 const READ_BYTES = 64 * 1024;
@@ -105,6 +106,8 @@ const anchored = ({ anchored: isPresent }: ChainReport): string =>
 
 export interface TailOptions extends SharedOptions {
   readonly follow?: boolean;
+  /** only denials, with their explanations */
+  readonly denied?: boolean;
   /** number of lines */
   readonly lines: number;
   /** name of an event: `Encrypt`, `hsm.state`, … */
@@ -123,7 +126,9 @@ export async function tailAudit(options: TailOptions): Promise<number> {
   requireSome(files, home);
   const follower = options.follow ? await Follower.open(home, files[0]) : undefined;
   try {
-    for (const line of lastLines(files, options)) show(line, options);
+    const last = lastLines(files, options);
+    for (const line of last) show(line, options);
+    if (options.denied && last.length === 0 && !options.json) note('No denied request was found.');
     for (;;) {
       if (!follower) return EXIT.ok;
       for (const line of await follower.read()) if (isWanted(line, options)) show(line, options);
@@ -154,9 +159,10 @@ function parseEntry(line: string): Entry | undefined {
 }
 
 /** Whether a line passes the filters. Seals are shown only if requested by event name. */
-function isWanted(line: string, { event, key }: TailOptions): boolean {
+function isWanted(line: string, { event, key, denied }: TailOptions): boolean {
   if (line === '' || (line.startsWith(SEAL_START) && event !== 'audit.seal')) return false;
   if (key !== undefined && !line.includes(key)) return false;
+  if (denied && !(mentionsDenial(line) && isDenied(parseEntry(line) ?? {}))) return false;
   if (event === undefined && key === undefined) return true;
   const entry = parseEntry(line) ?? {};
   if (event !== undefined && ![entry['eventName'], entry['event'], entry['action']].includes(event))
@@ -178,8 +184,11 @@ function listResourceNames({
   return all.filter((name) => typeof name === 'string');
 }
 
-function show(line: string, { json }: TailOptions): void {
+function show(line: string, { json, denied }: TailOptions): void {
   print(json ? line : formatAuditLine(line));
+  if (json || !denied) return;
+  const explanation = explainEntry(parseEntry(line) ?? {}).map((text) => `  ${text}\n`);
+  print(explanation.join(''));
 }
 
 /** Formats an entry: time, caller, action, resource, result, HSM. */
@@ -187,7 +196,7 @@ export function formatAuditLine(line: string): string {
   const entry = parseEntry(line);
   if (!entry) return line;
   if (entry['eventVersion'] !== undefined) return formatCall(entry);
-  const { time, event, sequence: _, ...rest } = entry;
+  const { time, event, sequence: _, denial: _denial, ...rest } = entry;
   const details = Object.entries(rest).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
   return [time, event, ...details].map((part) => printable(String(part))).join('  ');
 }

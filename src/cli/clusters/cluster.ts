@@ -5,30 +5,30 @@ import { line } from '../../core/text/printable-text.js';
 import type { ClusterCheck, DiscardedCopies } from '../../protocol/keyspan/admin.js';
 import { callAdmin } from '../admin-client.js';
 import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
-import type { SharedOptions } from '../global-options.js';
+import type { ClusterOptions } from '../global-options.js';
 
 /** Shows which keys each HSM has or is missing. The exit code is 1 if anything needs repair. */
 export async function checkCluster(
-  options: SharedOptions & { readonly repair?: boolean },
+  options: ClusterOptions & { readonly repair?: boolean },
 ): Promise<number> {
-  const params = { repair: options.repair ?? false };
+  const params = { cluster: options.cluster, repair: options.repair ?? false };
   const timeoutMs = LIMITS.join_timeout_ms;
   const check = await callAdmin(findHome(options.home), 'ClusterCheck', params, timeoutMs);
   // `buried` and `scarce` are the older names, which scripts may still read
   if (options.json) printJson({ ...check, destroyed: check.buried, underReplicated: check.scarce });
-  else print(checkText(check));
+  else print(checkText(check, options.cluster));
   return check.clean ? EXIT.ok : EXIT.failed;
 }
 
 /** Destroys copies of keys that are not in the ledger. */
 export async function discardUnknown(
-  options: SharedOptions & { readonly keys: readonly string[]; readonly all?: boolean },
+  options: ClusterOptions & { readonly keys: readonly string[]; readonly all?: boolean },
 ): Promise<number> {
   const { keys, all = false } = options;
   if (all === keys.length > 0) {
     throw new KeyspanError('KeyspanUsage', 'give either keys or --all');
   }
-  const params = all ? {} : { keys };
+  const params = { cluster: options.cluster, ...(!all && { keys }) };
   const timeoutMs = LIMITS.join_timeout_ms;
   const home = findHome(options.home);
   const outcome = await callAdmin(home, 'ClusterDiscardUnknown', params, timeoutMs);
@@ -55,7 +55,8 @@ const COLUMNS = [
   'TO GO',
 ];
 
-function checkText(check: ClusterCheck): string {
+function checkText(check: ClusterCheck, cluster: string | undefined): string {
+  const repair = `keyspan cluster check --repair${cluster ? line` --cluster ${cluster}` : ''}`;
   const rows = check.hsms.map((hsm) => {
     const counts = [
       hsm.held,
@@ -81,6 +82,6 @@ function checkText(check: ClusterCheck): string {
     ...check.hsms.flatMap(({ id, tokenDamage = [] }) =>
       tokenDamage.map((damage) => line`damage on ${id}: ${damage}`),
     ),
-    clean ? 'All HSMs match the ledger.' : 'Repair is needed: keyspan cluster check --repair',
+    clean ? 'All HSMs match the ledger.' : `Repair is needed: ${repair}`,
   ].join('\n');
 }

@@ -10,15 +10,18 @@ import {
   readAuditLine,
   type HsmAuditEntry,
 } from '../../protocol/hsm/audit.js';
-import type { SharedOptions } from '../global-options.js';
+import type { ClusterOptions } from '../global-options.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
+import { resolveHsm } from './selection.js';
 
 /**
  * Prints an HSM's audit log, oldest entry first. It reads the files in the home, so it works
  * without a daemon, and for removed HSMs.
  */
-export function printHsmAudit(options: SharedOptions & { readonly id: string }): number {
-  const { id } = options;
+export async function printHsmAudit(
+  options: ClusterOptions & { readonly id: string },
+): Promise<number> {
+  const id = await resolveHsm(options, options.id);
   if (!isHsmId(id)) throw new KeyspanError('KeyspanUsage', `${id} is not an HSM id`);
   const path = hsmAuditPath(findHome(options.home), id);
   const { entries, damaged } = readAuditLog(path);

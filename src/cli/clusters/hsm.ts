@@ -3,8 +3,9 @@ import { line } from '../../core/text/printable-text.js';
 import type { AdminAction, InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
 import { printResult } from '../terminal/output.js';
-import type { SharedOptions } from '../global-options.js';
+import type { ClusterOptions } from '../global-options.js';
 import { hsmTable } from '../status-text.js';
+import { findCluster, listClusters, resolveHsm } from './selection.js';
 
 const ACTIONS = {
   start: 'HsmStart',
@@ -19,29 +20,34 @@ const ACTIONS = {
 
 export type HsmVerb = keyof typeof ACTIONS;
 
-export async function listHsms(options: SharedOptions): Promise<number> {
+export async function listHsms(options: ClusterOptions): Promise<number> {
   const status: InstallationStatus = await callAdmin(findHome(options.home), 'Status');
-  const all = [...(status.cluster ? [status.cluster] : []), ...status.clusters];
+  const { cluster: id } = options;
+  const all = id === undefined ? listClusters(status) : [findCluster(status, id)];
   const hsms = all.flatMap((cluster) => cluster.hsms);
   return printResult(options, hsms, hsmTable(hsms));
 }
 
 export async function changeHsm(
-  options: SharedOptions & { readonly verb: HsmVerb; readonly id: string },
+  options: ClusterOptions & { readonly verb: HsmVerb; readonly id: string },
 ): Promise<number> {
-  const params = { id: options.id };
+  const params = { id: await resolveHsm(options, options.id) };
   const hsm = await callLongRunning(findHome(options.home), ACTIONS[options.verb], params);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state}`);
 }
 
-export async function addHsm(options: SharedOptions & { readonly az?: string }): Promise<number> {
-  const params = options.az === undefined ? {} : { az: options.az };
+export async function addHsm(options: ClusterOptions & { readonly az?: string }): Promise<number> {
+  const params = { cluster: options.cluster, az: options.az };
   const hsm = await callLongRunning(findHome(options.home), 'HsmAdd', params);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state} at ${hsm.eniIp}`);
 }
 
-export async function removeHsm(options: SharedOptions & { readonly id: string }): Promise<number> {
+export async function removeHsm(
+  options: ClusterOptions & { readonly id: string },
+): Promise<number> {
   const home = findHome(options.home);
-  const removed = await callLongRunning(home, 'HsmRemove', { id: options.id });
+  const removed = await callLongRunning(home, 'HsmRemove', {
+    id: await resolveHsm(options, options.id),
+  });
   return printResult(options, removed, line`${removed.id} has left the cluster`);
 }

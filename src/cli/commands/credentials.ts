@@ -1,11 +1,15 @@
 import { findHome } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
-import { EXIT, print, printJson, table } from '../terminal/output.js';
-import type { SharedOptions } from '../global-options.js';
+import { EXIT, note, print, printJson, table } from '../terminal/output.js';
+import type { ClusterOptions } from '../global-options.js';
 
 /** Shows all credentials that the daemon returns. Which ones exist depends on the installation. */
-export async function credentials(options: SharedOptions): Promise<number> {
-  const document = await callAdmin(findHome(options.home), 'Credentials');
+export async function credentials(options: ClusterOptions): Promise<number> {
+  const { cluster } = options;
+  const document = await callAdmin(findHome(options.home), 'Credentials', { cluster });
+  if (cluster !== undefined && !document.admin) {
+    note(`The users of ${cluster} chose their own passwords, which Keyspan does not keep.`);
+  }
   if (options.json) {
     printJson(document);
     return EXIT.ok;

@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Credentials } from '../../client/client.js';
 import { ServiceError } from '../../client/service-error.js';
 import { readVariable } from '../../core/system/environment.js';
@@ -11,7 +13,7 @@ import { callAdmin } from '../admin-client.js';
 import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
 import { formatSocketAddress, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule } from '../pkcs11/own-module.js';
-import type { SharedOptions } from '../global-options.js';
+import type { ClusterOptions } from '../global-options.js';
 
 /** All variables that `clientVariables` may return, in the same order. */
 export const VARIABLES = [
@@ -51,7 +53,9 @@ export const LEFTOVER_VARIABLES = [
   ...['KMS', 'CLOUDHSM_V2', 'IAM', 'STS'].map((service) => `AWS_ENDPOINT_URL_${service}`),
 ];
 
-export interface EnvOptions extends SharedOptions {
+const PINS = ['CLOUDHSM_PIN', 'KEYSPAN_P11_PIN'];
+
+export interface EnvOptions extends ClusterOptions {
   readonly github?: boolean;
   /** HTTPS for the AWS endpoint */
   readonly tls?: boolean;
@@ -67,12 +71,15 @@ export async function env(options: EnvOptions): Promise<number> {
     return EXIT.ok;
   }
   const home = findHome(options.home);
-  const found = await readVariables(home);
+  const found = await readVariables(home, options.cluster);
   const variables = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
-  if (options.json) printJson({ ...blankLeftovers(), ...variables });
+  // a PIN of another cluster would count towards the lockout of this one's users
+  const stale = options.cluster === undefined ? [] : PINS.filter((name) => !(name in variables));
+  const unset = [...LEFTOVER_VARIABLES, ...stale];
+  if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
   else if (options.github)
-    printRaw(formatVariables({ ...blankLeftovers(), ...variables }, 'github'));
-  else printRaw(`unset ${LEFTOVER_VARIABLES.join(' ')}\n${formatVariables(variables, 'shell')}`);
+    printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));
+  else printRaw(`unset ${unset.join(' ')}\n${formatVariables(variables, 'shell')}`);
   return EXIT.ok;
 }
 
@@ -80,9 +87,9 @@ export async function env(options: EnvOptions): Promise<number> {
  * For formats that cannot unset a variable: empty values for the leftovers in this environment. An
  * empty profile makes the AWS CLI fail, so a profile gets a warning instead.
  */
-function blankLeftovers(): Record<string, string> {
+function blankLeftovers(names: readonly string[]): Record<string, string> {
   const blanks: Record<string, string> = {};
-  for (const name of LEFTOVER_VARIABLES.filter((one) => readVariable(one) !== undefined)) {
+  for (const name of names.filter((one) => readVariable(one) !== undefined)) {
     if (!PROFILE_VARIABLES.includes(name)) blanks[name] = '';
     else
       note(`Warning: this format cannot unset ${name}. Unset it, or clients may use that profile.`);
@@ -94,25 +101,45 @@ function blankLeftovers(): Record<string, string> {
  * Fetches a running installation's status and the environment variables for its clients.
  * @throws the same errors as `callAdmin`
  */
-export async function readVariables(home: Home): Promise<{
+export async function readVariables(
+  home: Home,
+  cluster?: string,
+): Promise<{
   readonly status: InstallationStatus;
   readonly variables: Readonly<Record<string, string>>;
 }> {
   const [status, credentials, token, module] = await Promise.all([
     callAdmin(home, 'Status'),
-    callAdmin(home, 'Credentials'),
-    findDefaultToken(home),
+    callAdmin(home, 'Credentials', { cluster }),
+    findDefaultToken(home, cluster),
     // the module is only one of many variables, so a missing module is not reported here
     applicationModule().catch(() => undefined),
   ]);
   const variables = clientVariables({ home, status, credentials, token, module: module?.path });
-  return { status, variables };
+  if (cluster === undefined) return { status, variables };
+  return { status, variables: { ...variables, ...(await clusterVariables(home, cluster)) } };
+}
+
+/** The variables that differ between clusters. Clients read a cluster's CA from a file. */
+async function clusterVariables(home: Home, cluster: string): Promise<Record<string, string>> {
+  const { region, websocket, trustAnchor } = await callAdmin(home, 'ClusterEndpoints', { cluster });
+  const ca = trustAnchor === undefined ? home.customerCa : join(home.public, `${cluster}.crt`);
+  if (trustAnchor !== undefined) writeFileSync(ca, trustAnchor);
+  return {
+    KEYSPAN_ENDPOINTS: websocket.join(','),
+    KEYSPAN_CA: ca,
+    AWS_REGION: region,
+    AWS_DEFAULT_REGION: region,
+  };
 }
 
 /** The token that PKCS #11 applications should use. A daemon of 0.2.0 or older names none. */
-export async function findDefaultToken(home: Home): Promise<DefaultToken | undefined> {
+export async function findDefaultToken(
+  home: Home,
+  cluster?: string,
+): Promise<DefaultToken | undefined> {
   try {
-    return (await callAdmin(home, 'TokenDefault')).token;
+    return (await callAdmin(home, 'TokenDefault', { cluster })).token;
   } catch (error) {
     if (error instanceof ServiceError && error.code === 'UnknownOperationException')
       return undefined;

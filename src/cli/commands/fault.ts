@@ -3,8 +3,9 @@ import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
+import { resolveHsm } from '../clusters/selection.js';
 import { EXIT, print, printJson, printResult } from '../terminal/output.js';
-import type { SharedOptions } from '../global-options.js';
+import type { ClusterOptions, SharedOptions } from '../global-options.js';
 
 /** The operation that a fault affects, and which of the four actions it takes. */
 export interface FaultSettings {
@@ -20,7 +21,7 @@ export interface FaultSettings {
   readonly crash?: boolean;
 }
 
-export interface FaultOptions extends SharedOptions, FaultSettings {
+export interface FaultOptions extends ClusterOptions, FaultSettings {
   readonly hsm: string;
 }
 
@@ -49,8 +50,10 @@ export function buildFaultRule(settings: FaultSettings): FaultRule {
 }
 
 export async function addFault(options: FaultOptions): Promise<number> {
-  const { hsm, operation } = options;
-  const params = { hsm, rule: buildFaultRule(options) };
+  const { cluster, hsm: name, operation } = options;
+  const rule = buildFaultRule(options);
+  const hsm = name === 'next' || name === 'daemon' ? name : await resolveHsm(options, name);
+  const params = { cluster, hsm, rule };
   const { id } = await callAdmin(findHome(options.home), 'FaultAdd', params);
   return printResult(options, { id }, line`Added fault ${id} to ${hsm} for ${operation}.`);
 }

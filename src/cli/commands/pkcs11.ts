@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
-import type { SharedOptions } from '../global-options.js';
+import type { ClusterOptions, SharedOptions } from '../global-options.js';
 import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
 import { writeOutputFile } from '../files/file-target.js';
 import { formatConfiguration, isJavaPath, type Tool } from '../pkcs11/configuration.js';
@@ -14,16 +14,17 @@ import { pipeApplication, type RemoteOptions } from '../pkcs11/stdio.js';
 import { findDefaultToken, formatVariables, pkcs11Variables } from './env.js';
 
 export async function pkcs11Env(
-  options: SharedOptions & {
+  options: ClusterOptions & {
     readonly github?: boolean;
     readonly stock?: boolean;
     readonly socket?: string;
   },
 ): Promise<number> {
   const home = findHome(options.home);
+  const { cluster } = options;
   const isForwarded = options.socket !== undefined;
-  const credentials = isForwarded ? {} : await callAdmin(home, 'Credentials');
-  const token = isForwarded ? undefined : await findDefaultToken(home);
+  const credentials = isForwarded ? {} : await callAdmin(home, 'Credentials', { cluster });
+  const token = isForwarded ? undefined : await findDefaultToken(home, cluster);
   const socket = isForwarded ? resolve(options.socket) : applicationSocket(home);
   const variables = pkcs11Variables(socket, await moduleFor(options), credentials, token);
   if (options.json) printJson(variables);

@@ -1,6 +1,7 @@
 import { findHome } from '../../core/system/home.js';
 import { line } from '../../core/text/printable-text.js';
 import { findStatus } from '../admin-client.js';
+import { noteNextSteps } from '../clusters/cluster-list.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
 import type { SharedOptions } from '../global-options.js';
 import { statusText } from '../status-text.js';
@@ -14,6 +15,9 @@ export async function status(options: SharedOptions): Promise<number> {
     return EXIT.notRunning;
   }
   if (options.json) printJson(found);
-  else print(statusText(found));
+  else {
+    print(statusText(found));
+    noteNextSteps(found.clusters);
+  }
   return EXIT.ok;
 }

@@ -15,7 +15,7 @@ import {
   type StartOptions,
 } from '../daemon-process.js';
 import {
-  describeError,
+  printError,
   EXIT,
   note,
   ignoreOutputErrors,
@@ -153,7 +153,7 @@ async function start(
     release();
     if (mayWait && isKeyspanError(error) && error.code === 'StoreInUse') return undefined;
     for (const line of lastLines(home, LOG_LINES)) note(line);
-    note(JSON.stringify(describeError(error)));
+    printError(error);
     return isKeyspanError(error, 'KeyspanUsage') ? EXIT.usage : EXIT.failed;
   }
   if (detached) {

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { deadlineIn, within } from '../../core/deadline.js';
-import { findHome } from '../../core/system/home.js';
+import { findHome, type Home } from '../../core/system/home.js';
 import { callAdmin } from '../admin-client.js';
-import { connectToCluster } from '../cluster-client.js';
-import { findContinuation, type Candidate } from './command-line.js';
+import { listClusters } from '../clusters/selection.js';
+import { findContinuation, type Candidate, type Continuation } from './command-line.js';
 
 /** Kept short, because the user is waiting after pressing Tab. */
 const TIMEOUT_MS = 2_000;
-/** the largest page that KMS returns */
-const KEYS_MAX = 1_000;
+
+type IdKind = NonNullable<Continuation['ids']>;
 
 /**
  * Lists the completions for the last word.
@@ -26,7 +26,7 @@ export async function candidatesFor(
     .filter((word) => word !== '');
   const { candidates, ids, home } = findContinuation(program, before);
   const typed = value === '=' ? '' : value;
-  return [...candidates, ...(ids ? await liveIds(ids, home) : [])]
+  return [...candidates, ...(ids ? await liveIds(ids, home, typed) : [])]
     .filter((one) => one.value.startsWith(typed))
     .filter((one) => typed.startsWith('-') || !one.value.startsWith('-'))
     .map((one) => (option === '' ? one : { ...one, value: `${option}=${one.value}` }));
@@ -35,45 +35,37 @@ export async function candidatesFor(
 const splitAtEquals = (word: string): string[] =>
   word.startsWith('--') ? word.split(/=([^]*)/, 2) : [word === '=' ? '' : word];
 
-/** Lists an installation's HSM or KMS key ids, or nothing if it is not running. */
-async function liveIds(ids: 'hsms' | 'keys', home: string | undefined): Promise<Candidate[]> {
-  const asked = ids === 'hsms' ? hsmIds(home) : keyIds(home);
+/** Lists an installation's ids of one kind, or nothing if it is not running. */
+async function liveIds(
+  kind: IdKind,
+  home: string | undefined,
+  typed: string,
+): Promise<Candidate[]> {
   try {
-    return await within(asked, deadlineIn(TIMEOUT_MS), 'the ids');
+    return await within(fetchIds(kind, findHome(home), typed), deadlineIn(TIMEOUT_MS), 'the ids');
   } catch {
     return [];
   }
 }
 
-async function hsmIds(home: string | undefined): Promise<Candidate[]> {
-  const { cluster, clusters } = await callAdmin(findHome(home), 'Status');
-  return [...(cluster ? [cluster] : []), ...clusters]
-    .flatMap(({ hsms }) => hsms)
-    .map(({ id, state, az }) => ({ value: id, description: `${state}, ${az}` }));
-}
-
-interface Lists {
-  readonly Aliases: readonly { readonly AliasName: string; readonly TargetKeyId?: string }[];
-  readonly Keys: readonly { readonly KeyId: string }[];
-}
-
-async function keyIds(home: string | undefined): Promise<Candidate[]> {
-  const client = await connectToCluster({ ...(home !== undefined && { home }) }, 'keyspan.v1.json');
-  try {
-    const [aliases, keys] = await Promise.all([
-      client.call('ListAliases', { Limit: 100 }),
-      client.call('ListKeys', { Limit: KEYS_MAX }),
-    ]);
-    const { Aliases } = aliases.result as unknown as Lists;
-    const { Keys } = keys.result as unknown as Lists;
-    return [
-      // aliases of AWS managed keys have no target key until they are first used
-      ...Aliases.flatMap(({ AliasName: value, TargetKeyId: description }) =>
-        description === undefined ? [] : [{ value, description }],
-      ),
-      ...Keys.map(({ KeyId: value }) => ({ value, description: 'key' })),
-    ];
-  } finally {
-    await client.close();
+async function fetchIds(kind: IdKind, home: Home, typed: string): Promise<Candidate[]> {
+  const status = await callAdmin(home, 'Status');
+  const clusters = listClusters(status);
+  if (kind === 'clusters')
+    return clusters.map(({ id, state }) => ({ value: id, description: state }));
+  if (kind === 'hsms') {
+    const hsms = clusters.flatMap((cluster) => cluster.hsms);
+    return hsms.map(({ id, state, az }) => ({ value: id, description: `${state}, ${az}` }));
   }
+  const { account, region } = status;
+  const { keys } = await callAdmin(home, 'KeyList', { account, region, search: typed });
+  // `alias/` is left out once the user has begun a name without it
+  const shown = (alias: string): string =>
+    alias.startsWith(typed) ? alias : alias.slice('alias/'.length);
+  return [
+    ...keys.flatMap(({ id, aliases }) =>
+      aliases.map((alias) => ({ value: shown(alias), description: id })),
+    ),
+    ...keys.map(({ id }) => ({ value: id, description: 'key' })),
+  ];
 }

@@ -1,4 +1,5 @@
 import type { Argument, Command, Option } from 'commander';
+import { KMS_ACTIONS } from '../../protocol/aws/kms.js';
 
 /** A word that may come next. */
 export interface Candidate {
@@ -13,7 +14,7 @@ export interface Candidate {
 export interface Continuation {
   readonly candidates: readonly Candidate[];
   /** further candidates that must be fetched from the installation */
-  readonly ids?: 'hsms' | 'keys' | undefined;
+  readonly ids?: 'hsms' | 'keys' | 'clusters' | undefined;
   /** the installation that the command line names */
   readonly home?: string | undefined;
 }
@@ -40,7 +41,7 @@ function follow(at: Position, word: string): Position {
     const named = command.options.find(({ long, short }) => word === long || word === short);
     return { ...at, option: named?.required ? named : undefined };
   }
-  const inner = command.commands.find((one) => one.name() === word);
+  const inner = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
   return inner ? { ...at, command: inner, given: 0 } : { ...at, given: given + 1 };
 }
 
@@ -60,14 +61,26 @@ const listed = (all: readonly (readonly (string | undefined)[])[]): Candidate[] 
 
 function listValues(one: Option | Argument | undefined, command: Command): Continuation {
   return {
-    candidates: listed((one?.argChoices ?? []).map((value) => [value])),
+    candidates: listed((one?.argChoices ?? listActions(one)).map((value) => [value])),
     ids: getIdKind(one, command),
   };
+}
+
+/** Lists the actions for `call`, and the permissions for `--action`. */
+function listActions(one: Option | Argument | undefined): string[] {
+  if (one?.name() !== 'action') return [];
+  const actions = Object.keys(KMS_ACTIONS);
+  if (!('long' in one)) return actions;
+  return actions
+    .filter((name) => name !== 'RetireGrant')
+    .flatMap((name) => (name === 'ReEncrypt' ? [`${name}From`, `${name}To`] : [name]));
 }
 
 function getIdKind(one: Option | Argument | undefined, command: Command): Continuation['ids'] {
   if (!one) return undefined;
   const name = 'long' in one ? one.long : one.name();
   if (name === '--hsm' || (name === 'id' && command.parent?.name() === 'hsm')) return 'hsms';
-  return name === '--key' ? 'keys' : undefined;
+  if (name === '--cluster') return 'clusters';
+  const isKey = name === '--key' || (name === 'key' && command.parent?.name() === 'key');
+  return isKey ? 'keys' : undefined;
 }

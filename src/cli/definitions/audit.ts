@@ -10,6 +10,7 @@ export function addAudit(program: Command, act: Act): void {
     .description('print the last lines: time, caller, action, resource, result, HSM')
     .option('-f, --follow', 'wait for new lines')
     .option('-n, --lines <n>', 'number of lines', integer(1, LIMITS.audit_tail_max_lines), 20)
+    .option('--denied', 'only denials, each with its reason and the statement that would allow it')
     .option('--event <name>', 'only this event: Encrypt, hsm.state, …')
     .option('--key <key>', 'only this key or alias: an ARN, an id, or a part of either')
     .action(async (_: unknown, command: Command) => {

@@ -7,11 +7,11 @@ const SHELLS: readonly Shell[] = ['bash', 'zsh', 'fish'];
 
 /** Shown in the help before the list of commands. */
 const FIRST = `
-  keyspan up --detach            start an installation
-  eval "$(keyspan env)"          let the programs of this shell use it
-  keyspan call CreateKey '{}'    call a KMS operation
-  keyspan down                   stop it
-  keyspan run -- npm test        run a command with a cluster of its own
+  keyspan up --detach             start an installation
+  eval "$(keyspan env)"           let the programs of this shell use it
+  keyspan key create --alias app  create a KMS key
+  keyspan down                    stop it
+  keyspan run -- npm test         run a command with a cluster of its own
 `;
 
 /** Adds `keyspan completion`, `keyspan man` and the introduction of `keyspan --help`. */

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
+import { formatActionHelp } from '../kms/action-help.js';
 import { onePair } from '../terminal/option-values.js';
-import { caller, withShared, type Act } from './shared-options.js';
+import { caller, entryOption, keyOption, withShared, type Act } from './shared-options.js';
 
 export function addCryptography(program: Command, act: Act): void {
   withShared(program.command('call'))
@@ -12,7 +13,11 @@ export function addCryptography(program: Command, act: Act): void {
       '{}',
     )
     .option('--debug', 'print which HSM served the request')
+    .addHelpText('after', ({ command }) =>
+      formatActionHelp(command.args.find((word) => !word.startsWith('-'))),
+    )
     .addOption(caller())
+    .addOption(entryOption())
     .action(async (action: string, params: string, _: unknown, command: Command) => {
       const { call } = await import('../kms/call.js');
       await act(() => call({ ...command.optsWithGlobals(), action, params }));
@@ -21,7 +26,7 @@ export function addCryptography(program: Command, act: Act): void {
     .description('encrypt a file of any size under a data key')
     .argument('<file>', 'file to encrypt; - is standard input')
     .option('-o, --output <file>', 'output file; by default standard output')
-    .requiredOption('--key <id>', 'key id, ARN or alias')
+    .addOption(keyOption().makeOptionMandatory())
     .option(
       '--context <name=value>',
       'add a pair to the encryption context; repeatable',
@@ -29,6 +34,7 @@ export function addCryptography(program: Command, act: Act): void {
       {},
     )
     .addOption(caller())
+    .addOption(entryOption())
     .action(async (file: string, _: unknown, command: Command) => {
       const { encrypt } = await import('../kms/encrypt.js');
       await act(() => encrypt({ ...command.optsWithGlobals<{ key: string }>(), file }));
@@ -37,7 +43,7 @@ export function addCryptography(program: Command, act: Act): void {
     .description('decrypt the output of encrypt')
     .argument('<file>', 'file to decrypt; - is standard input')
     .option('-o, --output <file>', 'output file; written only if the whole input is authentic')
-    .option('--key <id>', 'reject files encrypted under any other key')
+    .addOption(keyOption('reject files encrypted under any other key'))
     .option(
       '--context <name=value>',
       'require this pair in the encryption context; repeatable',
@@ -45,6 +51,7 @@ export function addCryptography(program: Command, act: Act): void {
       {},
     )
     .addOption(caller())
+    .addOption(entryOption())
     .action(async (file: string, _: unknown, command: Command) => {
       const { decrypt } = await import('../kms/decrypt.js');
       await act(() => decrypt({ ...command.optsWithGlobals(), file }));

@@ -2,7 +2,7 @@ import { Option, type Command } from 'commander';
 import { LIMITS } from '../../core/limits.js';
 import type { FaultOptions } from '../commands/fault.js';
 import { integer } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from './shared-options.js';
 
 export function addFaults(program: Command, act: Act): void {
   const fault = withShared(program.command('fault')).description(
@@ -10,7 +10,8 @@ export function addFaults(program: Command, act: Act): void {
   );
   withShared(fault.command('add'))
     .description('make an operation slow, fail, hang, or crash its process')
-    .requiredOption('--hsm <id>', 'hsm-…, next (the next HSM that starts) or daemon')
+    .requiredOption('--hsm <id>', 'hsm-…, a zone, next (the next HSM that starts) or daemon')
+    .addOption(clusterOption())
     .option('--operation <name>', 'an operation of the HSM, or a step of the daemon', '*')
     .addOption(
       new Option('--when <when>', 'before the operation, or between the operation and its reply')

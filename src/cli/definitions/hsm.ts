@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { HsmVerb } from '../clusters/hsm.js';
-import { withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from './shared-options.js';
 
 const HSM_VERBS: Readonly<Record<HsmVerb, string>> = {
   start: 'start an HSM that was stopped or killed',
@@ -13,11 +13,14 @@ const HSM_VERBS: Readonly<Record<HsmVerb, string>> = {
   wipe: 'destroy an HSM and its token; a new HSM replaces it',
 };
 
+const HSM = "hsm-…, the start of an id, the HSM's zone, or that zone's letter";
+
 /** `keyspan hsm …` */
 export function addHsm(program: Command, act: Act): void {
   const hsm = withShared(program.command('hsm')).description("manage the cluster's HSMs");
   withShared(hsm.command('list'))
     .description('list the HSMs and their states')
+    .addOption(clusterOption('only those of this cluster'))
     .action(async (_: unknown, command: Command) => {
       const { listHsms } = await import('../clusters/hsm.js');
       await act(() => listHsms(command.optsWithGlobals()));
@@ -25,28 +28,32 @@ export function addHsm(program: Command, act: Act): void {
   withShared(hsm.command('add'))
     .description('add a new HSM to the cluster')
     .option('--az <zone>', 'its availability zone; by default the one with the fewest HSMs')
+    .addOption(clusterOption())
     .action(async (_: unknown, command: Command) => {
       const { addHsm: add } = await import('../clusters/hsm.js');
       await act(() => add(command.optsWithGlobals()));
     });
   withShared(hsm.command('remove'))
     .description('remove an HSM after checking that the others have every key')
-    .argument('<id>', 'hsm-…')
+    .argument('<id>', HSM)
+    .addOption(clusterOption())
     .action(async (id: string, _: unknown, command: Command) => {
       const { removeHsm } = await import('../clusters/hsm.js');
       await act(() => removeHsm({ ...command.optsWithGlobals(), id }));
     });
   withShared(hsm.command('audit'))
     .description("print an HSM's log of management commands")
-    .argument('<id>', 'hsm-…; removed HSMs work too')
+    .argument('<id>', `${HSM}; the id of a removed HSM works too`)
+    .addOption(clusterOption())
     .action(async (id: string, _: unknown, command: Command) => {
       const { printHsmAudit } = await import('../clusters/hsm-audit.js');
-      await act(async () => printHsmAudit({ ...command.optsWithGlobals(), id }));
+      await act(() => printHsmAudit({ ...command.optsWithGlobals(), id }));
     });
   for (const [verb, description] of Object.entries(HSM_VERBS)) {
     withShared(hsm.command(verb))
       .description(description)
-      .argument('<id>', 'hsm-…')
+      .argument('<id>', HSM)
+      .addOption(clusterOption())
       .action(async (id: string, _: unknown, command: Command) => {
         const { changeHsm } = await import('../clusters/hsm.js');
         await act(() => changeHsm({ ...command.optsWithGlobals(), verb: verb as HsmVerb, id }));

@@ -1,9 +1,11 @@
 import { Option, type Command } from 'commander';
+import { readVersion } from '../../core/package-file.js';
 import { integer } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { printResult } from '../terminal/output.js';
+import { clusterOption, withShared, type Act } from './shared-options.js';
 
 export function addLifecycle(program: Command, act: Act): void {
-  withShared(program.command('down'))
+  withShared(program.command('down').alias('stop'))
     .description('stop the installation')
     .option('--delete', 'also delete its home with every key')
     .option('--yes', 'do not ask for confirmation')
@@ -22,11 +24,18 @@ export function addLifecycle(program: Command, act: Act): void {
         (await import('../commands/status.js')).status(command.optsWithGlobals()),
       );
     });
+  withShared(program.command('version'))
+    .description('print the version')
+    .action(async (_: unknown, command: Command) => {
+      const version = readVersion();
+      await act(async () => printResult(command.optsWithGlobals(), { version }, version));
+    });
 }
 
 export function addInformation(program: Command, act: Act): void {
   withShared(program.command('credentials'))
     .description("show the HSM users' passwords and the root access key")
+    .addOption(clusterOption())
     .action(async (_: unknown, command: Command) => {
       await act(async () =>
         (await import('../commands/credentials.js')).credentials(command.optsWithGlobals()),
@@ -36,6 +45,7 @@ export function addInformation(program: Command, act: Act): void {
     .description('print environment variables for clients: eval "$(keyspan env)"')
     .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
     .option('--github', 'lines for "$GITHUB_ENV"')
+    .addOption(clusterOption())
     .option('--tls', 'HTTPS for the AWS endpoint')
     .addOption(
       new Option('--unset', 'unset the variables: eval "$(keyspan env --unset)"').conflicts(
@@ -47,6 +57,7 @@ export function addInformation(program: Command, act: Act): void {
     });
   withShared(program.command('top'))
     .description('show HSMs, rates and latencies live; q quits')
+    .addOption(clusterOption())
     .option('--once', 'print a single frame (the default without a terminal)')
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await import('../commands/top.js')).top(command.optsWithGlobals()));

@@ -1,5 +1,5 @@
 import { Argument, Option, type Command } from 'commander';
-import { withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from './shared-options.js';
 
 const TOOLS = [
   'p11-kit',
@@ -28,6 +28,7 @@ export function addPkcs11(program: Command, act: Act): void {
       '--socket <path>',
       'the socket of `pkcs11 forward`, on a machine without an installation',
     )
+    .addOption(clusterOption().conflicts('socket'))
     .addOption(stock())
     .action(async (_: unknown, command: Command) => {
       await act(async () => (await load()).pkcs11Env(command.optsWithGlobals()));

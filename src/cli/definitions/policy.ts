@@ -1,22 +1,29 @@
-import { InvalidArgumentError, type Command } from 'commander';
-import { withShared, type Act } from './shared-options.js';
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import type { ExplainOptions } from '../kms/policy.js';
+import { keyOption, withShared, type Act } from './shared-options.js';
 import { onePair, severalPairs } from '../terminal/option-values.js';
-
-interface RequiredExplainOptions {
-  readonly principal: string;
-  readonly action: string;
-}
 
 /** `keyspan policy …` */
 export function addPolicy(program: Command, act: Act): void {
   const group = withShared(program.command('policy')).description('inspect KMS permissions');
   withShared(group.command('explain'))
     .description('explain a decision, statement by statement; exit code 1 if it is denied')
-    .requiredOption('--principal <arn>', 'the caller: an account root, a user, a role or a session')
-    .requiredOption('--action <name>', 'the action: kms:Decrypt, kms:ReEncryptFrom, …', kmsAction)
-    .option(
-      '--key <id>',
-      'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
+    .addOption(
+      new Option(
+        '--as <who>',
+        'the caller: a user, role/NAME, an ARN, or env for the access key in the environment',
+      ).conflicts('principal'),
+    )
+    .option('--principal <arn>', 'the caller by ARN: an account root, a user, a role or a session')
+    .requiredOption(
+      '--action <name>',
+      'the action: Decrypt, kms:Decrypt, ReEncryptFrom, …',
+      kmsAction,
+    )
+    .addOption(
+      keyOption(
+        'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
+      ),
     )
     .option(
       '--context <name=value>',
@@ -31,13 +38,17 @@ export function addPolicy(program: Command, act: Act): void {
       {},
     )
     .action(async (_: unknown, command: Command) => {
+      const options = command.optsWithGlobals<ExplainOptions>();
+      if ((options.as ?? options.principal) === undefined) {
+        command.error("error: required option '--principal <arn>' not specified");
+      }
       const { explainPolicy } = await import('../kms/policy.js');
-      await act(() => explainPolicy(command.optsWithGlobals<RequiredExplainOptions>()));
+      await act(() => explainPolicy(options));
     });
 }
 
 function kmsAction(text: string): string {
-  if (/^kms:[A-Za-z]+$/.test(text)) return text;
-  const [, name = 'Decrypt'] = /^(?:kms:)?([a-z]+)$/i.exec(text) ?? [];
-  throw new InvalidArgumentError(`It must be one KMS action with its prefix, such as kms:${name}.`);
+  const [, name] = /^(?:kms:)?([a-z]+)$/i.exec(text) ?? [];
+  if (name !== undefined) return `kms:${name}`;
+  throw new InvalidArgumentError('It must be one KMS action with its prefix, such as kms:Decrypt.');
 }

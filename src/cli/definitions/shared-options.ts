@@ -1,4 +1,5 @@
 import { Option, type Command } from 'commander';
+import { toKeyReference } from '../../protocol/keyspan/key-actions.js';
 
 /** Runs a command after its module is loaded, and records its exit code. */
 export type Act = (run: () => Promise<number>) => Promise<void>;
@@ -19,3 +20,15 @@ export const caller = (): Option =>
   );
 
 export const withCaller = (command: Command): Command => withShared(command).addOption(caller());
+
+/** The `--cluster` option of commands that would otherwise use the installation's own cluster. */
+export const clusterOption = (help = "the cluster; by default the installation's own"): Option =>
+  new Option('--cluster <id>', help);
+
+/** The `--cluster` option of commands that call KMS through a cluster's HSMs. */
+export const entryOption = (): Option =>
+  clusterOption("connect to this cluster's HSMs, and use its region");
+
+/** The `--key` option of commands that use a KMS key, where `app` means `alias/app`. */
+export const keyOption = (help = 'key id, ARN or alias, with or without alias/'): Option =>
+  new Option('--key <id>', help).argParser(toKeyReference);

@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { SIGNING_ALGORITHMS } from '../../protocol/aws/kms-fields.js';
 import type { SignOptions, VerifyOptions } from '../kms/signatures.js';
-import { withCaller, type Act } from './shared-options.js';
+import { entryOption, keyOption, withCaller, type Act } from './shared-options.js';
 
 const DEFAULTS = `
 The algorithm follows from the key: RSASSA_PSS_SHA_256 for RSA, else the key's own. An Ed25519 key
@@ -13,9 +13,10 @@ export function addSignatures(program: Command, act: Act): void {
   withCaller(program.command('sign'))
     .description('sign a file of any size with a KMS key')
     .argument('<file>', 'file to sign; - is standard input')
-    .requiredOption('--key <id>', 'key id, ARN or alias')
+    .addOption(keyOption().makeOptionMandatory())
     .option('-o, --out <file>', 'file for the signature; by default standard output')
     .addOption(algorithm())
+    .addOption(entryOption())
     .addHelpText('after', DEFAULTS)
     .action(async (file: string, _: unknown, command: Command) => {
       const { sign } = await import('../kms/signatures.js');
@@ -25,8 +26,9 @@ export function addSignatures(program: Command, act: Act): void {
     .description('verify the signature of a file; exit code 254 if it is invalid')
     .argument('<file>', 'signed file; - is standard input')
     .requiredOption('--signature <file>', 'file with the signature')
-    .requiredOption('--key <id>', 'key id, ARN or alias')
+    .addOption(keyOption().makeOptionMandatory())
     .addOption(algorithm())
+    .addOption(entryOption())
     .addHelpText('after', DEFAULTS)
     .action(async (file: string, _: unknown, command: Command) => {
       const { verify } = await import('../kms/signatures.js');

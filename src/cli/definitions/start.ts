@@ -7,9 +7,9 @@ import { withShared, type Act } from './shared-options.js';
 
 /** `keyspan up` */
 export function addUp(program: Command, act: Act): void {
-  const up = withShared(program.command('up'))
+  const up = withShared(program.command('up').alias('start'))
     .description('start the installation, or print its status if it is already running')
-    .option('--detach', 'return when it is ready, and leave it running');
+    .option('-d, --detach', 'return when it is ready, and leave it running');
   withStartOptions(up, FLAGS).action(async (_: unknown, command: Command) => {
     await act(async () => (await import('../commands/up.js')).up(command.optsWithGlobals()));
   });

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { integer } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { clusterOption, withShared, type Act } from './shared-options.js';
 
 const PREFIX = '--prefix <path>';
 const prefixText = 'the URI path prefix, such as /team-a; none by default';
@@ -16,6 +16,7 @@ export function addXks(program: Command, act: Act): void {
     .description('print a new credential in the JSON format that the AWS console accepts')
     .option('-o, --out <file>', 'write it to a file that only you can read')
     .option(PREFIX, prefixText)
+    .addOption(clusterOption("the crypto-user's cluster; by default the installation's own"))
     .option('--user <name>', 'the crypto-user; by default the one that `up` created')
     .option(
       '--password-file <file>',

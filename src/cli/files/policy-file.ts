@@ -1,4 +1,6 @@
 import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { readInputFile } from '../../core/text/input-file.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { normalizeLineEnds } from '../../core/text/input-text.js';
 
@@ -15,4 +17,11 @@ export function checkPolicySyntax(policy: string, file?: string): void {
     const message = `${subject} is not valid JSON: ${(cause as Error).message}`;
     throw new KeyspanError('MalformedPolicyDocumentException', message, { cause });
   }
+}
+
+/** @throws FileError, InputError, and the error of `checkPolicySyntax` */
+export function readPolicyFile(path: string): string {
+  const policy = readInputFile(path, LIMITS.settings_file_max_bytes);
+  checkPolicySyntax(policy, path);
+  return policy;
 }

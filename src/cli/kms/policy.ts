@@ -1,3 +1,4 @@
+import { ServiceError } from '../../client/service-error.js';
 import { findHome } from '../../core/system/home.js';
 import { printable } from '../../core/text/printable-text.js';
 import type {
@@ -6,11 +7,14 @@ import type {
   PolicyExplanation,
 } from '../../protocol/aws/policy-explanation.js';
 import { callAdmin } from '../admin-client.js';
-import type { SharedOptions } from '../global-options.js';
+import { formatDenial } from '../audit/denials.js';
+import { nameCaller, type CallerOptions } from '../caller.js';
+import { withHint } from '../terminal/error-text.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
+import { suggestAction } from './action-help.js';
 
-export interface ExplainOptions extends SharedOptions {
-  readonly principal: string;
+export interface ExplainOptions extends CallerOptions {
+  readonly principal?: string;
   readonly action: string;
   readonly key?: string;
   readonly context?: Readonly<Record<string, string>>;
@@ -19,11 +23,34 @@ export interface ExplainOptions extends SharedOptions {
 
 /** @returns the exit code: 0 if allowed, 1 if denied */
 export async function explainPolicy(options: ExplainOptions): Promise<number> {
-  const { principal, action, key, context = {}, condition = {} } = options;
-  const question = { principal, action, key, encryptionContext: context, conditions: condition };
-  const explanation = await callAdmin(findHome(options.home), 'PolicyExplain', question);
+  const { as, principal = as, action, key, context = {}, condition = {} } = options;
+  const { accessKey } = nameCaller(as);
+  const question = {
+    principal,
+    accessKey,
+    action,
+    key,
+    encryptionContext: context,
+    conditions: condition,
+  };
+  const explanation = await callAdmin(findHome(options.home), 'PolicyExplain', question).catch(
+    (error: unknown) => {
+      const isUnknown =
+        error instanceof ServiceError && error.message.startsWith('Unknown permission');
+      if (!isUnknown) throw error;
+      const isPair = action === 'kms:ReEncrypt';
+      throw withHint(
+        error,
+        isPair ? 'Ask for ReEncryptFrom or ReEncryptTo.' : suggestAction(action),
+      );
+    },
+  );
   if (options.json) printJson(explanation);
   else print(formatExplanation(explanation));
+  const { denial } = explanation;
+  // scripts get this advice with --json
+  if (denial && !options.json && process.stdout.isTTY)
+    print(['', ...formatDenial(denial)].join('\n'));
   return explanation.allowed ? EXIT.ok : EXIT.failed;
 }
 

@@ -4,6 +4,7 @@ import { FileError, toFileError } from '../../core/text/input-file.js';
 import { InputError } from '../../core/text/input-text.js';
 import { printable, printableLines } from '../../core/text/printable-text.js';
 import { ServiceError } from '../../client/service-error.js';
+import { formatError } from './error-text.js';
 
 /** Exit codes, following the AWS CLI. */
 export const EXIT = {
@@ -124,9 +125,20 @@ export function handleUncaughtErrors(): void {
   });
 }
 
-/** Prints an error as one line of JSON on standard error; KEYSPAN_DEBUG adds the stack. */
+/** How errors are printed: whether `--json` was given, and the command that hints refer to. */
+export const errorStyle = { json: false, command: 'keyspan' };
+
+/** Whether a person is reading the errors. */
+export const isErrorForPeople = (): boolean => process.stderr.isTTY && !errorStyle.json;
+
+/**
+ * Prints an error on standard error: a sentence with a hint on a terminal, and otherwise one line
+ * of JSON. KEYSPAN_DEBUG adds the stack.
+ */
 export function printError(error: unknown): void {
-  note(JSON.stringify(describeError(error)));
+  const described = describeError(error);
+  if (isErrorForPeople()) note(formatError(error, described.error, errorStyle.command));
+  else note(JSON.stringify(described));
   if (readVariable('KEYSPAN_DEBUG') === undefined || !(error instanceof Error)) return;
   note(error.stack ?? '');
 }
@@ -139,7 +151,9 @@ export function note(text: string): void {
 /** Formats a table with a header and aligned columns, two spaces apart. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const all = [head, ...rows.map((row) => row.map(printable))];
-  const widths = head.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0)));
+  const widths = head.map((_, column) =>
+    all.reduce((widest, row) => Math.max(widest, row[column]?.length ?? 0), 0),
+  );
   const line = (row: readonly string[]): string =>
     row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('  ');
   return all.map((row) => line(row).trimEnd()).join('\n');

@@ -5,7 +5,7 @@ import { readInputFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
 import { reachesStandardOutput, writeOutputFile } from '../files/file-target.js';
-import { checkPolicySyntax } from '../files/policy-file.js';
+import { readPolicyFile } from '../files/policy-file.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, print, printJson, table, printResult } from '../terminal/output.js';
 import { Terminal } from '../terminal/terminal.js';
@@ -24,6 +24,7 @@ const buildUriPath = ({ prefix = '' }: PathOptions): string => {
 export async function createCredential(
   options: PathOptions & {
     readonly out?: string;
+    readonly cluster?: string;
     readonly user?: string;
     readonly passwordFile?: string;
     readonly policy?: string;
@@ -31,9 +32,9 @@ export async function createCredential(
 ): Promise<number> {
   const { user: name, out } = options;
   const user = name === undefined ? undefined : { name, password: await readPassword(options) };
-  const policy = options.policy === undefined ? undefined : readPolicy(options.policy);
+  const policy = options.policy === undefined ? undefined : readPolicyFile(options.policy);
   const home = findHome(options.home);
-  const params = { path: buildUriPath(options), user, policy };
+  const params = { path: buildUriPath(options), cluster: options.cluster, user, policy };
   const made = await callAdmin(home, 'XksCredentialCreate', params);
   if (out === undefined || reachesStandardOutput(out)) {
     printJson(made);
@@ -63,23 +64,17 @@ async function readPassword({ passwordFile }: { readonly passwordFile?: string }
   throw new KeyspanError('KeyspanUsage', 'No password was given.');
 }
 
-function readPolicy(path: string): string {
-  const policy = readInputFile(path, LIMITS.settings_file_max_bytes);
-  checkPolicySyntax(policy, path);
-  return policy;
-}
-
 export async function listCredentials(options: SharedOptions): Promise<number> {
   const { tenants } = await callAdmin(findHome(options.home), 'XksCredentialList');
   if (options.json) {
     printJson(tenants);
     return EXIT.ok;
   }
-  const rows = tenants.flatMap(({ path, user, policy, credentials }) =>
+  const rows = tenants.flatMap(({ path, user, cluster, policy, credentials }) =>
     credentials.map(({ accessKeyId, created }) => [
       accessKeyId,
       path,
-      user,
+      cluster === undefined ? user : `${user}@${cluster}`,
       policy === undefined ? 'all' : 'policy',
       created,
     ]),
@@ -101,7 +96,7 @@ export async function setPolicy(
   options: PathOptions & { readonly file?: string | undefined },
 ): Promise<number> {
   const { file } = options;
-  const policy = file === undefined ? undefined : readPolicy(file);
+  const policy = file === undefined ? undefined : readPolicyFile(file);
   const set = await callAdmin(findHome(options.home), 'XksPolicySet', {
     path: buildUriPath(options),
     policy,

@@ -17,7 +17,8 @@ const matching =
   (name) =>
     pattern.test(name);
 const stem = (name: string): string => name.slice(0, name.indexOf('.'));
-const CERTIFICATE = /^(customerCA|root|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
+const CERTIFICATE =
+  /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;

@@ -1,0 +1,36 @@
+import { findHome } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type { ClusterStatus } from '../../protocol/keyspan/admin.js';
+import { callAdmin } from '../admin-client.js';
+import type { SharedOptions } from '../global-options.js';
+import { EXIT, note, print, printJson, table } from '../terminal/output.js';
+import { listClusters } from './selection.js';
+
+const EMPTY = `There are no clusters yet. Create one with:
+  keyspan aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --subnet-ids subnet-0aaaaaaa`;
+
+export async function printClusters(options: SharedOptions): Promise<number> {
+  const status = await callAdmin(findHome(options.home), 'Status');
+  const clusters = listClusters(status).map((one) => ({ ...one, own: one === status.cluster }));
+  const rows = clusters.map(({ id, state, region, account, hsms, own, nextStep }) => [
+    id,
+    state,
+    `${hsms.filter((hsm) => hsm.state === 'ACTIVE').length}/${hsms.length}`,
+    region,
+    account,
+    own ? "The installation's own, for KMS." : (nextStep?.text ?? ''),
+  ]);
+  if (options.json) printJson(clusters);
+  else if (rows.length === 0) note(EMPTY);
+  else print(table(['CLUSTER', 'STATE', 'HSMS', 'REGION', 'ACCOUNT', 'NOTE'], rows));
+  return EXIT.ok;
+}
+
+/** Prints the next steps on standard error, so that scripts read the same status as before. */
+export function noteNextSteps(clusters: readonly ClusterStatus[]): void {
+  for (const { id, nextStep } of clusters) {
+    if (!nextStep) continue;
+    const commands = nextStep.commands.map((command) => line`  ${command}`);
+    note(['', line`Next step for ${id}: ${nextStep.text}`, ...commands].join('\n'));
+  }
+}

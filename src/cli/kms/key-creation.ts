@@ -1,0 +1,88 @@
+import { ServiceError } from '../../client/service-error.js';
+import { parseArn } from '../../core/arn.js';
+import { KeyspanError } from '../../core/errors.js';
+import { isKeyStoreId } from '../../core/ids.js';
+import { line } from '../../core/text/printable-text.js';
+import type { KeySpec } from '../../protocol/aws/kms-fields.js';
+import { ENVIRONMENT } from '../caller.js';
+import { readPolicyFile } from '../files/policy-file.js';
+import { withHint } from '../terminal/error-text.js';
+import { printResult } from '../terminal/output.js';
+import { chooseKeyKind, formatUsage, type UsageName } from './key-kinds.js';
+import { nameKey } from './key-text.js';
+import { callKms, findKey, type PlaceOptions } from './keys.js';
+
+export interface CreateOptions extends PlaceOptions {
+  readonly spec?: KeySpec;
+  readonly usage?: UsageName;
+  /** each begins with `alias/` */
+  readonly alias?: readonly string[];
+  readonly description?: string;
+  readonly tag?: Readonly<Record<string, string>>;
+  /** a file */
+  readonly policy?: string;
+  readonly multiRegion?: boolean;
+  /** a name or an id */
+  readonly keyStore?: string;
+  readonly xksKey?: string;
+}
+
+/** Creates a key with its aliases. In a pipe it prints only the id: KEY=$(keyspan key create). */
+export async function createKey(options: CreateOptions): Promise<number> {
+  const aliases = [...new Set(options.alias)];
+  const tags = Object.entries(options.tag ?? {}).map(([TagKey, TagValue]) => ({
+    TagKey,
+    TagValue,
+  }));
+  const params = {
+    ...chooseKeyKind(options),
+    Description: options.description,
+    Tags: tags.length > 0 ? tags : undefined,
+    Policy: options.policy === undefined ? undefined : readPolicyFile(options.policy),
+    MultiRegion: options.multiRegion,
+    XksKeyId: options.xksKey,
+    ...(await findKeyStore(options)),
+  };
+  for (const alias of aliases) await requireUnused(options, alias);
+  const { KeyMetadata } = await callKms(options, 'CreateKey', params);
+  const { Arn: arn } = KeyMetadata as { Arn: string };
+  for (const alias of aliases) await addAlias(options, alias, arn);
+  const key = await findKey({ ...options, key: arn });
+  const kind = `${key.spec}, ${formatUsage(key.usage)}`;
+  const text = line`Created ${nameKey(key)} (${kind}): ${key.arn}`;
+  return printResult(options, key, process.stdout.isTTY ? text : key.id);
+}
+
+async function findKeyStore(options: CreateOptions): Promise<object> {
+  const { keyStore } = options;
+  if (keyStore === undefined) return {};
+  const field = isKeyStoreId(keyStore) ? 'CustomKeyStoreId' : 'CustomKeyStoreName';
+  const found = await callKms(options, 'DescribeCustomKeyStores', { [field]: keyStore });
+  const [store] = found['CustomKeyStores'] as Record<string, string>[];
+  return { CustomKeyStoreId: store?.['CustomKeyStoreId'], Origin: store?.['CustomKeyStoreType'] };
+}
+
+/** Checks an alias beforehand, because KMS cannot delete a key at once if its alias fails. */
+async function requireUnused(options: CreateOptions, alias: string): Promise<void> {
+  // only the daemon knows the account of an access key
+  if (options.as === ENVIRONMENT) return;
+  const account = parseArn(options.as ?? '')?.account ?? options.account;
+  const used = await findKey({ ...options, ...(account && { account }), key: alias }).catch(
+    (error: unknown) => {
+      if (error instanceof ServiceError && error.code === 'NotFoundException') return undefined;
+      throw error;
+    },
+  );
+  if (used) throw new KeyspanError('AlreadyExistsException', `${alias} already names ${used.arn}.`);
+}
+
+async function addAlias(options: CreateOptions, alias: string, arn: string): Promise<void> {
+  try {
+    await callKms(options, 'CreateAlias', { AliasName: alias, TargetKeyId: arn });
+  } catch (error) {
+    if (error instanceof Error) {
+      error.message = `${arn} was created, but without ${alias}: ${error.message}`;
+    }
+    throw withHint(error, 'Add it with `keyspan call CreateAlias`, or use `keyspan key delete`.');
+  }
+}

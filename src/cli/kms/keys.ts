@@ -1,0 +1,116 @@
+import { rootArn } from '../../core/arn.js';
+import { findHome } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
+import type { KmsAction } from '../../protocol/aws/kms.js';
+import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
+import { callAdmin, callLongRunning } from '../admin-client.js';
+import { nameCaller, type CallerOptions } from '../caller.js';
+import { EXIT, note, print, printJson, printResult } from '../terminal/output.js';
+import { formatDate, formatKey, formatKeyTable, nameKey } from './key-text.js';
+
+/** Where keys are looked for. */
+export interface PlaceOptions extends CallerOptions {
+  readonly region?: string;
+  readonly account?: string;
+}
+
+export interface KeyOptions extends PlaceOptions {
+  /** an id, an ARN, or an alias with or without `alias/` */
+  readonly key: string;
+}
+
+/** Lists keys oldest first, so that the newest are next to the prompt. */
+export async function listKeys(
+  options: PlaceOptions & { readonly search?: string | undefined },
+): Promise<number> {
+  const { region, account, search } = options;
+  const home = findHome(options.home);
+  let keys: KeySummary[] = [];
+  let after: string | undefined;
+  do {
+    const page = await callAdmin(home, 'KeyList', { region, account, search, after });
+    [keys, after] = [keys.concat(page.keys), page.next];
+  } while (after !== undefined);
+  keys.sort((a, b) => Date.parse(a.created) - Date.parse(b.created));
+  const { isTTY, columns } = process.stdout;
+  if (options.json) printJson(keys);
+  else if (keys.length > 0) print(formatKeyTable(keys, isTTY ? columns || 80 : undefined));
+  else if (search ?? region ?? account) note('No key matches. `keyspan key list` shows all keys.');
+  else note('There are no keys yet. Create one with: keyspan key create --alias app');
+  return EXIT.ok;
+}
+
+export const findKey = ({ home, key, region, account }: KeyOptions): Promise<KeyDetails> =>
+  callAdmin(findHome(home), 'KeyShow', { key, region, account });
+
+export async function showKey(options: KeyOptions): Promise<number> {
+  const key = await findKey(options);
+  return printResult(options, key, formatKey(key));
+}
+
+/** Calls KMS as the caller of `--as`, or else as the root of `account`. */
+export function callKms(
+  options: PlaceOptions,
+  action: KmsAction,
+  params: object,
+): Promise<Readonly<Record<string, unknown>>> {
+  const { region, account, as = account && rootArn(account) } = options;
+  const request = { action, params, region, ...nameCaller(as) };
+  return callLongRunning(findHome(options.home), 'KmsCall', request);
+}
+
+/**
+ * Runs an action on a key in the key's own region, and prints the key afterwards. These actions of
+ * KMS accept no alias, so the key is looked up first.
+ * @param outcome completes a sentence that begins with the key's name
+ */
+async function changeKey(
+  options: KeyOptions,
+  [action, params]: readonly [KmsAction, object?],
+  outcome: (key: KeyDetails) => string,
+): Promise<number> {
+  const { arn, region, account } = await findKey(options);
+  await callKms({ ...options, region, account }, action, { KeyId: arn, ...params });
+  const key = await findKey({ ...options, key: arn });
+  return printResult(options, key, line`${nameKey(key)} ${outcome(key)}.`);
+}
+
+export const enableKey = (options: KeyOptions): Promise<number> =>
+  changeKey(options, ['EnableKey'], () => 'is enabled');
+
+export const disableKey = (options: KeyOptions): Promise<number> =>
+  changeKey(options, ['DisableKey'], () => 'is disabled');
+
+export function rotateKey(
+  options: KeyOptions & { readonly every?: number; readonly off?: boolean },
+): Promise<number> {
+  const { every, off } = options;
+  if (off)
+    return changeKey(options, ['DisableKeyRotation'], () => 'no longer rotates automatically');
+  if (every === undefined) {
+    return changeKey(
+      options,
+      ['RotateKeyOnDemand'],
+      () => 'was rotated. Older ciphertexts still decrypt',
+    );
+  }
+  return changeKey(
+    options,
+    ['EnableKeyRotation', { RotationPeriodInDays: every }],
+    ({ rotation }) =>
+      `rotates every ${every} days${rotation ? `, next on ${formatDate(rotation.next)}` : ''}`,
+  );
+}
+
+export function deleteKey(
+  options: KeyOptions & { readonly days?: number; readonly cancel?: boolean },
+): Promise<number> {
+  if (options.cancel) {
+    return changeKey(options, ['CancelKeyDeletion'], ({ state }) => `is kept, and is now ${state}`);
+  }
+  const params = { PendingWindowInDays: options.days };
+  return changeKey(options, ['ScheduleKeyDeletion', params], ({ deletionDate }) => {
+    const when = deletionDate ? `on ${formatDate(deletionDate)}` : 'after its replicas';
+    return `will be deleted ${when}. Until then, --cancel keeps it`;
+  });
+}
