@@ -70,6 +70,13 @@ package_of() {
     brew:g++ | brew:make) printf gcc ;;
     brew:python3) printf python ;;
     apt-get:musl-gcc) printf musl-tools ;;
+    apt-get:etcd) printf etcd-server ;;
+    apt-get:etcdctl) printf etcd-client ;;
+    apk:etcdctl) printf etcd-ctl ;;
+    *:etcdctl) printf etcd ;;
+    dnf:ip) printf iproute ;;
+    *:ip) printf iproute2 ;;
+    *:nft) printf nftables ;;
     *:bwrap) printf bubblewrap ;;
     apk:boto3) printf py3-boto3 ;;
     *:boto3) printf python3-boto3 ;;
@@ -112,7 +119,9 @@ missing_tools() {
       pkcs11.h) [[ -f /usr/include/p11-kit-1/p11-kit/pkcs11.h ]] || printf '%s ' "$tool" ;;
       pkcs11-provider) have_library 'ossl-modules/pkcs11.so' || printf '%s ' "$tool" ;;
       pkcs11-engine) have_library 'engines*/pkcs11.so' || printf '%s ' "$tool" ;;
-      sshd | nginx) have "$tool" || [[ -x /usr/sbin/$tool ]] || printf '%s ' "$tool" ;;
+      sshd | nginx | ip | nft | haproxy)
+        have "$tool" || [[ -x /usr/sbin/$tool ]] || printf '%s ' "$tool"
+        ;;
       jdk) have_jdk || printf '%s ' "$tool" ;;
       aws) have_aws_cli || printf '%s ' "$tool" ;;
       boto3 | pytest | cryptography) have_python "$tool" || printf '%s ' "$tool" ;;

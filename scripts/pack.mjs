@@ -16,6 +16,7 @@ import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
  */
 const PROGRAMS = [
   ['dist/daemon', 'main.js', 'program', PROLOGUE],
+  ['dist/daemon/home', 'move-store.js', 'move-store'],
   ['dist/hsm', 'program.js', 'program', PROLOGUE],
   ['dist/hsm', 'install-worker.js', 'install-worker'],
   ['dist/hsm', 'heartbeat-worker.js', 'heartbeat-worker'],
@@ -23,8 +24,12 @@ const PROGRAMS = [
   ['dist/cli', 'main.js', 'keyspan'],
   ['dist/cli', 'cloudhsm-cli.js', 'cloudhsm-cli'],
 ];
-/** Native packages, and one that loads them. ws uses the last two if they are installed. */
-const NATIVE = /^(pkcs11js|koffi|better-sqlite3|graphene-pk11|bufferutil|utf-8-validate)$/;
+/**
+ * gRPC, which finds files relative to itself, native packages, and one that loads them. ws uses the
+ * last two if they are installed.
+ */
+const NATIVE =
+  /^(@grpc\/.+|pkcs11js|koffi|better-sqlite3|graphene-pk11|bufferutil|utf-8-validate)$/;
 /** The library leaves all packages outside. */
 const PACKAGES = /^(?!\.|\/|dist\/)/;
 

@@ -47,7 +47,7 @@ const rule = (ours: string, packages = ''): ImportRule => ({
 const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   core: rule('', 'yaml pino jsonc-parser'),
   protocol: rule('core'),
-  store: rule('core', 'better-sqlite3'),
+  store: rule('core', 'better-sqlite3 @grpc/grpc-js @grpc/proto-loader'),
   iam: rule('core protocol store'),
   audit: rule('core', 'prom-client'),
   token: rule('core', 'graphene-pk11 pkcs11js koffi @noble/curves @noble/post-quantum'),

@@ -61,7 +61,7 @@ function watchLifeline(end: () => void): void {
   lifeline.resume().unref();
 }
 
-async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<void> {
+async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<number> {
   const [{ startDaemon }, { openLog }] = await Promise.all([
     import('./daemon.js'),
     import('../core/system/log.js'),
@@ -71,7 +71,14 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   const end = (): void => ending.abort();
   process.once('SIGTERM', end).once('SIGINT', end);
   watchLifeline(end);
-  const daemon = await startDaemon(config, log, ending, await opening);
+  const opened = await opening;
+  const failed = 'store' in opened.parts ? opened.parts.store.failed : undefined;
+  failed?.addEventListener('abort', () => {
+    if (!ending.signal.aborted)
+      log.fatal({ err: failed.reason }, 'the store can no longer be used');
+    ending.abort(failed.reason);
+  });
+  const daemon = await startDaemon(config, log, ending, opened);
   const status = await daemon.status();
   report({ ready: status });
   dismiss();
@@ -79,6 +86,7 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   if (!ending.signal.aborted) await once(ending.signal, 'abort');
   log.info('the daemon is stopping');
   await daemon.stop();
+  return ending.signal.reason instanceof KeyspanError ? 1 : 0;
 }
 
 async function main(): Promise<number> {
@@ -90,8 +98,7 @@ async function main(): Promise<number> {
       import('./open-home.js'),
     ]);
     const config = await readConfig(argv);
-    await run(config, openHome(config));
-    return 0;
+    return await run(config, openHome(config));
   } catch (error) {
     dismiss();
     const known = error instanceof KeyspanError;

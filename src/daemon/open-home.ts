@@ -2,13 +2,14 @@ import { rmSync } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
 import { readVariable } from '../core/system/environment.js';
 import { removeHome } from '../core/system/home-contents.js';
-import { openStore } from '../store/open.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { Cleanup } from './cleanup.js';
 import type { DaemonConfig } from './config.js';
 import type { Seed } from './seed/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
+import { openHomeStore, openLocalStore } from './home/home-store.js';
+import { holdAlone } from './home/sole-daemon.js';
 import { prepareHome, recordDaemon } from './home/installation.js';
 
 /** The result of opening a home (its parts or an error), and the functions that close it. */
@@ -55,13 +56,14 @@ function checkProfileForTokens({ pkcs11Profile, pkcs11ProfileGiven }: DaemonConf
  * Opens the key and the store concurrently. The store is closed even if the key cannot be loaded.
  */
 async function open(
-  { home, ephemeral }: DaemonConfig,
+  config: DaemonConfig,
   cleanup: Cleanup,
 ): Promise<{ key: InstallationKey; store: Store }> {
+  const { home } = config;
   const passphrase = readVariable('KEYSPAN_PASSPHRASE');
   const [key, store] = await Promise.allSettled([
     loadInstallationKey({ path: home.installationKey, passphrase }),
-    openStore(ephemeral ? { kind: 'memory' } : { kind: 'sqlite', directory: home.store }),
+    openLocalStore(config),
   ]);
   if (store.status === 'fulfilled') {
     cleanup.use(store.value);
@@ -72,5 +74,6 @@ async function open(
   }
   if (store.status === 'rejected') throw store.reason;
   if (key.status === 'rejected') throw key.reason;
-  return { key: key.value, store: store.value };
+  const records = await openHomeStore(config, { local: store.value, cleanup });
+  return { key: key.value, store: records.isShared ? await holdAlone(records) : records };
 }

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { parseStoreUrl } from '../core/text/store-url.js';
 import { flag, int, list, oneOf, SchemaError, text, type Schema } from '../protocol/schema.js';
 
 /** The values that a setting accepts. */
@@ -51,6 +52,14 @@ export function matching(check: (value: string) => boolean, what: string): Setti
 export function listOf<T>(item: SettingType<T>, max: number): SettingType<readonly T[]> {
   return { schema: list(item.schema, { max }), kind: 'list' };
 }
+
+export const storeUrl: SettingType<string> = {
+  schema: (value) => {
+    const url = text({ max: 16_384 })(value);
+    parseStoreUrl(url);
+    return url;
+  },
+};
 
 const groupName = matching(
   (name) => /^\w[^\s:/]{0,255}$/.test(name),

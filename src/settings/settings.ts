@@ -117,6 +117,13 @@ export const SETTINGS = {
     help: 'serve http://127.0.0.1:PORT/metrics; 0 is any free port',
   },
 
+  // several machines
+  store: {
+    type: types.storeUrl,
+    flag: '--store <url>',
+    help: 'keep the records in etcd: etcd://HOST:PORT,... (docs/machines.md)',
+  },
+
   // AWS endpoint
   port: {
     type: types.port,

@@ -4,6 +4,7 @@ import type { CommitPart, Write } from '../core/commit.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { applyPart, checkKey, checkPart, checkPrefix } from './conditional-commit.js';
+import { History } from './history.js';
 import { pageSize, SortedKeys } from './key-order.js';
 import { LeaseTable } from './lease-table.js';
 import type {
@@ -13,10 +14,8 @@ import type {
   Store,
   StoreSession,
   Watch,
-  WatchBatch,
   WatchEvent,
 } from './store.js';
-import { WatchHub } from './watch-hub.js';
 
 /** The current entries by key, and their order. */
 class MemoryTable {
@@ -58,12 +57,8 @@ export class MemoryStore implements Store {
   readonly openedAt = 0;
   readonly isShared = false;
   readonly #table = new MemoryTable();
-  readonly #hub = new WatchHub();
+  readonly #history = new History({ revision: 0, max: LIMITS.store_history_max });
   readonly #leases: LeaseTable;
-  /** the batches of revisions #forgotten + 1 to #revision, without gaps */
-  readonly #history: WatchBatch[] = [];
-  #revision = 0;
-  #forgotten = 0;
   #closed = false;
 
   constructor(options: { now?: () => number } = {}) {
@@ -104,10 +99,7 @@ export class MemoryStore implements Store {
   async watch(prefix: string, afterRevision: number): Promise<Watch> {
     this.#assertOpen();
     checkPrefix(prefix);
-    if (afterRevision < this.#forgotten) throw new KeyspanError('StoreCompacted');
-    const watch = this.#hub.open(prefix, afterRevision);
-    watch.begin(this.#history.slice(afterRevision - this.#forgotten), this.#revision);
-    return watch;
+    return this.#history.watch(prefix, afterRevision);
   }
 
   async session(ttlMs: number): Promise<StoreSession> {
@@ -117,14 +109,14 @@ export class MemoryStore implements Store {
 
   async compact(revision: number): Promise<void> {
     this.#assertOpen();
-    this.#forget(Math.min(revision, this.#revision));
+    this.#history.forget(revision);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     this.#leases.close();
-    this.#hub.close(new KeyspanError('StoreClosed'));
+    this.#history.close(new KeyspanError('StoreClosed'));
   }
 
   #assertOpen(): void {
@@ -133,17 +125,11 @@ export class MemoryStore implements Store {
 
   #record(events: readonly WatchEvent[]): void {
     if (events.length === 0) return;
-    this.#revision += 1;
-    const batch = { revision: this.#revision, events };
-    this.#history.push(batch);
-    this.#forget(this.#revision - LIMITS.store_history_max);
-    this.#hub.publish(batch);
+    this.#history.record({ revision: this.#revision + 1, events });
   }
 
-  #forget(revision: number): void {
-    if (revision <= this.#forgotten) return;
-    this.#history.splice(0, revision - this.#forgotten);
-    this.#forgotten = revision;
+  get #revision(): number {
+    return this.#history.revision;
   }
 
   async #deleteLeased(lease: string): Promise<void> {

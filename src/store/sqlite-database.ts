@@ -215,6 +215,26 @@ export class SqliteDatabase {
     this.#trim();
   }
 
+  /**
+   * Replaces everything in one transaction: the store's id, its entries and its revision. Only
+   * `close` may follow.
+   */
+  replace(contents: {
+    readonly id: string;
+    readonly entries: readonly Pick<Entry, 'key' | 'value'>[];
+    readonly revision: number;
+  }): void {
+    const { id, entries, revision } = contents;
+    this.begin();
+    this.#db.exec('DELETE FROM entries; DELETE FROM history');
+    for (const { key, value } of entries) {
+      this.#table.put({ key, value, createRevision: revision, modRevision: revision });
+    }
+    this.#statements.setMeta.run(id, 'store_id');
+    this.#statements.setMeta.run(revision, 'forgotten');
+    this.end();
+  }
+
   /** Closes the database, which also merges the write-ahead log into the file. */
   close(): void {
     this.#db.close();
@@ -263,7 +283,7 @@ function prepare(db: Database) {
   ): ReturnType<typeof db.prepare<Parameters, Row>> => db.prepare<Parameters, Row>(sql);
   return {
     meta: one<[string], { value: unknown }>('SELECT value FROM meta WHERE name = ?'),
-    setMeta: one<[number, string], never>('UPDATE meta SET value = ? WHERE name = ?'),
+    setMeta: one<[number | string, string], never>('UPDATE meta SET value = ? WHERE name = ?'),
     newest: one<[], { revision: number | null }>('SELECT max(revision) AS revision FROM history'),
     get: one<[Buffer], EntryRow>('SELECT * FROM entries WHERE key = ?'),
     revisions: one<[Buffer], { createRevision: number; modRevision: number }>(

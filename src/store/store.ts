@@ -60,7 +60,7 @@ export interface Watch extends AsyncIterable<WatchBatch>, AsyncDisposable {}
  */
 export interface StoreSession extends AsyncDisposable {
   readonly id: string;
-  /** aborted when the session was lost */
+  /** aborted when the session was lost; a shared store may learn that only after `validUntil` */
   readonly lost: AbortSignal;
   /**
    * The monotonic time until which the session certainly exists; -Infinity once it has ended. Each
@@ -93,6 +93,11 @@ export interface Store extends StoreReader, AsyncDisposable {
   readonly openedAt: number;
   /** whether other processes can open the store at the same time */
   readonly isShared: boolean;
+  /**
+   * Aborted, with the error as its reason, when a shared store closes itself because it was
+   * restored, moved or erased. Everything that this process has read may then be wrong.
+   */
+  readonly failed?: AbortSignal;
   /**
    * Applies all writes or none; they are durable when it resolves. No two writes may have the same
    * key. A commit without writes does not use up a revision.

@@ -1,4 +1,5 @@
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { randomBytes } from 'node:crypto';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Compare } from '../../src/core/commit.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { MemoryStore } from '../../src/store/memory.js';
@@ -15,22 +16,26 @@ import {
   write,
   writeIf,
 } from '../support/store-calls.js';
+import { openEtcdStore, startEtcd, type Etcd } from '../support/etcd.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-interface Options {
-  now?: () => number;
-}
+let etcd: Etcd;
+beforeAll(async () => void (etcd = await startEtcd()));
+afterAll(() => etcd?.[Symbol.asyncDispose]());
 
-const STORES: [string, (options: Options) => Promise<Store>][] = [
-  ['memory', (options) => MemoryStore.open(options)],
-  ['sqlite', (options) => SqliteStore.open(temporaryDirectory(), options)],
+const STORES: [string, () => Promise<Store>][] = [
+  ['memory', () => MemoryStore.open()],
+  ['sqlite', () => SqliteStore.open(temporaryDirectory())],
+  ['etcd', () => openEtcdStore(etcd.url(), { id: randomBytes(16).toString('hex') })],
 ];
 
 const listKeys = (range: Range): string[] => range.entries.map((entry) => entry.key);
 
-describe.each(STORES)('the %s store', (_, openStore) => {
-  async function open(options: Options = {}): Promise<Store> {
-    const store = await openStore(options);
+describe.each(STORES)('the %s store', (kind, openStore) => {
+  const isEtcd = kind === 'etcd';
+
+  async function open(): Promise<Store> {
+    const store = await openStore();
     onTestFinished(() => store[Symbol.asyncDispose]());
     return store;
   }
@@ -87,7 +92,8 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       const store = await open();
       const revision = await write(store, putOp('a'));
       expect(await write(store)).toBe(revision);
-      expect(await write(store, deleteOp('absent'))).toBe(revision);
+      // in etcd, every commit with writes changes its marker
+      if (!isEtcd) expect(await write(store, deleteOp('absent'))).toBe(revision);
       expect(await writeIf(store, [{ key: 'a', modRevision: revision }])).toBe(revision);
       expect((await store.range('')).revision).toBe(revision);
     });
@@ -137,9 +143,8 @@ describe.each(STORES)('the %s store', (_, openStore) => {
         writeIf(store, [{ key: `k/${i % 100}`, modRevision: null }], putOp(`k/${i % 100}`)),
       );
       const results = await Promise.allSettled(commits);
-      const states = results.map((result) => result.status);
-      expect(states.slice(0, 100).every((state) => state === 'fulfilled')).toBe(true);
-      expect(states.slice(100).every((state) => state === 'rejected')).toBe(true);
+      const won = results.flatMap(({ status }, i) => (status === 'fulfilled' ? i % 100 : []));
+      expect([won.length, new Set(won).size]).toEqual([100, 100]);
       expect((await store.range('k/')).entries.length).toBe(100);
     });
 
@@ -188,9 +193,9 @@ describe.each(STORES)('the %s store', (_, openStore) => {
 
     test('may be larger if it is a bulk commit, and still makes all writes or none', async () => {
       const store = await open();
-      const writes = Array.from({ length: 900 }, (_, i) => putOp(`w/${i}`));
+      const writes = Array.from({ length: isEtcd ? 127 : 900 }, (_, i) => putOp(`w/${i}`));
       const compares = writes.map(({ key }) => ({ key, modRevision: null }));
-      const stale = [...compares, { key: 'absent', modRevision: 1 }];
+      const stale = [...compares.slice(1), { key: 'absent', modRevision: 1 }];
       await expectCode(store.commit({ compares: stale, writes, isBulk: true }), 'StoreConflict');
       expect((await store.range('w/')).entries).toEqual([]);
       const revision = await store.commit({ compares, writes, isBulk: true });
@@ -314,10 +319,11 @@ describe.each(STORES)('the %s store', (_, openStore) => {
         if (i % 40 === 0) watches.push(store.watch('k/', 0));
         return write(store, putOp(`k/${i}`));
       });
-      await Promise.all(commits);
-      const expected = Array.from({ length: total }, (_, i) => `${i + 1}+k/${i}`);
+      const made = (await Promise.all(commits)).map((revision, i) => `${revision}+k/${i}`);
+      const expected = made.toSorted((a, b) => parseInt(a) - parseInt(b));
+      const last = parseInt(expected.at(-1) ?? '');
       for (const watch of watches) {
-        expect(brief(await readThrough(await watch, total))).toEqual(expected);
+        expect(brief(await readThrough(await watch, last))).toEqual(expected);
       }
     });
 
@@ -370,13 +376,19 @@ describe.each(STORES)('the %s store', (_, openStore) => {
     test('is automatic beyond the history limit, even if a reader is slow', async () => {
       const store = await open();
       const slow = await store.watch('', 0);
-      const count = LIMITS.store_history_max + 1;
-      const commits = Array.from({ length: count }, (_, i) => write(store, putOp(`k/${i % 50}`)));
-      await Promise.all(commits);
+      const kept = isEtcd ? LIMITS.etcd_history_max : LIMITS.store_history_max;
+      const commits = Array.from(
+        { length: kept },
+        (_, i) => () => write(store, putOp(`k/${i % 50}`)),
+      );
+      const first = await write(store, putOp('k/0'));
+      const last = Math.max(...(await Promise.all(commits.map((commit) => commit()))));
       await expectCode(store.watch('', 0), 'StoreCompacted');
-      const whole = await readThrough(await store.watch('', 1), count);
-      expect(whole.length).toBe(LIMITS.store_history_max);
-      await expectCode(slow[Symbol.asyncIterator]().next(), 'StoreCompacted');
+      const whole = await readThrough(await store.watch('', first), last);
+      expect(whole.length).toBe(kept);
+      // a reader may fall further behind than etcd's history in memory reaches
+      if (isEtcd) expect((await readThrough(slow, last)).length).toBe(kept + 1);
+      else await expectCode(slow[Symbol.asyncIterator]().next(), 'StoreCompacted');
     });
   });
 
@@ -384,7 +396,7 @@ describe.each(STORES)('the %s store', (_, openStore) => {
     test('closes watches and sessions, and refuses every later call', async () => {
       const store = await open();
       const session = await store.session(10_000);
-      const watch = await store.watch('', 0);
+      const watch = await store.watch('', (await store.range('')).revision);
       const reading = watch[Symbol.asyncIterator]().next();
       const refused = expectCode(reading, 'StoreClosed');
       await store[Symbol.asyncDispose]();
@@ -406,7 +418,9 @@ describe.each(STORES)('the %s store', (_, openStore) => {
       const commits = Array.from({ length: 50 }, (_, i) => write(store, putOp(`k/${i}`)));
       await store[Symbol.asyncDispose]();
       const revisions = await Promise.all(commits);
-      expect(revisions).toEqual(Array.from({ length: 50 }, (_, i) => i + 1));
+      expect(new Set(revisions).size).toBe(50);
+      // etcd orders concurrent commits as it likes
+      if (!isEtcd) expect(revisions).toEqual(Array.from({ length: 50 }, (_, i) => i + 1));
     });
   });
 

@@ -1,3 +1,9 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { packageFile } from '../../core/package-file.js';
+import { parseStoreUrl } from '../../core/text/store-url.js';
+import { isHome, isPermanent } from '../../core/system/home-contents.js';
 import { findHome } from '../../core/system/home.js';
 import { LIMITS } from '../../core/limits.js';
 import { callAdmin } from '../admin-client.js';
@@ -8,4 +14,28 @@ export async function adoptStore(options: SharedOptions): Promise<number> {
   const status = await callAdmin(findHome(options.home), 'StoreAdopt', {}, LIMITS.join_timeout_ms);
   const text = 'The store was accepted. The HSMs will be repaired to match it.';
   return printResult(options, status, text);
+}
+
+type MoveResult =
+  | { readonly moved: { readonly store: string; readonly records: number } }
+  | { readonly failed: { readonly code: ErrorCode; readonly message: string } };
+
+/** Runs the move in a program of its own, because the command does not contain the store's code. */
+export async function moveStore(options: SharedOptions & { readonly to: string }): Promise<number> {
+  if (options.to !== 'sqlite') parseStoreUrl(options.to);
+  const home = findHome(options.home);
+  if (!isHome(home) || !(await isPermanent(home))) {
+    const message = `${home.root} is not a Keyspan home with a persistent installation.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
+  const args = [packageFile('dist/daemon/home/move-store.cjs'), home.root, options.to];
+  const { stdout } = await promisify(execFile)(process.execPath, args);
+  const result = JSON.parse(stdout) as MoveResult;
+  if ('failed' in result) throw new KeyspanError(result.failed.code, result.failed.message);
+  const { store, records } = result.moved;
+  const text =
+    records === 0
+      ? `The records are already in ${store}.`
+      : `Moved ${records} records to ${store}.`;
+  return printResult(options, result.moved, text);
 }

@@ -39,4 +39,11 @@ export function addStore(program: Command, act: Act): void {
       const { adoptStore } = await import('../commands/store.js');
       await act(() => adoptStore(command.optsWithGlobals()));
     });
+  withShared(store.command('move'))
+    .description("move a stopped home's records to etcd, or back")
+    .requiredOption('--to <store>', 'etcd://HOST:PORT,... or sqlite')
+    .action(async (_: unknown, command: Command) => {
+      const { moveStore } = await import('../commands/store.js');
+      await act(() => moveStore(command.optsWithGlobals()));
+    });
 }

@@ -35,6 +35,9 @@ export const STORAGE_LIMITS = {
   etcd_marker_ttl_ms: 600_000,
   /** commits in flight; more wait for their turn */
   etcd_commits_max: 64,
+  etcd_commits_waiting_max: 16_384,
+  /** a lease that cannot be revoked in this time is left to expire */
+  etcd_revoke_ms: 1_000,
   // audit
   audit_file_max_bytes: 32 << 20,
   audit_files_max: 8,

@@ -1,0 +1,21 @@
+import { isKeyspanError } from '../../core/errors.js';
+import { findHome } from '../../core/system/home.js';
+import { moveStore } from '../../store/move.js';
+
+/**
+ * The program behind `keyspan store move`, whose arguments are the home and the destination. It
+ * prints its result, or its error, as JSON.
+ */
+async function main([root, to = '']: readonly string[]): Promise<object> {
+  try {
+    return { moved: await moveStore({ directory: findHome(root).store, to }) };
+  } catch (error) {
+    const code = isKeyspanError(error) ? error.code : 'StoreFailed';
+    return { failed: { code, message: (error as Error).message } };
+  }
+}
+
+// no top-level await, because scripts/pack.mjs builds CommonJS
+void main(process.argv.slice(2)).then((result) =>
+  process.stdout.write(JSON.stringify(result), () => process.exit(0)),
+);

@@ -1,0 +1,110 @@
+import { randomBytes } from 'node:crypto';
+import { KeyspanError } from '../core/errors.js';
+import { describeStoreUrl, parseStoreUrl } from '../core/text/store-url.js';
+import { Transfer, type StoreContents } from './etcd/transfer.js';
+import { decodeLocation, encodeLocation, LOCATION_KEY, type StoreLocation } from './location.js';
+import { SqliteDatabase } from './sqlite-database.js';
+import type { Entry } from './store.js';
+
+export interface MoveOptions {
+  /** the directory of the home's SQLite file */
+  readonly directory: string;
+  /** `sqlite`, or the URL of an etcd */
+  readonly to: string;
+  /** decides what a store that leaves etcd takes along; it may throw to refuse the move */
+  readonly leave?: (entries: StoreContents['entries']) => Promise<StoreContents['entries']>;
+  /** called after each step, so that tests can interrupt the move there */
+  readonly step?: (name: string) => Promise<void>;
+}
+
+export interface Moved {
+  readonly store: string;
+  /** the number of records that were moved; 0 if the store was already there */
+  readonly records: number;
+}
+
+/**
+ * Moves a stopped home's records to etcd or back (src/store/DESIGN.md, "Moving a store"). One
+ * transaction in the home's SQLite file decides where they are, so an interrupted move leaves a
+ * home that starts.
+ * @throws StoreInUse while the home's daemon runs, KeyspanRefused, and the errors of etcd
+ */
+export async function moveStore(options: MoveOptions): Promise<Moved> {
+  const { directory, to } = options;
+  const store = to === 'sqlite' ? to : describeStoreUrl(parseStoreUrl(to));
+  const db = new SqliteDatabase(directory);
+  try {
+    const installation = db.get(LOCATION_KEY);
+    if (!installation) refuse('This home has never been started, so there is nothing to move.');
+    const location = decodeLocation(installation);
+    if (to === 'sqlite') {
+      return { store, records: location ? await moveOut(db, location, options) : 0 };
+    }
+    return { store, records: await (location ? stay(location, to) : moveIn(db, options)) };
+  } finally {
+    db.close();
+  }
+}
+
+function refuse(message: string): never {
+  throw new KeyspanError('KeyspanRefused', message);
+}
+
+async function moveIn(db: SqliteDatabase, { to: url, step }: MoveOptions): Promise<number> {
+  const location = { url, id: db.id, move: randomBytes(16).toString('hex') };
+  const entries = readAll(db);
+  using transfer = new Transfer(location);
+  await transfer.reserve();
+  await step?.('reserved');
+  await transfer.write({ entries, revision: db.revision }, async () => await step?.('batch'));
+  await step?.('written');
+  const pointer = { key: LOCATION_KEY, value: encodeLocation(location) };
+  db.replace({ id: db.id, entries: [pointer], revision: db.revision + 1 });
+  await step?.('switched');
+  await transfer.release();
+  return entries.length;
+}
+
+/** Repeats the last step of a move that may have been interrupted. */
+async function stay(location: StoreLocation, url: string): Promise<number> {
+  const [present, wanted] = [location.url, url].map((one) => describeStoreUrl(parseStoreUrl(one)));
+  if (present !== wanted) {
+    refuse(
+      `The store is already in ${present}. To move it to another etcd, move it to sqlite first. ` +
+        "If only etcd's addresses have changed, give the new ones to `keyspan up --store`.",
+    );
+  }
+  using transfer = new Transfer(location);
+  await transfer.release();
+  return 0;
+}
+
+async function moveOut(
+  db: SqliteDatabase,
+  location: StoreLocation,
+  { leave, step }: MoveOptions,
+): Promise<number> {
+  using transfer = new Transfer(location);
+  await transfer.hold();
+  await step?.('held');
+  const { entries: all, revision } = await transfer.read();
+  const entries = await (leave?.(all) ?? Promise.resolve(all)).catch(async (error: unknown) => {
+    await transfer.release();
+    throw error;
+  });
+  await step?.('read');
+  db.replace({ id: location.id, entries, revision });
+  await step?.('switched');
+  await transfer.erase();
+  return entries.length;
+}
+
+function readAll(db: SqliteDatabase): Entry[] {
+  const entries: Entry[] = [];
+  for (let more = true; more;) {
+    const page = db.range('', { after: entries.at(-1)?.key ?? '' });
+    entries.push(...page.entries);
+    ({ more } = page);
+  }
+  return entries;
+}

@@ -1,0 +1,118 @@
+import { cpSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Cleanup } from '../../src/daemon/cleanup.js';
+import type { DaemonConfig } from '../../src/daemon/config.js';
+import { openHomeStore } from '../../src/daemon/home/home-store.js';
+import { LOCATION_KEY } from '../../src/store/location.js';
+import { moveStore } from '../../src/store/move.js';
+import { SqliteStore } from '../../src/store/sqlite.js';
+import type { Store } from '../../src/store/store.js';
+import { encodeValue } from '../../src/store/value.js';
+import { openEtcdStore, startEtcd, type Etcd } from '../support/etcd.js';
+import { expectCode, putOp, text, write } from '../support/store-calls.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+let etcd: Etcd;
+beforeAll(async () => void (etcd = await startEtcd()));
+afterAll(() => etcd?.[Symbol.asyncDispose]());
+
+/** Opens a home's store as its daemon would. */
+async function withStore<T>(directory: string, work: (store: Store) => Promise<T>): Promise<T> {
+  const cleanup = new Cleanup();
+  try {
+    const local = cleanup.use(await SqliteStore.open(directory));
+    return await work(await openHomeStore({} as DaemonConfig, { local, cleanup }));
+  } finally {
+    await cleanup.run(() => undefined);
+  }
+}
+
+/** A home with more records than one page or one commit holds. */
+async function makeHome(records = 1_100): Promise<string> {
+  const directory = temporaryDirectory();
+  await withStore(directory, async (store) => {
+    await write(store, { op: 'put', key: LOCATION_KEY, value: encodeValue(1, {}) });
+    await Promise.all(Array.from({ length: records }, (_, i) => write(store, putOp(`k/${i}`))));
+  });
+  return directory;
+}
+
+async function describeStore(store: Store) {
+  const first = await store.range('k/');
+  const rest = await store.range('k/', { after: first.entries.at(-1)?.key ?? '' });
+  const records = [...first.entries, ...rest.entries].map(({ key, value }) => key + text(value));
+  return { id: store.id, records, isShared: store.isShared, openedAt: store.openedAt };
+}
+
+const stopAt = (wanted: string) => async (step: string) => {
+  if (step === wanted) throw new Error('killed');
+};
+
+test('a store keeps its id, its records and its revision in both directions', async () => {
+  const [directory, to] = [await makeHome(), etcd.url('round-trip')];
+  const before = await withStore(directory, describeStore);
+  expect(await moveStore({ directory, to })).toEqual({ store: to, records: 1_101 });
+  // a higher revision could hide that a store is older than its tokens
+  expect(await withStore(directory, describeStore)).toEqual({ ...before, isShared: true });
+  const last = await withStore(directory, (store) => write(store, putOp('new')));
+  await moveStore({ directory, to: 'sqlite' });
+  const after = await withStore(directory, describeStore);
+  expect(after).toEqual({ ...before, openedAt: expect.any(Number) });
+  expect(after.openedAt).toBeGreaterThanOrEqual(last);
+  expect(await withStore(directory, (store) => store.get('new'))).toBeDefined();
+  expect(await etcd.ctl('get', '--prefix', '/keyspan/round-trip/')).toBe('');
+});
+
+test.each([
+  ['etcd', 'reserved', false],
+  ['etcd', 'batch', false],
+  ['etcd', 'written', false],
+  ['etcd', 'switched', true],
+  ['sqlite', 'held', true],
+  ['sqlite', 'read', true],
+  ['sqlite', 'switched', false],
+])('a move to %s that dies after "%s" leaves a usable home', async (target, step, isShared) => {
+  const [directory, url] = [await makeHome(130), etcd.url()];
+  if (target === 'sqlite') await moveStore({ directory, to: url });
+  const to = target === 'sqlite' ? target : url;
+  await expect(moveStore({ directory, to, step: stopAt(step) })).rejects.toThrow('killed');
+  const changed = await withStore(directory, async (store) => {
+    await write(store, { op: 'delete', key: 'k/0' }, putOp('k/1', 'changed'));
+    return await describeStore(store);
+  });
+  expect([changed.isShared, changed.records.length]).toEqual([isShared, 129]);
+  // neither the repeated move nor one back to the same name revives what the first one copied
+  for (const next of [to, url]) {
+    await moveStore({ directory, to: next });
+    const moved = await withStore(directory, describeStore);
+    expect([moved.records, moved.isShared]).toEqual([changed.records, next === url]);
+  }
+});
+
+test('a move never overwrites an installation, even from a copy of its own home', async () => {
+  const [directory, copy, to] = [await makeHome(1), temporaryDirectory(), etcd.url()];
+  cpSync(directory, copy, { recursive: true });
+  await moveStore({ directory, to });
+  await expect(moveStore({ directory: copy, to })).rejects.toThrow('from a copy of this home');
+  await expect(moveStore({ directory: await makeHome(1), to })).rejects.toThrow('another home');
+  await expect(moveStore({ directory, to: etcd.url() })).rejects.toThrow('move it to sqlite first');
+});
+
+test('a store that is in use is not moved', async () => {
+  const [directory, to] = [await makeHome(1), etcd.url()];
+  await withStore(directory, () => expectCode(moveStore({ directory, to }), 'StoreInUse'));
+  await moveStore({ directory, to });
+  await using other = await openEtcdStore(to, {
+    id: (await withStore(directory, describeStore)).id,
+  });
+  await other.session(60_000);
+  await expect(moveStore({ directory, to: 'sqlite' })).rejects.toThrow('A daemon is using');
+  await write(other, putOp('a'));
+});
+
+test('no other home opens a store while it is being moved', async () => {
+  const [directory, to] = [await makeHome(1), etcd.url()];
+  const { id } = await withStore(directory, describeStore);
+  await expect(moveStore({ directory, to, step: stopAt('batch') })).rejects.toThrow('killed');
+  await expect(openEtcdStore(to, { id })).rejects.toThrow('is being moved');
+});
