@@ -69,6 +69,13 @@ export interface ConnectOptions extends LookupOptions {
   readonly silenceMs?: number;
   /** the exact common name that the cluster's certificate must have */
   readonly hsmName?: string;
+  /**
+   * With `credentials`: a certificate chain from one of the cluster's trust anchors, and its key.
+   * A cluster that enforces mutual TLS accepts no client without them.
+   */
+  readonly mtls?:
+    | { readonly certificate: string | Uint8Array; readonly privateKey: string | Uint8Array }
+    | undefined;
 }
 
 export type ClientOptions = ConnectOptions & ClientIdentity;
@@ -98,7 +105,7 @@ export class KeyspanClient {
 
   private constructor(options: ClientOptions) {
     this.#options = {
-      tls: readTlsOptions(options),
+      tls: readTlsOptions({ ...options, ...options.mtls }),
       identity: options,
       subprotocol: options.subprotocol ?? 'keyspan.v1.cbor',
       silenceMs: options.silenceMs ?? LIMITS.client_silence_ms,
@@ -124,6 +131,9 @@ export class KeyspanClient {
     if ((options.certificate === undefined) === (options.credentials === undefined)) {
       const message = 'give either a certificate with its privateKey, or credentials';
       throw new KeyspanError('KeyspanUsage', message);
+    }
+    if (options.mtls && options.credentials === undefined) {
+      throw new KeyspanError('KeyspanUsage', 'mtls needs credentials, which identify the caller');
     }
     const endpoints = await resolveEndpoints(options.endpoints, options);
     const client = new KeyspanClient({ ...options, endpoints });

@@ -6,23 +6,30 @@ import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import {
+  P11_CLOUDHSM_HEADER,
   P11_RESUMABLE_SUBPROTOCOL,
   P11_RESUME_HEADER,
   P11_STREAM_HEADER,
+  type CloudHsmSettings,
 } from '../protocol/keyspan/client-frames.js';
 import { ResumableStream } from '../protocol/keyspan/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
 import { checkHsmIdentity } from './server-identity.js';
-import { parseRegion } from './signed-identity.js';
+import { parseRegion, signUpgrade, type CredentialSource } from './signed-identity.js';
 
 /** The ENIs of a cluster, and the client's identity; certificates and keys are PEM. */
 export interface Pkcs11StreamOptions extends LookupOptions {
   /** `wss://…`, as `keyspan status` shows them; the first that responds is used */
   readonly endpoints: readonly string[];
   readonly ca: string;
-  readonly certificate: string;
-  readonly privateKey: string;
+  readonly certificate?: string | undefined;
+  readonly privateKey?: string | undefined;
+  /** for the library in AWS's client layout: its settings, and the access key that it signs with */
+  readonly cloudHsm?: {
+    readonly settings: CloudHsmSettings;
+    readonly credentials: CredentialSource;
+  };
 }
 
 /** Matches the ws error for a 4xx response, which a retry would get again. */
@@ -94,7 +101,7 @@ class StreamConnection {
     }
   }
   async #open(url: URL): Promise<void> {
-    const { ca, certificate, privateKey } = this.#options;
+    const { ca, certificate, privateKey, cloudHsm } = this.#options;
     const settings = {
       ...KEY_EXCHANGE,
       ca,
@@ -104,6 +111,8 @@ class StreamConnection {
       handshakeTimeout: LIMITS.client_handshake_timeout_ms,
       perMessageDeflate: false,
       headers: {
+        ...(cloudHsm && (await signUpgrade(url.href, cloudHsm.credentials))),
+        ...(cloudHsm && { [P11_CLOUDHSM_HEADER]: JSON.stringify(cloudHsm.settings) }),
         [P11_STREAM_HEADER]: this.#id,
         ...(this.#state === 'known' && { [P11_RESUME_HEADER]: 'yes' }),
       },

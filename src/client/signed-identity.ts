@@ -11,7 +11,7 @@ const DEFAULT_REGION = 'us-east-1';
 
 /** Extracts the region from an endpoint, `wss://ADDRESS:PORT/v1/REGION`. */
 export const parseRegion = ({ pathname }: URL): string =>
-  /^\/v1\/([a-z0-9-]+)/.exec(pathname)?.[1] ?? DEFAULT_REGION;
+  /^\/(?:v1|p11)\/([a-z0-9-]+)/.exec(pathname)?.[1] ?? DEFAULT_REGION;
 
 /**
  * Signs the WebSocket upgrade request, as an alternative to a client certificate.

@@ -44,6 +44,7 @@ import { CopyDiscarder } from './keys/copy-discarder.js';
 import { MissingCopies } from './keys/missing-copies.js';
 import { prepareLaunch } from './startup/launch.js';
 import { waitUntilReady, type ReadyOptions } from './startup/readiness.js';
+import { Mtls } from './trust/mtls.js';
 import { KeyCreator } from './users/key-creator.js';
 
 export interface RunningClusterOptions {
@@ -93,6 +94,7 @@ export class RunningCluster implements AsyncDisposable {
   readonly keys: UserKeys;
   readonly keyCreator: KeyCreator;
   readonly users: UserTable;
+  readonly mtls = new Mtls(() => this.#members);
   readonly logins: Logins;
   readonly objects: UserObjects;
   readonly partitions: Partitions;
@@ -147,7 +149,7 @@ export class RunningCluster implements AsyncDisposable {
     const common = { ...options, ...state, missingCopies, discarder, step, repair: report };
     const replicator = new Replicator(common);
     this.replicator = replicator;
-    const users = new UserTable(common);
+    const users = new UserTable({ ...common, mtls: this.mtls });
     this.users = users;
     const repairing = { ...common, replicator, users, progress: this.#progress };
     const tokens = new TokenRepair({ ...repairing, isLoggedIn: (name) => this.logins.has(name) });
@@ -264,7 +266,9 @@ export class RunningCluster implements AsyncDisposable {
       launch: () => prepareLaunch(this, member, this.#options),
       tokenCreated: (serial) => this.#storeSerial(member, serial),
       prepare: (channel) =>
-        this.#startup.start(member, channel, () => this.logins.attach(member, channel)),
+        this.#startup.start(member, channel, async () => {
+          await Promise.all([this.mtls.read(member), this.logins.attach(member, channel)]);
+        }),
       joined: () => member.record.joined,
       hasOther: () => this.#members.some((one) => one !== member && one.supervisor.isHealthy),
       changed: (state) => {

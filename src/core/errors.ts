@@ -107,6 +107,8 @@ export const ERRORS = {
   HsmMechanismInvalid: 'the HSM does not support this mechanism for this key',
   HsmMechanismParamInvalid: "the mechanism's parameter is invalid",
   HsmMfaRequired: 'the user must log in with a second factor',
+  HsmMtlsRefused: 'the trust anchors or the enforcement of mutual TLS cannot be changed this way',
+  HsmMtlsRequired: 'the cluster enforces mutual TLS, and the client has no trusted certificate',
   HsmNotLoggedIn: 'the request needs a logged-in session',
   HsmPhase: 'the operation is not allowed in the present state of the HSM',
   HsmProtocol: 'hello frames do not match: version, HSM id or cluster id',

@@ -21,6 +21,7 @@ import type { Machine } from './state/machine.js';
 import * as travel from './operations/key-transfer.js';
 import { findKeys } from './operations/key-search.js';
 import * as objects from './operations/object-operations.js';
+import { addAnchor, removeAnchor, setLevel } from './authority/mtls-authority.js';
 import { findObjects } from './operations/object-search.js';
 import * as p11 from './operations/p11-operations.js';
 import { PARTITION_HANDLERS } from './partitions/operations.js';
@@ -104,6 +105,7 @@ const ANONYMOUS: { readonly [Op in HsmOperation]?: AnonymousHandler<Op> } = {
   'user-list': users.listUsers,
   'token-list': quorum.listTokens,
   'quorum-values': quorum.listValues,
+  'mtls-policy': quorum.readMtls,
 };
 
 const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
@@ -129,6 +131,9 @@ const WITH_SESSION: { readonly [Op in HsmOperation]?: SessionHandler<Op> } = {
   'token-create': quorum.createToken,
   'token-delete': quorum.deleteTokens,
   'quorum-set': quorum.setValue,
+  'mtls-register': quorum.changeMtls(addAnchor),
+  'mtls-deregister': quorum.changeMtls(removeAnchor),
+  'mtls-enforce': quorum.changeMtls(setLevel),
   generate: keys.generate,
   import: keys.importMaterial,
   insert: keys.insert,

@@ -25,7 +25,7 @@ const ROWS: readonly Row[] = [
   {
     what: 'reading basic information about a cluster, its users and its quorum values',
     may: EVERYBODY,
-    operations: ['info', 'user-list', 'token-list', 'quorum-values'],
+    operations: ['info', 'user-list', 'token-list', 'quorum-values', 'mtls-policy'],
   },
   { what: 'logging in', may: EVERYBODY, operations: ['login', 'mfa-challenge'] },
   {
@@ -44,6 +44,11 @@ const ROWS: readonly Row[] = [
     what: 'adding and removing users, and setting quorum values',
     may: ['admin'],
     operations: ['user-create', 'user-delete', 'user-extract', 'user-insert', 'quorum-set'],
+  },
+  {
+    what: 'managing mutual TLS',
+    may: ['admin'],
+    operations: ['mtls-register', 'mtls-deregister', 'mtls-enforce'],
   },
   {
     what: 'reading key digests for synchronization',

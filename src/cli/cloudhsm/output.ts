@@ -12,6 +12,7 @@ const MESSAGES: Readonly<Record<string, string>> = {
   VaultNotDurable:
     'Cannot perform the requested key operation as the key must be available on at least 2 HSMs. ' +
     'Either increase the number of HSMs in the cluster, or disable the key availability check.',
+  HsmMtlsRequired: 'HSM is disconnected',
   HsmKeyNotFound: 'Key not found',
 };
 

@@ -27,7 +27,13 @@ export interface Credentials {
 /** Actions that need a login. */
 type LoginAction = Exclude<AdminAction, 'UserLogin' | 'ClusterActivate'>;
 /** Actions that need no login. */
-type PublicAction = 'HsmInfo' | 'UserList' | 'QuorumList' | 'QuorumListValues';
+type PublicAction =
+  | 'HsmInfo'
+  | 'UserList'
+  | 'QuorumList'
+  | 'QuorumListValues'
+  | 'MtlsListTrustAnchors'
+  | 'MtlsGetEnforcement';
 
 /** The connection to the daemon, and the logins that commands share: one per cluster. */
 export class Session {

@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import type { ClusterOptions } from './context.js';
 import { login, loginByToken, logout, type LoginOptions } from './login-commands.js';
-import { addUnsupported } from './unsupported.js';
+import { addMtls } from './mtls-tree.js';
 import { withUser, withApproval, group, clusterCommand, roleOption, type Tree } from './tree.js';
 import {
   activate,
@@ -36,7 +36,8 @@ export function addLogin(program: Command, { context, run, runOpen }: Tree): voi
 }
 
 /** `cluster ...` */
-export function addCluster(program: Command, { context, run, runOpen }: Tree): void {
+export function addCluster(program: Command, tree: Tree): void {
+  const { context, run, runOpen } = tree;
   const cluster = group(program, 'cluster', 'manage the cluster');
   clusterCommand(cluster, 'activate', "set the admin's first password (once, without login)")
     .option('--password <password>', 'new password; prompted for by default')
@@ -46,7 +47,7 @@ export function addCluster(program: Command, { context, run, runOpen }: Tree): v
   clusterCommand(cluster, 'hsm-info', 'list the active HSMs').action((options: ClusterOptions) =>
     run(options, () => hsmInfo(context, options)),
   );
-  addUnsupported(cluster, 'mtls', 'Mutual TLS between clients and HSMs is not supported');
+  addMtls(cluster, tree);
 }
 
 const password = ['--password <password>', 'new password; prompted for by default'] as const;

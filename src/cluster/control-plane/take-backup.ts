@@ -45,6 +45,7 @@ export async function takeBackup(options: TakeBackupOptions): Promise<HsmKeyId[]
   const { cluster, path, sealing, log } = options;
   const sources = cluster.members
     .filter((member) => member.isReachable)
+    .sort((a, b) => cluster.mtls.newestFirst(a.id, b.id))
     .sort((a, b) => Number(b.channel !== undefined) - Number(a.channel !== undefined));
   const head = await buildHead(options, sources);
   await using writer = await BackupWriter.open(path, sealing, head);

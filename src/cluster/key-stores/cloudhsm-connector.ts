@@ -48,6 +48,10 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmLocation> {
     if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`);
     const state = shownState(cluster.record, this.#options.simulated());
     if (state !== 'ACTIVE') throw refusal('NotActive', `The cluster ${cluster.id} is ${state}.`);
+    if (cluster.mtls.isEnforced) {
+      const message = `The cluster ${cluster.id} enforces mutual TLS, which KMS does not support.`;
+      throw new KeyspanError('CloudHsmClusterInvalidConfigurationException', message);
+    }
     if (step === 'connect') {
       if (cluster.members.length === 0) throw tooFewHsms(cluster.id, 1);
       return;

@@ -26,7 +26,10 @@ export class KeyStoreVault extends ClusterVault {
   }) {
     const { id, cluster, session } = options;
     const { replicator, ledger, watermarkAt } = cluster;
-    super({ id, session, replicator, ledger, watermarkAt, unavailable });
+    // KMS has no client certificate, so enforcing mutual TLS cuts it off
+    const run: ClusterSession['run'] = (...args) =>
+      cluster.mtls.admits() ? session.run(...args) : Promise.reject(mtlsEnforced());
+    super({ id, session: { run }, replicator, ledger, watermarkAt, unavailable });
     this.cluster = cluster;
     this.session = session;
     this.#zones = options.zones;
@@ -40,6 +43,9 @@ export class KeyStoreVault extends ClusterVault {
     return super.createKey(kind, call);
   }
 }
+
+const mtlsEnforced = (): KeyspanError =>
+  new KeyspanError('VaultUnavailable', 'the cluster enforces mutual TLS');
 
 export const tooFewHsms = (cluster: string, zones: number): KeyspanError => {
   const needed = zones > 1 ? `active HSMs in ${zones} Availability Zones` : 'an HSM';

@@ -49,7 +49,7 @@ function isApproved(fields: object): boolean {
 /** Errors that indicate a defective HSM. */
 const REPORTED = new Set(['HsmDeviceError', 'HsmKeyUnproven']);
 
-/** Operations that change users or quorum values. */
+/** Operations that change users or policies. */
 const USER_CHANGES: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'user-create',
   'user-delete',
@@ -58,6 +58,9 @@ const USER_CHANGES: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
   'user-change-quorum',
   'user-insert',
   'quorum-set',
+  'mtls-register',
+  'mtls-deregister',
+  'mtls-enforce',
 ]);
 /** Operations that end the user's other logins. */
 const ENDS_LOGINS: ReadonlySet<HsmOperation> = new Set<HsmOperation>([

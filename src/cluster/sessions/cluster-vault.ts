@@ -108,7 +108,7 @@ interface NamedKey {
 
 export interface ClusterVaultOptions {
   readonly id: string;
-  readonly session: ClusterSession;
+  readonly session: Pick<ClusterSession, 'run'>;
   readonly replicator: Replicator;
   readonly ledger: KeyLedger;
   /** converts a store revision to a watermark, for key records */
@@ -123,7 +123,7 @@ export class ClusterVault
 {
   readonly id: string;
   readonly #unavailable: ClusterVaultOptions['unavailable'];
-  readonly #session: ClusterSession;
+  readonly #session: ClusterVaultOptions['session'];
   readonly #replicator: Replicator;
   readonly #ledger: KeyLedger;
   readonly #watermarkAt: (revision: number) => number;

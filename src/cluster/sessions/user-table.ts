@@ -11,6 +11,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import { queryAllHsms, type Answer } from './hsm-queries.js';
+import type { Mtls } from '../trust/mtls.js';
 import type { Member } from '../records/member.js';
 
 /** The result of a change on one HSM. */
@@ -63,6 +64,11 @@ interface Change extends Readonly<AffectedUser> {
   readonly taken?: Pick<HsmFields<'users-extract'>, 'earlier' | 'unchanged'>;
 }
 
+export interface UserTableOptions extends ClusterState {
+  /** the table carries the policy for mutual TLS, which it must take from an HSM that is current */
+  readonly mtls: Pick<Mtls, 'newestFirst' | 'refresh'>;
+}
+
 type Commit = (part: CommitPart) => Promise<void>;
 
 /**
@@ -73,7 +79,7 @@ type Commit = (part: CommitPart) => Promise<void>;
  * cannot log in there until the change is repeated.
  */
 export class UserTable {
-  readonly #options: ClusterState;
+  readonly #options: UserTableOptions;
   /** serialized, so that all HSMs apply changes in the same order */
   readonly #turns = new TaskQueue({
     concurrent: 1,
@@ -84,7 +90,7 @@ export class UserTable {
   #table: Table | undefined;
   readonly #listeners = new Set<(username: string | undefined) => void>();
 
-  constructor(options: ClusterState) {
+  constructor(options: UserTableOptions) {
     this.#options = options;
   }
 
@@ -169,7 +175,7 @@ export class UserTable {
     return this.#turns.run(async () => {
       const { table } = await this.#read();
       const stamp = await this.#options.age.now();
-      return await this.#seal(leastMissed(table, this.#serving()), () => ({ stamp }));
+      return await this.#seal(this.#rank(table, this.#serving()), () => ({ stamp }));
     });
   }
 
@@ -186,7 +192,13 @@ export class UserTable {
       const table = await this.#store(change, commit);
       await this.#options.step?.('users.kept');
       await this.#distribute(table, change);
+      await this.#options.mtls.refresh();
     });
+  }
+
+  /** Sorts HSMs as sources of the users, best first. */
+  #rank(table: Table | undefined, hsms: readonly HsmId[]): HsmId[] {
+    return leastMissed(table, hsms).sort(this.#options.mtls.newestFirst);
   }
 
   #serving(): HsmId[] {
@@ -281,7 +293,7 @@ export class UserTable {
       // the commit will have a higher revision than the current one
       const stamp = (await age.now()) + 1;
       const { having, taken } = change;
-      const sources = leastMissed(before, taken ? this.#serving() : having);
+      const sources = this.#rank(before, taken ? this.#serving() : having);
       const sealed = await this.#seal(sources, (source) => {
         // the stored users repair other HSMs, so they must not lose what the source has missed
         const missed = this.missedOn(source).filter((user) => user !== change.username);

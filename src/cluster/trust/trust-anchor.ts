@@ -97,6 +97,24 @@ export async function checkClaim(options: {
   };
 }
 
+/**
+ * Checks a trust anchor for mutual TLS: a root, or a CA with its issuers in either order.
+ * @returns the certificates in PEM, from that CA to the root
+ * @throws KeyspanError CloudHsmInvalidRequestException; no input causes any other error
+ */
+export async function checkMtlsAnchor(pem: string, nowMs: number): Promise<string> {
+  const blocks = pemBlocks('The file', pem);
+  const parse = await loadParser();
+  const given = blocks.map((der, at) => readCertificate(`Certificate ${at + 1}`, der, parse));
+  const isRootFirst = given.slice(0, 1).every((first) => isIssuedBy(first, first));
+  const chain = isRootFirst ? given.toReversed() : given;
+  for (const certificate of chain) checkCommonRules(certificate, nowMs);
+  for (const certificate of chain) checkAuthority(certificate);
+  checkOrder(chain);
+  checkPathLengths(chain);
+  return chain.map(({ x509 }) => x509.toString()).join('');
+}
+
 function refuse(message: string, cause?: unknown): never {
   throw new KeyspanError('CloudHsmInvalidRequestException', message, { cause });
 }
@@ -206,8 +224,7 @@ function checkOrder(chain: readonly Certificate[]): void {
     if (isSelfSigned)
       refuse(`${name} is self-signed. Only the root may be, and it must come last.`);
     if (!isIssuedBy(certificate, next)) {
-      const order =
-        'The certificates must be ordered from the CA that signed SignedCert to the root';
+      const order = 'The certificates must be ordered from the issuing CA to the root';
       refuse(`${name} was not issued by the next one. ${order}.`);
     }
   }

@@ -31,6 +31,13 @@ export const HSM_LIMITS = {
   hsm_token_sessions_max: 64,
   /** user changes run one at a time, and this many may wait */
   user_changes_waiting_max: 1_024,
+  /** trust anchors for mutual TLS, and the size of each in PEM, as in CloudHSM */
+  mtls_anchors_max: 2,
+  mtls_anchor_max_bytes: 6_980,
+  /** certificates of a client's chain that are looked at */
+  mtls_chain_certificates_max: 8,
+  /** connections that a change shuts out stay open this long, so that the change is answered */
+  mtls_close_delay_ms: 100,
   /** quorum tokens per HSM; expired ones are removed when the limit is reached */
   quorum_tokens_max: 1_024,
   quorum_token_ttl_ms: 600_000,

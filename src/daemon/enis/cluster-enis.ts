@@ -46,6 +46,7 @@ export class ClusterEnis implements AsyncDisposable {
   /** the `cluster` event that was last published, as JSON */
   #health: string;
   #closing = false;
+  readonly #unwatch: () => void;
 
   constructor(options: ClusterEnisOptions) {
     this.#options = options;
@@ -64,8 +65,16 @@ export class ClusterEnis implements AsyncDisposable {
       idempotency: new Idempotency(monotonic, served.completions),
       region: cluster.record.region,
       endpoints: (host) => this.urls(host),
-      pkcs11: (stream) => pkcs11.accept(stream, cluster.id),
+      pkcs11: (stream, client) => pkcs11.accept(stream, { ...client, cluster: cluster.id }),
     });
+    this.#unwatch = cluster.mtls.onChange(() => {
+      // requests are refused from now on, but the admin's own connection needs its response
+      setTimeout(() => this.#applyMtls(), LIMITS.mtls_close_delay_ms).unref();
+    });
+  }
+
+  #applyMtls(): void {
+    for (const listener of this.#listeners.values()) listener.applyMtls();
   }
 
   /** requests in progress */
@@ -153,6 +162,7 @@ export class ClusterEnis implements AsyncDisposable {
       ip,
       port,
       tls,
+      mtls: cluster.mtls,
       log,
       connections: this.#connections,
       upgrade: (request, socket, head) => this.#endpoint.upgrade(hsm, request, socket, head),
@@ -182,6 +192,7 @@ export class ClusterEnis implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing = true;
+    this.#unwatch();
     await Promise.allSettled(this.#turns.values());
     for (const listener of this.#listeners.values()) listener.close();
     await this.#endpoint[Symbol.asyncDispose]();

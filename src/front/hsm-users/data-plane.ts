@@ -1,4 +1,5 @@
 import type { Events } from '../../audit/events.js';
+import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import type { Call } from '../../core/call.js';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn } from '../../core/deadline.js';
@@ -16,6 +17,7 @@ import {
 import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
 import { LoginSessions, type LoginOwner } from './login-sessions.js';
 import { keyActions } from './key-actions.js';
+import { mtlsActions } from './mtls-actions.js';
 import { quorumActions } from './quorum-actions.js';
 import { userActions } from './user-actions.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
@@ -32,6 +34,8 @@ export interface EniCaller {
   /** the ENI's HSM, for the audit log */
   readonly entry: HsmId;
   readonly call: Call;
+  /** the certificates of the connection, if it has any */
+  readonly chain?: ClientChain | undefined;
 }
 
 /** The actions as the operator calls them, where the default cluster is the installation's own. */
@@ -72,16 +76,19 @@ const REFERENCE_CHARS = 18;
  */
 export class DataPlane {
   readonly #events: DataPlaneOptions['events'];
+  readonly #findCluster: DataPlaneOptions['findCluster'];
   readonly #sessions = new LoginSessions();
   readonly #handlers: HsmSessionHandlers;
 
   /** @param handlers replacements for the default handlers, for tests */
   constructor(options: DataPlaneOptions, handlers?: HsmSessionHandlers) {
     this.#events = options.events;
+    this.#findCluster = options.findCluster;
     const shared = { ...options, sessions: this.#sessions };
     this.#handlers = handlers ?? {
       ...userActions(shared),
       ...quorumActions(shared),
+      ...mtlsActions(shared),
       ...keyActions(shared),
     };
   }
@@ -119,7 +126,7 @@ export class DataPlane {
       const { cluster: own } = caller;
       const read = readParams(action, isUnnamed ? { ...params, cluster: own } : params);
       const { cluster = own } = read as { cluster?: string };
-      const owner = toLoginOwner(caller.principal, cluster);
+      const owner = toLoginOwner(caller, cluster);
       const result = await this.#perform({ action, params: read, call }, owner);
       this.#audit({ action, params, caller, begin });
       return result;
@@ -146,10 +153,25 @@ export class DataPlane {
     for (const token of [session, destination]) {
       if (token !== undefined) this.#sessions.check(token, owner);
     }
-    const work = (): Promise<HsmSessionResults[A]> => this.#handlers[action](params, call);
+    this.#requireAdmitted(action, params, owner);
+    const work = (): Promise<HsmSessionResults[A]> =>
+      this.#handlers[action](params, call, owner.chain);
     if (action !== 'UserLogin') return work();
     type Login = () => Promise<HsmSessionResults[A] & HsmSessionResults['UserLogin']>;
     return this.#sessions.admit(owner, work as Login);
+  }
+
+  /**
+   * Applies the mutual TLS of each cluster that a request uses. The ENI's own check is not enough,
+   * because a request can name another cluster, or come from the operator's socket.
+   * @throws KeyspanError HsmMtlsRequired
+   */
+  #requireAdmitted(action: HsmSessionAction, params: object, owner: LoginOwner): void {
+    const { cluster, session, destination } = params as Record<string, string | undefined>;
+    if (isClusterAction(action)) this.#findCluster(cluster).mtls.require(owner.chain);
+    else if (session && action !== 'UserLogout') this.#sessions.requireAdmitted(session, owner);
+    // the client logged in to the destination on another connection
+    if (destination !== undefined) this.#sessions.requireAdmitted(destination);
   }
 
   #audit(
@@ -195,8 +217,9 @@ function clientError(error: unknown): unknown {
   return new KeyspanError('ValidationException', error.message, { cause: error });
 }
 
-const toLoginOwner = (principal: Principal, cluster: string): LoginOwner => ({
+const toLoginOwner = ({ principal, chain }: EniCaller, cluster: string): LoginOwner => ({
   name: principal.arn,
+  chain,
   quotaGroup: cluster,
   logins_max: LIMITS.cluster_logins_max,
 });

@@ -2,12 +2,13 @@ import { randomBytes } from 'node:crypto';
 import type { ClusterSession } from '../../cluster/sessions/cluster-session.js';
 import type { SignedToken } from '../../protocol/hsm/session.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
+import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 
 type LoginCluster = Pick<
   RunningCluster,
-  'id' | 'record' | 'login' | 'logout' | 'keys' | 'keyCreator'
+  'id' | 'record' | 'login' | 'logout' | 'keys' | 'keyCreator' | 'mtls'
 >;
 
 /** The owner of a login session. */
@@ -16,6 +17,8 @@ export interface LoginOwner {
   /** all logins in one group count towards the same limit */
   readonly quotaGroup: string;
   readonly logins_max: number;
+  /** the certificates of its connection, if it has any */
+  readonly chain?: ClientChain | undefined;
 }
 
 interface Login {
@@ -76,6 +79,16 @@ export class LoginSessions {
     if (this.#logins.get(token)?.owner?.name !== owner.name) {
       throw new KeyspanError('HsmNotLoggedIn');
     }
+  }
+
+  /**
+   * Checks that a login's cluster still admits a client.
+   * @param client by default the client that logged in
+   * @throws KeyspanError HsmMtlsRequired
+   */
+  requireAdmitted(token: string, client?: Pick<LoginOwner, 'chain'>): void {
+    const login = this.#logins.get(token);
+    login?.cluster.mtls.require((client ?? login.owner)?.chain);
   }
 
   /**

@@ -2,6 +2,7 @@ import type { Events } from '../../audit/events.js';
 import type { ClusterUsersOptions } from '../../cluster/users/cluster-users.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
+import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import type { Call } from '../../core/call.js';
 import type { HsmSessionAction, HsmSessionParams } from '../../protocol/hsm/session.js';
 import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
@@ -16,6 +17,8 @@ export type HsmSessionHandlers = {
      * CloudHSM's clients
      */
     call: Call,
+    /** the certificates of the caller's connection, if it has any */
+    chain?: ClientChain,
   ) => Promise<HsmSessionResults[A]>;
 };
 

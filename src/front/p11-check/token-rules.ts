@@ -3,14 +3,12 @@ import { CKU } from '../../core/pkcs11.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { findHandler } from '../p11-rpc/connection.js';
 import { P11Failure } from '../p11-rpc/failure.js';
+import { CLOUDHSM_LABEL } from '../p11-rpc/general-calls.js';
 import { readPin } from '../p11-rpc/session-calls.js';
 import { adviseOnCall } from './advice.js';
 import { attempt, refused, type Problem } from './problem.js';
 
 /** Checks functions, tokens and logins against CloudHSM's rules, without side effects. */
-
-/** The label of the token in AWS's Client SDK 5. */
-const CLOUDHSM_LABEL = 'hsm1';
 
 /** Reports a problem if the `cloudhsm` profile does not support the function. */
 export function checkFunction(call: P11CallName): Problem | undefined {

@@ -6,6 +6,7 @@ import { deadlineIn } from '../../core/deadline.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
+import type { CloudHsmSettings } from '../../protocol/keyspan/client-frames.js';
 import { getStockMechanisms } from '../../protocol/p11/mechanism.js';
 import type { P11CkVersion } from '../../protocol/p11/calls.js';
 import type { P11Request } from '../../protocol/p11/codec.js';
@@ -63,6 +64,8 @@ export interface P11Options {
   /** Keyspan's version, as `major.minor…` */
   readonly version: string;
   readonly profile: Profile;
+  /** set if the application uses the library in AWS's client layout */
+  readonly cloudHsm?: CloudHsmSettings | undefined;
   /** whether the application is on this machine, and so can reach the HSMs' sockets directly */
   readonly isLocal: boolean;
   /** returns the crypto-user for a PIN that has no username */
@@ -125,7 +128,10 @@ export class Application {
     const known = this.#views.get(slot.id);
     if (known) return known;
     const isOwn = this.version === P11_DIALECT;
-    const view = new TokenView(slot.cluster, this.options.catalogs, isOwn);
+    const view = new TokenView(slot.cluster, this.options.catalogs, {
+      hasStableHandles: isOwn,
+      cloudHsm: this.options.cloudHsm,
+    });
     this.#views.set(slot.id, view);
     return view;
   }

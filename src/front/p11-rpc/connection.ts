@@ -143,6 +143,13 @@ export class P11Connection {
     stream.once('close', () => this.end());
   }
 
+  /** Whether the application has sessions on a cluster that it can no longer see. */
+  hasLostSlot(): boolean {
+    const visible = new Set(this.#options.slots().map(({ id }) => id));
+    const sessions = this.#application?.sessions.values() ?? [];
+    return [...sessions].some(({ slot }) => !visible.has(slot));
+  }
+
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;

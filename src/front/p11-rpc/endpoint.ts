@@ -2,7 +2,7 @@ import { chmodSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { LIMITS } from '../../core/limits.js';
-import type { P11Server, P11ServerOptions } from './server.js';
+import type { P11Server, P11ServerOptions, RemoteClient } from './server.js';
 
 /**
  * The PKCS #11 endpoint. It accepts connections on a unix socket that the daemon's user or a
@@ -45,16 +45,15 @@ export class P11Endpoint implements AsyncDisposable {
 
   /**
    * Serves one application over a stream.
-   * @param cluster for a stream from the network, the only cluster that it may see; if absent, all
-   * are visible
+   * @param remote absent for the local socket, which shows all clusters
    */
-  accept(stream: Duplex, cluster?: string): void {
-    if (this.#served) return this.#served.accept(stream, cluster);
+  accept(stream: Duplex, remote?: RemoteClient): void {
+    if (this.#served) return this.#served.accept(stream, remote);
     // the client may leave while the server loads
     stream.on('error', () => stream.destroy());
     this.#server ??= this.#load();
     this.#server.then(
-      (server) => server.accept(stream, cluster),
+      (server) => server.accept(stream, remote),
       () => stream.destroy(),
     );
   }

@@ -8,6 +8,8 @@ import { fail } from './failure.js';
 import type { Handlers } from './handlers.js';
 
 const CRYPTOKI = { major: 2, minor: 40 } as const;
+/** The label of the token in AWS's Client SDK 5. */
+export const CLOUDHSM_LABEL = 'hsm1';
 const MANUFACTURER = 'Keyspan';
 /** the CK_SLOT_INFO flag for a slot that has a token */
 const CKF_TOKEN_PRESENT = 1;
@@ -71,7 +73,7 @@ export const GENERAL_CALLS: Handlers = {
     const version = application.libraryVersion;
     const writing = sessions.filter(({ isReadWrite }) => isReadWrite).length;
     return [
-      cluster.id,
+      application.options.cloudHsm ? CLOUDHSM_LABEL : cluster.id,
       MANUFACTURER,
       'Keyspan',
       cluster.id.slice('cluster-'.length).slice(0, 16),

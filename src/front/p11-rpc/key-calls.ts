@@ -114,7 +114,7 @@ export const KEY_CALLS: Handlers = {
     const named = newObjectAttributes(template, { class: 'secret-key', type, consumed, profile });
     const call = application.call();
     const { session: clusterSession, cluster } = session.view;
-    const asked = { spec: { type, length }, isSession: !onToken } as const;
+    const asked = { spec: { type, length }, ...session.view.place({ isToken: onToken }) } as const;
     const what = { key: withMechanism(named, info.type), fields: asked };
     const made = cluster.objects.create(clusterSession, 'key-generate', what, call);
     const id = await withReturnValues(CREATION_ERRORS, made);
@@ -176,7 +176,7 @@ export const KEY_CALLS: Handlers = {
       data: wrapped,
       kind,
       ...(length && { length }),
-      isSession: !onToken,
+      ...session.view.place({ isToken: onToken }),
     };
     const made = cluster.objects.create(
       clusterSession,
@@ -245,10 +245,12 @@ async function generatePair(
   // if only one half is a token object, generate both as session objects and then copy that half to
   // the token
   const isSession = !(onToken.open && onToken.secret);
-  const made = cluster.objects.generatePair(clusterSession, named, { spec, isSession }, call);
+  const placement = session.view.place({ isToken: onToken.open || onToken.secret });
+  const fields = { spec, ...placement, isSession };
+  const made = cluster.objects.generatePair(clusterSession, named, fields, call);
   const ids = await withReturnValues(CREATION_ERRORS, made);
   const place = async (id: HsmKeyId, half: Named, token: boolean): Promise<number> => {
-    const asked = { fromId: id, isSession: false, isKey: true };
+    const asked = { fromId: id, ...placement, isSession: false, isKey: true };
     const isElsewhere = token && isSession;
     const there = isElsewhere
       ? await cluster.objects.copyObject(clusterSession, half, asked, call)
@@ -451,7 +453,8 @@ async function derive(
   const { type, named, length } = derivedBy(info, template, profile);
   const by = derivation(parameter, { view, key, mechanismInfo: info, length, profile });
   const call = application.call();
-  const fields = { baseId: key.id, type, ...(length && { length }), ...by, isSession: !onToken };
+  const placement = view.place({ isToken: onToken, isKey: type !== 'data' });
+  const fields = { baseId: key.id, type, ...(length && { length }), ...by, ...placement };
   const purpose = type === 'data' ? OBJECT_PURPOSE : undefined;
   const what = { key: named, fields, purpose };
   const made = view.cluster.objects.create(view.session, 'p11-derive', what, call);

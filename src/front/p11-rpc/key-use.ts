@@ -75,6 +75,7 @@ export function keyFor(
       'MECHANISM_INVALID',
       `${nameMechanism(info.type)} is not in CKA_ALLOWED_MECHANISMS of ${nameObject(key)}`,
     );
+  if (key.session === 0) view.availability?.requireKey(key.id, handle);
   return key;
 }
 

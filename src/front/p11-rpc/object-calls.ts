@@ -9,7 +9,13 @@ import {
   type P11AttributeBuffer,
   type P11Value,
 } from '../../protocol/p11/attributes.js';
-import { FLAGS, FLAG_NAMES, maySetFlag, type KeyType } from '../../protocol/hsm/objects.js';
+import {
+  FLAGS,
+  FLAG_NAMES,
+  isKeyClass,
+  maySetFlag,
+  type KeyType,
+} from '../../protocol/hsm/objects.js';
 import { NO_POINTER, P11_DIALECT, type P11Version } from '../../protocol/p11/wire.js';
 import { nameAttribute } from '../../protocol/p11/names.js';
 import { getAttribute, encodeExtra, supportsAttribute, sameValue } from './attribute-values.js';
@@ -96,12 +102,17 @@ export const OBJECT_CALLS: Handlers = {
     const onToken = isToken(template);
     requireWritable(session, onToken);
     requireUser(view);
+    if (!view.offers(kind))
+      throw fail(
+        'TEMPLATE_INCONSISTENT',
+        'run configure-pkcs11 --enable-certificate-storage first',
+      );
     const { content, type, consumed } = importedObject(template, kind);
     const { profile } = application.options;
     const named = newObjectAttributes(template, { class: kind, type, consumed, profile });
     const call = application.call();
     const { objects } = view.cluster;
-    const asked = { content, isSession: !onToken };
+    const asked = { content, ...view.place({ isToken: onToken, isKey: isKeyClass(kind) }) };
     const making = objects.createObject(view.session, named, asked, call);
     const id = await withReturnValues(CREATION_ERRORS, making);
     return [(await registerObjects(session, [id], { isToken: onToken }, call))[0] as number];

@@ -1,4 +1,5 @@
 import type { Duplex } from 'node:stream';
+import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
 import { ResumableStream } from '../../protocol/keyspan/resumable-stream.js';
 import type { P11Options, Slot } from './application.js';
@@ -10,6 +11,15 @@ export type P11ServerOptions = Omit<P11Options, 'slots' | 'catalogs' | 'isLocal'
   /** the clusters in the ACTIVE state with their slot ids, in slot order */
   readonly clusters: () => readonly Pick<Slot, 'id' | 'cluster'>[];
 };
+
+/** An application that connects through an ENI. */
+export interface RemoteClient {
+  /** the only cluster that it may see */
+  readonly cluster: string;
+  /** the certificates of its connection, if it has any */
+  readonly chain?: ClientChain | undefined;
+  readonly cloudHsm?: P11Options['cloudHsm'];
+}
 
 /** Serves the p11-kit RPC protocol over streams that are already authorized. */
 export class P11Server implements Disposable {
@@ -23,7 +33,9 @@ export class P11Server implements Disposable {
   constructor(options: P11ServerOptions) {
     this.#clusters = options.clusters;
     const { clusters: _, ...rest } = options;
-    const slots = (): readonly Slot[] => this.#present();
+    // applications on the local socket have no client certificate
+    const slots = (): readonly Slot[] =>
+      this.#present().filter(({ cluster }) => cluster.mtls.admits());
     this.#options = { ...rest, slots, catalogs: this.#catalogs, isLocal: true };
   }
 
@@ -34,15 +46,14 @@ export class P11Server implements Disposable {
 
   /**
    * Serves one application over a stream.
-   * @param cluster for a stream from the network, the only cluster that it may see; if absent, all
-   * are visible
+   * @param remote absent for the local socket, which shows all clusters
    */
-  accept(stream: Duplex, cluster?: string): void {
+  accept(stream: Duplex, remote?: RemoteClient): void {
     if (stream.destroyed || !this.#makeRoom()) {
       stream.destroy();
       return;
     }
-    const connection = new P11Connection(stream, this.#optionsFor(cluster));
+    const connection = new P11Connection(stream, this.#optionsFor(remote));
     this.#connections.set(stream, connection);
     stream.once('close', () => this.#connections.delete(stream));
   }
@@ -58,11 +69,27 @@ export class P11Server implements Disposable {
     return false;
   }
 
-  #optionsFor(cluster: string | undefined): P11Options {
-    if (cluster === undefined) return this.#options;
+  #optionsFor(remote: RemoteClient | undefined): P11Options {
+    if (!remote) return this.#options;
+    const { cluster: id, chain, cloudHsm } = remote;
     const slots = (): readonly Slot[] =>
-      this.#present().filter((one) => one.cluster.id === cluster);
-    return { ...this.#options, slots, isLocal: false };
+      this.#present().filter(({ cluster }) => cluster.id === id && cluster.mtls.admits(chain));
+    const options = { ...this.#options, slots, isLocal: false };
+    if (!cloudHsm) return options;
+    return {
+      ...options,
+      slots: () => slots().map((slot) => ({ ...slot, id: 1 })),
+      profile: 'cloudhsm',
+      defaultUser: () => undefined,
+      cloudHsm,
+    };
+  }
+
+  /** Disconnects the applications that use a cluster which no longer admits them. */
+  #applyMtls(): void {
+    for (const connection of this.#connections.values()) {
+      if (connection.hasLostSlot()) connection.end();
+    }
   }
 
   [Symbol.dispose](): void {
@@ -79,6 +106,7 @@ export class P11Server implements Disposable {
       this.#slots.set(cluster.id, slot);
       this.#unwatch.push(
         cluster.objects.onChange((key) => this.#catalogs.changed(cluster.id, key)),
+        cluster.mtls.onChange(() => this.#applyMtls()),
       );
       return slot;
     });

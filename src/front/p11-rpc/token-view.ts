@@ -4,8 +4,10 @@ import type { ObjectPage, PageRequest } from '../../cluster/users/user-objects.j
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import type { Call } from '../../core/call.js';
 import type { HsmId, HsmKeyId } from '../../core/ids.js';
-import { hasFlag } from '../../protocol/hsm/objects.js';
+import { hasFlag, type ObjectClass } from '../../protocol/hsm/objects.js';
+import type { CloudHsmSettings } from '../../protocol/keyspan/client-frames.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
+import { KeyAvailability } from '../p11-availability.js';
 import { getAttribute, sameValue } from './attribute-values.js';
 import type { Catalog, Catalogs } from './catalog.js';
 import { fail } from './failure.js';
@@ -20,6 +22,17 @@ interface Login {
   readonly catalog: Catalog;
 }
 
+interface Placement {
+  readonly isSession: boolean;
+  readonly oneCopyIsEnough?: boolean;
+}
+
+interface ViewOptions {
+  /** if true, a handle refers to the same object in every connection */
+  readonly hasStableHandles: boolean;
+  readonly cloudHsm: CloudHsmSettings | undefined;
+}
+
 /** the length of an AES-GCM IV that an HSM generates */
 export const IV_BYTES = 12;
 const IVS_AHEAD = 64;
@@ -27,6 +40,9 @@ const IVS_AHEAD = 64;
 /** One connection's view of a token: its login, objects and handles. */
 export class TokenView {
   readonly cluster: RunningCluster;
+  /** set if the application has the key availability check of AWS's library */
+  readonly availability: KeyAvailability | undefined;
+  readonly #cloudHsm: ViewOptions['cloudHsm'];
   readonly #catalogs: Catalogs;
   readonly #public: PublicSession;
   readonly #publicCatalog: Catalog;
@@ -43,8 +59,10 @@ export class TokenView {
   /** the HSM that the application connects to directly, bypassing the daemon */
   #direct: HsmId | undefined;
 
-  /** @param hasStableHandles if true, a handle refers to the same object in every connection */
-  constructor(cluster: RunningCluster, catalogs: Catalogs, hasStableHandles = false) {
+  constructor(cluster: RunningCluster, catalogs: Catalogs, options: ViewOptions) {
+    const { hasStableHandles, cloudHsm } = options;
+    this.#cloudHsm = cloudHsm;
+    if (cloudHsm?.keyAvailabilityCheck) this.availability = new KeyAvailability(cluster, cloudHsm);
     this.cluster = cluster;
     this.#hasStableHandles = hasStableHandles;
     this.#catalogs = catalogs;
@@ -128,7 +146,29 @@ export class TokenView {
    * @returns undefined if they are up to date
    */
   refresh(call: Call): Promise<void> | undefined {
+    const waiting = this.availability?.waitForHsms(call);
+    if (waiting) return waiting.then(() => this.#refreshCatalog(call));
+    return this.#refreshCatalog(call);
+  }
+
+  #refreshCatalog(call: Call): Promise<void> | undefined {
     return this.#catalog.refresh((page, own) => this.objects(page, own), call);
+  }
+
+  /** AWS's library has certificates only if certificate storage is enabled. */
+  offers(kind: ObjectClass): boolean {
+    return kind !== 'certificate' || this.#cloudHsm?.certificateStorage !== false;
+  }
+
+  /**
+   * Decides where a new object is kept.
+   * @throws P11Failure FUNCTION_FAILED if a key would fail the key availability check
+   */
+  place(as: { readonly isToken: boolean; readonly isKey?: boolean }): Placement {
+    const { isToken, isKey = true } = as;
+    if (isToken && isKey) this.availability?.requireRoomForKey();
+    const isUnchecked = this.#cloudHsm?.keyAvailabilityCheck === false;
+    return { isSession: !isToken, ...(isUnchecked && { oneCopyIsEnough: true }) };
   }
 
   /** Reads objects from the HSMs. */
@@ -208,7 +248,7 @@ export class TokenView {
     const found: KnownObject[] = [];
     const undecided: KnownObject[] = [];
     for (const object of this.#candidates(values)) {
-      const verdict = matches(object, values);
+      const verdict = this.offers(object.info.object.class) ? matches(object, values) : 'no';
       if (verdict === 'yes') found.push(object);
       else if (verdict === 'content') undecided.push(object);
     }

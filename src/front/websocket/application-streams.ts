@@ -8,6 +8,8 @@ import {
 } from '../../protocol/keyspan/client-frames.js';
 import { ResumableStream, type Carrier } from '../../protocol/keyspan/resumable-stream.js';
 
+type Opened = (stream: ResumableStream) => void;
+
 interface StreamEntry {
   readonly stream: ResumableStream;
   /** the only principal that may resume it */
@@ -22,23 +24,22 @@ interface StreamEntry {
  */
 export class ApplicationStreams implements Disposable {
   readonly #known = new Map<string, StreamEntry>();
-  readonly #opened: (stream: ResumableStream) => void;
-
-  /** @param opened called with each new stream, to handle the application's calls */
-  constructor(opened: (stream: ResumableStream) => void) {
-    this.#opened = opened;
-  }
 
   /**
    * Finds the stream that a client starts or resumes.
+   * @param opened called with a new stream, to handle the application's calls
    * @returns a function that attaches a connection to the stream; undefined if the stream is
    * unknown, closed, or belongs to another principal
    */
-  find(headers: IncomingHttpHeaders, { arn }: Principal): ((carrier: Carrier) => void) | undefined {
+  find(
+    headers: IncomingHttpHeaders,
+    { arn }: Principal,
+    opened: Opened,
+  ): ((carrier: Carrier) => void) | undefined {
     const id = headers[P11_STREAM_HEADER];
     if (typeof id !== 'string' || !P11_STREAM_ID.test(id)) return undefined;
     const isNew = headers[P11_RESUME_HEADER] === undefined;
-    const known = this.#known.get(id) ?? (isNew ? this.#open(id, arn) : undefined);
+    const known = this.#known.get(id) ?? (isNew ? this.#open(id, arn, opened) : undefined);
     if (known?.principal !== arn) return undefined;
     return (carrier) => {
       clearTimeout(known.timer);
@@ -50,7 +51,7 @@ export class ApplicationStreams implements Disposable {
     for (const { stream } of this.#known.values()) stream.destroy();
   }
 
-  #open(id: string, principal: string): StreamEntry {
+  #open(id: string, principal: string, opened: Opened): StreamEntry {
     const wait = (): NodeJS.Timeout =>
       setTimeout(() => stream.destroy(), LIMITS.p11_resume_timeout_ms).unref();
     const stream = new ResumableStream(() => (known.timer = wait()));
@@ -60,7 +61,7 @@ export class ApplicationStreams implements Disposable {
       clearTimeout(known.timer);
       this.#known.delete(id);
     });
-    this.#opened(stream);
+    opened(stream);
     return known;
   }
 }

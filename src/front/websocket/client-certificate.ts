@@ -1,4 +1,25 @@
 import type { X509Certificate } from 'node:crypto';
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import type { ClientChain } from '../../cluster/trust/client-chain.js';
+import { LIMITS } from '../../core/limits.js';
+
+const chains = new WeakMap<Socket, ClientChain>();
+
+/** Reads a client's certificates after the handshake. Node returns the issuers only once. */
+export function rememberChain(socket: TLSSocket): ClientChain | undefined {
+  const chain: X509Certificate[] = [];
+  let next = socket.getPeerX509Certificate();
+  while (next && chain.length < LIMITS.mtls_chain_certificates_max) {
+    chain.push(next);
+    next = next.issuerCertificate;
+  }
+  if (chain.length > 0) chains.set(socket, chain);
+  return chains.get(socket);
+}
+
+/** The certificates that a connection's client presented, if any. */
+export const getChain = (socket: Socket): ClientChain | undefined => chains.get(socket);
 
 /** id-kp-clientAuth */
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';

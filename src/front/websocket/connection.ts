@@ -35,6 +35,8 @@ import { createMessageWriter } from '../../protocol/keyspan/message-writer.js';
 import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
 import { isFaultAction, performFault, type FaultControl } from '../operator/fault-actions.js';
 import { isPublicDataPlaneCode, type DataPlane } from '../hsm-users/data-plane.js';
+import type { RemoteClient } from '../p11-rpc/server.js';
+import { getChain } from './client-certificate.js';
 import type { Idempotency } from './idempotency.js';
 import type { SignatureVerification } from './signed-upgrade.js';
 
@@ -59,7 +61,7 @@ export interface WebSocketEndpointOptions {
   /** returns the URLs of the current ENIs, for a client that reached this machine at `host` */
   readonly endpoints: (host: string | undefined) => readonly string[];
   /** serves PKCS #11 applications on other machines */
-  readonly pkcs11?: ((stream: Duplex) => void) | undefined;
+  readonly pkcs11?: ((stream: Duplex, client: Omit<RemoteClient, 'cluster'>) => void) | undefined;
 }
 
 /** Requests in flight on all connections of the daemon. */
@@ -232,11 +234,11 @@ export class Connection {
 
   /** Runs an action for an HSM user. Like `#perform`, it is not async, to save a promise. */
   #performForUser(action: HsmSessionAction, request: ClientRequest, call: Call): Promise<Result> {
-    const { dataPlane, principal, cluster } = this.#options;
+    const { dataPlane, principal, cluster, socket } = this.#options;
     const { params } = request;
     const { requestId, deadline } = call;
     const userCall: Call = { requestId, deadline };
-    const caller = { principal, cluster, entry: this.hsm, call: userCall };
+    const caller = { principal, cluster, entry: this.hsm, call: userCall, chain: getChain(socket) };
     const work = (): Promise<Result> =>
       dataPlane.perform(action, params, caller) as unknown as Promise<Result>;
     const isMutation = isChange(action) || isApproved(params);

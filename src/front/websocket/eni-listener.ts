@@ -2,11 +2,12 @@ import { X509Certificate } from 'node:crypto';
 import { createServer, type Server } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import type { Mtls } from '../../cluster/trust/mtls.js';
 import { LIMITS } from '../../core/limits.js';
 import { HTTP_TIMEOUTS } from '../../core/system/http-limits.js';
 import type { Logger } from '../../core/system/log.js';
 import { listen } from '../../core/system/server.js';
-import { isValidClientCertificate } from './client-certificate.js';
+import { getChain, isValidClientCertificate, rememberChain } from './client-certificate.js';
 
 /** The cluster's key and certificate, and the client CA, all in PEM format. */
 export interface TlsIdentity {
@@ -19,6 +20,7 @@ export interface EniListenerOptions {
   readonly ip: string;
   readonly port: number;
   readonly tls: TlsIdentity;
+  readonly mtls: Pick<Mtls, 'trusts' | 'isEnforced'>;
   readonly log: Logger;
   /** the number of connections to all ENIs */
   readonly connections: { count: number };
@@ -33,6 +35,7 @@ export class EniListener {
   readonly #clientCa: X509Certificate;
   /** TCP connections, including those that have not finished the TLS handshake */
   readonly #sockets = new Set<Socket>();
+  readonly #secured = new Set<TLSSocket>();
 
   constructor(options: EniListenerOptions) {
     this.#options = options;
@@ -96,12 +99,30 @@ export class EniListener {
 
   #accept(socket: TLSSocket): void {
     socket.on('error', () => socket.destroy());
-    const certificate = socket.getPeerX509Certificate();
-    if (!certificate) return;
-    socket.authorized = isValidClientCertificate(this.#clientCa, certificate, Date.now());
-    if (socket.authorized) return;
-    const { subject, issuer, validTo } = certificate;
-    this.#options.log.info({ subject, issuer, validTo }, 'refused a client certificate');
+    const [certificate] = rememberChain(socket) ?? [];
+    socket.authorized =
+      certificate !== undefined &&
+      isValidClientCertificate(this.#clientCa, certificate, Date.now());
+    this.#secured.add(socket);
+    socket.once('close', () => this.#secured.delete(socket));
+    this.#closeUnlessAdmitted(socket);
+  }
+
+  /** Closes the connections that the cluster's policy for mutual TLS no longer admits. */
+  applyMtls(): void {
+    for (const socket of this.#secured) this.#closeUnlessAdmitted(socket);
+  }
+
+  /** A certificate from the client CA, or none, is enough only while mutual TLS is not enforced. */
+  #closeUnlessAdmitted(socket: TLSSocket): void {
+    const { mtls, log } = this.#options;
+    const chain = getChain(socket);
+    if (mtls.trusts(chain) || (!mtls.isEnforced && (!chain || socket.authorized))) return;
+    const { subject, issuer, validTo } = chain?.[0] ?? {};
+    const message = chain
+      ? 'refused a client certificate'
+      : 'refused a client without a certificate';
+    log.info({ subject, issuer, validTo }, message);
     socket.destroy();
   }
 }

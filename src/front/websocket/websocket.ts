@@ -1,22 +1,28 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { createWebSocketStream, WebSocketServer, type WebSocket } from 'ws';
 import { isRegion } from '../../core/arn.js';
 import { monotonic } from '../../core/clock.js';
 import { isKeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import type { HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Principal } from '../../iam/principal.js';
 import {
+  cloudHsmSettings,
   ENDPOINTS_EVENT,
   FOLLOW_HEADER,
+  P11_CLOUDHSM_HEADER,
   P11_RESUMABLE_SUBPROTOCOL,
   P11_SUBPROTOCOL,
   SUBPROTOCOLS,
+  type CloudHsmSettings,
   type Subprotocol,
 } from '../../protocol/keyspan/client-frames.js';
 import { ApplicationStreams } from './application-streams.js';
+import { getChain } from './client-certificate.js';
 import { readClientPrincipal } from './client-principal.js';
 import { Connection, type RequestLoad, type WebSocketEndpointOptions } from './connection.js';
 import { isSigned, signedCaller } from './signed-upgrade.js';
@@ -32,7 +38,7 @@ export class WebSocketEndpoint {
   readonly #applications = new Set<WebSocket>();
   /** applications that have not answered the last ping */
   readonly #silent = new WeakSet<WebSocket>();
-  readonly #streams = new ApplicationStreams((stream) => this.#options.pkcs11?.(stream));
+  readonly #streams = new ApplicationStreams();
   readonly #load: RequestLoad = { inflight: 0 };
   readonly #ping: NodeJS.Timeout;
   #pingedAt = monotonic();
@@ -119,15 +125,22 @@ export class WebSocketEndpoint {
   #pkcs11(request: IncomingMessage, socket: Socket, head: Buffer): void {
     const { pkcs11 } = this.#options;
     const region = P11_PATH.exec(request.url ?? '')?.[1] ?? '';
-    const principal = socket instanceof TLSSocket ? readClientPrincipal(socket) : undefined;
     if (!pkcs11 || !isRegion(region)) return refuse(socket, 404, 'Not Found');
-    if (!principal) return refuse(socket, 401, 'Unauthorized');
+    const header = request.headers[P11_CLOUDHSM_HEADER];
+    const isCertified = socket instanceof TLSSocket && socket.authorized;
+    const caller = (isCertified || header) && this.#authenticate(request, socket, region);
+    if (!caller || 'error' in caller) return refuse(socket, 401, 'Unauthorized');
+    const cloudHsm = header === undefined ? undefined : readCloudHsmSettings(String(header));
+    if (header !== undefined && !cloudHsm) return refuse(socket, 400, 'Bad Request');
+    const serve = (stream: Duplex): void => pkcs11(stream, { chain: getChain(socket), cloudHsm });
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
     const isResumable = offered.includes(P11_RESUMABLE_SUBPROTOCOL);
     if (!isResumable && !offered.includes(P11_SUBPROTOCOL)) {
       return refuse(socket, 400, 'Bad Request');
     }
-    const carry = isResumable ? this.#streams.find(request.headers, principal) : undefined;
+    const carry = isResumable
+      ? this.#streams.find(request.headers, caller.principal, serve)
+      : undefined;
     if (isResumable && !carry) return refuse(socket, 410, 'Gone');
     this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
       limitPongs(webSocket);
@@ -135,7 +148,7 @@ export class WebSocketEndpoint {
       this.#applications.add(webSocket);
       webSocket.once('close', () => this.#applications.delete(webSocket));
       if (carry) carry(webSocket);
-      else pkcs11(createWebSocketStream(webSocket));
+      else serve(createWebSocketStream(webSocket));
     });
   }
 
@@ -181,6 +194,9 @@ export class WebSocketEndpoint {
     webSocket.ping();
   }
 }
+
+const readCloudHsmSettings = (header: string): CloudHsmSettings | undefined =>
+  tryOr(() => cloudHsmSettings(JSON.parse(header)), undefined);
 
 /** ws answers each ping, even if the client reads none of the answers. */
 function limitPongs(webSocket: WebSocket): void {

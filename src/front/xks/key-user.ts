@@ -9,7 +9,7 @@ import type { KnownObject } from '../p11-rpc/known-object.js';
 import { TenantKeys } from './tenant-keys.js';
 
 export interface KeyUserOptions {
-  readonly cluster: Pick<RunningCluster, 'login' | 'logout' | 'objects' | 'users'>;
+  readonly cluster: Pick<RunningCluster, 'login' | 'logout' | 'objects' | 'users' | 'mtls'>;
   /** in lower case */
   readonly username: string;
   /** returns the current password */
@@ -52,6 +52,7 @@ export class KeyUser implements Disposable {
 
   /** @throws KeyspanError if the HSMs reject the login, or KeyspanDeadlineExceeded */
   async session(call: Call): Promise<ClusterSession> {
+    this.#options.cluster.mtls.require();
     const session = this.#session;
     // changing the password or deleting the user invalidates the login
     if (session?.role !== undefined) return session;

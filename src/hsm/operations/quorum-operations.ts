@@ -1,15 +1,18 @@
 import { KeyspanError } from '../../core/errors.js';
 import { isHsmKeyId } from '../../core/ids.js';
 import type { HsmFields, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
+import type { MtlsChange, MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
+import type { Approval } from '../../protocol/hsm/user-schemas.js';
+import type { MtlsDecision } from '../authority/mtls-authority.js';
 import type { Session } from '../authority/authority.js';
 import { maySee, getKeyObject } from '../authority/key-authority.js';
 import { findHeld } from '../state/held-keys.js';
 import { splitTokens } from '../../protocol/hsm/quorum-token.js';
 import type { Machine } from '../state/machine.js';
 import { requireApproval } from './quorum.js';
-import { quorumValueError, putQuorumValues, quorumValues } from '../state/quorum-values.js';
+import { changePolicies, quorumValueError, quorumValues, readPolicies } from '../state/policies.js';
 
-/** Operations on the tokens and values of quorum authentication. */
+/** Operations on quorum tokens, and on the policies that quorums protect. */
 export const listValues = (machine: Machine): HsmResults['quorum-values'] => quorumValues(machine);
 
 export function setValue(
@@ -22,9 +25,25 @@ export function setValue(
   const message = quorumValueError(values, service, value, admins);
   if (message !== undefined) throw new KeyspanError('HsmQuorumValueRefused', message);
   requireApproval(machine, session, { service: 'quorum' }, approval);
-  putQuorumValues(machine, { ...values, [service]: value });
+  changePolicies(machine, { quorum: { ...values, [service]: value } });
   return {};
 }
+
+export const readMtls = (machine: Machine): MtlsPolicy => readPolicies(machine).mtls;
+
+/** Builds the handler of a change to mutual TLS, which the quorum service `cluster` protects. */
+export const changeMtls =
+  <Fields extends { readonly approval?: Approval | undefined }>(
+    decide: (policy: MtlsPolicy, fields: Fields, session: Session) => MtlsDecision,
+  ) =>
+  (machine: Machine, session: Session, fields: Fields): MtlsChange => {
+    const before = readMtls(machine);
+    const mtls = decide(before, fields, session);
+    if ('refuse' in mtls) throw new KeyspanError(mtls.refuse, mtls.message);
+    requireApproval(machine, session, { service: 'cluster' }, fields.approval);
+    if (mtls !== before) changePolicies(machine, { mtls });
+    return { isChanged: mtls !== before };
+  };
 
 /** The services for which a role may have tokens. */
 const SERVICES_BY_ROLE: Readonly<Partial<Record<HsmRole, ReadonlySet<string>>>> = {

@@ -6,7 +6,7 @@ import { auditApprovals } from '../state/command-audit.js';
 import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
 import type { IssuedToken } from '../authority/quorum-tokens.js';
-import { quorumValues } from '../state/quorum-values.js';
+import { quorumValues } from '../state/policies.js';
 import type { UserRecord } from '../authority/records.js';
 import { isSignatureValid } from '../authority/user-factors.js';
 import type { Approval } from '../../protocol/hsm/user-schemas.js';

@@ -6,11 +6,11 @@ import type { Session } from '../authority/authority.js';
 import type { Machine } from '../state/machine.js';
 import { openSecret, sealSecret } from '../state/masking.js';
 import {
-  encodeQuorumValues,
-  quorumValues,
-  replaceQuorumValues,
-  restoreQuorumValues,
-} from '../state/quorum-values.js';
+  encodePolicies,
+  readPolicies,
+  replacePolicies,
+  restorePolicies,
+} from '../state/policies.js';
 import {
   decodeUsers,
   encodeUserRecord,
@@ -26,6 +26,7 @@ import { isSameUser } from './user-transfer.js';
 export interface UserTable {
   readonly users: readonly UserRecord[];
   readonly epoch: number;
+  /** the encoded policies: quorum values and mutual TLS */
   readonly quorum: Uint8Array | undefined;
   readonly stamp: number;
 }
@@ -48,7 +49,7 @@ function readWatermark({ member }: Machine): number {
 
 /** @param stamp the watermark of the last change; absent for joining HSMs and backups */
 export function sealUsers(machine: Machine, ...stamp: [number?]): Buffer {
-  const quorum = encodeQuorumValues(quorumValues(machine));
+  const quorum = encodePolicies(readPolicies(machine));
   return seal(machine, [...machine.users.values()], quorum, ...stamp);
 }
 
@@ -90,7 +91,7 @@ export function replaceUsers(machine: Machine, table: UserTable, by?: Session): 
     if (known) machine.closeUserSessions(username, by?.id);
     changes.push({ username, role, what: known ? 'changed' : 'created' });
   }
-  replaceQuorumValues(machine, table.quorum);
+  replacePolicies(machine, table.quorum);
   storeWatermark(machine, table.stamp);
   return changes;
 }
@@ -134,7 +135,7 @@ export function extractUsers(
   const all = missed
     ? combineUsers(present, users, missed)
     : combineUsers(users, present, unchanged);
-  const values = (missed ? undefined : quorum) ?? encodeQuorumValues(quorumValues(machine));
+  const values = (missed ? undefined : quorum) ?? encodePolicies(readPolicies(machine));
   return { sealed: seal(machine, all, values, stamp) };
 }
 
@@ -164,7 +165,7 @@ export function restoreUsers(
     ({ username }) => !machine.user(username) && !skipped.has(username),
   );
   if (!dryRun) for (const user of lost) machine.putUser(user);
-  const quorum = restoreQuorumValues(machine, table.quorum, { dryRun });
+  const quorum = restorePolicies(machine, table.quorum, { dryRun });
   return { users: lost.map(({ username }) => username), quorum, isNewer: false };
 }
 

@@ -117,6 +117,17 @@ const RULES: Rules = {
   'token-create': ({ session }) => [{ opcode: 'CN_GET_TOKEN', ...sessionUser(session) }],
   'token-delete': ({ session }) => [{ opcode: 'CN_DELETE_TOKEN', ...sessionUser(session) }],
   'quorum-set': ({ session }) => [{ opcode: 'CN_SET_M_VALUE', ...sessionUser(session) }],
+  'mtls-register': ({ session }) => [
+    { opcode: 'CN_CERT_AUTH_STORE_CERT', commandType: 'CN_CERT_AUTH_CMD', ...sessionUser(session) },
+  ],
+  'mtls-deregister': ({ session }) => [
+    {
+      opcode: 'CN_CERT_AUTH_REMOVE_CERT',
+      commandType: 'CN_CERT_AUTH_CMD',
+      ...sessionUser(session),
+    },
+  ],
+  'mtls-enforce': ({ session }) => [{ opcode: 'CN_SET_POLICY', ...sessionUser(session) }],
   generate: ({ fields: { kind, keyId: key } }) => [
     { opcode: kind === 'cluster-key' ? 'CN_GENERATE_KEY_PAIR' : 'CN_GENERATE_KEY', key },
   ],

@@ -46,6 +46,7 @@ export const OPCODES = {
   CN_APPROVE_TOKEN: null,
   CN_BACKUP_BEGIN: null,
   CN_BACKUP_END: null,
+  CN_CERT_AUTH_REMOVE_CERT: null,
   CN_CERT_AUTH_STORE_CERT: null,
   CN_CLOSE_SESSION: null,
   CN_CREATE_OBJECT: null,
@@ -57,6 +58,7 @@ export const OPCODES = {
   CN_RESTORE_BEGIN: null,
   CN_RESTORE_END: null,
   CN_SET_M_VALUE: null,
+  CN_SET_POLICY: null,
   CN_TOMBSTONE_OBJECT: null,
 } as const;
 export type Opcode = keyof typeof OPCODES;

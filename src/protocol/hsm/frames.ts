@@ -27,6 +27,7 @@ import {
   hsmPassword,
   type QuorumResults,
 } from './quorum-frames.js';
+import { MTLS_FIELDS, type MtlsResults } from './mtls-frames.js';
 import { username, role } from './user-schemas.js';
 import type { ReplicationResults } from './replication-frames.js';
 import { vaultFields, type VaultResults } from './vault-frames.js';
@@ -185,6 +186,11 @@ export const HSM_OPERATIONS = {
   'token-delete': operation(QUORUM_FIELDS['token-delete'], ADMIN_OR_CU),
   'quorum-values': operation(noFields, 'anyone'),
   'quorum-set': operation(QUORUM_FIELDS['quorum-set'], ADMIN, mutating),
+  // mutual TLS
+  'mtls-policy': operation(noFields, 'anyone'),
+  'mtls-register': operation(MTLS_FIELDS['mtls-register'], ADMIN, mutating),
+  'mtls-deregister': operation(MTLS_FIELDS['mtls-deregister'], ADMIN, mutating),
+  'mtls-enforce': operation(MTLS_FIELDS['mtls-enforce'], ADMIN, mutating),
   // keys
   generate: operation(
     object({
@@ -355,6 +361,7 @@ export interface HsmResults
     MemberResults,
     ReplicationResults,
     QuorumResults,
+    MtlsResults,
     ObjectResults,
     CryptoResults,
     VaultResults,

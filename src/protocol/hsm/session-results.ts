@@ -1,3 +1,4 @@
+import type { MtlsLevel } from './mtls-frames.js';
 import type { CliRole, AdminService } from './user-schemas.js';
 
 /** An HSM in the format of CloudHSM's CLI. `hsm-id` is added by Keyspan. */
@@ -72,6 +73,14 @@ export type ListedToken =
 
 export type QuorumValues = Readonly<Record<AdminService, number | 'inconsistent'>>;
 
+/** A trust anchor for mutual TLS, in the format of CloudHSM's CLI. */
+export interface ListedAnchor {
+  readonly 'certificate-reference': string;
+  /** PEM */
+  readonly certificate: string;
+  readonly 'cluster-coverage': Coverage;
+}
+
 /** An owner of a key, or a user with whom it is shared. */
 export interface KeyUser {
   readonly username: string;
@@ -122,6 +131,11 @@ export interface HsmSessionResults {
   QuorumGenerate: { readonly tokens: readonly UnsignedToken[] };
   QuorumSetValue: Empty;
   QuorumDelete: Empty;
+  MtlsListTrustAnchors: { readonly anchors: readonly ListedAnchor[] };
+  MtlsGetEnforcement: { readonly level: MtlsLevel | 'inconsistent' };
+  MtlsRegisterTrustAnchor: { readonly anchor: ListedAnchor };
+  MtlsDeregisterTrustAnchor: Empty;
+  MtlsSetEnforcement: Empty;
   KeyFind: {
     /** `DescribedKey` if `verbose` is true */
     readonly keys: readonly (DescribedKey | BriefKey)[];

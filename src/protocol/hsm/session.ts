@@ -32,6 +32,7 @@ import {
   role,
 } from './user-schemas.js';
 import { keyReference, label } from './key-schemas.js';
+import { MTLS_LEVELS } from './mtls-frames.js';
 
 export type { PairSpec, SecretSpec, SignMechanism, WrapMechanism } from './mechanisms.js';
 export type {
@@ -110,6 +111,8 @@ export const HSM_SESSION_ACTIONS = {
   ClusterActivate: object({ cluster, password: chosenPassword }),
   QuorumList: object({ cluster, session: optional(session) }),
   QuorumListValues: object({ cluster, session: optional(session) }),
+  MtlsListTrustAnchors: object({ cluster, session: optional(session) }),
+  MtlsGetEnforcement: object({ cluster, session: optional(session) }),
   /** a challenge from each HSM, for a login with a second factor */
   UserMfaTokens: object({ cluster, username, role }),
   UserLogin: object({ cluster, username, role, password, mfa: optional(signedTokens) }),
@@ -159,6 +162,16 @@ export const HSM_SESSION_ACTIONS = {
     approval: approved,
   }),
   QuorumDelete: object({ session, scope: oneOf('user', 'all') }),
+  // mutual TLS: for admins
+  /** `certificate`: a root, or a CA with its issuers, in PEM */
+  MtlsRegisterTrustAnchor: object({
+    session,
+    certificate: text({ max: LIMITS.trust_anchor_max_bytes }),
+    approval: approved,
+  }),
+  MtlsDeregisterTrustAnchor: object({ session, reference: int({ min: 0 }), approval: approved }),
+  /** only for the user `admin`, on a connection with a certificate from a trust anchor */
+  MtlsSetEnforcement: object({ session, level: oneOf(...MTLS_LEVELS), approval: approved }),
   // keys: for crypto-users
   /** keys that the user may see, sorted by reference; an admin sees only references and labels */
   KeyFind: object({
@@ -276,6 +289,8 @@ const CLUSTER_ACTIONS: ReadonlySet<HsmSessionAction> = new Set<HsmSessionAction>
   'ClusterActivate',
   'QuorumList',
   'QuorumListValues',
+  'MtlsListTrustAnchors',
+  'MtlsGetEnforcement',
   'UserMfaTokens',
   'UserLogin',
 ]);
@@ -287,6 +302,8 @@ const READ_ONLY: ReadonlySet<string> = new Set<HsmSessionAction>([
   'UserList',
   'QuorumList',
   'QuorumListValues',
+  'MtlsListTrustAnchors',
+  'MtlsGetEnforcement',
   'UserMfaTokens',
   'KeyFind',
   'KeyPublic',

@@ -1,3 +1,4 @@
+import { Mtls } from '../../../src/cluster/trust/mtls.js';
 import { beforeEach, expect, test } from 'vitest';
 import type { RequestEvent } from '../../../src/audit/events.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
@@ -30,7 +31,8 @@ function plane(more: object = {}): DataPlane {
     ...more,
   } as unknown as HsmSessionHandlers;
   const events = { requestEvent: (event: RequestEvent) => void lines.push(event) };
-  return new DataPlane({ events } as unknown as DataPlaneOptions, handlers);
+  const findCluster = (): object => ({ mtls: new Mtls(() => []) });
+  return new DataPlane({ events, findCluster } as unknown as DataPlaneOptions, handlers);
 }
 
 const entry = newHsmId();

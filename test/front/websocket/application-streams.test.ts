@@ -17,28 +17,30 @@ afterEach(() => void vi.useRealTimers());
 
 test('a stream can be resumed only by its own principal, and only while the server still knows it', async () => {
   const opened: ResumableStream[] = [];
-  const streams = new ApplicationStreams((stream) => opened.push(stream));
+  const streams = new ApplicationStreams();
+  const keep = (stream: ResumableStream): void => void opened.push(stream);
   const id = randomBytes(32).toString('base64url');
-  expect(streams.find(headers(id, true), alice)).toBeUndefined();
-  expect(streams.find(headers('guessable'), alice)).toBeUndefined();
-  expect(streams.find({}, alice)).toBeUndefined();
+  expect(streams.find(headers(id, true), alice, keep)).toBeUndefined();
+  expect(streams.find(headers('guessable'), alice, keep)).toBeUndefined();
+  expect(streams.find({}, alice, keep)).toBeUndefined();
   expect(opened).toEqual([]);
-  expect(streams.find(headers(id), alice)).toBeTypeOf('function');
-  expect(streams.find(headers(id, true), bob)).toBeUndefined();
-  expect(streams.find(headers(id), bob)).toBeUndefined();
-  expect(streams.find(headers(id, true), alice)).toBeTypeOf('function');
+  expect(streams.find(headers(id), alice, keep)).toBeTypeOf('function');
+  expect(streams.find(headers(id, true), bob, keep)).toBeUndefined();
+  expect(streams.find(headers(id), bob, keep)).toBeUndefined();
+  expect(streams.find(headers(id, true), alice, keep)).toBeTypeOf('function');
   expect(opened).toHaveLength(1);
   vi.advanceTimersByTime(LIMITS.p11_resume_timeout_ms);
   await new Promise((resolve) => setImmediate(resolve));
   expect(opened[0]?.destroyed).toBe(true);
-  expect(streams.find(headers(id, true), alice)).toBeUndefined();
+  expect(streams.find(headers(id, true), alice, keep)).toBeUndefined();
 });
 
 test('all streams are destroyed when their endpoint closes', () => {
   const opened: ResumableStream[] = [];
-  const streams = new ApplicationStreams((stream) => opened.push(stream));
+  const streams = new ApplicationStreams();
+  const keep = (stream: ResumableStream): void => void opened.push(stream);
   for (let i = 0; i < 3; i += 1) {
-    streams.find(headers(randomBytes(32).toString('base64url')), alice);
+    streams.find(headers(randomBytes(32).toString('base64url')), alice, keep);
   }
   streams[Symbol.dispose]();
   expect(opened.map(({ destroyed }) => destroyed)).toEqual([true, true, true]);

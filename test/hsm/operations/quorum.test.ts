@@ -4,7 +4,7 @@ import { newBootId, newHsmId, newHsmKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { requireApproval, type ApprovalRequirement } from '../../../src/hsm/operations/quorum.js';
 import { QuorumTokens } from '../../../src/hsm/authority/quorum-tokens.js';
-import { quorumValueError, replaceQuorumValues } from '../../../src/hsm/state/quorum-values.js';
+import { quorumValueError, replacePolicies } from '../../../src/hsm/state/policies.js';
 import { MachineFixture, PASSWORDS } from '../../support/hsm-machine.js';
 import { TokenSigner } from '../../support/token-signer.js';
 import type { SignedToken, Approval } from '../../../src/protocol/hsm/user-schemas.js';
@@ -340,7 +340,7 @@ describe('quorum values', () => {
     }
     expect(fixture.machine.user('alice')).toMatchObject({ version: 2, quorum: true });
     // as when restoring a backup taken before any quorum values were set
-    replaceQuorumValues(fixture.machine);
+    replacePolicies(fixture.machine);
     expect(await fixture.ask('quorum-values', {})).toEqual(ones);
   });
 });

@@ -155,6 +155,20 @@ test('quorum commands are logged', async () => {
   expect(found.at(-2)).toMatchObject({ userName: 'carol', logType: 'MGMT_USER_DETAILS_LOG' });
 });
 
+test('changes to mutual TLS are logged', async () => {
+  const as = { session: sessions.admin };
+  const found = await captureEntries(async () => {
+    await client.ask('mtls-register', { certificate: 'PEM' }, as);
+    await client.ask('mtls-enforce', { level: 'none', isMutual: true }, as);
+    await client.ask('mtls-deregister', { reference: 1 }, as);
+  });
+  expect(codes(found)).toEqual([
+    'CN_CERT_AUTH_STORE_CERT',
+    'CN_SET_POLICY',
+    'CN_CERT_AUTH_REMOVE_CERT',
+  ]);
+});
+
 test('key commands are logged', async () => {
   const as = { session: sessions.alice };
   const appliance = { session: sessions.appliance };
@@ -366,7 +380,8 @@ test('a backup is logged once, not for each key', async () => {
 const SILENT = `
   backup-keys data-key data-key-pair decrypt digest direct-use encrypt fault-add fault-clear
   fault-list find identity info inventory key-acceptable key-agree key-decapsulate key-destroyable
-  key-encapsulate key-find key-renew key-sign key-verify mfa-challenge object-find p11-cipher
+  key-encapsulate key-find key-renew key-sign key-verify mfa-challenge mtls-policy
+  object-find p11-cipher
   p11-sign p11-verify partition-attach partition-call partition-close partition-detach
   partition-direct partition-download partition-init partition-mechanisms partition-objects
   partition-open partition-seal partition-upload quorum-values random record-extract reencrypt

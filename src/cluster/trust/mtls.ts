@@ -1,0 +1,108 @@
+import { X509Certificate } from 'node:crypto';
+import { deadlineIn, type Deadline } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import type { HsmId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { NO_MTLS, type MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
+import { chainsTo, type ClientChain } from './client-chain.js';
+
+/** The parts of a cluster's member that this file needs. */
+interface Member {
+  readonly id: HsmId;
+  readonly isReachable: boolean;
+  ask(
+    operation: 'mtls-policy',
+    fields: Record<string, never>,
+    deadline: Deadline,
+  ): Promise<MtlsPolicy>;
+}
+
+/**
+ * Decides which clients may use a cluster (src/cluster/DESIGN.md, "Mutual TLS"). The HSMs keep the
+ * policy, but TLS ends in the daemon, so the daemon follows a copy of the newest one.
+ */
+export class Mtls {
+  readonly #members: () => readonly Member[];
+  readonly #policies = new Map<HsmId, MtlsPolicy>();
+  readonly #listeners = new Set<() => void>();
+  #policy = NO_MTLS;
+  #authorities: readonly X509Certificate[] = [];
+  /** a connection's chain is verified once for each policy */
+  #verdicts = new WeakMap<ClientChain, boolean>();
+
+  constructor(members: () => readonly Member[]) {
+    this.#members = members;
+  }
+
+  get policy(): MtlsPolicy {
+    return this.#policy;
+  }
+
+  get isEnforced(): boolean {
+    return this.#policy.level === 'cluster';
+  }
+
+  /** Whether a client's certificate comes from a registered trust anchor. */
+  trusts(chain: ClientChain | undefined): boolean {
+    if (!chain) return false;
+    const verdict =
+      this.#verdicts.get(chain) ?? this.#authorities.some((ca) => chainsTo(ca, chain, Date.now()));
+    this.#verdicts.set(chain, verdict);
+    return verdict;
+  }
+
+  /** @param chain undefined for a client without a certificate */
+  admits(chain?: ClientChain): boolean {
+    return !this.isEnforced || this.trusts(chain);
+  }
+
+  /** @throws KeyspanError HsmMtlsRequired */
+  require(chain?: ClientChain): void {
+    if (!this.admits(chain)) throw new KeyspanError('HsmMtlsRequired');
+  }
+
+  /** Orders HSMs so that those with the newest policy come first, for use with `sort`. */
+  readonly newestFirst = (a: HsmId, b: HsmId): number =>
+    (this.#policies.get(b)?.revision ?? 0) - (this.#policies.get(a)?.revision ?? 0);
+
+  /** @returns a function that removes the listener */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Reads an HSM's policy. This must succeed before the HSM enters service. */
+  async read(member: Member): Promise<void> {
+    await this.#fetch(member);
+    this.#adoptNewest();
+  }
+
+  /** Reads the policies again after a change. HSMs that do not answer are read when they return. */
+  async refresh(): Promise<void> {
+    const reachable = this.#members().filter(({ isReachable }) => isReachable);
+    const outcomes = await Promise.allSettled(reachable.map((member) => this.#fetch(member)));
+    const answered = reachable.filter((_, at) => outcomes[at]?.status === 'fulfilled');
+    if (answered.length === 0) return;
+    // after a snapshot is restored, what the others last said would look newer
+    for (const id of this.#policies.keys()) {
+      if (!answered.some((member) => member.id === id)) this.#policies.delete(id);
+    }
+    this.#adoptNewest();
+  }
+
+  async #fetch(member: Member): Promise<void> {
+    const deadline = deadlineIn(LIMITS.request_timeout_ms);
+    this.#policies.set(member.id, await member.ask('mtls-policy', {}, deadline));
+  }
+
+  #adoptNewest(): void {
+    const known = this.#members().flatMap(({ id }) => this.#policies.get(id) ?? []);
+    const [newest = NO_MTLS] = known.sort((a, b) => b.revision - a.revision);
+    if (JSON.stringify(newest) === JSON.stringify(this.#policy)) return;
+    this.#policy = newest;
+    // of a chain, this parses the first certificate: the CA that was registered
+    this.#authorities = newest.anchors.map(({ certificate }) => new X509Certificate(certificate));
+    this.#verdicts = new WeakMap();
+    for (const listener of this.#listeners) listener();
+  }
+}

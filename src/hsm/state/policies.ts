@@ -1,0 +1,93 @@
+import { asBuffer } from '../../core/bytes.js';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
+import { mtlsPolicy, NO_MTLS, type MtlsPolicy } from '../../protocol/hsm/mtls-frames.js';
+import { accept, int, oneOf, tuple } from '../../protocol/schema.js';
+import type { AdminService } from '../../protocol/hsm/session.js';
+import type { HsmQuorumValues } from '../../protocol/hsm/quorum-frames.js';
+import type { Machine } from './machine.js';
+
+/** What admins set for a whole HSM. It is one record on the token, and travels with the users. */
+export interface Policies {
+  /** the number of admins who must approve operations of each service; 1 means no quorum */
+  readonly quorum: HsmQuorumValues;
+  readonly mtls: MtlsPolicy;
+}
+
+const VERSION = 1;
+/** The version with mutual TLS. Older HSMs reject it, instead of silently not enforcing it. */
+const MTLS_VERSION = 2;
+const RECORD = 'quorum';
+const DEFAULTS: Policies = { quorum: { user: 1, quorum: 1, cluster: 1 }, mtls: NO_MTLS };
+
+const value = int({ min: 1, max: LIMITS.quorum_approvals_max });
+const withoutMtls = tuple(oneOf(VERSION), value, value, value);
+const withMtls = tuple(oneOf(MTLS_VERSION), value, value, value, mtlsPolicy);
+
+/** @throws KeyspanError HsmBadRecord */
+function decodePolicies(body: Uint8Array): Policies {
+  const stored = decodeCbor(body, 'HsmBadRecord');
+  const read = accept(withoutMtls, stored) ?? accept(withMtls, stored);
+  if (!read) throw new KeyspanError('HsmBadRecord', 'the quorum values cannot be read');
+  const [, user, quorum, cluster, mtls = NO_MTLS] = read;
+  return { quorum: { user, quorum, cluster }, mtls };
+}
+
+export function readPolicies(machine: Machine): Policies {
+  const body = machine.member.metadata.get(RECORD);
+  return body ? decodePolicies(body) : DEFAULTS;
+}
+
+export const quorumValues = (machine: Machine): HsmQuorumValues => readPolicies(machine).quorum;
+
+/**
+ * Writes the policies if the token has none.
+ * @returns whether it had lost policies other than the defaults
+ */
+export function restorePolicies(
+  { member: { metadata } }: Machine,
+  body: Uint8Array | undefined,
+  { dryRun }: { dryRun: boolean },
+): boolean {
+  if (!body || metadata.get(RECORD)) return false;
+  if (!dryRun) metadata.put(RECORD, body);
+  return !asBuffer(body).equals(encodePolicies(DEFAULTS));
+}
+
+/** The encoding on the token, for joining HSMs and in backups. */
+export function encodePolicies({ quorum: { user, quorum, cluster }, mtls }: Policies): Uint8Array {
+  const values = [user, quorum, cluster];
+  return encodeCbor(mtls.revision === 0 ? [VERSION, ...values] : [MTLS_VERSION, ...values, mtls]);
+}
+
+export function changePolicies(machine: Machine, change: Partial<Policies>): void {
+  machine.member.metadata.put(RECORD, encodePolicies({ ...readPolicies(machine), ...change }));
+}
+
+/** @param body undefined for an old backup that has no policies */
+export function replacePolicies({ member: { metadata } }: Machine, body?: Uint8Array): void {
+  if (!body) return metadata.delete(RECORD);
+  decodePolicies(body);
+  const present = metadata.get(RECORD);
+  // skip an unchanged value, because each write to the token takes milliseconds
+  if (!present || !asBuffer(present).equals(body)) metadata.put(RECORD, body);
+}
+
+/** Returns the reason why a value cannot be set, or undefined if it can. */
+export function quorumValueError(
+  values: HsmQuorumValues,
+  service: AdminService,
+  wanted: number,
+  admins: number,
+): string | undefined {
+  if (wanted > admins) {
+    return `The quorum value must not be greater than the number of admins, which is ${admins}`;
+  }
+  if (service !== 'quorum') {
+    if (wanted <= values.quorum) return undefined;
+    return 'The value must not be greater than that of the quorum service. Raise that one first';
+  }
+  if (wanted >= Math.max(values.user, values.cluster)) return undefined;
+  return 'The value must not be less than those of the user and cluster services. Lower them first';
+}
