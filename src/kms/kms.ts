@@ -21,6 +21,7 @@ import { ciphertextFault } from './keys/ciphertext-diagnosis.js';
 import { KeyInventory } from './keys/key-inventory.js';
 import { ExplainedError } from './explained-error.js';
 import { explainAccess } from './access/explanation.js';
+import { takeMaterialTag } from './formats/custom-tags.js';
 import { RecordCache } from './cache/record-cache.js';
 import { GrantTokens } from './tokens/grant-tokens.js';
 import { ImportTokens } from './tokens/import-tokens.js';
@@ -253,10 +254,12 @@ export class Kms implements AsyncDisposable {
       const place = { account: caller.principal.account, region: caller.region };
       this.#quotas.take(place, action, params);
     }
-    const parsed = parseKmsRequest(action, params, encoding);
+    const custom = takeMaterialTag(action, params);
+    const parsed = parseKmsRequest(action, custom?.params ?? params, encoding);
     const request: KmsRequest = {
       action: parsed.action,
       params: parsed.params,
+      customMaterial: custom?.material,
       caller,
       call,
       resource: undefined,

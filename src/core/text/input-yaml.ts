@@ -9,6 +9,8 @@ const YAML_ERRORS: Readonly<Record<string, string>> = {
   TAB_AS_INDENT: 'indented with a tab; YAML needs spaces',
 };
 
+type YamlSchema = 'core' | 'failsafe';
+
 const SPACE = 'a no-break space, where YAML needs a plain one';
 
 const lineAt = (text: string, at: number): string =>
@@ -17,9 +19,10 @@ const lineAt = (text: string, at: number): string =>
 /**
  * Parses JSON or YAML from a user. JSON is tried first, because the YAML parser is slow. The
  * parsers' messages are not shown, because they quote the input, which may be secret.
+ * @param schema with `failsafe`, all scalars in YAML are strings
  * @throws InputError with line and column
  */
-export async function parseInputYaml(given: string): Promise<unknown> {
+export async function parseInputYaml(given: string, schema: YamlSchema = 'core'): Promise<unknown> {
   const text = normalizeLineEnds(given);
   let fault: unknown;
   if (text.trimStart().startsWith('{')) {
@@ -30,7 +33,7 @@ export async function parseInputYaml(given: string): Promise<unknown> {
     }
   }
   try {
-    return await parseYaml(text);
+    return await parseYaml(text, schema);
   } catch (error) {
     // report the JSON error for input that starts like JSON
     throw /^\s*\{\s*"/.test(text) ? fault : error;
@@ -55,9 +58,13 @@ function* tokenize(text: string, { Lexer, Parser }: typeof Yaml): Generator<Yaml
   yield* parser.end();
 }
 
-async function parseYaml(text: string): Promise<unknown> {
+async function parseYaml(text: string, schema: YamlSchema): Promise<unknown> {
   const yaml = await import('yaml');
-  const composer = new yaml.Composer({ logLevel: 'error', merge: true });
+  const composer = new yaml.Composer({
+    logLevel: 'error',
+    merge: true,
+    ...(schema === 'failsafe' && { schema }),
+  });
   const [document, second] = composer.compose(tokenize(text, yaml), true, text.length);
   const wrong = document?.errors[0];
   if (wrong) {

@@ -100,7 +100,7 @@ async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise
       try {
         result[await seedKeyWithRetries(keys[at] as SeededKey, target)] += 1;
       } catch (error) {
-        failure ??= withPath(error, `keys[${at}]`);
+        failure ??= withPath(error, keys[at]?.place ?? `keys[${at}]`);
       }
     }
   };

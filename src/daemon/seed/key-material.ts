@@ -1,9 +1,8 @@
 import { describeMaterial, secretLengths } from '../../cluster/sessions/vault-key-specs.js';
 import { parseBase64, parseHex } from '../../core/bytes.js';
-import { detectPairSpec, deriveSpki } from '../../core/spki.js';
-import { describeKey, readPrivateKey } from '../../core/text/input-keys.js';
 import { explainInput } from '../../core/text/input-text.js';
 import { isPairSpec, type HmacSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
+import { readPairMaterial } from '../../kms/formats/custom-tags.js';
 import { SchemaError, type Schema } from '../../protocol/schema.js';
 
 const HEX = /^(?:[0-9a-fA-F]{2})+$/;
@@ -37,8 +36,5 @@ const privateKey =
     const refuse = (reason: string): SchemaError =>
       new SchemaError(`must be an unencrypted private key of spec ${spec}: ${reason}`);
     if (typeof value !== 'string') throw refuse('it is not a string');
-    const key = explainInput(() => readPrivateKey(value), refuse);
-    const pkcs8 = key.export({ format: 'der', type: 'pkcs8' });
-    if (detectPairSpec(deriveSpki(pkcs8)) === spec) return pkcs8;
-    throw refuse(`it is ${describeKey(key)}`);
+    return explainInput(() => readPairMaterial(value, spec), refuse);
   };

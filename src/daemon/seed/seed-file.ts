@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { tokenSpecs, type TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { SchemaError, optional, orElse } from '../../protocol/schema.js';
 import { parseInputYaml } from '../../core/text/input-yaml.js';
+import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './seed-accounts.js';
 import { strictObject } from './seed-schemas.js';
 import { readKeys, type SeededKey } from './seed-keys.js';
@@ -44,7 +45,7 @@ export async function readSeed(path: string): Promise<Seed> {
 export async function parseSeed(content: string): Promise<Seed> {
   try {
     const value = (await parseInputYaml(content)) ?? {};
-    if (isLocalKmsSeed(value)) throw refused(LOCAL_KMS);
+    if (isLocalKmsSeed(value)) return await parseLocalKmsSeed(content);
     return seedSchema(dropIgnoredSections(value));
   } catch (error) {
     if (error instanceof InputError) throw refused(error.message);
@@ -55,16 +56,9 @@ export async function parseSeed(content: string): Promise<Seed> {
   }
 }
 
-const LOCAL_KMS =
-  'it is a seed file of local-kms, which Keyspan does not read. See docs/ci.md for the format.';
-
-/** local-kms has the sections `Keys`, grouped by kind, and `Aliases`. */
-function isLocalKmsSeed(value: unknown): boolean {
-  const { Keys, Aliases } = value as { Keys?: unknown; Aliases?: unknown };
-  const first = (list: unknown): unknown => (Array.isArray(list) ? list[0] : undefined);
-  const has = (one: unknown, name: string): boolean => Object.hasOwn(Object(one) as object, name);
-  const hasKeys = has(Keys, 'Symmetric') || has(Keys, 'Asymmetric') || has(first(Keys), 'Metadata');
-  return hasKeys || has(first(Aliases), 'AliasName');
+async function parseLocalKmsSeed(content: string): Promise<Seed> {
+  const value = dropIgnoredSections(await parseInputYaml(content, 'failsafe'));
+  return { accounts: readAccounts({}), keys: readLocalKmsSeed(value) };
 }
 
 /** Removes empty sections, and fields that start with `x-`, which hold YAML anchors. */

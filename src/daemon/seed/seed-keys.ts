@@ -5,6 +5,7 @@ import type { VaultKeySpec } from '../../core/vault.js';
 import { parseSeededPolicy } from '../../iam/policies/policy-document.js';
 import { digestGrantTerms, type GrantTerms } from '../../kms/records/grant-records.js';
 import { readTerms } from '../../kms/grants/grant-terms.js';
+import { MATERIAL_TAG } from '../../kms/formats/custom-tags.js';
 import { readKeyKind, toVaultKeyKind } from '../../kms/formats/key-spec.js';
 import type { KeySeed } from '../../kms/jobs/seeding.js';
 import {
@@ -30,6 +31,8 @@ export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
   Partial<Pick<KeySeed, 'account' | 'region'>> & {
     /** for a multi-Region key, the regions of its replicas */
     readonly replicaRegions?: readonly string[];
+    /** where the file defines it, if not under `keys` */
+    readonly place?: string;
   };
 
 /** Passes a value through, to be validated once the key's spec is known. */
@@ -37,6 +40,10 @@ const unread: Schema<unknown> = (value) => value;
 
 const ALIAS = /^alias\/[a-zA-Z0-9:/_-]{1,250}$/;
 const isFreeAlias = (name: string): boolean => ALIAS.test(name) && !name.startsWith('alias/aws/');
+export const aliasName = checked<string>(
+  isFreeAlias,
+  'alias/ followed by letters, digits, /, _, - or :, and must not start with alias/aws/',
+);
 const context: Schema<ReadonlyMap<string, string>> = (value) =>
   new Map(Object.entries(mapOf(text({ min: 0, max: 8_192 }))(value)));
 
@@ -83,18 +90,7 @@ const keySchema = strictObject({
   rotation: optional(int({ min: 90, max: LIMITS.kms_rotation_period_max_days })),
   policy: optional(policy((json) => parseSeededPolicy(json, 'key'))),
   tags: optional(tags),
-  aliases: orElse(
-    list(
-      checked<string>(
-        isFreeAlias,
-        'alias/ followed by letters, digits, /, _, - or :, and must not start with alias/aws/',
-      ),
-      {
-        max: LIMITS.kms_aliases_per_key_max,
-      },
-    ),
-    [],
-  ),
+  aliases: orElse(list(aliasName, { max: LIMITS.kms_aliases_per_key_max }), []),
   grants: orElse(list(grant, { max: LIMITS.seed_key_writes_max }), []),
 });
 
@@ -131,6 +127,9 @@ function seededKey(key: Infer<typeof keySchema>): SeededKey {
   const { id, account, enabled, aliases, description, keySpec, keyUsage, ...rest } = key;
   const { rotation: rotationDays, grants, replicas } = rest;
   refuseReplicas(key);
+  if (rest.tags?.some((tag) => tag.key === MATERIAL_TAG)) {
+    throw new SchemaError('is only for CreateKey; use `material`', ['tags', MATERIAL_TAG]);
+  }
   const kind = {
     ...(isMultiRegionKeyId(id) && { MultiRegion: true }),
     ...(keySpec !== undefined && { KeySpec: keySpec }),
@@ -187,7 +186,7 @@ function refuseRotation(key: Infer<typeof keySchema>): void {
   if (field) throw new SchemaError('is only for keys of spec SYMMETRIC_DEFAULT', [field]);
 }
 
-function refuseDuplicates(values: readonly string[], field: string): void {
+export function refuseDuplicates(values: readonly string[], field: string): void {
   if (new Set(values).size < values.length) throw new SchemaError('has a duplicate', [field]);
 }
 

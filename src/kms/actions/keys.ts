@@ -1,4 +1,5 @@
 import { keyArn } from '../../core/arn.js';
+import { wipe } from '../../core/bytes.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { completionPart } from '../../core/completion.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -10,6 +11,7 @@ import {
   type MaterialId,
 } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import type { KeyState } from '../../protocol/aws/kms-fields.js';
 import type { AccessDetails } from '../access/access-context.js';
@@ -24,7 +26,8 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { createKeyPart } from '../records/due-keys.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import { requireState } from '../keys/key.js';
-import { algorithmFields, readKeyKind } from '../formats/key-spec.js';
+import { ID_TAG, readCustomId, readCustomMaterial } from '../formats/custom-tags.js';
+import { algorithmFields, readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
 import { changeKey } from '../keys/key-change.js';
 import { findKey, findKeyById } from '../keys/key-lookup.js';
 import { addMaterial, commitPrepared, NOTHING } from '../keys/materials.js';
@@ -45,12 +48,54 @@ import { readTags, requestTags } from './tags.js';
 
 const LIST_LIMIT = 100;
 
+/** No commit protects an id across accounts and regions, so requests for one id take turns. */
+const customIds = new KeyedQueue();
+
 export async function createKey(
   kms: KmsContext,
   request: KmsRequest<'CreateKey'>,
 ): Promise<KmsResponse> {
-  const id = request.params.MultiRegion ? newMultiRegionKeyId() : newKmsKeyId();
-  const key = newKey(kms, request, id);
+  const id = readCustomId(request.params);
+  if (id === undefined) {
+    const random = request.params.MultiRegion ? newMultiRegionKeyId() : newKmsKeyId();
+    return await storeKey(kms, request, newKey(kms, request, random));
+  }
+  return await customIds.run(id, async () => {
+    const key = newKey(kms, request, id);
+    requireFreeId(kms, key);
+    return await storeKey(kms, request, key);
+  });
+}
+
+/** @throws AlreadyExistsException */
+function requireFreeId({ records }: KmsContext, key: KeyRecord): void {
+  if (!records.isElsewhere(key) && !records.hasKeyInAnyRegion(key.id)) return;
+  const message = `The key id ${key.id} in the tag ${ID_TAG} is already taken.`;
+  throw new KeyspanError('AlreadyExistsException', message);
+}
+
+/** Creates a key with the material of its request, if there is any. */
+async function storeKey(
+  kms: KmsContext,
+  request: KmsRequest<'CreateKey'>,
+  key: KeyRecord,
+): Promise<KmsResponse> {
+  const { customMaterial } = request;
+  if (customMaterial === undefined) return await commitKey(kms, request, key);
+  const given = readCustomMaterial(customMaterial, { ...key, spec: toVaultKeyKind(key).spec });
+  try {
+    return await commitKey(kms, request, key, given);
+  } finally {
+    wipe(given);
+  }
+}
+
+async function commitKey(
+  kms: KmsContext,
+  request: KmsRequest<'CreateKey'>,
+  key: KeyRecord,
+  given?: Uint8Array,
+): Promise<KmsResponse> {
   const inKeyStore = requireKeyStore(kms, request);
   if (key.origin === 'EXTERNAL') return await createEmptyKey(kms, request, key);
   let created: KeyRecord | undefined;
@@ -61,7 +106,7 @@ export async function createKey(
     const creation = joinParts(createKeyPart(created), inKeyStore);
     return { part: joinParts(creation, completionPart(request.call, kept)) };
   };
-  await addMaterial(kms, request, key, complete, keyQuota(kms.records, key));
+  await addMaterial(kms, { call: request.call, given }, key, complete, keyQuota(kms.records, key));
   return { KeyMetadata: created && withKeyStore(kms, created, toKeyMetadata(created)) };
 }
 

@@ -233,6 +233,11 @@ export class RecordCache implements AsyncDisposable {
     return owner !== account || !(isMultiRegionKeyId(id) || this.#index.place(id, region));
   }
 
+  /** Includes keys that are past their deletion date and not yet removed. */
+  hasKeyInAnyRegion(id: KmsKeyId): boolean {
+    return this.#index.hasKeyWithId(id);
+  }
+
   keyCount(account: string, region: string): number {
     return this.#index.keyCount(account, region);
   }

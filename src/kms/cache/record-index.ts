@@ -107,6 +107,12 @@ export class RecordIndex {
     return this.#entries.has(path);
   }
 
+  hasKeyWithId(id: KmsKeyId): boolean {
+    let place = this.#locations.get(id);
+    while (place && !this.hasKey(place.path)) place = place.next;
+    return place !== undefined;
+  }
+
   aliasPaths(key: StoredKey): string[] {
     return [...(this.#aliasesByKey.get(key.path) ?? [])].sort();
   }

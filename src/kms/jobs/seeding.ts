@@ -5,14 +5,7 @@ import type { Call } from '../../core/call.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newMaterialId, type GrantId, type KmsKeyId, type MaterialId } from '../../core/ids.js';
-import { deriveSpki } from '../../core/spki.js';
-import {
-  canImport,
-  isPairSpec,
-  type PreparedKey,
-  type Vault,
-  type VaultKeyKind,
-} from '../../core/vault.js';
+import { canImport, type PreparedKey, type Vault, type VaultKeyKind } from '../../core/vault.js';
 import type { KmsParams } from '../../protocol/aws/kms.js';
 import { checkAliasName, putAlias } from '../actions/aliases.js';
 import { createKeyPart } from '../records/due-keys.js';
@@ -21,17 +14,13 @@ import { requireGrantable } from '../grants/grant-terms.js';
 import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
 import { keyQuota, toKeyMetadata, newKey } from '../actions/keys.js';
 import { addReplica } from '../actions/replication.js';
+import { summarizeImports } from '../keys/imported-materials.js';
 import { requireState } from '../keys/key.js';
 import { findPrimary } from '../keys/related-keys.js';
-import {
-  commitPrepared,
-  importedMaterialId,
-  importedPairId,
-  putMaterial,
-} from '../keys/materials.js';
+import { commitPrepared, deriveMaterialId, putMaterial } from '../keys/materials.js';
 import { simulatedSeconds, type KeyRecord, type MaterialRecord } from '../records/records.js';
 import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
-import { enabledAt } from '../keys/rotation-schedule.js';
+import { enabledAt, type Rotation } from '../keys/rotation-schedule.js';
 
 /** A key with fixed id and material, for test fixtures. */
 export interface KeySeed {
@@ -44,19 +33,21 @@ export interface KeySeed {
   readonly primaryRegion?: string | undefined;
   /**
    * in the format that vaults import, oldest first, so the last one is current; if empty, a vault
-   * generates one
+   * generates one, unless the key's origin is EXTERNAL
    */
   readonly materials: readonly Uint8Array[];
   readonly isEnabled: boolean;
   /** the period of automatic rotation in days; absent: not enabled */
   readonly rotationDays?: number | undefined;
+  /** the first automatic rotation in seconds since 1970; by default after one period */
+  readonly nextRotation?: number | undefined;
   /** with the prefix `alias/` */
   readonly aliases: readonly string[];
   readonly grants: readonly GrantTerms[];
   /** other parameters of CreateKey */
   readonly params: Pick<
     KmsParams<'CreateKey'>,
-    'Description' | 'KeySpec' | 'KeyUsage' | 'MultiRegion' | 'Policy' | 'Tags'
+    'Description' | 'KeySpec' | 'KeyUsage' | 'MultiRegion' | 'Origin' | 'Policy' | 'Tags'
   >;
 }
 
@@ -82,11 +73,8 @@ export function isSeeded({ records }: Pick<KmsContext, 'records'>, seed: KeySeed
   );
 }
 
-/** Derives the id of a seeded material from its bytes. */
-function seededMaterialId({ id, params }: KeySeed, material: Uint8Array): MaterialId {
-  const isPair = isPairSpec(toVaultKeyKind(readKeyKind(params)).spec);
-  return isPair ? importedPairId(id, deriveSpki(material)) : importedMaterialId(id, material);
-}
+const seededMaterialId = ({ id, params }: KeySeed, material: Uint8Array): MaterialId =>
+  deriveMaterialId(id, toVaultKeyKind(readKeyKind(params)).spec, material);
 
 const seedConflict = (message: string): KeyspanError => new KeyspanError('KeyspanConfig', message);
 
@@ -107,6 +95,9 @@ export async function seedKey(
   const arn = keyArn(base.region, base.account, base.id);
   for (const terms of seed.grants) requireGrantable({ ...base, arn }, terms);
   if (isReplica) return await seedReplica(kms, request, seed, base);
+  const isImported = base.origin === 'EXTERNAL';
+  if (isImported && seed.materials.length === 0)
+    return await seedEmptyKey(kms, request, seed, base);
   const vault = kms.vaults.own(base.region);
   const prepared = await prepareMaterials(
     vault,
@@ -118,7 +109,7 @@ export async function seedKey(
   const materials = prepared.map(({ id: hsmKey, publicKey }, at) => {
     const createdAt = timestampAt(now, at + 1 - prepared.length);
     const stored = { vault: vault.id, hsmKey, ...(publicKey && { publicKey }), createdAt };
-    return seededMaterial(seed, { at, ...stored });
+    return seededMaterial(seed, { at, ...stored, ...(isImported && { imported: {} }) });
   });
   const [first, current] = [materials[0], materials.at(-1)];
   assert(first && current, 'a key has a material');
@@ -127,7 +118,8 @@ export async function seedKey(
     createdAt: first.createdAt,
     state: seed.isEnabled ? 'Enabled' : 'Disabled',
     currentMaterial: current.id,
-    ...(seed.rotationDays !== undefined && { rotation: enabledAt(now, seed.rotationDays) }),
+    ...scheduleRotation(seed, now),
+    ...(isImported && { imported: summarizeImports(materials, now) }),
     onDemandRotations: materials.length - 1,
   };
   const part = joinParts(
@@ -144,6 +136,28 @@ export async function seedKey(
 
 /** A seeded key may have slightly more records than an ordinary commit (`seed_key_writes_max`). */
 const SEED_SIZE: CommitPart = { compares: [], writes: [], isBulk: true };
+
+/** A rotation whose date has passed is due now. */
+function scheduleRotation(
+  { rotationDays: periodDays, nextRotation }: KeySeed,
+  now: number,
+): { readonly rotation?: Rotation } {
+  if (periodDays === undefined) return {};
+  if (nextRotation === undefined) return { rotation: enabledAt(now, periodDays) };
+  return { rotation: { periodDays, next: Math.max(now, nextRotation) } };
+}
+
+/** Creates a key that waits for its material to be imported. */
+async function seedEmptyKey(
+  kms: KmsContext,
+  { call }: KmsRequest<'CreateKey'>,
+  seed: KeySeed,
+  key: KeyRecord,
+): Promise<KmsResponse> {
+  const part = joinParts(createKeyPart(key), ...aliasAndGrantParts(kms, key, seed));
+  await commitPrepared(kms, call, [], () => part, keyQuota(kms.records, key));
+  return { KeyMetadata: toKeyMetadata(key) };
+}
 
 /** Replicates a key with everything in the seed, in one commit. */
 async function seedReplica(

@@ -11,7 +11,16 @@ import {
   type KmsKeyId,
   type MaterialId,
 } from '../../core/ids.js';
-import type { PreparedKey, UnwrappedKey, Vault, VaultKeyKind } from '../../core/vault.js';
+import { deriveSpki } from '../../core/spki.js';
+import {
+  canImport,
+  isPairSpec,
+  type PreparedKey,
+  type UnwrappedKey,
+  type Vault,
+  type VaultKeyKind,
+  type VaultKeySpec,
+} from '../../core/vault.js';
 import type { QuotaItem } from '../../store/quotas.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { toVaultKeyKind } from '../formats/key-spec.js';
@@ -70,6 +79,11 @@ export const materialVaults = (
   ...otherVaults(records, key),
 ];
 
+interface MaterialRequest extends Pick<KmsRequest, 'call'> {
+  /** imported instead of generated, in the format that vaults import */
+  readonly given?: Uint8Array | undefined;
+}
+
 /**
  * Creates an HSM key and commits it together with the records from `complete`: either both take
  * effect, or the HSM key is abandoned. Other vaults that the key's replicas use get copies.
@@ -77,7 +91,7 @@ export const materialVaults = (
  */
 export async function addMaterial(
   kms: KmsContext,
-  { call }: Pick<KmsRequest, 'call'>,
+  { call, given }: MaterialRequest,
   key: KeyRecord,
   complete: (material: Omit<MaterialRecord, 'rotation'>) => {
     readonly rotation?: MaterialRecord['rotation'];
@@ -86,12 +100,12 @@ export async function addMaterial(
   counted?: QuotaItem,
 ): Promise<void> {
   const [vault, ...others] = materialVaults(kms, key);
-  const prepared = await prepareKeys(kms, key, [vault, ...others], call);
+  const prepared = await prepareKeys(kms, key, [vault, ...others], { call, given });
   const [first] = prepared;
   const commit = (turn: CommitPart): CommitPart => {
     requireVaults(kms, key, others);
     const material = {
-      id: newMaterialId(),
+      id: given ? deriveMaterialId(key.id, toVaultKeyKind(key).spec, given) : newMaterialId(),
       key: key.id,
       vault,
       hsmKey: first.id,
@@ -122,17 +136,27 @@ async function prepareKeys(
   kms: KmsContext,
   key: KeyRecord,
   [vault, ...others]: readonly [string, ...string[]],
-  call: Call,
+  request: MaterialRequest,
 ): Promise<[PreparedKey, ...PreparedKey[]]> {
-  const created = await kms.vaults.byId(vault).createKey(newKeyKind(key), call);
+  const created = await createHsmKey(kms.vaults.byId(vault), newKeyKind(key), request);
   const from = { vault, hsmKey: created.id };
   try {
     const copies = others.map((to) => ({ from, to }));
-    return [created, ...(await copyKeys(kms, copies, call))];
+    return [created, ...(await copyKeys(kms, copies, request.call))];
   } catch (error) {
     created.abandon();
     throw error;
   }
+}
+
+function createHsmKey(
+  vault: Vault,
+  kind: VaultKeyKind,
+  { call, given }: MaterialRequest,
+): Promise<PreparedKey> {
+  if (!given) return vault.createKey(kind, call);
+  if (!canImport(vault)) throw new KeyspanError('VaultUnsupported');
+  return vault.importKey(kind, given, call);
 }
 
 /** @throws StoreConflict if a replica was created in another vault in the meantime */
@@ -227,6 +251,14 @@ export const materialLabel = (key: KmsKeyId): Buffer => Buffer.from(`${IMPORTED_
 /** Derives the material id of a key pair from its public key. */
 export const importedPairId = (key: KmsKeyId, publicKey: Uint8Array): MaterialId =>
   createHash('sha256').update(materialLabel(key)).update(publicKey).digest('hex') as MaterialId;
+
+/** The id of material in the format that vaults import. */
+export const deriveMaterialId = (
+  key: KmsKeyId,
+  spec: VaultKeySpec,
+  material: Uint8Array,
+): MaterialId =>
+  isPairSpec(spec) ? importedPairId(key, deriveSpki(material)) : importedMaterialId(key, material);
 
 /** The id of material that an HSM unwrapped. */
 export function unwrappedMaterialId(

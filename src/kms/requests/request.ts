@@ -83,6 +83,8 @@ export interface KmsContext {
 export interface KmsRequest<A extends KmsAction = KmsAction> {
   readonly action: A;
   readonly params: KmsParams<A>;
+  /** the value of CreateKey's tag `_custom_key_material_`, which `params` does not contain */
+  readonly customMaterial?: string | undefined;
   readonly caller: KmsCaller;
   readonly call: Call;
   /** the ARN for the audit line, set as soon as it is known */

@@ -362,14 +362,6 @@ describe('a file', () => {
   });
 });
 
-test.each([
-  'Keys: {Symmetric: {Aes: []}}',
-  'Keys: [{Metadata: {KeyId: a}}]',
-  'Aliases: [{AliasName: alias/a, TargetKeyId: a}]',
-])('a seed of local-kms is named as such: %s', async (text) => {
-  expect(await refusal(text)).toContain('a seed file of local-kms');
-});
-
 test('a JSON error in a policy names its line', async () => {
   expect(await refusal(seedWithKey({ policy: '{\n"Statement": [],\n}' }))).toContain(
     'line 3, column 1',
