@@ -39,7 +39,12 @@ function randomAttribute(random: Random, type: number): Attribute {
 function randomAttributes(script: Script, likely: readonly number[]): Attribute[] {
   const { random } = script;
   const types = random.some(likely, 2);
-  if (random.chance(12)) types.push(random.pick(random.chance(50) ? FLAGS : ALL_TYPES));
+  if (random.chance(12)) {
+    const type = random.pick(random.chance(50) ? FLAGS : ALL_TYPES);
+    // a label in place of a key's number damages the key
+    if (attributeKind(type) === 'bytes') script.noteMistake();
+    types.push(type);
+  }
   const isAllowed = (type: number): boolean => type !== CKA.TOKEN || !script.isDurable;
   return types.filter(isAllowed).map((type) => randomAttribute(random, type));
 }
