@@ -11,6 +11,7 @@ import {
   endpointVariables,
   LEFTOVER_VARIABLES,
 } from './commands/env.js';
+import { routeServices, type RoutingOptions } from './service-endpoints.js';
 
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 const PASSED = [...FROM_TERMINAL, 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
@@ -19,9 +20,13 @@ const PASSED = [...FROM_TERMINAL, 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as 
  * Builds a child environment with an installation's variables, removing any that would override
  * them.
  */
-export function environmentWith(variables: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
+export function environmentWith(
+  given: Readonly<Record<string, string>>,
+  routing: RoutingOptions = {},
+): NodeJS.ProcessEnv {
   const env = { ...process.env };
-  for (const name of LEFTOVER_VARIABLES) delete env[name];
+  const { variables, unset } = routeServices(given, routing, env);
+  for (const name of [...LEFTOVER_VARIABLES, ...unset]) delete env[name];
   return { ...env, ...variables };
 }
 

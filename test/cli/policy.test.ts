@@ -53,3 +53,10 @@ test('reports that a principal has no identity-based policy', () => {
     ].join('\n'),
   );
 });
+
+test('names the group that a policy comes from', () => {
+  const policies = [{ type: 'identity-based policy', group: 'admins', statements: [applying] }];
+  expect(formatExplanation({ ...explanation, policies })).toMatch(
+    /^identity-based policy of group admins\n {2}1 Allow/,
+  );
+});

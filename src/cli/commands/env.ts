@@ -13,6 +13,7 @@ import { callAdmin } from '../admin-client.js';
 import { EXIT, note, print, printJson, printRaw } from '../terminal/output.js';
 import { formatSocketAddress, applicationSocket } from '../pkcs11/module.js';
 import { applicationModule } from '../pkcs11/own-module.js';
+import { findOwnEndpoints, routeServices, type RoutingOptions } from '../service-endpoints.js';
 import type { ClusterOptions } from '../global-options.js';
 
 /** All variables that `clientVariables` may return, in the same order. */
@@ -46,16 +47,12 @@ export const CALLER_VARIABLES = [
   'AWS_CREDENTIAL_EXPIRATION',
 ];
 
-/** The caller variables, plus those that would override AWS_ENDPOINT_URL. */
-export const LEFTOVER_VARIABLES = [
-  ...CALLER_VARIABLES,
-  'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS',
-  ...['KMS', 'CLOUDHSM_V2', 'IAM', 'STS'].map((service) => `AWS_ENDPOINT_URL_${service}`),
-];
+/** The caller variables, plus the one that would switch off the endpoint variables. */
+export const LEFTOVER_VARIABLES = [...CALLER_VARIABLES, 'AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'];
 
 const PINS = ['CLOUDHSM_PIN', 'KEYSPAN_P11_PIN'];
 
-export interface EnvOptions extends ClusterOptions {
+export interface EnvOptions extends ClusterOptions, RoutingOptions {
   readonly github?: boolean;
   /** HTTPS for the AWS endpoint */
   readonly tls?: boolean;
@@ -65,17 +62,19 @@ export interface EnvOptions extends ClusterOptions {
 
 export async function env(options: EnvOptions): Promise<number> {
   if (options.unset) {
-    const names = [...VARIABLES, ...ownTlsVariables(process.env)];
+    const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
+    const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
     if (options.json) printJson(names);
     else print(`unset ${names.join(' ')}`);
     return EXIT.ok;
   }
   const home = findHome(options.home);
   const found = await readVariables(home, options.cluster);
-  const variables = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
+  const all = { ...found.variables, ...(options.tls && tlsVariables(home, found.status)) };
+  const { variables, unset: endpoints } = routeServices(all, options, process.env);
   // a PIN of another cluster would count towards the lockout of this one's users
   const stale = options.cluster === undefined ? [] : PINS.filter((name) => !(name in variables));
-  const unset = [...LEFTOVER_VARIABLES, ...stale];
+  const unset = [...LEFTOVER_VARIABLES, ...endpoints, ...stale];
   if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
   else if (options.github)
     printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));

@@ -2,7 +2,7 @@ import { Option, type Command } from 'commander';
 import { readVersion } from '../../core/package-file.js';
 import { integer } from '../terminal/option-values.js';
 import { printResult } from '../terminal/output.js';
-import { clusterOption, withShared, type Act } from './shared-options.js';
+import { clusterOption, withRouting, withShared, type Act } from './shared-options.js';
 
 export function addLifecycle(program: Command, act: Act): void {
   withShared(program.command('down').alias('stop'))
@@ -41,7 +41,7 @@ export function addInformation(program: Command, act: Act): void {
         (await import('../commands/credentials.js')).credentials(command.optsWithGlobals()),
       );
     });
-  withShared(program.command('env'))
+  withRouting(withShared(program.command('env')))
     .description('print environment variables for clients: eval "$(keyspan env)"')
     .addOption(new Option('--shell', 'export lines (the default)').conflicts('github'))
     .option('--github', 'lines for "$GITHUB_ENV"')

@@ -1,4 +1,5 @@
-import { Option, type Command } from 'commander';
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import { OPTIONAL_SERVICES } from '../service-endpoints.js';
 import { toKeyReference } from '../../protocol/keyspan/key-actions.js';
 
 /** Runs a command after its module is loaded, and records its exit code. */
@@ -32,3 +33,19 @@ export const entryOption = (): Option =>
 /** The `--key` option of commands that use a KMS key, where `app` means `alias/app`. */
 export const keyOption = (help = 'key id, ARN or alias, with or without alias/'): Option =>
   new Option('--key <id>', help).argParser(toKeyReference);
+
+/** The options of `env` and `run` for working beside another emulator. */
+export const withRouting = (command: Command): Command =>
+  command
+    .option('--per-service', 'set AWS_ENDPOINT_URL_KMS and its siblings, not AWS_ENDPOINT_URL')
+    .addOption(
+      new Option('--except <services>', 'like --per-service, without these services: s3,ec2')
+        .argParser(parseServices)
+        .implies({ perService: true }),
+    );
+
+function parseServices(text: string, earlier: readonly string[] = []): string[] {
+  const names = text.split(',').map((name) => name.trim().toLowerCase());
+  if (names.every((name) => OPTIONAL_SERVICES.includes(name))) return [...earlier, ...names];
+  throw new InvalidArgumentError(`The choices are ${OPTIONAL_SERVICES.join(', ')}.`);
+}

@@ -3,7 +3,7 @@ import { FLAGS } from '../../settings/flags.js';
 import type { SettingType } from '../../settings/setting-types.js';
 import type { RunOptions } from '../run/run.js';
 import { each, integer } from '../terminal/option-values.js';
-import { withShared, type Act } from './shared-options.js';
+import { withRouting, withShared, type Act } from './shared-options.js';
 
 /** `keyspan up` */
 export function addUp(program: Command, act: Act): void {
@@ -34,10 +34,12 @@ export function addRun(program: Command, act: Act): void {
     .passThroughOptions();
   // the installation of `run` is always ephemeral
   const flags = FLAGS.filter(({ name }) => name !== 'ephemeral');
-  withStartOptions(run, flags).action(async (words: string[], _: unknown, command: Command) => {
-    const { run: runCommand } = await import('../run/run.js');
-    await act(() => runCommand({ ...command.opts<RunOptions>(), command: words }));
-  });
+  withStartOptions(withRouting(run), flags).action(
+    async (words: string[], _: unknown, command: Command) => {
+      const { run: runCommand } = await import('../run/run.js');
+      await act(() => runCommand({ ...command.opts<RunOptions>(), command: words }));
+    },
+  );
 }
 
 /** Adds the options that `up` and `run` pass to the daemon. */

@@ -59,9 +59,10 @@ export async function explainPolicy(options: ExplainOptions): Promise<number> {
  * then the decision.
  */
 export function formatExplanation(explanation: PolicyExplanation): string {
-  const walk = explanation.policies.map(({ type, statements }) =>
-    [type, ...statements.flatMap(formatStatement)].join('\n'),
-  );
+  const walk = explanation.policies.map(({ type, group, statements }) => {
+    const title = group === undefined ? type : `${type} of group ${printable(group)}`;
+    return [title, ...statements.flatMap(formatStatement)].join('\n');
+  });
   const hasOwn = explanation.policies.some(({ type }) => type === 'identity-based policy');
   const none = hasOwn ? [] : ['identity-based policy\n  none'];
   const verdict = `${explanation.allowed ? 'ALLOWED' : 'DENIED'}: ${printable(explanation.reason)}`;

@@ -16,6 +16,7 @@ import { toFileError } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { superviseChild, exitStatusForSignal, environmentWith, type ExitStatus } from '../child.js';
 import { openSeed, type StartOptions } from '../daemon-process.js';
+import type { RoutingOptions } from '../service-endpoints.js';
 import { EphemeralInstallation } from './ephemeral-installation.js';
 import {
   reportOnCalls,
@@ -43,7 +44,7 @@ const SIGNALS_WITHOUT_CORE_DUMP: ReadonlySet<string> = new Set([
   'SIGKILL',
 ]);
 
-export interface RunOptions extends StartOptions, CheckOptions {
+export interface RunOptions extends StartOptions, CheckOptions, RoutingOptions {
   readonly home?: string;
   /** directory for the logs of a failed run */
   readonly keepLogs?: string;
@@ -51,6 +52,12 @@ export interface RunOptions extends StartOptions, CheckOptions {
 
 /** The command with its arguments. */
 type Words = readonly string[];
+
+interface Invocation extends RoutingOptions {
+  /** the program that the command's first word names */
+  readonly path: string;
+  readonly command: Words;
+}
 
 /** A signal that arrived before the command started. */
 class Interruption extends Error {
@@ -74,7 +81,8 @@ export async function run(options: RunOptions & { readonly command: Words }): Pr
 }
 
 async function runToEnd(options: RunOptions & { readonly command: Words }): Promise<ExitStatus> {
-  const { command, home, keepLogs, check, checkReport, checkFail, ...start } = options;
+  const { command, home, keepLogs, check, checkReport, checkFail, perService, except, ...start } =
+    options;
   const checking = { check, checkReport, checkFail };
   validateCheckOptions(checking);
   const path = findProgram(command[0] ?? '');
@@ -84,7 +92,7 @@ async function runToEnd(options: RunOptions & { readonly command: Words }): Prom
   using seed = openSeed(start);
   using _signals = holdSignals();
   await using installation = await EphemeralInstallation.prepare(home);
-  const ended = await runOn(installation, { path, command }, async () => {
+  const ended = await runOn(installation, { path, command, perService, except }, async () => {
     await installation.start(start, seed);
     await startCheck(installation.home, checking);
   })
@@ -96,12 +104,12 @@ async function runToEnd(options: RunOptions & { readonly command: Words }): Prom
 
 async function runOn(
   installation: EphemeralInstallation,
-  { path, command: [argv0, ...args] }: { readonly path: string; readonly command: Words },
+  { path, command: [argv0, ...args], ...routing }: Invocation,
   start: () => Promise<unknown>,
 ): Promise<ExitStatus> {
   return await superviseChild(async () => {
     const starting = start().then(() => installation.variables());
-    const env = environmentWith(await unlessInterrupted(starting));
+    const env = environmentWith(await unlessInterrupted(starting), routing);
     // the new PATH may start with Keyspan's softhsm2-util
     return spawn(argv0 === 'softhsm2-util' ? argv0 : path, args, { argv0, env, stdio: 'inherit' });
   });

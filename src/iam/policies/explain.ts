@@ -23,6 +23,7 @@ import {
 
 export interface ExplainedPolicy {
   readonly type: PolicyType;
+  readonly group?: string;
   readonly statements: readonly ExplainedStatement[];
 }
 
@@ -47,8 +48,9 @@ export function explain(request: AccessRequest, policies: Policies): Explanation
   const subject = toPolicySubject(request.principal, policies);
   const context = request.context();
   const documents = POLICY_TYPES.flatMap((type) =>
-    getDocuments(policies, type).map(({ statements }) => ({
+    getDocuments(policies, type).map(({ statements, group }) => ({
       type,
+      group,
       evaluated: statements.map((statement, at) => {
         const explained = explainStatement(statement, at + 1, { request, subject, context });
         const naming = matchLevel(statement, subject);
@@ -58,8 +60,9 @@ export function explain(request: AccessRequest, policies: Policies): Explanation
   );
   const findings = summarizeMatches(documents.flatMap(({ evaluated }) => evaluated));
   return {
-    policies: documents.map(({ type, evaluated }) => ({
+    policies: documents.map(({ type, group, evaluated }) => ({
       type,
+      ...(group !== undefined && { group }),
       statements: evaluated.map(({ explained }) => explained),
     })),
     decision: decide(request.principal, policies, findings),

@@ -83,6 +83,8 @@ export interface PolicyExplanation {
   readonly policies: readonly {
     /** resource-based policy, identity-based policy, permissions boundary or session policy */
     readonly type: string;
+    /** the name of the group through which the user has this policy */
+    readonly group?: string;
     readonly statements: readonly ExplainedStatement[];
   }[];
 }

@@ -31,6 +31,29 @@ test('explains a request without a key', async () => {
   expect(await explain(ALICE.principal.arn, 'kms:ListKeys')).toMatch(/^because no identity-based/);
 });
 
+test("a group's policy decides like the user's own, and is named", async () => {
+  const [UserName, GroupName] = ['alice', 'admins'];
+  await accounts.call('CreateUser', { UserName });
+  await accounts.call('CreateGroup', { GroupName });
+  await accounts.call('AddUserToGroup', { GroupName, UserName });
+  const PolicyDocument = policy('kms:DescribeKey');
+  await accounts.call('PutGroupPolicy', { GroupName, PolicyName: 'keys', PolicyDocument });
+  const { KeyId: key } = await at.createKey();
+  const action = 'kms:DescribeKey';
+  const question = { principal: UserName, action, key, encryptionContext: {}, conditions: {} };
+  expect(await at.kms.explain(question, ALICE)).toMatchObject({
+    allowed: true,
+    policies: [
+      { type: 'resource-based policy' },
+      { type: 'identity-based policy', group: 'admins' },
+    ],
+  });
+  await at.call('DescribeKey', { KeyId: key }, ALICE);
+  await accounts.call('RemoveUserFromGroup', { GroupName, UserName });
+  expect(await explain(UserName, action, { key })).toMatch(/^because no identity-based/);
+  expect(await at.refused('DescribeKey', { KeyId: key }, ALICE)).toMatch(/^AccessDenied/);
+});
+
 describe('a role session', () => {
   const PATH = '/team/x/';
   const inFolder = `arn:aws:iam::${ACCOUNT}:role${PATH}reader`;

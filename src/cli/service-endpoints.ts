@@ -1,0 +1,75 @@
+/** The variables that tell AWS's SDKs and CLI which services to send to Keyspan. */
+
+const GLOBAL = 'AWS_ENDPOINT_URL';
+
+interface Service {
+  readonly variable: string;
+  /** Another emulator often has this service, so a variable that the user set for it is kept. */
+  readonly isShared?: true;
+}
+
+/** All services of the AWS endpoint, by their names in `--except`. */
+const SERVICES: Readonly<Record<string, Service>> = {
+  kms: { variable: 'AWS_ENDPOINT_URL_KMS' },
+  cloudhsm: { variable: 'AWS_ENDPOINT_URL_CLOUDHSM_V2' },
+  iam: { variable: 'AWS_ENDPOINT_URL_IAM' },
+  sts: { variable: 'AWS_ENDPOINT_URL_STS' },
+  ec2: { variable: 'AWS_ENDPOINT_URL_EC2', isShared: true },
+  s3: { variable: 'AWS_ENDPOINT_URL_S3', isShared: true },
+};
+
+/**
+ * `--per-service` always sets this variable, so other variables with the same value are Keyspan's
+ * too, even if they name an installation that has stopped.
+ */
+const MARKER = 'AWS_ENDPOINT_URL_CLOUDHSM_V2';
+
+/** The services that `--except` accepts. */
+export const OPTIONAL_SERVICES = Object.keys(SERVICES).filter((name) => name !== 'cloudhsm');
+
+export interface RoutingOptions {
+  /** one variable for each service, instead of AWS_ENDPOINT_URL */
+  readonly perService?: boolean | undefined;
+  /** with `perService`: services that stay with another emulator */
+  readonly except?: readonly string[] | undefined;
+}
+
+type Variables = Readonly<Record<string, string>>;
+
+/**
+ * Decides which endpoint variables to set, and which to unset because they would override them or
+ * are left over from the other mode. Pure.
+ * @param variables an installation's variables, with its URL as AWS_ENDPOINT_URL
+ */
+export function routeServices(
+  variables: Variables,
+  { perService = false, except = [] }: RoutingOptions,
+  environment: NodeJS.ProcessEnv,
+): { readonly variables: Variables; readonly unset: readonly string[] } {
+  const { [GLOBAL]: url = '', ...others } = variables;
+  const own = [url, environment[MARKER]].map(withoutScheme);
+  const isOwn = (name: string): boolean =>
+    Boolean(environment[name]) && own.includes(withoutScheme(environment[name]));
+  const isElsewhere = ([name, { variable, isShared }]: [string, Service]): boolean =>
+    except.includes(name) || Boolean(isShared && environment[variable] && !isOwn(variable));
+  const served = Object.entries(SERVICES)
+    .filter((service) => !isElsewhere(service))
+    .map(([, { variable }]) => variable);
+  if (!perService) return { variables, unset: served };
+  return {
+    variables: { ...others, ...Object.fromEntries(served.map((name) => [name, url])) },
+    unset: [GLOBAL, ...listVariables()].filter((name) => isOwn(name) && !served.includes(name)),
+  };
+}
+
+/** The endpoint variables that `keyspan env` has set in an environment, in either mode. */
+export function findOwnEndpoints(environment: NodeJS.ProcessEnv): string[] {
+  const url = environment[MARKER];
+  if (!url) return [GLOBAL];
+  return [GLOBAL, ...listVariables()].filter((name) => environment[name] === url);
+}
+
+const listVariables = (): string[] => Object.values(SERVICES).map(({ variable }) => variable);
+
+/** The endpoint accepts HTTP and HTTPS on one port. */
+const withoutScheme = (url: string | undefined): string | undefined => url?.replace(/^https?:/, '');

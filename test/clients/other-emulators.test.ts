@@ -1,0 +1,49 @@
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs.js';
+import { OfflineShell } from '../support/offline-shell.js';
+import { loadRecipes } from '../support/recipes.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const recipe = loadRecipes('docs/migrating.md');
+/** Unlike Go, Python sends even loopback requests to the shell's proxy. */
+const DIRECT = { NO_PROXY: '127.0.0.1' };
+
+let prefix: string;
+beforeAll(() => {
+  prefix = condaPackages('moto=5');
+}, INSTALL_TIMEOUT_MS);
+
+const openShell = (programs = prefix): Promise<OfflineShell> =>
+  OfflineShell.open({ prefix: programs, home: join(temporaryDirectory(), 'home') });
+
+test('with --per-service, KMS goes to Keyspan and the rest to moto', async () => {
+  const shell = await openShell();
+  const moto = shell.start('exec python -m moto.server -H 127.0.0.1 -p 0');
+  const address = /Running on (http:\/\/127\.0\.0\.1:\d+)/;
+  await expect.poll(() => moto.stdout, { timeout: 120_000 }).toMatch(address);
+  const [, url = ''] = address.exec(moto.stdout) ?? [];
+  const script = recipe('Beside another emulator').replace('http://127.0.0.1:5000', url);
+  expect(await shell.run(script, DIRECT)).toContain('32 bytes');
+  // moto logs each request: two for the secret, one for the bucket, and none for KMS
+  const requests = (): string[] => moto.stdout.match(/[A-Z]+ \S+(?= HTTP\/)/g) ?? [];
+  await expect.poll(requests).toEqual(['POST /', 'POST /', 'PUT /orders']);
+});
+
+test("a start script for LocalStack fixes a key's id and material", async () => {
+  const programs = temporaryDirectory();
+  mkdirSync(join(programs, 'bin'));
+  symlinkSync('/usr/bin/aws', join(programs, 'bin/aws'));
+  const shell = await openShell(programs);
+  expect(await shell.run(recipe("LocalStack's tags"), DIRECT)).toContain(
+    'arn:aws:kms:us-east-1:000000000000:key/00000000-0000-0000-0000-000000000001',
+  );
+});
+
+test('a seed file of local-kms gives the same ARNs as there', async () => {
+  const shell = await openShell();
+  expect(await shell.run(recipe('Seed files of local-kms'), DIRECT)).toContain(
+    'arn:aws:kms:eu-west-2:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab',
+  );
+});
