@@ -51,6 +51,18 @@ const credential = { accessKeyId: HOSTILE_TEXT, created: HOSTILE_TEXT };
 const tenant = { path: HOSTILE_TEXT, user: HOSTILE_TEXT, credentials: [credential] };
 const change = { ...hsm, id: HOSTILE_TEXT };
 
+const texts = (names: string): object =>
+  Object.fromEntries(names.split(' ').map((name) => [name, HOSTILE_TEXT]));
+const kmsKey = {
+  ...texts('id arn state spec usage origin description created keyStore'),
+  aliases: [HOSTILE_TEXT],
+  algorithms: [HOSTILE_TEXT],
+  policy: JSON.stringify({ Id: HOSTILE_TEXT }),
+  tags: { [HOSTILE_TEXT]: HOSTILE_TEXT },
+  materials: [{ ...texts('id created'), hsms: [HOSTILE_TEXT] }],
+  grants: [{ ...texts('id name grantee'), operations: [HOSTILE_TEXT] }],
+};
+
 /** The responses of the fake daemon. */
 const ANSWERS: Readonly<Record<string, object>> = {
   AuditHead: { sequence: 0, hash: '' },
@@ -77,6 +89,8 @@ const ANSWERS: Readonly<Record<string, object>> = {
   },
   IssueCertificate: { certificate: 'PEM', privateKey: 'PEM', serverCa: 'PEM' },
   KeyFind: { keys: [key], total: 1, more: false },
+  KeyList: { keys: [kmsKey], total: 1 },
+  KeyShow: kmsKey,
   PolicyExplain: explanation,
   Seed: { made: 1, present: 0 },
   SnapshotDelete: { id: HOSTILE_TEXT },
@@ -125,8 +139,12 @@ beforeAll(() => {
     userIdentity: { arn: `a:b:c:d:${HOSTILE_TEXT}` },
     resources: [{ ARN: `::::: ${HOSTILE_TEXT}` }],
   };
+  const fix = { where: HOSTILE_TEXT, statement: { Resource: HOSTILE_TEXT } };
+  const denial = { reason: HOSTILE_TEXT, fixes: [fix] };
   const lines = [
     { ...call, ...of },
+    { ...call, ...of, errorCode: 'AccessDenied', additionalEventData: { denial } },
+    { ...call, ...of, errorCode: 'AccessDenied', errorMessage: HOSTILE_TEXT },
     { time, event: HOSTILE_TEXT, [HOSTILE_TEXT]: HOSTILE_TEXT },
   ];
   writeFileSync(
@@ -148,7 +166,12 @@ const COMMANDS: readonly string[] = [
   'up --detach',
   'logs',
   'audit tail',
+  'audit tail --denied',
   'audit verify',
+  'key list',
+  'key show app',
+  'key disable app',
+  'cluster list',
   `hsm audit ${HSM}`,
   'hsm list',
   'hsm add',
@@ -180,7 +203,7 @@ const COMMANDS: readonly string[] = [
 /** Commands whose output is read by a program, or that print no stored text. */
 const OTHERS = [
   ...'attest down env aws ceremony cloudhsm-cli pkcs11 doctor top help'.split(' '),
-  ...'call encrypt decrypt sign verify run completion man'.split(' '),
+  ...'call encrypt decrypt sign verify run completion man version'.split(' '),
 ];
 
 const toArguments = (command: string): string[] =>
@@ -256,7 +279,7 @@ describe('stored text cannot control the terminal', () => {
   test('these tests cover every command', async () => {
     const help = (await run('--help')).stdout.toString();
     const [, list = ''] = help.split('\nCommands:');
-    const verbs = [...list.matchAll(/^ {2}([a-z][\w-]*)(?: |$)/gm)].map(([, verb]) => verb);
+    const verbs = [...list.matchAll(/^ {2}([a-z][\w-]*)(?:[ |]|$)/gm)].map(([, verb]) => verb);
     expect(verbs.length).toBeGreaterThan(20);
     const known = [...COMMANDS.map((command) => command.split(' ')[0]), ...OTHERS];
     expect(verbs.filter((verb) => !known.includes(verb))).toEqual([]);

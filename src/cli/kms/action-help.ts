@@ -47,7 +47,9 @@ function describe(shape: Shape): string {
     case 'timestamp':
       return 'seconds since 1970';
     case 'list':
-      return `list, each ${describe(shape.of)}`;
+      return `list of ${describe(shape.of)
+        .replace(/^one of /, '')
+        .replace(/^(?:string|object)$/, '$&s')}`;
     case 'map':
       return 'object of strings';
     case 'structure':

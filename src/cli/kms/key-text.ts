@@ -86,7 +86,7 @@ function formatMaterials({ materials }: KeyDetails): string {
     current ? 'yes' : 'no',
     hsms.join(',') || '-',
   ]);
-  return rows.length === 0 ? '' : table(['MATERIAL', 'CREATED', 'CURRENT', 'HSMS'], rows);
+  return rows.length === 0 ? '' : table(['MATERIAL', 'CREATED', 'CURRENT', 'ACTIVE HSMS'], rows);
 }
 
 function formatGrants({ grants, hasMoreGrants }: KeyDetails): string {

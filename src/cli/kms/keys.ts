@@ -109,8 +109,8 @@ export function deleteKey(
     return changeKey(options, ['CancelKeyDeletion'], ({ state }) => `is kept, and is now ${state}`);
   }
   const params = { PendingWindowInDays: options.days };
-  return changeKey(options, ['ScheduleKeyDeletion', params], ({ deletionDate }) => {
+  return changeKey(options, ['ScheduleKeyDeletion', params], ({ deletionDate, id }) => {
     const when = deletionDate ? `on ${formatDate(deletionDate)}` : 'after its replicas';
-    return `will be deleted ${when}. Until then, --cancel keeps it`;
+    return `will be deleted ${when}. To keep it, run \`keyspan key delete ${id} --cancel\``;
   });
 }

@@ -48,8 +48,9 @@ export function keyHandlers(parts: KeyParts): Pick<AdminHandlers, keyof KeyResul
 function listHolders(clusters: KeyParts['clusters'], vault: string, key: HsmKeyId): string[] {
   const cluster = clusters.get(vault) ?? clusters.all.find(({ ledger }) => ledger.get(key));
   if (cluster?.ledger.get(key)?.state !== 'live') return [];
+  // what an HSM holds is unknown while it is out of service
   const without = cluster.missingCopies.hsmsWithout(key);
   return cluster.members
-    .filter(({ id, record }) => record.joined && !without?.has(id))
+    .filter(({ id, channel }) => channel && !without?.has(id))
     .map(({ id }) => id);
 }

@@ -25,7 +25,7 @@ export interface KeyQuery extends SomePlace {
   readonly limit: number;
 }
 
-/** Lists the HSMs of a cluster that hold a key. */
+/** Lists a cluster's active HSMs that hold a key. */
 export type FindHolders = (cluster: string, hsmKey: string) => string[];
 
 const formatDate = (seconds: number): string => new Date(simulatedMs(seconds)).toISOString();

@@ -65,7 +65,7 @@ export interface MaterialSummary {
   readonly vault: string;
   /** absent if imported material was deleted or has expired */
   readonly hsmKey?: string | undefined;
-  /** the HSMs that are not known to lack a copy, whether or not they are running */
+  /** the HSMs in service that hold a copy */
   readonly hsms: readonly string[];
 }
 

@@ -1,0 +1,126 @@
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { formatError } from '../../src/cli/terminal/error-text.js';
+import { ERRORS } from '../../src/core/errors.js';
+import { readVersion } from '../../src/core/package-file.js';
+import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
+import { keyspan } from '../support/command.js';
+import { DaemonFixture } from '../support/daemon-fixture.js';
+import { onScreen } from '../support/everyday.js';
+import { quickKeyspan } from '../support/quick-command.js';
+
+const home = join('/nonexistent', 'home');
+const piped = async (line: string): Promise<string> => {
+  const { stdout, stderr } = await quickKeyspan(line.split(' '), { home });
+  return stdout.toString() + stderr;
+};
+
+describe('an error', () => {
+  const message = `no daemon is running for ${home}; start it with: keyspan up --detach`;
+  const released = `${JSON.stringify({ error: { code: 'KeyspanNotRunning', message } })}\n`;
+
+  test('is a sentence with a hint on a terminal', async () => {
+    expect(await onScreen(home, 'hsm list')).toEqual([
+      255,
+      `Error: No daemon is running for ${home}.\n` +
+        'Hint: Start it with `keyspan up -d`, or select another home with --home.\n',
+    ]);
+  });
+
+  test('stays the line of JSON in a pipe, and with --json', async () => {
+    expect(await piped('hsm list')).toBe(released);
+    expect(await onScreen(home, 'hsm list --json')).toEqual([255, released]);
+  });
+
+  test('of usage stays plain text in a pipe', async () => {
+    expect(await piped('hsm lsit')).toBe("error: unknown command 'lsit'\n(Did you mean list?)\n");
+  });
+
+  test.each([
+    ['kye list', "Unknown command 'kye'.", 'Did you mean `keyspan key`?'],
+    ['kill a', "Unknown command 'kill'.", 'Did you mean `keyspan hsm kill`?'],
+    ['key rm app', "Unknown command 'rm'.", 'Did you mean `keyspan key delete`?'],
+    ['create-key', "Unknown command 'create-key'.", 'Did you mean `keyspan call CreateKey`?'],
+    ['key list --regoin x', "Unknown option '--regoin'.", 'Did you mean --region?'],
+    [
+      'key show',
+      "Missing required argument 'key'.",
+      '`keyspan key show --help` shows how to use it.',
+    ],
+  ])('in `%s` says what was meant', async (line, error, hint) => {
+    expect(await onScreen(home, line)).toEqual([252, `Error: ${error}\nHint: ${hint}\n`]);
+  });
+
+  test('has two lines for every code, even without a message or with a hostile one', () => {
+    for (const code of [...Object.keys(ERRORS), 'ENOSPC']) {
+      for (const text of ['', 'a\nHint: forged\u001b[2J']) {
+        const shown = formatError(undefined, { code, message: text }, 'keyspan');
+        expect(shown).toMatch(/^Error: [ -~]{6,}\nHint: [ -~]{10,}$/);
+      }
+    }
+  });
+});
+
+describe('call --help', () => {
+  test("lists an action's fields, required ones first, without a daemon", async () => {
+    const help = await piped('call TagResource --help');
+    expect(help.slice(help.indexOf('Fields of'))).toBe(
+      [
+        'Fields of TagResource:',
+        '  KeyId       required; string',
+        '  Tags        required; list of objects',
+        '    TagKey    required; string',
+        '    TagValue  required; string',
+        '',
+        'Example:',
+        `  keyspan call TagResource '{"KeyId":"…","Tags":[{"TagKey":"…","TagValue":"…"}]}'`,
+        '',
+      ].join('\n'),
+    );
+  });
+
+  test('knows every action and field', async () => {
+    const all = await piped('call --help');
+    for (const [action, fields] of Object.entries(KMS_ACTIONS)) {
+      expect(all).toContain(action);
+      const help = await piped(`call --as alice ${action} -h`);
+      for (const name of Object.keys(fields)) expect(help).toContain(`\n  ${name} `);
+    }
+  });
+
+  test('suggests the right action', async () => {
+    expect(await piped('call generate-datakey --help')).toContain('Did you mean GenerateDataKey?');
+  });
+});
+
+test.each([
+  ['call GenerateM', ['GenerateMac']],
+  ['policy explain --action ReEn', ['ReEncryptFrom', 'ReEncryptTo']],
+  ['key create --usage s', ['sign']],
+  ['key create --spec RSA_4', ['RSA_4096']],
+  ['start --det', ['--detach']],
+])('completion of `%s` offers %j', async (line, words) => {
+  expect((await piped(`complete -- ${line}`)).match(/^\S+/gm)).toEqual(words);
+});
+
+test('version prints the version', async () => {
+  expect(await piped('version')).toBe(`${readVersion()}\n`);
+  expect(JSON.parse(await piped('version --json'))).toEqual({ version: readVersion() });
+});
+
+test('the manual page has the key commands and the other names of commands', async () => {
+  expect(await piped('man')).toMatch(/Also: keyspan start\n[^]*\.SS keyspan key rotate <key>/);
+});
+
+test('start -d and stop work like up --detach and down', async () => {
+  const daemon = DaemonFixture.ofTest();
+  const run = async (line: string) =>
+    (await keyspan(line.split(' '), { home: daemon.home.root })).code;
+  try {
+    expect([await run('start -d --no-cluster --port 0'), await run('up -d')]).toEqual([0, 0]);
+    const { stdout, stderr } = await quickKeyspan(['cluster', 'list'], { home: daemon.home.root });
+    expect(stdout.toString() + stderr).toMatch(/^There are no clusters yet. Create one with:/);
+  } finally {
+    expect([await run('stop'), await run('status')]).toEqual([0, 3]);
+  }
+});
