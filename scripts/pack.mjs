@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { PROLOGUE } from '../dist/core/node-flags.js';
 import { writeSources } from '../dist/pkcs11-module/sources.js';
+import { packConsole } from './pack-console.mjs';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
 
 /**
@@ -81,6 +82,7 @@ function collectLicences(modules) {
   });
 }
 
+const packingConsole = packConsole();
 const programs = await Promise.all(
   PROGRAMS.map(([dir, file, name, prologue]) =>
     pack({ dir, input: { [name]: `${dir}/${file}` }, chunks: name, prologue }, NATIVE),
@@ -88,7 +90,10 @@ const programs = await Promise.all(
 );
 const library = await pack(LIBRARY, PACKAGES);
 writeLibraryEntries();
-const licences = collectLicences(programs.flatMap(({ read }) => read));
+const licences = collectLicences([
+  ...programs.flatMap(({ read }) => read),
+  ...(await packingConsole),
+]);
 writeFileSync('dist/LICENSES.txt', licences.join(`\n${'-'.repeat(72)}\n\n`));
 
 const written = [...programs, library].flatMap((bundle) => bundle.written);

@@ -28,7 +28,11 @@ import {
 const root = packageFile('.').replace(/\/$/, '');
 const typescript = ({ path }: SourceFile): boolean => path.endsWith('.ts');
 const everything = readFiles(root, ['src', 'test', 'scripts', 'docs', 'native-config', 'softhsm']);
-const source = everything.filter(({ path }) => path.startsWith('src/')).filter(typescript);
+// imports do not tell `.tsx` from `.ts`, and the same rules apply to both
+const source = everything
+  .filter(({ path }) => path.startsWith('src/'))
+  .map(({ path, text }) => ({ path: path.replace(/\.tsx$/, '.ts'), text }))
+  .filter(typescript);
 const tests = everything.filter(({ path }) => path.startsWith('test/')).filter(typescript);
 const scripts = everything.filter(({ path }) => path.startsWith('scripts/'));
 const pages = ['README.md', 'CHANGELOG.md', 'package.json'].map((path) => ({
@@ -64,7 +68,7 @@ const IMPORT_RULES: Readonly<Record<string, ImportRule>> = {
   'pkcs11-module': rule('core protocol'),
   cli: rule('core protocol xks settings client pkcs11-module', 'commander'),
   testing: rule('core protocol client cli'),
-  console: rule('protocol', 'preact uplot'),
+  console: rule('protocol', 'preact @preact/signals'),
 };
 
 /**
@@ -90,6 +94,8 @@ const PROGRAMS: Readonly<Record<string, string>> = {
   'src/cluster/partitions/token-cluster.ts': 'test/cluster/partitions/partitions.test.ts',
   'src/protocol/p11/relayed-calls.ts': 'test/front/p11-tokens/token-client.test.ts',
   'src/token/instances/': 'test/front/p11-tokens/token-client.test.ts',
+  'src/console/': 'test/console/console.test.ts',
+  'src/protocol/keyspan/console-api.ts': 'test/console/console.test.ts',
   'src/daemon/': 'test/daemon/daemon.test.ts',
   'src/front/': 'test/front/websocket/websocket.test.ts',
   'src/testing/global-setup.ts': 'test/testing/examples.test.ts',

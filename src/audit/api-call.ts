@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import type { Attempt } from '../core/call.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
@@ -79,6 +80,10 @@ export interface ApiCallEvent {
   readonly decideMs?: number | undefined;
   /** how long the HSM took */
   readonly hsmMs?: number | undefined;
+  /** the monotonic time of its arrival */
+  readonly beganMs?: number | undefined;
+  /** present if an attempt on an HSM failed */
+  readonly attempts?: readonly Attempt[] | undefined;
 }
 
 const VERSION = '1.11';

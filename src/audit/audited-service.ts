@@ -160,6 +160,8 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       latencyMs,
       decideMs: vaultAskedAt === undefined ? undefined : vaultAskedAt - beganMs,
       hsmMs: call.hsmMs,
+      beganMs,
+      attempts: call.attempts,
     });
     if (request) steps.recorded?.(request, record, arrival);
     if (!this.#traced) return;

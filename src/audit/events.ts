@@ -24,6 +24,8 @@ export interface RequestEvent extends Pick<
   | 'code'
   | 'denial'
   | 'hsm'
+  | 'beganMs'
+  | 'attempts'
   | 'entry'
   | 'latencyMs'
   | 'decideMs'
@@ -86,6 +88,17 @@ export interface OperatorEvent {
   readonly code?: string | undefined;
 }
 
+/** A button that was pressed in the web console. */
+export interface ConsoleEvent extends OperatorEvent {
+  /** `operator`, or the principal that the operator acted as */
+  readonly principal: string;
+  /** the address of the browser */
+  readonly peer: string;
+}
+
+/** A completed request of any endpoint. */
+export type CompletedRequest = ApiCallEvent | RequestEvent;
+
 export interface DaemonEvent {
   readonly step: 'started' | 'stopping' | 'stopped';
   readonly version: string;
@@ -114,6 +127,7 @@ export class Events {
   /** the prefix of all event ids of this daemon run */
   readonly #eventIdPrefix = randomUUID().slice(0, 24);
   readonly #records = new CallRecords();
+  #watcher: ((request: CompletedRequest) => void) | undefined;
   #calls = 0;
   #timeMs = Number.NaN;
   #time = '';
@@ -205,6 +219,16 @@ export class Events {
     this.#record('operator.action', event, 'keyspan_operator_actions_total', { action, result });
   }
 
+  /** The action behind the button counts and records itself, so this adds only who asked. */
+  consoleEvent(event: ConsoleEvent): void {
+    this.#write('console.action', event);
+  }
+
+  /** Sets or removes the one function that sees every request. It must be quick and not throw. */
+  watchRequests(watcher: ((request: CompletedRequest) => void) | undefined): void {
+    this.#watcher = watcher;
+  }
+
   daemonEvent(event: DaemonEvent): void {
     this.#record('daemon.step', event, 'keyspan_daemon_steps_total', { step: event.step });
   }
@@ -233,7 +257,8 @@ export class Events {
     return this.#time;
   }
 
-  #countRequest(event: ApiCallEvent | RequestEvent): void {
+  #countRequest(event: CompletedRequest): void {
+    this.#watcher?.(event);
     const { door, action, code = 'ok', latencyMs, decideMs, hsmMs } = event;
     const series = this.#requestSeries(door, action, code);
     series.counter.value += 1;

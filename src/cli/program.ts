@@ -9,6 +9,7 @@ import { addCertificates } from './definitions/certificates.js';
 import { addClock } from './definitions/clock.js';
 import { addCluster, addStore } from './definitions/cluster.js';
 import { addCompletion } from './definitions/completion.js';
+import { addConsole, addLoad } from './definitions/console.js';
 import { addCryptography } from './definitions/cryptography.js';
 import { addFaults } from './definitions/faults.js';
 import { addHsm } from './definitions/hsm.js';
@@ -108,6 +109,8 @@ const COMMANDS: readonly (readonly [names: string, add: (program: Command, act: 
   ['run', addRun],
   ['down stop status version', addLifecycle],
   ['credentials env top logs', addInformation],
+  ['console', addConsole],
+  ['load', addLoad],
   ['aws', addAws],
   ['ceremony', addCeremony],
   ['cloudhsm-cli', addCloudhsmCli],

@@ -1,6 +1,18 @@
 import type { Completion } from './completion.js';
 import type { Deadline } from './deadline.js';
+import { monotonic } from './clock.js';
+import { isKeyspanError } from './errors.js';
 import type { HsmId } from './ids.js';
+import { LIMITS } from './limits.js';
+
+/** One attempt to run a request on an HSM. Its times are monotonic. */
+export interface Attempt {
+  readonly hsm: HsmId;
+  readonly beganMs: number;
+  readonly endedMs: number;
+  /** absent after a success */
+  readonly code: string | undefined;
+}
 
 /** What a caller requested from KMS. It is passed on to vaults that a third party operates. */
 export interface CallPurpose {
@@ -19,7 +31,7 @@ export interface Call {
   readonly requestId: string;
   readonly deadline: Deadline;
   /** the HSM whose ENI received the request, which is preferred for serving it */
-  readonly entry?: HsmId;
+  readonly entry?: HsmId | undefined;
   /** set by KMS for callers' requests; absent for its background work */
   purpose?: CallPurpose;
   /** the HSM that served the request; set by the vault */
@@ -33,13 +45,24 @@ export interface Call {
   vaultAskedAt?: number;
   /** how long the HSMs took to answer, in milliseconds; set by the vault */
   hsmMs?: number;
+  /** recorded from the first failed attempt on, so that other requests pay nothing for it */
+  attempts?: Attempt[];
   /** present when the request changes something and has an idempotency token */
   completion?: Completion | undefined;
 }
 
 /** Copies the outcome of a call that was made on behalf of another. */
-export function copyOutcome(call: Call, { servedBy, vaultAskedAt, hsmMs }: Call): void {
+export function copyOutcome(call: Call, { servedBy, vaultAskedAt, hsmMs, attempts }: Call): void {
+  if (attempts !== undefined) call.attempts = attempts;
   if (servedBy !== undefined) call.servedBy = servedBy;
   if (vaultAskedAt !== undefined) call.vaultAskedAt = vaultAskedAt;
   if (hsmMs !== undefined) call.hsmMs = hsmMs;
+}
+
+/** Records an attempt that has just ended, with an error if it failed. */
+export function noteAttempt(call: Call, hsm: HsmId, beganMs: number, error?: unknown): void {
+  const code = isKeyspanError(error) ? error.code : error ? 'InternalFailure' : undefined;
+  const attempts = (call.attempts ??= []);
+  if (attempts.length >= LIMITS.recorded_attempts_max) return;
+  attempts.push({ hsm, beganMs, endedMs: monotonic(), code });
 }

@@ -1,5 +1,6 @@
 import { CLIENT_LIMITS } from './limits/clients.js';
 import { CLUSTER_LIMITS } from './limits/cluster.js';
+import { CONSOLE_LIMITS } from './limits/console.js';
 import { ENDPOINT_LIMITS } from './limits/endpoints.js';
 import { HSM_LIMITS } from './limits/hsm.js';
 import { IAM_LIMITS } from './limits/iam.js';
@@ -14,6 +15,7 @@ import { STORAGE_LIMITS } from './limits/storage.js';
 export const LIMITS = {
   ...CLIENT_LIMITS,
   ...CLUSTER_LIMITS,
+  ...CONSOLE_LIMITS,
   ...ENDPOINT_LIMITS,
   ...HSM_LIMITS,
   ...IAM_LIMITS,

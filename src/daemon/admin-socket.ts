@@ -2,7 +2,7 @@ import type { DataPlane } from '../front/hsm-users/data-plane.js';
 import { AdminServer, type AdminHandlers } from '../front/operator/admin.js';
 import { tokenHandlers } from '../front/operator/token-actions.js';
 import { backupHandlers } from '../front/operator/backup-actions.js';
-import { certificateHandlers } from '../front/operator/certificate-actions.js';
+import { certificateHandlers, csrHandlers } from '../front/operator/certificate-actions.js';
 import { clockHandlers } from '../front/operator/clock-actions.js';
 import { clusterHandlers } from '../front/operator/cluster-actions.js';
 import { credentialHandlers } from '../front/operator/credential-actions.js';
@@ -32,6 +32,9 @@ type ServiceAction =
   | SnapshotAction
   | keyof KeyResults;
 
+/** The actions that `prepareConsole` adds. */
+type ConsoleAction = 'ConsoleOpen' | 'ConsoleClose' | 'LoadStart' | 'LoadStop';
+
 interface AdminParts {
   readonly hsms: HsmServices;
   readonly dataPlane: DataPlane;
@@ -51,13 +54,17 @@ export async function openAdminSocket(
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  const handlers: Omit<AdminHandlers, ServiceAction | 'Credentials' | 'TokenDefault'> = {
+  const handlers: Omit<
+    AdminHandlers,
+    ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault'
+  > = {
     ...dataPlane.operator(),
     ...hsmHandlers({ ...hsms, signal: context.ending.signal }, events),
     ...clusterHandlers(clusters, events, status),
     ...faultHandlers(clusters),
     ...backupHandlers({ ...context, backups, account, region: config.region }),
     ...certificateHandlers(config.home, secrets, events),
+    ...csrHandlers(hsms.control, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
     ...tracing.handlers,

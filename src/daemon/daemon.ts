@@ -8,6 +8,7 @@ import { Sealer } from '../store/sealed.js';
 import { openAdminSocket, serviceHandlers } from './admin-socket.js';
 import { openAwsEndpoint } from './aws/endpoint.js';
 import { openClusters, waitForCluster, waitForOtherClusters } from './clusters/startup.js';
+import { prepareConsole } from './console/startup.js';
 import type { DaemonConfig } from './config.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { prepareEnis } from './enis/enis.js';
@@ -118,5 +119,6 @@ async function startServices(
   await enis.open();
   await xks.listen();
   await others;
+  await prepareConsole({ ...context, ...served, hsms, admin, dataPlane, status });
   return { status, jobs: [hsms.jobs, served.kms.jobs] };
 }

@@ -3,7 +3,9 @@ import { integer } from '../terminal/option-values.js';
 import { withShared, type Act } from './shared-options.js';
 
 export function addCertificates(program: Command, act: Act): void {
-  const cert = withShared(program.command('cert')).description('client certificates');
+  const cert = withShared(program.command('cert')).description(
+    'certificates of clients and clusters',
+  );
   withShared(cert.command('issue'))
     .description('issue a client certificate')
     .requiredOption('--principal <arn>', "ARN of the certificate's owner")
@@ -15,5 +17,13 @@ export function addCertificates(program: Command, act: Act): void {
     .action(async (_: unknown, command: Command) => {
       const { issueCertificate } = await import('../commands/cert.js');
       await act(() => issueCertificate(command.optsWithGlobals<{ principal: string }>()));
+    });
+  withShared(cert.command('sign'))
+    .description("sign an uninitialized cluster's CSR with the installation's CA")
+    .requiredOption('--cluster <id>', 'cluster-…')
+    .option('--out <dir>', 'directory for the certificate and customerCA.crt', '.')
+    .action(async (_: unknown, command: Command) => {
+      const { signCsr } = await import('../commands/cert.js');
+      await act(() => signCsr(command.optsWithGlobals<{ cluster: string; out: string }>()));
     });
 }

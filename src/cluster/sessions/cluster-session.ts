@@ -1,4 +1,4 @@
-import type { Call } from '../../core/call.js';
+import { noteAttempt, type Call } from '../../core/call.js';
 import { monotonic } from '../../core/clock.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
@@ -118,6 +118,7 @@ export class ClusterSession extends SessionLogins {
       try {
         const result = await login.request(operation, fields, call);
         call.servedBy = login.id;
+        if (failed) noteAttempt(call, login.id, begin);
         // this HSM had the key, so the one that could not find it needs repair
         if (without) this.#options.report(without.member, 'HsmKeyNotFound', call.requestId);
         // check before awaiting, because an extra promise would slow down every request
@@ -125,6 +126,7 @@ export class ClusterSession extends SessionLogins {
         return result;
       } catch (error) {
         call.refusedBy = login.id;
+        noteAttempt(call, login.id, begin, error);
         if (only !== undefined) throw error;
         failure = this.#options.ownsKeys ? error : moreDecisive(failure, error);
         if (!this.#canRetryElsewhere(error, login, call)) throw failure;

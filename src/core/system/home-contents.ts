@@ -25,7 +25,7 @@ const HSM_AUDIT = /\.jsonl(\.\d+)?$/;
 
 const LOGS = 'logs';
 const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
-  ['secrets', matching(/^(installation\.key(\.[0-9a-f]{12})?|root\.key)$/)],
+  ['secrets', matching(/^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json)$/)],
   ['public', (name) => CERTIFICATE.test(name) || /^hsm-addresses\.json(\.new)?$/.test(name)],
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders

@@ -143,6 +143,15 @@ export class DataPlane {
     return typeof login === 'string' ? this.#sessions.getUser(login) : undefined;
   }
 
+  /**
+   * The cluster and session behind one of the operator's logins.
+   * @throws KeyspanError HsmNotLoggedIn
+   */
+  useOperatorLogin(login: string): ReturnType<LoginSessions['use']> {
+    this.#sessions.check(login, OPERATOR);
+    return this.#sessions.use(login);
+  }
+
   /** Not async, because this runs thousands of times per second for signing. */
   #perform<A extends HsmSessionAction>(
     request: { readonly action: A; readonly params: HsmSessionParams<A>; readonly call: Call },
@@ -184,7 +193,7 @@ export class DataPlane {
     code?: ErrorCode,
   ): void {
     const { action, params, caller, begin } = line;
-    const { requestId, servedBy, hsmMs } = caller.call;
+    const { requestId, servedBy, hsmMs, attempts } = caller.call;
     const { key } = params;
     this.#events.requestEvent({
       requestId,
@@ -196,6 +205,7 @@ export class DataPlane {
       hsm: servedBy,
       latencyMs: monotonic() - begin,
       hsmMs,
+      attempts,
       entry: caller.entry,
     });
   }

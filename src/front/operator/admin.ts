@@ -10,9 +10,8 @@ import {
   type AdminAction,
   type AdminResults,
 } from '../../protocol/keyspan/admin.js';
-import { encodeMessage } from '../../protocol/keyspan/client-frames.js';
-import { validate, type Infer } from '../../protocol/schema.js';
-import { readBody } from '../aws/request-body.js';
+import type { Infer } from '../../protocol/schema.js';
+import { readParams, serveAction, toErrorBody } from './json-actions.js';
 import { isMetricsRequest, serveMetrics } from './metrics.js';
 
 type Params<A extends AdminAction> = Infer<(typeof ADMIN_ACTIONS)[A]>;
@@ -37,7 +36,7 @@ export class AdminServer {
     this.#log = options.log;
     const serve = limitPipelining(
       (request, response) => void this.#serve(request, response),
-      failure(new KeyspanError('ThrottlingException')),
+      toErrorBody(new KeyspanError('ThrottlingException')),
     );
     this.#server = createServer(HTTP_TIMEOUTS, serve);
     this.#server.maxConnections = LIMITS.admin_connections_max;
@@ -46,6 +45,29 @@ export class AdminServer {
   /** Adds the actions of a service that has just started. Until then they are refused. */
   add(handlers: Partial<AdminHandlers>): void {
     Object.assign(this.#handlers, handlers);
+  }
+
+  /** Runs `around` in place of an action that has been added, and passes it the original. */
+  wrap<A extends AdminAction>(
+    name: A,
+    around: (
+      params: Params<A>,
+      perform: () => Promise<AdminResults[A]>,
+    ) => Promise<AdminResults[A]>,
+  ): void {
+    const handler = this.#handlers[name] as (params: Params<A>) => Promise<AdminResults[A]>;
+    this.add({ [name]: (params: Params<A>) => around(params, () => handler(params)) });
+  }
+
+  /**
+   * Validates and runs an action.
+   * @throws KeyspanError ValidationException, or the action's error
+   */
+  async perform(name: AdminAction, given: unknown): Promise<object> {
+    const params = readParams(name, ADMIN_ACTIONS[name], given);
+    const handler = this.#handlers[name];
+    if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
+    return await (handler as (params: unknown) => Promise<object>)(params);
   }
 
   async listen(path: string): Promise<void> {
@@ -57,53 +79,9 @@ export class AdminServer {
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    try {
-      if (isMetricsRequest(request)) {
-        return await serveMetrics(response, this.#metrics, this.#log);
-      }
-      const name = /^\/v1\/(\w+)$/.exec(request.url ?? '')?.[1] ?? '';
-      if (request.method !== 'POST' || !isAction(name)) {
-        return reply(response, 404, failure(new KeyspanError('UnknownOperationException')));
-      }
-      const body = await readBody(request, LIMITS.admin_body_max_bytes);
-      if (!body) throw new KeyspanError('SerializationException');
-      reply(response, 200, await this.#perform(name, Buffer.from(body).toString('utf8')));
-    } catch (error) {
-      const known = error instanceof KeyspanError;
-      if (!known) this.#log.error({ err: error }, 'an operator request failed');
-      reply(
-        response,
-        known ? 400 : 500,
-        failure(known ? error : new KeyspanError('InternalFailure')),
-      );
-    }
-  }
-
-  async #perform(name: AdminAction, body: string): Promise<object> {
-    const params = readParams(name, parseJson(body));
-    const handler = this.#handlers[name];
-    if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
-    return await (handler as (params: unknown) => Promise<object>)(params);
-  }
-}
-
-function readParams(name: AdminAction, value: unknown): unknown {
-  const toError = (reason: string): Error =>
-    new KeyspanError('ValidationException', `${name}: ${reason}`);
-  return validate<unknown>(ADMIN_ACTIONS[name], value, toError);
-}
-
-const failure = ({ code, message }: KeyspanError): object => ({ error: { code, message } });
-
-function reply(response: ServerResponse, status: number, body: object): void {
-  response.writeHead(status, { 'content-type': 'application/json' });
-  response.end(`${encodeMessage('keyspan.v1.json', body) as string}\n`);
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text === '' ? '{}' : text);
-  } catch {
-    throw new KeyspanError('SerializationException', 'the body is not JSON');
+    if (isMetricsRequest(request)) return await serveMetrics(response, this.#metrics, this.#log);
+    const name = /^\/v1\/(\w+)$/.exec(request.url ?? '')?.[1] ?? '';
+    const perform = isAction(name) ? (params: unknown) => this.perform(name, params) : undefined;
+    await serveAction(response, perform, this.#log);
   }
 }

@@ -88,6 +88,15 @@ export class KeyJobs implements AsyncDisposable {
     });
   }
 
+  /** Lists the keys that are due first, in that order. */
+  listDueKeys(limit: number): DueKey[] {
+    const keys: DueKey[] = [];
+    for (let due = this.#due.next(); due && keys.length < limit; due = this.#due.next(due)) {
+      if ('id' in due) keys.push(due);
+    }
+    return keys;
+  }
+
   async #runPasses(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {

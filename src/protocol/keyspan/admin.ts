@@ -9,6 +9,7 @@ import type { HsmSessionResults } from '../hsm/session-results.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 import { KEY_ACTIONS, type KeyResults } from './key-actions.js';
 import type { NextStep } from './next-step.js';
+import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
 import type { CheckReport, TracedCall, TracePage } from './pkcs11-trace.js';
 
@@ -377,6 +378,7 @@ export const ADMIN_ACTIONS = {
   SnapshotList: empty,
   SnapshotRestore: snapshot,
   SnapshotDelete: snapshot,
+  ...CONSOLE_ACTIONS,
   // CloudHSM's CLI
   ...HSM_SESSION_ACTIONS,
   IssueCertificate: object({
@@ -395,7 +397,7 @@ export const ADMIN_ACTIONS = {
 export type AdminAction = keyof typeof ADMIN_ACTIONS;
 
 /** The results of the actions. */
-export interface AdminResults extends HsmSessionResults, KeyResults {
+export interface AdminResults extends ConsoleActionResults, HsmSessionResults, KeyResults {
   Status: InstallationStatus;
   Credentials: CredentialsDocument;
   /** the latest seal in the audit log's file */

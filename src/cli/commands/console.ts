@@ -1,0 +1,47 @@
+import { spawn } from 'node:child_process';
+import { isOnPath, readVariable } from '../../core/system/environment.js';
+import { findHome } from '../../core/system/home.js';
+import { callAdmin } from '../admin-client.js';
+import type { SharedOptions } from '../global-options.js';
+import { EXIT, note, printResult } from '../terminal/output.js';
+
+interface ConsoleOptions extends SharedOptions {
+  readonly url?: boolean;
+  readonly close?: boolean;
+  readonly bind?: string;
+  readonly port?: number;
+}
+
+/** Makes the daemon serve the console, prints its address, and opens it in the browser. */
+export async function runConsole(options: ConsoleOptions): Promise<number> {
+  const home = findHome(options.home);
+  if (options.close) {
+    return printResult(options, await callAdmin(home, 'ConsoleClose'), 'The console is closed.');
+  }
+  const { url } = await callAdmin(home, 'ConsoleOpen', { bind: options.bind, port: options.port });
+  printResult(options, { url }, url);
+  if (!options.url && !(await openBrowser(url))) {
+    note('No browser could be started. Open this address in yours; it signs you in.');
+  }
+  return EXIT.ok;
+}
+
+function findOpener(): string | undefined {
+  const chosen = readVariable('BROWSER');
+  if (chosen !== undefined) return chosen;
+  if (process.platform === 'darwin') return 'open';
+  if (isOnPath('wslview')) return 'wslview';
+  // without a display, xdg-open would start a text browser, which cannot run the console
+  return (readVariable('DISPLAY') ?? readVariable('WAYLAND_DISPLAY')) && 'xdg-open';
+}
+
+/** Does not wait for the browser, which may run for days. */
+function openBrowser(url: string): Promise<boolean> {
+  const opener = findOpener();
+  if (opener === undefined) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    const child = spawn(opener, [url], { detached: true, stdio: 'ignore' });
+    child.once('spawn', () => resolve(true)).once('error', () => resolve(false));
+    child.unref();
+  });
+}

@@ -1,0 +1,102 @@
+import { useState } from 'preact/hooks';
+import { Command } from '../components/command.js';
+import { TextArea, TextField } from '../components/fields.js';
+import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { installation } from '../state/live.js';
+import { usePrincipals } from '../state/principals.js';
+import { useQuery } from '../state/query.js';
+import { params, setParams } from '../state/route.js';
+import { Decision } from './decision.js';
+import { addStatement, PolicyEditor } from './policy-editor.js';
+import { ACTIONS, formatCommand, readQuestion } from './question.js';
+
+export function AccessPage() {
+  const question = readQuestion(params.value, installation.value?.account ?? '');
+  const { data: key } = useQuery(
+    'KeyShow',
+    question?.key === undefined ? undefined : { key: question.key },
+  );
+  const [edit, setEdit] = useState<{ readonly arn: string; readonly text: string }>();
+  const draft = edit && edit.arn === key?.arn && edit.text !== key.policy ? edit.text : undefined;
+  const saved = useQuery('PolicyExplain', question);
+  const drafted = useQuery(
+    'PolicyExplain',
+    question && draft !== undefined ? { ...question, policy: draft } : undefined,
+  );
+  const setDraft = (text: string | undefined): void =>
+    setEdit(key && text !== undefined ? { arn: key.arn, text } : undefined);
+  return (
+    <Page
+      title="Access"
+      summary="Why a request would be allowed or denied. Asking changes nothing."
+    >
+      <Panel title="Request">
+        <QuestionFields />
+        {question && <Command text={formatCommand(question)} />}
+      </Panel>
+      <ErrorNotice error={saved.error} />
+      {!question && (
+        <div class="panel">
+          <Empty title="Choose a key">
+            The decision appears here statement by statement, beside the key's policy. A denied
+            request in the audit log links here with its fields filled in.
+          </Empty>
+        </div>
+      )}
+      {saved.data && (
+        <div class="columns">
+          <Decision
+            saved={saved.data}
+            drafted={drafted.data}
+            onAdd={key && ((statement) => setDraft(addStatement(draft ?? key.policy, statement)))}
+          />
+          {key && (
+            <PolicyEditor details={key} draft={draft} error={drafted.error} onChange={setDraft} />
+          )}
+        </div>
+      )}
+    </Page>
+  );
+}
+
+function QuestionFields() {
+  const bind = (name: string) => ({
+    value: params.value[name] ?? '',
+    onInput: (text: string) => setParams({ [name]: text }),
+  });
+  const found =
+    useQuery('KeyList', { search: params.value['key']?.trim(), limit: 20 }).data?.keys ?? [];
+  const { account, region } = installation.value ?? {};
+  const keys = found.map((key) =>
+    key.account === account && key.region === region ? (key.aliases[0] ?? key.id) : key.arn,
+  );
+  return (
+    <div class="question">
+      <TextField
+        label="Principal"
+        placeholder="the account's root"
+        suggestions={usePrincipals()}
+        {...bind('principal')}
+      />
+      <TextField
+        label="Action"
+        placeholder="kms:Decrypt"
+        suggestions={ACTIONS}
+        {...bind('action')}
+      />
+      <TextField label="Key" placeholder="Id, alias or ARN" suggestions={keys} {...bind('key')} />
+      <TextArea
+        label="Encryption context"
+        placeholder="name=value, one per line"
+        rows={1}
+        {...bind('context')}
+      />
+      <TextArea
+        label="Condition keys"
+        placeholder="aws:SourceIp=203.0.113.7"
+        rows={1}
+        {...bind('conditions')}
+      />
+    </div>
+  );
+}

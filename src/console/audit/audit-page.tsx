@@ -1,0 +1,148 @@
+import { useState } from 'preact/hooks';
+import { CopyButton } from '../components/command.js';
+import { Checkbox, TextField } from '../components/fields.js';
+import { HsmName } from '../components/hsm-name.js';
+import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
+import { Mark } from '../components/status.js';
+import { Table, type Column } from '../components/table.js';
+import { formatDateTime, formatTime, plural } from '../state/format.js';
+import { params, setParams } from '../state/route.js';
+import { useAuditFeed, type FeedRow } from './audit-feed.js';
+
+export function AuditPage() {
+  const { text = '', errors, load } = params.value;
+  const [isPaused, setPaused] = useState(false);
+  const [opened, setOpened] = useState<number>();
+  const search = { text, errorsOnly: Boolean(errors), withoutLoad: !load };
+  const { rows, hasOlder, isSampling, error } = useAuditFeed(search, isPaused);
+  const toggle = ({ sequence }: FeedRow): void => {
+    // new records would push the opened one out of sight
+    if (opened !== sequence) setPaused(true);
+    setOpened(opened === sequence ? undefined : sequence);
+  };
+  const below = (row: FeedRow) =>
+    row.sequence === opened ? (
+      <RecordDetails row={row} />
+    ) : (
+      Boolean(row.gap) && <span class="muted">{plural(row.gap ?? 0, 'record')} skipped here</span>
+    );
+  const count = plural(rows?.length ?? 0, 'record');
+  return (
+    <Page
+      title="Audit log"
+      badge={<FeedState isPaused={isPaused} isSampling={isSampling ?? false} />}
+      summary={
+        <>
+          Every request and event, newest first. <code>keyspan audit tail -f</code> follows the same
+          log.
+        </>
+      }
+      actions={
+        <button type="button" onClick={() => setPaused(!isPaused)}>
+          {isPaused ? 'Resume' : 'Pause'}
+        </button>
+      }
+    >
+      <Filters />
+      <ErrorNotice error={error} />
+      {rows && (
+        <Panel
+          title="Records"
+          aside={hasOlder ? `${count}, from the newest part of the log` : count}
+          flush
+        >
+          {rows.length > 0 ? (
+            <Table
+              label="Audit records"
+              columns={listColumns(opened, toggle)}
+              rows={rows}
+              rowKey={({ sequence }) => String(sequence)}
+              below={below}
+            />
+          ) : (
+            <Empty title="No record matches">
+              Matching records appear here as they are written.
+            </Empty>
+          )}
+        </Panel>
+      )}
+    </Page>
+  );
+}
+
+function FeedState({ isPaused, isSampling }: { isPaused: boolean; isSampling: boolean }) {
+  if (isPaused) return <Mark tone="paused">Paused</Mark>;
+  if (isSampling) return <Mark tone="warn">Sampling: records arrive too fast to show all</Mark>;
+  return <Mark tone="ok">Live</Mark>;
+}
+
+function Filters() {
+  const { text = '', errors, load } = params.value;
+  return (
+    <div class="toolbar">
+      <TextField
+        label="Filter"
+        type="search"
+        placeholder="Words of a record: action, caller, key, HSM"
+        value={text}
+        onInput={(value) => setParams({ text: value })}
+      />
+      <Checkbox
+        label="Only errors and denials"
+        checked={Boolean(errors)}
+        onChange={(on) => setParams({ errors: on ? 'only' : '' })}
+      />
+      <Checkbox
+        label="Include generated load"
+        checked={Boolean(load)}
+        onChange={(on) => setParams({ load: on ? 'shown' : '' })}
+      />
+    </div>
+  );
+}
+
+const listColumns = (
+  opened: number | undefined,
+  toggle: (row: FeedRow) => void,
+): Column<FeedRow>[] => [
+  {
+    title: 'Time (UTC)',
+    cell: (row) => (
+      <button
+        type="button"
+        class="disclosure"
+        title={formatDateTime(row.time)}
+        aria-expanded={row.sequence === opened}
+        onClick={() => toggle(row)}
+      >
+        {formatTime(row.time)}
+        <span class="unseen"> {row.action}</span>
+      </button>
+    ),
+  },
+  { title: 'Caller', class: 'wide', cell: ({ caller }) => caller },
+  { title: 'Action', cell: ({ action }) => action },
+  { title: 'Resource', class: 'fill mono muted wide', cell: ({ resource }) => resource },
+  {
+    title: 'Result',
+    cell: ({ error }) => (error ? <Mark tone="bad">{error}</Mark> : <span class="muted">OK</span>),
+  },
+  { title: 'HSM', class: 'wide', cell: ({ hsm }) => hsm && <HsmName id={hsm} /> },
+];
+
+function RecordDetails({ row: { record, reason, explanation } }: { row: FeedRow }) {
+  const text = JSON.stringify(record, null, 2);
+  return (
+    <div class="stack">
+      {reason && (
+        <Notice tone="bad">
+          {reason} {explanation && <a href={explanation}>Explain and fix it</a>}
+        </Notice>
+      )}
+      <CodeBlock label="The whole record" text={text} />
+      <div>
+        <CopyButton text={text} what="the record" />
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,133 @@
+import type { ComponentChildren as Children } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { offer, perform, type Action } from '../state/actions.js';
+import { Command, copyText } from './command.js';
+
+interface ActionProps<T> {
+  readonly action: Action<T>;
+  readonly onDone?: (result: T) => void;
+  /** why it cannot be used now */
+  readonly blocked?: string | false | undefined;
+}
+
+/** Returns the properties of a button that runs an action, and the function that runs it. */
+function useAction<T>({ action, onDone, blocked }: ActionProps<T>) {
+  const [isRunning, setRunning] = useState(false);
+  const start = (): void => {
+    if (isRunning || blocked) return;
+    setRunning(true);
+    void perform(action, onDone).finally(() => setRunning(false));
+  };
+  const button = {
+    // a disabled button would lose the focus, and could not explain itself
+    'aria-disabled': isRunning || Boolean(blocked),
+    'aria-description': blocked || action.command,
+    title: blocked || undefined,
+    onFocus: () => offer(action),
+    onPointerEnter: () => offer(action),
+    onKeyDown: ({ key }: KeyboardEvent) => void (key === 'c' && copyText(action.command)),
+  };
+  return { start, button };
+}
+
+interface ButtonProps<T> extends ActionProps<T> {
+  readonly children: Children;
+  readonly class?: 'primary' | 'danger' | 'quiet';
+  /** the full name for screen readers, if the text does not say what it acts on */
+  readonly label?: string;
+  /** a question to confirm first, and what will happen */
+  readonly confirm?: readonly [question: string, consequence: string];
+}
+
+/** A button that runs an action. The command bar shows its command and its outcome. */
+export function ActionButton<T>(props: ButtonProps<T>) {
+  const { start, button } = useAction(props);
+  const [isAsking, setAsking] = useState(false);
+  const press = props.confirm && !button['aria-disabled'] ? () => setAsking(true) : start;
+  const answer = (isConfirmed: boolean): void => {
+    setAsking(false);
+    if (isConfirmed) start();
+  };
+  return (
+    <>
+      <button
+        type="button"
+        class={props.class}
+        aria-label={props.label}
+        {...button}
+        onClick={press}
+      >
+        {props.children}
+      </button>
+      {isAsking && <Confirmation {...props} answer={answer} />}
+    </>
+  );
+}
+
+function Confirmation<T>({
+  confirm,
+  action,
+  children,
+  answer,
+}: ButtonProps<T> & { answer: (isConfirmed: boolean) => void }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const id = useId();
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  return (
+    <dialog
+      ref={dialog}
+      aria-labelledby={id}
+      onClose={() => answer(dialog.current?.returnValue === 'yes')}
+    >
+      <h2 id={id}>{confirm?.[0]}</h2>
+      <p>{confirm?.[1]}</p>
+      <Command text={action.command} />
+      <div class="row">
+        <button type="button" autofocus onClick={() => dialog.current?.close()}>
+          Cancel
+        </button>
+        <button type="button" class="danger" onClick={() => dialog.current?.close('yes')}>
+          {children}
+        </button>
+      </div>
+    </dialog>
+  );
+}
+
+/** A switch whose action changes it to the other position. */
+export function ActionSwitch<T>(props: ActionProps<T> & { isOn: boolean; children: Children }) {
+  const { start, button } = useAction(props);
+  return (
+    <button
+      type="button"
+      class="switch"
+      role="switch"
+      aria-checked={props.isOn}
+      {...button}
+      onClick={start}
+    >
+      {props.children}
+    </button>
+  );
+}
+
+/** Fields, the command that they amount to, and the button that runs it. */
+export function ActionForm<T>(props: ActionProps<T> & { submit: string; children?: Children }) {
+  const { start, button } = useAction(props);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    start();
+  };
+  return (
+    <form class="stack" aria-label={props.submit} onSubmit={submit}>
+      {props.children}
+      <Command text={props.action.command} />
+      <div class="row">
+        <button type="submit" class="primary" {...button}>
+          {props.submit}
+        </button>
+        {props.blocked && <span class="muted">{props.blocked}</span>}
+      </div>
+    </form>
+  );
+}

@@ -1,0 +1,106 @@
+import type { ComponentChildren as Children } from 'preact';
+import type { ApiError } from '../state/api.js';
+import { Shape, type Tone } from './status.js';
+
+interface PageProps {
+  readonly title: string;
+  /** shown beside the title */
+  readonly badge?: Children;
+  readonly summary?: Children;
+  readonly actions?: Children;
+  readonly children?: Children;
+}
+
+export const Page = ({ title, badge, summary, actions, children }: PageProps) => (
+  <>
+    <div class="page-head">
+      <div>
+        <div class="row">
+          <h1 tabIndex={-1}>{title}</h1>
+          {badge}
+        </div>
+        {summary && <p class="muted">{summary}</p>}
+      </div>
+      {actions && <div class="row">{actions}</div>}
+    </div>
+    {children}
+  </>
+);
+
+interface PanelProps {
+  readonly title: string;
+  /** a remark or controls at the right of the title */
+  readonly aside?: Children;
+  /** without padding, for a table */
+  readonly flush?: boolean;
+  readonly children?: Children;
+}
+
+export const Panel = ({ title, aside, flush, children }: PanelProps) => (
+  <section class="panel">
+    <header>
+      <h2>{title}</h2>
+      {aside && <div class="row muted">{aside}</div>}
+    </header>
+    <div class={flush ? undefined : 'panel-body'}>{children}</div>
+  </section>
+);
+
+/** Says why there is nothing to show, and what to do about it. */
+export const Empty = (props: { title: string; children?: Children; action?: Children }) => (
+  <div class="empty">
+    <strong>{props.title}</strong>
+    {props.children && <p>{props.children}</p>}
+    {props.action}
+  </div>
+);
+
+export const Notice = (props: { tone: Tone; role?: 'alert' | 'status'; children: Children }) => (
+  <div class={`notice ${props.tone}`} role={props.role}>
+    <Shape tone={props.tone} />
+    <div>{props.children}</div>
+  </div>
+);
+
+/** Shows nothing without an error. */
+export const ErrorNotice = ({ error }: { error: ApiError | undefined }) =>
+  error ? (
+    <Notice tone="bad" role="alert">
+      <strong>{error.code}</strong> {error.message}
+    </Notice>
+  ) : null;
+
+/** A list of names and values. Those without a value are left out. */
+export const Details = ({ items }: { items: readonly (readonly [string, Children])[] }) => (
+  <dl class="details">
+    {items
+      .filter(([, value]) => value !== undefined && value !== '' && value !== false)
+      .map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+  </dl>
+);
+
+/** Links to the views of one page. */
+export const Tabs = (props: {
+  label: string;
+  tabs: readonly (readonly [title: string, href: string, isCurrent: boolean])[];
+}) => (
+  <nav class="tabs" aria-label={props.label}>
+    {props.tabs.map(([title, href, isCurrent]) => (
+      <a key={href} href={href} aria-current={isCurrent ? 'true' : undefined}>
+        {title}
+      </a>
+    ))}
+  </nav>
+);
+
+export const CodeBlock = ({ label, text }: { label: string; text: string }) => (
+  // it may scroll, so the keyboard must be able to reach it
+  <pre class="code" tabIndex={0} role="group" aria-label={label}>
+    {text}
+  </pre>
+);

@@ -1,0 +1,35 @@
+import { Page, Tabs } from '../components/layout.js';
+import { Status } from '../components/status.js';
+import { clusters } from '../state/live.js';
+import { link, params } from '../state/route.js';
+import { Steps } from './steps.js';
+
+export function InitializationPage() {
+  const customers = clusters.value.filter(({ isOwn }) => !isOwn);
+  const chosen = params.value['cluster'];
+  const cluster = customers.find(({ id }) => id === chosen);
+  const tabs = customers.map(
+    ({ id }) => [id, link('initialization', { cluster: id }), id === chosen] as const,
+  );
+  const summary = (
+    <>
+      From CreateCluster to ACTIVE, with the commands that you would run against AWS. After{' '}
+      <code>eval "$(keyspan env)"</code> they run against Keyspan.
+    </>
+  );
+  return (
+    <Page
+      title="Initialization"
+      badge={cluster && <Status state={cluster.state} />}
+      summary={summary}
+    >
+      {tabs.length > 0 && (
+        <Tabs
+          label="Clusters"
+          tabs={[['New cluster', link('initialization'), !cluster], ...tabs]}
+        />
+      )}
+      <Steps key={cluster?.id} cluster={cluster} />
+    </Page>
+  );
+}

@@ -1,0 +1,8 @@
+import { render } from 'preact';
+import { Shell } from './shell.js';
+import { followFrames } from './state/live.js';
+import { followAddress } from './state/route.js';
+
+followAddress();
+followFrames();
+render(<Shell />, document.getElementById('console') as HTMLElement);

@@ -1,0 +1,113 @@
+import { useSignal, useSignalEffect } from '@preact/signals';
+import { useEffect, useErrorBoundary } from 'preact/hooks';
+import { CommandBar } from './components/command-bar.js';
+import { Command } from './components/command.js';
+import { Empty, Notice } from './components/layout.js';
+import { Status } from './components/status.js';
+import { PAGES } from './pages.js';
+import { connection, installation } from './state/live.js';
+import { currentPage, link } from './state/route.js';
+import { secret } from './state/secret.js';
+
+export function Shell() {
+  if (secret.value === undefined) return <SignIn />;
+  const page = PAGES.find(({ path }) => path === currentPage.value) ?? PAGES[0];
+  return (
+    <div class="shell">
+      <button type="button" class="skip" onClick={() => document.querySelector('h1')?.focus()}>
+        Skip to the content
+      </button>
+      <header class="sidebar">
+        <Brand />
+        <nav aria-label="Pages">
+          {PAGES.map(({ path, title, icon }) => (
+            <a key={path} href={link(path)} aria-current={path === page.path ? 'page' : undefined}>
+              <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">
+                <path d={icon} />
+              </svg>
+              {title}
+            </a>
+          ))}
+        </nav>
+        <Installation />
+      </header>
+      <div class="content">
+        <main>
+          {connection.value === 'lost' && <ConnectionLost />}
+          {installation.value && <CurrentPage key={page.path} page={page} />}
+        </main>
+        <CommandBar />
+      </div>
+    </div>
+  );
+}
+
+function CurrentPage({ page }: { page: (typeof PAGES)[number] }) {
+  const [error] = useErrorBoundary() as [unknown, unknown];
+  useEffect(() => void (document.title = `${page.title} · Keyspan`), [page]);
+  if (error instanceof Error) return <Empty title="This page failed">{error.message}</Empty>;
+  return <page.component />;
+}
+
+const Brand = () => (
+  <div class="brand">
+    <img src="icon.svg" alt="" /> Keyspan
+  </div>
+);
+
+const ConnectionLost = () => (
+  <Notice tone="warn" role="alert">
+    <strong>The daemon does not answer.</strong> This page shows its last state, and reconnects by
+    itself when the daemon is back. If it does not, run <code>keyspan console</code>.
+  </Notice>
+);
+
+function Installation() {
+  const about = installation.value;
+  return (
+    <div class="installation">
+      {about && (
+        <>
+          <Status state={connection.value === 'lost' ? 'OFFLINE' : about.state} />
+          <p title={about.home}>
+            {about.account} · {about.region}
+            <br />
+            Version {about.version}
+          </p>
+        </>
+      )}
+      <ThemeChoice />
+    </div>
+  );
+}
+
+function ThemeChoice() {
+  const theme = useSignal(localStorage.getItem('theme') ?? 'system');
+  useSignalEffect(() => {
+    document.documentElement.dataset['theme'] = theme.value;
+    localStorage.setItem('theme', theme.value);
+  });
+  return (
+    <select
+      aria-label="Theme"
+      value={theme.value}
+      onChange={(event) => (theme.value = event.currentTarget.value)}
+    >
+      <option value="system">System theme</option>
+      <option value="light">Light theme</option>
+      <option value="dark">Dark theme</option>
+    </select>
+  );
+}
+
+const SignIn = () => (
+  <main class="sign-in">
+    <Brand />
+    <h1>Sign in from the command line</h1>
+    <p>
+      This tab does not have the console's secret. The following command opens the console signed
+      in. With <code>--url</code> it prints an address that you can paste here.
+    </p>
+    <Command text="keyspan console" />
+  </main>
+);

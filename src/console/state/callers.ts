@@ -1,0 +1,64 @@
+import { defineAction, type Action } from './actions.js';
+import { call } from './api.js';
+import { installation } from './live.js';
+import { options, sh } from './shell-words.js';
+
+/** The account and region of a resource. */
+export interface Place {
+  readonly account: string;
+  readonly region: string;
+}
+
+/** Who makes a KMS request, and where. Both are undefined for the installation's defaults. */
+export interface Caller {
+  readonly as?: string | undefined;
+  readonly region?: string | undefined;
+}
+
+/** @param as a user, role/NAME or ARN; by default the root of the resource's account */
+export function callerAt({ account, region }: Place, as = ''): Caller {
+  const own = installation.value;
+  const root = account === own?.account ? undefined : `arn:aws:iam::${account}:root`;
+  return { as: as.trim() || root, region: region === own?.region ? undefined : region };
+}
+
+/** @param command by default `keyspan call` with the same parameters */
+export const kmsAction = <T>(
+  action: string,
+  params: object,
+  caller: Caller,
+  command = sh`keyspan call ${action} ${JSON.stringify(params)}`,
+): Action<T> =>
+  defineAction(command + options({ ...caller }), 'KmsCall', {
+    action,
+    params,
+    ...caller,
+  }) as Action<T>;
+
+export interface HsmUser {
+  readonly cluster: string;
+  readonly username: string;
+  readonly role: 'admin' | 'crypto-user';
+}
+
+/** Passwords are never shown: a command takes them from a variable. */
+export const cloudhsmCli = ({ cluster, username, role }: HsmUser, words: string): string => {
+  const variable = role === 'admin' ? 'ADMIN_PASSWORD' : 'PASSWORD';
+  const login = sh`CLOUDHSM_ROLE=${role} CLOUDHSM_PIN=${username}` + `:"$${variable}"`;
+  return `${login} keyspan cloudhsm-cli ${words}${options({ 'cluster-id': cluster })}`;
+};
+
+/** Logs in for one piece of work, as a single command of `cloudhsm-cli` does. */
+export async function withLogin<T>(
+  user: HsmUser,
+  password: string,
+  work: (session: string) => Promise<T>,
+): Promise<T> {
+  const { session } = await call('UserLogin', { ...user, password });
+  try {
+    return await work(session);
+  } finally {
+    // if this fails, the login has already ended
+    await call('UserLogout', { session }).catch(() => undefined);
+  }
+}

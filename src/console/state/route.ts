@@ -1,0 +1,42 @@
+import { batch, signal } from '@preact/signals';
+import { takeSecretFromAddress } from './secret.js';
+
+type Params = Readonly<Record<string, string | undefined>>;
+
+/**
+ * The address is `#/<page>?<params>`. It holds a view's whole state, so that it can be reloaded.
+ */
+export const currentPage = signal('');
+export const params = signal<Params>({});
+
+export function link(page: string, values: Params = {}): string {
+  const given = Object.entries(values).flatMap(([name, value]) => (value ? [[name, value]] : []));
+  return given.length > 0 ? `#/${page}?${new URLSearchParams(given)}` : `#/${page}`;
+}
+
+/** Changes the current view without adding to the browser's history. */
+export function setParams(changed: Params): void {
+  params.value = { ...params.value, ...changed };
+  history.replaceState(null, '', link(currentPage.value, params.value));
+}
+
+export function followAddress(): void {
+  readAddress();
+  addEventListener('hashchange', () => {
+    readAddress();
+    // a screen reader then announces the new view, and Tab continues from its top
+    setTimeout(() => {
+      scrollTo(0, 0);
+      document.querySelector('h1')?.focus({ preventScroll: true });
+    });
+  });
+}
+
+function readAddress(): void {
+  takeSecretFromAddress();
+  const [, page = '', query] = /^#\/([^?]*)\??(.*)$/.exec(location.hash) ?? [];
+  batch(() => {
+    currentPage.value = page;
+    params.value = Object.fromEntries(new URLSearchParams(query));
+  });
+}

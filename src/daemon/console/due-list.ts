@@ -1,0 +1,42 @@
+import { BACKUP_INTERVAL_MS, findLatestBackup } from '../../cluster/backups/backup-record.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Kms } from '../../kms/kms.js';
+import type { DueKey } from '../../kms/records/due-keys.js';
+import { simulatedMs } from '../../kms/records/records.js';
+import type { DueItem } from '../../protocol/keyspan/console-api.js';
+import type { AwsOptions } from '../aws/services.js';
+
+/** Lists what the simulated clock will bring about next, earliest first. */
+export function listDue({ kms, hsms, simulated }: AwsOptions): DueItem[] {
+  const clusters = hsms.control.present();
+  const backups = hsms.backups.present();
+  const nextBackups = clusters.flatMap(({ id, members }): DueItem[] => {
+    const latest = findLatestBackup(id, backups);
+    if (!latest || members.length === 0) return [];
+    return [{ atMs: latest.createdMs + BACKUP_INTERVAL_MS, kind: 'backup', resource: id }];
+  });
+  const steps = clusters.flatMap(listSteps).filter(({ atMs }) => atMs > simulated());
+  const keys = kms.jobs.listDueKeys(LIMITS.console_due_max).flatMap((due) => describeDue(kms, due));
+  const all = [...keys, ...nextBackups, ...steps];
+  return all.sort((a, b) => a.atMs - b.atMs).slice(0, LIMITS.console_due_max);
+}
+
+/** The steps that take time under `--time-scale`. */
+const listSteps = ({ id, record, members }: RunningCluster): DueItem[] => [
+  { atMs: record.dueMs ?? 0, kind: 'cluster-step', resource: id },
+  ...members.map(({ record: hsm }): DueItem => {
+    return { atMs: hsm.leaveMs ?? hsm.readyMs ?? 0, kind: 'hsm-step', resource: hsm.id };
+  }),
+];
+
+function describeDue({ inventory }: Kms, due: DueKey): DueItem[] {
+  // a key that is past its deletion date cannot be found any more
+  const key = tryOr(() => inventory.find(due.id, due, due), undefined);
+  if (!key) return [];
+  const isExpiry = simulatedMs(key.imported?.nextExpiry ?? 0) === due.atMs;
+  const scheduled = key.state === 'PendingDeletion' ? 'deletion' : 'rotation';
+  const [name] = inventory.describe(key, () => []).aliases;
+  return [{ atMs: due.atMs, kind: isExpiry ? 'expiry' : scheduled, resource: key.arn, name }];
+}

@@ -1,0 +1,38 @@
+import { rootArn } from '../../core/arn.js';
+import type { Call } from '../../core/call.js';
+import type { HsmId } from '../../core/ids.js';
+import { LOCAL_ORIGIN } from '../../front/aws/service.js';
+import { LoadGenerator, newLoadCall } from '../../front/operator/load-generator.js';
+import { parsePrincipal } from '../../iam/principal.js';
+import type { CONSOLE_ACTIONS } from '../../protocol/keyspan/console-actions.js';
+import { toKeyReference } from '../../protocol/keyspan/key-actions.js';
+import type { Infer } from '../../protocol/schema.js';
+import type { AwsOptions } from '../aws/services.js';
+
+const BYTES = 32;
+
+/**
+ * Starts generated load as the root of the key's account. One request is sent first, which reports
+ * an unsuitable key to the operator and reveals the cluster that serves it.
+ * @throws KeyspanError that request's error
+ */
+export async function startLoad(
+  { kms, hsms: { clusters, ...own } }: AwsOptions,
+  { key: given, rate, seconds }: Infer<typeof CONSOLE_ACTIONS.LoadStart>,
+): Promise<LoadGenerator> {
+  const found =
+    given === undefined ? undefined : kms.inventory.find(toKeyReference(given), {}, own);
+  const [{ account, region }, key] = [found ?? own, found?.arn];
+  const caller = { principal: parsePrincipal(rootArn(account)), region, origin: LOCAL_ORIGIN };
+  const action = key === undefined ? 'GenerateRandom' : 'Encrypt';
+  const Plaintext = Buffer.alloc(BYTES).toString('base64');
+  const params = key === undefined ? { NumberOfBytes: BYTES } : { KeyId: key, Plaintext };
+  const send = (call: Call): Promise<unknown> =>
+    kms.perform(action, params, 'json', caller, call, 'load');
+  const first = newLoadCall();
+  await send(first);
+  const cluster = clusters.withHsm(first.servedBy ?? '');
+  const hsms = (): HsmId[] =>
+    cluster?.members.filter((one) => one.channel).map(({ id }) => id) ?? [];
+  return new LoadGenerator({ action, key, rate, seconds, send, hsms });
+}

@@ -1,0 +1,56 @@
+import type { LoadGenerator } from '../../front/operator/load-generator.js';
+import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
+import type { ConsoleParts } from './console-parts.js';
+import { readSavedConsole } from './saved-console.js';
+import type { WebConsole } from './web-console.js';
+
+/**
+ * Adds the actions of `keyspan console` and `keyspan load`. Their code is loaded when they are
+ * first used, or now if a page was open when the daemon last stopped.
+ */
+export async function prepareConsole(parts: ConsoleParts): Promise<void> {
+  const { admin, cleanup, config, log } = parts;
+  const load = addLoadActions(parts);
+  let loaded: Promise<WebConsole> | undefined;
+  const getConsole = (): Promise<WebConsole> =>
+    (loaded ??= import('./web-console.js').then(({ WebConsole }) => new WebConsole(parts, load)));
+  cleanup.defer(async () => await (await loaded)?.[Symbol.asyncDispose]());
+  admin.add({
+    ConsoleOpen: async (where) => ({ url: await (await getConsole()).open(where) }),
+    ConsoleClose: async () => {
+      await (await getConsole()).close();
+      return {};
+    },
+  });
+  const saved = readSavedConsole(config.home);
+  if (!saved?.isWatched) return;
+  const warn = (err: unknown): void => log.warn({ err }, 'the console could not be reopened');
+  await (await getConsole()).open(saved).catch(warn);
+}
+
+/** @returns a function that returns the load that is running */
+function addLoadActions(parts: ConsoleParts): () => LoadStatus | undefined {
+  const { admin, events, cleanup } = parts;
+  let load: LoadGenerator | undefined;
+  const running = (): LoadStatus | undefined => (load?.isRunning ? load.status : undefined);
+  cleanup.defer(() => load?.[Symbol.dispose]());
+  admin.add({
+    LoadStart: async (plan) => {
+      const started = await (await import('./load.js')).startLoad(parts, plan);
+      load?.[Symbol.dispose]();
+      load = started;
+      events.operatorEvent({ action: 'load start', target: plan.key });
+      return load.status;
+    },
+    LoadStop: async () => {
+      const stopped = running();
+      load?.[Symbol.dispose]();
+      if (stopped) events.operatorEvent({ action: 'load stop' });
+      return { load: stopped };
+    },
+  });
+  for (const action of ['HsmKill', 'HsmCrash', 'HsmWipe'] as const) {
+    admin.wrap(action, ({ id }, perform) => load?.keepBusy(id, perform) ?? perform());
+  }
+  return running;
+}

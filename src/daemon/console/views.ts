@@ -1,0 +1,92 @@
+import { rootArn } from '../../core/arn.js';
+import { assert } from '../../core/assert.js';
+import type { Call } from '../../core/call.js';
+import { deadlineIn, within } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { newRequestId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { searchAudit } from '../../front/console/audit-search.js';
+import { inspectClaim, verifyHsmIdentity } from '../../front/console/certificate-report.js';
+import type { ViewHandlers } from '../../front/console/page-actions.js';
+import { parsePrincipal } from '../../iam/principal.js';
+import { connectionState } from '../../kms/records/key-store-records.js';
+import { createAwsServices } from '../aws/services.js';
+import { listDue } from './due-list.js';
+import type { ConsoleParts } from './console-parts.js';
+
+/** The console's own actions (src/protocol/keyspan/console-api.ts). */
+export const createViews = (parts: ConsoleParts): ViewHandlers => ({
+  ...certificateViews(parts),
+  AuditSearch: (search) => searchAudit(parts.config.home.audit, search),
+  CloudHsmCall: callCloudHsm(parts),
+  DueList: async () => ({ items: listDue(parts) }),
+  KeyStoreList: async () => ({
+    stores: parts.kms.listKeyStores().map((store) => {
+      const { id, name, account, region, failure: error, place } = store;
+      const state = connectionState(store, parts.simulated());
+      const summary = { id, name, account, region, state, error };
+      if (place.type === 'AWS_CLOUDHSM') return { ...summary, cluster: place.cluster };
+      return { ...summary, proxy: place.endpoint + place.path };
+    }),
+  }),
+  PrincipalList: async ({ account }) => {
+    const { directory } = parts.callers;
+    const arns = [...directory.users(account), ...directory.roles(account)].map(({ arn }) => arn);
+    return { principals: [rootArn(account), ...arns].slice(0, LIMITS.console_principals_max) };
+  },
+  UserKeyCopies: async ({ session: token, key: reference }) => {
+    const { cluster, session } = parts.dataPlane.useOperatorLogin(token);
+    const search = { filter: { reference, attributes: {} }, limit: 1, verbose: false };
+    const [holding, lacking]: [string[], string[]] = [[], []];
+    const asked = parts.hsms.control.find(cluster.id).members.map(async ({ id }) => {
+      const { total } = await session.runOn(id, 'key-find', search, newCall());
+      (total > 0 ? holding : lacking).push(id);
+    });
+    await Promise.allSettled(asked);
+    return { holding, lacking };
+  },
+});
+
+const newCall = (): Call => ({
+  requestId: newRequestId(),
+  deadline: deadlineIn(LIMITS.request_timeout_ms),
+});
+
+function callCloudHsm(parts: ConsoleParts): ViewHandlers['CloudHsmCall'] {
+  const service = createAwsServices(parts).services.find((one) => one.signingName === 'cloudhsm');
+  assert(service, 'the AWS endpoint serves CloudHSM');
+  return async (
+    { action, params, account = parts.hsms.account, region = parts.hsms.region },
+    sourceIp,
+  ) => {
+    const origin = { sourceIp, isSecure: false, userAgent: 'keyspan-console' };
+    const caller = { principal: parsePrincipal(rootArn(account)), region, origin };
+    const [operations, call] = [await service.load(), newCall()];
+    return await within(operations.perform(action, params, caller, call), call.deadline, action);
+  };
+}
+
+function certificateViews({
+  hsms: { control },
+  secrets,
+  simulated,
+}: ConsoleParts): Pick<ViewHandlers, 'VerifyHsmIdentity' | 'InspectClaim'> {
+  const noCsr = (id: string): Error =>
+    new KeyspanError('KeyspanRefused', `${id} has no certificate signing request.`);
+  return {
+    VerifyHsmIdentity: async ({ cluster }) => {
+      const { ceremony } = control.find(cluster).record;
+      if (!ceremony) throw noCsr(cluster);
+      const { certificate: aws } = await secrets.authority('aws');
+      const { certificate: manufacturer } = await secrets.authority('manufacturer');
+      return verifyHsmIdentity(ceremony, { aws, manufacturer });
+    },
+    InspectClaim: async ({ cluster, claim }) => {
+      const { ceremony, certificate, trustAnchor } = control.find(cluster).record;
+      const key = ceremony?.hsmCertificate ?? certificate;
+      if (key === null) throw noCsr(cluster);
+      const recorded = { signedCert: certificate ?? '', trustAnchor: trustAnchor ?? '' };
+      return await inspectClaim(claim ?? recorded, { key, nowMs: simulated() });
+    },
+  };
+}

@@ -1,0 +1,80 @@
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { SEAL_START } from '../../core/audit-seal.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
+import type { AuditPage, CONSOLE_VIEWS } from '../../protocol/keyspan/console-api.js';
+import type { Infer } from '../../protocol/schema.js';
+
+type Search = Infer<typeof CONSOLE_VIEWS.AuditSearch>;
+type AuditRecord = AuditPage['records'][number];
+
+const CHUNK_BYTES = 128 * 1024;
+const NEWLINE = 0x0a;
+const SEQUENCE = '"sequence":';
+
+/**
+ * Searches the audit log backward from its end. It stops when it has enough records or has read
+ * enough, so its cost does not depend on the rate of requests.
+ */
+export async function searchAudit(directory: string, search: Search): Promise<AuditPage> {
+  const { after = 0 } = search;
+  const words = search.text.toLowerCase().split(/\s+/).filter(Boolean);
+  const records: AuditRecord[] = [];
+  let [newest, oldest] = [0, 0];
+  const { console_audit_search_max_bytes: first, console_audit_update_max_bytes: later } = LIMITS;
+  for await (const lines of readBackward(directory, search.after === undefined ? first : later)) {
+    for (const line of lines) {
+      const sequence = readSequence(line);
+      if (Number.isNaN(sequence)) continue;
+      newest = Math.max(newest, sequence);
+      if (sequence <= after) return { records, newest, unsearched: 0 };
+      // a rotation during the search makes a file appear twice
+      if (oldest > 0 && sequence >= oldest) continue;
+      oldest = sequence;
+      const record = parseIfWanted(line, search, words);
+      if (record && records.push(record) === LIMITS.console_audit_lines_max) {
+        return { records, newest, unsearched: oldest - after - 1 };
+      }
+    }
+  }
+  return { records, newest, unsearched: Math.max(0, oldest - after - 1) };
+}
+
+const readSequence = (line: string): number =>
+  Number.parseInt(line.slice(line.lastIndexOf(SEQUENCE) + SEQUENCE.length));
+
+/** Tests the text before it parses the line, because parsing costs far more. */
+function parseIfWanted(line: string, search: Search, words: string[]): AuditRecord | undefined {
+  if (line.startsWith(SEAL_START)) return undefined;
+  if (search.withoutLoad && line.includes('"door":"load"')) return undefined;
+  if (search.errorsOnly && !line.includes('"errorCode":') && !line.includes('"code":')) {
+    return undefined;
+  }
+  const lower = words.length > 0 ? line.toLowerCase() : '';
+  if (!words.every((word) => lower.includes(word))) return undefined;
+  const record = tryOr(() => JSON.parse(line) as AuditRecord, undefined);
+  // the field names may also occur in an encryption context
+  return search.errorsOnly && !(record?.['errorCode'] ?? record?.['code']) ? undefined : record;
+}
+
+/** Yields the complete lines of all files in batches, newest first. */
+async function* readBackward(directory: string, maxBytes: number): AsyncGenerator<string[]> {
+  let left = maxBytes;
+  for (let age = 0; age < LIMITS.audit_files_max && left > 0; age += 1) {
+    const name = age === 0 ? 'audit.jsonl' : `audit.${age}.jsonl`;
+    await using file = await open(join(directory, name)).catch(() => undefined);
+    if (!file) continue;
+    for (let end = (await file.stat()).size; end > 0 && left > 0; left -= CHUNK_BYTES) {
+      const position = Math.max(0, end - CHUNK_BYTES);
+      const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(end - position), {
+        position,
+      });
+      const chunk = buffer.subarray(0, bytesRead);
+      // the line that the chunk starts in is read again with the next chunk; no line is that long
+      const start = position === 0 ? 0 : chunk.indexOf(NEWLINE) + 1;
+      end = start < bytesRead ? position + start : position;
+      yield chunk.toString('utf8', start).split('\n').slice(0, -1).reverse();
+    }
+  }
+}

@@ -1,0 +1,110 @@
+import { createHash, createPublicKey, verify, X509Certificate, type KeyObject } from 'node:crypto';
+import type { Attestation } from '../../cluster/trust/ceremony-certificates.js';
+import { checkClaim } from '../../cluster/trust/trust-anchor.js';
+import { contentOfPem, splitElements, valueStart } from '../../core/der.js';
+import { isKeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { describeKey, readCertificates } from '../../core/text/input-keys.js';
+import type { SignedCsr } from '../../protocol/keyspan/console-actions.js';
+import type { CertificateReport, DecodedCertificate } from '../../protocol/keyspan/console-api.js';
+import { readSubject } from '../../protocol/x509.js';
+
+const SPKI = { format: 'der', type: 'spki' } as const;
+const NOTHING = Buffer.alloc(0);
+
+/** Makes the checks of the CloudHSM User Guide's "Verify HSM identity". */
+export function verifyHsmIdentity(
+  ceremony: Attestation,
+  roots: { readonly aws: string; readonly manufacturer: string },
+): CertificateReport {
+  const hsm = new X509Certificate(ceremony.hsmCertificate);
+  const aws = new X509Certificate(ceremony.awsHardwareCertificate);
+  const manufacturer = new X509Certificate(ceremony.manufacturerHardwareCertificate);
+  const csr = readRequest(ceremony.csr);
+  const subject = csr.subject.equals(readSubject(hsm)) ? formatName(hsm.subject) : 'unknown';
+  return {
+    certificates: [
+      { title: 'Cluster CSR', subject, ...describePublicKey(csr.key), pem: ceremony.csr },
+      decode('HSM certificate', hsm),
+      decode('AWS hardware certificate', aws),
+      decode('Manufacturer hardware certificate', manufacturer),
+    ],
+    checks: [
+      {
+        text: 'The HSM certificate chains to the emulated AWS root.',
+        passed: isIssued(hsm, aws) && isIssued(aws, new X509Certificate(roots.aws)),
+      },
+      {
+        text: "The HSM certificate chains to the emulated manufacturer's root.",
+        passed:
+          isIssued(hsm, manufacturer) &&
+          isIssued(manufacturer, new X509Certificate(roots.manufacturer)),
+      },
+      { text: 'The CSR has the public key of the HSM.', passed: csr.key.equals(hsm.publicKey) },
+      { text: 'The CSR is signed with that key.', passed: csr.isSigned },
+    ],
+  };
+}
+
+/**
+ * Decodes a cluster's certificate and trust anchor, and checks them as InitializeCluster does.
+ * @param key a certificate with the cluster's public key
+ */
+export async function inspectClaim(
+  claim: SignedCsr,
+  { key, nowMs }: { readonly key: string; readonly nowMs: number },
+): Promise<CertificateReport> {
+  const decodeAll = (title: string, pem: string): DecodedCertificate[] =>
+    tryOr(() => readCertificates(pem).map((one) => decode(title, one)), []);
+  const certificates = [
+    ...decodeAll('Cluster certificate', claim.signedCert),
+    ...decodeAll('Trust anchor', claim.trustAnchor),
+  ];
+  try {
+    await checkClaim({
+      ...claim,
+      publicKey: new X509Certificate(key).publicKey.export(SPKI),
+      nowMs,
+    });
+  } catch (error) {
+    if (!isKeyspanError(error)) throw error;
+    return { certificates, checks: [{ text: error.message, passed: false }] };
+  }
+  const text = "The certificate has the cluster's key, is valid, and chains to the trust anchor.";
+  return { certificates, checks: [{ text, passed: true }] };
+}
+
+const isIssued = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
+  certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+
+/** Reads a certificate request (RFC 2986) that Keyspan wrote. */
+function readRequest(pem: string): { subject: Buffer; key: KeyObject; isSigned: boolean } {
+  const [content = NOTHING, , bits = NOTHING] = splitElements(contentOfPem(pem));
+  const [, subject = NOTHING, spki = NOTHING] = splitElements(content);
+  const key = createPublicKey({ key: spki, ...SPKI });
+  // a bit string starts with the number of its unused bits
+  const signature = bits.subarray(valueStart(bits, 0) + 1);
+  return { subject, key, isSigned: verify('sha256', content, key, signature) };
+}
+
+/** Node has no string for an empty name. */
+const formatName = (name: string | undefined): string =>
+  (name ?? '').replaceAll('\\,', ',').replaceAll('\n', ', ');
+
+const describePublicKey = (key: KeyObject): { publicKey: string; keyDigest: string } => ({
+  publicKey: describeKey(key).replace(/^an? /, ''),
+  keyDigest: createHash('sha256').update(key.export(SPKI)).digest('hex'),
+});
+
+const decode = (title: string, certificate: X509Certificate): DecodedCertificate => ({
+  title,
+  subject: formatName(certificate.subject),
+  ...describePublicKey(certificate.publicKey),
+  issued: {
+    issuer: formatName(certificate.issuer),
+    serial: certificate.serialNumber.toLowerCase(),
+    notBeforeMs: Date.parse(certificate.validFrom),
+    notAfterMs: Date.parse(certificate.validTo),
+  },
+  pem: certificate.toString(),
+});

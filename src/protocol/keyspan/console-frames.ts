@@ -1,0 +1,77 @@
+import type { ClusterStatus, HsmStatus, InstallationStatus } from './admin.js';
+import type { LoadStatus } from './console-actions.js';
+
+/**
+ * What the console's pages receive from `GET /api/live`: one JSON object per line. Each frame is
+ * complete, so a page that misses frames or reconnects has nothing to catch up on.
+ */
+export interface LiveFrame extends Pick<
+  InstallationStatus,
+  'state' | 'version' | 'home' | 'region' | 'account'
+> {
+  /** the machine's time, in milliseconds since 1970 */
+  readonly atMs: number;
+  /** how far the simulated time is ahead of the machine's */
+  readonly offsetMs: number;
+  /** the installation's own cluster comes first */
+  readonly clusters: readonly LiveCluster[];
+  readonly traffic: Traffic;
+  /** newest first, like the next two lists */
+  readonly requests: readonly SampledRequest[];
+  readonly failovers: readonly SampledRequest[];
+  readonly changes: readonly StateChange[];
+  readonly load?: LoadStatus | undefined;
+}
+
+export interface LiveCluster extends Omit<ClusterStatus, 'hsms'> {
+  /** whether it is the cluster that backs KMS */
+  readonly isOwn: boolean;
+  readonly zones: readonly string[];
+  readonly hsms: readonly LiveHsm[];
+}
+
+export interface LiveHsm extends HsmStatus {
+  /** operations per second */
+  readonly rate: number;
+  /** absent if it has served no request recently */
+  readonly latency?: Latency | undefined;
+}
+
+export interface Latency {
+  readonly medianMs: number;
+  readonly p99Ms: number;
+}
+
+/** All requests of all endpoints. The counts start when the first page opens. */
+export interface Traffic {
+  /** requests per second */
+  readonly rate: number;
+  readonly latency?: Latency | undefined;
+  readonly failed: number;
+  readonly failedOver: number;
+}
+
+export interface SampledRequest {
+  readonly id: string;
+  readonly atMs: number;
+  readonly action: string;
+  readonly durationMs: number;
+  /** absent after a success */
+  readonly code?: string | undefined;
+  readonly attempts: readonly SampledAttempt[];
+}
+
+export interface SampledAttempt {
+  readonly hsm: string;
+  /** since the request arrived */
+  readonly startMs: number;
+  readonly durationMs: number;
+  /** absent after a success */
+  readonly code?: string | undefined;
+}
+
+export interface StateChange {
+  readonly atMs: number;
+  readonly hsm: string;
+  readonly state: HsmStatus['state'] | 'REMOVED';
+}
