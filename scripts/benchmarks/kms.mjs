@@ -360,6 +360,16 @@ export async function manyKeys({ root, cli }) {
       if (round > 0) rounds.set(name, [...(rounds.get(name) ?? []), one]);
     }
   }
+  const timeList = ({ home }) => {
+    const begin = performance.now();
+    cli(home, 'key', 'list');
+    return performance.now() - begin;
+  };
+  const lists = Array.from({ length: ROUNDS }, () => {
+    const [reference, value] = [timeList(few), timeList(many)];
+    return { value, reference, ratio: value / reference };
+  });
+  rounds.set('keyspan key list', lists);
   for (const { home } of [few, many]) cli(home, 'down', '--delete');
   return [...rounds].map(([name, all]) => middle(name, 'ms', all));
 }

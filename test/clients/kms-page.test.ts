@@ -6,6 +6,7 @@ import { KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
 import { awsCli } from '../support/aws-cli.js';
 import { DaemonFixture } from '../support/daemon-fixture.js';
 import { blocksByHeading, RecipeFolder } from '../support/recipes.js';
+import { outputPattern } from '../support/walkthrough.js';
 
 /**
  * Checks the KMS documentation page: its commands, exactly as written, and its table of actions.
@@ -57,6 +58,11 @@ describe("the page's commands, run in order,", () => {
     const wanted = text.replace(/^ {4}/gm, '').trimEnd().replace(/…$/, '');
     expect(wanted).toMatch(/^DENIED: /m);
     expect(output).toContain(wanted);
+  });
+
+  test('fix a denial with the advice that the page shows', () => {
+    const [, shown = 'missing'] = /--denied -n 1\n```\n\n```text\n([^`]*)```/.exec(page()) ?? [];
+    expect(outputs.get('Fixing a denial')).toMatch(outputPattern(shown));
   });
 
   test('create and revoke a grant', () => {

@@ -80,7 +80,7 @@ describe('the README', () => {
 
   test.each([0, 1, 2])('prints the output shown, whichever HSM is killed: %i', async (lost) => {
     const hsm = (await hsms())[lost];
-    const script = killDemo?.commands.replace('.hsms[0].id', `.hsms[${lost}].id`) ?? '';
+    const script = killDemo?.commands.replace('hsm kill a', `hsm kill ${hsm?.az.at(-1)}`) ?? '';
     try {
       const path = lost === 0 ? withNpmOnce() : withoutNpm();
       const { stdout } = await installation.shell(script, path);

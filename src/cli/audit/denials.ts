@@ -42,5 +42,7 @@ export function formatDenial({ reason, fixes }: DenialExplanation): string[] {
     line`${at === 0 ? 'To allow it, add to' : 'and to'} ${where}:`,
     line`  ${JSON.stringify(statement)}`,
   ]);
-  return [printable(reason), ...(fixes.length > 0 ? advice : ['No added statement can allow it.'])];
+  // each statement that the reason names begins a line
+  const reasons = printable(reason).split(/(?<=\.) (?=Statement \d)/);
+  return [...reasons, ...(fixes.length > 0 ? advice : ['No added statement can allow it.'])];
 }
