@@ -18,6 +18,10 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   [/^NotFoundException: Alias/, '`keyspan key list` shows the aliases of all regions.'],
   [/^NotFoundException/, '`keyspan key list` shows the keys, and their regions if they differ.'],
   [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],
+  [
+    /^UnknownOperationException/,
+    'The daemon may be of an older release: stop it, and start it again.',
+  ],
   [/^DisabledException/, 'Enable it with `keyspan key enable KEY`.'],
   [/^KMSInvalidState.*pending deletion/, '`keyspan key delete KEY --cancel` keeps the key.'],
   [/^(?:KMSInvalidState|InvalidKeyUsage)/, '`keyspan key show KEY` shows its state and usage.'],
