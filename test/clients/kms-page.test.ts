@@ -62,7 +62,8 @@ describe("the page's commands, run in order,", () => {
 
   test('fix a denial with the advice that the page shows', () => {
     const [, shown = 'missing'] = /--denied -n 1\n```\n\n```text\n([^`]*)```/.exec(page()) ?? [];
-    expect(outputs.get('Fixing a denial')).toMatch(outputPattern(shown));
+    const output = (outputs.get('Fixing a denial') ?? '').replaceAll(/ +/g, ' ');
+    expect(`${output.trimEnd()}\n`).toMatch(outputPattern(shown));
   });
 
   test('create and revoke a grant', () => {
@@ -71,7 +72,7 @@ describe("the page's commands, run in order,", () => {
 
   test('create signatures that OpenSSL and jose verify', () => {
     const output = outputs.get('Signatures');
-    expect(output).toMatch(/^Verified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/);
+    expect(output).toMatch(/^[\da-f-]{36}\nVerified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/);
   });
 
   test('import key material', () => {

@@ -31,7 +31,7 @@ export async function listKeys(
     const page = await callAdmin(home, 'KeyList', { region, account, search, after });
     [keys, after] = [keys.concat(page.keys), page.next];
   } while (after !== undefined);
-  keys.sort((a, b) => Date.parse(a.created) - Date.parse(b.created));
+  keys.sort((a, b) => Number(a.created > b.created) - Number(a.created < b.created));
   const { isTTY, columns } = process.stdout;
   if (options.json) printJson(keys);
   else if (keys.length > 0) print(formatKeyTable(keys, isTTY ? columns || 80 : undefined));
