@@ -46,7 +46,7 @@ const metadata: ReturnType<typeof object<typeof metadataFields>> = strictObject(
 });
 type Metadata = Infer<typeof metadata>;
 
-const ISO_DATE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/i;
+const ISO_DATE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?$/i;
 
 /** Seconds since 1970. A time without a zone is in UTC. */
 const date: Schema<number> = (value) => {

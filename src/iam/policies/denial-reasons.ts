@@ -68,16 +68,17 @@ function describeGap(request: AccessRequest, { resource }: Policies, gap: Policy
 type NamedStatement = ExplainedStatement & { readonly type: PolicyType; readonly name: string };
 
 function listStatements(request: AccessRequest, policies: Policies): NamedStatement[] {
-  return explain(request, policies).policies.flatMap(({ type, statements }) =>
+  return explain(request, policies).policies.flatMap(({ type, group, statements }) =>
     statements.map((statement) => {
       const sid = statement.sid === null ? '' : ` ${JSON.stringify(statement.sid)}`;
-      const name = `Statement ${statement.number}${sid} of ${namePolicy(request, type)}`;
+      const name = `Statement ${statement.number}${sid} of ${namePolicy(request, type, group)}`;
       return { ...statement, type, name };
     }),
   );
 }
 
-function namePolicy(request: AccessRequest, type: PolicyType): string {
+function namePolicy(request: AccessRequest, type: PolicyType, group?: string): string {
+  if (group !== undefined) return `a policy of group ${group}`;
   if (type === 'identity-based policy') return 'an identity policy';
   return `the ${type === RESOURCE ? getResourcePolicyName(request) : type}`;
 }

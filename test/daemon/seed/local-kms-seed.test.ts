@@ -28,7 +28,7 @@ Keys:
       - Metadata: { KeyId: ${id(2)}, Origin: EXTERNAL }
         BackingKeys:
       - Metadata: { KeyId: ${id(3)} }
-        NextKeyRotation: '2019-09-12T15:19:21+00:00'
+        NextKeyRotation: '2019-09-12T15:19:21+0000'
         BackingKeys: [${HEX}]
     Hmac:
       - Metadata: { KeyId: ${id(4)}, KeySpec: HMAC_256 }

@@ -49,6 +49,10 @@ test("a group's policy decides like the user's own, and is named", async () => {
     ],
   });
   await at.call('DescribeKey', { KeyId: key }, ALICE);
+  const denying = policy(action, { Effect: 'Deny' });
+  await accounts.call('PutGroupPolicy', { GroupName, PolicyName: 'no', PolicyDocument: denying });
+  const { denial } = await at.kms.explain(question, ALICE);
+  expect(denial?.reason).toContain('Statement 1 of a policy of group admins explicitly denies');
   await accounts.call('RemoveUserFromGroup', { GroupName, UserName });
   expect(await explain(UserName, action, { key })).toMatch(/^because no identity-based/);
   expect(await at.refused('DescribeKey', { KeyId: key }, ALICE)).toMatch(/^AccessDenied/);
