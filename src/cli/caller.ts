@@ -19,7 +19,7 @@ export const ENVIRONMENT = 'env';
  * @throws KeyspanError KeyspanUsage if the environment has no credentials
  */
 export function getCredentialSource(home: Home, as: string): CredentialSource {
-  if (as === ENVIRONMENT) return environmentCredentials(process.env);
+  if (as === ENVIRONMENT) return environmentCredentials('--as env');
   return () => callAdmin(home, 'IssueCredentials', { principal: as });
 }
 
@@ -32,15 +32,17 @@ export function nameCaller(as: string | undefined): {
   accessKey?: object;
 } {
   if (as !== ENVIRONMENT) return { as };
-  const { accessKeyId, sessionToken } = environmentCredentials(process.env);
+  const { accessKeyId, sessionToken } = environmentCredentials('--as env');
   return { as, accessKey: { accessKeyId, sessionToken } };
 }
 
-function environmentCredentials(env: NodeJS.ProcessEnv): Credentials {
+/** @throws KeyspanError KeyspanUsage, which names the option that asked for them */
+export function environmentCredentials(option: string): Credentials {
+  const { env } = process;
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env;
   if (accessKeyId && secretAccessKey) {
     return { accessKeyId, secretAccessKey, sessionToken: env['AWS_SESSION_TOKEN'] || undefined };
   }
-  const message = '--as env requires both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+  const message = `${option} requires both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`;
   throw new KeyspanError('KeyspanUsage', message);
 }

@@ -19,6 +19,8 @@ export interface FoundCluster {
   readonly region: string;
   /** `wss://…` of each HSM, beginning with the one whose address was given */
   readonly endpoints: readonly string[];
+  /** the `EniIp` of each HSM, without duplicates; never dial these */
+  readonly addresses: readonly string[];
 }
 
 /** CloudHSM's ports, or none. An endpoint with another port is not an HSM's `EniIp`. */
@@ -39,7 +41,8 @@ export async function findCluster(
   const { cluster: id, region } = hsm;
   const others = select(known, undefined, id).filter((one) => one !== hsm);
   const endpoints = [hsm, ...others].map((one) => `wss://${locate(one, known)}/v1/${region}`);
-  return { id, region, endpoints };
+  const addresses = [...new Set([hsm, ...others].map(({ eniIp }) => eniIp))];
+  return { id, region, endpoints, addresses };
 }
 
 /**

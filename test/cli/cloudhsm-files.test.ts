@@ -12,7 +12,6 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findHome } from '../../src/core/system/home.js';
 import { readHistory, writeHistory } from '../../src/cli/cloudhsm/history.js';
 import { readAttributes, readFilter } from '../../src/cli/cloudhsm/key-filter.js';
 import { referencePem } from '../../src/cli/cloudhsm/reference-pem.js';
@@ -270,15 +269,15 @@ describe('a reference file for a private key', () => {
 });
 
 test('the history contains no lines with passwords', () => {
-  const home = findHome(folder);
-  expect(readHistory(home)).toEqual([]);
-  writeHistory(home, ['user list', 'login --password secret', ' ', 'key list']);
-  expect(readHistory(home)).toEqual(['user list', 'key list']);
-  expect(readFileSync(join(home.root, 'cloudhsm-cli-history'), 'utf8')).not.toMatch(/secret/);
+  const path = join(folder, 'history');
+  expect(readHistory(path)).toEqual([]);
+  writeHistory(path, ['user list', 'login --password secret', ' ', 'key list']);
+  expect(readHistory(path)).toEqual(['user list', 'key list']);
+  expect(readFileSync(path, 'utf8')).not.toMatch(/secret/);
   writeHistory(
-    home,
+    path,
     Array.from({ length: 600 }, (_, at) => `line ${at}`),
   );
-  expect(readHistory(home)).toHaveLength(500);
-  writeHistory(findHome(join(folder, 'none')), ['nothing is lost']);
+  expect(readHistory(path)).toHaveLength(500);
+  writeHistory(join(folder, 'none', 'history'), ['nothing is lost']);
 });

@@ -73,7 +73,8 @@ test('a client without the home asks the AWS endpoint, and fails if that is down
   const elsewhere = { home: temporaryDirectory(), awsEndpoint: account.url };
   expect(await resolveEndpoints([ENDPOINT], elsewhere)).toEqual([LISTENING]);
   const found = await findCluster({ ...elsewhere, clusterId: cluster });
-  expect(found).toEqual({ id: cluster, region: REGION, endpoints: [LISTENING] });
+  const addresses = ['10.42.0.10'];
+  expect(found).toEqual({ id: cluster, region: REGION, addresses, endpoints: [LISTENING] });
   const down = { ...elsewhere, awsEndpoint: 'http://127.0.0.1:1' };
   await expect(resolveEndpoints([ENDPOINT], down)).rejects.toThrow(/cannot be looked up/);
 });

@@ -3,7 +3,7 @@ import type { Context } from '../../src/cli/cloudhsm/context.js';
 import { runLine } from '../../src/cli/cloudhsm/program.js';
 import { Session } from '../../src/cli/cloudhsm/session.js';
 import { splitWords } from '../../src/cli/cloudhsm/split-words.js';
-import { findHome } from '../../src/core/system/home.js';
+import { OperatorTransport } from '../../src/cli/cloudhsm/transport.js';
 
 /** What `cloudhsm-cli` prints for a command. */
 export interface Printed {
@@ -55,8 +55,7 @@ async function inSession<T>(
 ): Promise<T> {
   const before = { ...process.env };
   Object.assign(process.env, env);
-  const session = new Session();
-  session.home = findHome(home);
+  const session = new Session(new OperatorTransport(home));
   const typed = [...input];
   const answer = (): Promise<string | undefined> => Promise.resolve(typed.shift());
   try {

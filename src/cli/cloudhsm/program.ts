@@ -1,11 +1,11 @@
 import { Command, CommanderError } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/system/home.js';
 import type { ClusterOptions, Context } from './context.js';
 import { addCrypto } from './crypto-tree.js';
 import { addKeys } from './key-tree.js';
 import { loginByEnvironment, explainMissingRole } from './login-commands.js';
 import { addQuorum } from './quorum-tree.js';
+import { OperatorTransport } from './transport.js';
 import { clusterCommand, type Outcome, type Tree } from './tree.js';
 import { addCluster, addLogin, addUsers } from './user-tree.js';
 
@@ -70,10 +70,13 @@ export function buildProgram({ context, single }: ProgramOptions, found: Found):
     .description("Manage a cluster's users, keys and approvals, like the CloudHSM CLI")
     .helpCommand(false)
     .configureHelp({ showGlobalOptions: true });
-  if (single) {
+  const { session } = context;
+  if (single && session.transport instanceof OperatorTransport) {
     program
       .option('--home <path>', 'the installation; by default $KEYSPAN_HOME or ~/.keyspan')
-      .on('option:home', (path: string) => (context.session.home = findHome(path)));
+      .on('option:home', (path: string) => (session.transport = new OperatorTransport(path)));
+  }
+  if (single) {
     clusterCommand(program, 'interactive', 'read commands from standard input until quit').action(
       (options: ClusterOptions) => found({ begin: options }),
     );

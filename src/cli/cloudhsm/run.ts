@@ -6,15 +6,20 @@ import { runLine } from './program.js';
 import { Session } from './session.js';
 import { Terminal } from '../terminal/terminal.js';
 import { splitWords } from './split-words.js';
+import type { Transport } from './transport.js';
 
 /**
  * Runs `cloudhsm-cli` with these arguments, either as a single command or in interactive mode.
+ * @param transport by default the operator's socket of the installation
  * @returns the exit code, which equals the error_code in the output
  */
-export async function runCloudhsmCli(args: readonly string[]): Promise<number> {
+export async function runCloudhsmCli(
+  args: readonly string[],
+  transport?: Transport,
+): Promise<number> {
   handleUncaughtErrors();
   exitOnOutputError(() => 0);
-  const session = new Session();
+  const session = new Session(transport);
   using terminal = new Terminal();
   try {
     const context = { session, terminal };
@@ -37,10 +42,10 @@ async function runInteractive(
   options: ClusterOptions,
 ): Promise<void> {
   session.cluster = options.clusterId;
-  terminal.remember({
-    lines: readHistory(session.home),
-    keep: (lines) => writeHistory(session.home, lines),
-  });
+  await session.transport.open?.(session.cluster);
+  const path = session.transport.historyPath;
+  if (path)
+    terminal.remember({ lines: readHistory(path), keep: (lines) => writeHistory(path, lines) });
   const context = { session, terminal };
   for (;;) {
     const line = await terminal.line(formatPrompt(session));

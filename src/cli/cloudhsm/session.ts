@@ -1,17 +1,15 @@
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../core/system/home.js';
-import { LIMITS } from '../../core/limits.js';
-import type { AdminAction, AdminResults } from '../../protocol/keyspan/admin.js';
-import type { CliRole } from '../../protocol/hsm/session.js';
-import { callAdmin } from '../admin-client.js';
+import type { CliRole, HsmSessionAction } from '../../protocol/hsm/session.js';
+import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
+import { OperatorTransport, type Transport } from './transport.js';
 
 /** One user's login. */
 export interface Login {
   readonly username: string;
   readonly role: CliRole;
   readonly token: string;
-  /** the cluster id, or undefined for the installation's own cluster */
+  /** the cluster id, or undefined for the default cluster */
   readonly cluster: string | undefined;
 }
 
@@ -25,7 +23,7 @@ export interface Credentials {
 }
 
 /** Actions that need a login. */
-type LoginAction = Exclude<AdminAction, 'UserLogin' | 'ClusterActivate'>;
+type LoginAction = Exclude<HsmSessionAction, 'UserLogin' | 'ClusterActivate'>;
 /** Actions that need no login. */
 type PublicAction =
   | 'HsmInfo'
@@ -39,12 +37,15 @@ type PublicAction =
 export class Session {
   /** the cluster that commands use by default */
   cluster: string | undefined;
-  /** the home of the daemon */
-  home = findHome();
+  transport: Transport;
   /** oldest first; the newest is the default login */
   readonly #logins: Login[] = [];
-  /** the id of the installation's own cluster, fetched on first use */
+  /** the id of the default cluster, fetched on first use */
   #ownId: string | undefined;
+
+  constructor(transport: Transport = new OperatorTransport()) {
+    this.transport = transport;
+  }
 
   get login(): Login | undefined {
     return this.#logins.at(-1);
@@ -56,12 +57,15 @@ export class Session {
     const named = this.#logins.find((login) => login.cluster === cluster);
     const unnamed = this.#logins.find((login) => login.cluster === undefined);
     if (named || !unnamed) return named;
-    this.#ownId ??= (await this.call('Status', {})).cluster?.id;
+    this.#ownId ??= await this.transport.findDefaultCluster();
     return this.#ownId === cluster ? unnamed : undefined;
   }
 
   /** Runs an action that needs no login. */
-  async query<A extends PublicAction>(action: A, cluster = this.cluster): Promise<AdminResults[A]> {
+  async query<A extends PublicAction>(
+    action: A,
+    cluster = this.cluster,
+  ): Promise<HsmSessionResults[A]> {
     const login = await this.loginOn(cluster);
     const asked = { cluster: cluster ?? login?.cluster, session: login?.token };
     return await this.#removeIfEnded(login, () => this.call(action, asked));
@@ -101,6 +105,7 @@ export class Session {
   async end(): Promise<void> {
     const logins = this.#logins.splice(0);
     await Promise.allSettled(logins.map((login) => this.close(login)));
+    await this.transport.close?.();
   }
 
   /**
@@ -112,7 +117,7 @@ export class Session {
     action: A,
     params: object,
     cluster = this.cluster,
-  ): Promise<AdminResults[A]> {
+  ): Promise<HsmSessionResults[A]> {
     const login = await this.#requireLogin(cluster);
     return await this.#removeIfEnded(login, () =>
       this.call(action, { session: login.token, ...params }),
@@ -145,8 +150,7 @@ export class Session {
     if (at >= 0) this.#logins.splice(at, 1);
   }
 
-  call<A extends AdminAction>(action: A, params: object): Promise<AdminResults[A]> {
-    // allow as much time as a request may wait for an unresponsive HSM
-    return callAdmin(this.home, action, params, LIMITS.join_timeout_ms);
+  call<A extends HsmSessionAction>(action: A, params: object): Promise<HsmSessionResults[A]> {
+    return this.transport.call(action, params);
   }
 }

@@ -30,7 +30,10 @@ export const clusterCommand = (parent: Command, name: string, description: strin
   parent
     .command(name)
     .description(description)
-    .option('--cluster-id <id>', "the cluster; by default the installation's own cluster");
+    .option(
+      '--cluster-id <id>',
+      "the cluster; by default the configured one, or the installation's own",
+    );
 
 export const roleOption = (): Option =>
   new Option('--role <role>', 'role of the user').choices(CLI_ROLES).makeOptionMandatory();

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { addCloudhsmClient } from './cloudhsm-client.js';
 import { caller, withShared, type Act } from './shared-options.js';
 
 /** All remaining arguments go to the AWS CLI, including options and `help`. */
@@ -38,6 +39,7 @@ export function addCeremony(program: Command, act: Act): void {
 
 /** All remaining arguments go to `cloudhsm-cli`. */
 export function addCloudhsmCli(program: Command, act: Act): void {
+  addCloudhsmClient(program, act);
   program
     .command('cloudhsm-cli')
     .description("manage HSM users and keys as in CloudHSM's CLI: keyspan cloudhsm-cli user list")

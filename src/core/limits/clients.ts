@@ -5,6 +5,10 @@ export const CLIENT_LIMITS = {
   /** RSA keys take seconds, and HSMs may have others to generate first */
   client_key_pair_timeout_ms: 40_000,
   client_connect_timeout_ms: 10_000,
+  /** a file in `etc` of AWS's client layout */
+  client_config_max_bytes: 1 << 20,
+  /** how long that client waits for ENIs that are not listening yet */
+  client_eni_wait_ms: 2_000,
   client_handshake_timeout_ms: 3_000,
   client_silence_ms: 3_000,
   /** the daemon pings a PKCS #11 connection every 15 s */

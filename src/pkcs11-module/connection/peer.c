@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "address.h"
+#include "bridge.h"
 #include "bytes.h"
 #include "tables.h"
 
@@ -159,12 +160,16 @@ static int open_socket(const struct address *address) {
   return -1;
 }
 
+/* Returns the socket if a daemon answers the greeting on it. Otherwise closes it and returns -1. */
+static int keep_if_greeted(int socket, bool *is_strict) {
+  if (socket < 0 || greet(socket, is_strict)) return socket;
+  close(socket);
+  return -1;
+}
+
 /* Connects to a daemon and greets it. Returns the socket, or -1. */
 static int open_daemon(const struct address *address, bool *is_strict) {
-  int found = address->path[0] == '\0' ? -1 : open_socket(address);
-  if (found < 0 || greet(found, is_strict)) return found;
-  close(found);
-  return -1;
+  return keep_if_greeted(address->path[0] == '\0' ? -1 : open_socket(address), is_strict);
 }
 
 int peer_connect_hsm(const char *path, const char *ticket, size_t length) {
@@ -187,6 +192,7 @@ static struct address last;
 void peer_forget(void) { last.path[0] = '\0'; }
 
 int peer_connect(bool *is_strict) {
+  if (IS_BRIDGED) return keep_if_greeted(bridge_start(), is_strict);
   int found = open_daemon(&last, is_strict);
   struct address address;
   for (unsigned turn = 0; found < 0 && find_address(turn, &address); turn++) {

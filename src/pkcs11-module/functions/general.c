@@ -1,5 +1,6 @@
 /* The library itself, its slots and tokens. */
 #include <string.h>
+#include "bridge.h"
 #include "call.h"
 #include "direct.h"
 #include "connection.h"
@@ -33,6 +34,17 @@ static bool are_valid(const CK_C_INITIALIZE_ARGS *args) {
   return mutexes == 4 || (mutexes == 0 && args->pReserved == NULL);
 }
 
+/* AWS's library connects in C_Initialize, and stays uninitialized if it cannot. */
+static CK_RV connect_now(void) {
+  struct connection *connection = connection_take();
+  if (connection != NULL) {
+    connection_release(connection);
+    return CKR_OK;
+  }
+  C_Finalize(NULL);
+  return CKR_DEVICE_ERROR;
+}
+
 CK_RV C_Initialize(CK_VOID_PTR args) {
   CK_RV rv = CKR_OK;
   pthread_mutex_lock(&module_lock);
@@ -48,6 +60,7 @@ CK_RV C_Initialize(CK_VOID_PTR args) {
   has_fork_handlers = true;
   pthread_mutex_unlock(&module_lock);
   if (is_first) pthread_atfork(before_fork, after_fork, in_child);
+  if (IS_BRIDGED && rv == CKR_OK) return connect_now();
   /* the daemon sees a successful call when the module connects */
   return rv == CKR_OK ? rv : report_answer(CALL_C_Initialize, rv);
 }
@@ -89,6 +102,9 @@ CK_RV C_GetInfo(CK_INFO *info) {
 /* Without a daemon there are no slots. */
 CK_RV C_GetSlotList(CK_BBOOL present, CK_SLOT_ID *slots, CK_ULONG_PTR count) {
   CK_RV rv = call(CALL_C_GetSlotList, (CK_ULONG)present, slots, count);
+  if (IS_BRIDGED && rv == CKR_OK && slots != NULL) {
+    for (CK_ULONG i = 0; i < *count; i++) slots[i] = CONVERT_SLOT(slots[i]);
+  }
   if (rv != CKR_NO_DAEMON) return rv;
   *count = 0;
   return CKR_OK;
@@ -96,13 +112,13 @@ CK_RV C_GetSlotList(CK_BBOOL present, CK_SLOT_ID *slots, CK_ULONG_PTR count) {
 
 CK_RV C_GetSlotInfo(CK_SLOT_ID slot, CK_SLOT_INFO *info) {
   if (info == NULL) return bad_arguments(CALL_C_GetSlotInfo);
-  return call(CALL_C_GetSlotInfo, slot, info->slotDescription, info->manufacturerID, &info->flags,
-              &info->hardwareVersion, &info->firmwareVersion);
+  return call(CALL_C_GetSlotInfo, CONVERT_SLOT(slot), info->slotDescription, info->manufacturerID,
+              &info->flags, &info->hardwareVersion, &info->firmwareVersion);
 }
 
 CK_RV C_GetTokenInfo(CK_SLOT_ID slot, CK_TOKEN_INFO *info) {
   if (info == NULL) return bad_arguments(CALL_C_GetTokenInfo);
-  return call(CALL_C_GetTokenInfo, slot, info->label, info->manufacturerID, info->model,
+  return call(CALL_C_GetTokenInfo, CONVERT_SLOT(slot), info->label, info->manufacturerID, info->model,
               info->serialNumber, &info->flags, &info->ulMaxSessionCount, &info->ulSessionCount,
               &info->ulMaxRwSessionCount, &info->ulRwSessionCount, &info->ulMaxPinLen,
               &info->ulMinPinLen, &info->ulTotalPublicMemory, &info->ulFreePublicMemory,
@@ -111,13 +127,13 @@ CK_RV C_GetTokenInfo(CK_SLOT_ID slot, CK_TOKEN_INFO *info) {
 }
 
 CK_RV C_GetMechanismList(CK_SLOT_ID slot, CK_MECHANISM_TYPE *types, CK_ULONG_PTR count) {
-  return call(CALL_C_GetMechanismList, slot, types, count);
+  return call(CALL_C_GetMechanismList, CONVERT_SLOT(slot), types, count);
 }
 
 CK_RV C_GetMechanismInfo(CK_SLOT_ID slot, CK_MECHANISM_TYPE type, CK_MECHANISM_INFO *info) {
   if (info == NULL) return bad_arguments(CALL_C_GetMechanismInfo);
-  return call(CALL_C_GetMechanismInfo, slot, type, &info->ulMinKeySize, &info->ulMaxKeySize,
-              &info->flags);
+  return call(CALL_C_GetMechanismInfo, CONVERT_SLOT(slot), type, &info->ulMinKeySize,
+              &info->ulMaxKeySize, &info->flags);
 }
 
 CK_RV C_InitToken(CK_SLOT_ID slot, CK_UTF8CHAR *pin, CK_ULONG pin_length, CK_UTF8CHAR *label) {

@@ -1,4 +1,5 @@
 /* Sessions and logins. */
+#include "bridge.h"
 #include "call.h"
 #include "direct.h"
 #include "inits.h"
@@ -17,7 +18,7 @@ CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK
   (void)notify;
   if (handle == NULL) return bad_arguments(CALL_C_OpenSession);
   pthread_mutex_lock(&module_lock);
-  struct session *session = is_initialized ? session_add(slot, flags) : NULL;
+  struct session *session = is_initialized ? session_add(CONVERT_SLOT(slot), flags) : NULL;
   CK_RV rv = is_initialized ? CKR_HOST_MEMORY : CKR_CRYPTOKI_NOT_INITIALIZED;
   CK_SESSION_HANDLE made = session == NULL ? 0 : session->handle;
   pthread_mutex_unlock(&module_lock);
@@ -51,10 +52,10 @@ CK_RV C_CloseSession(CK_SESSION_HANDLE handle) {
 }
 
 CK_RV C_CloseAllSessions(CK_SLOT_ID slot) {
-  CK_RV rv = call(CALL_C_CloseAllSessions, slot);
+  CK_RV rv = call(CALL_C_CloseAllSessions, CONVERT_SLOT(slot));
   if (rv == CKR_CRYPTOKI_NOT_INITIALIZED) return rv;
   pthread_mutex_lock(&module_lock);
-  session_remove_all(slot, false);
+  session_remove_all(CONVERT_SLOT(slot), false);
   pthread_mutex_unlock(&module_lock);
   return rv;
 }
@@ -78,7 +79,7 @@ CK_RV C_GetSessionInfo(CK_SESSION_HANDLE handle, CK_SESSION_INFO *info) {
   if (session != NULL && info == NULL) {
     rv = CKR_ARGUMENTS_BAD;
   } else if (session != NULL) {
-    info->slotID = session->slot;
+    info->slotID = CONVERT_SLOT(session->slot);
     info->flags = session->flags & (CKF_SERIAL_SESSION | CKF_RW_SESSION);
     info->ulDeviceError = 0;
     info->state = get_state(session, connection_current());

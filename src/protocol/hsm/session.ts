@@ -315,6 +315,14 @@ const READ_ONLY: ReadonlySet<string> = new Set<HsmSessionAction>([
 /** Whether an action changes something, so that its requests need an idempotency token. */
 export const isChange = (action: HsmSessionAction): boolean => !READ_ONLY.has(action);
 
+const KEY_CREATION: ReadonlySet<string> = new Set<HsmSessionAction>([
+  'KeyGenerate',
+  'KeyGeneratePair',
+  'KeyImport',
+  'KeyUnwrap',
+]);
+export const isKeyCreation = (action: HsmSessionAction): boolean => KEY_CREATION.has(action);
+
 /** Whether a request has an approval, which can be used only once. */
 export const isApproved = (params: object): boolean =>
   'approval' in params || 'payloadApproval' in params || 'wrappingApproval' in params;

@@ -1,0 +1,124 @@
+import { writeFileSync } from 'node:fs';
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { readInputFile, withFile } from '../../core/text/input-file.js';
+import { decodeJson } from '../../core/text/input-json.js';
+import {
+  flag,
+  list,
+  oneOf,
+  open,
+  optional,
+  SchemaError,
+  text,
+  type Infer,
+} from '../../protocol/schema.js';
+import type { Component, Layout } from './layout.js';
+
+/** The `.cfg` files of AWS's Client SDK 5, which its tools write and users also edit by hand. */
+
+/** The address in a file that nobody has configured yet. */
+export const PLACEHOLDER = '%%HSM_IP_ADDRESS%%';
+export const LOG_TYPES = ['term', 'file'] as const;
+export const LOG_LEVELS = ['error', 'warn', 'info', 'debug', 'trace'] as const;
+export const LOG_INTERVALS = ['never', 'hourly', 'daily'] as const;
+export const RETRY_MODES = ['off', 'standard'] as const;
+
+const string = text({ min: 0, max: 4_096 });
+const server = open({
+  hostname: string,
+  port: optional(oneOf(2223, 2224, 2225)),
+  enable: optional(flag),
+});
+const cluster = open({
+  cluster_id: optional(string),
+  hsm_ca_file: string,
+  client_cert_hsm_tls_path: optional(string),
+  client_key_hsm_tls_path: optional(string),
+  client_cert_path: optional(string),
+  client_key_path: optional(string),
+  /** from `--endpoint`, because addresses are looked up again at each start */
+  keyspan_endpoint: optional(string),
+  servers: list(server, { max: 4 * LIMITS.hsms_per_cluster_max }),
+  options: optional(
+    open({
+      disable_key_availability_check: optional(flag),
+      validate_key_at_init: optional(flag),
+      enable_certificate_storage: optional(flag),
+      default_retry_mode: optional(oneOf(...RETRY_MODES)),
+    }),
+  ),
+});
+const logging = open({
+  log_type: optional(oneOf(...LOG_TYPES)),
+  log_file: optional(string),
+  log_level: optional(oneOf(...LOG_LEVELS)),
+  log_interval: optional(oneOf(...LOG_INTERVALS)),
+});
+const config = open({
+  // AWS calls the type hsm1 for every type of HSM
+  clusters: list(open({ type: oneOf('hsm1'), cluster }), { max: 256 }),
+  logging: optional(logging),
+});
+export type ClientConfig = Infer<typeof config>;
+export type ClusterConfig = Infer<typeof cluster>;
+export type LogConfig = Infer<typeof logging>;
+
+export const toServers = (addresses: readonly string[]): ClusterConfig['servers'] =>
+  addresses.map((hostname) => ({ hostname, port: 2223, enable: true }));
+
+export const newCluster = (layout: Layout): ClusterConfig => ({
+  hsm_ca_file: layout.path('etc/customerCA.crt'),
+  servers: toServers([PLACEHOLDER]),
+});
+
+/** The file as AWS's packages install it. */
+export const newConfig = (layout: Layout, component: Component): ClientConfig => ({
+  clusters: [{ type: 'hsm1', cluster: newCluster(layout) }],
+  logging: {
+    log_type: 'file',
+    log_file: layout.path(`run/cloudhsm-${component}.log`),
+    log_level: 'info',
+    log_interval: 'daily',
+  },
+});
+
+export const formatConfig = (content: ClientConfig): string =>
+  `${JSON.stringify(content, null, 4)}\n`;
+
+/** Writes in place, because the file may be mounted into a container or belong to a service. */
+export function writeConfig(path: string, content: ClientConfig): void {
+  withFile(path, 'written', () => writeFileSync(path, formatConfig(content)));
+}
+
+/** AWS's message for a bad value. */
+export const invalidValue = (key: string, value: string): KeyspanError =>
+  new KeyspanError('KeyspanConfig', `Config key ${key} has invalid value ${value}`);
+
+/**
+ * @returns the file with all its keys, and the names of those that Keyspan does not know
+ * @throws KeyspanError KeyspanConfig; FileError, InputError
+ */
+export function readConfig(path: string): { content: ClientConfig; unknownKeys: string[] } {
+  const json = readInputFile(path, LIMITS.client_config_max_bytes, decodeJson);
+  try {
+    return { content: json as ClientConfig, unknownKeys: listUnknownKeys(json, config(json)) };
+  } catch (error) {
+    if (!(error instanceof SchemaError)) throw error;
+    const key = error.path.findLast((name) => !/^\d+$/.test(name));
+    const value = error.path.reduce((parent, name) => asFields(parent)[name], json);
+    const isScalar = key !== undefined && value !== undefined && typeof value !== 'object';
+    if (isScalar)
+      throw invalidValue(key, typeof value === 'string' ? value : JSON.stringify(value));
+    throw new KeyspanError('KeyspanConfig', `${path} cannot be used: ${error.message}`);
+  }
+}
+
+const asFields = (value: unknown): Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
+
+/** Lists the keys that the schema has dropped. */
+const listUnknownKeys = (given: unknown, known: unknown): string[] =>
+  Object.entries(asFields(given)).flatMap(([key, value]) =>
+    Object.hasOwn(asFields(known), key) ? listUnknownKeys(value, asFields(known)[key]) : key,
+  );

@@ -1,0 +1,40 @@
+import { join } from 'node:path';
+import { LIMITS } from '../../core/limits.js';
+import { findHome, type Home } from '../../core/system/home.js';
+import type { HsmSessionAction } from '../../protocol/hsm/session.js';
+import type { HsmSessionResults } from '../../protocol/hsm/session-results.js';
+import { callAdmin } from '../admin-client.js';
+
+/** How commands reach the HSMs. */
+export interface Transport {
+  /** where interactive mode keeps its history, if anywhere */
+  readonly historyPath: string | undefined;
+  /** Connects before interactive mode starts. */
+  open?(cluster: string | undefined): Promise<void>;
+  /** The id of the cluster that a command uses if it names none. */
+  findDefaultCluster(): Promise<string | undefined>;
+  call<A extends HsmSessionAction>(action: A, params: object): Promise<HsmSessionResults[A]>;
+  close?(): Promise<void>;
+}
+
+/** The operator's socket of an installation, which reaches all its clusters. */
+export class OperatorTransport implements Transport {
+  readonly #home: Home;
+
+  constructor(home?: string) {
+    this.#home = findHome(home);
+  }
+
+  get historyPath(): string {
+    return join(this.#home.root, 'cloudhsm-cli-history');
+  }
+
+  async findDefaultCluster(): Promise<string | undefined> {
+    return (await callAdmin(this.#home, 'Status')).cluster?.id;
+  }
+
+  call<A extends HsmSessionAction>(action: A, params: object): Promise<HsmSessionResults[A]> {
+    // allow as much time as a request may wait for an unresponsive HSM
+    return callAdmin(this.#home, action, params, LIMITS.join_timeout_ms);
+  }
+}

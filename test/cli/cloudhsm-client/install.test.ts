@@ -1,0 +1,229 @@
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import pkcs11 from 'pkcs11js';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { callAdmin } from '../../../src/cli/admin-client.js';
+import { install, uninstall } from '../../../src/cli/cloudhsm-client/install.js';
+import { Layout } from '../../../src/cli/cloudhsm-client/layout.js';
+import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
+import { DaemonFixture, signal } from '../../support/daemon-fixture.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+
+/** These tests follow one installed client, so they run in order. */
+
+const ROOT_KEY = { accessKeyId: 'rootkey', secretAccessKey: 'not-the-default' };
+let daemon: DaemonFixture;
+let layout: Layout;
+let pin = '';
+let address = '';
+
+beforeAll(async () => {
+  daemon = DaemonFixture.prepare();
+  mkdirSync(daemon.home.root, { recursive: true });
+  writeFileSync(daemon.home.config, JSON.stringify({ ...ROOT_KEY, pkcs11Profile: 'softhsm' }));
+  await daemon.up({ hsms: 2, port: 0 });
+  pin = `crypto_user:${(await callAdmin(daemon.home, 'Credentials')).cryptoUser?.password}`;
+  address = (await daemon.hsms())[0]?.eniIp ?? '';
+  layout = new Layout(join(daemon.home.root, `it's a "préfix"`));
+  await install({ prefix: layout.prefix, home: daemon.home.root });
+}, 120_000);
+afterAll(() => daemon?.[Symbol.asyncDispose]());
+
+/** Runs a program without the test's environment, as `sudo` does. */
+function run(program: string, args: string, env: object = {}): { stdout: string; stderr: string } {
+  const options = {
+    env: { ...env },
+    encoding: 'utf8',
+    cwd: layout.prefix,
+    timeout: 60_000,
+  } as const;
+  return spawnSync(program, args.split(' '), options);
+}
+
+function cli(args: string): { data: unknown; stderr: string } {
+  const login = { CLOUDHSM_ROLE: 'crypto-user', CLOUDHSM_PIN: pin };
+  const { stdout, stderr } = run(layout.path('bin/cloudhsm-cli'), args, login);
+  return { data: JSON.parse(stdout).data, stderr };
+}
+
+function tool(args: string): string {
+  const { stdout, stderr } = run(
+    '/usr/bin/pkcs11-tool',
+    `--module ./lib/libcloudhsm_pkcs11.so ${args}`,
+  );
+  return stdout + stderr;
+}
+
+async function configure(args: string): Promise<void> {
+  for (const name of ['configure-cli', 'configure-pkcs11']) {
+    expect(await runTool(layout.prefix, name, args.split(' '))).toBe(0);
+  }
+}
+
+function expectBothToFail(message: string, reason = ''): void {
+  const { data, stderr } = cli('user list');
+  expect(data).toBe(message);
+  expect(stderr).toContain(reason);
+  const printed = tool('--list-slots');
+  for (const part of [message, reason, 'C_Initialize failed: rv = CKR_DEVICE_ERROR']) {
+    expect(printed).toContain(part);
+  }
+}
+
+test("each step of the setup that is missing fails with AWS's message", async () => {
+  expectBothToFail('Config key hostname has invalid value %%HSM_IP_ADDRESS%%');
+  expect(run(layout.path('bin/configure-cli'), '-a 127.0.0.99')).toMatchObject({
+    status: 0,
+    stderr: '',
+  });
+  await configure('-a 127.0.0.99');
+  const ca = layout.path('etc/customerCA.crt');
+  expectBothToFail(
+    `Could not read configuration-referenced file hsm_ca_file at location ${ca}: ` +
+      'No such file or directory',
+  );
+  copyFileSync(daemon.home.awsRoot, ca);
+  expectBothToFail('Failed to initialize hsm1 context', 'has the address 127.0.0.99');
+  await configure(`-a 127.0.0.99 ${address}`);
+  expectBothToFail('Failed to initialize hsm1 context', 'must be the CA with which the cluster');
+  copyFileSync(daemon.home.customerCa, ca);
+  expect(cli('user list')).toEqual({ data: { users: expect.any(Array) }, stderr: '' });
+  const [log = ''] = readdirSync(layout.path('run')).filter((name) => name.includes('cli'));
+  expect(readFileSync(layout.path(`run/${log}`), 'utf8')).toMatch(/ERROR[^]*INFO .* Connected to/);
+});
+
+/** Loads the library into this process and logs in. */
+function openLibrary(): { library: pkcs11.PKCS11; slot: Buffer; session: Buffer } {
+  const library = new pkcs11.PKCS11();
+  library.load(layout.path('lib/libcloudhsm_pkcs11.so'));
+  library.C_Initialize();
+  onTestFinished(() => library.C_Finalize());
+  const [slot = Buffer.alloc(8), ...others] = library.C_GetSlotList(true);
+  expect(others).toEqual([]);
+  const session = library.C_OpenSession(slot, pkcs11.CKF_SERIAL_SESSION | pkcs11.CKF_RW_SESSION);
+  expect(() => library.C_Login(session, pkcs11.CKU_USER, pin.split(':')[1])).toThrow(
+    'PIN_INCORRECT',
+  );
+  library.C_Login(session, pkcs11.CKU_USER, pin);
+  return { library, slot, session };
+}
+
+function generate({ library, session }: ReturnType<typeof openLibrary>, isToken: boolean): Buffer {
+  return library.C_GenerateKey(session, { mechanism: pkcs11.CKM_GENERIC_SECRET_KEY_GEN }, [
+    { type: pkcs11.CKA_VALUE_LEN, value: 32 },
+    { type: pkcs11.CKA_TOKEN, value: isToken },
+  ]);
+}
+
+function sign({ library, session }: ReturnType<typeof openLibrary>, key: Buffer): Buffer {
+  library.C_SignInit(session, { mechanism: pkcs11.CKM_SHA256_HMAC }, key);
+  return library.C_Sign(session, Buffer.from('an order'), Buffer.alloc(32));
+}
+
+test("the library has AWS's slot, label and profile, although the daemon's is softhsm", () => {
+  const { library, slot, session } = openLibrary();
+  expect(slot.readBigUInt64LE()).toBe(2_305_843_009_213_693_953n);
+  expect(library.C_GetSessionInfo(session).slotID).toEqual(slot);
+  expect(library.C_GetTokenInfo(slot).label.trim()).toBe('hsm1');
+  expect(() => library.C_GetTokenInfo(Buffer.of(1, 0, 0, 0, 0, 0, 0, 0))).toThrow(
+    'SLOT_ID_INVALID',
+  );
+  expect(() => library.C_SeedRandom(session, Buffer.of(1))).toThrow('FUNCTION_NOT_SUPPORTED');
+  library.C_CloseAllSessions(slot);
+  expect(() => library.C_GetSessionInfo(session)).toThrow('SESSION_HANDLE_INVALID');
+});
+
+test('the library has certificates only while certificate storage is enabled', async () => {
+  copyFileSync(daemon.home.customerCa, layout.path('ca.pem'));
+  const write = `--login --pin ${pin} --write-object ca.pem --type cert --label anchor`;
+  expect(tool(write)).toContain('CKR_TEMPLATE_INCONSISTENT');
+  await runTool(layout.prefix, 'configure-pkcs11', ['--enable-certificate-storage']);
+  expect(tool(write)).toContain('Created certificate');
+  await runTool(layout.prefix, 'configure-pkcs11', ['--disable-certificate-storage']);
+  expect(tool('--list-objects --type cert')).not.toContain('anchor');
+});
+
+let key: Buffer;
+
+test('an application keeps signing when each HSM is killed in turn, and when one is left', async () => {
+  const application = openLibrary();
+  key = generate(application, true);
+  const unused = generate(application, true);
+  const signature = sign(application, key);
+  for (const { pid } of await daemon.hsms()) {
+    signal(pid, 'SIGKILL');
+    expect(sign(application, key)).toEqual(signature);
+    await expect.poll(async () => (await daemon.hsms()).some((one) => one.pid === pid)).toBe(false);
+    await daemon.allActive();
+  }
+  await callAdmin(daemon.home, 'HsmStop', { id: (await daemon.hsms())[0]?.id });
+  expect(sign(application, key)).toEqual(signature);
+  expect(() => sign(application, unused)).toThrow('CKR_FUNCTION_FAILED');
+  sign(application, generate(application, false));
+});
+
+test('on one HSM, token keys need the key availability check to be disabled', async () => {
+  await callAdmin(daemon.home, 'HsmRemove', { id: (await daemon.hsms())[0]?.id });
+  await configure(`--cluster-id ${(await daemon.status()).cluster.id}`);
+  const create = 'key generate-symmetric aes --label one --key-length-bytes 32';
+  for (const command of [create, 'key list']) {
+    expect(cli(command).data).toMatch(/must be available on at least 2 HSMs/);
+  }
+  const keygen = `--login --pin ${pin} --keygen --key-type AES:32 --private --sensitive`;
+  expect(tool(keygen)).toContain('CKR_FUNCTION_FAILED');
+  await configure('--disable-key-availability-check');
+  expect(cli(create).data).toHaveProperty('key');
+  const application = openLibrary();
+  for (const one of [key, generate(application, true)]) sign(application, one);
+});
+
+test('on another machine, the client needs the AWS endpoint and an access key', async () => {
+  const { aws: endpoint } = (await daemon.status()).endpoints;
+  const path = layout.path('etc/keyspan.json');
+  const { home: _, ...record } = JSON.parse(readFileSync(path, 'utf8'));
+  writeFileSync(path, JSON.stringify(record));
+  expectBothToFail('Failed to initialize hsm1 context', '--store-access-key');
+  const env = {
+    AWS_ACCESS_KEY_ID: ROOT_KEY.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: ROOT_KEY.secretAccessKey,
+  };
+  const before = { ...process.env };
+  onTestFinished(() => void (process.env = before));
+  Object.assign(process.env, env, { AWS_SESSION_TOKEN: '' });
+  await install({ prefix: layout.prefix, endpoint, storeAccessKey: true });
+  expect(cli('key list').data).toHaveProperty('matched_keys');
+  expect(tool('--list-slots')).toMatch(/token label +: hsm1/);
+}, 120_000);
+
+test('uninstall removes only what install wrote', () => {
+  uninstall({ prefix: layout.prefix });
+  const left = readdirSync(layout.prefix, { recursive: true, encoding: 'utf8' });
+  expect(left.filter((name) => !name.startsWith('run/')).sort()).toEqual([
+    'ca.pem',
+    'etc',
+    'etc/customerCA.crt',
+    'run',
+  ]);
+  expect(() => uninstall({ prefix: layout.prefix })).toThrow('has installed no client');
+});
+
+test("AWS's real client is neither overwritten nor removed", async () => {
+  const real = new Layout(temporaryDirectory());
+  for (const folder of ['bin', 'etc']) mkdirSync(real.path(folder));
+  const files = {
+    'bin/cloudhsm-cli': 'the digest of an earlier install',
+    'etc/cloudhsm-cli.cfg': null,
+  };
+  for (const name of Object.keys(files)) writeFileSync(real.path(name), "AWS's");
+  const options = { prefix: real.prefix, home: daemon.home.root };
+  await expect(install(options)).rejects.toThrow("may be AWS's real client");
+  writeFileSync(
+    real.path('etc/keyspan.json'),
+    JSON.stringify({ version: 1, endpoint: '-', files }),
+  );
+  await expect(install(options)).rejects.toThrow("may be AWS's real client");
+  uninstall(options);
+  const left = readdirSync(real.prefix, { recursive: true, encoding: 'utf8' });
+  expect(left.sort()).toEqual(['bin', 'bin/cloudhsm-cli', 'etc', 'etc/cloudhsm-cli.cfg']);
+});
