@@ -42,6 +42,11 @@ export function loadClusters(
   return { clusters, log };
 }
 
+function describeFileFailure(error: Error): string {
+  if (!(error instanceof FileError)) return error.message;
+  return error.code === 'ENOENT' ? 'No such file or directory' : error.reason;
+}
+
 /** One cluster of a component's configuration file. */
 export class ConfiguredCluster {
   readonly settings: CloudHsmSettings;
@@ -147,8 +152,7 @@ export class ConfiguredCluster {
     try {
       return readInputFile(path, LIMITS.certificate_file_max_bytes, read);
     } catch (error) {
-      const isMissing = error instanceof FileError && error.code === 'ENOENT';
-      const reason = isMissing ? 'No such file or directory' : (error as Error).message;
+      const reason = describeFileFailure(error as Error);
       const message = `Could not read configuration-referenced file ${key} at location ${path}`;
       throw new KeyspanError('KeyspanConfig', `${message}: ${reason}`, { cause: error });
     }

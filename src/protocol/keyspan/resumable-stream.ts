@@ -119,11 +119,18 @@ export class ResumableStream extends Duplex {
   #send(): void {
     if (this.#isPeerDestroyed) {
       this.#unsent = [];
-      this.#finished?.();
+      this.#finish();
     } else if (!this.#isOpen || !this.#carrier || !this.#sendTo(this.#carrier)) return;
     const written = this.#written;
     this.#written = undefined;
     written?.();
+  }
+
+  /** The peer may acknowledge the end and then destroy its stream, which must count only once. */
+  #finish(): void {
+    const finished = this.#finished;
+    this.#finished = undefined;
+    finished?.();
   }
 
   /** @returns whether everything is sent */
@@ -178,7 +185,7 @@ export class ResumableStream extends Duplex {
       const rest = piece.subarray(received - this.#confirmed);
       this.#confirmed += piece.length - rest.length;
       if (rest.length > 0) this.#sent.unshift(rest);
-      else if (piece === END_PIECE) this.#finished?.();
+      else if (piece === END_PIECE) this.#finish();
     }
     return true;
   }

@@ -193,7 +193,9 @@ test('on another machine, the client needs the AWS endpoint and an access key', 
   Object.assign(process.env, env, { AWS_SESSION_TOKEN: '' });
   await install({ prefix: layout.prefix, endpoint, storeAccessKey: true });
   expect(cli('key list').data).toHaveProperty('matched_keys');
-  expect(tool('--list-slots')).toMatch(/token label +: hsm1/);
+  const slots = tool('--list-slots');
+  expect(slots).toMatch(/token label +: hsm1/);
+  expect(slots).not.toContain('ERROR');
 }, 120_000);
 
 test('uninstall removes only what install wrote', () => {

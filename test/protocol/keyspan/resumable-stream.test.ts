@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { EventEmitter } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { ResumableStream, type Carrier } from '../../../src/protocol/keyspan/resumable-stream.js';
@@ -139,4 +139,11 @@ describe('a resumable stream', () => {
     for (let i = 0; i < 40; i += 1) other.send(Buffer.alloc(65_536));
     expect((await failed).message).toMatch(/violated the resumable stream protocol/);
   });
+});
+
+test('a stream closes without an error when its peer reads the end and then leaves', async () => {
+  const { near, far } = new StreamPair();
+  far.resume().once('end', () => far.destroy());
+  near.resume().end('the last request');
+  await expect(once(near, 'close')).resolves.toEqual([]);
 });
