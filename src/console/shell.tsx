@@ -5,6 +5,7 @@ import { Command } from './components/command.js';
 import { Empty, Notice } from './components/layout.js';
 import { Status } from './components/status.js';
 import { PAGES } from './pages.js';
+import { clearCommandBar } from './state/actions.js';
 import { connection, installation } from './state/live.js';
 import { currentPage, link } from './state/route.js';
 import { secret } from './state/secret.js';
@@ -44,7 +45,10 @@ export function Shell() {
 
 function CurrentPage({ page }: { page: (typeof PAGES)[number] }) {
   const [error] = useErrorBoundary() as [unknown, unknown];
-  useEffect(() => void (document.title = `${page.title} · Keyspan`), [page]);
+  useEffect(() => {
+    document.title = `${page.title} · Keyspan`;
+    return clearCommandBar;
+  }, [page]);
   if (error instanceof Error) return <Empty title="This page failed">{error.message}</Empty>;
   return <page.component />;
 }

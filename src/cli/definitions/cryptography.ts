@@ -1,6 +1,7 @@
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
+import { isRegion } from '../../core/arn.js';
 import { formatActionHelp } from '../kms/action-help.js';
-import { onePair } from '../terminal/option-values.js';
+import { checked, onePair } from '../terminal/option-values.js';
 import { caller, entryOption, keyOption, withShared, type Act } from './shared-options.js';
 
 export function addCryptography(program: Command, act: Act): void {
@@ -18,6 +19,11 @@ export function addCryptography(program: Command, act: Act): void {
     )
     .addOption(caller())
     .addOption(entryOption())
+    .addOption(
+      new Option('--region <region>', "call KMS in this region instead of the cluster's")
+        .argParser(checked(isRegion, 'a region'))
+        .conflicts(['cluster', 'debug']),
+    )
     .action(async (action: string, params: string, _: unknown, command: Command) => {
       const { call } = await import('../kms/call.js');
       await act(() => call({ ...command.optsWithGlobals(), action, params }));

@@ -25,6 +25,7 @@ export function addPolicy(program: Command, act: Act): void {
         'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
       ),
     )
+    .option('--key-policy <file>', "decide as if this were the key's policy, without saving it")
     .option(
       '--context <name=value>',
       "a name-value pair in the request's encryption context; repeatable",

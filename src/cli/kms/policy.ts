@@ -9,6 +9,7 @@ import type {
 import { callAdmin } from '../admin-client.js';
 import { formatDenial } from '../audit/denials.js';
 import { nameCaller, type CallerOptions } from '../caller.js';
+import { readPolicyFile } from '../files/policy-file.js';
 import { withHint } from '../terminal/error-text.js';
 import { EXIT, print, printJson } from '../terminal/output.js';
 import { suggestAction } from './action-help.js';
@@ -17,6 +18,8 @@ export interface ExplainOptions extends CallerOptions {
   readonly principal?: string;
   readonly action: string;
   readonly key?: string;
+  /** a file */
+  readonly keyPolicy?: string;
   readonly context?: Readonly<Record<string, string>>;
   readonly condition?: Readonly<Record<string, readonly string[]>>;
 }
@@ -30,6 +33,7 @@ export async function explainPolicy(options: ExplainOptions): Promise<number> {
     accessKey,
     action,
     key,
+    keyPolicy: options.keyPolicy === undefined ? undefined : readPolicyFile(options.keyPolicy),
     encryptionContext: context,
     conditions: condition,
   };

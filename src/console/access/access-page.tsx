@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
 import { Command } from '../components/command.js';
 import { TextArea, TextField } from '../components/fields.js';
-import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { Empty, ErrorNotice, Page } from '../components/layout.js';
+import { indentPolicy } from '../state/format.js';
 import { installation } from '../state/live.js';
 import { usePrincipals } from '../state/principals.js';
 import { useQuery } from '../state/query.js';
@@ -17,11 +18,12 @@ export function AccessPage() {
     question?.key === undefined ? undefined : { key: question.key },
   );
   const [edit, setEdit] = useState<{ readonly arn: string; readonly text: string }>();
-  const draft = edit && edit.arn === key?.arn && edit.text !== key.policy ? edit.text : undefined;
+  const policy = key ? indentPolicy(key.policy) : '';
+  const draft = edit && edit.arn === key?.arn && edit.text !== policy ? edit.text : undefined;
   const saved = useQuery('PolicyExplain', question);
   const drafted = useQuery(
     'PolicyExplain',
-    question && draft !== undefined ? { ...question, policy: draft } : undefined,
+    question && draft !== undefined ? { ...question, keyPolicy: draft } : undefined,
   );
   const setDraft = (text: string | undefined): void =>
     setEdit(key && text !== undefined ? { arn: key.arn, text } : undefined);
@@ -30,10 +32,10 @@ export function AccessPage() {
       title="Access"
       summary="Why a request would be allowed or denied. Asking changes nothing."
     >
-      <Panel title="Request">
+      <div class="panel panel-body">
         <QuestionFields />
         {question && <Command text={formatCommand(question)} />}
-      </Panel>
+      </div>
       <ErrorNotice error={saved.error} />
       {!question && (
         <div class="panel">
@@ -48,7 +50,7 @@ export function AccessPage() {
           <Decision
             saved={saved.data}
             drafted={drafted.data}
-            onAdd={key && ((statement) => setDraft(addStatement(draft ?? key.policy, statement)))}
+            onAdd={key && ((statement) => setDraft(addStatement(draft ?? policy, statement)))}
           />
           {key && (
             <PolicyEditor details={key} draft={draft} error={drafted.error} onChange={setDraft} />
@@ -71,7 +73,7 @@ function QuestionFields() {
     key.account === account && key.region === region ? (key.aliases[0] ?? key.id) : key.arn,
   );
   return (
-    <div class="question">
+    <div class="fields">
       <TextField
         label="Principal"
         placeholder="the account's root"
@@ -85,15 +87,10 @@ function QuestionFields() {
         {...bind('action')}
       />
       <TextField label="Key" placeholder="Id, alias or ARN" suggestions={keys} {...bind('key')} />
-      <TextArea
-        label="Encryption context"
-        placeholder="name=value, one per line"
-        rows={1}
-        {...bind('context')}
-      />
+      <TextArea label="Encryption context" placeholder="name=value" rows={1} {...bind('context')} />
       <TextArea
         label="Condition keys"
-        placeholder="aws:SourceIp=203.0.113.7"
+        placeholder="aws:SourceIp=::1"
         rows={1}
         {...bind('conditions')}
       />

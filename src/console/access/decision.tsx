@@ -118,7 +118,7 @@ function Fix({
               : 'Allow it in the key policy instead'}
           </button>
         )}
-        <CopyButton text={text} what="the statement" />
+        <CopyButton text={text} what="the statement" isNamed />
       </div>
     </div>
   );

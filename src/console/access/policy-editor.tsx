@@ -4,6 +4,7 @@ import { TextArea, TextField, useField } from '../components/fields.js';
 import { ErrorNotice, Panel } from '../components/layout.js';
 import type { ApiError } from '../state/api.js';
 import { callerAt, kmsAction } from '../state/callers.js';
+import { indentPolicy } from '../state/format.js';
 import { usePrincipals } from '../state/principals.js';
 
 /** Text that is not a JSON object stays as it is, and the editor shows what is wrong with it. */
@@ -31,14 +32,14 @@ interface EditorProps {
 
 export function PolicyEditor({ details: key, draft, error, onChange }: EditorProps) {
   const as = useField();
-  const text = draft ?? key.policy;
+  const text = draft ?? indentPolicy(key.policy);
   const change = { KeyId: key.id, PolicyName: 'default', Policy: text };
   const unchanged = draft === undefined && 'The policy has not been edited.';
   return (
     <Panel title="Key policy" aside={draft === undefined ? 'Saved' : 'Edited, and not saved'}>
       <TextArea
         label="Edit it, and the decision follows before you save"
-        rows={22}
+        rows={30}
         value={text}
         onInput={onChange}
       />

@@ -5,7 +5,7 @@ import { HsmName } from '../components/hsm-name.js';
 import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
-import { formatDateTime, formatTime, plural } from '../state/format.js';
+import { formatDate, formatTime, plural } from '../state/format.js';
 import { params, setParams } from '../state/route.js';
 import { useAuditFeed, type FeedRow } from './audit-feed.js';
 
@@ -111,20 +111,20 @@ const listColumns = (
       <button
         type="button"
         class="disclosure"
-        title={formatDateTime(row.time)}
         aria-expanded={row.sequence === opened}
         onClick={() => toggle(row)}
       >
-        {formatTime(row.time)}
+        <span class="wide">{formatDate(row.time)}</span> {formatTime(row.time)}
         <span class="unseen"> {row.action}</span>
       </button>
     ),
   },
   { title: 'Caller', class: 'wide', cell: ({ caller }) => caller },
-  { title: 'Action', cell: ({ action }) => action },
+  { title: 'Action', class: 'audit-action', cell: ({ action }) => action },
   { title: 'Resource', class: 'fill mono muted wide', cell: ({ resource }) => resource },
   {
     title: 'Result',
+    class: 'audit-result',
     cell: ({ error }) => (error ? <Mark tone="bad">{error}</Mark> : <span class="muted">OK</span>),
   },
   { title: 'HSM', class: 'wide', cell: ({ hsm }) => hsm && <HsmName id={hsm} /> },
@@ -141,7 +141,7 @@ function RecordDetails({ row: { record, reason, explanation } }: { row: FeedRow 
       )}
       <CodeBlock label="The whole record" text={text} />
       <div>
-        <CopyButton text={text} what="the record" />
+        <CopyButton text={text} what="the record" isNamed />
       </div>
     </div>
   );

@@ -74,12 +74,15 @@ function describeEvent(record: AuditRecord): AuditRow {
   const { event = '', time = '', principal, user, action, step, to, code, reason, hsm } = fields;
   const { resource, target, key, cluster } = fields;
   const caller = event === 'operator.action' ? 'operator' : (principal ?? user ?? '');
+  const subject = shortenArn(resource ?? target ?? key ?? cluster ?? '');
+  // the action itself has a record of its own, so this one is told apart from it
+  const isButton = event === 'console.action';
   return {
     sequence: Number(record['sequence']),
     time,
-    caller: event === 'console.action' ? `${shortenArn(caller)} (console)` : shortenArn(caller),
-    action: action ?? `${event} ${step ?? to ?? ''}`.trim(),
-    resource: shortenArn(resource ?? target ?? key ?? cluster ?? ''),
+    caller: shortenArn(caller),
+    action: isButton ? event : (action ?? `${event} ${step ?? to ?? ''}`.trim()),
+    resource: isButton ? `${action} ${subject}` : subject,
     error: code,
     reason,
     hsm,

@@ -32,7 +32,7 @@ const COLUMNS: readonly Column<DueItem>[] = [
     cell: ({ atMs }) => (atMs > simulatedMs() ? formatDuration(atMs - simulatedMs()) : 'overdue'),
   },
   { title: 'Time (UTC)', class: 'muted wide', cell: ({ atMs }) => formatDateTime(atMs) },
-  { title: 'Event', class: 'wrap', cell: ({ kind }) => KINDS[kind] },
+  { title: 'Event', cell: ({ kind }) => KINDS[kind] },
   {
     title: 'Resource',
     class: 'fill',
@@ -43,7 +43,7 @@ const COLUMNS: readonly Column<DueItem>[] = [
         <code>{resource}</code>
       ),
   },
-  { title: 'Clock', class: 'end', cell: (item) => <AdvanceTo item={item} /> },
+  { title: 'Clock', class: 'end wide', cell: (item) => <AdvanceTo item={item} /> },
 ];
 
 export function ClockPage() {
@@ -102,7 +102,10 @@ function Times() {
         items={[
           [
             'In your time zone',
-            new Date(atMs + offsetMs).toLocaleString('sv', { timeZoneName: 'short' }),
+            new Date(atMs + offsetMs).toLocaleString('sv', {
+              dateStyle: 'short',
+              timeStyle: 'long',
+            }),
           ],
           ["Machine's time", `${formatDateTime(atMs)} UTC`],
           [

@@ -11,10 +11,10 @@ import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
 
 export function ClusterPage() {
-  const latest = frame.value as LiveFrame;
-  const { clusters, load } = latest;
+  const { clusters, load } = frame.value as LiveFrame;
   const cluster = clusters.find(({ id }) => id === params.value['id']) ?? clusters[0];
   if (!cluster) return <NoCluster />;
+  const latest = narrowTo(cluster, frame.value as LiveFrame);
   const hasOwn = clusters.some(({ isOwn }) => isOwn);
   const actions = (
     <>
@@ -53,7 +53,7 @@ export function ClusterPage() {
         </Notice>
       )}
       <TrafficSummary traffic={latest.traffic} cluster={cluster} />
-      <Zones cluster={cluster} load={load} />
+      <Zones cluster={cluster} frame={latest} />
       <div class="columns wide-first">
         <Failovers frame={latest} cluster={cluster} />
         <div class="stack loose">
@@ -63,6 +63,18 @@ export function ClusterPage() {
       </div>
     </Page>
   );
+}
+
+/** Leaves out what happened on the HSMs of other clusters. */
+function narrowTo(cluster: LiveCluster, all: LiveFrame): LiveFrame {
+  const others = all.clusters.filter((one) => one !== cluster).flatMap(({ hsms }) => hsms);
+  const isHere = ({ hsm }: { hsm: string }): boolean => others.every(({ id }) => id !== hsm);
+  return {
+    ...all,
+    requests: all.requests.filter(({ attempts }) => attempts.every(isHere)),
+    failovers: all.failovers.filter(({ attempts }) => attempts.every(isHere)),
+    changes: all.changes.filter(isHere),
+  };
 }
 
 const describe = ({ id, region, isOwn }: LiveCluster) => (

@@ -5,14 +5,13 @@ import { Mark, Status } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatMs, formatTime } from '../state/format.js';
 
-const CHANGES_MAX = 4;
+const CHANGES_MAX = 3;
+const REQUESTS_MAX = 5;
 
 /** A screen reader announces each new state. */
 export const RecentChanges = ({ changes }: { changes: readonly StateChange[] }) => (
   <Panel title="State changes" aside="UTC" flush>
-    {changes.length === 0 && (
-      <p class="panel-body muted">No HSM has changed its state since the console was opened.</p>
-    )}
+    {changes.length === 0 && <p class="panel-body muted">None since the console was opened.</p>}
     <ol class="changes" aria-live="polite">
       {changes.slice(0, CHANGES_MAX).map(({ atMs, hsm, state }) => (
         <li key={`${atMs} ${hsm} ${state}`}>
@@ -45,7 +44,7 @@ export const RecentRequests = ({ requests }: { requests: readonly SampledRequest
       <Table
         label="Sampled requests"
         columns={COLUMNS}
-        rows={requests}
+        rows={requests.slice(0, REQUESTS_MAX)}
         rowKey={({ id, action }) => id + action}
       />
     )}

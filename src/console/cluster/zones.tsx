@@ -1,5 +1,4 @@
-import type { LoadStatus } from '../../protocol/keyspan/console-actions.js';
-import type { LiveCluster, LiveHsm } from '../../protocol/keyspan/console-frames.js';
+import type { LiveCluster, LiveFrame, LiveHsm } from '../../protocol/keyspan/console-frames.js';
 import { ActionButton } from '../components/action-button.js';
 import { findTone, Status } from '../components/status.js';
 import { formatCount, formatMs } from '../state/format.js';
@@ -8,9 +7,17 @@ import { Sparkline } from './sparkline.js';
 
 /** Above this rate a line is solid, which also spares the machine the animation. */
 const DENSE_RATE = 300;
+/** Without requests, an HSM still gets a few operations from the daemon itself. */
+const UPKEEP_RATE = 10;
 
 /** The zones with their HSMs, below lines that show where requests flow. */
-export function Zones({ cluster, load }: { cluster: LiveCluster; load: LoadStatus | undefined }) {
+export function Zones({
+  cluster,
+  frame: { load, traffic },
+}: {
+  cluster: LiveCluster;
+  frame: LiveFrame;
+}) {
   const zones = cluster.zones.map((name) => ({
     name,
     hsms: cluster.hsms.filter(({ az }) => az === name),
@@ -28,7 +35,13 @@ export function Zones({ cluster, load }: { cluster: LiveCluster; load: LoadStatu
       <svg class="flows" viewBox="0 0 100 10" preserveAspectRatio="none" aria-hidden="true">
         {zones.map(({ name, hsms }, at) => {
           const x = (100 * (at + 0.5)) / zones.length;
-          return <path key={name} class={describeFlow(hsms)} d={`M50 0C50 8 ${x} 1 ${x} 10`} />;
+          return (
+            <path
+              key={name}
+              class={describeFlow(hsms, traffic.rate)}
+              d={`M50 0C50 8 ${x} 1 ${x} 10`}
+            />
+          );
         })}
       </svg>
       <div class="zones">
@@ -51,10 +64,11 @@ export function Zones({ cluster, load }: { cluster: LiveCluster; load: LoadStatu
   );
 }
 
-function describeFlow(hsms: readonly LiveHsm[]): string {
+function describeFlow(hsms: readonly LiveHsm[], requestRate: number): string {
   if (!hsms.some(({ state }) => state === 'ACTIVE')) return 'cut';
   const rate = hsms.reduce((sum, hsm) => sum + hsm.rate, 0);
-  return rate > DENSE_RATE ? 'dense' : rate > 1 ? 'flowing' : 'idle';
+  if (rate > DENSE_RATE) return 'dense';
+  return rate > (requestRate > 0 ? 0 : UPKEEP_RATE) ? 'flowing' : 'idle';
 }
 
 const EmptyZone = ({ cluster, zone }: { cluster: LiveCluster; zone: string }) => (
@@ -76,7 +90,7 @@ const HsmCard = ({ hsm }: { hsm: LiveHsm }) => (
     </header>
     <dl>
       <div>
-        <dt>Keys</dt>
+        <dt title="The keys on its token, including the cluster's own">Keys</dt>
         <dd>{hsm.keys === null || hsm.state !== 'ACTIVE' ? '–' : formatCount(hsm.keys)}</dd>
       </div>
       <div>

@@ -13,6 +13,7 @@ interface ActionProps<T> {
 /** Returns the properties of a button that runs an action, and the function that runs it. */
 function useAction<T>({ action, onDone, blocked }: ActionProps<T>) {
   const [isRunning, setRunning] = useState(false);
+  const hasEntered = useRef(false);
   const start = (): void => {
     if (isRunning || blocked) return;
     setRunning(true);
@@ -24,7 +25,13 @@ function useAction<T>({ action, onDone, blocked }: ActionProps<T>) {
     'aria-description': blocked || action.command,
     title: blocked || undefined,
     onFocus: () => offer(action),
-    onPointerEnter: () => offer(action),
+    // only if the pointer moves onto it: a button that appears under the pointer must not replace
+    // the outcome of the one that was just pressed
+    onPointerEnter: () => void (hasEntered.current = true),
+    onPointerMove: () => {
+      if (hasEntered.current) offer(action);
+      hasEntered.current = false;
+    },
     onKeyDown: ({ key }: KeyboardEvent) => void (key === 'c' && copyText(action.command)),
   };
   return { start, button };

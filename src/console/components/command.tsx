@@ -11,7 +11,16 @@ export async function copyText(text: string): Promise<void> {
   document.execCommand('copy');
 }
 
-export function CopyButton({ text, what }: { text: string; what: string }) {
+/** @param props.isNamed shows what it copies, which otherwise only screen readers are told */
+export function CopyButton({
+  text,
+  what,
+  isNamed,
+}: {
+  text: string;
+  what: string;
+  isNamed?: boolean;
+}) {
   const [outcome, setOutcome] = useState<string>();
   useEffect(() => {
     const timer = setTimeout(() => setOutcome(undefined), 1_500);
@@ -25,7 +34,7 @@ export function CopyButton({ text, what }: { text: string; what: string }) {
   return (
     <button type="button" class="quiet copy" aria-live="polite" onClick={copy}>
       {outcome ?? 'Copy'}
-      <span class="unseen"> {what}</span>
+      <span class={isNamed ? undefined : 'unseen'}> {what}</span>
     </button>
   );
 }
@@ -33,7 +42,10 @@ export function CopyButton({ text, what }: { text: string; what: string }) {
 /** A shell command to copy. */
 export const Command = ({ text }: { text: string }) => (
   <div class="command">
-    <code>{text}</code>
+    <code tabIndex={0}>
+      {/* a line may break between words, but not at the hyphens inside them */}
+      {text.split(/(\s+)/).map((part, at) => (at % 2 === 0 ? <span key={at}>{part}</span> : part))}
+    </code>
     <CopyButton text={text} what="the command" />
   </div>
 );

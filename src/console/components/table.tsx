@@ -2,6 +2,8 @@ import { Fragment, type ComponentChildren } from 'preact';
 
 export interface Column<Row> {
   readonly title: string;
+  /** shown in place of the title */
+  readonly heading?: ComponentChildren;
   readonly cell: (row: Row) => ComponentChildren;
   /**
    * `mono` for ids, `end` to align right, `wide` to hide it on a phone, `fill` to take the rest,
@@ -27,7 +29,7 @@ export const Table = <Row,>({ label, columns, rows, rowKey, below }: TableProps<
         <tr>
           {columns.map((column) => (
             <th key={column.title} scope="col" class={column.class}>
-              {column.title}
+              {column.heading ?? column.title}
             </th>
           ))}
         </tr>

@@ -6,7 +6,7 @@ import { formatDate } from '../state/format.js';
 
 export const Certificates = ({ report }: { report: CertificateReport }) => (
   <>
-    <ul>
+    <ul class="checks">
       {report.checks.map(({ text, passed }) => (
         <li key={text}>
           <Mark tone={passed ? 'yes' : 'bad'}>{passed ? 'Passed' : 'Failed'}</Mark> {text}

@@ -4,6 +4,11 @@ import type { Place } from '../state/callers.js';
 import { installation, type Cluster } from '../state/live.js';
 import { sh } from '../state/shell-words.js';
 
+type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
+
+/** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
+export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`);
+
 /** The commands are those of the CloudHSM User Guide, and use its file names. */
 function awsCommand({ account, region }: Place, words: string): string {
   const isOwn = account === installation.value?.account;
@@ -29,7 +34,7 @@ export function createCluster(
   return callCloudHsm(place, words, 'CreateCluster', params) as ReturnType<typeof createCluster>;
 }
 
-export function createHsm(cluster: Cluster, zone: string): Action {
+export function createHsm(cluster: Target, zone: string): Action {
   const words = sh`create-hsm --cluster-id ${cluster.id} --availability-zone ${zone}`;
   return callCloudHsm(cluster, words, 'CreateHsm', {
     ClusterId: cluster.id,
@@ -37,12 +42,12 @@ export function createHsm(cluster: Cluster, zone: string): Action {
   });
 }
 
-const download = (cluster: Cluster, name: string, extension = 'crt'): string =>
+const download = (cluster: Target, name: string, extension = 'crt'): string =>
   awsCommand(cluster, `describe-clusters --filters clusterIds=${cluster.id}`) +
   ` \\\n  --output text --query 'Clusters[].Certificates.${name}'` +
   ` > ${cluster.id}_${name}.${extension}`;
 
-export function verifyIdentity(cluster: Cluster) {
+export function verifyIdentity(cluster: Target) {
   const { id } = cluster;
   const verifyChain = (name: string, root: string): string[] => [
     download(cluster, name),
@@ -60,10 +65,10 @@ export function verifyIdentity(cluster: Cluster) {
   return defineAction(lines.join('\n'), 'VerifyHsmIdentity', { cluster: id });
 }
 
-export const signCsr = ({ id }: Cluster) =>
+export const signCsr = ({ id }: Target) =>
   defineAction(sh`keyspan cert sign --cluster ${id}`, 'SignClusterCsr', { cluster: id });
 
-export const signWithOwnCa = ({ id }: Cluster): string =>
+export const signWithOwnCa = ({ id }: Target): string =>
   [
     'openssl req -x509 -newkey rsa:2048 -nodes -keyout customerCA.key \\',
     '  -subj /CN=operator -days 3652 -out customerCA.crt',
@@ -71,10 +76,7 @@ export const signWithOwnCa = ({ id }: Cluster): string =>
     `  -CAkey customerCA.key -CAcreateserial -out ${id}_CustomerHsmCertificate.crt`,
   ].join('\n');
 
-export function initializeCluster(
-  cluster: Cluster,
-  { signedCert, trustAnchor }: SignedCsr,
-): Action {
+export function initializeCluster(cluster: Target, { signedCert, trustAnchor }: SignedCsr): Action {
   const { id } = cluster;
   const files =
     `--signed-cert file://${id}_CustomerHsmCertificate.crt ` +
@@ -88,9 +90,22 @@ export function initializeCluster(
   );
 }
 
-export const activateCluster = ({ id }: Cluster, password: string): Action =>
+export const activateCluster = ({ id }: Target, password: string): Action =>
   defineAction(
     `cloudhsm-cli cluster activate --cluster-id ${id} --password "$ADMIN_PASSWORD"`,
     'ClusterActivate',
     { cluster: id, password },
   );
+
+/** The command of each step, for those that are not the current one. */
+export function listAwsCommands(cluster: Cluster | undefined): string[] {
+  const target = cluster ?? { ...(installation.value as Place), id: 'CLUSTER_ID' };
+  return [
+    createCluster(target, SUBNETS).command,
+    createHsm(target, cluster?.zones[0] ?? `${target.region}a`).command,
+    verifyIdentity(target).command,
+    signWithOwnCa(target),
+    initializeCluster(target, { signedCert: '', trustAnchor: '' }).command,
+    activateCluster(target, '').command,
+  ];
+}

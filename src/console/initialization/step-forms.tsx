@@ -8,11 +8,8 @@ import { installation, type Cluster } from '../state/live.js';
 import { link } from '../state/route.js';
 import * as actions from './step-actions.js';
 
-/** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
-const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`).join(' ');
-
 export function CreateClusterForm() {
-  const subnets = useField(SUBNETS);
+  const subnets = useField(actions.SUBNETS.join(' '));
   return (
     <ActionForm
       submit="Create the cluster"

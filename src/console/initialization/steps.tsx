@@ -2,12 +2,14 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { SignedCsr } from '../../protocol/keyspan/console-actions.js';
 import type { CertificateReport } from '../../protocol/keyspan/console-api.js';
+import { Command } from '../components/command.js';
 import { Notice } from '../components/layout.js';
 import { Shape } from '../components/status.js';
 import type { Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { Certificates } from './certificates.js';
+import { listAwsCommands } from './step-actions.js';
 import {
   ActivateForm,
   CreateClusterForm,
@@ -70,6 +72,7 @@ export function Steps({ cluster }: { cluster: Cluster | undefined }) {
         <ActivateForm cluster={cluster} />,
       ]
     : [<CreateClusterForm />];
+  const commands = listAwsCommands(cluster);
   const reports = [undefined, undefined, identity, signed];
   const { step, text } = cluster?.nextStep ?? {};
   const waiting = (step === 'wait' || step === 'start-hsm') && (
@@ -83,7 +86,14 @@ export function Steps({ cluster }: { cluster: Cluster | undefined }) {
         {STEPS.map(([title, purpose], at) => (
           <Step key={title} number={at + 1} done={done} title={title} purpose={purpose}>
             {reports[at] && <Certificates report={reports[at]} />}
-            {at === done && (waiting || forms[at])}
+            {at === done ? (
+              waiting || forms[at]
+            ) : (
+              <details>
+                <summary>Command</summary>
+                <Command text={commands[at] ?? ''} />
+              </details>
+            )}
           </Step>
         ))}
       </ol>

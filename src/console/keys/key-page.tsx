@@ -6,7 +6,7 @@ import { CodeBlock, Details, ErrorNotice, Page, Panel } from '../components/layo
 import { Status } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { callerAt, kmsAction } from '../state/callers.js';
-import { formatDateTime, shortenArn } from '../state/format.js';
+import { formatDateTime, indentPolicy, shortenArn } from '../state/format.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { sh } from '../state/shell-words.js';
@@ -35,7 +35,7 @@ export function KeyPage({ reference }: { reference: string }) {
               title="Key policy"
               aside={<a href={link('access', { key: key.arn })}>Test and edit it</a>}
             >
-              <CodeBlock label="Key policy" text={key.policy} />
+              <CodeBlock label="Key policy" text={indentPolicy(key.policy)} />
             </Panel>
             <Grants details={key} />
           </div>
@@ -103,7 +103,7 @@ function Overview({ details: key }: { details: KeyDetails }) {
     <li key={name}>{`${name} = ${value}`}</li>
   ));
   return (
-    <Panel title="Overview" aside={<CopyButton text={key.arn} what="the ARN" />}>
+    <Panel title="Overview" aside={<CopyButton text={key.arn} what="the ARN" isNamed />}>
       <Details
         items={[
           ['ARN', <code>{key.arn}</code>],

@@ -3,7 +3,7 @@ import { HsmName } from '../components/hsm-name.js';
 import { Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
-import { formatDateTime } from '../state/format.js';
+import { formatDate, formatDateTime } from '../state/format.js';
 import { clusters, simulatedMs } from '../state/live.js';
 
 /** The versions of a key's secret over time, and the HSMs that hold each. */
@@ -35,15 +35,15 @@ export function Materials({ details: { materials, created } }: { details: KeyDet
     },
     { title: 'Use', cell: describeUse },
     {
-      title: 'Created (UTC)',
-      class: 'muted',
-      cell: (material) => formatDateTime(material.created),
+      title: 'Created',
+      class: 'muted wide',
+      cell: ({ created: at }) => <span title={`${formatDateTime(at)} UTC`}>{formatDate(at)}</span>,
     },
-    { title: 'From creation until now', class: 'fill wide', cell: period },
-    { title: 'Copies on HSMs', cell: (material) => <Copies material={material} /> },
+    { title: 'Time in use', class: 'fill wide', cell: period },
+    ...listHsmColumns(materials),
   ];
   return (
-    <Panel title="Key materials" aside="Newest first" flush>
+    <Panel title="Key materials" aside="Newest first, with the HSMs that hold a copy" flush>
       {materials.length > 0 ? (
         <Table
           label="Key materials"
@@ -65,46 +65,17 @@ function describeUse({ current, hsmKey }: MaterialSummary) {
   return current ? <Mark tone="ok">Current</Mark> : <Mark tone="off">Not current</Mark>;
 }
 
-function Copies({ material: { hsms: holding, vault } }: { material: MaterialSummary }) {
-  const cluster = clusters.value.find(
-    ({ id, hsms }) => id === vault || hsms.some((hsm) => holding.includes(hsm.id)),
+/** One column for each HSM of the cluster that holds the materials. */
+function listHsmColumns(materials: readonly MaterialSummary[]): Column<MaterialSummary>[] {
+  const cluster = clusters.value.find(({ id, hsms }) =>
+    materials.some((one) => one.vault === id || hsms.some((hsm) => one.hsms.includes(hsm.id))),
   );
-  if (!cluster) return <span class="muted">None known</span>;
-  return (
-    <ul class="copies">
-      {cluster.hsms.map(({ id, state }) => (
-        <Copy
-          key={id}
-          hsm={id}
-          isHeld={holding.includes(id)}
-          note={state === 'ACTIVE' ? undefined : state}
-        />
-      ))}
-    </ul>
-  );
-}
-
-/** @param props.isHeld undefined if it is not known */
-export function Copy({
-  hsm,
-  isHeld,
-  note,
-}: {
-  hsm: string;
-  isHeld: boolean | undefined;
-  note?: string | undefined;
-}) {
-  return (
-    <li>
-      <HsmName id={hsm} />{' '}
-      {isHeld === undefined ? (
-        <Mark tone="off">no answer</Mark>
-      ) : (
-        <Mark tone={!isHeld ? 'bad' : note ? 'warn' : 'yes'}>
-          {isHeld ? 'held' : 'missing'}
-          {note && `, ${note}`}
-        </Mark>
-      )}
-    </li>
-  );
+  return (cluster?.hsms ?? []).map(({ id, state }) => ({
+    title: id,
+    heading: <HsmName id={id} />,
+    cell: ({ hsms }) => {
+      if (state !== 'ACTIVE') return <Mark tone="off">Unknown, {state}</Mark>;
+      return hsms.includes(id) ? <Mark tone="yes">Held</Mark> : <Mark tone="bad">No copy</Mark>;
+    },
+  }));
 }

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { DescribedKey, KeyUser } from '../../protocol/hsm/session-results.js';
 import { ActionButton } from '../components/action-button.js';
 import { TextArea, TextField, useField } from '../components/fields.js';
+import { HsmName } from '../components/hsm-name.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { Mark } from '../components/status.js';
 import { defineAction } from '../state/actions.js';
@@ -11,7 +12,6 @@ import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { options } from '../state/shell-words.js';
-import { Copy } from './materials.js';
 import { login as currentLogin, type Login } from './user-login.js';
 
 export const listUsers = (users: readonly KeyUser[]): string =>
@@ -31,8 +31,14 @@ export function UserKeyPage({ login, reference }: { login: Login; reference: str
   }, [error]);
   const key = data?.keys.find((one) => 'key-info' in one);
   const hsms = clusters.value.find(({ id }) => id === user.cluster)?.hsms ?? [];
-  const isHeld = (id: string): boolean | undefined =>
-    copies?.holding.includes(id) || (copies?.lacking.includes(id) ? false : undefined);
+  const describeCopy = (id: string) => {
+    if (copies?.holding.includes(id)) return <Mark tone="yes">Held</Mark>;
+    return copies?.lacking.includes(id) ? (
+      <Mark tone="bad">No copy</Mark>
+    ) : (
+      <Mark tone="off">No answer</Mark>
+    );
+  };
   return (
     <Page
       title={String(key?.attributes['label'] || reference)}
@@ -48,7 +54,12 @@ export function UserKeyPage({ login, reference }: { login: Login; reference: str
           <div class="stack loose">
             <Panel title="Copies on HSMs" aside="As each HSM reports">
               <ul class="copies">
-                {copies && hsms.map(({ id }) => <Copy key={id} hsm={id} isHeld={isHeld(id)} />)}
+                {copies &&
+                  hsms.map(({ id }) => (
+                    <li key={id}>
+                      <HsmName id={id} /> {describeCopy(id)}
+                    </li>
+                  ))}
               </ul>
             </Panel>
             <TryUserKey login={login} described={key} />

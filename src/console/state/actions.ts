@@ -35,6 +35,11 @@ export const shownCommand = signal<{
 /** The latest failure, until it is dismissed or another action starts. */
 export const failure = signal<ApiError>();
 
+export function clearCommandBar(): void {
+  shownCommand.value = undefined;
+  failure.value = undefined;
+}
+
 export function offer({ command }: Action): void {
   if (shownCommand.value?.command !== command) shownCommand.value = { command, phase: 'offered' };
 }

@@ -59,3 +59,7 @@ export const parsePairs = (text: string): [name: string, value: string][] =>
       const [name = '', ...value] = line.split('=');
       return [name.trim(), value.join('=')];
     });
+
+/** Indents a policy that was saved as one line. Any other keeps its author's layout. */
+export const indentPolicy = (policy: string): string =>
+  policy.trim().includes('\n') ? policy : JSON.stringify(JSON.parse(policy), null, 2);

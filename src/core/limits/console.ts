@@ -4,6 +4,8 @@ export const CONSOLE_LIMITS = {
   /** pages that receive live updates at the same time */
   console_pages_max: 16,
   console_frame_interval_ms: 500,
+  /** a change is sent after this time, together with others that follow it closely */
+  console_change_delay_ms: 50,
   /** above this many requests per second, frames are sent half as often */
   console_busy_rate_per_s: 1_000,
   /** how long after the last page has left the console still counts as open, to allow a reload */

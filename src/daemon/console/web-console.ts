@@ -54,12 +54,11 @@ export class WebConsole implements AsyncDisposable {
       this.#ownsLoad = false;
       return started;
     });
-    const perform: typeof admin.perform = async (action, params) => {
-      const result = await admin.perform(action, params);
+    const pressed = (action: string): void => {
       if (action === 'LoadStart') this.#ownsLoad = true;
-      return result;
+      this.#listening?.feed.hurry();
     };
-    this.#actions = listPageActions({ perform }, createViews(parts), events);
+    this.#actions = listPageActions({ admin, views: createViews(parts), events, pressed });
   }
 
   /**

@@ -18,6 +18,7 @@ export class LiveFeed implements Disposable {
   readonly #pages = new Set<ServerResponse>();
   #view: LiveView | undefined;
   #next: NodeJS.Timeout | undefined;
+  #hurry: NodeJS.Timeout | undefined;
   #linger: NodeJS.Timeout | undefined;
   #isDisposed = false;
 
@@ -45,6 +46,16 @@ export class LiveFeed implements Disposable {
 
   noteChange(hsm: string, state: StateChange['state']): void {
     this.#view?.noteChange(hsm, state);
+    this.hurry();
+  }
+
+  /** Sends the next frame early, because something has changed. */
+  hurry(): void {
+    if (!this.#view || this.#hurry) return;
+    this.#hurry = setTimeout(() => {
+      this.#hurry = undefined;
+      this.#tick();
+    }, LIMITS.console_change_delay_ms);
   }
 
   [Symbol.dispose](): void {

@@ -22,15 +22,20 @@ export type ViewHandlers = {
 
 const AUDITED: ReadonlySet<string> = new Set([...BUTTON_ACTIONS, ...BUTTON_VIEWS]);
 
+interface PageActionParts {
+  readonly admin: Pick<AdminServer, 'perform'>;
+  readonly views: ViewHandlers;
+  readonly events: Pick<Events, 'consoleEvent'>;
+  /** called after the action of a button has succeeded */
+  readonly pressed: (action: string) => void;
+}
+
 /** Builds the table of everything that a page may call. */
-export function listPageActions(
-  admin: Pick<AdminServer, 'perform'>,
-  views: ViewHandlers,
-  events: Pick<Events, 'consoleEvent'>,
-): Map<string, PageAction> {
+export function listPageActions(parts: PageActionParts): Map<string, PageAction> {
+  const { admin, views } = parts;
   const actions = new Map<string, PageAction>();
   const add = (name: string, action: PageAction): void =>
-    void actions.set(name, AUDITED.has(name) ? audited(name, action, events) : action);
+    void actions.set(name, AUDITED.has(name) ? audited(name, action, parts) : action);
   for (const name of [...READING_ACTIONS, ...BUTTON_ACTIONS]) {
     add(name, (params) => admin.perform(name, params));
   }
@@ -44,13 +49,14 @@ export function listPageActions(
 function audited(
   name: string,
   action: PageAction,
-  events: Pick<Events, 'consoleEvent'>,
+  { events, pressed }: PageActionParts,
 ): PageAction {
   return async (params, peer) => {
     const event = { action: name, ...describeTarget(params), peer };
     try {
       const result = await action(params, peer);
       events.consoleEvent(event);
+      pressed(name);
       return result;
     } catch (error) {
       events.consoleEvent({

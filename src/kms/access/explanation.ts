@@ -3,6 +3,7 @@ import { assert } from '../../core/assert.js';
 import { isKmsKeyId } from '../../core/ids.js';
 import { formatDenial } from '../../iam/policies/denial.js';
 import { explain, type Explanation } from '../../iam/policies/explain.js';
+import { parsePolicy } from '../../iam/policies/policy-document.js';
 import { parsePrincipal } from '../../iam/principal.js';
 import { isKmsAction } from '../../protocol/aws/kms.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
@@ -28,7 +29,7 @@ import type { KmsCaller, KmsContext } from '../requests/request.js';
  * Explains how policies and grants decide a request, without running it. If the request involves
  * several decisions, this explains the first denial, or else the last decision.
  * @param caller a caller in the key's region, unless the key's ARN names the region
- * @throws ValidationException, NotFoundException
+ * @throws ValidationException, NotFoundException, MalformedPolicyDocumentException
  */
 export async function explainAccess(
   kms: KmsContext,
@@ -40,11 +41,21 @@ export async function explainAccess(
   const { key: given } = question;
   const caller = { ...asking, region: parseArn(given ?? '')?.region ?? asking.region };
   const found = given === undefined ? undefined : findAnyKey(kms, caller, given);
-  const checks = await simulatedChecks(kms, operations, { question, caller, found });
+  const simulated = await simulatedChecks(kms, operations, { question, caller, found });
+  const checks = withKeyPolicy(simulated, question.keyPolicy);
   const explanations = checks.map((one) => explainOne(one));
   const shown = explanations.find(({ allowed }) => !allowed) ?? explanations.at(-1);
   assert(shown, 'a request needs at least one permission');
   return shown.allowed ? shown : { ...shown, denial: shown.denial ?? explainChecks(checks) };
+}
+
+function withKeyPolicy(checks: AccessCheck[], policy: string | undefined): AccessCheck[] {
+  if (policy === undefined) return checks;
+  const document = parsePolicy(policy, 'key');
+  return checks.map(({ access, resource }) => ({
+    access: { ...access, key: access.key && { ...access.key, policy, document } },
+    resource,
+  }));
 }
 
 function explainOne({ access, resource }: AccessCheck): PolicyExplanation {
@@ -76,7 +87,8 @@ const stripServicePrefix = (action: string): string => action.slice('kms:'.lengt
 const WITHOUT_KEY = /^(CreateKey|GenerateRandom|List(Aliases|Keys|RetirableGrants)|.*KeyStores?)$/;
 
 /** @throws ValidationException for permissions that policies alone do not decide */
-function requireExplainable({ action, key }: PolicyQuestion): void {
+function requireExplainable({ action, key, keyPolicy }: PolicyQuestion): void {
+  if (keyPolicy !== undefined && key === undefined) throw invalid('A key policy needs a key.');
   const name = stripServicePrefix(action);
   const isKnown = isKmsAction(name) ? name !== 'ReEncrypt' : /^ReEncrypt(From|To)$/.test(name);
   if (!isKnown) throw invalid(`Unknown permission ${action}.`);

@@ -20,6 +20,8 @@ export const POLICY_QUESTION = object({
   action: text({ max: 128, pattern: /^kms:[A-Za-z]+$/ }),
   /** id, ARN, or alias; absent for actions without a key */
   key: optional(text({ max: 2_048 })),
+  /** JSON; stands in for the key's policy, for this question only */
+  keyPolicy: optional(text({ min: 0, max: LIMITS.kms_policy_max_bytes })),
   encryptionContext: orElse(mapOf(value), {}),
   /** values of condition keys, which override computed ones */
   conditions: orElse(mapOf(list(value, { min: 1, max: LIMITS.explained_values_max })), {}),

@@ -1,0 +1,173 @@
+// Takes the screenshots of docs/console.md. Build first, with `npm run build`.
+//
+//   node scripts/screenshots.mjs               writes them to docs/images
+//   node scripts/screenshots.mjs --all FOLDER  writes every view in both themes and at phone width
+//
+// They look best with the fonts Inter and JetBrains Mono installed.
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { launchChromium } from './chromium.mjs';
+import { addHistory, startScene } from './console-scene.mjs';
+
+const { all } = parseArgs({ options: { all: { type: 'string' } } }).values;
+const target = all ?? new URL('../docs/images', import.meta.url).pathname;
+
+/** The views that the manual shows, with their theme and height. */
+const MANUAL = { cluster: ['light', 860], key: ['dark', 860], access: ['light', 860] };
+const VARIANTS = [
+  ['light', 1280],
+  ['dark', 1280],
+  ['light', 360],
+];
+
+async function shoot(page, name) {
+  const take = async (file, colorScheme, viewport) => {
+    await page.setViewportSize(viewport);
+    await page.emulateMedia({ colorScheme });
+    const height = all ? await page.evaluate('document.body.scrollHeight') : viewport.height;
+    await page.setViewportSize({ ...viewport, height });
+    await page.screenshot({ path: join(target, `${file}.png`) });
+  };
+  // lets the view's queries finish
+  await page.waitForTimeout(700);
+  if (all === undefined) {
+    const [theme, height] = MANUAL[name] ?? [];
+    if (theme) await take(`console-${name}`, theme, { width: 1280, height });
+    return;
+  }
+  for (const [theme, width] of VARIANTS)
+    await take(`${name}-${theme}-${width}`, theme, { width, height: 800 });
+  await page.setViewportSize({ width: 1280, height: 800 });
+}
+
+function drive(page) {
+  return {
+    go: (route) => page.evaluate(`location.hash = '#/${route}'`),
+    press: (name) => page.getByRole('button', { name }).first().click(),
+    fill: (label, text) => page.getByLabel(label).first().fill(text),
+    sees: (text) => page.getByText(text).first().waitFor(),
+    shoot: (name) => shoot(page, name),
+  };
+}
+
+async function showFailover(page, keyspan) {
+  const { press, sees, shoot } = drive(page);
+  await shoot('cluster-idle');
+  keyspan('load start --key orders --rate 120');
+  await page.waitForTimeout(all ? 3_000 : 22_000);
+  await page
+    .getByRole('button', { name: /^Kill hsm/ })
+    .nth(2)
+    .click();
+  await page.waitForTimeout(all ? 1_000 : 9_000);
+  await press(/^Start hsm/);
+  await page.waitForTimeout(all ? 3_000 : 17_000);
+  await press(/^Kill hsm/);
+  await sees('KILLED');
+  await page.waitForTimeout(all ? 1_000 : 12_000);
+  await shoot('cluster');
+  await press(/^Start hsm/);
+  keyspan('load stop');
+}
+
+async function showKeys(page, keyspan) {
+  const { go, press, fill, sees, shoot } = drive(page);
+  const user = addHistory(keyspan);
+  await go('keys');
+  await press('New key');
+  await shoot('keys');
+  await go('keys?key=alias/orders');
+  await press('Encrypt');
+  await page.waitForTimeout(500);
+  await press('Decrypt');
+  await sees('Decrypted');
+  await shoot('key');
+  await go('keys?view=users');
+  await fill(/^User$/, user.username);
+  await fill('Password', user.password);
+  await shoot('user-login');
+  await press('Log in');
+  await sees('tls-public');
+  await shoot('user-keys');
+  await page.getByRole('link', { name: 'tls', exact: true }).click();
+  await shoot('user-key');
+  await go('clock');
+  await shoot('clock');
+}
+
+async function showDenial(page) {
+  const { go, press, fill, sees, shoot } = drive(page);
+  await go(
+    'access?principal=role/billing&action=kms:Decrypt&key=alias/orders&context=table=orders',
+  );
+  await sees('Denied');
+  await shoot('access');
+  await go('keys?key=alias/orders');
+  await fill('Caller', 'role/billing');
+  await press('Encrypt');
+  await shoot('denied');
+  await press('Dismiss');
+  await go('audit');
+  await page
+    .getByRole('button', { name: /\d Encrypt/ })
+    .first()
+    .click();
+  await shoot('audit');
+}
+
+async function showKeyStore(page) {
+  const { go, press, fill, sees, shoot } = drive(page);
+  await go('key-stores');
+  await shoot('key-stores-empty');
+  await go('initialization');
+  await shoot('initialization-new');
+  await press('Create the cluster');
+  await press('Create the HSM');
+  await sees('Verify the certificates');
+  await shoot('initialization-verify');
+  await press('Verify the certificates');
+  await shoot('initialization-sign');
+  await press('Sign the CSR');
+  await press('Initialize the cluster');
+  await fill('Password for the admin', 'rehearsal');
+  await press('Activate the cluster');
+  await page.getByRole('link', { name: 'add an HSM' }).click();
+  await shoot('cluster-second');
+  await press('Add HSM');
+  await sees('Done');
+  await go('key-stores');
+  await fill('Password of the admin', 'rehearsal');
+  await fill('Password of kmsuser', 'rehearsal');
+  await shoot('key-stores-new');
+  await press('Create the key store');
+  await sees('DISCONNECTED');
+}
+
+async function showRepair(page, keyspan) {
+  const { press, sees, shoot } = drive(page);
+  const [{ id }] = JSON.parse(keyspan('status --json')).clusters;
+  const user = '--username kmsuser --role crypto-user --password forgotten';
+  const admin = { CLOUDHSM_ROLE: 'admin', CLOUDHSM_PIN: 'admin:rehearsal' };
+  keyspan(`cloudhsm-cli user change-password ${user} --cluster-id ${id}`, admin);
+  await press('Connect');
+  await sees('INVALID_CREDENTIALS');
+  await shoot('key-stores');
+}
+
+mkdirSync(target, { recursive: true });
+const folder = mkdtempSync(join(tmpdir(), 'keyspan-screenshots-'));
+const keyspan = startScene(folder);
+let browser;
+try {
+  browser = await launchChromium();
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+  await page.goto(keyspan('console --url'));
+  const tours = [showFailover, showKeys, showDenial, ...(all ? [showKeyStore, showRepair] : [])];
+  for (const show of tours) await show(page, keyspan);
+} finally {
+  await browser?.close();
+  keyspan('down --delete --yes');
+  rmSync(folder, { recursive: true });
+}
