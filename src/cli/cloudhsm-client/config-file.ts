@@ -108,8 +108,7 @@ export function readConfig(path: string): { content: ClientConfig; unknownKeys: 
     const key = error.path.findLast((name) => !/^\d+$/.test(name));
     const value = error.path.reduce((parent, name) => asFields(parent)[name], json);
     const isScalar = key !== undefined && value !== undefined && typeof value !== 'object';
-    if (isScalar)
-      throw invalidValue(key, typeof value === 'string' ? value : JSON.stringify(value));
+    if (isScalar) throw invalidValue(key, `${JSON.stringify(value)}: it ${error.what}`);
     throw new KeyspanError('KeyspanConfig', `${path} cannot be used: ${error.message}`);
   }
 }

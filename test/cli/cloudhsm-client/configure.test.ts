@@ -137,7 +137,7 @@ test.each([
 
 test.each([
   ['"port": 2223', '"port": 443', 'Config key port has invalid value 443'],
-  ['"enable": true', '"enable": "yes"', 'Config key enable has invalid value yes'],
+  ['"enable": true', '"enable": "yes"', 'Config key enable has invalid value "yes": it must be'],
   ['"servers"', '"server"', 'servers'],
   ['}', '', 'line'],
 ])('names the fault in a file where %s became %s', async (before, after, message) => {
