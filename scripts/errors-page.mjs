@@ -1,5 +1,6 @@
 // Writes docs/errors.md from the table of errors: node scripts/errors-page.mjs, after a build.
 import { writeFileSync } from 'node:fs';
+import { EC2_ERRORS } from '../dist/core/errors/ec2.js';
 import { ERRORS } from '../dist/core/errors.js';
 
 /** IAM and STS error codes that do not end in "Exception". */
@@ -27,6 +28,13 @@ command line's standard error with exit code 254.
 The client library repeats \`ThrottlingException\`, \`KeyUnavailableException\`,
 \`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
     owns: isAwsError,
+  },
+  {
+    title: 'Returned by EC2',
+    text: `EC2 also uses \`InvalidParameterValue\`, and has its own names for the errors that all
+services share: \`AuthFailure\`,
+\`InvalidAction\`, \`InternalError\` and \`RequestLimitExceeded\`.`,
+    owns: (code) => code in EC2_ERRORS,
   },
   {
     title: 'Installation errors',

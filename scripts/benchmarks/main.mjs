@@ -20,6 +20,7 @@ import { signatures } from './sign.mjs';
 import { snapshots } from './snapshots.mjs';
 import { soak } from './soak.mjs';
 import { softhsm } from './softhsm.mjs';
+import { subnets } from './subnets.mjs';
 import { users } from './users.mjs';
 import { xks } from './xks.mjs';
 
@@ -175,6 +176,7 @@ BENCHMARKS.first = () => firstEncrypt({ root, program: CLI });
 BENCHMARKS.snapshot = () => snapshots({ program: CLI });
 BENCHMARKS.ceremony = () => ceremonies({ root, cli: cliAt, bareLogins });
 BENCHMARKS.clusters = () => clusters({ root, cli: cliAt, bareLogins });
+BENCHMARKS.subnets = () => subnets({ root, cli: cliAt });
 BENCHMARKS.failover = () => failover({ root: home, connect, newKey });
 
 const credentials = () => JSON.parse(cli('credentials', '--json'));

@@ -107,7 +107,8 @@ export function selectLoggedFields(fields: Fields, action?: string): Fields | nu
   return logged;
 }
 
-function toLoggedValue(value: unknown, name = ''): unknown {
+/** Converts a value to CloudTrail's names and formats. */
+export function toLoggedValue(value: unknown, name = ''): unknown {
   if (typeof value === 'number' && DATES.has(name)) return formatDate(value);
   if (typeof value !== 'object' || value === null) return value;
   // the keys of an encryption context come from the caller and are left unchanged

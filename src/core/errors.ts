@@ -1,3 +1,5 @@
+import { EC2_ERRORS } from './errors/ec2.js';
+
 /**
  * All of Keyspan's error codes. Codes are stable because clients compare them. An error's message
  * is public, while its cause is only logged. AWS API codes are spelled as AWS spells them. HSM
@@ -26,11 +28,12 @@ export const ERRORS = {
   CloudHsmResourceNotFoundException: 'unknown cluster, HSM or backup',
   CloudHsmServiceException: 'the service failed',
   CloudHsmTagException: 'a tag is invalid',
+  ...EC2_ERRORS,
   // AWS: IAM and STS
   DeleteConflict: 'other resources are still attached to this one and must be removed first',
   EntityAlreadyExists: 'a user, group, role or policy with this name exists',
   InvalidInput: 'a parameter conflicts with the others',
-  InvalidParameterValue: 'the session tags conflict with each other or with inherited ones',
+  InvalidParameterValue: 'a value is invalid for EC2, or session tags conflict with each other',
   NoSuchEntity: 'unknown user, group, role, policy or access key',
   PackedPolicyTooLarge: "the session's policies and tags do not fit into its token",
   PolicyNotAttachable: 'the policy is reserved for a service-linked role',
@@ -40,7 +43,7 @@ export const ERRORS = {
   CloudHsmClusterInUseException:
     'the CloudHSM cluster, or a related one, already belongs to a key store',
   CloudHsmClusterInvalidConfigurationException:
-    'the CloudHSM cluster has too few active HSMs for a key store',
+    'the CloudHSM cluster has too few active HSMs, or its security group lacks rules',
   CloudHsmClusterNotActiveException: 'the CloudHSM cluster is not initialized and activated',
   CloudHsmClusterNotFoundException: 'unknown CloudHSM cluster',
   CloudHsmClusterNotRelatedException:

@@ -194,6 +194,7 @@ export const SETTINGS = {
   },
   clustersPerRegion: { type: types.integer(0, 1_000), default: 4 },
   hsmsPerRegion: { type: types.integer(0, 1_000), default: 6 },
+  vpcsPerRegion: { type: types.integer(0, 1_000), default: 5 },
   allowHsm1: { type: types.boolean, default: false },
 
   // PKCS #11

@@ -49,7 +49,13 @@ export const KEYSPACE = {
   iamProfile: (account: string, name: string): string =>
     `iam/instance-profile/${account}/${name.toLowerCase()}`,
 
-  /** a subnet's location and the addresses of its ENIs */
+  /** EC2's resources; an id follows the prefix of an account and region */
+  networks: 'ec2/',
+  network: (account: string, region: string): string => `ec2/${account}/${region}/`,
+  /** written by every commit that changes a network, so that concurrent ones conflict */
+  networkGuard: 'meta/ec2-guard',
+
+  /** the location of a subnet that EC2 does not know, and the addresses of its ENIs */
   subnets: (account: string, region: string): string => `subnet/${account}/${region}/`,
   subnet: (account: string, region: string, id: string): string =>
     `subnet/${account}/${region}/${id}`,

@@ -30,6 +30,9 @@ export const RESTORED_PREFIXES = [
   'xks-key-use/',
 ] as const;
 
+/** EC2's entries, which are restored unless clusters use them (src/cluster/vpc/restore.ts). */
+export const NETWORK_PREFIXES = [KEYSPACE.networks, KEYSPACE.networkGuard] as const;
+
 export interface ImageEntry {
   readonly key: string;
   readonly value: Uint8Array;

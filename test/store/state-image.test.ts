@@ -4,6 +4,7 @@ import { KEYSPACE } from '../../src/store/keyspace.js';
 import { MemoryStore } from '../../src/store/memory.js';
 import { WatchCache } from '../../src/store/watch-cache.js';
 import {
+  NETWORK_PREFIXES,
   RESTORED_PREFIXES,
   StateMirror,
   differences,
@@ -49,7 +50,7 @@ const PATHS = Object.values(KEYSPACE).map((path): string =>
 test('each kind of entry is either restored or left alone', () => {
   const isIn = (path: string, prefix: string): boolean =>
     path.startsWith(prefix) || prefix.startsWith(path);
-  const both = [RESTORED_PREFIXES, STAYING_PREFIXES];
+  const both = [[...RESTORED_PREFIXES, ...NETWORK_PREFIXES], STAYING_PREFIXES];
   const undecided = PATHS.filter(
     (path) => both.filter((some) => some.some((prefix) => isIn(path, prefix))).length !== 1,
   );

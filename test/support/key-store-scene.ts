@@ -29,11 +29,16 @@ export class KeyStoreScene implements AsyncDisposable {
     this.client = new kms.KMSClient({});
   }
 
-  static async open(options: DaemonOptions = {}): Promise<KeyStoreScene> {
+  /** @param createSubnets creates the cluster's subnets in EC2; by default they are made up */
+  static async open(
+    options: DaemonOptions = {},
+    createSubnets?: (account: CloudHsmAccount) => Promise<string[]>,
+  ): Promise<KeyStoreScene> {
     const scene = new KeyStoreScene(await CloudHsmAccount.open(options));
     try {
       scene.connectClient();
-      const { ClusterId = '' } = await scene.account.create();
+      const SubnetIds = await createSubnets?.(scene.account);
+      const { ClusterId = '' } = await scene.account.create(SubnetIds && { SubnetIds });
       scene.cluster = ClusterId;
       await scene.account.createHsm(ClusterId);
       scene.trustAnchor = await scene.account.initialize(ClusterId);

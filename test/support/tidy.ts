@@ -403,7 +403,7 @@ function loadedBy(path: string, edges: ReadonlyMap<string, readonly string[]>): 
  * that no longer exist.
  */
 export function undocumented(codes: Readonly<Record<string, string>>, page: string): string[] {
-  const rows = [...page.matchAll(/^\| `(\w+)` \| (.+) \|$/gm)];
+  const rows = [...page.matchAll(/^\| `([\w.]+)` \| (.+) \|$/gm)];
   const written = new Map(rows.map(([, code = '', message = '']) => [code, message]));
   const wrong = Object.entries(codes).filter(([code, text]) => written.get(code) !== text);
   const gone = [...written.keys()].filter((code) => !Object.hasOwn(codes, code));

@@ -1,5 +1,5 @@
 import { joinParts, type CommitPart } from '../../core/commit.js';
-import type { BackupId, ClusterId } from '../../core/ids.js';
+import type { BackupId } from '../../core/ids.js';
 import { divideWrites } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
@@ -10,17 +10,22 @@ import type { OpenedBackup } from '../backups/restoring.js';
 import type { Secrets } from '../records/secrets.js';
 import { StoreAge } from '../keys/store-age.js';
 
+export interface Creation {
+  readonly fields: NewRecord;
+  /** committed together with the record */
+  readonly part: CommitPart;
+}
+
 /** Creates the record of an empty cluster, for its operator to claim. */
 export async function createCallerCluster(
   store: Store,
   secrets: Secrets,
-  of: NewRecord,
-): Promise<ClusterId> {
-  const record = newClusterRecord(of);
+  { fields, part }: Creation,
+): Promise<void> {
+  const record = newClusterRecord(fields);
   const users = [USERS.appliance, USERS.preCrypto];
   const passwords = users.map((user) => secrets.newUserPassword(record.id, user));
-  await store.commit(joinParts(put(record), ...passwords));
-  return record.id;
+  await store.commit(joinParts(put(record), part, ...passwords));
 }
 
 /**
@@ -31,15 +36,15 @@ export async function createCallerCluster(
 export async function createFromBackup(
   store: Store,
   secrets: Secrets,
-  of: NewRecord,
+  { fields, part }: Creation,
   { id: source, backup }: { readonly id: BackupId; readonly backup: OpenedBackup },
-): Promise<ClusterId> {
+): Promise<void> {
   const { head, keys } = backup;
   const { mode, family, founder, epoch, maskingKeyId, clusterKey, certificate, trustAnchor } = head;
   // this cluster's watermarks must be higher than those in the keys' records
   const adoptions = StoreAge.adoptionsIn(head.stamp);
   const record = newClusterRecord({
-    ...of,
+    ...fields,
     mode,
     family,
     founder,
@@ -57,8 +62,7 @@ export async function createFromBackup(
   for (const part of divideWrites(entries)) await store.commit(part);
   const password = Buffer.from(head.appliancePassword);
   const secret = secrets.put(KEYSPACE.userSecret(record.id, USERS.appliance), password);
-  await store.commit(joinParts(put(record), secret));
-  return record.id;
+  await store.commit(joinParts(put(record), part, secret));
 }
 
 const put = (record: ClusterRecord): CommitPart =>

@@ -1,7 +1,14 @@
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
-import { newEniId, type BackupId, type ClusterId, type HsmId } from '../../core/ids.js';
+import {
+  isClusterId,
+  newClusterId,
+  type BackupId,
+  type ClusterId,
+  type HsmId,
+} from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
+import { retryOnConflict } from '../../store/change.js';
 import type { Store } from '../../store/store.js';
 import { shownBackupState, type BackupRecord } from '../backups/backup-record.js';
 import type { BackupJobs } from './backup-jobs.js';
@@ -9,16 +16,17 @@ import type { Backups } from '../backups/backups.js';
 import { claim, prepareClaim, type Claim } from './claiming.js';
 import { dueAt, isActivated, shownState } from '../records/cluster-states.js';
 import type { Clusters } from '../clusters.js';
-import { getEniIp, type ClusterRecord, type HsmRecord } from '../records/cluster.js';
+import type { ClusterRecord } from '../records/cluster.js';
 import { createCallerCluster, createFromBackup } from './cluster-creation.js';
 import type { Member } from '../records/member.js';
-import { newHsm } from '../repair/membership.js';
+import { newHsm, type NewHsm } from '../repair/membership.js';
 import type { OpenedBackup } from '../backups/restoring.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
-import type { AccountRegion, Subnets } from '../records/subnets.js';
+import type { AccountRegion } from '../records/subnets.js';
 import { removeHsmWhenDue } from './hsm-removal.js';
 import { HSM1, changeHsmType, checkHsmType } from './hsm-types.js';
+import type { Placement } from './placement.js';
 import { refused, wrongState } from './refusals.js';
 
 /** An account's limits in one region (CloudHSM User Guide, quotas). */
@@ -29,7 +37,7 @@ export interface Quotas {
 
 export interface ControlPlaneOptions {
   readonly clusters: Clusters;
-  readonly subnets: Subnets;
+  readonly placement: () => Promise<Placement>;
   readonly backups: Backups;
   readonly jobs: Pick<BackupJobs, 'request' | 'takeComplete'>;
   readonly store: Store;
@@ -148,10 +156,22 @@ export class ControlPlane implements AsyncDisposable {
     const nowMs = this.#options.simulated();
     return this.#options.clusters.all.filter((cluster) => {
       if (shownState(cluster.record, nowMs) !== 'DELETED') return true;
-      const { id } = cluster;
-      this.#begin(id, () => this.#options.clusters.erase(id));
+      this.#begin(cluster.id, () => this.#erase(cluster));
       return false;
     });
+  }
+
+  /** Waits until the clusters that count as deleted are erased, with their security groups. */
+  async finishDeletions(): Promise<void> {
+    this.present();
+    await Promise.all([...this.#work].flatMap(([id, work]) => (isClusterId(id) ? work : [])));
+  }
+
+  /** The cluster's record goes last, so that the next daemon finishes an interrupted deletion. */
+  async #erase({ id, record }: RunningCluster): Promise<void> {
+    const { placement, clusters } = this.#options;
+    await (await placement()).release(record);
+    await clusters.erase(id);
   }
 
   /** @throws KeyspanError CloudHsmInvalidRequestException */
@@ -160,7 +180,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   async #create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    const { clusters, subnets, store, secrets, quotas, simulated, timeScale } = this.#options;
+    const { clusters, store, secrets, quotas, simulated, timeScale } = this.#options;
     checkHsmType(wanted, this.#options.allowsHsm1);
     const { source } = wanted;
     const opened = source && (await this.#openSourceBackup(wanted, source));
@@ -169,10 +189,11 @@ export class ControlPlane implements AsyncDisposable {
         `The account has reached its quota of ${quotas.clusters} clusters in ${wanted.region}.`,
       );
     }
-    const found = await subnets.of(wanted, wanted.subnetIds);
+    const id = newClusterId();
     const nowMs = simulated();
     const { account, region, hsmType, mode = 'FIPS', networkType, retentionDays } = wanted;
     const of = {
+      id,
       account,
       region,
       hsmType,
@@ -183,12 +204,13 @@ export class ControlPlane implements AsyncDisposable {
       origin: 'caller',
       state: 'CREATE_IN_PROGRESS',
       dueMs: dueAt('createCluster', nowMs, timeScale),
-      vpcId: found[0]?.vpcId ?? '',
-      subnets: Object.fromEntries(found.map(({ az, id }) => [az, id])),
     } as const;
-    const id = opened
-      ? await createFromBackup(store, secrets, of, opened)
-      : await createCallerCluster(store, secrets, of);
+    await retryOnConflict(async () => {
+      using placed = await (await this.#options.placement()).placeCluster(id, wanted);
+      const creation = { fields: { ...of, ...placed.place }, part: placed.part };
+      if (opened) await createFromBackup(store, secrets, creation, opened);
+      else await createCallerCluster(store, secrets, creation);
+    });
     const cluster = await clusters.openCluster(id);
     await cluster.start();
     return cluster;
@@ -241,29 +263,34 @@ export class ControlPlane implements AsyncDisposable {
   async #createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
     // check early as well, before waiting for another HSM to finish joining
     this.#checkCapacity(cluster);
-    const id = await cluster.membership.enter(() => this.#newHsmRecord(cluster, az, ip));
+    const id = await retryOnConflict(() =>
+      cluster.membership.enter(() => this.#placeHsm(cluster, az, ip)),
+    );
     this.#options.hsmAdded();
     return cluster.member(id);
   }
 
-  async #newHsmRecord(cluster: RunningCluster, az: string, ip?: string): Promise<HsmRecord> {
-    const { clusters, subnets, simulated, timeScale } = this.#options;
+  async #placeHsm(cluster: RunningCluster, az: string, ip?: string): Promise<NewHsm> {
+    const { clusters, placement, simulated, timeScale } = this.#options;
     this.#checkCapacity(cluster);
     const { record } = cluster;
     const subnetId = record.subnets[az];
     if (subnetId === undefined) throw refused(`Cluster '${record.id}' has no subnet in ${az}.`);
     // fail now if the backup is unusable, because the HSM could never become active
     if (record.restoreFrom !== null) await this.#read(record.restoreFrom);
-    const eni = await subnets.eni(record, subnetId, clusters.takenEnis(), ip);
-    if (eni.privateIp !== undefined) this.#requireUnused(record, eni.privateIp);
+    if (ip !== undefined) this.#requireUnused(record, ip);
+    const taken = clusters.takenEnis();
+    const { place, ...placed } = await (
+      await placement()
+    ).placeHsm(record, { subnetId, ip, taken });
     const readyMs = dueAt('createHsm', simulated(), timeScale);
-    return { ...newHsm({ az, subnetId, eni, eniId: newEniId() }), readyMs };
+    return { ...placed, record: { ...newHsm({ az, subnetId, ...place }), readyMs } };
   }
 
   #requireUnused({ vpcId }: ClusterRecord, ip: string): void {
     const neighbours = this.present().filter(({ record }) => record.vpcId === vpcId);
     const hsms = neighbours.flatMap(({ members }) => members);
-    if (hsms.some(({ record }) => getEniIp(record) === ip)) {
+    if (hsms.some(({ record }) => record.privateIp === ip)) {
       throw refused(`The IpAddress ${ip} is already in use.`);
     }
   }

@@ -5,6 +5,13 @@ import { refused, wrongState } from './refusals.js';
 
 export const HSM1 = 'hsm1.medium';
 const HSM2 = 'hsm2m.medium';
+const UNSUPPORTED = 'Provided HsmType is not supported.';
+
+/** Explains for the audit log why CreateCluster refused a type, which AWS's message does not. */
+export const explainRefusedType = ({ message }: Error, hsmType: string): string | undefined =>
+  message === UNSUPPORTED && hsmType === HSM1
+    ? `AWS no longer creates ${HSM1} clusters. Use ${HSM2}, or set allowHsm1: true in keyspan.yaml.`
+    : undefined;
 
 /** @throws KeyspanError CloudHsmInvalidRequestException if these settings are not allowed */
 export function checkHsmType(
@@ -16,7 +23,7 @@ export function checkHsmType(
   allowsHsm1: boolean,
 ): void {
   const known = hsmType === HSM2 || (hsmType === HSM1 && allowsHsm1);
-  if (!known) throw refused('Provided HsmType is not supported.');
+  if (!known) throw refused(UNSUPPORTED);
   if (hsmType === HSM2) return;
   if (mode === 'NON_FIPS') throw refused(`Mode NON_FIPS needs the HsmType ${HSM2}.`);
   if (networkType === 'DUALSTACK') throw refused(`DUALSTACK needs the HsmType ${HSM2}.`);
@@ -38,7 +45,7 @@ export async function changeHsmType(
   if (hsmType === record.hsmType) throw refused(`Cluster '${record.id}' already has that HsmType.`);
   const isRollback = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
   const isUpgrade = record.hsmType === HSM1 && hsmType === HSM2;
-  if (!isRollback && !isUpgrade) throw refused('Provided HsmType is not supported.');
+  if (!isRollback && !isUpgrade) throw refused(UNSUPPORTED);
   if (members.length >= LIMITS.hsms_per_cluster_max) {
     throw refused(`The HsmType of a cluster with ${members.length} HSMs cannot be changed.`);
   }

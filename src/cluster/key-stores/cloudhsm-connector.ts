@@ -11,6 +11,7 @@ import type {
 } from '../../core/key-stores/connector.js';
 import type { Vault } from '../../core/vault.js';
 import { toClusterView } from '../clusters.js';
+import type { Placement } from '../control-plane/placement.js';
 import { getFamily } from '../records/cluster.js';
 import { shownState } from '../records/cluster-states.js';
 import { describeHsm } from '../records/api-description.js';
@@ -21,6 +22,7 @@ import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 export interface CloudHsmConnectorOptions {
   /** the clusters in the CloudHSM API, excluding deleted ones */
   readonly clusters: () => readonly RunningCluster[];
+  readonly placement: () => Promise<Placement>;
   /** simulated time, in milliseconds since 1970 */
   readonly simulated: () => number;
 }
@@ -52,6 +54,7 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmLocation> {
       const message = `The cluster ${cluster.id} enforces mutual TLS, which KMS does not support.`;
       throw new KeyspanError('CloudHsmClusterInvalidConfigurationException', message);
     }
+    await (await this.#options.placement()).requireOpenPorts(cluster.record);
     if (step === 'connect') {
       if (cluster.members.length === 0) throw tooFewHsms(cluster.id, 1);
       return;
@@ -70,6 +73,7 @@ export class CloudHsmConnector implements KeyStoreConnector<CloudHsmLocation> {
     if (!cluster) {
       throw new ConnectionFailure('CLUSTER_NOT_FOUND', `there is no ${store.place.cluster}`);
     }
+    await (await this.#options.placement()).requireRoomForKms(cluster.record);
     const session = await takeOverKmsUser(cluster, secrets);
     return this.#vault(store, cluster, session);
   }

@@ -24,6 +24,11 @@ export async function listClusterRecords(store: Store): Promise<ClusterRecord[]>
 export const listClusters = async (store: Store): Promise<ClusterId[]> =>
   (await listClusterRecords(store)).map(({ id }) => id);
 
+const deleteInterface = ({ account, region }: ClusterRecord, id: string): CommitPart => ({
+  compares: [],
+  writes: [{ op: 'delete', key: KEYSPACE.network(account, region) + id }],
+});
+
 /** The records of a cluster and its HSMs. Each change is one conditional commit. */
 export class ClusterRecords {
   readonly #store: Store;
@@ -66,6 +71,10 @@ export class ClusterRecords {
   async changeMembership(change: {
     readonly join?: { readonly record: HsmRecord; readonly secret: CommitPart };
     readonly leave?: HsmId;
+    /** the departing HSM's network interface, which EC2 may not know */
+    readonly deletedEni?: string;
+    /** committed together with the change */
+    readonly part?: CommitPart;
     /** only one HSM remains, so one copy of a key is enough */
     readonly alone?: boolean;
     /** makes additional changes to the record */
@@ -91,6 +100,8 @@ export class ClusterRecords {
       };
       const parts = [cluster, ...(join ? this.#joining(join) : [])];
       if (leave) parts.push(this.#leaving(leave));
+      if (change.deletedEni) parts.push(deleteInterface(before, change.deletedEni));
+      if (change.part) parts.push(change.part);
       if (await this.#tryCommit(joinParts(...parts))) return record;
     }
     throw new KeyspanError('StoreConflict');

@@ -41,8 +41,8 @@ const FIRST_SECOND_BYTE = 112;
 const SECOND_BYTES = 15;
 
 /**
- * The subnets that callers refer to. There is no EC2, so the first use of a subnet id permanently
- * assigns it a zone, a VPC and an address range.
+ * Plain subnets: ids that callers use although EC2 does not know them. The first use of such an id
+ * permanently assigns it a zone, a VPC and an address range.
  */
 export class Subnets {
   readonly #store: Store;
@@ -69,24 +69,16 @@ export class Subnets {
   }
 
   /**
-   * Finds or creates the subnets of a new cluster. They must be in one VPC, with at most one per
-   * zone.
+   * Finds or creates the subnets of a new cluster.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   async of(place: AccountRegion, ids: readonly string[]): Promise<Subnet[]> {
     const { entries } = await this.#store.range(KEYSPACE.subnets(place.account, place.region));
     const known = new Map(entries.map(({ value }) => [decode(value).id, decode(value)]));
     const named = ids.flatMap((id) => known.get(id) ?? []);
-    const vpcs = new Set(named.map(({ vpcId }) => vpcId));
-    if (new Set(ids).size < ids.length) throw refused('A subnet is given twice.');
-    if (vpcs.size > 1) throw refused('The subnets belong to different VPCs.');
-    const zones = new Set<string>();
-    for (const { az, id } of named) {
-      if (zones.has(az))
-        throw refused(`${id} is the second subnet in ${az}, but only one per zone is allowed.`);
-      zones.add(az);
-    }
-    const vpcId = [...vpcs][0] ?? newVpcId();
+    requireCompatible(ids, named);
+    const zones = new Set(named.map(({ az }) => az));
+    const vpcId = named[0]?.vpcId ?? newVpcId();
     const subnets: Subnet[] = [];
     for (const id of ids) {
       const az = known.get(id)?.az ?? freeZone(place.region, zones);
@@ -139,6 +131,25 @@ export class Subnets {
       `This machine cannot listen on the IpAddress ${ip}, or an HSM is already using it.`,
     );
   }
+}
+
+/**
+ * A cluster's subnets must be in one VPC, with at most one per zone.
+ * @param known those of them that exist
+ * @throws KeyspanError CloudHsmInvalidRequestException
+ */
+export function requireCompatible(
+  ids: readonly string[],
+  known: readonly Omit<Subnet, 'prefix'>[],
+): void {
+  if (new Set(ids).size < ids.length) throw refused('A subnet is given twice.');
+  const vpcs = new Set(known.map(({ vpcId }) => vpcId));
+  if (vpcs.size > 1) throw refused('The subnets belong to different VPCs.');
+  const second = known.find(({ az }, at) => known.findIndex((one) => one.az === az) < at);
+  if (!second) return;
+  throw refused(
+    `${second.id} is the second subnet in ${second.az}, but only one per zone is allowed.`,
+  );
 }
 
 async function wantedEni(

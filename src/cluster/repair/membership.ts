@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/system/home.js';
@@ -40,6 +41,13 @@ export interface MembershipOptions extends ClusterState {
   readonly membersChanged: () => void;
 }
 
+/** An HSM to add. It is disposed once it has been added or refused. */
+export interface NewHsm extends Disposable {
+  readonly record: HsmRecord;
+  /** committed together with the record */
+  readonly part: CommitPart;
+}
+
 /** how many HSMs must have a new key, provided that the cluster has that many */
 const AVAILABILITY = 2;
 
@@ -62,7 +70,11 @@ export class Membership {
    */
   add(az?: string): Promise<Member> {
     return this.#turns.run(async () => {
-      const { id } = await this.#enter(() => this.#newHsmIn(az));
+      const id = await this.#options.joinQueue.run('', async () => {
+        const newHsmRecord = await this.#newHsmIn(az);
+        await this.#change({ join: newHsmRecord });
+        return newHsmRecord.id;
+      });
       return await this.#waitUntilActive(id);
     });
   }
@@ -85,26 +97,19 @@ export class Membership {
     return newHsm({ az: zone, subnetId: record().subnets[zone], eni, eniId: newEniId() });
   }
 
-  #enter(newRecord: () => Promise<HsmRecord>): Promise<HsmRecord> {
-    return this.#options.joinQueue.run('', async () => {
-      const newHsmRecord = await newRecord();
-      await this.#change({ join: newHsmRecord });
-      return newHsmRecord;
-    });
-  }
-
   /**
    * Adds an HSM, which starts in the background. The first one founds the cluster.
-   * @param newRecord checks the limits and returns the HSM's record
+   * @param prepare checks the limits and places the HSM
    */
-  enter(newRecord: () => Promise<HsmRecord>): Promise<HsmId> {
+  enter(prepare: () => Promise<NewHsm>): Promise<HsmId> {
     return this.#turns.run(async () => {
-      const { members, record } = this.#options;
-      const { id } = await this.#enter(async () => {
-        const newHsmRecord = await newRecord();
+      const { members, record, joinQueue } = this.#options;
+      const id = await joinQueue.run('', async () => {
+        using hsm = await prepare();
         // during a restore no source is needed, because additional HSMs wait for the first one
         if (members().length > 0 && record().restoreFrom === null) this.#requireSource();
-        return newHsmRecord;
+        await this.#change({ join: hsm.record, part: hsm.part });
+        return hsm.record.id;
       });
       this.#waitUntilActive(id).catch((error: unknown) => {
         this.#options.log.warn({ err: error, hsm: id }, 'a new HSM is not active yet');
@@ -254,10 +259,11 @@ export class Membership {
     leave?: Member;
     /** simulate a hardware failure */
     lost?: boolean;
+    part?: CommitPart;
     also?: (record: ClusterRecord) => ClusterRecord;
   }): Promise<void> {
     const { clusterRecords, secrets, id, applyChange: adopt, age, members } = this.#options;
-    const { join: newHsmRecord, leave, also } = change;
+    const { join: newHsmRecord, leave, also, part } = change;
     age.requireCurrent();
     const record = await clusterRecords.changeMembership({
       alone: members().length === 2 && newHsmRecord === undefined,
@@ -265,6 +271,9 @@ export class Membership {
         join: { record: newHsmRecord, secret: secrets.newPins(id, newHsmRecord.id) },
       }),
       ...(leave && { leave: leave.id }),
+      // a replacement takes over the interface
+      ...(leave && !newHsmRecord && { deletedEni: leave.record.eniId }),
+      ...(part && { part }),
       ...(also && { also }),
     });
     await this.#options.step?.('member.committed');

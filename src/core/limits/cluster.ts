@@ -1,4 +1,6 @@
-/** The limits of clusters and of the CloudHSM API. */
+import { VPC_LIMITS } from './vpc.js';
+
+/** The limits of clusters, their networks and the CloudHSM API. */
 export const CLUSTER_LIMITS = {
   // cluster
   attempts_max: 6,
@@ -34,4 +36,5 @@ export const CLUSTER_LIMITS = {
   cluster_logins_max: 900,
   // CloudHSM (CloudHSM V2 API)
   resource_tags_max: 50,
+  ...VPC_LIMITS,
 } as const;

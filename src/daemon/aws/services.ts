@@ -19,7 +19,7 @@ export const createAwsServices = (
   options: AwsOptions,
 ): { services: AwsService[]; queryServices: AwsQueryService[] } => ({
   services: [createKmsService(options.kms), createCloudHsmService(options)],
-  queryServices: [createStsService(options), createIamService(options)],
+  queryServices: [createStsService(options), createIamService(options), createEc2Service(options)],
 });
 
 function createKmsService(kms: Kms): AwsService {
@@ -78,6 +78,28 @@ function createIamService(options: AwsOptions): AwsQueryService {
     version: '2010-05-08',
     namespace: 'https://iam.amazonaws.com/doc/2010-05-08/',
     signingName: 'iam',
+    load: once(open),
+  };
+}
+
+function createEc2Service(options: AwsOptions): AwsQueryService {
+  const { config, hsms, callers, simulated, events, log } = options;
+  const open = async (): Promise<AwsOperations> => {
+    const { ec2Service } = await import('../../front/ec2/ec2.js');
+    return ec2Service({
+      networks: async () => (await hsms.networks.open()).networks,
+      finishDeletions: () => hsms.control.finishDeletions(),
+      vpcsPerRegion: config.vpcsPerRegion,
+      identities: callers.directory,
+      simulated,
+      events,
+      log,
+    });
+  };
+  return {
+    version: '2016-11-15',
+    namespace: 'http://ec2.amazonaws.com/doc/2016-11-15/',
+    signingName: 'ec2',
     load: once(open),
   };
 }

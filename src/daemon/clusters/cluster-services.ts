@@ -16,6 +16,7 @@ import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../cleanup.js';
 import type { DaemonConfig } from '../config.js';
 import { loadAddressBlock, ensureAuthorities } from '../home/installation.js';
+import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
 
 export interface ClusterServicesOptions extends Pick<ClustersOptions, 'changed' | 'repaired'> {
@@ -37,6 +38,7 @@ export interface ClusterServices {
   readonly block: Block;
   readonly clusters: Clusters;
   readonly control: ControlPlane;
+  readonly networks: LazyNetworks;
   readonly backups: BackupRequests;
   readonly jobs: BackupJobs;
 }
@@ -55,6 +57,7 @@ export async function openClusterServices(
   const block = await loadAddressBlock(store, config, reservations);
   const subnets = new Subnets(store, block, home.root, reservations);
   await subnets.renewReservations();
+  const networks = cleanup.use(new LazyNetworks({ store, plain: subnets, block }));
   const backups = cleanup.use(await Backups.open({ home, store, secrets, sealer, simulated }));
   const wanted: { jobs?: BackupJobs } = {};
   await requireRelated(store, config.regions);
@@ -91,7 +94,7 @@ export async function openClusterServices(
       simulated,
       timeScale,
       log,
-      subnets,
+      placement: networks.placement,
       quotas: { clusters: clustersPerRegion, hsms: hsmsPerRegion },
       allowsHsm1: allowHsm1,
       claimed: options.claimed,
@@ -100,7 +103,7 @@ export async function openClusterServices(
   );
   const present = (): readonly RunningCluster[] => control.present();
   const requests = new BackupRequests({ backups, simulated, timeScale, clusters: present });
-  return { block, clusters, control, backups: requests, jobs };
+  return { block, clusters, control, networks, backups: requests, jobs };
 }
 
 async function ensureOwn(

@@ -24,14 +24,18 @@ export interface ClientServices {
  */
 export async function openKmsServices(
   context: DaemonContext,
-  { clusters, control, account, region }: HsmServices,
+  { clusters, control, networks, account, region }: HsmServices,
 ): Promise<ClientServices> {
   const { config, store, sealer, secrets, clock, simulated, events, log, cleanup } = context;
   const vaults = createVaultDirectory(clusters, config);
   const { certificate: ownCa } = await secrets.authority('operator');
   const external = openExternalKeyStores(config, { store, vaults, ownCa, log });
   cleanup.defer(() => external[Symbol.dispose]());
-  const cloudHsm = new CloudHsmConnector({ clusters: () => control.present(), simulated });
+  const cloudHsm = new CloudHsmConnector({
+    clusters: () => control.present(),
+    placement: networks.placement,
+    simulated,
+  });
   // read it once now, so that an unreadable file fails startup
   readAttestationRoots(config.attestationRoots);
   const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };

@@ -15,7 +15,12 @@ import { TaskQueue } from '../../core/tasks/queue.js';
 import type { KmsMemory } from '../../kms/kms.js';
 import type { SnapshotStatus } from '../../protocol/keyspan/admin.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import { RESTORED_PREFIXES, StateMirror, type StateImage } from '../../store/state-image.js';
+import {
+  NETWORK_PREFIXES,
+  RESTORED_PREFIXES,
+  StateMirror,
+  type StateImage,
+} from '../../store/state-image.js';
 import type { Store } from '../../store/store.js';
 import { clustersOfKeyStores, requireKeyStores } from './key-stores.js';
 import { findChanges, restoreRecords } from './restore-records.js';
@@ -148,7 +153,12 @@ export class InstallationSnapshots implements AsyncDisposable {
   async #read(): Promise<StateImage> {
     this.#mirror ??= StateMirror.open(this.#options.store);
     const ledgers = this.#options.clusters().map(({ id }) => KEYSPACE.ledger(id));
-    const prefixes = [...RESTORED_PREFIXES, KEYSPACE.allKmsKeyStores, ...ledgers];
+    const prefixes = [
+      ...RESTORED_PREFIXES,
+      ...NETWORK_PREFIXES,
+      KEYSPACE.allKmsKeyStores,
+      ...ledgers,
+    ];
     return await (await this.#mirror).read(prefixes);
   }
 

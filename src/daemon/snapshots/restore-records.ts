@@ -5,6 +5,7 @@ import { pause } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import type { ClusterId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
+import { KEYSPACE } from '../../store/keyspace.js';
 import {
   differences,
   isRestored,
@@ -25,6 +26,7 @@ interface RecordsToRestore {
 /** What differs from the snapshot. */
 interface Changes {
   readonly entries: readonly EntryChange[];
+  readonly networks: readonly CommitPart[];
   /** HSM keys to destroy or to bring back */
   readonly keys: readonly { readonly restore: KeyRestore; readonly id: HsmKeyId }[];
 }
@@ -59,19 +61,26 @@ export async function findChanges({ read, earlier, keys }: RecordsToRestore): Pr
     await restore.prepare(deleted);
     for (const id of [...added, ...deleted]) changed.push({ restore, id });
   }
-  return { entries: differences(earlier, present).filter(isRestored), keys: changed };
+  const entries = differences(earlier, present).filter(isRestored);
+  return { entries, networks: await findNetworkChanges(earlier, present), keys: changed };
+}
+
+/** The guard exists once any network has been changed. Until then EC2's code is not loaded. */
+async function findNetworkChanges(earlier: StateImage, present: StateImage): Promise<CommitPart[]> {
+  if (!present.has(KEYSPACE.networkGuard)) return [];
+  return (await import('../../cluster/vpc/restore.js')).revertNetworks(earlier, present);
 }
 
 /** @returns false if something changed in the meantime */
 async function commit(
   store: RecordsToRestore['store'],
-  { entries, keys }: Changes,
+  { entries, networks, keys }: Changes,
   others: readonly CommitPart[],
 ): Promise<boolean> {
   try {
     const keyParts = keys.map(({ restore, id }) => restore.part(id));
     // too many to be the arguments of joinParts
-    const parts = [...others, ...keyParts, ...entries.map(revertPart)];
+    const parts = [...others, ...keyParts, ...networks, ...entries.map(revertPart)];
     const compares = parts.flatMap((part) => part.compares);
     await store.commit({ compares, writes: parts.flatMap((part) => part.writes), isBulk: true });
   } catch (error) {

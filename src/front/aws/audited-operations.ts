@@ -12,7 +12,7 @@ import type { AwsCaller, AwsOperations } from './service.js';
 /** The steps that each AWS service defines. */
 export interface OperationSteps<R extends ServiceRequest> extends Pick<
   ServiceSteps<AwsCaller, R, object>,
-  'service' | 'isKnown' | 'parse' | 'authorize' | 'run'
+  'service' | 'isKnown' | 'parse' | 'authorize' | 'run' | 'reason'
 > {
   /** the endpoint's name in audit lines */
   readonly door: string;

@@ -40,17 +40,14 @@ export function readSigningName(headers: HeaderValues, url: string): string | un
 export function refuseOtherService(request: OtherRequest): Refusal {
   const { service, headers, isQuery, requestId: RequestId } = request;
   const Message =
-    `Keyspan does not emulate the AWS service "${service}", only KMS, CloudHSM, IAM and STS. ` +
-    'Give this client another endpoint than Keyspan.';
+    `Keyspan does not emulate the AWS service "${service}", only KMS, CloudHSM, IAM, STS ` +
+    'and part of EC2. Give this client another endpoint than Keyspan.';
   // S3 Control signs as S3, but has the errors of other XML services
   const isS3Control = S3.test(service) && headers.has('x-amz-account-id');
   if (S3.test(service) && !isS3Control) {
     return xml(501, { Error: { Code: 'NotImplemented', Message, RequestId } });
   }
   const error = { Code: 'InvalidAction', Message };
-  if (service === 'ec2' && isQuery) {
-    return xml(400, { Response: { Errors: { Error: error }, RequestID: RequestId } });
-  }
   if (isQuery || isS3Control || REST_XML.has(service)) {
     return xml(400, { ErrorResponse: { Error: { Type: 'Sender', ...error }, RequestId } });
   }

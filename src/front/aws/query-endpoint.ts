@@ -8,6 +8,8 @@ import { extractQuery, readHeaders } from '../../protocol/aws/canonical-request.
 import type { AccessKeys } from '../../iam/callers/credentials.js';
 import { verifySignature } from '../../iam/callers/sigv4.js';
 import { readQuery, type QueryParameters } from '../../protocol/aws/query.js';
+import { ec2Error, ec2Result } from './ec2-response.js';
+import { readSigningName } from './other-services.js';
 import { loggedError, type AwsAnswer } from './response.js';
 import { toAwsCaller, readOrigin, type AwsCaller, type AwsQueryService } from './service.js';
 import { queryError, queryResult } from './query-response.js';
@@ -52,18 +54,21 @@ export class QueryEndpoint {
   ): Promise<AwsAnswer> {
     const { requestId } = parts;
     let namespace = NO_NAMESPACE;
+    // EC2's clients must also be able to read errors that occur before the service is known
+    let isEc2 = readSigningName(readHeaders(request.rawHeaders), request.url ?? '') === 'ec2';
     try {
       const { service, action, parameters, caller } = this.#admit(request, body, parts);
       ({ namespace } = service);
+      isEc2 = service.signingName === 'ec2';
       const operations = await service.load();
       const deadline = deadlineIn(LIMITS.request_timeout_ms);
       const call: Call = { requestId, deadline };
       const work = operations.perform(action, parameters, caller, call);
       const result = (await within(work, deadline, action)) as QueryResult;
-      return queryResult(result, { action, namespace, requestId });
+      return (isEc2 ? ec2Result : queryResult)(result, { action, namespace, requestId });
     } catch (error) {
       const answered = loggedError(error, this.#options.log, requestId);
-      return queryError(answered, { namespace, requestId });
+      return (isEc2 ? ec2Error : queryError)(answered, { namespace, requestId });
     }
   }
 

@@ -1,4 +1,5 @@
 import type { ServiceRequest } from '../../audit/audited-service.js';
+import { explainRefusedType } from '../../cluster/control-plane/hsm-types.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import {
   isCloudHsmAction,
@@ -85,6 +86,10 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
         return operation(options, params, caller);
       },
       publicError: cloudHsmError,
+      reason: (error, { parsed }) =>
+        parsed.action === 'CreateCluster'
+          ? explainRefusedType(error, parsed.params.HsmType)
+          : undefined,
     },
     options,
   );

@@ -86,7 +86,7 @@ const malformed = (message: string): KeyspanError =>
 const unreadable = malformed;
 
 /**
- * The content of a response. Fields are written in order, and list items become `member` elements.
+ * The content of a response. Fields are written in order, and each list item becomes an element.
  */
 export type XmlValue =
   | string
@@ -111,23 +111,26 @@ const ESCAPES: Readonly<Record<string, string>> = {
 const escapeXml = (text: string): string =>
   text.replaceAll(FORBIDDEN, '\ufffd').replaceAll(/[&<>"\r]/g, (one) => ESCAPES[one] ?? one);
 
-/** Encodes the fields that are not undefined. */
-export function toXml(fields: { readonly [name: string]: XmlValue }): string {
+/**
+ * Encodes the fields that are not undefined.
+ * @param itemName the element of a list item
+ */
+export function toXml(fields: { readonly [name: string]: XmlValue }, itemName = 'member'): string {
   return Object.entries(fields)
-    .map(([name, value]) => (value === undefined ? '' : element(name, value)))
+    .map(([name, value]) => (value === undefined ? '' : element(name, value, itemName)))
     .join('');
 }
 
-function element(name: string, value: XmlValue): string {
-  return `<${name}>${encodeContent(value)}</${name}>`;
+function element(name: string, value: XmlValue, itemName: string): string {
+  return `<${name}>${encodeContent(value, itemName)}</${name}>`;
 }
 
-function encodeContent(value: XmlValue): string {
+function encodeContent(value: XmlValue, itemName: string): string {
   if (value === undefined) return '';
   if (value instanceof Date) return `${value.toISOString().slice(0, 19)}Z`;
   if (typeof value !== 'object') return escapeXml(String(value));
-  if (isList(value)) return value.map((item) => element('member', item)).join('');
-  return toXml(value);
+  if (isList(value)) return value.map((item) => element(itemName, item, itemName)).join('');
+  return toXml(value, itemName);
 }
 
 const isList = (value: object): value is readonly XmlValue[] => Array.isArray(value);

@@ -2,7 +2,6 @@
 # depend on each other.
 variable "generation" { type = number }
 variable "key_kinds" { type = list(object({ spec = string, usage = string })) }
-variable "cluster" { type = object({ id = string, password = string, trust_anchor = string }) }
 
 data "aws_caller_identity" "current" {}
 
@@ -86,18 +85,9 @@ resource "aws_kms_ciphertext" "letter" {
   context   = { to = "bob" }
 }
 
-resource "aws_kms_custom_key_store" "store" {
-  custom_key_store_name    = "generation-${var.generation}"
-  cloud_hsm_cluster_id     = var.cluster.id
-  key_store_password       = var.cluster.password
-  trust_anchor_certificate = var.cluster.trust_anchor
-  depends_on               = [aws_iam_service_linked_role.key_stores]
-}
-
 data "aws_kms_key" "letters" { key_id = aws_kms_alias.letters.arn }
 data "aws_kms_alias" "s3" { name = "alias/aws/s3" }
 data "aws_kms_public_key" "signer" { key_id = aws_kms_key.kind["ECC_NIST_P256 SIGN_VERIFY"].arn }
-data "aws_kms_custom_key_store" "store" { custom_key_store_id = aws_kms_custom_key_store.store.id }
 
 data "aws_kms_secrets" "letter" {
   secret {
@@ -113,6 +103,5 @@ output "read" {
     multi_region = data.aws_kms_key.letters.multi_region
     managed_key  = data.aws_kms_alias.s3.target_key_arn
     public_key   = data.aws_kms_public_key.signer.public_key_pem
-    store        = data.aws_kms_custom_key_store.store.custom_key_store_name
   }
 }

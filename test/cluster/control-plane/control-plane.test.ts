@@ -3,6 +3,7 @@ import type { ClusterRecord } from '../../../src/cluster/records/cluster.js';
 import { STEP_TIMES_MS, shownState } from '../../../src/cluster/records/cluster-states.js';
 import { ControlPlane } from '../../../src/cluster/control-plane/control-plane.js';
 import { Reservations } from '../../../src/cluster/records/address-reservations.js';
+import { LazyNetworks } from '../../../src/daemon/clusters/networks.js';
 import { Subnets } from '../../../src/cluster/records/subnets.js';
 import { clusterRecord } from '../../support/cluster-record.js';
 import { silentLog } from '../../support/silent-log.js';
@@ -25,13 +26,16 @@ describe('the HSM type', () => {
   ): Promise<{ control: ControlPlane; clock: { nowMs: number } }> {
     const { clusters, store, secrets, backups } = await emptyClusters(records);
     const clock = { nowMs: Date.UTC(2026, 0) };
+    const plain = new Subnets(store, BLOCK, 'here', new Reservations(temporaryDirectory()));
+    const networks = new LazyNetworks({ store, plain, block: BLOCK });
+    onTestFinished(() => networks[Symbol.asyncDispose]());
     const control = new ControlPlane({
       clusters,
       store,
       secrets,
       backups,
       jobs: { request: () => undefined, takeComplete: () => Promise.reject(new Error('no HSM')) },
-      subnets: new Subnets(store, BLOCK, 'here', new Reservations(temporaryDirectory())),
+      placement: networks.placement,
       simulated: () => clock.nowMs,
       timeScale,
       quotas: { clusters: 2, hsms: 2 },

@@ -25,7 +25,6 @@ test.each([
   ['dynamodb list-tables', 'dynamodb', 'UnknownOperationException'],
   ['lambda list-functions', 'lambda', 'UnknownOperationException'],
   ['sns list-topics', 'sns', 'InvalidAction'],
-  ['ec2 describe-spot-price-history', 'ec2', 'InvalidAction'],
   ['route53 list-hosted-zones', 'route53', 'InvalidAction'],
   ['s3api list-buckets', 's3', 'NotImplemented'],
   ['s3api put-object --bucket orders --key a --body upload', 's3', 'NotImplemented'],

@@ -1,0 +1,133 @@
+import type { CommitPart, Compare, Write } from '../../core/commit.js';
+import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { KEYSPACE } from '../../store/keyspace.js';
+import type { WatchCache } from '../../store/watch-cache.js';
+import { findKind, KINDS, type Kind } from './kinds.js';
+import { encodeResource, type Resource } from './records.js';
+
+/** The owner of a network. */
+export interface Scope {
+  readonly account: string;
+  readonly region: string;
+}
+
+/**
+ * The EC2 resources of one account in one region, as one request sees them. Changes are collected
+ * here, and take effect only when `Networks` commits them.
+ */
+export class Network implements Scope {
+  readonly account: string;
+  readonly region: string;
+  readonly #stored: Pick<WatchCache<Resource>, 'get' | 'entries'>;
+  readonly #prefix: string;
+  /** null for a deleted resource */
+  readonly #changes = new Map<string, Resource | null>();
+  /** resources by the value of a field, so that describing many resources takes linear time */
+  readonly #indexes = new Map<string, Map<unknown, Resource[]>>();
+
+  constructor({ account, region }: Scope, stored: Pick<WatchCache<Resource>, 'get' | 'entries'>) {
+    this.account = account;
+    this.region = region;
+    this.#stored = stored;
+    this.#prefix = KEYSPACE.network(account, region);
+  }
+
+  find<K extends Kind>(kind: K, id: string): Resource<K> | undefined {
+    if (findKind(id) !== kind) return undefined;
+    const changed = this.#changes.get(id);
+    const found = changed === undefined ? this.#stored.get(this.#prefix + id)?.value : changed;
+    // the id determines the schema
+    return (found ?? undefined) as Resource<K> | undefined;
+  }
+
+  /** @throws KeyspanError EC2's error for an unknown or malformed id of this kind */
+  require<K extends Kind>(kind: K, id: string): Resource<K> {
+    const found = this.find(kind, id);
+    if (found) return found;
+    const { prefix, noun, notFound, malformed } = KINDS[kind];
+    if (findKind(id) === kind)
+      throw new KeyspanError(notFound, `The ${noun} '${id}' does not exist`);
+    throw new KeyspanError(malformed, `Invalid id: "${id}" (expecting "${prefix}-...")`);
+  }
+
+  /** The stored resources by id, followed by those that this request changed. */
+  list<K extends Kind>(kind: K): Resource<K>[] {
+    const stored = this.#stored.entries(`${this.#prefix}${KINDS[kind].prefix}-`);
+    const unchanged = stored.map(({ value }) => value).filter(({ id }) => !this.#changes.has(id));
+    const changed = [...this.#changes].flatMap(([id, one]) => (findKind(id) === kind && one) || []);
+    return [...unchanged, ...changed] as Resource<K>[];
+  }
+
+  /** Lists the resources of a kind that have this value in a field. */
+  where<K extends Kind>(
+    kind: K,
+    field: keyof Resource<K> & string,
+    value: string,
+  ): readonly Resource<K>[] {
+    const name = `${kind} ${field}`;
+    const index = this.#indexes.get(name) ?? groupBy(this.list(kind), field);
+    this.#indexes.set(name, index);
+    return (index.get(value) ?? []) as Resource<K>[];
+  }
+
+  put<R extends Resource>(resource: R): R {
+    this.#indexes.clear();
+    this.#changes.set(resource.id, resource);
+    return resource;
+  }
+
+  delete({ id }: Pick<Resource, 'id'>): void {
+    this.#indexes.clear();
+    this.#changes.set(id, null);
+  }
+
+  /**
+   * The changes as part of a commit. It fails if a resource to be written is gone, because the
+   * removal of an HSM deletes its interface without waiting for its turn.
+   */
+  toPart(): CommitPart {
+    const [compares, writes]: [Compare[], Write[]] = [[], []];
+    for (const [id, resource] of this.#changes) {
+      const key = this.#prefix + id;
+      if (resource) compares.push({ key, modRevision: this.#stored.get(key)?.modRevision ?? null });
+      writes.push(
+        resource ? { op: 'put', key, value: encodeResource(resource) } : { op: 'delete', key },
+      );
+    }
+    return { compares, writes };
+  }
+}
+
+function groupBy<T>(items: readonly T[], field: keyof T): Map<unknown, T[]> {
+  const groups = new Map<unknown, T[]>();
+  for (const item of items) {
+    const group = groups.get(item[field]);
+    if (group) group.push(item);
+    else groups.set(item[field], [item]);
+  }
+  return groups;
+}
+
+/**
+ * Checks a quota before something is added.
+ * @param what the plural of what is counted
+ * @throws KeyspanError with this code
+ */
+export function requireRoom(
+  existing: { readonly length: number },
+  max: number,
+  { code, what }: { readonly code: ErrorCode; readonly what: string },
+): void {
+  if (existing.length < max) return;
+  throw new KeyspanError(code, `The maximum number of ${what} (${max}) has been reached.`);
+}
+
+/** @throws KeyspanError DependencyViolation if there are dependents, of which it names the first */
+export function requireUnused(
+  { id }: Pick<Resource, 'id'>,
+  [dependent]: readonly Pick<Resource, 'id'>[],
+): void {
+  if (!dependent) return;
+  const message = `The resource '${id}' has dependencies and cannot be deleted: ${dependent.id}.`;
+  throw new KeyspanError('DependencyViolation', message);
+}

@@ -1,0 +1,78 @@
+import { KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { firstPage, readToken } from '../../protocol/aws/pagination.js';
+import { integer, list, type Fields, type ParamsOf } from '../../protocol/aws/shapes.js';
+import type { Kind } from '../../cluster/vpc/kinds.js';
+import type { Network } from '../../cluster/vpc/network.js';
+import type { Resource } from '../../cluster/vpc/records.js';
+import { TEXT, type Ec2Action, type Ec2Result } from './action.js';
+import { FILTERS, filterTable, readFilters } from './filters.js';
+
+export const PAGING = {
+  MaxResults: integer({ min: LIMITS.ec2_page_min, max: LIMITS.ec2_page_max }),
+  NextToken: TEXT,
+};
+
+/** A described item, and its position in the order of all items. */
+type Positioned = readonly [position: string, item: Ec2Result];
+
+/**
+ * Returns one page of items, or all of them without MaxResults.
+ * @param element the name of the list in the response
+ * @throws KeyspanError InvalidPaginationToken
+ */
+export function paginate(
+  element: string,
+  all: readonly Positioned[],
+  { MaxResults = Infinity, NextToken }: ParamsOf<typeof PAGING>,
+): Ec2Result {
+  const after = NextToken === undefined ? '' : readToken(NextToken);
+  if (after === undefined) throw new KeyspanError('InvalidPaginationToken', 'Invalid NextToken.');
+  const rest = all.filter(([position]) => position > after).sort(([a], [b]) => (a < b ? -1 : 1));
+  const { items, next } = firstPage(rest, MaxResults, ([position]) => position);
+  return { [element]: items.map(([, item]) => item), nextToken: next };
+}
+
+export interface Description<K extends Kind> {
+  /** the parameter that lists ids */
+  readonly ids: string;
+  /** other parameters that list resources, each with the function that finds one */
+  readonly names?: Readonly<Record<string, (network: Network, name: string) => Resource<K>>>;
+  /** further parameters */
+  readonly fields?: Fields;
+  /** the name of the list in the response */
+  readonly element: string;
+  /** see `filterTable` */
+  readonly filters: string;
+  readonly describe: (resource: Resource<K>, network: Network) => Ec2Result;
+}
+
+const COMMON = { ...PAGING, Filter: FILTERS };
+
+/** Defines the Describe… action for a kind of resource. */
+export function describeAction<K extends Kind>(kind: K, description: Description<K>): Ec2Action {
+  const { ids, names, element, describe } = description;
+  const table = filterTable(`tag ${description.filters}`);
+  const byId = (network: Network, id: string): Resource<K> => network.require(kind, id);
+  const finders = Object.entries({ [ids]: byId, ...names });
+  const lists = Object.fromEntries(finders.map(([name]) => [name, list(TEXT)]));
+  const run: Ec2Action<ParamsOf<typeof COMMON>>['run'] = (params, { network }) => {
+    const isWanted = readFilters(table, params.Filter);
+    const given = params as Readonly<Record<string, readonly string[] | undefined>>;
+    const named = finders.flatMap(
+      ([name, find]) => given[name]?.map((one) => find(network, one)) ?? [],
+    );
+    if (named.length > 0 && params.MaxResults !== undefined) {
+      const message = `The parameter MaxResults cannot be used with the parameter ${ids}`;
+      throw new KeyspanError('InvalidParameterCombination', message);
+    }
+    const resources = named.length > 0 ? [...new Set(named)] : network.list(kind);
+    const described = resources.map((one): Positioned => [one.id, describe(one, network)]);
+    return paginate(
+      element,
+      described.filter(([, item]) => isWanted(item)),
+      params,
+    );
+  };
+  return { fields: { ...COMMON, ...lists, ...description.fields }, run };
+}
