@@ -186,7 +186,9 @@ export class SqliteDatabase {
     const limit = pageSize(options);
     const from = toBytes(prefix);
     const after = toBytes(options.after ?? '');
-    const rows = this.#statements.range.all(from, prefixEnd(from), after, limit + 1);
+    // SQLite seeks to only one lower bound, and would step over every entry up to the other
+    const start = Buffer.compare(from, after) > 0 ? from : Buffer.concat([after, Buffer.of(0)]);
+    const rows = this.#statements.range.all(start, prefixEnd(from), limit + 1);
     const entries = rows.slice(0, limit).map(toEntry);
     return { entries, revision: this.#revision, more: rows.length > limit };
   }
@@ -290,8 +292,8 @@ function prepare(db: Database) {
       `SELECT create_revision AS createRevision, mod_revision AS modRevision
        FROM entries WHERE key = ?`,
     ),
-    range: one<[Buffer, Buffer, Buffer, number], EntryRow>(
-      'SELECT * FROM entries WHERE key >= ? AND key < ? AND key > ? ORDER BY key LIMIT ?',
+    range: one<[Buffer, Buffer, number], EntryRow>(
+      'SELECT * FROM entries WHERE key >= ? AND key < ? ORDER BY key LIMIT ?',
     ),
     put: one<[Buffer, Uint8Array, number, number, string | null], never>(
       'INSERT OR REPLACE INTO entries VALUES (?, ?, ?, ?, ?)',
