@@ -33,6 +33,10 @@ const LOGGED_FIELDS = `
   AWSServiceName CustomSuffix DeletionTaskId GroupName NewGroupName NewPath
 
   AccessKey AssumedRoleUser Credentials Group PackedPolicySize Role User
+
+  bucketName key partNumber prefix uploadId versionId x-amz-copy-source x-amz-server-side-encryption
+  x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-customer-algorithm
+  x-amz-version-id
 `;
 
 /** Never logged, even when nested inside a logged field. */

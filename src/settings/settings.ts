@@ -160,6 +160,15 @@ export const SETTINGS = {
   attestationRoots: { type: types.path, default: 'attestation-root.pem' },
   kms: { type: { schema: object(KMS_SETTINGS) }, default: {} },
 
+  // S3
+  s3Directory: { type: types.path },
+  s3RequireTls: {
+    type: types.boolean,
+    default: false,
+    flag: '--s3-require-tls',
+    help: 'refuse SSE-KMS and SSE-C over plain HTTP, as AWS does',
+  },
+
   // XKS proxy
   xksPort: {
     type: types.port,

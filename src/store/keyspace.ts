@@ -148,4 +148,20 @@ export const KEYSPACE = {
   /** the grant with a given name and terms; not under `kms/`, which every daemon watches */
   kmsGrantName: (account: string, region: string, key: KmsKeyId, digest: string): string =>
     `kms-grant-name/${account}/${region}/${key}/${digest}`,
+
+  s3: 's3/',
+  s3Buckets: 's3/bucket/',
+  s3Bucket: (name: string): string => `s3/bucket/${name}`,
+  /** the versions of objects, and multipart uploads; src/s3/records/listing.ts adds the rest */
+  allS3Versions: 's3/object/',
+  s3Versions: (bucket: string): string => `s3/object/${bucket}/`,
+  allS3Uploads: 's3/upload/',
+  s3Uploads: (bucket: string): string => `s3/upload/${bucket}/`,
+  allS3Parts: 's3/part/',
+  s3Parts: (upload: string): string => `s3/part/${upload}/`,
+  s3Part: (upload: string, number: number): string =>
+    `s3/part/${upload}/${String(number).padStart(5, '0')}`,
+  /** the files of an object that was uploaded in parts */
+  s3Manifests: 's3/manifest/',
+  s3Manifest: (upload: string): string => `s3/manifest/${upload}`,
 } as const;

@@ -17,6 +17,7 @@ export const RESTORED_PREFIXES = [
   KEYSPACE.iam,
   KEYSPACE.completions,
   KEYSPACE.xksTenants,
+  KEYSPACE.s3,
   'kms/key/',
   'kms/material/',
   'kms/alias/',

@@ -205,7 +205,7 @@ describe.each(STORES)('the %s store', (kind, openStore) => {
 
     test('limits keys and values by their size in bytes', async () => {
       const store = await open();
-      const longest = 'é'.repeat(512);
+      const longest = 'é'.repeat(LIMITS.store_key_max_bytes / 2);
       await write(store, putOp(longest));
       expect(await store.get(longest)).toBeDefined();
       await expectCode(write(store, putOp(`${longest}x`)), 'StoreTooLarge');

@@ -61,6 +61,11 @@ export const STEPS = [
   // changing a token of the `softhsm` profile
   'partition.copied',
   'partition.committed',
+  // writing an S3 object or part, and ending a multipart upload
+  'object.written',
+  'object.committed',
+  'upload.completing',
+  'upload.ended',
 ] as const;
 export type StepName = (typeof STEPS)[number];
 

@@ -1,7 +1,8 @@
 /** The limits of the store, the audit log, snapshots and seeds. */
 export const STORAGE_LIMITS = {
   // store
-  store_key_max_bytes: 1_024,
+  /** enough for S3's longest object key, in which every byte may be escaped */
+  store_key_max_bytes: 4_096,
   store_value_max_bytes: 1 << 20,
   /** also limits compares; etcd allows 128 of each, including a commit's marker and its fence */
   store_commit_writes_max: 126,

@@ -30,6 +30,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['store', matching(/^store\.db(-wal|-shm|-journal)?$/)],
   // these are folders
   ['hsms', isHsmId],
+  ['objects', matching(/^[0-9a-f]{32}$/)],
   ['backups', (name) => /\.backup(\.new)?$/.test(name) && isBackupId(stem(name))],
   ['audit', (name) => AUDIT.test(name) || (HSM_AUDIT.test(name) && isHsmId(stem(name)))],
   [LOGS, (name) => LOG.test(name) && (stem(name) === 'daemon' || isHsmId(stem(name)))],

@@ -37,12 +37,12 @@ export function allowLocalPage(
   if (origin === undefined || !LOCAL.test(origin)) return false;
   response.setHeader('access-control-allow-origin', origin);
   response.setHeader('vary', 'origin');
-  response.setHeader('access-control-expose-headers', 'x-amzn-RequestId');
+  response.setHeader('access-control-expose-headers', 'x-amzn-RequestId, *');
   if (method !== 'OPTIONS') return false;
   const wanted = headers.get('access-control-request-headers')?.join() ?? '';
   response.writeHead(204, {
     'access-control-allow-headers': wanted,
-    'access-control-allow-methods': 'GET, POST',
+    'access-control-allow-methods': 'GET, HEAD, POST, PUT, DELETE',
     'access-control-max-age': PREFLIGHT_MAX_AGE,
   });
   response.end();

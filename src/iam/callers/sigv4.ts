@@ -45,7 +45,7 @@ const invalid = (message: string): KeyspanError =>
   new KeyspanError('InvalidSignatureException', message);
 
 /** The parameters of a signature, not yet verified. */
-interface Claim {
+export interface Claim {
   readonly accessKeyId: string;
   readonly scope: Scope;
   readonly terminator: string;
@@ -121,7 +121,7 @@ function unverifiedKey<Key extends SigningKey>(
 }
 
 /** @returns undefined for a request without a signature */
-function readClaim({ target, headers, body }: WireRequest): Claim | undefined {
+export function readClaim({ target, headers, body }: WireRequest): Claim | undefined {
   const authorizations = headers.get('authorization');
   if (!authorizations) {
     const presigned = readPresigned(extractQuery(target));

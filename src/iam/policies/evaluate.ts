@@ -24,12 +24,19 @@ export interface AccessRequest {
   readonly context: () => ConditionContext;
 }
 
+interface ResourcePolicy {
+  readonly document: PolicyDocument;
+  readonly account: string;
+  /** as for a bucket: within its account, the caller's own policies are enough */
+  readonly isOptional?: boolean;
+}
+
 export interface Policies {
   /**
    * The resource policy (of a key, a role or a backup) and the account that owns it. Absent for
    * actions that are decided by the caller's policies alone.
    */
-  readonly resource?: { readonly document: PolicyDocument; readonly account: string } | undefined;
+  readonly resource?: ResourcePolicy | undefined;
   /** the principal's identity policies */
   readonly identity: readonly PolicyDocument[];
   /** its permissions boundary */
@@ -128,8 +135,11 @@ export function decide(
   if (denying) return { allowed: false, reason: EXPLICIT[denying] };
   if (policies.resource) {
     const naming = findings.naming();
-    if (naming === 'none') return { allowed: false, reason: 'no resource-based policy' };
-    if (policies.resource.account === principal.account) {
+    const isOwn = policies.resource.account === principal.account;
+    const isNeeded = !isOwn || !policies.resource.isOptional;
+    if (naming === 'none' && isNeeded)
+      return { allowed: false, reason: 'no resource-based policy' };
+    if (isOwn) {
       if (naming === 'direct') return ALLOWED;
       if (naming === 'named') return limited(policies, findings);
     }

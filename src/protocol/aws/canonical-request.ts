@@ -40,18 +40,20 @@ export function extractQuery(target: string): string {
  * the received body. The client's `x-amz-content-sha256` is ignored, because these services do not
  * support unsigned payloads.
  * @param signedHeaders the value of SignedHeaders, as sent
- * @param query the signed part of the query
- * @param payload replaces the body's hash
+ * @param parts.uri replaces the normalized path, as S3 requires
+ * @param parts.query the signed part of the query
+ * @param parts.payload replaces the body's hash
  */
 export function canonicalRequest(
   request: WireRequest,
   signedHeaders: string,
-  { query = extractQuery(request.target), payload }: { query?: string; payload?: string } = {},
+  parts: { uri?: string; query?: string; payload?: string } = {},
 ): string {
+  const { query = extractQuery(request.target), payload } = parts;
   const { method, target, headers, body } = request;
   const at = target.indexOf('?');
   const path = at < 0 ? target : target.slice(0, at);
-  const uri = path === '/' ? path : canonicalUri(path);
+  const uri = parts.uri ?? (path === '/' ? path : canonicalUri(path));
   let text = `${method}\n${uri}\n${query === '' ? '' : canonicalQuery(query)}\n`;
   for (const name of SIGNED_HEADERS.get(signedHeaders).sorted) {
     text += `${name}:${canonicalValue(headers.get(name) ?? [])}\n`;
@@ -102,7 +104,7 @@ function canonicalValue(values: readonly string[]): string {
 }
 
 /** Percent-encodes all bytes except RFC 3986's unreserved characters. */
-function uriEncode(text: string): string {
+export function uriEncode(text: string): string {
   return text.replaceAll(/[^A-Za-z0-9._~-]/g, (one) => {
     const code = one.charCodeAt(0).toString(16).toUpperCase();
     return `%${code.padStart(2, '0')}`;

@@ -332,13 +332,13 @@ describe('a request from a web page', () => {
     expect(preflight.headers).toMatchObject({
       'access-control-allow-origin': origin,
       'access-control-allow-headers': asked,
-      'access-control-allow-methods': 'GET, POST',
+      'access-control-allow-methods': 'GET, HEAD, POST, PUT, DELETE',
       'access-control-max-age': '172800',
     });
     const extra = { origin };
     const { status, headers: given } = await awsRequest(url, { target: 'Service.A', extra });
     expect([status, given['access-control-allow-origin']]).toEqual([200, origin]);
-    expect(given['access-control-expose-headers']).toBe('x-amzn-RequestId');
+    expect(given['access-control-expose-headers']).toBe('x-amzn-RequestId, *');
     const refused = await awsRequest(url, { target: 'X.Y', extra });
     expect(refused.headers['access-control-allow-origin']).toBe(origin);
   });
