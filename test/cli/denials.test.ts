@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { DenialExplanation, PolicyFix } from '../../src/protocol/aws/policy-explanation.js';
 import { awsRequest } from '../support/aws-request.js';
+import { Ec2Client } from '../support/ec2-client.js';
 import { useCommands } from '../support/everyday.js';
 import { policy, trusting } from '../support/principals-fixture.js';
 import { query, type QueryParams } from '../support/query-client.js';
@@ -204,6 +205,22 @@ describe('the suggested statements allow a request that was denied by', () => {
     const user = await newUser();
     const params = { UserName: 'made', Tags: [{ Key: 'a', Value: 'b' }] };
     await repair(() => iam('CreateUser', params, user), 'identity');
+  });
+
+  test('EC2', async () => {
+    using ec2 = new Ec2Client(() => url);
+    const [user, VpcId] = [await newUser(), await ec2.create('Vpc', { CidrBlock: '10.42.0.0/16' })];
+    const TagSpecifications = [{ ResourceType: 'subnet', Tags: [{ Key: 'a', Value: 'b' }] }];
+    const subnet = { VpcId, CidrBlock: '10.42.0.0/28', TagSpecifications };
+    const { fixes } = await repair(
+      () => ec2.call('CreateSubnet', subnet, user),
+      'identity',
+      'identity',
+    );
+    expect(fixes[1]?.statement).toMatchObject({
+      Action: ['ec2:CreateSubnet', 'ec2:CreateTags'],
+      Resource: expect.stringMatching(/:subnet\/\*$/),
+    });
   });
 
   test('CloudHSM', async () => {
