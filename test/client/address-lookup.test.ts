@@ -1,10 +1,13 @@
-import { readFileSync } from 'node:fs';
+import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { callAdmin } from '../../src/cli/admin-client.js';
 import { findCluster, resolveEndpoints } from '../../src/client/address-lookup.js';
 import { KeyspanClient } from '../../src/client/client.js';
 import { openPkcs11Stream } from '../../src/client/pkcs11-stream.js';
+import { packageFile } from '../../src/core/package-file.js';
 import { ADDRESS_FILE } from '../../src/protocol/keyspan/hsm-addresses.js';
 import { CloudHsmAccount, REGION } from '../support/cloudhsm-account.js';
 import { eventually } from '../support/daemon-fixture.js';
@@ -28,6 +31,27 @@ function forbidOtherHosts(): void {
     if (host && !/^(?:127\.|localhost$)/.test(host)) throw new Error(`${host} was dialled`);
     return connect.apply(this, args);
   });
+}
+
+/** Runs `keyspan pkcs11 stdio` without input. It too fails if it tries to dial another host. */
+function stdio(...args: string[]): SpawnSyncReturns<string> {
+  const folder = temporaryDirectory();
+  const [guard, caFile] = [join(folder, 'guard.cjs'), join(folder, 'ca.crt')];
+  writeFileSync(caFile, ca);
+  writeFileSync(
+    guard,
+    `const { prototype } = require('net').Socket, { connect } = prototype;
+    prototype.connect = function (...args) {
+      const { host, path } = args.flat()[0];
+      if (!path && !/^127\\./.test(host)) throw new Error(host + ' was dialled');
+      return connect.apply(this, args);
+    };`,
+  );
+  const { clientCertificate, clientKey } = account.daemon.home;
+  const files = ['--ca', caFile, '--certificate', clientCertificate, '--private-key', clientKey];
+  const command = ['pkcs11', 'stdio', '--home', home, '--endpoint', ENDPOINT, ...files, ...args];
+  const program = ['--require', guard, packageFile('dist/cli/keyspan.cjs')];
+  return spawnSync(process.execPath, [...program, ...command], { encoding: 'utf8', input: '' });
 }
 
 beforeAll(async () => {
@@ -100,6 +124,8 @@ test('an address is used once per VPC, and is ambiguous between VPCs', async () 
   const [ours] = await resolveEndpoints([ENDPOINT], { home, clusterId: cluster });
   expect([theirs, ours]).toEqual([LISTENING, LISTENING]);
   expect(theirs).not.toBe(ours);
+  expect(stdio().stderr).toMatch(/ambiguous.*--cluster-id/);
+  expect(stdio('--cluster-id', cluster)).toMatchObject({ status: 0, stderr: '' });
   await account.deleteHsm(clusterId, { EniIp: PRIVATE });
   await account.active(clusterId, 0);
 });

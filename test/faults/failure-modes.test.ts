@@ -239,6 +239,12 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
       'after the daemon is killed at %s of a removal, the cluster has that HSM %s',
     ],
   },
+  'the daemon is killed while a cluster or HSM in a [VPC](vpc.md) is created or deleted': {
+    'cluster/control-plane/placement': ['at %s of CreateHsm and %s of DeleteHsm'],
+    'cluster/control-plane/interrupted-changes': [
+      'a cluster and its group exist together, after whichever commit the daemon dies',
+    ],
+  },
   'the daemon is killed while a cluster is being initialized': {
     'faults/ceremony': ['when the daemon is killed at %s'],
   },

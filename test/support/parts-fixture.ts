@@ -70,6 +70,7 @@ export class PartsFixture implements AsyncDisposable {
       log: silentLog(),
       simulated: () => this.clock.nowMs,
       claimed: nothing,
+      hsmAdded: nothing,
       changed: nothing,
       repaired: nothing,
       cleanup: this.#cleanup,

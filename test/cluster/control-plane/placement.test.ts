@@ -189,16 +189,15 @@ describe('a daemon that is killed leaves no interface behind', () => {
     await account.daemon.kill();
     await account.up({ faults: true });
   }
-  const ADDRESS = '10.42.0.4';
+  // the other HSM in this zone has an address in the upper half
+  const IpAddress = '10.42.0.4';
 
   test.each([
     ['member.committed', 'leave.proved'],
     ['member.adopted', 'member.committed'],
+    ['rise.entered', 'member.adopted'],
+    ['catch-up.copied', 'member.erased'],
   ])('at %s of CreateHsm and %s of DeleteHsm', { timeout: 120_000 }, async (creating, deleting) => {
-    // the other HSM in this zone has a random address
-    const isTaken =
-      (await ec2.list('NetworkInterfaces', { 'private-ip-address': [ADDRESS] })).length > 0;
-    const IpAddress = isTaken ? '10.42.0.5' : ADDRESS;
     await killAt(creating, () => account.createHsm(scene.cluster, { IpAddress }));
     await expectInterfaces(3);
     await killAt(deleting, () => account.deleteHsm(scene.cluster, { EniIp: IpAddress }));
