@@ -21,5 +21,8 @@ export function launchChromium() {
   const paths = NAMES.flatMap((name) => folders.map((folder) => join(folder, name)));
   const executablePath = paths.find((path) => existsSync(path));
   if (!executablePath) throw new Error(`None of these is installed: ${NAMES.join(', ')}.`);
-  return chromium.launch({ executablePath, args: [...OFFLINE, '--disable-gpu'] });
+  return chromium.launch({
+    executablePath,
+    args: [...OFFLINE, '--disable-gpu', '--disable-lcd-text'],
+  });
 }

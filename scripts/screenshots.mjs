@@ -3,7 +3,9 @@
 //   node scripts/screenshots.mjs               writes them to docs/images
 //   node scripts/screenshots.mjs --all FOLDER  writes every view in both themes and at phone width
 //
-// They look best with the fonts Inter and JetBrains Mono installed.
+// They look best with the fonts Inter and JetBrains Mono installed. If pngquant is installed, it
+// reduces the manual's pictures to a third of their size.
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,32 +16,35 @@ import { addHistory, startScene } from './console-scene.mjs';
 const { all } = parseArgs({ options: { all: { type: 'string' } } }).values;
 const target = all ?? new URL('../docs/images', import.meta.url).pathname;
 
-/** The views that the manual shows, with their theme and height. */
-const MANUAL = { cluster: ['light', 860], key: ['dark', 860], access: ['light', 860] };
+/** The views that the manual shows, with their themes. */
+const MANUAL = { cluster: 'light', key: 'dark', access: 'light' };
+const WINDOW = { width: 1280, height: 800 };
 const VARIANTS = [
   ['light', 1280],
   ['dark', 1280],
   ['light', 360],
+  ['dark', 3840],
 ];
 
+/** Makes the window as tall as the page, so that the command bar is at the bottom. */
+async function take(page, path, colorScheme, width) {
+  await page.emulateMedia({ colorScheme });
+  await page.setViewportSize({ width, height: WINDOW.height });
+  await page.setViewportSize({ width, height: await page.evaluate('document.body.scrollHeight') });
+  await page.screenshot({ path });
+  await page.setViewportSize(WINDOW);
+}
+
 async function shoot(page, name) {
-  const take = async (file, colorScheme, viewport) => {
-    await page.setViewportSize(viewport);
-    await page.emulateMedia({ colorScheme });
-    const height = all ? await page.evaluate('document.body.scrollHeight') : viewport.height;
-    await page.setViewportSize({ ...viewport, height });
-    await page.screenshot({ path: join(target, `${file}.png`) });
-  };
   // lets the view's queries finish
   await page.waitForTimeout(700);
-  if (all === undefined) {
-    const [theme, height] = MANUAL[name] ?? [];
-    if (theme) await take(`console-${name}`, theme, { width: 1280, height });
-    return;
+  for (const [theme, width] of all ? VARIANTS : []) {
+    await take(page, join(target, `${name}-${theme}-${width}.png`), theme, width);
   }
-  for (const [theme, width] of VARIANTS)
-    await take(`${name}-${theme}-${width}`, theme, { width, height: 800 });
-  await page.setViewportSize({ width: 1280, height: 800 });
+  if (all || !(name in MANUAL)) return;
+  const path = join(target, `console-${name}.png`);
+  await take(page, path, MANUAL[name], WINDOW.width);
+  spawnSync('pngquant', ['--force', '--nofs', '--output', path, path]);
 }
 
 function drive(page) {
@@ -56,17 +61,24 @@ async function showFailover(page, keyspan) {
   const { press, sees, shoot } = drive(page);
   await shoot('cluster-idle');
   keyspan('load start --key orders --rate 120');
-  await page.waitForTimeout(all ? 3_000 : 22_000);
-  await page
-    .getByRole('button', { name: /^Kill hsm/ })
-    .nth(2)
-    .click();
-  await page.waitForTimeout(all ? 1_000 : 9_000);
-  await press(/^Start hsm/);
-  await page.waitForTimeout(all ? 3_000 : 17_000);
+  // the manual's picture needs a minute of history
+  const wait = (seconds) => page.waitForTimeout(seconds * (all ? 200 : 1_000));
+  for (const [down, up, nth] of [
+    ['Pause', 'Resume', 1],
+    ['Kill', 'Start', 2],
+  ]) {
+    await wait(11);
+    await page
+      .getByRole('button', { name: `${down} hsm` })
+      .nth(nth)
+      .click();
+    await wait(7);
+    await press(`${up} hsm`);
+  }
+  await wait(12);
   await press(/^Kill hsm/);
   await sees('KILLED');
-  await page.waitForTimeout(all ? 1_000 : 12_000);
+  await wait(12);
   await shoot('cluster');
   await press(/^Start hsm/);
   keyspan('load stop');
@@ -162,7 +174,7 @@ const keyspan = startScene(folder);
 let browser;
 try {
   browser = await launchChromium();
-  const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+  const page = await browser.newPage({ viewport: WINDOW });
   await page.goto(keyspan('console --url'));
   const tours = [showFailover, showKeys, showDenial, ...(all ? [showKeyStore, showRepair] : [])];
   for (const show of tours) await show(page, keyspan);

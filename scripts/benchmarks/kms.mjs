@@ -307,13 +307,13 @@ const FEW = 10;
 const UP_SECONDS = 600;
 
 const keyId = (at) => `00000000-0000-4000-8000-${String(at).padStart(12, '0')}`;
-const aliasName = (at) => `alias/key-${String(at).padStart(5, '0')}`;
+export const aliasName = (at) => `alias/key-${String(at).padStart(5, '0')}`;
 
 /**
  * Starts a home with `count` keys, each with an alias.
  * @returns the home and a client for it
  */
-function startHomeWithKeys(count, { root, cli }) {
+export function startHomeWithKeys(count, { root, cli }) {
   const home = join(root, `keys-${count}`);
   const seed = join(root, `keys-${count}.json`);
   const keys = Array.from({ length: count }, (_, at) => ({

@@ -10,6 +10,7 @@ import { kmsSignatures, rsaKeys } from './asymmetric.mjs';
 import { ceremonies } from './ceremony.mjs';
 import { cliCommands } from './cli.mjs';
 import { clusters } from './clusters.mjs';
+import { busyConsole, openConsole } from './console.mjs';
 import { failover } from './failover.mjs';
 import { http, https, manyKeys, policies } from './kms.mjs';
 import { keyStores } from './key-stores.mjs';
@@ -193,6 +194,7 @@ BENCHMARKS['key-stores'] = () =>
 BENCHMARKS.xks = () => xks({ root, cli: cliAt, client: (at) => connect(undefined, at) });
 BENCHMARKS.sign = () => signatures({ root, connect, credentials });
 BENCHMARKS['kms-sign'] = () => kmsSignatures({ root, connect, env });
+BENCHMARKS.console = () => openConsole({ cli, connect, newKey, rate });
 BENCHMARKS['create-rsa'] = () => rsaKeys({ root, connect });
 
 /** These take minutes, so they run only when requested by name. */
@@ -200,6 +202,8 @@ const LONG = {
   keys: () => manyKeys({ root, cli: cliAt }),
   scale: () => scale({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
+  'console-scale': () =>
+    busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
   soak: () => soak({ root: home, connect, status }),
 };
 const ALL = { ...BENCHMARKS, ...LONG };

@@ -33,7 +33,7 @@ export function Shell() {
         <Installation />
       </header>
       <div class="content">
-        <main>
+        <main class={connection.value === 'lost' ? 'is-stale' : undefined}>
           {connection.value === 'lost' && <ConnectionLost />}
           {installation.value && <CurrentPage key={page.path} page={page} />}
         </main>

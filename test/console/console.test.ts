@@ -86,6 +86,7 @@ describe('the cluster', () => {
       .toBe(`keyspan hsm pause ${hsm}`);
     await keyboard.press('Enter');
     await tab.sees('PAUSED', card(hsm));
+    await tab.sees('no answer', tab.page.locator('.attempt').filter({ hasText: hsm }));
     // the same button now resumes it
     await tab
       .button(`Resume ${hsm}`)

@@ -12,7 +12,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { launchChromium } from '../../scripts/chromium.mjs';
 import { packageFile } from '../../src/core/package-file.js';
+import { ConsolePage } from '../support/console-page.js';
 import { outputIn } from '../support/installed-project.js';
 import { installTool } from '../support/npm-tool.js';
 import { isUnreachable } from '../support/registry.js';
@@ -73,6 +75,18 @@ async function install(into: string, ...flags: string[]): Promise<Outcome> {
   return installed;
 }
 
+async function expectConsole(url: string): Promise<void> {
+  const browser = await launchChromium();
+  try {
+    const tab = await ConsolePage.open(browser, url);
+    await tab.press('Start the load and kill an HSM');
+    await tab.sees('served', tab.panel('Failovers'));
+    expect(tab.problems).toEqual([]);
+  } finally {
+    await browser.close();
+  }
+}
+
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'keyspan-package-'));
   project = mkdtempSync(join(folder, 'project-'));
@@ -116,7 +130,7 @@ describe('the package, installed into an empty folder', () => {
     expect(files.filter((name) => /\.(?:map|so)$|^cache/.test(name))).toEqual([]);
     // the licences of packages that are bundled into the programs
     const licences = readFileSync(join(root, 'dist', 'LICENSES.txt'), 'utf8');
-    for (const name of ['@peculiar/x509', 'pino', 'ws']) {
+    for (const name of ['@peculiar/x509', 'pino', 'preact', 'ws']) {
       expect(licences).toMatch(new RegExp(`^${name} [\\d.]+ \\(MIT\\)$`, 'm'));
     }
   });
@@ -138,7 +152,7 @@ describe('the package, installed into an empty folder', () => {
   });
 
   test(
-    'runs a cluster with one command',
+    'runs a cluster with one command, and serves its console',
     async ({ skip }) => {
       skip(unreachable !== undefined, unreachable);
       const up = await keyspan('up', '--ephemeral', '--detach', '--json');
@@ -148,6 +162,7 @@ describe('the package, installed into an empty folder', () => {
       expect(random, random.stderr).toMatchObject({ code: 0 });
       const { Plaintext } = JSON.parse(random.stdout) as { Plaintext: string };
       expect(Buffer.from(Plaintext, 'base64')).toHaveLength(32);
+      await expectConsole((await keyspan('console', '--url')).stdout.trim());
       const down = await keyspan('down');
       expect(down, down.stderr).toMatchObject({ code: 0 });
       expect(existsSync(home) ? readdirSync(home) : []).toEqual([]);

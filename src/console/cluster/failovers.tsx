@@ -12,7 +12,7 @@ import { inOrder } from '../state/actions.js';
 import { formatMs, formatTime } from '../state/format.js';
 import { changeHsm, startLoad } from './cluster-actions.js';
 
-const SHOWN_MAX = 5;
+const SHOWN_MAX = 4;
 
 /** Why an attempt failed, for the errors that have no meaning outside the daemon. */
 const REASONS: Readonly<Record<string, string>> = {

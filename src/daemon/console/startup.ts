@@ -49,7 +49,7 @@ function addLoadActions(parts: ConsoleParts): () => LoadStatus | undefined {
       return { load: stopped };
     },
   });
-  for (const action of ['HsmKill', 'HsmCrash', 'HsmWipe'] as const) {
+  for (const action of ['HsmKill', 'HsmCrash', 'HsmPause', 'HsmWipe'] as const) {
     admin.wrap(action, ({ id }, perform) => load?.keepBusy(id, perform) ?? perform());
   }
   return running;
