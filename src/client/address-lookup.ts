@@ -2,7 +2,12 @@ import { isIPv4 } from 'node:net';
 import { KeyspanError } from '../core/errors.js';
 import { isLoopback, isWildcardAddress } from '../core/system/server.js';
 import type { HsmAddress, HsmAddresses } from '../protocol/keyspan/hsm-addresses.js';
-import { readAddresses, type AddressSources, type KnownAddresses } from './address-sources.js';
+import {
+  readAddresses,
+  requireNoneIsPrivate,
+  type AddressSources,
+  type KnownAddresses,
+} from './address-sources.js';
 
 /**
  * An HSM's `EniIp` is an address of its subnet, which may belong to another host on this machine's
@@ -47,7 +52,7 @@ export async function findCluster(
 
 /**
  * Replaces each `EniIp` in a list of endpoints by the address on which its HSM listens, and drops
- * those of deleted HSMs. Addresses that the installation has never used are left as they are.
+ * those of deleted HSMs. Addresses that no installation here uses are left as they are.
  * @throws KeyspanError KeyspanUsage if an address is ambiguous, KeyspanConnection if none is left
  */
 export async function resolveEndpoints(
@@ -59,6 +64,8 @@ export async function resolveEndpoints(
   const hasAnswer = (all: HsmAddresses): boolean => addresses.some((ip) => isListed(all, ip));
   const known = await readAddresses(options, hasAnswer);
   const resolved = endpoints.flatMap((one) => resolve(one, known, options.clusterId) ?? []);
+  const unknown = addresses.filter((ip) => !known || !isListed(known, ip));
+  if (options.clusterId === undefined) await requireNoneIsPrivate(unknown);
   if (resolved.length > 0) return resolved;
   const hsm = options.clusterId === undefined ? 'HSM' : `HSM of ${options.clusterId}`;
   throw new KeyspanError('KeyspanConnection', `No ${hsm} has the address ${addresses.join(', ')}.`);

@@ -5,9 +5,11 @@ import { recoverFrom, tryOr } from '../core/fallback.js';
 import { LIMITS } from '../core/limits.js';
 import { readVariable } from '../core/system/environment.js';
 import { findHome } from '../core/system/home.js';
+import { listKnownHomes } from '../core/system/known-homes.js';
 import {
   ADDRESS_FILE,
   hsmAddressesSchema,
+  isPrivate,
   NO_ADDRESSES,
   type HsmAddresses,
 } from '../protocol/keyspan/hsm-addresses.js';
@@ -47,6 +49,24 @@ export async function readAddresses(
   const url = new URL(`/public/${ADDRESS_FILE}`, endpoint);
   const remote = await download(url);
   return hasAnswer(remote) ? { ...remote, via: url.hostname } : undefined;
+}
+
+/**
+ * Checks addresses that are about to be dialled against all of this user's installations, because
+ * a test's own installation is easily not the one that the environment names.
+ * @throws KeyspanError KeyspanUsage if one of them is an HSM's private address there
+ */
+export async function requireNoneIsPrivate(addresses: readonly string[]): Promise<void> {
+  if (addresses.length === 0) return;
+  for (const home of listKnownHomes()) {
+    const { hsms } = await readFromHome(home);
+    const hsm = hsms.filter(isPrivate).find(({ eniIp }) => addresses.includes(eniIp));
+    if (!hsm) continue;
+    const message =
+      `${hsm.eniIp} is the private address of an HSM in another installation, ${home}. Name that ` +
+      'with --home or KEYSPAN_HOME (home in the client library).';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
 }
 
 async function readFromHome(option: string | undefined): Promise<HsmAddresses> {

@@ -103,6 +103,12 @@ test('a client without the home asks the AWS endpoint, and fails if that is down
   await expect(resolveEndpoints([ENDPOINT], down)).rejects.toThrow(/cannot be looked up/);
 });
 
+test('a client that is given the wrong home does not dial the address either', async () => {
+  await expect(resolveEndpoints([ENDPOINT], { home: temporaryDirectory() })).rejects.toThrow(
+    `${PRIVATE} is the private address of an HSM in another installation`,
+  );
+});
+
 test('other endpoints stay as they are, unless a cluster is named', async () => {
   const unknown = 'wss://203.0.113.1:2225/';
   const others = [unknown, `wss://${PRIVATE}:20000/`, 'wss://localhost:2225/', 'nonsense'];

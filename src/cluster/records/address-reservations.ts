@@ -2,9 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, lstatSync, mkdirSync, readdirSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { ownUserId } from '../../core/system/home.js';
-
-/** Addresses are machine-wide, so this folder ignores TMPDIR. */
-const sharedFolder = (): string => `/tmp/keyspan-${ownUserId()}-addresses`;
+import { reservationFolder } from '../../core/system/known-homes.js';
 
 /**
  * Tracks the address blocks that a user's homes have chosen. Probing is not enough to find a free
@@ -19,7 +17,7 @@ export class Reservations {
   readonly #suffix: string;
 
   /** @param owner a path that exists as long as the installation does */
-  constructor(owner: string, folder = sharedFolder()) {
+  constructor(owner: string, folder = reservationFolder()) {
     this.#owner = owner;
     this.#folder = folder;
     this.#suffix = `@${createHash('sha256').update(owner).digest('hex').slice(0, 16)}`;
