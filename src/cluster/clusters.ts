@@ -12,7 +12,7 @@ import { RunningCluster, type RunningClusterOptions } from './running-cluster.js
 
 export interface ClustersOptions extends Pick<
   RunningClusterOptions,
-  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs'
+  'home' | 'store' | 'secrets' | 'log' | 'faults' | 'openBackup' | 'syncMs' | 'host' | 'follower'
 > {
   readonly block: Block;
   /** clusters other than the installation's own that hold KMS keys */
@@ -125,9 +125,15 @@ export class Clusters implements AsyncDisposable {
     if (cluster.members.length > 0) {
       throw new KeyspanError('KeyspanRefused', `${id} still has HSMs`);
     }
-    this.#running.delete(id);
-    await cluster[Symbol.asyncDispose]();
+    await this.close(id);
     await eraseRecords(this.#options.store, id);
+  }
+
+  /** Stops running a cluster, and leaves its records as they are. */
+  async close(id: ClusterId): Promise<void> {
+    const cluster = this.#running.get(id);
+    this.#running.delete(id);
+    await cluster?.[Symbol.asyncDispose]();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

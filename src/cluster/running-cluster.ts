@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { deadlineIn, within } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/system/home.js';
@@ -8,9 +7,9 @@ import type { Logger } from '../core/system/log.js';
 import { Condition } from '../core/tasks/condition.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import type { Intent } from '../hsm/supervision/lifecycle.js';
-import { killLeftover } from '../hsm/supervision/process.js';
-import { Supervisor } from '../hsm/supervision/supervisor.js';
+import type { Channel } from '../hsm/supervision/channel.js';
 import type { ClusterCheck, HsmState, HsmStatus } from '../protocol/keyspan/admin.js';
+import { currentRevision } from '../store/revision.js';
 import type { Store } from '../store/store.js';
 import { FaultInjector, type StepName } from './records/fault-injector.js';
 import { getFamily, type ClusterRecord, type HsmRecord } from './records/cluster.js';
@@ -19,7 +18,7 @@ import { ClusterRecords } from './records/cluster-records.js';
 import type { ClusterSession } from './sessions/cluster-session.js';
 import type { UserLogin } from './sessions/session-logins.js';
 import { ClusterVault } from './sessions/cluster-vault.js';
-import { Logins } from './sessions/logins.js';
+import { Logins, type LoginsOptions } from './sessions/logins.js';
 import { KeyLedger } from './keys/key-ledger.js';
 import { KeyReferences } from './keys/key-references.js';
 import { Partitions } from './partitions/partitions.js';
@@ -42,6 +41,8 @@ import { UserTable } from './sessions/user-table.js';
 import { UserObjects } from './users/user-objects.js';
 import { CopyDiscarder } from './keys/copy-discarder.js';
 import { MissingCopies } from './keys/missing-copies.js';
+import { bindFollower, enterAsFollower, type ClusterFollower } from './following.js';
+import { LocalHost, type HsmHost } from './startup/hsm-host.js';
 import { prepareLaunch } from './startup/launch.js';
 import { waitUntilReady, type ReadyOptions } from './startup/readiness.js';
 import { Mtls } from './trust/mtls.js';
@@ -73,6 +74,10 @@ export interface RunningClusterOptions {
    * own cluster
    */
   readonly holdsKmsKeys?: boolean | undefined;
+  /** where the HSMs run; by default in this home */
+  readonly host?: HsmHost | undefined;
+  /** present if another daemon leads the cluster */
+  readonly follower?: ClusterFollower | undefined;
 }
 
 /** A cluster that this daemon runs. */
@@ -83,6 +88,9 @@ export class RunningCluster implements AsyncDisposable {
   readonly vault: ClusterVault;
   readonly clusterRecords: ClusterRecords;
   readonly #options: RunningClusterOptions;
+  readonly #host: HsmHost;
+  /** its records were read no later than at this revision */
+  openedAt = 0;
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
   readonly missingCopies: MissingCopies;
@@ -132,7 +140,8 @@ export class RunningCluster implements AsyncDisposable {
     const faults = options.faults ? new FaultInjector(members) : undefined;
     this.faults = faults;
     const step = faults && ((name: StepName): Promise<void> => faults.step(name));
-    const { store, log, joinQueue = new KeyedQueue() } = options;
+    const { store, log, follower, joinQueue = new KeyedQueue() } = options;
+    this.#host = options.host ?? new LocalHost(options.home);
     const record = (): ClusterRecord => this.#record;
     const needed = (): number => this.#record.availability;
     const epoch = (): number => this.#record.epoch;
@@ -164,20 +173,32 @@ export class RunningCluster implements AsyncDisposable {
     this.keys = keys;
     const references = new KeyReferences(store, id, record);
     this.keyCreator = new KeyCreator({ ...shared, keys, references });
-    this.objects = new UserObjects({ ...shared, records, keys, keyCreator: this.keyCreator });
+    const objects = { ...shared, records, keys, keyCreator: this.keyCreator };
+    this.objects = follower?.createObjects(objects) ?? new UserObjects(objects);
     this.partitions = new Partitions(shared);
     this.unknown = new UnknownCopies(shared);
     this.#upkeep = new Upkeep({ ...shared, records, lease: new Lease(store, id) });
     const applyChange: MembershipOptions['applyChange'] = (change) => this.#changeMembers(change);
-    this.membership = new Membership({ ...shared, joinQueue, applyChange });
-    const hsmsWithout = (key: HsmKeyId): ReadonlySet<HsmId> | undefined =>
-      missingCopies.hsmsWithout(key);
-    const hsmsBehind = (): ReadonlySet<HsmId> => new Set(missingCopies.missingKeys().keys());
-    this.logins = new Logins({ users, members, hsmsWithout, hsmsBehind, report, log });
+    this.membership = new Membership({ ...shared, joinQueue, applyChange, host: this.#host });
+    this.logins = this.#createLogins(report);
     const session = this.logins.open(USERS.kms, parts.kms ?? '');
     this.holdsKmsKeys = parts.kms !== null;
     if (!this.holdsKmsKeys) this.logins.logout(session);
     this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt });
+  }
+
+  #createLogins(report: LoginsOptions['report']): Logins {
+    const { missingCopies, users } = this;
+    const { log, follower } = this.#options;
+    return new Logins({
+      users,
+      report,
+      log,
+      members: () => this.#members,
+      hsmsWithout: (key) => missingCopies.hsmsWithout(key),
+      hsmsBehind: () => new Set(missingCopies.missingKeys().keys()),
+      ...(follower && bindFollower(follower, this.id)),
+    });
   }
 
   static async open(options: RunningClusterOptions, id: ClusterId): Promise<RunningCluster> {
@@ -194,10 +215,32 @@ export class RunningCluster implements AsyncDisposable {
     const cluster = new RunningCluster(options, { record, clusterRecords, ledger, kms });
     hear = (ids) => cluster.#upkeep.changed(ids);
     cluster.#members = hsms.map((hsm) => cluster.#supervise(new Member(hsm, record.epoch)));
+    if (options.follower) return await cluster.#openAsFollower();
     await cluster.membership.finishRemovals();
     for (const [key, { state }] of ledger.all())
       if (state === 'intent') cluster.#leftIntents.push(key);
     return cluster;
+  }
+
+  async #openAsFollower(): Promise<this> {
+    await this.#upkeep[Symbol.asyncDispose]();
+    this.openedAt = await currentRevision(this.#options.store);
+    return this;
+  }
+
+  /** Takes over the records that the leader has stored. */
+  follow(record: ClusterRecord, hsms: readonly HsmRecord[]): void {
+    const left = this.#members.filter(({ id }) => !hsms.some((hsm) => hsm.id === id));
+    for (const { id, supervisor } of left) {
+      void supervisor[Symbol.asyncDispose]();
+      this.#changeMembers({ record, leave: id });
+    }
+    this.#changeMembers({ record });
+    for (const hsm of hsms) {
+      const member = this.#members.find(({ id }) => id === hsm.id);
+      if (member) member.follow(hsm);
+      else this.#changeMembers({ record, join: hsm });
+    }
   }
 
   /** Whether this daemon runs the cluster's jobs. */
@@ -228,13 +271,12 @@ export class RunningCluster implements AsyncDisposable {
    * others.
    */
   async start(): Promise<void> {
-    const { home } = this.#options;
     const resting = this.#members.filter(({ supervisor }) => supervisor.intent !== 'run');
-    const starting = this.#members.filter(({ supervisor }) => supervisor.intent === 'run');
+    const starting = this.#members.filter(({ supervisor }) => supervisor.isExpected);
     this.#age.expect(starting.map(({ id }) => id));
     for (const { supervisor } of this.#members) supervisor.start();
     this.#upkeep.start();
-    await Promise.all(resting.map(({ id }) => killLeftover(join(home.hsms, id))));
+    await Promise.all(resting.map(({ id }) => this.#host.killLeftover(id)));
   }
 
   /** Waits until the HSMs are active; see `waitUntilReady`. */
@@ -259,16 +301,16 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   #supervise(member: Member): Member {
-    member.supervisor = new Supervisor({
+    member.supervisor = this.#host.supervise({
       id: member.id,
+      member,
+      cluster: this.id,
+      family: getFamily(this.#record),
       intent: member.record.intent,
       log: this.#options.log,
       launch: () => prepareLaunch(this, member, this.#options),
       tokenCreated: (serial) => this.#storeSerial(member, serial),
-      prepare: (channel) =>
-        this.#startup.start(member, channel, async () => {
-          await Promise.all([this.mtls.read(member), this.logins.attach(member, channel)]);
-        }),
+      prepare: (channel) => this.#prepare(member, channel),
       joined: () => member.record.joined,
       hasOther: () => this.#members.some((one) => one !== member && one.supervisor.isHealthy),
       changed: (state) => {
@@ -282,6 +324,16 @@ export class RunningCluster implements AsyncDisposable {
       },
     });
     return member;
+  }
+
+  async #prepare(member: Member, channel: Channel): Promise<void> {
+    const attach = async (): Promise<void> => {
+      await Promise.all([this.mtls.read(member), this.logins.attach(member, channel)]);
+    };
+    const { follower, secrets } = this.#options;
+    if (!follower) return await this.#startup.start(member, channel, attach);
+    await enterAsFollower(member, channel, { id: this.id, secrets, users: this.users });
+    await attach();
   }
 
   async #storeSerial(member: Member, serial: string): Promise<void> {
@@ -316,6 +368,11 @@ export class RunningCluster implements AsyncDisposable {
   /** Checks all HSMs against the ledger. */
   check(repair: boolean): Promise<ClusterCheck> {
     return this.#upkeep.check(repair);
+  }
+
+  /** Call it before answering from memory. See `ClusterFollower.requireCurrent`. */
+  requireCurrent(): void {
+    this.#options.follower?.requireCurrent();
   }
 
   /** Whether any HSM is active. */
@@ -406,7 +463,7 @@ export class RunningCluster implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#writeWatermarks();
+    if (!this.#options.follower) await this.#writeWatermarks();
     // running repairs stop when their channels close
     const upkeep = this.#upkeep[Symbol.asyncDispose]();
     await Promise.all(this.#members.map(({ supervisor }) => supervisor[Symbol.asyncDispose]()));

@@ -7,13 +7,19 @@ import { listenPrivately } from '../core/system/server.js';
 import { BusyWait } from '../core/tasks/busy-wait.js';
 import { accept } from '../protocol/schema.js';
 import { FrameReader, FrameWriter } from '../protocol/hsm/frame-codec.js';
-import { isWakeUp, type HsmResults } from '../protocol/hsm/frames.js';
+import {
+  HSM_OPERATIONS,
+  isWakeUp,
+  type HsmOperation,
+  type HsmResults,
+} from '../protocol/hsm/frames.js';
 import { FRAME_VERSION, RECORD_VERSION, hello } from '../protocol/hsm/handshake.js';
 import { auditClosedSession } from './state/command-audit.js';
 import type { HsmLog } from './state/deferred-log.js';
 import type { Machine } from './state/machine.js';
 import { injectFault } from './state/faults.js';
 import { perform, type OperationRequest } from './operations.js';
+import { Terms } from './terms.js';
 
 /**
  * Serves the frame protocol on a unix socket. A session closes with the connection that opened it.
@@ -23,6 +29,7 @@ export class Service {
   readonly #log: HsmLog;
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
+  readonly #terms = new Terms();
 
   constructor(options: { machine: Machine; log: HsmLog }) {
     this.#machine = options.machine;
@@ -45,7 +52,7 @@ export class Service {
   }
 
   #accept(socket: Socket): void {
-    const connection = new Connection(this.#machine, socket, this.#log);
+    const connection = new Connection(this.#machine, socket, this.#log, this.#terms);
     this.#connections.add(connection);
     // requests continue after the peer has disconnected, and `drain` waits for them
     socket.once('close', () => {
@@ -63,10 +70,13 @@ class Connection {
   readonly #sessions = new Set<number>();
   readonly #running = new Set<Promise<void>>();
   readonly #busyWait = new BusyWait();
+  readonly #terms: Terms;
   #greeted = false;
+  #isFollower = false;
 
-  constructor(machine: Machine, socket: Socket, log: HsmLog) {
+  constructor(machine: Machine, socket: Socket, log: HsmLog, terms: Terms) {
     this.#machine = machine;
+    this.#terms = terms;
     this.#socket = socket;
     this.#log = log;
     this.#writer = new FrameWriter((bytes) => {
@@ -134,8 +144,16 @@ class Connection {
     if (!ours || peer.recordVersion !== RECORD_VERSION) {
       throw new KeyspanError('HsmProtocol');
     }
+    this.#isFollower = peer.term === 0;
+    if (peer.term) this.#enterTerm(peer.term);
     this.#greeted = true;
     this.#socket.setTimeout(0);
+  }
+
+  #enterTerm(term: number): void {
+    const leader = { close: () => void this.#socket.destroy() };
+    if (!this.#terms.admit(term, leader)) throw new KeyspanError('HsmProtocol', 'a deposed leader');
+    this.#socket.once('close', () => this.#terms.forget(leader));
   }
 
   #handleRequest(frame: unknown): void {
@@ -149,6 +167,9 @@ class Connection {
     };
     if (!isEpoch(epoch)) {
       return this.#fail(pending, new KeyspanError('HsmBadFrame', 'the epoch is out of range'));
+    }
+    if (this.#isFollower && isMutating(operation)) {
+      return this.#fail(pending, new KeyspanError('HsmPhase', 'only the leader changes an HSM'));
     }
     if (timeoutMs <= 0) return this.#fail(pending, new KeyspanError('HsmDeadlineExceeded'));
     if (this.#running.size >= LIMITS.channel_inflight_max) {
@@ -247,6 +268,9 @@ function isRequest(frame: unknown): frame is Request {
  * reach.
  */
 const isEpoch = (value: number): boolean => value >= 0 && value <= LIMITS.epoch_max;
+
+const isMutating = (operation: string): boolean =>
+  Object.hasOwn(HSM_OPERATIONS, operation) && HSM_OPERATIONS[operation as HsmOperation].mutating;
 
 const isRequestId = (value: unknown): boolean =>
   typeof value === 'string' && value.length > 0 && value.length <= LIMITS.request_id_max_chars;

@@ -9,6 +9,8 @@ export class MissingCopies {
   /** for each key, the HSMs that may lack it */
   readonly #missing = new Map<HsmKeyId, Set<HsmId>>();
   readonly #creating = new Set<HsmKeyId>();
+  /** keys for which some HSM was found unfit, as opposed to a copy still being on its way */
+  readonly #marked = new Set<HsmKeyId>();
 
   constructor(ledger: KeyLedger, members: () => readonly Member[]) {
     this.#ledger = ledger;
@@ -44,7 +46,9 @@ export class MissingCopies {
     for (const id of ids) {
       const without = this.#missing.get(id);
       without?.delete(member);
-      if (without?.size === 0) this.#missing.delete(id);
+      if (without?.size !== 0) continue;
+      this.#missing.delete(id);
+      this.#marked.delete(id);
     }
   }
 
@@ -54,7 +58,20 @@ export class MissingCopies {
       const without = this.#missing.get(id);
       if (without) without.add(member);
       else this.#missing.set(id, new Set([member]));
+      this.#marked.add(id);
     }
+  }
+
+  /** Whether `markMissing` has named this key since all HSMs last had it. */
+  wasMarked(id: HsmKeyId): boolean {
+    return this.#marked.has(id);
+  }
+
+  /** Replaces everything with what the leader knows. */
+  replace(missing: readonly (readonly [HsmId, readonly HsmKeyId[]])[]): void {
+    this.#missing.clear();
+    this.#marked.clear();
+    for (const [member, ids] of missing) this.markMissing(member, ids);
   }
 
   /** Forgets an HSM that left the cluster. */

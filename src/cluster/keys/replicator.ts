@@ -11,7 +11,7 @@ import { channelLost } from '../../hsm/supervision/channel.js';
 import type { HsmResults } from '../../protocol/hsm/frames.js';
 import type { ClusterState } from './cluster-state.js';
 import type { Intent, LedgerEntry } from './key-ledger.js';
-import type { Member } from '../records/member.js';
+import { countCopies, type Member } from '../records/member.js';
 
 /** A newly generated key in masked form. */
 type MaskedKey = HsmResults['generate'];
@@ -176,10 +176,10 @@ export class Replicator {
     const until = Math.min(call.deadline, deadlineIn(LIMITS.create_wait_ms));
     for (;;) {
       const staying = this.#staying();
-      const active = staying.filter((member) => member.channel).length;
+      const active = this.#count(staying.filter((member) => member.channel));
       const needed = this.#needed(wanted);
       if (active >= needed) return;
-      const expected = staying.filter(({ supervisor }) => supervisor.isExpected).length;
+      const expected = this.#count(staying.filter(({ supervisor }) => supervisor.isExpected));
       if (expected < needed || hasPassed(until)) throw this.#tooFew(active, needed);
       await pause(20);
     }
@@ -253,8 +253,14 @@ export class Replicator {
     return this.#options.members().filter((member) => !member.isLeaving);
   }
 
+  #count(holders: readonly Member[]): number {
+    return countCopies(holders, this.#options.members());
+  }
+
   #tooFew(count: number, needed: number, cause?: unknown): KeyspanError {
-    const message = `the key must be on ${needed} HSMs, but only ${count} are active`;
+    const isSpread = new Set(this.#staying().map(({ supervisor }) => supervisor.machine)).size > 1;
+    const where = isSpread ? 'machines' : 'HSMs';
+    const message = `the key must be on ${needed} ${where}, but only ${count} are active`;
     const code = count === 0 ? 'VaultUnavailable' : 'VaultNotDurable';
     return new KeyspanError(code, message, { cause });
   }
@@ -279,28 +285,28 @@ export class Replicator {
    */
   async #distribute(create: PendingCreate, made: MaskedKey, call: Call): Promise<void> {
     const targets = this.#options.members().filter((member) => create.targets.has(member.id));
-    let holding = 0;
-    let lost = 0;
+    const holding: Member[] = [];
+    const lost: Member[] = [];
     let open = targets.length;
     await new Promise<void>((resolve, reject) => {
-      const settle = (copy: CopyOutcome): void => {
+      const settle = (member: Member, copy: CopyOutcome): void => {
         open -= 1;
-        if (copy === 'held') holding += 1;
-        if (copy === 'lost') lost += 1;
+        if (copy === 'held') holding.push(member);
+        if (copy === 'lost') lost.push(member);
         const needed = this.#needed(create.wanted);
-        if (holding >= needed) resolve();
+        if (this.#count(holding) >= needed) resolve();
         else if (open > 0) return;
         else {
-          const cause = holding + lost < needed ? undefined : channelLost();
-          reject(this.#tooFew(holding, needed, cause));
+          const cause = this.#count([...holding, ...lost]) < needed ? undefined : channelLost();
+          reject(this.#tooFew(this.#count(holding), needed, cause));
         }
       };
       for (const member of targets) {
         const copy = this.#insert(create, member, made, call);
         create.copies.push(copy);
         copy
-          .then((how) => settle(how === 'held' && !member.channel ? 'lost' : how))
-          .catch(() => settle('refused'));
+          .then((how) => settle(member, how === 'held' && !member.channel ? 'lost' : how))
+          .catch(() => settle(member, 'refused'));
       }
       if (targets.length === 0) reject(this.#tooFew(0, this.#needed(create.wanted)));
     });

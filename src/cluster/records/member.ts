@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { HsmStatus } from '../../protocol/keyspan/admin.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import { channelLost, type Channel } from '../../hsm/supervision/channel.js';
-import type { Supervisor } from '../../hsm/supervision/supervisor.js';
+import type { HsmSupervisor } from '../../hsm/supervision/supervisor.js';
 import type { HsmRecord } from './cluster.js';
 
 /** A user's login on one HSM. */
@@ -21,7 +21,7 @@ export class Member {
   record: HsmRecord;
   /** the cluster's epoch, for mutating operations */
   epoch: number;
-  supervisor!: Supervisor;
+  supervisor!: HsmSupervisor;
   /** the appliance user's login; once it is set, the HSM receives new keys */
   appliance: HsmLogin | undefined;
   /**
@@ -40,6 +40,12 @@ export class Member {
     this.id = record.id;
     this.record = record;
     this.epoch = epoch;
+  }
+
+  /** Takes over a record that another daemon has stored. */
+  follow(record: HsmRecord): void {
+    this.record = record;
+    if (this.supervisor.intent !== record.intent) this.supervisor.setIntent(record.intent);
   }
 
   /** The channel to the HSM, if it is active. */
@@ -105,6 +111,16 @@ export async function requestFromAnyHsm<Op extends HsmOperation>(
     }
   }
   throw failure;
+}
+
+/**
+ * Counts copies for the key-availability rule. If the cluster spans several machines, the copies on
+ * one machine count as one.
+ */
+export function countCopies(holders: readonly Member[], members: readonly Member[]): number {
+  const countMachines = (some: readonly Member[]): number =>
+    new Set(some.map(({ supervisor }) => supervisor.machine)).size;
+  return countMachines(members) > 1 ? countMachines(holders) : holders.length;
 }
 
 /** Fetches an HSM's status for the operator. */

@@ -1,28 +1,25 @@
-import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn, hasPassed } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { Home } from '../../core/system/home.js';
+
 import { newEniId, newHsmId, type BackupId, type HsmId, type HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
-import { killLeftover } from '../../hsm/supervision/process.js';
-import { getApplicationSocket } from '../../hsm/supervision/launch.js';
-import { permitFilePath } from '../../hsm/supervision/permit-file.js';
+
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
 import { newSubnetId } from '../records/new-cluster.js';
-import type { Member } from '../records/member.js';
+import { countCopies, type Member } from '../records/member.js';
 import type { Eni } from '../records/eni-addresses.js';
 import type { Replicator } from '../keys/replicator.js';
+import type { HsmHost } from '../startup/hsm-host.js';
 import type { MemberStartup } from './member-startup.js';
 import type { TokenRepair } from './token-repair.js';
 
 export interface MembershipOptions extends ClusterState {
-  readonly home: Home;
+  readonly host: HsmHost;
   readonly replicator: Replicator;
   readonly startup: MemberStartup;
   readonly tokens: TokenRepair;
@@ -247,7 +244,10 @@ export class Membership {
     // an offline HSM may lack new keys, so it does not lower the requirement
     const needed = Math.min(record().availability, staying.length);
     const isShort = (key: HsmKeyId): boolean =>
-      holdings.filter((held) => held.has(key)).length < needed;
+      countCopies(
+        sound.filter((_, at) => holdings[at]?.has(key)),
+        staying,
+      ) < needed;
     const short = keys.filter((key) => isShort(key) && isLive(key)).length;
     if (short === 0) return;
     const message = `The other HSMs have too few copies of ${short} live keys.`;
@@ -294,12 +294,8 @@ export class Membership {
   }
 
   async #erase(id: HsmId): Promise<void> {
-    const directory = join(this.#options.home.hsms, id);
-    await killLeftover(directory);
-    await rm(directory, { recursive: true, force: true });
-    const socket = join(this.#options.home.runtime, `${id}.sock`);
-    const paths = [socket, getApplicationSocket(socket), permitFilePath(socket)];
-    for (const path of paths) await rm(path, { force: true });
+    // the note stays until the HSM's machine can be reached
+    if (!(await this.#options.host.erase(id))) return;
     await this.#options.step?.('member.erased');
     await this.#options.clusterRecords.forgetRemoved(id);
   }

@@ -9,7 +9,7 @@ import type { AuthenticatedRecord } from '../../protocol/hsm/replication-frames.
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
-import { requestFromAnyHsm, type Member } from '../records/member.js';
+import { requestFromAnyHsm, countCopies, type Member } from '../records/member.js';
 import { sendRecord } from './record-repair.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { MemberStartup } from './member-startup.js';
@@ -150,6 +150,11 @@ export class RecordChanges {
   async #distribute(id: HsmKeyId, record: AuthenticatedRecord, call: Call): Promise<void> {
     const { ledger, members, missingCopies, needed } = this.#options;
     const having = new Set<HsmId>();
+    const countActive = (): number =>
+      countCopies(
+        members().filter((one) => one.channel && having.has(one.id)),
+        members(),
+      );
     const targets = members().filter((member) => member.isReachable);
     let enough = (): void => undefined;
     const reached = new Promise<void>((resolve) => {
@@ -158,8 +163,7 @@ export class RecordChanges {
     const all = targets.map(async (member) => {
       if (!(await this.#send(member, id, record, call))) return;
       having.add(member.id);
-      const active = members().filter(({ id: one, channel }) => channel && having.has(one));
-      if (active.length >= needed()) enough();
+      if (countActive() >= needed()) enough();
     });
     const settled = Promise.race([reached, Promise.all(all)]);
     await within(settled, call.deadline, 'a record change').catch(() => undefined);
@@ -168,7 +172,7 @@ export class RecordChanges {
     // mark them before responding, so that no HSM uses the old record
     const behind = members().filter((member) => !having.has(member.id) && isServing(member));
     for (const member of behind) missingCopies.markMissing(member.id, [id]);
-    const active = members().filter((member) => member.channel && having.has(member.id)).length;
+    const active = countActive();
     if (active >= needed()) return;
     const count = `${active} of ${needed()}`;
     const message = `the change is committed, but only ${count} HSMs have it so far`;

@@ -145,6 +145,7 @@ export class Upkeep implements AsyncDisposable {
    */
   async #discardAll(): Promise<void> {
     const { members, ledger, discarder, age } = this.#options;
+    if (this.#closing.signal.aborted) return;
     if (age.isBehind || !members().every((member) => member.isReachable)) return;
     for (const [id, { state }] of ledger.all()) {
       const isDeleted = state === 'abandoned' || state === 'tombstone';

@@ -30,8 +30,20 @@ export interface ClusterSessionOptions extends SessionLoginsOptions {
    * the key
    */
   readonly ownsKeys?: boolean | undefined;
+  /** makes changes to users, if another daemon must make them */
+  readonly changeUser?:
+    | ((request: UserChangeRequest) => Promise<PromiseSettledResult<unknown>[]>)
+    | undefined;
   /** all sessions of the cluster */
   readonly sessions?: (() => readonly ClusterSession[]) | undefined;
+}
+
+/** A change to a user, with the login of the user who makes it. */
+export interface UserChangeRequest {
+  readonly username: string;
+  readonly password: string;
+  readonly operation: HsmOperation;
+  readonly fields: HsmFields<HsmOperation>;
 }
 
 /** The same fields for all HSMs, or a function that returns the fields for each. */
@@ -75,6 +87,7 @@ const ENDS_LOGINS: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
  */
 export class ClusterSession extends SessionLogins {
   readonly #options: ClusterSessionOptions;
+  #changesSent = 0;
   /** a cache of key ids by reference */
   readonly cachedIds = new BoundedMap<HsmKeyId>(LIMITS.key_names_max);
 
@@ -186,6 +199,11 @@ export class ClusterSession extends SessionLogins {
     return login;
   }
 
+  /** Whether another daemon is changing a user on behalf of this session. */
+  get isChangingUser(): boolean {
+    return this.#changesSent > 0;
+  }
+
   /** Lists the active HSMs that have this key. */
   hsmsWith(key: HsmKeyId): HsmId[] {
     const home = this.sessionKeys.get(key);
@@ -250,6 +268,13 @@ export class ClusterSession extends SessionLogins {
     operation: Op,
     fieldsOrFactory: FieldsOrFactory<Op>,
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
+    const { changeUser } = this.#options;
+    if (changeUser && USER_CHANGES.has(operation) && typeof fieldsOrFactory !== 'function') {
+      const change = { ...this.credentials, operation, fields: fieldsOrFactory };
+      this.#changesSent += 1;
+      const outcomes = await changeUser(change).finally(() => (this.#changesSent -= 1));
+      return outcomes as PromiseSettledResult<HsmResults[Op]>[];
+    }
     const affected: AffectedUser = {};
     const push = (): Promise<ChangeOutcome<Op>[]> =>
       this.#runOnActive(operation, fieldsOrFactory, affected);
@@ -284,7 +309,8 @@ export class ClusterSession extends SessionLogins {
     });
     const outcomes = await Promise.allSettled(requests);
     const isDone = outcomes.some(({ status }) => status === 'fulfilled');
-    if (isDone && ENDS_LOGINS.has(operation)) this.#endOthers(affected);
+    affected.endsLogins = isDone && ENDS_LOGINS.has(operation);
+    if (affected.endsLogins) this.#endOthers(affected);
     return outcomes.map((outcome, at) => {
       const login = logins[at] as MemberLogin;
       return { hsm: login.id, outcome, isHung: hung.has(login) };

@@ -31,6 +31,8 @@ export interface Candidate {
   readonly isActive: boolean;
   /** whether it has missed heartbeats, in which case others are preferred */
   readonly isLate?: boolean;
+  /** whether it is on another machine, in which case those on this one are preferred */
+  readonly isFar?: boolean | undefined;
   /** the number of pending requests */
   readonly inflight: number;
 }
@@ -72,6 +74,7 @@ export function selectFreeHsm<T extends Candidate>(
 
 function isBetter(one: Candidate, best: Candidate, fillTo: number): boolean {
   if (one.isLate !== best.isLate) return best.isLate === true;
+  if (one.isFar !== best.isFar) return best.isFar === true;
   return best.inflight >= fillTo && one.inflight < best.inflight;
 }
 

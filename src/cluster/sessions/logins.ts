@@ -26,9 +26,11 @@ export const isRefusedLogin = (error: unknown): boolean =>
 
 export interface LoginsOptions extends Pick<
   ClusterSessionOptions,
-  'members' | 'hsmsWithout' | 'hsmsBehind' | 'report'
+  'members' | 'hsmsWithout' | 'hsmsBehind' | 'report' | 'changeUser' | 'awaitUsers'
 > {
   readonly users: UserTable;
+  /** takes the place of `users.syncLock`, if another daemon stores the users */
+  readonly syncLock?: UserTable['syncLock'];
   readonly log: Logger;
 }
 
@@ -71,7 +73,7 @@ export class Logins {
    * @throws the HSMs' error if all of them reject the user
    */
   async login(...user: UserLogin): Promise<ClusterSession> {
-    const { members, users } = this.#options;
+    const { members, users, syncLock = (name) => users.syncLock(name) } = this.#options;
     await waitForAnyHsm(members, deadlineIn(LIMITS.request_timeout_ms));
     const session = this.open(...user);
     const outcomes = await this.complete(session);
@@ -80,7 +82,7 @@ export class Logins {
     const otherwise = session.isLoggedOut ? 'HsmCredentialsRefused' : 'VaultUnavailable';
     this.logout(session);
     const refusal = mostDecisive(outcomes) ?? new KeyspanError(otherwise);
-    if (isKeyspanError(refusal, 'HsmCredentialsRefused')) await users.syncLock(user[0]);
+    if (isKeyspanError(refusal, 'HsmCredentialsRefused')) await syncLock(user[0]);
     throw refusal;
   }
 
@@ -102,7 +104,19 @@ export class Logins {
    * else can repeat that change.
    */
   repeatMissed(session: ClusterSession, repeat: () => Promise<void>): void {
-    this.#repetitions.set(session, repeat);
+    // the leader repeats it for its own session
+    if (!this.#options.changeUser) this.#repetitions.set(session, repeat);
+  }
+
+  /**
+   * Ends the sessions of a user whom another daemon has changed, except the one that asked for it.
+   * The sessions of KMS follow their key store's record instead.
+   */
+  end(username: string): void {
+    if (username === USERS.kms) return;
+    for (const session of this.#sessions) {
+      if (session.username.toLowerCase() === username && !session.isChangingUser) session.logout();
+    }
   }
 
   /** Ends a session on all HSMs and forgets its password. */

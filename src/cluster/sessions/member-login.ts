@@ -4,6 +4,7 @@ import type { Channel } from '../../hsm/supervision/channel.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import type { HsmLogin, Member } from '../records/member.js';
 import type { Candidate } from './hsm-selection.js';
+import { USERS } from '../records/new-cluster.js';
 
 /** The user's login on one HSM. */
 export class MemberLogin implements HsmLogin, Candidate {
@@ -12,9 +13,11 @@ export class MemberLogin implements HsmLogin, Candidate {
   readonly member: Member;
   readonly channel: Channel;
   readonly session: number;
+  readonly #mayLag: boolean;
 
-  constructor(member: Member, { channel, session, role }: HsmLogin) {
+  constructor(member: Member, { channel, session, role }: HsmLogin, username: string) {
     this.role = role;
+    this.#mayLag = username === USERS.kms;
     this.id = member.id;
     this.member = member;
     this.channel = channel;
@@ -22,7 +25,12 @@ export class MemberLogin implements HsmLogin, Candidate {
   }
 
   get isActive(): boolean {
-    return this.member.channel === this.channel;
+    if (this.member.channel === this.channel) return true;
+    return this.#mayLag && this.member.supervisor.laggingChannel === this.channel;
+  }
+
+  get isFar(): boolean | undefined {
+    return this.member.supervisor.isFar;
   }
 
   get isLate(): boolean {

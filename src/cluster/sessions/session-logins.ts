@@ -22,6 +22,8 @@ export interface SessionLoginsOptions {
   readonly mfa?: readonly SignedToken[] | undefined;
   /** distributes user changes to offline HSMs, which would otherwise miss them */
   readonly users?: Pick<UserTable, 'change' | 'missedBy'> | undefined;
+  /** waits until this daemon knows of the changes to users that another daemon has begun */
+  readonly awaitUsers?: (() => Promise<void>) | undefined;
 }
 
 /** The arguments of a login. With `mfa` (signed challenges), HSMs that start later are not used. */
@@ -39,6 +41,7 @@ export class SessionLogins {
   /** the same logins as an array, from which each request selects one */
   protected order: readonly MemberLogin[] = [];
   readonly #users: SessionLoginsOptions['users'];
+  readonly #awaitUsers: SessionLoginsOptions['awaitUsers'];
   /**
    * the boot of each HSM that rejected the password; it is not retried there, to avoid locking the
    * user out
@@ -53,8 +56,13 @@ export class SessionLogins {
   constructor(options: SessionLoginsOptions) {
     this.username = options.username;
     this.#users = options.users;
+    this.#awaitUsers = options.awaitUsers;
     this.#factors = new Map((options.mfa ?? []).map((one) => [readTokenHsmId(one.token), one]));
     this.#password = options.password;
+  }
+
+  protected get credentials(): { readonly username: string; readonly password: string } {
+    return { username: this.username, password: this.#password };
   }
 
   get isLoggedOut(): boolean {
@@ -100,7 +108,9 @@ export class SessionLogins {
       this.#addLogin(member, await Member.login(channel, { username, password, mfa }, deadline));
     } catch (error) {
       // an inconclusive login may be retried
-      if (!isInconclusive(error)) this.#refused.set(member.id, boot);
+      // a follower restarts no HSM, so it must be able to try the same process again
+      const isLate = this.#awaitUsers && isKeyspanError(error, 'HsmDeadlineExceeded');
+      if (!isInconclusive(error) && !isLate) this.#refused.set(member.id, boot);
       throw error;
     }
   }
@@ -127,7 +137,7 @@ export class SessionLogins {
   #addLogin(member: Member, hsmLogin: HsmLogin): void {
     // the session keys of the previous login on this HSM no longer exist
     for (const [id, hsm] of this.sessionKeys) if (hsm === member.id) this.sessionKeys.delete(id);
-    this.logins.set(member.id, new MemberLogin(member, hsmLogin));
+    this.logins.set(member.id, new MemberLogin(member, hsmLogin, this.username));
     if (this.#isLoggedOut) return this.logout();
     this.order = [...this.logins.values()];
   }
@@ -141,16 +151,22 @@ export class SessionLogins {
    * @returns the new login
    */
   protected async renew(login: MemberLogin): Promise<MemberLogin | undefined> {
-    const { id, member, channel } = login;
+    const { id } = login;
     if (this.logins.get(id) === login && !this.#isLoggedOut) {
       // share one attempt among all waiting operations, because each rejection counts as a wrong
       // password
-      const renewal = this.#renewals.get(id) ?? this.attach(member, channel).catch(() => undefined);
+      const renewal = this.#renewals.get(id) ?? this.#attachAgain(login);
       this.#renewals.set(id, renewal);
       await renewal;
       this.#renewals.delete(id);
     }
     const now = this.logins.get(id);
     return now === login ? undefined : now;
+  }
+
+  async #attachAgain({ member, channel }: MemberLogin): Promise<void> {
+    // the change may have ended this session, whose password would then count as a wrong one
+    if (this.#awaitUsers) await this.#awaitUsers();
+    await this.attach(member, channel).catch(() => undefined);
   }
 }

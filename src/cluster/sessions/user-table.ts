@@ -25,6 +25,8 @@ export interface ChangeOutcome<Op extends HsmOperation> {
 /** The user whom a change affects, if any. */
 export interface AffectedUser {
   username?: string;
+  /** whether the change ends the user's other logins */
+  endsLogins?: boolean;
 }
 
 const VERSION = 1;
@@ -69,6 +71,8 @@ export interface UserTableOptions extends ClusterState {
   readonly mtls: Pick<Mtls, 'newestFirst' | 'refresh'>;
 }
 
+type UserListener = (username: string | undefined, endsLogins?: boolean) => void;
+
 type Commit = (part: CommitPart) => Promise<void>;
 
 /**
@@ -88,7 +92,7 @@ export class UserTable {
   });
   /** the table as last read or written; it is reread before each HSM becomes active */
   #table: Table | undefined;
-  readonly #listeners = new Set<(username: string | undefined) => void>();
+  readonly #listeners = new Set<UserListener>();
 
   constructor(options: UserTableOptions) {
     this.#options = options;
@@ -99,9 +103,16 @@ export class UserTable {
    * users are restored. It must not throw
    * @returns a function that removes the listener
    */
-  onChange(listener: (username: string | undefined) => void): () => void {
+  onChange(listener: UserListener): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
+  }
+
+  /** Reads the table again after another daemon has changed these users. */
+  async reload(usernames: readonly (string | undefined)[]): Promise<void> {
+    await this.#read();
+    if (usernames.length > 0) await this.#options.mtls.refresh();
+    for (const name of usernames) for (const listener of this.#listeners) listener(name);
   }
 
   /** Lists the HSMs that missed changes to this user. */
@@ -356,8 +367,7 @@ export class UserTable {
       ({ id, isReachable }) => isReachable && table.hsms[id]?.stamp === stamp,
     );
     await Promise.all(targets.map(give));
-    if (!change.username && !change.taken) return;
-    for (const listener of this.#listeners) listener(change.username);
+    for (const listener of this.#listeners) listener(change.username, change.endsLogins);
   }
 
   /** @param below the users are applied only if the token's watermark is lower than this */

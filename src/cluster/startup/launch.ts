@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { hsmAuditPath, type Home } from '../../core/system/home.js';
-import { newBootId } from '../../core/ids.js';
+import { newBootId, type HsmId } from '../../core/ids.js';
 import type { Launch } from '../../hsm/supervision/launch.js';
 import type { FaultInjector } from '../records/fault-injector.js';
 import { getFamily, type ClusterRecord } from '../records/cluster.js';
@@ -13,10 +13,12 @@ interface LaunchingCluster {
   readonly faults: FaultInjector | undefined;
 }
 
+export const getHsmSocket = (home: Home, hsm: HsmId): string => join(home.runtime, `${hsm}.sock`);
+
 /** Collects the paths, PINs and settings for one start of an HSM's process. */
 export async function prepareLaunch(
   cluster: LaunchingCluster,
-  member: Member,
+  member: Pick<Member, 'id' | 'record'>,
   { home, secrets }: { readonly home: Home; readonly secrets: Secrets },
 ): Promise<Launch> {
   const { soPin, userPin } = await secrets.pins(cluster.record.id, member.id);
@@ -27,7 +29,7 @@ export async function prepareLaunch(
     cluster: getFamily(cluster.record),
     boot: newBootId(),
     directory: join(home.hsms, member.id),
-    socket: join(home.runtime, `${member.id}.sock`),
+    socket: getHsmSocket(home, member.id),
     log: join(home.logs, `${member.id}.log`),
     audit: hsmAuditPath(home, member.id),
     serial: member.record.serial,

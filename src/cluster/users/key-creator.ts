@@ -16,7 +16,7 @@ import type { PreparedKeys, Replicator } from '../keys/replicator.js';
 import type { UserKeys } from './user-keys.js';
 
 /** The ledger's purpose value for the keys of HSM users. */
-const PURPOSE = 'user';
+export const USER_PURPOSE = 'user';
 
 export interface KeyCreatorOptions extends ClusterState {
   readonly replicator: Replicator;
@@ -191,7 +191,7 @@ export class KeyCreator {
     make: (ids: readonly HsmKeyId[]) => Promise<CreatedKey[]>,
     call: Call,
   ): Promise<readonly HsmKeyId[]> {
-    const { count, oneCopyIsEnough = false, purpose = PURPOSE } = options;
+    const { count, oneCopyIsEnough = false, purpose = USER_PURPOSE } = options;
     if (options.isSession) {
       const ids = Array.from({ length: count }, newHsmKeyId);
       await make(ids);
@@ -243,7 +243,7 @@ export class KeyCreator {
     if (state !== undefined) {
       throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
     }
-    await this.#commit(await replicator.importKey(id, made, PURPOSE, call));
+    await this.#commit(await replicator.importKey(id, made, USER_PURPOSE, call));
   }
 
   /** Turns a session key into a persistent key of the cluster. */

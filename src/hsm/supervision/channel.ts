@@ -1,4 +1,5 @@
-import { createConnection, type Socket } from 'node:net';
+import { createConnection } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { remainingMs, hasPassed, within, type Deadline } from '../../core/deadline.js';
 import { KeyspanError, isErrorCode } from '../../core/errors.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
@@ -35,6 +36,9 @@ export interface ChannelRequest<Op extends HsmOperation> {
   readonly requestId?: string;
 }
 
+/** The HSM's socket, or a stream to it and the term to announce (src/machines/DESIGN.md). */
+type ChannelTarget = { readonly path: string } | { readonly stream: Duplex; readonly term: number };
+
 /** The pending requests of all channels of this process. */
 const load = new LoadGauge();
 
@@ -50,7 +54,7 @@ export const channelLost = (): KeyspanError =>
  * any order.
  */
 export class Channel {
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #reader = new FrameReader();
   readonly #writer: FrameWriter;
   readonly #pending = new InFlight<Pending>();
@@ -63,17 +67,17 @@ export class Channel {
   #greeting: { resolve: (peer: Hello) => void; reject: (error: Error) => void } | undefined;
   #peer: Hello | undefined;
 
-  private constructor(path: string, traced: boolean) {
-    const socket = createConnection(path);
-    this.#permits = new DirectPermits(path);
+  private constructor(target: ChannelTarget, traced: boolean) {
+    const socket = 'path' in target ? createConnection(target.path) : target.stream;
+    this.#permits = new DirectPermits('path' in target ? target.path : undefined);
     this.#socket = socket;
     this.#traced = traced;
     this.#writer = new FrameWriter((bytes) => {
       if (!socket.destroyed) socket.write(bytes);
     });
-    socket.on('data', (chunk) => this.#receive(chunk));
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', () => this.close());
-    socket.once('close', () => this.close());
+    socket.once('end', () => this.close()).once('close', () => this.close());
   }
 
   /**
@@ -82,17 +86,19 @@ export class Channel {
    * ids make frames larger
    * @throws KeyspanError KeyspanConnection, HsmProtocol
    */
-  static async connect(options: {
-    path: string;
-    hsm: HsmId;
-    cluster: ClusterId;
-    deadline: Deadline;
-    traced?: boolean;
-  }): Promise<Channel> {
-    const { path, hsm, cluster, deadline, traced = false } = options;
-    const channel = new Channel(path, traced);
+  static async connect(
+    options: ChannelTarget & {
+      hsm: HsmId;
+      cluster: ClusterId;
+      deadline: Deadline;
+      traced?: boolean;
+    },
+  ): Promise<Channel> {
+    const { hsm, cluster, deadline, traced = false } = options;
+    const channel = new Channel(options, traced);
+    const names = { hsm, cluster, ...('term' in options && { term: options.term }) };
     try {
-      const peer = await within(channel.#greet(hsm, cluster), deadline, 'hello');
+      const peer = await within(channel.#greet(names), deadline, 'hello');
       if (peer.hsm !== hsm || peer.cluster !== cluster) throw new KeyspanError('HsmProtocol');
       return channel;
     } catch (error) {
@@ -178,8 +184,8 @@ export class Channel {
     }
   }
 
-  #greet(hsm: HsmId, cluster: ClusterId): Promise<Hello> {
-    this.#writer.push({ hello: FRAME_VERSION, recordVersion: RECORD_VERSION, hsm, cluster });
+  #greet(names: Pick<Hello, 'hsm' | 'cluster' | 'term'>): Promise<Hello> {
+    this.#writer.push({ hello: FRAME_VERSION, recordVersion: RECORD_VERSION, ...names });
     return new Promise((resolve, reject) => {
       if (this.#peer) resolve(this.#peer);
       else this.#greeting = { resolve, reject };

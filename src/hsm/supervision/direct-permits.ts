@@ -19,11 +19,12 @@ const REVOKING: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
  * operation.
  */
 export class DirectPermits {
-  readonly #socket: string;
+  readonly #socket: string | undefined;
   /** undefined while no permit is valid */
   #issued: { readonly file: PermitFile; readonly generation: number } | undefined;
 
-  constructor(socket: string) {
+  /** @param socket undefined if no permits may be issued */
+  constructor(socket: string | undefined) {
     this.#socket = socket;
   }
 
@@ -41,6 +42,9 @@ export class DirectPermits {
 
   #issue(): number {
     if (this.#issued) return this.#issued.generation;
+    if (this.#socket === undefined) {
+      throw new KeyspanError('HsmUsageRefused', 'applications cannot connect');
+    }
     let file: PermitFile | undefined;
     try {
       file = new PermitFile(this.#socket);

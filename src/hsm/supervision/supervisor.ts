@@ -34,6 +34,19 @@ export interface SupervisorOptions {
   hasOther(): boolean;
 }
 
+/** What a cluster knows of an HSM's supervisor, which may stand in for one on another machine. */
+export interface HsmSupervisor extends Omit<Supervisor, 'id'> {
+  /** the id of the HSM's machine, if there are several */
+  readonly machine?: string | undefined;
+  /** whether the HSM is on another machine, in which case those on this one are preferred */
+  readonly isFar?: boolean;
+  /**
+   * The channel, even if the HSM may have missed changes to users and key records. KMS can use it,
+   * because it authorizes its requests from the store.
+   */
+  readonly laggingChannel?: Channel | undefined;
+}
+
 /** A silence of at least this length is shown to users. */
 const SILENCE_SHOWN_MS = 1_000;
 

@@ -17,6 +17,11 @@ export const hello = object({
   recordVersion: int({ min: 1 }),
   hsm: id<HsmId>(isHsmId),
   cluster: id<ClusterId>(isClusterId),
+  /**
+   * only sent by a daemon on one of several machines: the leader's term, or 0 for a follower, which
+   * may change nothing
+   */
+  term: optional(int({ min: 0 })),
   /** only sent by the HSM; `epoch` is the newest one on its token */
   boot: optional(id<BootId>(isBootId)),
   epoch: optional(int({ min: 0 })),

@@ -1,0 +1,59 @@
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ClusterId, HsmId } from '../../core/ids.js';
+import type { Home } from '../../core/system/home.js';
+import { getApplicationSocket } from '../../hsm/supervision/launch.js';
+import { permitFilePath } from '../../hsm/supervision/permit-file.js';
+import { killLeftover } from '../../hsm/supervision/process.js';
+import {
+  Supervisor,
+  type HsmSupervisor,
+  type SupervisorOptions,
+} from '../../hsm/supervision/supervisor.js';
+import type { Member } from '../records/member.js';
+import { getHsmSocket } from './launch.js';
+
+/** An HSM that a cluster wants to have running. */
+export interface HostedHsm extends SupervisorOptions {
+  readonly member: Pick<Member, 'record'>;
+  readonly cluster: ClusterId;
+  readonly family: ClusterId;
+}
+
+/** Where the HSMs' processes and tokens are: in this home, or on several machines. */
+export interface HsmHost {
+  supervise(hsm: HostedHsm): HsmSupervisor;
+  /** Kills the process that an earlier daemon left behind for an HSM that should not run. */
+  killLeftover(hsm: HsmId): Promise<void>;
+  /**
+   * Deletes the token of an HSM that has left its cluster.
+   * @returns false if its machine cannot be reached
+   */
+  erase(hsm: HsmId): Promise<boolean>;
+}
+
+/** Runs the HSMs as children of this daemon. */
+export class LocalHost implements HsmHost {
+  readonly #home: Home;
+
+  constructor(home: Home) {
+    this.#home = home;
+  }
+
+  supervise(hsm: HostedHsm): HsmSupervisor {
+    return new Supervisor(hsm);
+  }
+
+  async killLeftover(hsm: HsmId): Promise<void> {
+    await killLeftover(join(this.#home.hsms, hsm));
+  }
+
+  async erase(hsm: HsmId): Promise<boolean> {
+    await this.killLeftover(hsm);
+    await rm(join(this.#home.hsms, hsm), { recursive: true, force: true });
+    const socket = getHsmSocket(this.#home, hsm);
+    const paths = [socket, getApplicationSocket(socket), permitFilePath(socket)];
+    for (const path of paths) await rm(path, { force: true });
+    return true;
+  }
+}
