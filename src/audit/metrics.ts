@@ -60,6 +60,12 @@ const METRICS = {
   },
   keyspan_operator_actions_total: { type: 'counter', help: 'Operator actions by result.' },
   keyspan_daemon_steps_total: { type: 'counter', help: 'Starts and stops of the daemon.' },
+  keyspan_machine_leader: { type: 'gauge', help: '1 if this machine is the leader, else 0.' },
+  keyspan_machine_serving: {
+    type: 'gauge',
+    help: '1 if this machine holds its lease in etcd, else 0.',
+  },
+  keyspan_machines: { type: 'gauge', help: 'Machines of the installation, by state: UP, DOWN.' },
   keyspan_audit_lines_dropped_total: {
     type: 'counter',
     help: 'Dropped audit log lines.',

@@ -15,6 +15,7 @@ import { addFaults } from './definitions/faults.js';
 import { addHsm } from './definitions/hsm.js';
 import { addLifecycle, addInformation } from './definitions/installation.js';
 import { addKeys } from './definitions/keys.js';
+import { addMachines } from './definitions/machines.js';
 import { addPkcs11 } from './definitions/pkcs11.js';
 import { addPolicy } from './definitions/policy.js';
 import { withShared, type Act } from './definitions/shared-options.js';
@@ -121,6 +122,7 @@ const COMMANDS: readonly (readonly [names: string, add: (program: Command, act: 
   ['hsm', addHsm],
   ['cluster', addCluster],
   ['store', addStore],
+  ['invite machine', addMachines],
   ['backup', addBackups],
   ['policy', addPolicy],
   ['clock', addClock],

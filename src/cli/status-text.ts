@@ -6,15 +6,27 @@ import type {
 } from '../protocol/keyspan/admin.js';
 import { line } from '../core/text/printable-text.js';
 import { table } from './terminal/output.js';
+import type { MachineStatus } from '../protocol/keyspan/machines.js';
 
 /** Formats the HSMs as a table, with the reason for those that are not active. */
 export function hsmTable(hsms: readonly HsmStatus[]): string {
   const hasReasons = hsms.some(({ reason }) => reason !== undefined);
+  const hasMachines = hsms.some(({ machine }) => machine !== undefined);
   return table(
-    ['HSM', 'AZ', 'STATE', 'ENI', 'PID', 'KEYS', ...(hasReasons ? ['REASON'] : [])],
+    [
+      'HSM',
+      'AZ',
+      ...(hasMachines ? ['MACHINE'] : []),
+      'STATE',
+      'ENI',
+      'PID',
+      'KEYS',
+      ...(hasReasons ? ['REASON'] : []),
+    ],
     hsms.map((hsm) => [
       hsm.id,
       hsm.az,
+      ...(hasMachines ? [hsm.machine ?? '-'] : []),
       hsm.state,
       formatEni(hsm),
       String(hsm.pid ?? '-'),
@@ -26,6 +38,15 @@ export function hsmTable(hsms: readonly HsmStatus[]): string {
 
 const formatEni = ({ eniIp, privateIp = eniIp }: HsmStatus): string =>
   privateIp === eniIp ? eniIp : `${privateIp} (listens on ${eniIp})`;
+
+export const machineTable = (machines: readonly MachineStatus[]): string =>
+  table(
+    ['MACHINE', 'ZONE', 'STATE', 'ROLE', 'ADDRESS', 'VERSION', 'HSMS'],
+    machines.map(({ name, zone, state, leader, address, version, hsms }) => {
+      const role = state === 'UP' ? (leader ? 'leader' : 'follower') : '-';
+      return [name, zone, state, role, address ?? '-', version ?? '-', String(hsms.length)];
+    }),
+  );
 
 function tokenTable(tokens: readonly TokenStatus[]): string {
   if (tokens.length === 0) return 'There are no tokens yet; slot 0 is free.';
@@ -46,6 +67,7 @@ export function statusText(status: InstallationStatus): string {
   const lines = [
     `Keyspan ${status.version} is ${status.state} (process ${status.pid}${kind})`,
     line`home      ${status.home}`,
+    ...(status.machine ? [line`machine   ${status.machine}`] : []),
     ...(cluster ? [formatClusterHeading(cluster)] : ['cluster   none']),
     ...status.endpoints.websocket.map((url) => line`endpoint  ${url}`),
     ...(status.endpoints.aws === '' ? [] : [line`aws       ${status.endpoints.aws}`]),
@@ -55,6 +77,7 @@ export function statusText(status: InstallationStatus): string {
     ...(typeof profile === 'string' && profile !== 'pkcs11'
       ? [`pkcs11    ${profile} profile`]
       : []),
+    ...(status.machines ? ['', machineTable(status.machines)] : []),
     ...(cluster ? ['', hsmTable(cluster.hsms)] : []),
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
     ...(tokens ? ['', tokenTable(tokens)] : []),
@@ -67,6 +90,7 @@ export function statusText(status: InstallationStatus): string {
     );
   }
   if (status.endpoints.awsNotice) lines.push('', status.endpoints.awsNotice);
+  for (const warning of status.warnings ?? []) lines.push('', warning);
   return lines.join('\n');
 }
 

@@ -153,6 +153,7 @@ export const ERRORS = {
   KeyspanDeadlineExceeded: 'the deadline passed',
   KeyspanNotRunning: 'no daemon is running for this home',
   KeyspanRefused: 'the daemon refuses the request in its present state',
+  KeyspanUnavailable: 'the leader or another machine cannot be reached; the request had no effect',
   KeyspanUsage: 'the command was called incorrectly',
   KeyspanFileFormat: 'the file was not written by `keyspan encrypt`, or it was changed',
 } as const;

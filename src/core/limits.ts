@@ -5,6 +5,7 @@ import { ENDPOINT_LIMITS } from './limits/endpoints.js';
 import { HSM_LIMITS } from './limits/hsm.js';
 import { IAM_LIMITS } from './limits/iam.js';
 import { KMS_LIMITS } from './limits/kms.js';
+import { MACHINE_LIMITS } from './limits/machines.js';
 import { PKCS11_LIMITS } from './limits/pkcs11.js';
 import { STORAGE_LIMITS } from './limits/storage.js';
 
@@ -20,6 +21,7 @@ export const LIMITS = {
   ...HSM_LIMITS,
   ...IAM_LIMITS,
   ...KMS_LIMITS,
+  ...MACHINE_LIMITS,
   ...PKCS11_LIMITS,
   ...STORAGE_LIMITS,
 } as const;

@@ -1,3 +1,4 @@
+import { KeyspanError } from '../core/errors.js';
 import type { DataPlane } from '../front/hsm-users/data-plane.js';
 import { AdminServer, type AdminHandlers } from '../front/operator/admin.js';
 import { tokenHandlers } from '../front/operator/token-actions.js';
@@ -14,6 +15,7 @@ import { policyHandlers } from '../front/operator/policy-actions.js';
 import { snapshotHandlers, type SnapshotAction } from '../front/operator/snapshot-actions.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { KeyResults } from '../protocol/keyspan/key-actions.js';
+import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
@@ -48,12 +50,8 @@ export async function openAdminSocket(
   context: DaemonContext,
   { hsms, dataPlane, xks, tracing, status }: AdminParts,
 ): Promise<AdminServer> {
-  const { config, secrets, clock, events, log, cleanup, endpoints } = context;
+  const { config, secrets, clock, events, log } = context;
   const { clusters, backups, account } = hsms;
-  const { metrics } = events;
-  const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
-  metrics.addSource(() => clusterMetrics(clusters.all));
-  metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
   const handlers: Omit<
     AdminHandlers,
     ServiceAction | ConsoleAction | 'Credentials' | 'TokenDefault'
@@ -69,14 +67,48 @@ export async function openAdminSocket(
     ...xks.handlers(),
     ...tracing.handlers,
     ...tokenHandlers({ clusters: () => clusters.all, events }),
-    Status: status,
-    AuditHead: async () => events.auditHead,
-    Shutdown: async () => {
-      setImmediate(() => context.ending.abort());
-      return { pid: process.pid };
-    },
+    ...daemonHandlers(context, status),
+    ...SINGLE_MACHINE_HANDLERS,
   };
-  const admin = new AdminServer({ handlers, metrics, log });
+  const admin = new AdminServer({ handlers, metrics: events.metrics, log });
+  if (!context.isUnlisted) await listenForOperator(context, admin, clusters);
+  return admin;
+}
+
+function refuseMachines(): never {
+  const message =
+    'This installation keeps its records in SQLite, so it has only this machine. ' +
+    'Move them to etcd first, with keyspan store move.';
+  throw new KeyspanError('KeyspanRefused', message);
+}
+
+const SINGLE_MACHINE_HANDLERS: Pick<AdminHandlers, keyof MachineResults> = {
+  MachineInvite: refuseMachines,
+  MachineRemove: refuseMachines,
+  MachineAudit: async () => ({ chunks: [], unreachable: [] }),
+};
+
+/** The actions that concern this process, not the installation. */
+export const daemonHandlers = (
+  { events, ending }: DaemonContext,
+  status: AdminParts['status'],
+): Pick<AdminHandlers, 'Status' | 'AuditHead' | 'Shutdown'> => ({
+  Status: status,
+  AuditHead: async () => events.auditHead,
+  Shutdown: async () => {
+    setImmediate(() => ending.abort());
+    return { pid: process.pid };
+  },
+});
+
+export async function listenForOperator(
+  { config, events: { metrics }, log, cleanup, endpoints }: DaemonContext,
+  admin: AdminServer,
+  clusters: HsmServices['clusters'],
+): Promise<void> {
+  const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
+  metrics.addSource(() => clusterMetrics(clusters.all));
+  metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
   await admin.listen(config.home.adminSocket);
   cleanup.use(admin);
   if (config.metricsPort !== undefined) {
@@ -84,7 +116,6 @@ export async function openAdminSocket(
     endpoints.push({ urls: { metrics: await server.listen(config.metricsPort) } });
     cleanup.use(server);
   }
-  return admin;
 }
 
 export function serviceHandlers(

@@ -1,5 +1,7 @@
 import type { Events } from '../audit/events.js';
+import type { Member } from '../cluster/records/member.js';
 import type { Secrets } from '../cluster/records/secrets.js';
+import type { HsmHost } from '../cluster/startup/hsm-host.js';
 import type { Logger } from '../core/system/log.js';
 import type { InstallationStatus } from '../protocol/keyspan/admin.js';
 import type { Sealer } from '../store/sealed.js';
@@ -25,6 +27,13 @@ export const describeEndpoint = (
   },
 });
 
+export interface EniLocation {
+  /** where clients reach it */
+  readonly host: string;
+  /** the address that this daemon listens on; undefined if the ENI is on another machine */
+  readonly listen: string | undefined;
+}
+
 export type DaemonState = 'STARTING' | 'READY' | 'STOPPING';
 
 /** The parts that every service is built from. */
@@ -46,4 +55,14 @@ export interface DaemonContext {
   readonly cleanup: Cleanup;
   /** a service adds its endpoint here */
   readonly endpoints: Endpoint[];
+
+  // only on several machines (src/machines/DESIGN.md)
+  /** where the HSMs run */
+  readonly host?: HsmHost;
+  /** true for the leader's services, which have no listeners and get their requests forwarded */
+  readonly isUnlisted?: boolean;
+  readonly locateEni?: (member: Member) => EniLocation;
+  /** has all machines store when keys were last used */
+  readonly collectUsage?: () => Promise<void>;
+  readonly describeMachines?: (status: InstallationStatus) => InstallationStatus;
 }

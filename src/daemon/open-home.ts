@@ -9,14 +9,19 @@ import type { DaemonConfig } from './config.js';
 import type { Seed } from './seed/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
 import { openHomeStore, openLocalStore } from './home/home-store.js';
-import { holdAlone } from './home/sole-daemon.js';
+
 import { prepareHome, recordDaemon } from './home/installation.js';
+
+interface Stores {
+  readonly key: InstallationKey;
+  readonly store: Store;
+  /** the home's own store, for what concerns only this machine; with SQLite it is `store` */
+  readonly local: Store;
+}
 
 /** The result of opening a home (its parts or an error), and the functions that close it. */
 export interface OpenedHome {
-  readonly parts:
-    | { readonly key: InstallationKey; readonly store: Store; readonly seed: Seed | undefined }
-    | { readonly error: unknown };
+  readonly parts: (Stores & { readonly seed: Seed | undefined }) | { readonly error: unknown };
   readonly cleanup: Cleanup;
 }
 
@@ -55,14 +60,14 @@ function checkProfileForTokens({ pkcs11Profile, pkcs11ProfileGiven }: DaemonConf
 /**
  * Opens the key and the store concurrently. The store is closed even if the key cannot be loaded.
  */
-async function open(
-  config: DaemonConfig,
-  cleanup: Cleanup,
-): Promise<{ key: InstallationKey; store: Store }> {
+async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   const { home } = config;
   const passphrase = readVariable('KEYSPAN_PASSPHRASE');
+  const loadKey = (): Promise<InstallationKey> =>
+    loadInstallationKey({ path: home.installationKey, passphrase });
   const [key, store] = await Promise.allSettled([
-    loadInstallationKey({ path: home.installationKey, passphrase }),
+    // a machine that joins gets the key from the leader
+    config.join === undefined ? loadKey() : undefined,
     openLocalStore(config),
   ]);
   if (store.status === 'fulfilled') {
@@ -74,6 +79,23 @@ async function open(
   }
   if (store.status === 'rejected') throw store.reason;
   if (key.status === 'rejected') throw key.reason;
-  const records = await openHomeStore(config, { local: store.value, cleanup });
-  return { key: key.value, store: records.isShared ? await holdAlone(records) : records };
+  const local = store.value;
+  const records = await openRecords(config, { local, cleanup });
+  return { key: key.value ?? (await loadKey()), store: records, local };
 }
+
+async function openRecords(
+  config: DaemonConfig,
+  home: { readonly local: Store; readonly cleanup: Cleanup },
+): Promise<Store> {
+  if (config.join !== undefined) {
+    const { openByInvitation } = await import('./machines/join.js');
+    return await openByInvitation(config, config.join, home);
+  }
+  const store = await openHomeStore(config, home);
+  const given = MACHINE_SETTINGS.find((name) => config[name] !== undefined);
+  if (store.isShared || given === undefined) return store;
+  throw new KeyspanError('KeyspanConfig', `--${given} is for several machines, and needs --store.`);
+}
+
+const MACHINE_SETTINGS = ['advertise', 'shared', 'zone', 'machine'] as const;

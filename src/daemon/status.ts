@@ -10,14 +10,14 @@ import type {
 } from '../protocol/keyspan/admin.js';
 import { findNextStep } from '../protocol/keyspan/next-step.js';
 import { ALL_SETTINGS } from '../settings/settings.js';
-import type { HsmServices } from './clusters/startup.js';
+import type { ServedClusters } from './clusters/startup.js';
 import type { DaemonContext, DaemonState } from './context.js';
 import { getPkcs11SocketPath } from './pkcs11/group-socket.js';
 
 /** Collects the data that `keyspan status` shows. */
 export async function collectStatus(
   context: DaemonContext,
-  hsms: HsmServices,
+  hsms: ServedClusters,
 ): Promise<InstallationStatus> {
   const { config, version } = context;
   const { own } = hsms.clusters;
@@ -33,7 +33,7 @@ export async function collectStatus(
   // a home keeps the ENI mode of its first start
   const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
-  return {
+  const status: InstallationStatus = {
     state: computeState(state, cluster?.hsms),
     version,
     home: config.home.root,
@@ -47,9 +47,10 @@ export async function collectStatus(
     settings: Object.fromEntries(shown.map(({ name }) => [name, values[name]])),
     endpoints,
   };
+  return context.describeMachines?.(status) ?? status;
 }
 
-const listTokens = ({ clusters }: HsmServices): TokenStatus[] =>
+const listTokens = ({ clusters }: ServedClusters): TokenStatus[] =>
   findTokenCluster(clusters.all)?.partitions.list().map(describeToken) ?? [];
 
 async function clusterStatus(

@@ -81,6 +81,34 @@ export class Connections implements AsyncDisposable {
     }
   }
 
+  /** Keeps exactly those key stores open that another daemon has connected. */
+  follow(): void {
+    const open = new Map<string, StoredKeyStore>();
+    const update = (): void => {
+      const stores = this.#options.records.keyStores();
+      const connectedNow = stores.filter(({ connection }) => connection === 'CONNECTED');
+      for (const store of open.values()) {
+        const now = connectedNow.find(({ id }) => id === store.id);
+        if (now?.modRevision === store.modRevision) continue;
+        open.delete(store.id);
+        this.end(store);
+      }
+      for (const store of connectedNow.filter(({ id }) => !open.has(id))) {
+        this.#resume(store);
+        if (this.isOpen(store.id)) open.set(store.id, store);
+      }
+    };
+    this.#options.records.onKeyStoreChange = () => {
+      try {
+        update();
+      } catch (error) {
+        this.#options.log.warn({ err: error }, 'the key stores cannot be read at the moment');
+        setTimeout(() => this.#options.records.onKeyStoreChange?.(), POLL_MS).unref();
+      }
+    };
+    update();
+  }
+
   /** Extends a vault directory with the vaults of connected key stores, by key store id. */
   directory(vaults: VaultDirectory): VaultDirectory {
     return {

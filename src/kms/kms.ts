@@ -44,6 +44,7 @@ import { toKmsError } from './requests/vault-errors.js';
 import type { StoredKeyStore } from './records/key-store-records.js';
 import { WrappingKeyRecords } from './records/wrapping-key-records.js';
 import { findOperation } from './action-table.js';
+import type { KmsForwarder } from './following.js';
 
 export interface KmsDependencies {
   readonly store: Store;
@@ -70,6 +71,10 @@ export interface KmsDependencies {
   readonly jobs?: Pick<KeyJobsOptions, 'isHeld'> | undefined;
   /** called after each step, for fault injection */
   readonly step?: KmsContext['step'];
+  /** present if another daemon makes the changes and connects the key stores */
+  readonly forward?: KmsForwarder | undefined;
+  /** see `KeyUsageOptions.collect` */
+  readonly collectUsage?: (() => Promise<void>) | undefined;
 }
 
 type KmsArrival = Arrival<KmsCaller, KmsRequest>;
@@ -99,6 +104,7 @@ export class Kms implements AsyncDisposable {
   readonly #service: AuditedService<KmsCaller, KmsRequest, KmsResponse>;
   readonly #quotas: RequestQuotas | undefined;
   readonly #conflicts = new KeyedQueue();
+  readonly #forward: KmsForwarder | undefined;
 
   /** runs scheduled key deletions and rotations, once started */
   readonly jobs: KeyJobs;
@@ -108,6 +114,7 @@ export class Kms implements AsyncDisposable {
     const { clock, settings } = dependencies;
     this.#parts = parts;
     this.jobs = jobs;
+    this.#forward = dependencies.forward;
     this.inventory = new KeyInventory(parts.records);
     const quotas = settings?.requestQuotas ?? false;
     this.#quotas = quotas ? new RequestQuotas(quotas, () => clock.monotonic()) : undefined;
@@ -150,7 +157,8 @@ export class Kms implements AsyncDisposable {
     ]);
     const { sealer, grantDelayMs = 0, attestationRoots = () => [] } = dependencies;
     const isHeld = dependencies.jobs?.isHeld;
-    const usage = new KeyUsage({ store, records, events, clock, log, isHeld }, since);
+    const collect = dependencies.collectUsage;
+    const usage = new KeyUsage({ store, records, events, clock, log, isHeld, collect }, since);
     const { keyStores = { connectors: {}, timeScale: 0 }, step } = dependencies;
     const connections = new Connections({ ...keyStores, records, clock, sealer, log, step });
     const checksPrincipals = settings?.checkPrincipals ?? false;
@@ -170,7 +178,8 @@ export class Kms implements AsyncDisposable {
       step,
       attestationRoots,
     };
-    connections.start();
+    if (dependencies.forward) connections.follow();
+    else connections.start();
     const jobs = await KeyJobs.open({ kms: parts, store, log, ...dependencies.jobs });
     return new Kms(dependencies, parts, jobs);
   }
@@ -190,7 +199,10 @@ export class Kms implements AsyncDisposable {
     call: Call,
     door: string,
   ): Promise<KmsResponse> {
-    return this.#service.perform(action, params, encoding, caller, call, door);
+    return (
+      this.#forward?.({ action, params, encoding, caller, call, door }) ??
+      this.#service.perform(action, params, encoding, caller, call, door)
+    );
   }
 
   /**

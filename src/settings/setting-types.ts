@@ -79,3 +79,13 @@ export const serverName = matching(
   (name) => isIP(name) !== 0 || isHostname(name),
   'a DNS name or an address',
 );
+
+/** Parses HOST or HOST:PORT, where an IPv6 address is in brackets. */
+export function parseAddress(address: string): { host: string; port?: number } | undefined {
+  const [, v6, name, digits] = /^(?:\[(.+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(address) ?? [];
+  const host = v6 ?? name ?? '';
+  if ((isIP(host) === 0 && !isHostname(host)) || Number(digits) > 65_535) return undefined;
+  return { host, ...(digits !== undefined && { port: Number(digits) }) };
+}
+
+export const address = matching((value) => parseAddress(value) !== undefined, 'HOST or HOST:PORT');

@@ -123,6 +123,37 @@ export const SETTINGS = {
     flag: '--store <url>',
     help: 'keep the records in etcd: etcd://HOST:PORT,... (docs/machines.md)',
   },
+  join: {
+    type: types.path,
+    flag: '--join <file>',
+    help: 'join the installation at --store, with an invitation from keyspan invite',
+    flagOnly: true,
+  },
+  advertise: {
+    type: types.address,
+    flag: '--advertise <address>',
+    help: 'HOST[:PORT] at which the other machines reach this one (127.0.0.1:4600)',
+  },
+  shared: {
+    type: types.path,
+    flag: '--shared <directory>',
+    help: 'a directory that all machines mount, for backups and S3 objects',
+  },
+  zone: {
+    type: types.choice('a', 'b', 'c', 'd', 'e', 'f'),
+    flag: '--zone <letter>',
+    help: "this machine's availability zone",
+  },
+  machine: {
+    type: types.matching(
+      (name) => /^\w[\w.-]{0,63}$/.test(name),
+      'up to 64 letters, digits and . _ -',
+    ),
+    flag: '--machine <name>',
+    help: "this machine's name (its host name)",
+  },
+  // long enough to outlast an election in etcd, which takes up to 3 s
+  leaseSeconds: { type: types.integer(2, 60), default: 5 },
 
   // AWS endpoint
   port: {

@@ -73,6 +73,7 @@ export const KEYSPACE = {
 
   clusters: 'cluster/',
   cluster: (id: ClusterId): string => `cluster/${id}`,
+  allHsms: 'hsm/',
   hsms: (cluster: ClusterId): string => `hsm/${cluster}/`,
   hsm: (cluster: ClusterId, id: HsmId): string => `hsm/${cluster}/${id}`,
   /** removed HSMs whose token directory is not deleted yet */
@@ -96,6 +97,23 @@ export const KEYSPACE = {
 
   /** the next key reference */
   keyReferences: (cluster: ClusterId): string => `key-reference/${cluster}`,
+
+  /** everything about an installation on several machines */
+  machine: 'machine/',
+  machineRecords: 'machine/record/',
+  machineRecord: (id: string): string => `machine/record/${id}`,
+  /** exists for as long as the machine's lease */
+  machinePresence: (id: string): string => `machine/presence/${id}`,
+  /** exists for as long as the leader's lease; its revision fences the leader's commits */
+  machineLeader: 'machine/leader',
+  /** the machine of each HSM */
+  machineHsms: 'machine/hsm/',
+  machineHsm: (id: string): string => `machine/hsm/${id}`,
+  /** which HSMs of a cluster the followers may use */
+  machineViews: 'machine/view/',
+  machineView: (cluster: ClusterId): string => `machine/view/${cluster}`,
+  invitations: 'machine/invitation/',
+  invitation: (id: string): string => `machine/invitation/${id}`,
 
   kms: 'kms/',
   kmsKeys: (account: string, region: string): string => `kms/key/${account}/${region}/`,

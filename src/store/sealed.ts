@@ -72,6 +72,11 @@ export class InstallationKey {
     this.#key = key;
   }
 
+  /** The key itself, for a machine that joins the installation. It must not be changed. */
+  reveal(): Uint8Array {
+    return this.#key;
+  }
+
   /** Derives 32 bytes for one purpose (HKDF-SHA-256, RFC 5869). The caller wipes them. */
   derive(purpose: string): Uint8Array {
     const info = Buffer.from(`keyspan ${purpose}`, 'utf8');
@@ -148,17 +153,20 @@ async function openFile(file: Uint8Array, path: string, passphrase: string): Pro
 }
 
 /** Creates the key file atomically. An existing file is left unchanged. */
-async function createFile(path: string, passphrase: string | undefined): Promise<void> {
+export async function saveInstallationKey(
+  path: string,
+  key: Uint8Array,
+  passphrase: string | undefined,
+): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  const key = randomBytes(KEY_BYTES);
   const content =
-    passphrase === undefined
+    passphrase === undefined || passphrase === ''
       ? Buffer.concat([Buffer.of(FILE_CLEAR), key])
       : await sealFile(key, passphrase);
   try {
     createExclusively(path, content);
   } finally {
-    wipe(key, content);
+    wipe(content);
   }
 }
 
@@ -231,7 +239,8 @@ export async function loadInstallationKey(options: {
 async function readOrCreate(path: string, passphrase: string | undefined): Promise<Buffer> {
   const found = await readKeyFile(path);
   if (found) return found;
-  await createFile(path, passphrase);
+  const key = randomBytes(KEY_BYTES);
+  await saveInstallationKey(path, key, passphrase).finally(() => wipe(key));
   const createdFile = await readKeyFile(path);
   if (createdFile) return createdFile;
   throw new KeyspanError('KeyspanConfig', `The installation key in ${path} disappeared.`);

@@ -37,6 +37,7 @@ const STAYING_PREFIXES = [
   'user-secret/',
   'user-table/',
   'lease/',
+  'machine/',
   'ledger/',
   'key-reference/',
   'kms/key-store/',

@@ -12,6 +12,7 @@ import { printable } from '../../core/text/printable-text.js';
 import { callAdmin } from '../admin-client.js';
 import { verifyChain, type AuditText, type ChainReport } from './audit-chain.js';
 import { explainEntry, isDenied, mentionsDenial } from './denials.js';
+import { OtherMachines } from './other-machines.js';
 import type { SharedOptions } from '../global-options.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
 
@@ -126,17 +127,34 @@ export async function tailAudit(options: TailOptions): Promise<number> {
   requireSome(files, home);
   const follower = options.follow ? await Follower.open(home, files[0]) : undefined;
   try {
-    const last = lastLines(files, options);
+    const others = new OtherMachines(home);
+    const last = await addOthers(lastLines(files, options), others, options);
     for (const line of last) show(line, options);
     if (options.denied && last.length === 0 && !options.json) note('No denied request was found.');
     for (;;) {
       if (!follower) return EXIT.ok;
-      for (const line of await follower.read()) if (isWanted(line, options)) show(line, options);
+      const own = (await follower.read()).filter((line) => isWanted(line, options));
+      for (const line of await addOthers(own, others, { ...options, lines: Infinity }))
+        show(line, options);
       await pause(POLL_MS);
     }
   } finally {
     await follower?.close();
   }
+}
+
+/** Merges this machine's lines with those that the other machines have written. */
+async function addOthers(
+  own: string[],
+  others: OtherMachines,
+  options: TailOptions,
+): Promise<string[]> {
+  const found = (await others.read()).map((chunk) => {
+    const lines = lastLines([{ name: chunk.machine, bytes: Buffer.from(chunk.text) }], options);
+    if (chunk.isCut && lines.length < options.lines) others.noteCut(chunk);
+    return [chunk.machine, lines] as const;
+  });
+  return others.merge(own, found).slice(-options.lines);
 }
 
 function lastLines(files: readonly AuditText[], options: TailOptions): string[] {
@@ -211,7 +229,16 @@ function formatCall(entry: Entry): string {
   // automatic actions of KMS have no caller and no result
   const isCall = entry['eventType'] !== 'AwsServiceEvent';
   const [who, outcome] = isCall ? [caller, error ?? 'allowed'] : [invokedBy, undefined];
-  const parts = [entry['eventTime'], who, entry['eventName'], about, outcome, reason, hsm];
+  const parts = [
+    entry['eventTime'],
+    who,
+    entry['eventName'],
+    about,
+    outcome,
+    reason,
+    hsm,
+    entry['machine'],
+  ];
   return parts
     .filter((part) => part !== undefined && part !== '')
     .map((part) => printable(String(part)))

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome, hsmAuditPath } from '../../core/system/home.js';
 import { isHsmId } from '../../core/ids.js';
@@ -10,6 +10,7 @@ import {
   readAuditLine,
   type HsmAuditEntry,
 } from '../../protocol/hsm/audit.js';
+import { OtherMachines } from '../audit/other-machines.js';
 import type { ClusterOptions } from '../global-options.js';
 import { EXIT, note, print, printJson } from '../terminal/output.js';
 import { resolveHsm } from './selection.js';
@@ -23,8 +24,12 @@ export async function printHsmAudit(
 ): Promise<number> {
   const id = await resolveHsm(options, options.id);
   if (!isHsmId(id)) throw new KeyspanError('KeyspanUsage', `${id} is not an HSM id`);
-  const path = hsmAuditPath(findHome(options.home), id);
-  const { entries, damaged } = readAuditLog(path);
+  const home = findHome(options.home);
+  const path = hsmAuditPath(home, id);
+  const others = new OtherMachines(home);
+  const chunk = existsSync(path) ? undefined : (await others.read(id)).find(({ text }) => text);
+  if (chunk?.isCut) others.noteCut(chunk);
+  const { entries, damaged } = readAuditLog(path, chunk?.text);
   if (options.json) printJson(entries);
   else if (entries.length > 0) print(entries.map(formatAuditEntry).join('\n\n'));
   if (damaged === 0) return EXIT.ok;
@@ -37,12 +42,16 @@ interface Read {
   readonly damaged: number;
 }
 
-/** @throws KeyspanError KeyspanUsage when there is no such log */
-function readAuditLog(path: string): Read {
+/**
+ * @param remote the log, if it is on another machine
+ * @throws KeyspanError KeyspanUsage when there is no such log
+ */
+function readAuditLog(path: string, remote: string | undefined): Read {
   // read newest first, so that a concurrent rotation makes a file appear twice instead of being
   // missed
   const ages = Array.from({ length: LIMITS.hsm_audit_files_max }, (_, age) => age);
   const texts = ages.map((age) => unlessMissing(() => readFileSync(auditFile(path, age), 'utf8')));
+  texts.push(remote);
   if (texts.every((text) => text === undefined)) {
     throw new KeyspanError('KeyspanUsage', `there is no audit log ${path}`);
   }

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { FLAGS } from '../../settings/flags.js';
 import type { SettingType } from '../../settings/setting-types.js';
@@ -44,12 +45,14 @@ export function addRun(program: Command, act: Act): void {
 
 /** Adds the options that `up` and `run` pass to the daemon. */
 function withStartOptions(command: Command, flags: typeof FLAGS): Command {
-  for (const { flag, help, type } of flags) {
+  for (const { name, flag, help, type } of flags) {
     if (help === undefined) continue;
     const option = new Option(flag, help);
     if (type.choices) option.choices(type.choices);
     else if (type.range) option.argParser(integer(...type.range));
     else if (type.kind === 'list') option.argParser(each);
+    // the daemon runs in the home; a seed may be a pipe, and is opened separately
+    else if (type.kind === 'path' && name !== 'seed') option.argParser((path) => resolve(path));
     else if (type.expected) option.argParser((text) => parseValue(type, text));
     command.addOption(option);
   }

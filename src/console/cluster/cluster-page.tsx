@@ -6,6 +6,7 @@ import { frame } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { addHsm, startLoad, stopLoad } from './cluster-actions.js';
 import { Failovers } from './failovers.js';
+import { Machines } from './machines.js';
 import { RecentChanges, RecentRequests } from './recent.js';
 import { TrafficSummary } from './traffic-summary.js';
 import { Zones } from './zones.js';
@@ -54,6 +55,7 @@ export function ClusterPage() {
       )}
       <TrafficSummary traffic={latest.traffic} cluster={cluster} />
       <Zones cluster={cluster} frame={latest} />
+      <Machines frame={latest} />
       <div class="columns wide-first">
         <Failovers frame={latest} cluster={cluster} />
         <div class="stack loose">

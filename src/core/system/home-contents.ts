@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { lstatSync, readdirSync, rmdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../fallback.js';
 import type { Home } from './home.js';
@@ -38,6 +38,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
 
 const OWN_FILES =
   /^(ephemeral\.\d+|(ephemeral|attestation-root\.pem)(\.[0-9a-f]{12})?|daemon\.json(\.new)?)$/;
+const MACHINE_FILE = /^machine\.json(\.new)?$/;
 
 /**
  * Files that do not make a folder count as in use, because an empty disk, version control or a file
@@ -94,6 +95,7 @@ export function removeState(home: Home): void {
  * @returns the names of what is left
  */
 export function removeHome(home: Home): string[] {
+  if (exists(home.machine)) unlinkShared(home);
   for (const [folder, names] of FOLDERS) clear(join(home.root, folder), names);
   for (const name of list(home.root)) {
     if (isOwnFile(home, name)) rmSync(join(home.root, name));
@@ -102,8 +104,18 @@ export function removeHome(home: Home): string[] {
   return list(home.root);
 }
 
+/** The folders that are links into the shared directory if a home is one of several machines. */
+export const SHARED_FOLDERS = ['backups', 'objects'] as const;
+
+/** Their files belong to the other machines too. */
+function unlinkShared(home: Home): void {
+  for (const folder of SHARED_FOLDERS.map((name) => join(home.root, name))) {
+    if (lstatSync(folder, { throwIfNoEntry: false })?.isSymbolicLink()) unlinkSync(folder);
+  }
+}
+
 const isOwnFile = (home: Home, name: string): boolean =>
-  OWN_FILES.test(name) && !isFolder(join(home.root, name));
+  (OWN_FILES.test(name) || MACHINE_FILE.test(name)) && !isFolder(join(home.root, name));
 
 function clear(folder: string, names: Names): void {
   for (const name of list(folder).filter(names)) {

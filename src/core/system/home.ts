@@ -40,6 +40,8 @@ export interface Home {
   readonly ephemeralMark: string;
   /** records the daemon's process id and the location of its sockets */
   readonly daemonRecord: string;
+  /** says which of an installation's machines this is; only with etcd */
+  readonly machine: string;
   /**
    * the socket directory (0700); it is outside the home and short, because socket paths are limited
    * to 107 bytes
@@ -150,6 +152,7 @@ function layOut(root: string, runtime: string): Home {
     audit: join(root, 'audit'),
     ephemeralMark: join(root, 'ephemeral'),
     daemonRecord: join(root, 'daemon.json'),
+    machine: join(root, 'machine.json'),
     runtime,
     adminSocket: join(runtime, 'admin.sock'),
     pkcs11Socket: join(runtime, 'pkcs11.sock'),

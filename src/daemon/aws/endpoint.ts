@@ -4,13 +4,13 @@ import { hostname } from 'node:os';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Logger } from '../../core/system/log.js';
 import { isWildcardAddress, isLoopback, originAt } from '../../core/system/server.js';
-import { AwsServer } from '../../front/aws/server.js';
+import { AwsServer, type AwsServerOptions } from '../../front/aws/server.js';
 import { KNOWN_ACCESS_KEY } from '../../iam/callers/access-keys.js';
 import { int, object, oneOf } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
-import { describeEndpoint, type Endpoint } from '../context.js';
+import { describeEndpoint, type DaemonContext, type Endpoint } from '../context.js';
 import { newServerIdentity } from '../server-certificates.js';
 import { createAwsServices, type AwsOptions } from './services.js';
 
@@ -21,24 +21,41 @@ const DEFAULT_PORT = 4_599;
  * Opens the installation's AWS endpoint, with all its services.
  * @throws KeyspanError KeyspanConfig when the configured port is unavailable
  */
-export async function openAwsEndpoint(options: AwsOptions): Promise<void> {
-  const { config, store, callers, hsms, clock, events, log } = options;
+export async function openAwsEndpoint(options: AwsOptions): Promise<AwsServer> {
+  const isReady = (): boolean => options.hsms.clusters.own?.isServing !== false;
+  const server = createAwsServer(options, { ...createAwsServices(options), isReady });
+  if (options.isUnlisted) options.cleanup.use(server);
+  else await listenForAws(server, options);
+  return server;
+}
+
+type EndpointOptions = DaemonContext & Pick<AwsOptions, 'callers'>;
+
+export function createAwsServer(
+  { config, callers, secrets, state, clock, events, log }: EndpointOptions,
+  { isReady, ...services }: Pick<AwsServerOptions, 'services' | 'isReady' | 'forward'>,
+): AwsServer {
+  return new AwsServer({
+    ...services,
+    keys: callers.keys,
+    trustServiceHeader: config.trustServiceHeader,
+    publicDirectory: config.home.public,
+    isReady: () => state() === 'READY' && isReady(),
+    identity: () => newServerIdentity(config, secrets),
+    clock,
+    events,
+    log,
+  });
+}
+
+/** @throws KeyspanError KeyspanConfig when the configured port is unavailable */
+export async function listenForAws(server: AwsServer, options: EndpointOptions): Promise<void> {
+  const { config, store, callers, log } = options;
   if (callers.acceptsAny) {
     log.warn(
       'auth is any: anyone who can reach the AWS endpoint can act as the root of any account',
     );
   }
-  const server = new AwsServer({
-    ...createAwsServices(options),
-    keys: callers.keys,
-    trustServiceHeader: config.trustServiceHeader,
-    publicDirectory: config.home.public,
-    isReady: () => options.state() === 'READY' && hsms.clusters.own?.isServing !== false,
-    identity: () => newServerIdentity(config, options.secrets),
-    clock,
-    events,
-    log,
-  });
   const reach = await decideReach(options);
   const listenOn = (wanted: number): Promise<string> => server.listen(wanted, reach.address);
   const { port } = config;
@@ -58,7 +75,7 @@ interface Reach {
  * root has the well-known default access key. The HSMs and the XKS proxy have separate credentials
  * and listen on `bind` regardless.
  */
-async function decideReach({ config: { bind }, callers, log }: AwsOptions): Promise<Reach> {
+async function decideReach({ config: { bind }, callers, log }: EndpointOptions): Promise<Reach> {
   const address = isIP(bind) === 0 ? await resolveAddress(bind) : bind;
   if (isLoopback(address)) return { address };
   const { secretAccessKey } = callers.rootAccessKey();

@@ -22,7 +22,7 @@ export const createAwsServices = (
   queryServices: [createStsService(options), createIamService(options), createEc2Service(options)],
 });
 
-function createKmsService(kms: Kms): AwsService {
+export function createKmsService(kms: Kms): AwsService {
   const operations = operationsAt('aws', kms);
   return {
     target: 'TrentService',

@@ -19,7 +19,10 @@ import { loadAddressBlock, ensureAuthorities } from '../home/installation.js';
 import { LazyNetworks } from './networks.js';
 import { requireRelated } from './region-clusters.js';
 
-export interface ClusterServicesOptions extends Pick<ClustersOptions, 'changed' | 'repaired'> {
+export interface ClusterServicesOptions extends Pick<
+  ClustersOptions,
+  'changed' | 'repaired' | 'host'
+> {
   readonly config: DaemonConfig;
   readonly store: Store;
   readonly secrets: Secrets;
@@ -71,6 +74,7 @@ export async function openClusterServices(
       faults,
       block,
       regional: new Set(Object.values(config.regions)),
+      host: options.host,
       changed: options.changed,
       repaired: options.repaired,
       openBackup: (id) => backups.read(id),

@@ -25,10 +25,19 @@ export interface HsmServices extends ClusterServices {
   }>;
 }
 
+/** What the endpoints need of the clusters to read and compute. */
+export interface ServedClusters extends Pick<
+  HsmServices,
+  'clusters' | 'block' | 'changes' | 'account' | 'region'
+> {
+  readonly control: Pick<HsmServices['control'], 'present'>;
+  readonly networks: Pick<HsmServices['networks'], 'placement'>;
+}
+
 /** Opens the clusters without starting them, and records their changes in the audit log. */
 export async function openClusters(context: DaemonContext): Promise<HsmServices> {
   const { config, events, log } = context;
-  if (config.eniMode === 'ports' && !isLoopback(config.bind)) {
+  if (!context.isUnlisted && config.eniMode === 'ports' && !isLoopback(config.bind)) {
     log.warn({ bind: config.bind }, 'the HSMs are reachable from other machines');
   }
   const changes: HsmServices['changes'] = new EventEmitter();

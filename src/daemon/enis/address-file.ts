@@ -13,6 +13,7 @@ import {
   type HsmAddress,
   type HsmAddresses,
 } from '../../protocol/keyspan/hsm-addresses.js';
+import type { DaemonContext } from '../context.js';
 
 /** Keeps the file current in which clients look up the addresses of HSMs. */
 export class AddressFile {
@@ -30,8 +31,11 @@ export class AddressFile {
   }
 
   /** Writes synchronously, so that an address is in the file before CreateHsm returns it. */
-  update(clusters: readonly RunningCluster[]): void {
-    const addresses = replaceHsms(this.#written, clusters.flatMap(listAddresses));
+  update(clusters: readonly RunningCluster[], locate?: DaemonContext['locateEni']): void {
+    const addresses = replaceHsms(
+      this.#written,
+      clusters.flatMap((one) => listAddresses(one, locate)),
+    );
     const text = JSON.stringify(addresses);
     if (text === JSON.stringify(this.#written)) return;
     try {
@@ -44,18 +48,18 @@ export class AddressFile {
   }
 }
 
-const listAddresses = ({
-  record: { id, account, region },
-  members,
-}: RunningCluster): HsmAddress[] =>
-  members.map(({ record: hsm }) => ({
-    id: hsm.id,
+const listAddresses = (
+  { record: { id, account, region }, members }: RunningCluster,
+  locate: DaemonContext['locateEni'],
+): HsmAddress[] =>
+  members.map((member) => ({
+    id: member.id,
     cluster: id,
     account,
     region,
-    eniIp: getEniIp(hsm),
-    host: hsm.eniIp,
-    port: hsm.eniPort,
+    eniIp: getEniIp(member.record),
+    host: locate?.(member).host ?? member.record.eniIp,
+    port: member.record.eniPort,
   }));
 
 function replaceHsms(before: HsmAddresses, hsms: readonly HsmAddress[]): HsmAddresses {

@@ -9,7 +9,7 @@ import type { Logger } from '../../core/system/log.js';
 import { isWildcardAddress } from '../../core/system/server.js';
 import { Broadcast } from '../../front/websocket/broadcast.js';
 import { EniListener, type TlsIdentity } from '../../front/websocket/eni-listener.js';
-import type { DataPlane } from '../../front/hsm-users/data-plane.js';
+import type { EniDataPlane } from '../../front/hsm-users/data-plane.js';
 import { Idempotency } from '../../front/websocket/idempotency.js';
 import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
 import { WebSocketEndpoint } from '../../front/websocket/websocket.js';
@@ -17,11 +17,14 @@ import type { HsmState } from '../../protocol/keyspan/admin.js';
 import { ENDPOINTS_EVENT } from '../../protocol/keyspan/client-frames.js';
 import type { ClientServices } from '../kms/kms-services.js';
 import { computeState } from '../status.js';
+import type { DaemonContext, EniLocation } from '../context.js';
+import type { Member } from '../../cluster/records/member.js';
 
 export interface ClusterEnisOptions {
   readonly cluster: RunningCluster;
   readonly served: ClientServices;
-  readonly dataPlane: DataPlane;
+  readonly dataPlane: EniDataPlane;
+  readonly locateEni?: DaemonContext['locateEni'];
   readonly pkcs11: P11Endpoint;
   readonly events: Events;
   readonly tls: TlsIdentity;
@@ -151,13 +154,21 @@ export class ClusterEnis implements AsyncDisposable {
   #shouldBeOpen(hsm: HsmId): boolean {
     const { members } = this.#options.cluster;
     const member = members.find(({ id }) => id === hsm);
-    if (!member || member.channel) return member !== undefined;
+    if (!member || this.#locate(member).listen === undefined) return false;
+    if (member.channel) return true;
     return isExpected(member) && !members.some(({ channel }) => channel);
+  }
+
+  #locate(member: Member): EniLocation {
+    const { eniIp } = member.record;
+    return this.#options.locateEni?.(member) ?? { host: eniIp, listen: eniIp };
   }
 
   async #openEni(hsm: HsmId): Promise<void> {
     const { cluster, tls, log } = this.#options;
-    const { eniIp: ip, eniPort: port } = cluster.member(hsm).record;
+    const member = cluster.member(hsm);
+    const { eniIp, eniPort: port } = member.record;
+    const ip = this.#locate(member).listen ?? eniIp;
     const listener = new EniListener({
       ip,
       port,
@@ -184,9 +195,10 @@ export class ClusterEnis implements AsyncDisposable {
    */
   urls(host?: string): string[] {
     const { members, record } = this.#options.cluster;
-    return members.map(({ record: { eniIp, eniPort } }) => {
-      const address = host !== undefined && isWildcardAddress(eniIp) ? host : eniIp;
-      return `wss://${address}:${eniPort}/v1/${record.region}`;
+    return members.map((member) => {
+      const { host: own } = this.#locate(member);
+      const address = host !== undefined && isWildcardAddress(own) ? host : own;
+      return `wss://${address}:${member.record.eniPort}/v1/${record.region}`;
     });
   }
 

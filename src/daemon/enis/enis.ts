@@ -1,6 +1,6 @@
-import { DataPlane } from '../../front/hsm-users/data-plane.js';
+import type { EniDataPlane } from '../../front/hsm-users/data-plane.js';
 import type { P11Endpoint } from '../../front/p11-rpc/endpoint.js';
-import type { HsmServices } from '../clusters/startup.js';
+import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
 import type { ClientServices } from '../kms/kms-services.js';
 import { AddressFile } from './address-file.js';
@@ -9,7 +9,6 @@ import { InstallationEnis } from './installation-enis.js';
 
 /** The ENIs of all clusters. */
 export interface Enis {
-  readonly dataPlane: DataPlane;
   /** Starts accepting clients on the ENIs of all active HSMs, without waiting for the others. */
   admit(served: ClientServices, pkcs11: P11Endpoint): void;
   /** Waits until the ENIs of the installation's own cluster are open. */
@@ -17,24 +16,23 @@ export interface Enis {
 }
 
 /** Call this before the HSMs start, so that the first active one can supply the TLS key. */
-export function prepareEnis(context: DaemonContext, hsms: HsmServices): Enis {
-  const { secrets, events, cleanup, endpoints } = context;
-  const { clusters, control, block, changes } = hsms;
-  const dataPlane = new DataPlane({
-    findCluster: (id) => control.find(id),
-    activated: (id) => control.activated(id),
-    secrets,
-    events,
-  });
+export function prepareEnis(
+  context: DaemonContext,
+  { clusters, block, changes }: ServedClusters,
+  dataPlane: EniDataPlane,
+): Enis {
+  const { cleanup, endpoints } = context;
   const own = new InstallationEnis({ ...context, cluster: () => clusters.own, block, dataPlane });
   endpoints.push(own);
   changes.on('hsm', (cluster, hsm, state) => {
     if (cluster === clusters.own?.id) own.changed(hsm, state);
   });
   const addresses = new AddressFile(context.config.home.public, context.log);
-  const publish = (): void => addresses.update(clusters.all);
-  changes.on('added', publish).on('hsm', publish);
-  publish();
+  const publish = (): void => addresses.update(clusters.all, context.locateEni);
+  if (!context.isUnlisted) {
+    changes.on('added', publish).on('hsm', publish);
+    publish();
+  }
   const admit: Enis['admit'] = (served, pkcs11) => {
     cleanup.use(own).admit({ served, pkcs11 });
     const customers = new CustomerEnis({ ...context, clusters, served, dataPlane, pkcs11 });
@@ -42,5 +40,5 @@ export function prepareEnis(context: DaemonContext, hsms: HsmServices): Enis {
     changes.on('claimed', (cluster) => customers.claimed(cluster));
     changes.on('hsm', (cluster, hsm, state) => customers.changed(cluster, hsm, state));
   };
-  return { dataPlane, admit, open: () => own.open() };
+  return { admit, open: () => own.open() };
 }

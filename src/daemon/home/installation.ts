@@ -18,7 +18,12 @@ import { isRunning, ownIdentity, readIdentity } from '../../core/system/process-
 import { blockName, claimBlock, type Block } from '../../cluster/records/eni-addresses.js';
 import type { Reservations } from '../../cluster/records/address-reservations.js';
 import type { Secrets } from '../../cluster/records/secrets.js';
-import { certifyClient, makeAuthority, privateKeyPem } from '../../cluster/trust/certificates.js';
+import {
+  certifyClient,
+  makeAuthority,
+  privateKeyPem,
+  type KeyAndCertificate,
+} from '../../cluster/trust/certificates.js';
 import { killLeftover } from '../../hsm/supervision/process.js';
 import { accept, int, object, oneOf, text } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -144,17 +149,21 @@ function prepareRuntime(home: Home): void {
   }
 }
 
+export async function readAddressBlock(store: Store): Promise<Block | undefined> {
+  const entry = await store.get(KEYSPACE.installation);
+  return entry && decodeValue(entry.value, schema).block;
+}
+
 /** Loads the installation's address block, choosing one on the first start. */
 export async function loadAddressBlock(
   store: Store,
   config: DaemonConfig,
   reservations: Reservations,
 ): Promise<Block> {
-  const entry = await store.get(KEYSPACE.installation);
-  if (entry) {
-    const { block } = decodeValue(entry.value, schema);
-    reservations.renew(blockName(block));
-    return block;
+  const known = await readAddressBlock(store);
+  if (known) {
+    reservations.renew(blockName(known));
+    return known;
   }
   const { home, eniMode: mode, bind, hsms } = config;
   const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
@@ -193,15 +202,41 @@ async function makeAuthorities(
   const operator = makeAuthority('Operator of this installation');
   const clients = makeAuthority('Clients of this installation');
   const hardware = makeAuthority('Emulated hardware', manufacturer);
-  const principal = rootArn(config.account);
-  const root = certifyClient({ authority: clients, principal, days: YEARS_10_DAYS });
-  const { home } = config;
-  writeFileSync(home.customerCa, operator.certificate, { mode: 0o644 });
-  writeFileSync(home.clientCertificate, root.certificate, { mode: 0o644 });
-  writeFileSync(home.clientKey, privateKeyPem(root.privateKey), { mode: 0o600 });
+  writeClientFiles(config.home, { operator, clients }, config.account);
   const authorities = { aws, manufacturer, hardware, operator, clients };
   const parts = Object.entries(authorities).map(([name, made]) => secrets.newAuthority(name, made));
   await store.commit(joinParts(...parts));
+}
+
+/** Writes what clients need: the operator's CA, and a certificate for the account's root. */
+function writeClientFiles(
+  home: Home,
+  { operator, clients }: Record<'operator' | 'clients', KeyAndCertificate>,
+  account: string,
+): void {
+  const root = certifyClient({
+    authority: clients,
+    principal: rootArn(account),
+    days: YEARS_10_DAYS,
+  });
+  writeFileSync(home.customerCa, operator.certificate, { mode: 0o644 });
+  writeFileSync(home.clientCertificate, root.certificate, { mode: 0o644 });
+  writeFileSync(home.clientKey, privateKeyPem(root.privateKey), { mode: 0o600 });
+}
+
+/** Gives the home of a machine that has joined the certificates that the first one created. */
+export async function publishCertificates(
+  secrets: Secrets,
+  home: Home,
+  account: string,
+): Promise<void> {
+  await publishRoots(secrets, home, { overwrite: false });
+  if (existsSync(home.clientKey)) return;
+  const [operator, clients] = [
+    await secrets.authority('operator'),
+    await secrets.authority('clients'),
+  ];
+  writeClientFiles(home, { operator, clients }, account);
 }
 
 /** Adds the emulated AWS root to an installation created before that root existed. */

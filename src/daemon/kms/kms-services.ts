@@ -2,8 +2,10 @@ import type { Clusters } from '../../cluster/clusters.js';
 import { CloudHsmConnector } from '../../cluster/key-stores/cloudhsm-connector.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
+import type { CompletedRequests } from '../../front/websocket/idempotency.js';
+import type { KmsForwarder } from '../../kms/following.js';
 import { Kms } from '../../kms/kms.js';
-import type { HsmServices } from '../clusters/startup.js';
+import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
 import { readAttestationRoots } from './attestation-roots.js';
@@ -15,17 +17,18 @@ import { openExternalKeyStores } from './external-key-stores.js';
 export interface ClientServices {
   readonly kms: Kms;
   readonly callers: Callers;
-  readonly completions: Completions;
+  readonly completions: CompletedRequests;
 }
 
 /**
  * Opens KMS, with its callers and its connectors for each type of custom key store.
  * @throws KeyspanError KeyspanConfig
  */
-export async function openKmsServices(
+export async function openKms(
   context: DaemonContext,
-  { clusters, control, networks, account, region }: HsmServices,
-): Promise<ClientServices> {
+  { clusters, control, networks, account, region }: ServedClusters,
+  forward?: KmsForwarder,
+): Promise<Omit<ClientServices, 'completions'>> {
   const { config, store, sealer, secrets, clock, simulated, events, log, cleanup } = context;
   const vaults = createVaultDirectory(clusters, config);
   const { certificate: ownCa } = await secrets.authority('operator');
@@ -41,6 +44,8 @@ export async function openKmsServices(
   const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };
   const callers = cleanup.use(await Callers.open(callerOptions));
   const kms = await Kms.open({
+    forward,
+    collectUsage: context.collectUsage,
     store,
     sealer,
     clock,
@@ -60,7 +65,16 @@ export async function openKmsServices(
     step: async (name) => await clusters.own?.faults?.step(name),
   });
   cleanup.use(kms);
-  return { kms, callers, completions: cleanup.use(await Completions.open(context)) };
+  return { kms, callers };
+}
+
+/** Like `openKms`, for the daemon that makes the changes. */
+export async function openKmsServices(
+  context: DaemonContext,
+  hsms: ServedClusters,
+): Promise<ClientServices> {
+  const served = await openKms(context, hsms);
+  return { ...served, completions: context.cleanup.use(await Completions.open(context)) };
 }
 
 /** New keys go to their region's cluster if it has one, or else to the installation's own. */

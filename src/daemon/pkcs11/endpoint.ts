@@ -39,7 +39,8 @@ export async function openPkcs11(
       storeShownPassword({ cluster, secrets }, username, password),
   });
   const { home, pkcs11Group } = config;
-  await endpoint.listen(getPkcs11SocketPath(config), pkcs11Group && home.pkcs11Socket);
+  const link = pkcs11Group && home.pkcs11Socket;
+  if (!context.isUnlisted) await endpoint.listen(getPkcs11SocketPath(config), link);
   context.cleanup.use(endpoint);
   const tokens = new SeededTokens(context, clusters);
   const findDefault = (id: string | undefined): DefaultToken | undefined => {

@@ -73,6 +73,11 @@ export class Listener implements AsyncDisposable {
     return used;
   }
 
+  /** Serves plain HTTP on a connection that was accepted elsewhere. */
+  adopt(socket: Socket): void {
+    this.#serveHttp(socket);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     const second = this.#second && closed(this.#second);
     const end = (): void => this.#others.forEach((socket) => socket.destroy());

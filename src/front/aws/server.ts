@@ -1,5 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { RefusedCall } from '../../audit/api-call.js';
 import type { Events } from '../../audit/events.js';
 import { asBuffer } from '../../core/bytes.js';
@@ -55,6 +57,8 @@ export interface AwsServerOptions {
   readonly identity: ListenerOptions['identity'];
   /** determines the response to `GET /ping`, which load balancers and containers use */
   readonly isReady: () => boolean;
+  /** sees each request first, and returns true if it has passed it on to another daemon */
+  readonly forward?: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined;
   readonly clock: Pick<Clock, 'real'>;
   readonly events: Events;
   readonly log: Logger;
@@ -122,11 +126,17 @@ export class AwsServer implements AsyncDisposable {
     return `http://127.0.0.1:${await this.#listener.listen({ port, address })}`;
   }
 
+  /** Serves a stream that another daemon forwards. It describes the client as a socket would. */
+  accept(stream: Duplex & Pick<Socket, 'remoteAddress'>): void {
+    this.#listener.adopt(stream as Socket);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#listener[Symbol.asyncDispose]();
   }
 
   #route(request: IncomingMessage, response: ServerResponse): void {
+    if (this.#options.forward?.(request, response)) return;
     const head = readHead(request);
     const { s3 } = this.#options;
     if (s3 && isS3Request(head)) return void this.#handOver(s3, request, response, head);

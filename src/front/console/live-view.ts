@@ -66,6 +66,7 @@ export class LiveView implements Disposable {
   takeFrame(): LiveFrame | undefined {
     if (!this.#status) return undefined;
     const { state, version, home, region, account, cluster: own, clusters } = this.#status;
+    const { machine, machines, warnings } = this.#status;
     const sampler = this.#sampler;
     const atMs = Date.now();
     return {
@@ -74,6 +75,9 @@ export class LiveView implements Disposable {
       home,
       region,
       account,
+      machine,
+      machines,
+      warnings,
       atMs,
       offsetMs: this.#sources.simulated() - atMs,
       clusters: (own ? [own, ...clusters] : clusters).flatMap((one) => this.#describe(one, own)),

@@ -43,6 +43,9 @@ export type OperatorHandlers = {
   readonly [A in HsmSessionAction]: (params: HsmSessionParams<A>) => Promise<HsmSessionResults[A]>;
 };
 
+/** What the ENIs use of the data plane, which may be another daemon's. */
+export type EniDataPlane = Pick<DataPlane, 'perform' | 'getUser'>;
+
 const OPERATOR: LoginOwner = {
   name: 'operator',
   quotaGroup: 'operator',

@@ -29,6 +29,8 @@ export class AdminServer {
   readonly #log: Logger;
   readonly #metrics: Metrics;
   readonly #server: Server;
+  /** holds back the answers of `perform`, for example until other machines have the change */
+  beforeAnswer: ((name: AdminAction) => Promise<void>) | undefined;
 
   constructor(options: { handlers: Partial<AdminHandlers>; metrics: Metrics; log: Logger }) {
     this.#handlers = { ...options.handlers };
@@ -65,6 +67,15 @@ export class AdminServer {
    */
   async perform(name: AdminAction, given: unknown): Promise<object> {
     const params = readParams(name, ADMIN_ACTIONS[name], given);
+    try {
+      return await this.run(name, params);
+    } finally {
+      await this.beforeAnswer?.(name);
+    }
+  }
+
+  /** Runs an action whose parameters have been validated. */
+  async run(name: AdminAction, params: unknown): Promise<object> {
     const handler = this.#handlers[name];
     if (!handler) throw new KeyspanError('KeyspanRefused', 'The installation is still starting.');
     return await (handler as (params: unknown) => Promise<object>)(params);

@@ -152,6 +152,7 @@ export class TokenView {
   }
 
   #refreshCatalog(call: Call): Promise<void> | undefined {
+    this.cluster.requireCurrent();
     return this.#catalog.refresh((page, own) => this.objects(page, own), call);
   }
 

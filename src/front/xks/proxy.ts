@@ -130,6 +130,7 @@ export class XksProxy implements Disposable {
     if (!target) throw invalidPath();
     if (!body) throw new XksRefusal('UnsupportedOperationException', TOO_LARGE);
     if (isFull) throw new XksRefusal('ThrottlingException', 'Too many concurrent requests.');
+    this.#options.cluster.requireCurrent();
     const wire = { method, target: url, headers: readHeaders(rawHeaders), body };
     const { tenants: keys, clock } = this.#options;
     const { tenant } = authenticated(() =>

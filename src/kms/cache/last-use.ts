@@ -35,6 +35,8 @@ export interface KeyUsageOptions {
   readonly log: Logger;
   /** while this returns true, nothing is written, because the store may be an outdated copy */
   readonly isHeld?: (() => boolean) | undefined;
+  /** has the other machines store the uses that they have only in memory */
+  readonly collect?: (() => Promise<void>) | undefined;
 }
 
 const DAY_S = 86_400;
@@ -42,7 +44,6 @@ const DAY_S = 86_400;
 /**
  * Tracks the last use of each key. A request only writes to memory. New uses are stored
  * periodically and when the daemon stops, so a killed daemon loses the uses since its last write.
- * With several daemons, the last write wins.
  */
 export class KeyUsage implements AsyncDisposable {
   readonly #options: KeyUsageOptions;
@@ -86,10 +87,17 @@ export class KeyUsage implements AsyncDisposable {
   }
 
   /** @throws StoreCorrupt, StoreClosed, StoreFailed */
-  async lastUse({ path, account, region, id }: StoredKey): Promise<LastUse | undefined> {
+  async lastUse(key: StoredKey): Promise<LastUse | undefined> {
+    const { collect } = this.#options;
+    if (collect) await this.write().then(collect);
+    return await this.#read(key);
+  }
+
+  async #read({ path, account, region, id }: StoredKey): Promise<LastUse | undefined> {
+    const { store } = this.#options;
     const noted = this.#tracked.get(path);
     if (noted) return this.#toLastUse(noted);
-    const entry = await this.#options.store.get(KEYSPACE.kmsUsage(account, region, id));
+    const entry = await store.get(KEYSPACE.kmsUsage(account, region, id));
     return entry && decodeValue(entry.value, useRecord);
   }
 
@@ -108,8 +116,12 @@ export class KeyUsage implements AsyncDisposable {
    * @throws the errors of `lastUse`
    */
   async idleTime(key: StoredKey): Promise<readonly [string, readonly string[]]> {
-    const at = (await this.lastUse(key))?.at ?? this.trackedSince(key);
-    const days = Math.floor((simulatedSeconds(this.#options.clock) - at) / DAY_S);
+    const { clock, collect } = this.#options;
+    const countDays = (use: LastUse | undefined): number =>
+      Math.floor((simulatedSeconds(clock) - (use?.at ?? this.trackedSince(key))) / DAY_S);
+    const known = countDays(await this.#read(key));
+    // a revocation waits for the other machines only if they could change the answer
+    const days = known > 0 && collect ? countDays(await this.lastUse(key)) : known;
     return ['kms:TrailingDaysWithoutKeyUsage', [String(Math.max(0, days))]];
   }
 
@@ -158,7 +170,9 @@ export class KeyUsage implements AsyncDisposable {
   async #commit(uses: readonly KeyUse[]): Promise<void> {
     const written = uses.map((use) => ({ use, record: use.record, part: this.#part(use) }));
     try {
-      await this.#options.store.commit(joinParts(...written.map(({ part }) => part)));
+      const { store } = this.#options;
+      const parts = written.map(({ part }) => part);
+      await store.commit(joinParts(...(store.isShared ? await keepNewer(store, parts) : parts)));
     } catch (error) {
       // a key was changed or deleted meanwhile: the next write includes it
       if (isKeyspanError(error, 'StoreConflict')) return;
@@ -188,6 +202,20 @@ export class KeyUsage implements AsyncDisposable {
     clearTimeout(this.#timer);
     await this.write();
   }
+}
+
+/** Keeps a use from replacing a later one that another machine has stored. */
+function keepNewer(store: Store, parts: readonly CommitPart[]): Promise<CommitPart[]> {
+  const check = async ({ compares, writes }: CommitPart): Promise<CommitPart> => {
+    const [write] = writes;
+    if (write?.op !== 'put') return joinParts();
+    const stored = await store.get(write.key);
+    const timeOf = ({ value }: { value: Uint8Array }): number => decodeValue(value, useRecord).at;
+    if (stored && timeOf(stored) > timeOf(write)) return joinParts();
+    const unchanged = { key: write.key, modRevision: stored?.modRevision ?? null };
+    return { compares: [...compares, unchanged], writes };
+  };
+  return Promise.all(parts.map(check));
 }
 
 function inBatches<T>(all: readonly T[], size: number): T[][] {

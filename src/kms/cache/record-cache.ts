@@ -49,6 +49,8 @@ export class RecordCache implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #delay: ConsistencyDelay<Entry> | undefined;
   readonly grants: GrantReader;
+  /** called once the cache shows a change to a key store; it must not throw */
+  onKeyStoreChange: (() => void) | undefined;
   /** limits the number of keys, aliases and grants */
   readonly quotas: Quotas;
 
@@ -83,7 +85,7 @@ export class RecordCache implements AsyncDisposable {
     delay?: ConsistencyDelay<Entry>,
   ): Promise<RecordCache> {
     const index = new RecordIndex();
-    const opened: { snapshot?: WatchCache<StoredRecord> } = {};
+    const opened: { snapshot?: WatchCache<StoredRecord>; records?: RecordCache } = {};
     opened.snapshot = await WatchCache.open(store, KEYSPACE.kms, decodeRecord, {
       onEntry: (entry) => {
         index.put(entry);
@@ -95,9 +97,11 @@ export class RecordCache implements AsyncDisposable {
           index.remove(path);
           if (delay?.current(path)) delay.change(path, undefined);
         }
+        const listener = opened.records?.onKeyStoreChange;
+        if (listener && paths.some((path) => path.startsWith(KEYSPACE.allKmsKeyStores))) listener();
       },
     });
-    return new RecordCache(store, clock, opened.snapshot, index, delay);
+    return (opened.records = new RecordCache(store, clock, opened.snapshot, index, delay));
   }
 
   /** Finds a key that exists at the current simulated time. */

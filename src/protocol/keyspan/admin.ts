@@ -12,6 +12,7 @@ import type { NextStep } from './next-step.js';
 import { CONSOLE_ACTIONS, type ConsoleActionResults } from './console-actions.js';
 import { tokenSpecs } from './token-specs.js';
 import type { CheckReport, TracedCall, TracePage } from './pkcs11-trace.js';
+import { MACHINE_ACTIONS, type MachineResults, type MachineStatus } from './machines.js';
 
 /**
  * The operator's interface: `POST /v1/<Action>` with a JSON body on the daemon's unix socket.
@@ -43,6 +44,8 @@ export interface HsmStatus {
   readonly pid: number | null;
   /** HSM keys on the token; null while the HSM does not respond */
   readonly keys: number | null;
+  /** the name of its machine; only with etcd */
+  readonly machine?: string;
   /** why it failed */
   readonly reason?: string;
 }
@@ -108,6 +111,11 @@ export interface StatusDocument {
   };
   /** clusters created with CreateCluster */
   readonly clusters: readonly ClusterStatus[];
+  /** the name of this machine, and all machines; only with etcd */
+  readonly machine?: string;
+  readonly machines?: readonly MachineStatus[];
+  /** what the operator of several machines should know */
+  readonly warnings?: readonly string[];
   /** only in the `softhsm` profile */
   readonly tokens?: readonly TokenStatus[];
   /** the settings that the daemon started with, except secrets; absent up to 0.2.0 */
@@ -321,6 +329,7 @@ export const ADMIN_ACTIONS = {
   FaultAdd: object({ cluster, hsm: text({ max: 64 }), rule: anything }),
   FaultList: empty,
   FaultClear: empty,
+  ...MACHINE_ACTIONS,
   StoreAdopt: object({ cluster }),
   ClusterEndpoints: object({ cluster }),
   ClusterCheck: object({ cluster, repair: orElse(flag, false) }),
@@ -397,7 +406,8 @@ export const ADMIN_ACTIONS = {
 export type AdminAction = keyof typeof ADMIN_ACTIONS;
 
 /** The results of the actions. */
-export interface AdminResults extends ConsoleActionResults, HsmSessionResults, KeyResults {
+export interface AdminResults
+  extends MachineResults, ConsoleActionResults, HsmSessionResults, KeyResults {
   Status: InstallationStatus;
   Credentials: CredentialsDocument;
   /** the latest seal in the audit log's file */

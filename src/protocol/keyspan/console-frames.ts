@@ -7,7 +7,7 @@ import type { LoadStatus } from './console-actions.js';
  */
 export interface LiveFrame extends Pick<
   InstallationStatus,
-  'state' | 'version' | 'home' | 'region' | 'account'
+  'state' | 'version' | 'home' | 'region' | 'account' | 'machine' | 'machines' | 'warnings'
 > {
   /** the machine's time, in milliseconds since 1970 */
   readonly atMs: number;

@@ -1,0 +1,37 @@
+import { findHome } from '../../core/system/home.js';
+import { callAdmin, callLongRunning } from '../admin-client.js';
+import { writeOutputFile } from '../files/file-target.js';
+import type { SharedOptions } from '../global-options.js';
+import { machineTable } from '../status-text.js';
+import { EXIT, note, printJson, printResult } from '../terminal/output.js';
+
+export async function invite(
+  options: SharedOptions & { readonly output?: string },
+): Promise<number> {
+  const { output, json } = options;
+  const issued = await callLongRunning(findHome(options.home), 'MachineInvite', {});
+  if (output === undefined) printResult(options, issued, issued.invitation);
+  else writeOutputFile(output, `${issued.invitation}\n`, { isPrivate: true });
+  if (!json) {
+    note(
+      `This invitation works once, until ${issued.expires}. ` +
+        'Keep it secret: it gives access to all keys.\n' +
+        'On the new machine, run: keyspan up --store URL --join FILE --shared DIR --advertise HOST',
+    );
+  } else if (output !== undefined) printJson({ expires: issued.expires });
+  return EXIT.ok;
+}
+
+export async function listMachines(options: SharedOptions): Promise<number> {
+  const { machines = [] } = await callAdmin(findHome(options.home), 'Status');
+  const alone = 'This installation keeps its records in SQLite, so it has only this machine.';
+  return printResult(options, { machines }, machines.length > 0 ? machineTable(machines) : alone);
+}
+
+export async function removeMachine(
+  options: SharedOptions & { readonly name: string },
+): Promise<number> {
+  const { name } = options;
+  const removed = await callLongRunning(findHome(options.home), 'MachineRemove', { name });
+  return printResult(options, removed, `Machine ${name} was removed. Delete its home.`);
+}

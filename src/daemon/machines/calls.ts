@@ -1,0 +1,72 @@
+import { X509Certificate } from 'node:crypto';
+import type { ClientChain } from '../../cluster/trust/client-chain.js';
+import type { CommitPart } from '../../core/commit.js';
+import type { HsmId } from '../../core/ids.js';
+import type { EniCaller } from '../../front/hsm-users/data-plane.js';
+import type { RemoteClient } from '../../front/p11-rpc/server.js';
+import type { RequestIdentity } from '../../front/websocket/idempotency.js';
+import type { KmsCall } from '../../kms/following.js';
+import type { Method, Tunnel } from '../../machines/peers/messages.js';
+import type { HsmSessionAction } from '../../protocol/hsm/session.js';
+import type { AdminAction, SeedResult } from '../../protocol/keyspan/admin.js';
+import type { Seed } from '../seed/seed-file.js';
+
+/** What a replica forwards to the leader. */
+
+/** A `Call` on its way to another machine. */
+export interface SentCall {
+  readonly requestId: string;
+  readonly timeoutMs: number;
+  readonly entry?: HsmId | undefined;
+  /** present if the request has an idempotency token */
+  readonly identity?: RequestIdentity | undefined;
+}
+
+/** A client's certificates in PEM. */
+type SentChain = readonly string[] | undefined;
+
+export const sendChain = (chain: ClientChain | undefined): SentChain => chain?.map(String);
+export const receiveChain = (chain: SentChain): ClientChain | undefined =>
+  chain?.map((pem) => new X509Certificate(pem));
+
+export interface Answer {
+  readonly result: Record<string, unknown>;
+  readonly servedBy?: HsmId | undefined;
+}
+
+export const KMS: Method<Omit<KmsCall, 'call'> & { call: SentCall }, Answer> = { name: 'kms' };
+
+export const HSM_USER: Method<
+  {
+    action: HsmSessionAction;
+    params: Readonly<Record<string, unknown>>;
+    caller: Omit<EniCaller, 'call' | 'chain'> & { chain: SentChain };
+    call: SentCall;
+  },
+  /** `user` is the HSM user of a new login */
+  Answer & { user?: string | undefined }
+> = { name: 'hsm-user' };
+
+/** `file` names a file in the shared directory, which takes the place of `params.path`. */
+export const OPERATOR: Method<{ action: AdminAction; params: object; file?: string }, object> = {
+  name: 'operator',
+};
+
+export const SEED: Method<Seed, SeedResult> = { name: 'seed' };
+export const COMMIT: Method<CommitPart, number> = { name: 'commit' };
+
+/** One HTTP request for the AWS endpoint, with what its policies may ask about the connection. */
+export const AWS: Tunnel<{ remoteAddress: string | undefined; encrypted: boolean }> = {
+  tunnel: 'aws',
+};
+
+/** Returns once the answer that came through a tunnel may be passed on. */
+export const CONFIRM: Method<undefined, void> = { name: 'confirm' };
+
+/** A PKCS #11 application of the `softhsm` profile, whose tokens only the leader mounts. */
+export const PKCS11: Tunnel<{ remote?: Omit<RemoteClient, 'chain'> & { chain: SentChain } }> = {
+  tunnel: 'pkcs11',
+};
+
+/** Asks any machine to store the last uses of keys that it has only in memory. */
+export const WRITE_USAGE: Method<undefined, void> = { name: 'write-usage' };

@@ -1,0 +1,86 @@
+import { once } from 'node:events';
+import { request as send, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import { deadlineIn } from '../../core/deadline.js';
+import { isKeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { limitBodyTime } from '../../front/aws/request-body.js';
+import { CUT_OFF } from '../../machines/leases/read-lease.js';
+import { AWS, CONFIRM } from './calls.js';
+import type { Machine } from './machine.js';
+
+/** The requests that a replica answers itself. KMS forwards its own changes. */
+const isOwn = ({ method, url = '', headers }: IncomingMessage): boolean =>
+  method === 'POST' ? url === '/' && isKms(headers['x-amz-target']) : isOwnRoute(url, headers);
+
+const isKms = (target: unknown): boolean =>
+  typeof target === 'string' && target.startsWith('TrentService.');
+
+/** A signed request with such a path is for a bucket of that name. */
+const isOwnRoute = (url: string, { authorization }: IncomingMessage['headers']): boolean =>
+  authorization === undefined && /^\/(?:ping|public\/[^?]*)$/.test(url);
+
+/**
+ * Passes a request of the AWS endpoint on to the leader as it is, whatever its service.
+ * @returns false if this machine serves the request itself
+ */
+export function forwardHttp(
+  machine: Machine,
+  request: IncomingMessage,
+  response: ServerResponse,
+): boolean {
+  const isLocal = isOwn(request);
+  if (isLocal && (machine.lease.isHeld || request.method !== 'POST')) return false;
+  // without a lease not even a refusal can be trusted, because an access key may be new
+  if (isLocal) refuse(request, response, CUT_OFF);
+  else {
+    relay(machine, request, response).catch((error: unknown) => {
+      refuse(request, response, isKeyspanError(error) ? error.message : 'The leader was lost.');
+    });
+  }
+  return true;
+}
+
+async function relay(
+  { leader: link, peers }: Machine,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const { remoteAddress, encrypted = false } = request.socket as Partial<TLSSocket>;
+  const { stream, leader } = await link.open(AWS, { remoteAddress, encrypted });
+  if (response.destroyed || request.socket.destroyed) return void stream.destroy();
+  response.once('close', () => stream.destroy());
+  const { method, url: path, rawHeaders: headers } = request;
+  const createConnection = (): Socket => stream as Socket;
+  const forwarded = send({ method, path, headers, setHost: false, createConnection });
+  forwarded.on('error', () => undefined).once('continue', () => response.writeContinue());
+  if (request.headers.expect !== undefined) forwarded.flushHeaders();
+  request.pipe(forwarded);
+  const [answer] = (await once(forwarded, 'response')) as [IncomingMessage];
+  answer.on('error', () => response.destroy());
+  await peers.call(leader, CONFIRM, undefined, deadlineIn(LIMITS.request_timeout_ms));
+  response.writeHead(answer.statusCode ?? 502, withoutConnectionHeaders(answer.rawHeaders));
+  answer.pipe(response);
+}
+
+/** These describe the tunnel, not the client's connection. */
+function withoutConnectionHeaders(raw: readonly string[]): string[] {
+  const isKept = (name = ''): boolean =>
+    !/^(?:connection|keep-alive|transfer-encoding)$/i.test(name);
+  return raw.filter((_, at) => isKept(raw[at - (at % 2)]));
+}
+
+/** Answers 503, which AWS's SDKs retry. */
+function refuse(request: IncomingMessage, response: ServerResponse, message: string): void {
+  if (response.headersSent) return void response.destroy();
+  const isJson = request.headers['x-amz-target'] !== undefined;
+  const isQuery = request.headers['content-type']?.startsWith('application/x-www-form-urlencoded');
+  const error = `<Error><Code>ServiceUnavailable</Code><Message>${message}</Message></Error>`;
+  const xml = isQuery ? `<ErrorResponse>${error}</ErrorResponse>` : error;
+  const body = isJson ? JSON.stringify({ __type: 'ServiceUnavailableException', message }) : xml;
+  limitBodyTime(request.unpipe().resume(), response);
+  const type = isJson ? 'application/x-amz-json-1.1' : 'text/xml';
+  response.writeHead(503, { 'content-type': type, 'content-length': Buffer.byteLength(body) });
+  response.end(body);
+}

@@ -1,0 +1,153 @@
+import type { Duplex } from 'node:stream';
+import type { Call } from '../../core/call.js';
+import type { CommitPart } from '../../core/commit.js';
+import { deadlineIn } from '../../core/deadline.js';
+import { KeyspanError } from '../../core/errors.js';
+import { CHANGE_OBJECT, changeObject } from '../../machines/hsms/forwarded-objects.js';
+import {
+  AWAIT_USERS,
+  CHANGE_USER,
+  changeUser,
+  SYNC_LOCK,
+} from '../../machines/hsms/forwarded-users.js';
+import { JOIN } from '../../machines/joining/admission.js';
+import type { Method, Tunnel } from '../../machines/peers/messages.js';
+
+import type { InstallationKey } from '../../store/sealed.js';
+import type { DaemonContext } from '../context.js';
+import { applySeed } from '../seed/apply-seed.js';
+import * as calls from './calls.js';
+import type { Leadership } from './leader.js';
+import type { Machine } from './machine.js';
+
+/** Everything that the replicas forward arrives here, and is confirmed before it is answered. */
+export class LeaderRoutes {
+  readonly #machine: Machine;
+  readonly #tunnels = new Set<Duplex>();
+  #leadership: Leadership | undefined;
+
+  constructor(machine: Machine, { events }: DaemonContext, key: InstallationKey) {
+    this.#machine = machine;
+    this.#routeClients();
+    this.#routeClusters();
+    machine.server.handle(calls.COMMIT, (part) => this.#require().term.store.commit(check(part)));
+    machine.server.handle(
+      JOIN,
+      async (request, invitation) => {
+        const { admission, confirm } = this.#require();
+        const { name } = await admission.admit(request, invitation);
+        events.operatorEvent({ action: 'machine join', target: name });
+        await confirm();
+        return key.reveal();
+      },
+      'invitation',
+    );
+  }
+
+  /** @param leadership undefined while this machine is not the leader */
+  serve(leadership: Leadership | undefined): void {
+    this.#leadership = leadership;
+    for (const stream of this.#tunnels) stream.destroy();
+  }
+
+  #require(): Leadership {
+    if (this.#leadership?.term.isValid) return this.#leadership;
+    throw new KeyspanError('KeyspanUnavailable', 'The new leader is not ready yet.');
+  }
+
+  /** Errors are confirmed too: "not found" may be the answer to a repeated revocation. */
+  #route<P, R>(
+    method: Method<P, R>,
+    work: (params: P, leadership: Leadership, from: string) => Promise<R>,
+    isChange: (params: P) => boolean = () => true,
+  ): void {
+    this.#machine.server.handle(method, async (params, from) => {
+      const leadership = this.#require();
+      try {
+        return await work(params, leadership, from);
+      } finally {
+        if (isChange(params)) await leadership.confirm();
+      }
+    });
+  }
+
+  #tunnel<P>(tunnel: Tunnel<P>, take: (stream: Duplex, params: P, to: Leadership) => void): void {
+    this.#machine.server.handleTunnel(tunnel, (params) => {
+      const leadership = this.#require();
+      return (stream) => {
+        this.#tunnels.add(stream.once('close', () => this.#tunnels.delete(stream)));
+        take(stream, params, leadership);
+      };
+    });
+  }
+
+  #routeClients(): void {
+    this.#route(calls.KMS, async (request, leadership) => {
+      const { action, params, encoding, caller, door } = request;
+
+      const call = receiveCall(request.call, leadership);
+      const result = await leadership.served.kms.perform(
+        action,
+        params,
+        encoding,
+        caller,
+        call,
+        door,
+      );
+      return { result, servedBy: call.servedBy };
+    });
+    this.#route(calls.HSM_USER, async ({ action, params, caller, ...sent }, leadership) => {
+      const { dataPlane } = leadership;
+      const call = receiveCall(sent.call, leadership);
+      const chain = calls.receiveChain(caller.chain);
+      const result: object = await dataPlane.perform(action, params, { ...caller, chain, call });
+      const user = 'session' in result ? dataPlane.getUser(result.session) : undefined;
+      return { result: { ...result }, servedBy: call.servedBy, user };
+    });
+    this.#route(
+      calls.OPERATOR,
+      ({ action, params, file }, { admin }) => {
+        const path = file && this.#machine.shared?.locate(file);
+        return admin.run(action, path === undefined ? params : { ...params, path });
+      },
+      // the status must answer quickly while a machine is failing
+      ({ action }) => action !== 'Status',
+    );
+    this.#route(calls.SEED, (seed, { seedTarget }) => applySeed(seed, seedTarget));
+    this.#route(calls.CONFIRM, () => Promise.resolve());
+    this.#tunnel(calls.AWS, (stream, client, { aws }) => aws.accept(Object.assign(stream, client)));
+    this.#tunnel(calls.PKCS11, (stream, { remote }, { pkcs11 }) => {
+      pkcs11.accept(stream, remote && { ...remote, chain: calls.receiveChain(remote.chain) });
+    });
+  }
+
+  #routeClusters(): void {
+    const { peers } = this.#machine;
+    this.#route(CHANGE_OBJECT, (change, { hsms: { clusters } }, from) =>
+      changeObject(change, from, { clusters, peers }),
+    );
+    this.#route(CHANGE_USER, (request, { hsms }) => changeUser(request, hsms.clusters));
+    this.#route(SYNC_LOCK, async ({ cluster, username }, { hsms }) => {
+      await hsms.clusters.get(cluster)?.users.syncLock(username);
+    });
+    this.#route(AWAIT_USERS, async (cluster, { hsms }) => {
+      await hsms.clusters.get(cluster)?.users.betweenChanges(() => Promise.resolve());
+    });
+  }
+}
+
+function receiveCall({ timeoutMs, identity, ...sent }: calls.SentCall, to: Leadership): Call {
+  const completion = identity && to.served.completions.of(identity);
+  return { ...sent, deadline: deadlineIn(timeoutMs), completion };
+}
+
+/** The last uses of keys, references for session keys, and a password after C_SetPIN. */
+const REPLICA_PREFIXES = ['kms-usage/', 'key-reference/', 'user-secret/'];
+
+/** @throws KeyspanError KeyspanRefused if a replica has no business writing these keys */
+function check(part: CommitPart): CommitPart {
+  const isAllowed = (key: string): boolean => REPLICA_PREFIXES.some((one) => key.startsWith(one));
+  const other = part.writes.find(({ key }) => !isAllowed(key));
+  if (other) throw new KeyspanError('KeyspanRefused', `Only the leader may write ${other.key}.`);
+  return part;
+}

@@ -1,0 +1,154 @@
+import { once } from 'node:events';
+import { Secrets } from '../../cluster/records/secrets.js';
+import { KeyspanError } from '../../core/errors.js';
+import { snapshotHandlers } from '../../front/operator/snapshot-actions.js';
+import { LeadingHost } from '../../machines/hsms/leading-host.js';
+import { removeMachine, tendMachines } from '../../machines/hsms/placement.js';
+import { ViewPublisher } from '../../machines/hsms/view-publisher.js';
+import { Admission } from '../../machines/joining/admission.js';
+import { Barrier } from '../../machines/leases/barrier.js';
+import { awaitIsolation } from '../../machines/leases/isolation.js';
+import type { Term } from '../../machines/leases/term.js';
+import { Cleanup } from '../cleanup.js';
+import type { DaemonContext, DaemonState } from '../context.js';
+import { OperatorClock } from '../operator-clock.js';
+import { startJobs, startServices, type Services } from '../services.js';
+import { WRITE_USAGE } from './calls.js';
+import type { Machine } from './machine.js';
+import { describeMachines } from './status.js';
+
+/** The leader's services during one term. */
+export interface Leadership extends Services {
+  readonly term: Term;
+  readonly admission: Admission;
+  /** Waits until what these services have done so far binds on every machine. */
+  readonly confirm: () => Promise<void>;
+}
+
+/**
+ * Does what a restarted daemon does on a single machine, on the fenced store and without listeners,
+ * until the term ends.
+ * @param serve offers the services to the replicas; it is called with undefined before they stop
+ */
+export async function lead(
+  term: Term,
+  { machine, daemon }: { readonly machine: Machine; readonly daemon: DaemonContext },
+  serve: (leadership: Leadership | undefined) => void,
+): Promise<void> {
+  const { signal } = term.ending;
+  const cleanup = new Cleanup();
+  let state: DaemonState = 'STARTING';
+  try {
+    await machine.roster.waitFor(term.number);
+    const context = await createContext(term, machine, { ...daemon, cleanup, state: () => state });
+    const services = await startServices(context, undefined);
+    const leadership = await takeOver(term, machine, context, services);
+    state = 'READY';
+    startJobs(context, services);
+    serve(leadership);
+    void resignIfIsolated(term, machine, context);
+    if (!signal.aborted) await once(signal, 'abort');
+  } finally {
+    state = 'STOPPING';
+    term.ending.abort();
+    serve(undefined);
+    await cleanup.run((err) => daemon.log.warn({ err }, "a leader's service did not stop cleanly"));
+  }
+}
+
+async function createContext(
+  term: Term,
+  machine: Machine,
+  daemon: DaemonContext,
+): Promise<DaemonContext> {
+  const { store, ending } = term;
+  const clock = daemon.cleanup.use(await OperatorClock.open(store));
+  return {
+    ...daemon,
+    config: { ...daemon.config, xksPort: undefined },
+    store,
+    secrets: new Secrets(store, daemon.sealer),
+    clock,
+    simulated: () => clock.simulated(),
+    ending,
+    endpoints: [],
+    isUnlisted: true,
+    locateEni: ({ record }) => ({ host: record.eniIp, listen: undefined }),
+    host: new LeadingHost(term, machine.roster, machine.access),
+    collectUsage: () => collectUsage(machine),
+    describeMachines: (status) => describeMachines(status, machine),
+  };
+}
+
+/** One after another, because their commits for the same key would conflict. */
+async function collectUsage({ roster, peers }: Machine): Promise<void> {
+  for (const { id } of roster.present) {
+    await peers.call(id, WRITE_USAGE, undefined).catch(() => undefined);
+  }
+}
+
+async function takeOver(
+  term: Term,
+  machine: Machine,
+  { version, clock, log, cleanup, events }: DaemonContext,
+  services: Services,
+): Promise<Leadership> {
+  const { roster, peers, authority, shared, record } = machine;
+  const { clusters } = services.hsms;
+  const views = await ViewPublisher.start(term, clusters, log);
+  cleanup.defer(() => views[Symbol.dispose]());
+  await views.publish();
+  const barrier = new Barrier(term, roster, peers);
+  const confirm = async (): Promise<void> => {
+    await views.publish();
+    await barrier.pass();
+  };
+  const leader = { name: record.name, version };
+  const real = (): number => clock.real();
+  const admission = new Admission({ store: term.store, roster, authority, shared, leader, real });
+  const placement = { term, roster, clusters, log };
+  void tendMachines(placement);
+  // the console calls the actions directly
+  services.admin.beforeAnswer = async (name) => (name === 'Status' ? undefined : await confirm());
+  services.admin.add({
+    ...snapshotHandlers(refuseSnapshots),
+    FaultAdd: refuseFaults,
+    MachineInvite: async () => {
+      const invitation = await admission.invite();
+      events.operatorEvent({ action: 'invite' });
+      return invitation;
+    },
+    MachineRemove: async ({ name }) => {
+      await removeMachine(name, placement);
+      events.operatorEvent({ action: 'machine remove', target: name });
+      return { name };
+    },
+  });
+  return { ...services, term, admission, confirm };
+}
+
+function refuseSnapshots(): never {
+  const message =
+    "Snapshots are not available with etcd, because they live in one daemon's memory. " +
+    'Use a seed file, or a backup.';
+  throw new KeyspanError('KeyspanRefused', message);
+}
+
+function refuseFaults(): never {
+  const message =
+    'Injected faults are not available with etcd. ' +
+    'Use keyspan hsm kill or pause, or stop a machine.';
+  throw new KeyspanError('KeyspanRefused', message);
+}
+
+async function resignIfIsolated(
+  term: Term,
+  machine: Machine,
+  context: DaemonContext,
+): Promise<void> {
+  // longer than a lease, so that machines that have died no longer count
+  const limitMs = 1_500 * context.config.leaseSeconds;
+  if (!(await awaitIsolation(machine, limitMs, term.ending.signal))) return;
+  context.log.warn('this machine cannot reach most of the others, and resigns as the leader');
+  term.ending.abort();
+}

@@ -1,0 +1,42 @@
+import { hostname } from 'node:os';
+import { KeyspanError } from '../../core/errors.js';
+import { isWildcardAddress } from '../../core/system/server.js';
+import type { Application } from '../../machines/joining/admission.js';
+import { loadIdentity, type Identity } from '../../machines/records/identity.js';
+import { parseAddress } from '../../settings/setting-types.js';
+import type { DaemonConfig } from '../config.js';
+
+const DEFAULT_PORT = 4_600;
+const HOSTNAME_MAX_CHARS = 56;
+
+/** This machine's settings, completed with those that its home remembers. */
+export interface MachineOptions {
+  readonly identity: Identity;
+  readonly application: Application;
+  /** where it listens for the other machines */
+  readonly address: { readonly host: string; readonly port: number };
+}
+
+/** @throws KeyspanError KeyspanConfig */
+export function readMachineOptions(config: DaemonConfig): MachineOptions {
+  if (config.faults) {
+    const message =
+      'Injected faults are not available with etcd, because they live in one daemon. ' +
+      'Use keyspan hsm kill or pause, or stop a machine.';
+    throw new KeyspanError('KeyspanConfig', message);
+  }
+  const identity = loadIdentity(config.home, config);
+  const { host = '127.0.0.1', port = DEFAULT_PORT } = parseAddress(identity.advertise ?? '') ?? {};
+  if (isWildcardAddress(host)) {
+    const message = `The other machines cannot reach ${host}. Give an address with --advertise.`;
+    throw new KeyspanError('KeyspanConfig', message);
+  }
+  const { machine: name, zone } = config;
+  const application = {
+    id: identity.id,
+    name,
+    zone,
+    hostname: hostname().slice(0, HOSTNAME_MAX_CHARS),
+  };
+  return { identity, application, address: { host, port } };
+}

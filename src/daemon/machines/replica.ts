@@ -1,0 +1,146 @@
+import type { Member } from '../../cluster/records/member.js';
+import { Secrets } from '../../cluster/records/secrets.js';
+import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { AdminServer, type AdminHandlers } from '../../front/operator/admin.js';
+import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import { currentRevision } from '../../store/revision.js';
+import type { Store } from '../../store/store.js';
+import { daemonHandlers, listenForOperator } from '../admin-socket.js';
+import { createAwsServer, listenForAws } from '../aws/endpoint.js';
+import { createKmsService } from '../aws/services.js';
+import type { ServedClusters } from '../clusters/startup.js';
+import type { DaemonConfig } from '../config.js';
+import type { DaemonContext, EniLocation } from '../context.js';
+import { prepareEnis, type Enis } from '../enis/enis.js';
+import { publishCertificates } from '../home/installation.js';
+import { openKms } from '../kms/kms-services.js';
+import { OperatorClock } from '../operator-clock.js';
+import { openPkcs11 } from '../pkcs11/endpoint.js';
+import { createTracing } from '../pkcs11/tracing.js';
+import { collectStatus } from '../status.js';
+import { XksEndpoint } from '../xks/endpoint.js';
+import { auditHandlers } from './audit-files.js';
+import { WRITE_USAGE } from './calls.js';
+import * as forward from './forward-calls.js';
+import { forwardHttp } from './forward-http.js';
+import { forwardOperator } from './forward-operator.js';
+import type { Machine } from './machine.js';
+import { followClusters } from './replica-clusters.js';
+import { completeStatus, machineMetrics } from './status.js';
+
+export interface Replica {
+  readonly hsms: ServedClusters;
+  readonly status: () => Promise<InstallationStatus>;
+  /** opens the listeners that need an HSM */
+  readonly open: () => Promise<void>;
+}
+
+/**
+ * Starts every listener of this machine. It builds only the services that read and compute, and
+ * forwards all else, so a new service runs on the leader unless it is added here.
+ * @param local the home's own store
+ */
+export async function startReplica(
+  daemon: DaemonContext,
+  machine: Machine,
+  local: Store,
+): Promise<Replica> {
+  const context = await createContext(daemon, machine);
+  const { config, cleanup, log, events } = context;
+  const hsms = await followClusters(context, machine);
+  const { clusters } = hsms;
+  await publishCertificates(context.secrets, config.home, hsms.account);
+  const enis = prepareEnis(context, hsms, forward.forwardHsmUsers(machine));
+  const xks = cleanup.use(await XksEndpoint.open(context, clusters));
+  await hsms.start();
+
+  const status = async (): Promise<InstallationStatus> =>
+    await completeStatus(await collectStatus(context, hsms), machine);
+  const handlers = { ...forwardOperator(machine), ...daemonHandlers(context, status) };
+  const admin = new AdminServer({ handlers, metrics: events.metrics, log });
+  admin.add(auditHandlers(config.home, machine));
+  events.metrics.addSource(() => machineMetrics(machine));
+  await listenForOperator(context, admin, clusters);
+  const applications = await serveApplications(context, machine, hsms);
+  admin.add(applications.handlers);
+
+  const { kms, callers } = await openKms(context, hsms, forward.forwardKms(machine));
+  machine.server.handle(WRITE_USAGE, () => kms.memory.write());
+  // caches that were being opened took no part in the leader's waits
+  await machine.reach(await currentRevision(machine.store));
+  const aws = createAwsServer(
+    { ...context, callers },
+    {
+      services: [createKmsService(kms)],
+      isReady: () => machine.lease.isHeld && canServeKms(clusters.own),
+      forward: (request, response) => forwardHttp(machine, request, response),
+    },
+  );
+  await listenForAws(aws, { ...context, callers, store: local });
+  enis.admit({ kms, callers, completions: forward.FORWARDED_COMPLETIONS }, applications.endpoint);
+  return { hsms, status, open: () => openListeners(enis, xks) };
+}
+
+const canServeKms = (own: RunningCluster | undefined): boolean =>
+  own?.members.some(({ supervisor }) => supervisor.laggingChannel) ?? true;
+
+async function openListeners(enis: Enis, xks: XksEndpoint): Promise<void> {
+  await enis.open();
+  await xks.listen();
+}
+
+async function createContext(daemon: DaemonContext, machine: Machine): Promise<DaemonContext> {
+  const { store, identity, record } = machine;
+  const { advertise, shared } = identity;
+  const remembered = {
+    advertise,
+    shared,
+    machine: record.name,
+    zone: record.zone as DaemonConfig['zone'],
+  };
+  const clock = daemon.cleanup.use(await OperatorClock.open(store));
+  return {
+    ...daemon,
+    // the leader stores the root's access key
+    config: { ...daemon.config, ...remembered, accessKey: undefined },
+    store,
+    secrets: new Secrets(store, daemon.sealer),
+    clock,
+    simulated: () => clock.simulated(),
+    locateEni: (member) => locateEni(member, machine, daemon),
+  };
+}
+
+/**
+ * An ENI listens on its HSM's machine. In the mode `ports` its record has the first machine's
+ * `bind` address, which means nothing on the others.
+ */
+function locateEni(
+  { id, record: { eniIp } }: Member,
+  { roster, record }: Machine,
+  { config: { bind } }: DaemonContext,
+): EniLocation {
+  const machine = roster.placement(id);
+  const isHere = machine === record.id;
+  if (eniIp.startsWith('127.')) return { host: eniIp, listen: isHere ? eniIp : undefined };
+  const host = roster.presence(machine ?? '')?.host ?? eniIp;
+  return { host, listen: isHere ? bind : undefined };
+}
+
+/** Opens the PKCS #11 endpoint. Only the leader mounts the tokens of the `softhsm` profile. */
+async function serveApplications(
+  context: DaemonContext,
+  machine: Machine,
+  { clusters }: ServedClusters,
+): Promise<
+  Pick<Awaited<ReturnType<typeof openPkcs11>>, 'endpoint'> & { handlers: Partial<AdminHandlers> }
+> {
+  const tracing = createTracing(clusters, context.log);
+  context.cleanup.use(tracing.tracer);
+  const { endpoint, handlers } = await openPkcs11(context, clusters, tracing.tracer);
+  if (context.config.pkcs11Profile !== 'softhsm') {
+    return { endpoint, handlers: { ...handlers, ...tracing.handlers } };
+  }
+  endpoint.divert((stream, remote) => forward.forwardApplication(machine, stream, remote));
+  return { endpoint, handlers: {} };
+}

@@ -1,0 +1,104 @@
+import { deadlineIn, hasPassed, pause, type Deadline } from '../../core/deadline.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { Election } from '../../machines/leases/election.js';
+import type { Term } from '../../machines/leases/term.js';
+import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
+import type { InstallationKey } from '../../store/sealed.js';
+import type { Store } from '../../store/store.js';
+import type { ServedClusters } from '../clusters/startup.js';
+import type { DaemonContext } from '../context.js';
+import type { Seed } from '../seed/seed-file.js';
+import { CONFIRM } from './calls.js';
+import { forwardSeed } from './forward-operator.js';
+import { lead } from './leader.js';
+import { LeaderRoutes } from './leader-routes.js';
+import { openMachine, stop, type Machine } from './machine.js';
+import { startReplica } from './replica.js';
+
+/** How long a start waits for this machine's own HSMs once another one can serve. */
+const SETTLE_MS = 5_000;
+
+interface HomeParts {
+  readonly key: InstallationKey;
+  /** the home's own store */
+  readonly local: Store;
+  readonly seed: Seed | undefined;
+}
+
+/** Starts a daemon whose store is etcd (src/machines/DESIGN.md). */
+export async function startMachine(
+  context: DaemonContext,
+  { key, local, seed }: HomeParts,
+): Promise<{ status: () => Promise<InstallationStatus> }> {
+  const machine = await openMachine(context);
+  const routes = new LeaderRoutes(machine, context, key);
+  const leadTerm = (term: Term): Promise<void> =>
+    lead(term, { machine, daemon: context }, (now) => routes.serve(now)).catch((error: unknown) => {
+      // what keeps a single daemon from starting is reported in the same way
+      const isFatal =
+        isKeyspanError(error, 'KeyspanConfig') || machine.roster.machines.length === 1;
+      if (isFatal && context.state() === 'STARTING') stop(context, error as Error);
+      throw error;
+    });
+  const { store, log, cleanup } = context;
+  const { roster, lease, record } = machine;
+  cleanup.use(new Election({ store, roster, lease, machine: record.id, lead: leadTerm, log }));
+
+  const start = {
+    machine,
+    context,
+    deadline: deadlineIn(context.config.startTimeoutSeconds * 1_000),
+  };
+  await waitUntil(start, 'No machine became the leader in time.', () => isLed(machine));
+  if (seed) await forwardSeed(machine, seed);
+  const { hsms, status, open } = await startReplica(context, machine, local);
+  await waitForHsms(start, hsms);
+  await open();
+  return { status };
+}
+
+interface Start {
+  readonly machine: Machine;
+  readonly context: DaemonContext;
+  readonly deadline: Deadline;
+}
+
+async function waitUntil(
+  { context, deadline }: Start,
+  failure: string,
+  isDone: () => boolean | Promise<boolean>,
+): Promise<void> {
+  const { signal } = context.ending;
+  while (!(await isDone())) {
+    if (signal.aborted) {
+      if (isKeyspanError(signal.reason)) throw signal.reason;
+      throw new KeyspanError('KeyspanRefused', 'The start was cancelled.');
+    }
+    if (hasPassed(deadline)) throw new KeyspanError('KeyspanDeadlineExceeded', failure);
+    await pause(LIMITS.machine_retry_ms / 2, signal);
+  }
+}
+
+/** Whether a leader has started, and so has created whatever a new installation lacks. */
+async function isLed({ roster, peers }: Machine): Promise<boolean> {
+  const leader = roster.leader?.machine;
+  if (leader === undefined) return false;
+  const confirmed = peers.call(leader, CONFIRM, undefined, deadlineIn(LIMITS.request_timeout_ms));
+  return await confirmed.then(() => true).catch(() => false);
+}
+
+/** Waits for a new machine to get its HSM, and briefly for the HSMs that are expected. */
+async function waitForHsms(start: Start, { clusters }: ServedClusters): Promise<void> {
+  const { roster, record } = start.machine;
+  const isEquipped = (): boolean => roster.machine(record.id)?.needsHsm !== true;
+  // with many keys the HSM may take longer, while the machine already serves from the others
+  const patience = Math.min(start.deadline - SETTLE_MS * 2, deadlineIn(LIMITS.join_timeout_ms / 2));
+  await waitUntil(start, '', () => isEquipped() || hasPassed(patience));
+  const settled = deadlineIn(SETTLE_MS);
+  const isComplete = (): boolean =>
+    clusters.all.every(({ members }) =>
+      members.every(({ channel, supervisor }) => channel ?? !supervisor.isExpected),
+    );
+  await waitUntil({ ...start, deadline: Infinity }, '', () => isComplete() || hasPassed(settled));
+}

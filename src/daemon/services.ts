@@ -1,0 +1,98 @@
+import type { AwsServer } from '../front/aws/server.js';
+import { DataPlane } from '../front/hsm-users/data-plane.js';
+import type { AdminServer } from '../front/operator/admin.js';
+import type { P11Endpoint } from '../front/p11-rpc/endpoint.js';
+import { rootCredentialHandlers } from '../front/operator/credential-actions.js';
+import type { InstallationStatus } from '../protocol/keyspan/admin.js';
+import { openAdminSocket, serviceHandlers } from './admin-socket.js';
+import { openAwsEndpoint } from './aws/endpoint.js';
+import {
+  openClusters,
+  waitForCluster,
+  waitForOtherClusters,
+  type HsmServices,
+} from './clusters/startup.js';
+import { prepareConsole } from './console/startup.js';
+import type { DaemonContext } from './context.js';
+import { prepareEnis } from './enis/enis.js';
+import { openKmsServices, type ClientServices } from './kms/kms-services.js';
+import { openPkcs11 } from './pkcs11/endpoint.js';
+import { createTracing } from './pkcs11/tracing.js';
+import { applySeed, type SeedTarget } from './seed/apply-seed.js';
+import type { Seed } from './seed/seed-file.js';
+import { collectStatus } from './status.js';
+import { XksEndpoint } from './xks/endpoint.js';
+
+/** The services of a daemon that makes changes: a single one, or the leader of several. */
+export interface Services {
+  readonly status: () => Promise<InstallationStatus>;
+  readonly hsms: HsmServices;
+  readonly served: ClientServices;
+  readonly dataPlane: DataPlane;
+  readonly admin: AdminServer;
+  readonly aws: AwsServer;
+  readonly pkcs11: P11Endpoint;
+  readonly seedTarget: SeedTarget;
+}
+
+/** Builds each service in order. They are stopped in reverse order. */
+export async function startServices(
+  context: DaemonContext,
+  seed: Seed | undefined,
+): Promise<Services> {
+  const { config, cleanup, ending } = context;
+  const hsms = await openClusters(context);
+  const { clusters } = hsms;
+  const dataPlane = createDataPlane(context, hsms);
+  const enis = prepareEnis(context, hsms, dataPlane);
+  const xks = cleanup.use(await XksEndpoint.open(context, clusters));
+  await Promise.all(clusters.all.map((cluster) => cluster.start()));
+
+  // these open while the HSM processes start, so that they do not delay startup
+  const status = (): Promise<InstallationStatus> => collectStatus(context, hsms);
+  const tracing = createTracing(clusters, context.log);
+
+  const admin = await openAdminSocket(context, { hsms, dataPlane, xks, tracing, status });
+  cleanup.use(tracing.tracer);
+  const pkcs11 = await openPkcs11(context, clusters, tracing.tracer);
+  const served = await openKmsServices(context, hsms);
+  const aws = await openAwsEndpoint({ ...context, ...served, hsms });
+  admin.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
+  admin.add(pkcs11.handlers);
+
+  const own = clusters.own?.record;
+  const seedTarget = { ...context, served, own, tokens: pkcs11.tokens, signal: ending.signal };
+  const acceptClients = (): void => {
+    enis.admit(served, pkcs11.endpoint);
+    admin.add(serviceHandlers(context, { hsms, served, seedTarget }));
+  };
+  // with a seed, clients are accepted only after it has been applied
+  if (!seed) acceptClients();
+  const others = waitForOtherClusters(context, clusters);
+  if (clusters.own) await waitForCluster(context, clusters.own);
+  if (seed) {
+    // the seed's keys may belong in a region's cluster
+    if (Object.keys(config.regions).length > 0) await others;
+    await applySeed(seed, seedTarget);
+    acceptClients();
+  }
+  await enis.open();
+  await xks.listen();
+  await others;
+  await prepareConsole({ ...context, ...served, hsms, admin, dataPlane, status });
+  return { status, hsms, served, dataPlane, admin, aws, pkcs11: pkcs11.endpoint, seedTarget };
+}
+
+export function startJobs({ clock }: DaemonContext, { hsms, served }: Services): void {
+  const jobs = [hsms.jobs, served.kms.jobs];
+  for (const job of jobs) job.start();
+  clock.onMove(() => jobs.forEach((job) => job.wake()));
+}
+
+const createDataPlane = ({ secrets, events }: DaemonContext, { control }: HsmServices): DataPlane =>
+  new DataPlane({
+    findCluster: (id) => control.find(id),
+    activated: (id) => control.activated(id),
+    secrets,
+    events,
+  });

@@ -1,0 +1,84 @@
+import { randomUUID } from 'node:crypto';
+import * as fs from 'node:fs';
+import { join, resolve } from 'node:path';
+import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+
+/** names the installation, so that a missing mount is not taken for an empty directory */
+const MARKER = 'installation';
+const EXCHANGE = 'exchange';
+
+/** The directory that all machines mount, for backups and S3 objects. */
+export class SharedDirectory {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /**
+   * @param mayCreate whether the directory may be a new one
+   * @throws KeyspanError KeyspanConfig unless it is this installation's
+   */
+  open(installation: string, { mayCreate }: { readonly mayCreate: boolean }): void {
+    const marker = join(this.path, MARKER);
+    const found = tryOr(() => fs.readFileSync(marker, 'utf8').trim(), undefined);
+    if (found === installation) return;
+    if (found !== undefined) throw this.#unusable('belongs to another installation');
+    if (!mayCreate) throw this.#unusable("is not the one that this installation's machines share");
+    this.#attempt(() => {
+      fs.mkdirSync(join(this.path, EXCHANGE), { recursive: true, mode: 0o700 });
+      fs.writeFileSync(marker, `${installation}\n`, { flush: true });
+    });
+  }
+
+  /** Replaces a folder of the home with a link to the shared one, and moves its files there. */
+  link(folder: string, name: string): void {
+    const target = resolve(this.path, name);
+    this.#attempt(() => {
+      fs.mkdirSync(target, { recursive: true, mode: 0o700 });
+      const found = fs.lstatSync(folder, { throwIfNoEntry: false });
+      if (found?.isSymbolicLink() && fs.readlinkSync(folder) === target) return;
+      const hasFiles = fs.existsSync(folder) && fs.realpathSync(folder) !== fs.realpathSync(target);
+      if (hasFiles) fs.cpSync(`${folder}/`, target, { recursive: true, dereference: true });
+      fs.rmSync(folder, { recursive: true, force: true });
+      fs.symlinkSync(target, folder);
+    });
+  }
+
+  /** A name for a file that one machine hands to another. It is deleted when disposed. */
+  newFile(): { readonly name: string; readonly path: string } & Disposable {
+    const name = randomUUID();
+    const path = this.locate(name);
+    return { name, path, [Symbol.dispose]: () => fs.rmSync(path, { force: true }) };
+  }
+
+  /** Writes a file that only a machine with the very same directory can see. */
+  writeProbe(): ReturnType<SharedDirectory['newFile']> {
+    const probe = this.newFile();
+    this.#attempt(() => fs.writeFileSync(probe.path, '', { flush: true }));
+    return probe;
+  }
+
+  hasProbe(name: string): boolean {
+    // listing the folder makes an NFS client drop what it has cached about it
+    return tryOr(() => fs.readdirSync(join(this.path, EXCHANGE)).includes(name), false);
+  }
+
+  locate(name: string): string {
+    return join(this.path, EXCHANGE, name);
+  }
+
+  #attempt(work: () => void): void {
+    try {
+      work();
+    } catch (cause) {
+      throw this.#unusable(`cannot be written (${(cause as Error).message})`);
+    }
+  }
+
+  #unusable(problem: string): KeyspanError {
+    const message = `The directory ${this.path} ${problem}. Check its mount and --shared.`;
+    return new KeyspanError('KeyspanConfig', message);
+  }
+}

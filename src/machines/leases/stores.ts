@@ -1,0 +1,23 @@
+import type { CommitPart } from '../../core/commit.js';
+import type { Store } from '../../store/store.js';
+
+/**
+ * A store that reads from `store` and commits in another way. It is a new object, so its caches are
+ * waited for separately. Disposing it leaves `store` open.
+ */
+export const withCommit = (
+  store: Store,
+  commit: (part: CommitPart) => Promise<number>,
+  openedAt = store.openedAt,
+): Store => ({
+  id: store.id,
+  isShared: store.isShared,
+  openedAt,
+  commit,
+  get: (key) => store.get(key),
+  range: (prefix, options) => store.range(prefix, options),
+  watch: (prefix, afterRevision) => store.watch(prefix, afterRevision),
+  session: (ttlMs) => store.session(ttlMs),
+  compact: (revision) => store.compact(revision),
+  [Symbol.asyncDispose]: () => Promise.resolve(),
+});

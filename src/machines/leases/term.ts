@@ -1,0 +1,98 @@
+import type { CommitPart, Compare } from '../../core/commit.js';
+import { hasPassed } from '../../core/deadline.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { KEYSPACE } from '../../store/keyspace.js';
+import type { Range, Store, StoreSession } from '../../store/store.js';
+import { withCommit } from './stores.js';
+import { LIMITS } from '../../core/limits.js';
+
+/** One period in which this machine is the leader. It fences all of the leader's commits. */
+export class Term {
+  /** the revision of the leader's key */
+  readonly number: number;
+  /** Its commits succeed only while the leader's key is unchanged. */
+  readonly store: Store;
+  /** aborted when the term is over; abort it to resign */
+  readonly ending = new AbortController();
+  readonly #session: StoreSession;
+  readonly #commits = new Set<Promise<unknown>>();
+  readonly #unfenced: Store;
+  #revision: number;
+  #isOver = false;
+
+  constructor(store: Store, session: StoreSession, number: number) {
+    this.number = this.#revision = number;
+    this.#session = session;
+    this.#unfenced = store;
+    // tokens are compared with the store as this leader found it (cluster/keys/store-age.ts)
+    const fenced = withCommit(store, (part) => this.#commit(part), number);
+    this.store = { ...fenced, range: (...range) => this.#range(...range) };
+    const { signal } = this.ending;
+    session.lost.addEventListener('abort', () => this.ending.abort(), { signal });
+    const timer = setInterval(() => this.isValid, LIMITS.peer_ping_interval_ms);
+    signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  /** While this is true, no other machine can have been elected. It never becomes true again. */
+  get isValid(): boolean {
+    if (!this.#isOver && hasPassed(this.#session.validUntil)) {
+      // commits may have failed meanwhile, and only a new start cleans up after them
+      this.#isOver = true;
+      queueMicrotask(() => this.ending.abort());
+    }
+    return !this.#isOver;
+  }
+
+  /** The newest revision that a request so far can have written or seen. */
+  async newestRevision(): Promise<number> {
+    // a cache can show a commit before the commit returns
+    await Promise.allSettled(this.#commits);
+    return this.#revision;
+  }
+
+  /** Lets the other machines elect a leader at once. */
+  async resign(): Promise<void> {
+    this.#isOver = true;
+    this.ending.abort();
+    const writes = [{ op: 'delete', key: KEYSPACE.machineLeader }] as const;
+    try {
+      if (!this.#session.lost.aborted)
+        await this.#unfenced.commit({ compares: [], writes, fence: this.#fence });
+    } catch (error) {
+      if (isKeyspanError(error, 'StoreFenced')) return;
+      // the key must not outlive the term, so give up the lease that it belongs to
+      await this.#session[Symbol.asyncDispose]();
+    }
+  }
+
+  /**
+   * A revision that is read here may become a token's watermark. One from a later term would make
+   * the next leader take the store for an old copy.
+   */
+  async #range(...range: Parameters<Store['range']>): Promise<Range> {
+    const found = await this.#unfenced.range(...range);
+    if (!this.isValid) throw new KeyspanError('StoreFenced');
+    return found;
+  }
+
+  get #fence(): Compare {
+    return { key: KEYSPACE.machineLeader, modRevision: this.number };
+  }
+
+  async #commit(part: CommitPart): Promise<number> {
+    if (!this.isValid) throw new KeyspanError('StoreFenced');
+    const commit = this.#unfenced.commit({ ...part, fence: this.#fence }).then((revision) => {
+      this.#revision = Math.max(this.#revision, revision);
+      return revision;
+    });
+    this.#commits.add(commit);
+    try {
+      return await commit;
+    } catch (error) {
+      if (isKeyspanError(error, 'StoreFenced')) this.ending.abort();
+      throw error;
+    } finally {
+      this.#commits.delete(commit);
+    }
+  }
+}

@@ -1,0 +1,48 @@
+import type { Duplex } from 'node:stream';
+import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Roster } from '../records/roster.js';
+import type { Method, Tunnel } from './messages.js';
+import type { Peers } from './peers.js';
+
+/**
+ * The way to the leader, for everything that is forwarded. The leader's own clients take it too. A
+ * request waits for an election to end, and is repeated only if it is known to have had no effect.
+ */
+export class LeaderLink {
+  readonly #peers: Peers;
+  readonly #roster: Roster;
+
+  constructor(peers: Peers, roster: Roster) {
+    this.#peers = peers;
+    this.#roster = roster;
+  }
+
+  /** @throws the leader's error, or those of `Peers` */
+  call<P, R>(method: Method<P, R>, params: P, deadline: Deadline): Promise<R> {
+    return this.#retry(deadline, (leader) => this.#peers.call(leader, method, params, deadline));
+  }
+
+  /** @throws KeyspanError KeyspanUnavailable */
+  open<P>(tunnel: Tunnel<P>, params: P): Promise<{ stream: Duplex; leader: string }> {
+    return this.#retry(Infinity, async (leader) => {
+      return { stream: await this.#peers.open(leader, tunnel, params), leader };
+    });
+  }
+
+  async #retry<T>(deadline: Deadline, attempt: (leader: string) => Promise<T>): Promise<T> {
+    const until = Math.min(deadline, deadlineIn(LIMITS.request_timeout_ms));
+    for (;;) {
+      try {
+        const { leader } = this.#roster;
+        if (leader) return await attempt(leader.machine);
+        throw new KeyspanError('KeyspanUnavailable', 'No machine is the leader at the moment.');
+      } catch (error) {
+        const isLast = hasPassed(until - 2 * LIMITS.machine_retry_ms);
+        if (!isKeyspanError(error, 'KeyspanUnavailable') || isLast) throw error;
+      }
+      await this.#roster.changes.wait(LIMITS.machine_retry_ms);
+    }
+  }
+}

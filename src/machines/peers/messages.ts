@@ -1,0 +1,57 @@
+import type { Readable } from 'node:stream';
+import { deserialize, serialize } from 'node:v8';
+import { isErrorCode, isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+
+/**
+ * What machines say to each other. Each call or tunnel is one HTTP/2 stream. Only daemons of the
+ * same version connect, so the values need no schemas and no versions of their own.
+ */
+
+/** A request with one response. The optional field exists only to carry the types. */
+export interface Method<P, R> {
+  readonly name: string;
+  readonly signature?: (params: P) => R;
+}
+
+/** A stream of bytes in both directions. Its parameters are sent as JSON. */
+export interface Tunnel<P> {
+  readonly tunnel: string;
+  readonly signature?: (params: P) => void;
+}
+
+export const PARAMS_HEADER = 'keyspan-params';
+/** present if the request failed */
+export const ERROR_HEADER = 'keyspan-error';
+
+/** The default of 64 KiB would let one stream that is not being read hold up the others. */
+export const SESSION_WINDOW_BYTES = 16 << 20;
+export const SESSION_MEMORY_MB = 256;
+
+export const encodeMessage = (value: unknown): Buffer => serialize(value);
+
+/** @throws if the stream ends early or the message is too large */
+export async function readMessage(stream: Readable): Promise<unknown> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  // the stream's other direction stays open for the response
+  for await (const chunk of stream.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    size += chunk.length;
+    if (size > LIMITS.peer_message_max_bytes) throw new Error('the message is too large');
+    chunks.push(chunk);
+  }
+  return deserialize(Buffer.concat(chunks));
+}
+
+const MESSAGE_MAX_CHARS = 4_096;
+
+export function encodeError(error: unknown): string {
+  const { code, message } = isKeyspanError(error) ? error : new KeyspanError('InternalFailure');
+  const text = JSON.stringify([code, message.slice(0, MESSAGE_MAX_CHARS)]);
+  return Buffer.from(text).toString('base64');
+}
+
+export function decodeError(header: string): KeyspanError {
+  const [code, message] = JSON.parse(Buffer.from(header, 'base64').toString()) as [string, string];
+  return new KeyspanError(isErrorCode(code) ? code : 'InternalFailure', message);
+}
