@@ -72,7 +72,9 @@ describe("the page's commands, run in order,", () => {
 
   test('create signatures that OpenSSL and jose verify', () => {
     const output = outputs.get('Signatures');
-    expect(output).toMatch(/^[\da-f-]{36}\nVerified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/);
+    expect(output).toMatch(
+      /^[\da-f-]{36}\nVerified OK\nvalid: RSASSA_PSS_SHA_256 by arn:\S+\nbob\n$/,
+    );
   });
 
   test('import key material', () => {
