@@ -1,0 +1,16 @@
+import { test } from 'vitest';
+import { awsCli } from '../support/aws-cli.js';
+import { outputIn } from '../support/installed-project.js';
+import { withoutNpm } from '../support/manual-examples.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { expectWalkthrough } from '../support/walkthrough.js';
+
+test("a script that follows AWS's user guide signs with token=hsm1, also over mutual TLS", async () => {
+  const folder = temporaryDirectory();
+  const PATH = `${await awsCli()}:${withoutNpm().PATH}`;
+  const env = { PATH, KEYSPAN_HOME: `${folder}/home`, AWS_EC2_METADATA_DISABLED: 'true' };
+  const cleanUp = "trap 'npx keyspan down --delete --yes' EXIT";
+  await expectWalkthrough(['docs/cloudhsm-client.md'], (script) =>
+    outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
+  );
+}, 400_000);
