@@ -8,6 +8,7 @@ import { KMS_LIMITS } from './limits/kms.js';
 import { MACHINE_LIMITS } from './limits/machines.js';
 import { PKCS11_LIMITS } from './limits/pkcs11.js';
 import { STORAGE_LIMITS } from './limits/storage.js';
+import { VPC_LIMITS } from './limits/vpc.js';
 
 /**
  * All of Keyspan's limits (src/ARCHITECTURE.md, "Promises"). The last part of each name is its
@@ -24,4 +25,5 @@ export const LIMITS = {
   ...MACHINE_LIMITS,
   ...PKCS11_LIMITS,
   ...STORAGE_LIMITS,
+  ...VPC_LIMITS,
 } as const;

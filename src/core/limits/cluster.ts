@@ -1,6 +1,4 @@
-import { VPC_LIMITS } from './vpc.js';
-
-/** The limits of clusters, their networks and the CloudHSM API. */
+/** The limits of clusters and of the CloudHSM API. */
 export const CLUSTER_LIMITS = {
   // cluster
   attempts_max: 6,
@@ -36,5 +34,4 @@ export const CLUSTER_LIMITS = {
   cluster_logins_max: 900,
   // CloudHSM (CloudHSM V2 API)
   resource_tags_max: 50,
-  ...VPC_LIMITS,
 } as const;
