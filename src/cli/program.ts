@@ -7,6 +7,7 @@ import { addAws, addCeremony, addCloudhsmCli } from './definitions/aws.js';
 import { addBackups } from './definitions/backups.js';
 import { addCertificates } from './definitions/certificates.js';
 import { addClock } from './definitions/clock.js';
+import { addCloudhsmClient } from './definitions/cloudhsm-client.js';
 import { addCluster, addStore } from './definitions/cluster.js';
 import { addCompletion } from './definitions/completion.js';
 import { addConsole, addLoad } from './definitions/console.js';
@@ -115,6 +116,7 @@ const COMMANDS: readonly (readonly [names: string, add: (program: Command, act: 
   ['aws', addAws],
   ['ceremony', addCeremony],
   ['cloudhsm-cli', addCloudhsmCli],
+  ['cloudhsm-client', addCloudhsmClient],
   ['pkcs11 doctor', addPkcs11],
   ['key', addKeys],
   ['call encrypt decrypt', addCryptography],

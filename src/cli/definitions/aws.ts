@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { addCloudhsmClient } from './cloudhsm-client.js';
 import { caller, withShared, type Act } from './shared-options.js';
 
 /** All remaining arguments go to the AWS CLI, including options and `help`. */
@@ -39,7 +38,6 @@ export function addCeremony(program: Command, act: Act): void {
 
 /** All remaining arguments go to `cloudhsm-cli`. */
 export function addCloudhsmCli(program: Command, act: Act): void {
-  addCloudhsmClient(program, act);
   program
     .command('cloudhsm-cli')
     .description("manage HSM users and keys as in CloudHSM's CLI: keyspan cloudhsm-cli user list")

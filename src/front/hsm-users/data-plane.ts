@@ -11,6 +11,7 @@ import { validate } from '../../protocol/schema.js';
 import {
   HSM_SESSION_ACTIONS,
   isClusterAction,
+  isKeyCreation,
   type HsmSessionAction,
   type HsmSessionParams,
 } from '../../protocol/hsm/session.js';
@@ -52,20 +53,12 @@ const OPERATOR: LoginOwner = {
   logins_max: LIMITS.cli_sessions_max,
 };
 
-/** Actions that create keys. */
-const KEY_CREATION: ReadonlySet<string> = new Set([
-  'KeyGenerate',
-  'KeyGeneratePair',
-  'KeyImport',
-  'KeyUnwrap',
-] satisfies HsmSessionAction[]);
-
 /**
  * Applies the defaults of `cloudhsm-cli`, which the operator uses: it checks the availability of
  * new keys.
  */
 function withCloudHsmDefaults<P>(action: HsmSessionAction, params: P): P {
-  if (!KEY_CREATION.has(action)) return params;
+  if (!isKeyCreation(action)) return params;
   const { availabilityCheck = true } = params as { availabilityCheck?: boolean };
   return { ...params, availabilityCheck };
 }
