@@ -51,6 +51,10 @@ export class RequestSampler {
   readonly #durations = new Durations();
   readonly #hsmDurations = new Map<string, Durations>();
   #requestsWanted: number = LIMITS.console_samples_per_frame_max;
+  /** samples are spread over a frame, because consecutive requests tend to come from one HSM */
+  #skipUntil = 0;
+  #skipMax = 0;
+  #countAtFrame = 0;
   #failoversWanted: number = LIMITS.console_samples_per_frame_max;
 
   /** This runs for every request while a page is open, so most calls must only count. */
@@ -65,7 +69,8 @@ export class RequestSampler {
       return;
     }
     if (hsm !== undefined && hsmMs !== undefined) this.#findDurations(hsm).add(hsmMs);
-    if (this.#requestsWanted > 0) {
+    if (this.#requestsWanted > 0 && this.count > this.#skipUntil) {
+      this.#skipUntil = this.count + Math.floor(Math.random() * this.#skipMax);
       this.#requestsWanted -= 1;
       this.requests = withNewest(this.requests, sample(request));
     }
@@ -73,6 +78,8 @@ export class RequestSampler {
 
   /** Returns the totals for a frame, and starts to sample for the next one. */
   endFrame(): Omit<Traffic, 'rate'> {
+    this.#skipMax = (this.count - this.#countAtFrame) / LIMITS.console_samples_per_frame_max;
+    this.#skipUntil = this.#countAtFrame = this.count;
     this.#requestsWanted = this.#failoversWanted = LIMITS.console_samples_per_frame_max;
     return { latency: this.#durations.read(), failed: this.#failed, failedOver: this.#failedOver };
   }

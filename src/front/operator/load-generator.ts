@@ -82,14 +82,13 @@ export class LoadGenerator implements Disposable {
     for (let sent = 0; sent < count; sent += 1) void this.#send(hsms[this.#turn++ % hsms.length]);
   }
 
-  /** @returns whether the given HSM served the request */
+  /** @returns whether the request succeeded */
   async #send(hsm: HsmId | undefined): Promise<boolean> {
-    const call = newLoadCall(hsm);
     this.#inflight += 1;
     try {
-      await this.#plan.send(call);
+      await this.#plan.send(newLoadCall(hsm));
       this.#succeeded += 1;
-      return call.servedBy === hsm;
+      return true;
     } catch {
       // the audit log has the error
       this.#failed += 1;
