@@ -79,13 +79,19 @@ async function watchPage(page, route, load) {
   return { ...figure, problems, lines: [line, ...problems] };
 }
 
+/** Runs in the page, because Playwright's own waiting checks too seldom. */
+const waitForKey = (alias) => `new Promise(function check(resolve) {
+  if (document.querySelector('tbody')?.textContent.startsWith('${alias}')) resolve();
+  else setTimeout(check, 5, resolve);
+})`;
+
 /** The time from typing an alias until its key is listed, including the pause after typing. */
 async function timeSearch(page) {
   const samples = [];
   for (let at = KEYS / 10; at < KEYS; at += KEYS / 10) {
     const begin = performance.now();
     await page.getByLabel('Search').fill(aliasName(at));
-    await page.getByRole('link', { name: aliasName(at) }).waitFor();
+    await page.evaluate(waitForKey(aliasName(at)));
     samples.push(performance.now() - begin);
   }
   const [name, value] = ['page search', median(samples)];

@@ -271,6 +271,16 @@ test('a denial is found in the audit log, understood and fixed', async () => {
   expect(await scene.run(`${explain}`)).toContain('ALLOWED');
 });
 
+test('the audit log samples heavy traffic, and says so', async () => {
+  await tab.go('audit?load=shown');
+  await tab.sees('Live');
+  await scene.run('keyspan load start --rate 1000');
+  await tab.sees(/^Sampling/);
+  await tab.sees(/\d records skipped here/);
+  await scene.run('keyspan load stop');
+  expect(await tab.page.getByRole('button', { expanded: false }).count()).toBeLessThanOrEqual(100);
+});
+
 describe('hostile text stays text', () => {
   const HOSTILE = `<img src=x onerror=alert(1)>'"$(touch pwned)\`touch pwned\`\\\u202e\u001b[2J`;
   const TAG = '<img src=x onerror=alert(1)>';

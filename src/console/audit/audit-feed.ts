@@ -1,13 +1,16 @@
 import { useRef, useState } from 'preact/hooks';
+import type { AuditPage } from '../../protocol/keyspan/console-api.js';
 import { call, type ApiError } from '../state/api.js';
 import { useRepeated, useSettled } from '../state/query.js';
 import { toRow, type AuditRow } from './audit-rows.js';
 
 const ROWS_MAX = 100;
+/** Once records are being skipped anyway, drawing more of them would only slow the page down. */
+const SAMPLE_ROWS = 10;
 const UPDATE_MS = 1_000;
 
 export interface FeedRow extends AuditRow {
-  /** the number of records just before this one that were not searched */
+  /** the number of records just before this one that were skipped */
   readonly gap?: number;
 }
 
@@ -36,25 +39,21 @@ export function useAuditFeed(search: object, isPaused: boolean): Feed {
         ...(JSON.parse(filter) as object),
         after: before.newest,
       });
-      const gap = before.rows ? page.unsearched : 0;
-      const added = page.records.map((record, at) => ({
-        ...toRow(record),
-        gap: at === page.records.length - 1 ? gap : 0,
-      }));
-      const all = [...added, ...(before.rows ?? [])];
-      const hasOlder = (before.hasOlder ?? page.unsearched > 0) || all.length > ROWS_MAX;
-      if (isCurrent())
-        setFeed({
-          filter,
-          newest: page.newest,
-          rows: all.slice(0, ROWS_MAX),
-          hasOlder,
-          isSampling: gap > 0,
-        });
+      if (isCurrent()) setFeed({ ...addPage(before, page), filter });
     } catch (error) {
       const isLost = (error as ApiError).code === 'KeyspanConnection';
       if (isCurrent() && !isLost) setFeed({ ...before, error: error as ApiError });
     }
   });
   return feed;
+}
+
+function addPage(before: Feed, { records, newest, unsearched }: AuditPage): Feed {
+  const isSampling = before.rows !== undefined && unsearched > 0;
+  const added: FeedRow[] = records.slice(0, isSampling ? SAMPLE_ROWS : ROWS_MAX).map(toRow);
+  const oldest = isSampling ? added.pop() : undefined;
+  if (oldest) added.push({ ...oldest, gap: oldest.sequence - (before.newest ?? 0) - 1 });
+  const rows = [...added, ...(before.rows ?? [])];
+  const hasOlder = (before.hasOlder ?? unsearched > 0) || rows.length > ROWS_MAX;
+  return { newest, rows: rows.slice(0, ROWS_MAX), hasOlder, isSampling };
 }
