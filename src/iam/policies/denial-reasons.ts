@@ -62,6 +62,8 @@ function describeGap(request: AccessRequest, { resource }: Policies, gap: Policy
   if (gap !== 'identity-based policy') return `The caller's ${gap} does not allow ${action}.`;
   const none = `identity policy of the caller allows ${action}`;
   if (isForeign) return `Access to another account needs both sides, and no ${none}.`;
+  // within its account, a bucket needs no policy that delegates to IAM
+  if (resource && policy === 'bucket policy') return `Neither the ${policy} nor any ${none}.`;
   return resource ? `The ${policy} leaves the decision to IAM, and no ${none}.` : `No ${none}.`;
 }
 

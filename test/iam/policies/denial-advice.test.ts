@@ -131,3 +131,12 @@ test('wildcards and variables in the name of a resource match nothing else', () 
   expect(isAllowed(object('ab${aws:sourcevpc}'), fixes)).toBe(false);
   expect(isAllowed(object('*?vpc-1'), fixes)).toBe(false);
 });
+
+test('a bucket policy is named as an alternative to the identity policies', () => {
+  const delegating = { ...UNRELATED, Principal: { AWS: ROOT }, Action: '*' };
+  const policies = { 'resource-based policy': [delegating] };
+  const check = buildCheck({ caller: ALICE, action: 's3:GetObject', policies });
+  expect(explainDenial([check]).reason).toBe(
+    'Neither the bucket policy nor any identity policy of the caller allows s3:GetObject.',
+  );
+});
