@@ -82,8 +82,8 @@ export class Machines implements AsyncDisposable {
   }
 
   /** @param settings every machine's keyspan.yaml */
-  static async open(settings: object = {}): Promise<Machines> {
-    return new Machines(await startEtcd(), settings);
+  static async open(settings: object = {}, etcdFlags: string[] = []): Promise<Machines> {
+    return new Machines(await startEtcd(...etcdFlags), settings);
   }
 
   /** A machine that has not been started. */

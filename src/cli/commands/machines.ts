@@ -1,4 +1,5 @@
 import { findHome } from '../../core/system/home.js';
+import { line } from '../../core/text/printable-text.js';
 import { callAdmin, callLongRunning } from '../admin-client.js';
 import { writeOutputFile } from '../files/file-target.js';
 import type { SharedOptions } from '../global-options.js';
@@ -10,11 +11,11 @@ export async function invite(
 ): Promise<number> {
   const { output, json } = options;
   const issued = await callLongRunning(findHome(options.home), 'MachineInvite', {});
-  if (output === undefined) printResult(options, issued, issued.invitation);
+  if (output === undefined) printResult(options, issued, line`${issued.invitation}`);
   else writeOutputFile(output, `${issued.invitation}\n`, { isPrivate: true });
   if (!json) {
     note(
-      `This invitation works once, until ${issued.expires}. ` +
+      line`This invitation works once, until ${issued.expires}. ` +
         'Keep it secret: it gives access to all keys.\n' +
         'On the new machine, run: keyspan up --store URL --join FILE --shared DIR --advertise HOST',
     );

@@ -1,10 +1,13 @@
 import { createHash } from 'node:crypto';
+import { readFileSync, readlinkSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { KeyAndCertificate } from '../../cluster/trust/certificates.js';
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { CommitPart } from '../../core/commit.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { SHARED_FOLDERS } from '../../core/system/home-contents.js';
 import { ClusterCatalog } from '../../machines/hsms/cluster-catalog.js';
@@ -164,5 +167,11 @@ function describePresence({
       .digest('hex')
       .slice(0, 3);
   const settings = Object.fromEntries(COMMON_SETTINGS.map((name) => [name, digest(config[name])]));
-  return { version, leaseMs: config.leaseSeconds * 1_000, settings };
+  return { version, network: identifyNetwork(), leaseMs: config.leaseSeconds * 1_000, settings };
+}
+
+/** Containers on one Linux kernel each have their own loopback addresses. */
+function identifyNetwork(): string {
+  const boot = (): string => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+  return tryOr(() => `${boot()} ${readlinkSync('/proc/self/ns/net')}`, hostname());
 }

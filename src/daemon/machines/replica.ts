@@ -1,6 +1,7 @@
 import type { Member } from '../../cluster/records/member.js';
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
+import { isLoopback } from '../../core/system/server.js';
 import { AdminServer, type AdminHandlers } from '../../front/operator/admin.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { currentRevision } from '../../store/revision.js';
@@ -112,8 +113,9 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
 }
 
 /**
- * An ENI listens on its HSM's machine. In the mode `ports` its record has the first machine's
- * `bind` address, which means nothing on the others.
+ * An ENI listens on its HSM's machine. One with a loopback address could not be reached there, so
+ * every machine listens on it for its own clients. Any other has the first machine's `bind` address
+ * in its record, which means nothing on the others.
  */
 function locateEni(
   { id, record: { eniIp } }: Member,
@@ -122,9 +124,10 @@ function locateEni(
 ): EniLocation {
   const machine = roster.placement(id);
   const isHere = machine === record.id;
-  if (eniIp.startsWith('127.')) return { host: eniIp, listen: isHere ? eniIp : undefined };
-  const host = roster.presence(machine ?? '')?.host ?? eniIp;
-  return { host, listen: isHere ? bind : undefined };
+  const [own, its] = [record.id, machine ?? ''].map((one) => roster.presence(one));
+  if (!isLoopback(eniIp)) return { host: its?.host ?? eniIp, listen: isHere ? bind : undefined };
+  const isFree = own !== undefined && its !== undefined && own.network !== its.network;
+  return { host: eniIp, listen: isHere || isFree ? eniIp : undefined };
 }
 
 /** Opens the PKCS #11 endpoint. Only the leader mounts the tokens of the `softhsm` profile. */

@@ -66,6 +66,8 @@ function numberSlots(
   return () =>
     clusters.all
       .filter(({ record }) => shownState(record, simulated()) === 'ACTIVE')
+      // applications that take the first slot get the same cluster on every machine
+      .sort((a, b) => Number(b === clusters.own) - Number(a === clusters.own))
       .map((cluster) => {
         const id = ids.get(cluster.id) ?? ids.size + 1;
         ids.set(cluster.id, id);

@@ -94,7 +94,8 @@ export class TokenView {
    * round-robin to spread the load.
    */
   directHsm(key: HsmKeyId): HsmId | undefined {
-    const holders = this.session.hsmsWith(key);
+    const isHere = (id: HsmId): boolean => this.cluster.member(id).supervisor.isFar !== true;
+    const holders = this.session.hsmsWith(key).filter(isHere);
     if (this.#direct === undefined || !holders.includes(this.#direct)) {
       TokenView.#turn += 1;
       this.#direct = holders[TokenView.#turn % holders.length];

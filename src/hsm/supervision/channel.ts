@@ -36,8 +36,18 @@ export interface ChannelRequest<Op extends HsmOperation> {
   readonly requestId?: string;
 }
 
-/** The HSM's socket, or a stream to it and the term to announce (src/machines/DESIGN.md). */
-type ChannelTarget = { readonly path: string } | { readonly stream: Duplex; readonly term: number };
+/** A connection to an HSM of an installation on several machines (src/machines/DESIGN.md). */
+interface LinkTarget {
+  readonly stream: Duplex;
+  /** the term to announce */
+  readonly term: number;
+  /** asked before each request; once it is false, the channel closes */
+  readonly maySend?: (() => boolean) | undefined;
+  /** present if applications may get permits for direct use, which end with the daemon's lease */
+  readonly direct?: { readonly socket: string; readonly validUntil: () => Deadline } | undefined;
+}
+
+type ChannelTarget = { readonly path: string } | LinkTarget;
 
 /** The pending requests of all channels of this process. */
 const load = new LoadGauge();
@@ -60,6 +70,7 @@ export class Channel {
   readonly #pending = new InFlight<Pending>();
   readonly #closed = new AbortController();
   readonly #traced: boolean;
+  readonly #maySend: LinkTarget['maySend'];
   readonly #busyWait = new BusyWait();
   readonly #permits: DirectPermits;
   #requested = 0;
@@ -69,9 +80,13 @@ export class Channel {
 
   private constructor(target: ChannelTarget, traced: boolean) {
     const socket = 'path' in target ? createConnection(target.path) : target.stream;
-    this.#permits = new DirectPermits('path' in target ? target.path : undefined);
+    this.#permits =
+      'path' in target
+        ? new DirectPermits(target.path)
+        : new DirectPermits(target.direct?.socket, target.direct?.validUntil);
     this.#socket = socket;
     this.#traced = traced;
+    this.#maySend = 'path' in target ? undefined : target.maySend;
     this.#writer = new FrameWriter((bytes) => {
       if (!socket.destroyed) socket.write(bytes);
     });
@@ -134,6 +149,7 @@ export class Channel {
    */
   request<Op extends HsmOperation>(request: ChannelRequest<Op>): Promise<HsmResults[Op]> {
     return new Promise((resolve, reject) => {
+      if (this.#maySend?.() === false) this.close();
       if (this.#closed.signal.aborted) return reject(channelLost());
       const { operation, deadline, session = 0, epoch = 0 } = request;
       const fields = this.#permits.prepare(operation, request.fields);

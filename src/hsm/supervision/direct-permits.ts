@@ -1,4 +1,7 @@
+import type { Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
+import { tryOr } from '../../core/fallback.js';
+import { LIMITS } from '../../core/limits.js';
 import type { HsmOperation } from '../../protocol/hsm/frames.js';
 import { PermitFile } from './permit-file.js';
 
@@ -20,11 +23,17 @@ const REVOKING: ReadonlySet<HsmOperation> = new Set<HsmOperation>([
  */
 export class DirectPermits {
   readonly #socket: string | undefined;
+  readonly #validUntil: (() => Deadline) | undefined;
+  #extending: NodeJS.Timeout | undefined;
   /** undefined while no permit is valid */
   #issued: { readonly file: PermitFile; readonly generation: number } | undefined;
 
-  /** @param socket undefined if no permits may be issued */
-  constructor(socket: string | undefined) {
+  /**
+   * @param socket undefined if no permits may be issued
+   * @param validUntil the end of the daemon's lease, if it has one, with which the permits end
+   */
+  constructor(socket: string | undefined, validUntil?: () => Deadline) {
+    this.#validUntil = validUntil;
     this.#socket = socket;
   }
 
@@ -48,7 +57,9 @@ export class DirectPermits {
     let file: PermitFile | undefined;
     try {
       file = new PermitFile(this.#socket);
-      this.#issued = { file, generation: file.renew() };
+      const generation = file.renew();
+      this.#followLease(file);
+      this.#issued = { file, generation };
       return this.#issued.generation;
     } catch (cause) {
       file?.[Symbol.dispose]();
@@ -56,7 +67,17 @@ export class DirectPermits {
     }
   }
 
+  #followLease(file: PermitFile): void {
+    const validUntil = this.#validUntil;
+    if (!validUntil) return;
+    file.expireAt(validUntil());
+    // if this fails, the permits expire
+    const extend = (): void => tryOr(() => file.expireAt(validUntil()), undefined);
+    this.#extending = setInterval(extend, LIMITS.peer_ping_interval_ms).unref();
+  }
+
   revoke(): void {
+    clearInterval(this.#extending);
     using file = this.#issued?.file;
     this.#issued = undefined;
     file?.clear();

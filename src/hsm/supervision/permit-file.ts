@@ -1,6 +1,9 @@
 import { randomInt } from 'node:crypto';
 import { closeSync, constants, ftruncateSync, openSync, readSync, writeSync } from 'node:fs';
+import { monotonicOfProcess } from '../../core/clock.js';
+import { remainingMs, type Deadline } from '../../core/deadline.js';
 
+/** The size of the generation, and of the expiry time that may follow it. */
 const BYTES = 6;
 
 /** The file's path, beside an HSM's socket for the daemon or for applications. */
@@ -14,15 +17,16 @@ export const permitFilePath = (socket: string): string =>
  */
 export class PermitFile implements Disposable {
   readonly #fd: number;
-  readonly #bytes = Buffer.alloc(BYTES);
+  readonly #bytes = Buffer.alloc(2 * BYTES);
 
   constructor(socket: string) {
     this.#fd = openSync(permitFilePath(socket), constants.O_RDWR | constants.O_CREAT, 0o600);
   }
 
   isValid(generation: number): boolean {
-    const length = readSync(this.#fd, this.#bytes, 0, BYTES, 0);
-    return length === BYTES && this.#bytes.readUIntLE(0, BYTES) === generation;
+    const length = readSync(this.#fd, this.#bytes, 0, 2 * BYTES, 0);
+    if (length < BYTES || this.#bytes.readUIntLE(0, BYTES) !== generation) return false;
+    return length === BYTES || monotonicOfProcess() < this.#bytes.readUIntLE(BYTES, BYTES);
   }
 
   /** Starts a new generation, and returns it. */
@@ -31,6 +35,14 @@ export class PermitFile implements Disposable {
     this.#bytes.writeUIntLE(generation, 0, BYTES);
     writeSync(this.#fd, this.#bytes, 0, BYTES, 0);
     return generation;
+  }
+
+  /** Makes the permits end by themselves, even if the daemon is paused. */
+  expireAt(deadline: Deadline): void {
+    // the origin of this clock is the same for all processes of a machine
+    const atMs = Math.max(0, Math.floor(monotonicOfProcess() + remainingMs(deadline)));
+    this.#bytes.writeUIntLE(atMs, BYTES, BYTES);
+    writeSync(this.#fd, this.#bytes, BYTES, BYTES, BYTES);
   }
 
   /** Invalidates all permits. This needs no free space on the disk. */

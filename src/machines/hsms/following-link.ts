@@ -13,8 +13,8 @@ export class FollowingLink extends HsmLink {
   #view: HsmView | undefined;
   #machine: string | undefined;
 
-  constructor(options: LinkOptions, lease: Pick<ReadLease, 'isHeld'>) {
-    super(options);
+  constructor(options: LinkOptions, lease: Pick<ReadLease, 'isHeld' | 'validUntil'>) {
+    super({ ...options, validUntil: () => lease.validUntil });
     this.#lease = lease;
   }
 
@@ -40,6 +40,8 @@ export class FollowingLink extends HsmLink {
 
   /** Applies the leader's latest view of the HSM, or a change of the lease. */
   follow(view: HsmView | undefined): void {
+    // each new view may stand for a revocation that the HSM has not read yet
+    if (view !== this.#view) this.prepared?.revokeDirectUse();
     this.#view = view;
     if (this.prepared && this.prepared.peer.boot !== view?.boot) this.disconnect();
     this.announce();

@@ -50,6 +50,11 @@ export class HsmAccess {
     return machine === this.#options.machine;
   }
 
+  /** The socket of an HSM on this machine. */
+  getSocket(hsm: HsmId): string {
+    return this.#options.processes.getSocket(hsm);
+  }
+
   isLate(machine: string): boolean {
     return !this.isHere(machine) && this.#options.peers.isLate(machine);
   }

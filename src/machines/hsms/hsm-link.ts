@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { HostedHsm } from '../../cluster/startup/hsm-host.js';
-import { deadlineIn, pause } from '../../core/deadline.js';
+import { deadlineIn, pause, type Deadline } from '../../core/deadline.js';
+import type { BootId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { Channel } from '../../hsm/supervision/channel.js';
 import { backoffMs, type Intent } from '../../hsm/supervision/lifecycle.js';
@@ -16,6 +17,10 @@ export interface LinkOptions {
   readonly roster: Roster;
   /** the leader's term, or 0 for a follower */
   readonly term: number;
+  /** see `Channel` */
+  readonly maySend?: () => boolean;
+  /** the end of this machine's lease; without it, applications get no direct use of the HSM */
+  readonly validUntil?: () => Deadline;
 }
 
 const RESTING: Readonly<Record<Exclude<Intent, 'run'>, HsmState>> = {
@@ -41,6 +46,7 @@ export abstract class HsmLink implements HsmSupervisor {
   /** why the last attempts failed, and how many did */
   #failure: { readonly reason: string; readonly count: number } | undefined;
   #requested = 0;
+  #direct: { readonly boot?: BootId | undefined; readonly count: number } = { count: 0 };
   #shown: HsmState | undefined;
   #isStarted = false;
   #wasUnreachable = false;
@@ -127,8 +133,10 @@ export abstract class HsmLink implements HsmSupervisor {
     return this.channel !== undefined && !this.isLate;
   }
 
-  /** Applications get no direct connections through a link, so there is nothing to count. */
-  noteDirect(): void {}
+  noteDirect(boot: BootId | undefined, count: number): void {
+    this.#requested += this.#direct.boot === boot ? count - this.#direct.count : count;
+    this.#direct = { boot, count };
+  }
 
   start(): void {
     if (!this.#isStarted) void this.#run();
@@ -203,10 +211,22 @@ export abstract class HsmLink implements HsmSupervisor {
   }
 
   async #connect(machine: string): Promise<Channel> {
-    const { access, hsm, term } = this.options;
+    const { access, hsm, term, maySend, validUntil } = this.options;
+    const direct =
+      validUntil && access.isHere(machine)
+        ? { socket: access.getSocket(hsm.id), validUntil }
+        : undefined;
     const stream = await access.connect(machine, { hsm: hsm.id, term });
     const deadline = deadlineIn(LIMITS.frame_hello_timeout_ms);
-    return await Channel.connect({ stream, term, hsm: hsm.id, cluster: hsm.family, deadline });
+    return await Channel.connect({
+      stream,
+      term,
+      maySend,
+      direct,
+      hsm: hsm.id,
+      cluster: hsm.family,
+      deadline,
+    });
   }
 
   /** Prepares a channel and keeps it until it closes. */

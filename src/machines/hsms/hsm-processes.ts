@@ -120,13 +120,17 @@ export class HsmProcesses implements AsyncDisposable {
     return { state, pid, reason, failures, crashes, restarts, serial: hosted.records.serial };
   }
 
+  getSocket(id: HsmId): string {
+    return getHsmSocket(this.#options.home, id);
+  }
+
   /** @throws KeyspanError KeyspanUnavailable unless the process accepts connections */
   connect(id: HsmId): Duplex {
     const hosted = this.#hosted.get(id);
     if (!hosted?.supervisor.channel) {
       throw new KeyspanError('KeyspanUnavailable', `${id} is not running`);
     }
-    const socket = createConnection(getHsmSocket(this.#options.home, id));
+    const socket = createConnection(this.getSocket(id));
     hosted.connections.add(socket.once('close', () => hosted.connections.delete(socket)));
     return socket;
   }

@@ -28,7 +28,9 @@ export class LeadingHost implements HsmHost {
     const machine = this.#roster.placement(hsm.id) ?? this.#choose(hsm);
     this.#placed.set(hsm.id, { cluster: hsm.cluster, machine });
     const options = { hsm, access: this.#access, roster: this.#roster, term: this.#term.number };
-    return new LeadingLink(options, machine, this.#term);
+    // an HSM that the next leader has not reached yet would still obey this one
+    const maySend = (): boolean => this.#term.isValid;
+    return new LeadingLink({ ...options, maySend }, machine, this.#term);
   }
 
   /** A machine of the HSM's zone if there is one, and then the one with the fewest of its peers. */

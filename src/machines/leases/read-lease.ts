@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { deadlineIn, hasPassed, pause, within } from '../../core/deadline.js';
+import { deadlineIn, hasPassed, pause, within, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
@@ -40,7 +40,11 @@ export class ReadLease extends EventEmitter<{ change: [] }> implements AsyncDisp
 
   /** It reads the clock, because a timer would be late in a process that was paused. */
   get isHeld(): boolean {
-    return this.#session !== undefined && !hasPassed(this.#session.validUntil);
+    return !hasPassed(this.validUntil);
+  }
+
+  get validUntil(): Deadline {
+    return this.#session?.validUntil ?? -Infinity;
   }
 
   /** the store session, while the lease is held */

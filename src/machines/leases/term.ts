@@ -2,7 +2,7 @@ import type { CommitPart, Compare } from '../../core/commit.js';
 import { hasPassed } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import type { Range, Store, StoreSession } from '../../store/store.js';
+import type { Store, StoreSession } from '../../store/store.js';
 import { withCommit } from './stores.js';
 import { LIMITS } from '../../core/limits.js';
 
@@ -25,8 +25,7 @@ export class Term {
     this.#session = session;
     this.#unfenced = store;
     // tokens are compared with the store as this leader found it (cluster/keys/store-age.ts)
-    const fenced = withCommit(store, (part) => this.#commit(part), number);
-    this.store = { ...fenced, range: (...range) => this.#range(...range) };
+    this.store = withCommit(store, (part) => this.#commit(part), number);
     const { signal } = this.ending;
     session.lost.addEventListener('abort', () => this.ending.abort(), { signal });
     const timer = setInterval(() => this.isValid, LIMITS.peer_ping_interval_ms);
@@ -63,16 +62,6 @@ export class Term {
       // the key must not outlive the term, so give up the lease that it belongs to
       await this.#session[Symbol.asyncDispose]();
     }
-  }
-
-  /**
-   * A revision that is read here may become a token's watermark. One from a later term would make
-   * the next leader take the store for an old copy.
-   */
-  async #range(...range: Parameters<Store['range']>): Promise<Range> {
-    const found = await this.#unfenced.range(...range);
-    if (!this.isValid) throw new KeyspanError('StoreFenced');
-    return found;
   }
 
   get #fence(): Compare {

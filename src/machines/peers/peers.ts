@@ -40,13 +40,18 @@ const soon = (): Deadline => deadlineIn(LIMITS.peer_call_timeout_ms);
  */
 export class Peers implements Disposable {
   readonly #credentials: Credentials;
-  readonly #roster: Pick<Roster, 'presence' | 'label'>;
+  readonly #roster: Roster;
   readonly #connections = new Map<string, Connection>();
   #isClosed = false;
 
-  constructor(credentials: Credentials, roster: Pick<Roster, 'presence' | 'label'>) {
+  constructor(credentials: Credentials, roster: Roster) {
     this.#credentials = credentials;
     this.#roster = roster;
+    // requests for a dead leader then go to the next one without waiting for a timeout
+    roster.onChange(() => {
+      for (const [id, { session }] of this.#connections)
+        if (!roster.presence(id)) session.destroy();
+    });
   }
 
   async call<P, R>(

@@ -40,6 +40,8 @@ const presence = object({
   host: name,
   port: int({ min: 1, max: 65_535 }),
   version: name,
+  /** the same for daemons that share their loopback addresses */
+  network: name,
   leaseMs: int({ min: 1 }),
   /** a digest of each setting that should be the same on all machines */
   settings: mapOf(name),

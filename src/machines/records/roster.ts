@@ -24,6 +24,7 @@ export interface Leader {
 export class Roster implements AsyncDisposable {
   /** notified after each change */
   readonly changes = new Condition();
+  readonly #listeners = new Set<() => void>();
   readonly #known = new Map<string, Entry>();
   #entries!: WatchCache<true>;
 
@@ -43,7 +44,13 @@ export class Roster implements AsyncDisposable {
   #dropDeleted(keys: readonly string[]): void {
     for (const key of keys)
       if (!tryOr(() => this.#entries.get(key) ?? false, true)) this.#known.delete(key);
+    for (const listener of this.#listeners) listener();
     this.changes.notify();
+  }
+
+  /** @param listener must not throw */
+  onChange(listener: () => void): void {
+    this.#listeners.add(listener);
   }
 
   /** sorted by zone and name */

@@ -1,12 +1,15 @@
 import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import * as kms from '@aws-sdk/client-kms';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { pause } from '../../../src/core/deadline.js';
-import { CKA, CKM } from '../../../src/core/pkcs11.js';
+import { CKA, CKM, CKR } from '../../../src/core/pkcs11.js';
 import { findHome } from '../../../src/core/system/home.js';
+import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
+import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { eventually } from '../../support/daemon-fixture.js';
+import { DirectApplication } from '../../support/direct-application.js';
 import { createStoreKey } from '../../support/machine-key-store.js';
 import { Machines, type Machine } from '../../support/machines.js';
 import { P11Client } from '../../support/p11-client.js';
@@ -42,7 +45,7 @@ const outcome = (work: Promise<unknown>): Promise<string> =>
 
 async function openApplication(on: Machine, pin?: string) {
   const { cryptoUser } = await on.operate('Credentials');
-  const client = await P11Client.connect(on.started.endpoints.pkcs11);
+  const client = await P11Client.connect(on.started.endpoints.pkcs11, { offer: P11_DIALECT });
   onTestFinished(() => client.close());
   const [slot = 0] = await client.slots();
   const session = await client.open(slot);
@@ -54,8 +57,24 @@ async function openApplication(on: Machine, pin?: string) {
     return client.generateKey(session, { type: CKM.AES_KEY_GEN }, template({ ...given, ...usage }));
   };
   const use = async (key = 0) => Buffer.from(await client.encrypt(session, ECB, key, TEXT));
-  return { client, session, find, generate, use };
+  /** Asks for a direct connection to an HSM, as Keyspan's module does. */
+  const bypass = async (handle = 0) => {
+    const init = P11_CALLS.C_EncryptInit.id;
+    const permit = await client.call('C_DirectUse', [session, init, ECB.type, handle]);
+    const [socket = '', ticket = ''] = permit.map((value) => value.trim());
+    const direct = new DirectApplication(socket, ticket);
+    onTestFinished(() => direct[Symbol.dispose]());
+    return {
+      hsm: basename(socket, '.app'),
+      use: () => direct.run('C_Encrypt', ECB, TEXT, { handle }),
+    };
+  };
+  return { client, session, find, generate, use, bypass };
 }
+
+/** Repeats a request as SDKs do, for example while there is no leader. */
+const persist = <T>(request: () => Promise<T>): Promise<T> =>
+  eventually(() => request().catch(() => undefined), 'a request succeeds');
 
 const allActive = (asked: Machine, count: number): Promise<true> =>
   eventually(async () => {
@@ -180,6 +199,26 @@ describe('every daemon serves every endpoint', () => {
     expect(await onB.use((await onB.find('kept'))[0])).toEqual(await onC.use(short));
   });
 
+  test("an application's direct use of its machine's HSM ends with a change elsewhere", async () => {
+    const [onB, onC] = [await openApplication(b), await openApplication(c)];
+    const key = await onB.generate('direct');
+    const direct = await persist(async () => await onC.bypass((await onC.find('direct'))[0]));
+    expect(await direct.use()).toEqual(await onB.use(key));
+    const hsm = (await c.operate('Status')).cluster?.hsms.find(({ id }) => id === direct.hsm);
+    expect(hsm?.machine).toBe('c');
+    // the HSM finds the application's request and the leader's change waiting together
+    process.kill(hsm?.pid ?? NaN, 'SIGSTOP');
+    let using: Promise<unknown>;
+    try {
+      await onB.client.setAttributes(onB.session, key, template({ [CKA.ENCRYPT]: false }));
+      using = direct.use();
+    } finally {
+      process.kill(hsm?.pid ?? NaN, 'SIGCONT');
+    }
+    expect(await using).toBe(CKR.FUNCTION_REJECTED);
+    await allActive(c, 3);
+  });
+
   test('a new PIN ends the logins on other machines, without locking the user', async () => {
     const { admin } = await b.operate('Credentials');
     const { session } = await b.operate('UserLogin', { ...admin, role: 'admin' });
@@ -286,10 +325,6 @@ describe('failures', () => {
     };
   }
 
-  /** Changes fail while there is no leader, and SDKs retry them. */
-  const persist = <T>(change: () => Promise<T>): Promise<T> =>
-    eventually(() => change().catch(() => undefined), 'changes resume');
-
   test('a machine whose HSM is killed uses the others', async () => {
     const id = (await a.operate('Status')).machines?.find(({ name }) => name === 'c')?.hsms[0];
     const finish = keepBusy(() => decrypt(c, early));
@@ -307,6 +342,9 @@ describe('failures', () => {
     const KeyId = await createKey(a);
     const application = await openApplication(c);
     const key = await application.generate('lasting');
+    const local = await openApplication(a);
+    const direct = await persist(async () => await local.bypass((await local.find('lasting'))[0]));
+    expect(await direct.use()).toEqual(await application.use(key));
     const finish = keepBusy(
       () => decrypt(b, early),
       () => application.use(key),
@@ -315,6 +353,8 @@ describe('failures', () => {
     try {
       await persist(() => b.kms.send(new kms.DisableKeyCommand({ KeyId })));
       await application.generate('made-meanwhile');
+      // its HSM still runs, and can have heard of no change
+      expect(await direct.use()).toBe(CKR.FUNCTION_REJECTED);
       // these wait in the kernel, and are the first that the daemon reads
       const waiting = Array.from({ length: 4 }, () => outcome(encrypt(a, KeyId)));
       await pause(200);

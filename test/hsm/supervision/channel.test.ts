@@ -1,4 +1,4 @@
-import { createServer, type Server, type Socket } from 'node:net';
+import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
@@ -91,6 +91,18 @@ beforeEach(() => void Object.assign(LIMITS, { channel_inflight_max: 10 }));
 afterEach(() => void Object.assign(LIMITS, { channel_inflight_max }));
 
 describe('connecting', () => {
+  test('a leader announces its term, and sends nothing once it may have been deposed', async () => {
+    const fake = await newFakeHsm();
+    let isLeader = true;
+    const link = { stream: createConnection(fake.path), term: 7, maySend: () => isLeader };
+    const channel = await Channel.connect({ ...link, hsm, cluster, deadline: deadlineIn(30_000) });
+    await expect.poll(() => fake.frames).toEqual([{ ...greeted, term: 7 }]);
+    isLeader = false;
+    await expect(ask(channel)).rejects.toMatchObject({ code: 'KeyspanConnection' });
+    expect(channel.closed.aborted).toBe(true);
+    expect(fake.frames).toHaveLength(1);
+  });
+
   test('exchanges the ids of HSM and cluster', async () => {
     const fake = await newFakeHsm();
     const channel = await connect(fake.path);

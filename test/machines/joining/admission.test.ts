@@ -50,7 +50,7 @@ async function open() {
   server.handle(JOIN, (request, id) => admission.admit(request, id).then(() => KEY), 'invitation');
   const at = { host: '127.0.0.1', port: await server.listen({ host: '127.0.0.1', port: 0 }) };
   const takeLease = async (machine: string, version: string) => {
-    const presence = { ...at, version, leaseMs: 60_000, settings: {} };
+    const presence = { ...at, version, network: 'n', leaseMs: 60_000, settings: {} };
     const reach = (revision: number) => roster.waitFor(revision);
     const lease = new ReadLease({
       store,

@@ -16,7 +16,14 @@ async function open(leaseMs = 60_000) {
     store.commit({ compares: [], writes: [{ op: 'put', key, value }] });
   const record = { id: 'f', name: 'f', zone: 'b', isFirst: false, needsHsm: false };
   await put(KEYSPACE.machineRecord('f'), MACHINE.encode(record));
-  const presence = { host: '127.0.0.1', port: 1, version: '1', leaseMs, settings: {} };
+  const presence = {
+    host: '127.0.0.1',
+    port: 1,
+    version: '1',
+    network: 'n',
+    leaseMs,
+    settings: {},
+  };
   await put(KEYSPACE.machinePresence('f'), PRESENCE.encode(presence));
   const elect = (machine: string) => put(KEYSPACE.machineLeader, MACHINE_ID.encode({ machine }));
   const lost = new AbortController().signal;
@@ -55,7 +62,6 @@ describe('a term', () => {
     await expect(barrier.pass()).rejects.toMatchObject({ code: 'StoreFenced' });
     session.validUntil = deadlineIn(600_000);
     await expect(term.store.commit(CHANGE)).rejects.toMatchObject({ code: 'StoreFenced' });
-    await expect(term.store.range('k')).rejects.toMatchObject({ code: 'StoreFenced' });
   });
 
   test("leaves its successor's key alone when it resigns", async () => {

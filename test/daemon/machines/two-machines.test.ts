@@ -1,0 +1,62 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import * as kms from '@aws-sdk/client-kms';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { eventually } from '../../support/daemon-fixture.js';
+import { Machines, type Machine } from '../../support/machines.js';
+
+/** Two machines in the `softhsm` profile, which begin with one HSM, over a small etcd. */
+
+let machines: Machines;
+let [a, b] = [] as unknown as [Machine, Machine];
+
+beforeAll(async () => {
+  const etcdFlags = ['--quota-backend-bytes=4000000'];
+  machines = await Machines.open({ pkcs11Profile: 'softhsm', hsms: 1 }, etcdFlags);
+  [a, b] = [machines.add('a'), machines.add('b')];
+  await a.up(...machines.options(a));
+  await b.up(...machines.options(b), '--join', await machines.invite(a), '--auth', 'any');
+}, 120_000);
+
+afterAll(() => machines[Symbol.asyncDispose]());
+
+test('a machine gets a new HSM if none can move to it, and differing settings are named', () => {
+  const { cluster, warnings } = b.started;
+  expect(cluster.hsms.map(({ machine, state }) => `${machine} ${state}`).sort()).toEqual([
+    'a ACTIVE',
+    'b ACTIVE',
+  ]);
+  expect(cluster.keyAvailabilityCheck).toBe(true);
+  expect(warnings).toEqual(['The machines differ in these settings: auth.']);
+});
+
+test("pkcs11-tool uses a token of the softhsm profile through a follower's socket", async () => {
+  await b.run('up', '--token', 'app:1234');
+  const tool = async (on: Machine, ...args: string[]): Promise<string> => {
+    const told = JSON.parse((await on.run('env', '--json')).stdout.toString());
+    const login = ['--module', told.KEYSPAN_PKCS11_MODULE, '--token-label', 'app', '--pin', '1234'];
+    const env = { ...process.env, ...told };
+    return (await promisify(execFile)('pkcs11-tool', [...login, ...args], { env })).stdout;
+  };
+  await tool(b, '--keypairgen', '--key-type', 'EC:prime256v1', '--label', 'made-on-b');
+  expect(await tool(a, '--list-objects')).toContain('made-on-b');
+}, 120_000);
+
+test('a full etcd refuses changes clearly, and cryptography goes on', async () => {
+  const { KeyMetadata } = await b.kms.send(new kms.CreateKeyCommand({}));
+  const KeyId = KeyMetadata?.KeyId;
+  const fill = () =>
+    machines.etcd.ctl('put', 'ballast', 'x'.repeat(120_000)).then(
+      () => undefined,
+      () => true,
+    );
+  await eventually(fill, 'etcd is full');
+  await expect(b.kms.send(new kms.DisableKeyCommand({ KeyId }))).rejects.toMatchObject({
+    name: 'KMSInternalException',
+  });
+  await expect(b.operate('ClockAdvance', { byMs: 1 })).rejects.toMatchObject({ code: 'StoreFull' });
+  for (const on of [a, b]) {
+    await on.kms.send(new kms.EncryptCommand({ KeyId, Plaintext: Buffer.of(1) }));
+    expect(await on.ping()).toBe(200);
+  }
+}, 120_000);
