@@ -6,6 +6,7 @@ import { ClusterPage } from './cluster/cluster-page.js';
 import { InitializationPage } from './initialization/initialization-page.js';
 import { KeyStoresPage } from './key-stores/key-stores-page.js';
 import { KeysPage } from './keys/keys-page.js';
+import { ObjectsPage } from './objects/objects-page.js';
 
 interface PageEntry {
   /** the page's address is `#/<path>` */
@@ -47,6 +48,12 @@ export const PAGES: readonly [PageEntry, ...PageEntry[]] = [
     title: 'Key stores',
     icon: 'M2 2.5h12v10H2zM4 12.5V14M12 12.5V14M10 7.5a2 2 0 1 1-4 0a2 2 0 0 1 4 0z',
     component: KeyStoresPage,
+  },
+  {
+    path: 'objects',
+    title: 'S3 objects',
+    icon: 'M13.5 4a5.5 2 0 1 1-11 0a5.5 2 0 0 1 11 0zM2.5 4L4 12.5a4 1.5 0 0 0 8 0L13.5 4',
+    component: ObjectsPage,
   },
   {
     path: 'audit',

@@ -7,6 +7,7 @@ import { IAM_LIMITS } from './limits/iam.js';
 import { KMS_LIMITS } from './limits/kms.js';
 import { MACHINE_LIMITS } from './limits/machines.js';
 import { PKCS11_LIMITS } from './limits/pkcs11.js';
+import { S3_LIMITS } from './limits/s3.js';
 import { STORAGE_LIMITS } from './limits/storage.js';
 import { VPC_LIMITS } from './limits/vpc.js';
 
@@ -24,6 +25,7 @@ export const LIMITS = {
   ...KMS_LIMITS,
   ...MACHINE_LIMITS,
   ...PKCS11_LIMITS,
+  ...S3_LIMITS,
   ...STORAGE_LIMITS,
   ...VPC_LIMITS,
 } as const;

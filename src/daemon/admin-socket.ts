@@ -19,7 +19,7 @@ import type { MachineResults } from '../protocol/keyspan/machines.js';
 import { clusterMetrics } from './clusters/cluster-metrics.js';
 import type { HsmServices } from './clusters/startup.js';
 import type { DaemonContext } from './context.js';
-import type { ClientServices } from './kms/kms-services.js';
+import type { LeaderServices } from './kms/kms-services.js';
 import type { Tracing } from './pkcs11/tracing.js';
 import { seedHandlers, type SeedTarget } from './seed/apply-seed.js';
 import { InstallationSnapshots } from './snapshots/installation-snapshots.js';
@@ -120,14 +120,14 @@ export async function listenForOperator(
 
 export function serviceHandlers(
   { config, store, clock, events, cleanup }: DaemonContext,
-  parts: { hsms: HsmServices; served: ClientServices; seedTarget: SeedTarget },
+  parts: { hsms: HsmServices; served: LeaderServices; seedTarget: SeedTarget },
 ): Pick<AdminHandlers, ServiceAction> {
   const { clusters, control, account, region } = parts.hsms;
-  const { kms, callers } = parts.served;
-  const options = { store, events, kms: kms.memory, clusters: () => control.present() };
+  const { kms, callers, s3 } = parts.served;
+  const options = { store, events, kms: kms.memory, s3, clusters: () => control.present() };
   let snapshots: InstallationSnapshots | undefined;
   return {
-    ...policyHandlers(kms, { callers, account }, config.region),
+    ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
     ...keyHandlers({ kms, callers, clusters, account, region }),
     ...credentialHandlers({ callers, account, events }),
     ...seedHandlers(parts.seedTarget),

@@ -15,7 +15,7 @@ import {
 import { prepareConsole } from './console/startup.js';
 import type { DaemonContext } from './context.js';
 import { prepareEnis } from './enis/enis.js';
-import { openKmsServices, type ClientServices } from './kms/kms-services.js';
+import { openKmsServices, type LeaderServices } from './kms/kms-services.js';
 import { openPkcs11 } from './pkcs11/endpoint.js';
 import { createTracing } from './pkcs11/tracing.js';
 import { applySeed, type SeedTarget } from './seed/apply-seed.js';
@@ -27,7 +27,7 @@ import { XksEndpoint } from './xks/endpoint.js';
 export interface Services {
   readonly status: () => Promise<InstallationStatus>;
   readonly hsms: HsmServices;
-  readonly served: ClientServices;
+  readonly served: LeaderServices;
   readonly dataPlane: DataPlane;
   readonly admin: AdminServer;
   readonly aws: AwsServer;
@@ -84,7 +84,7 @@ export async function startServices(
 }
 
 export function startJobs({ clock }: DaemonContext, { hsms, served }: Services): void {
-  const jobs = [hsms.jobs, served.kms.jobs];
+  const jobs = [hsms.jobs, served.kms.jobs, served.s3];
   for (const job of jobs) job.start();
   clock.onMove(() => jobs.forEach((job) => job.wake()));
 }

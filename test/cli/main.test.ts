@@ -104,7 +104,7 @@ describe('a usage error exits with 252', () => {
     ['hsm lsit --json', "unknown command 'lsit' (Did you mean list?)"],
     ['--json hsm', 'a command is missing'],
     ['up --hsms x --json', "argument 'x' is invalid"],
-    ['policy explain --json --principal p --action s3:GetObject', 'such as kms:Decrypt'],
+    ['policy explain --json --principal p --action sqs:SendMessage', 'such as kms:Decrypt'],
   ])('%s says why in JSON', async (command, why) => {
     const { code, stderr } = await quickKeyspan(command.split(' '), { home: join(folder, 'none') });
     const error = { code: 'KeyspanUsage', message: expect.stringContaining(why) as string };

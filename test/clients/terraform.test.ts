@@ -16,6 +16,7 @@ import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/installed-programs
 import { OfflineShell } from '../support/offline-shell.js';
 import { query } from '../support/query-client.js';
 import { blocksByHeading } from '../support/recipes.js';
+import { startProvider } from '../support/terraform-provider.js';
 
 const PAGE = 'docs/aws.md';
 const EXAMPLE = 'examples/terraform';
@@ -56,27 +57,6 @@ test('the configurations have exactly the resources and data sources that the ma
   );
   expect(new Set(used)).toEqual(new Set(listed));
 });
-
-/**
- * Starts the provider once for all commands. Otherwise each command hashes its 1.3 GB and starts it
- * several times.
- * @param setup commands that set its environment
- * @returns the variables that lead Terraform to it
- */
-async function startProvider(
-  shell: OfflineShell,
-  prefix: string,
-  setup = '',
-): Promise<NodeJS.ProcessEnv> {
-  const program = `'${prefix}'/plugins/*/hashicorp/aws/*/*/terraform-provider-aws*`;
-  // tracing, which is on by default, and garbage collection take much of its CPU time
-  const quiet = { TF_LOG: 'off', TF_LOG_SDK: 'off', TF_LOG_PROVIDER_AWS: 'off', GOGC: '400' };
-  const env = { ...quiet, PLUGIN_UNIX_SOCKET_DIR: shell.folder };
-  const provider = shell.start(`${setup}\nexec ${program} -debug 2> /dev/null`, env);
-  const address = /TF_REATTACH_PROVIDERS='(.*)'/;
-  await expect.poll(() => provider.stdout, { timeout: 120_000 }).toMatch(address);
-  return { TF_REATTACH_PROVIDERS: address.exec(provider.stdout)?.[1] };
-}
 
 /** Checks that no network, key store or principal is left, apart from these roles. */
 async function expectNothingLeft(account: CloudHsmAccount, roles: string[]): Promise<void> {

@@ -264,6 +264,18 @@ const SHOWN_BY: Readonly<Record<string, Readonly<Record<string, readonly string[
   'a backup file is damaged': {
     'front/cloudhsm/backups': ['create nothing if they are damaged'],
   },
+  'the daemon is killed during a put, a copy or a completion': {
+    'faults/s3': ['when the daemon is killed in a %s at %s'],
+  },
+  'the disk of the objects is full': {
+    'faults/s3': ['a full disk fails an upload and keeps the old object'],
+  },
+  'an HSM dies while objects are transferred': {
+    'faults/s3': ['killing an HSM fails no transfer'],
+  },
+  "an object's file is changed, swapped or deleted": {
+    's3/encryption': ['if %s', 'in the place of another, even under the same data key'],
+  },
 };
 
 test('the page has rows, and each has tests that verify it', () => {

@@ -5,7 +5,7 @@ import { onePair, severalPairs } from '../terminal/option-values.js';
 
 /** `keyspan policy …` */
 export function addPolicy(program: Command, act: Act): void {
-  const group = withShared(program.command('policy')).description('inspect KMS permissions');
+  const group = withShared(program.command('policy')).description('inspect KMS and S3 permissions');
   withShared(group.command('explain'))
     .description('explain a decision, statement by statement; exit code 1 if it is denied')
     .addOption(
@@ -17,9 +17,10 @@ export function addPolicy(program: Command, act: Act): void {
     .option('--principal <arn>', 'the caller by ARN: an account root, a user, a role or a session')
     .requiredOption(
       '--action <name>',
-      'the action: Decrypt, kms:Decrypt, ReEncryptFrom, …',
-      kmsAction,
+      'the action: Decrypt, kms:Decrypt, ReEncryptFrom, s3:GetObject, …',
+      parseAction,
     )
+    .option('--resource <url>', 'for an S3 action: s3://BUCKET/KEY, s3://BUCKET or an ARN')
     .addOption(
       keyOption(
         'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
@@ -48,8 +49,8 @@ export function addPolicy(program: Command, act: Act): void {
     });
 }
 
-function kmsAction(text: string): string {
-  const [, name] = /^(?:kms:)?([a-z]+)$/i.exec(text) ?? [];
-  if (name !== undefined) return `kms:${name}`;
-  throw new InvalidArgumentError('It must be one KMS action with its prefix, such as kms:Decrypt.');
+function parseAction(text: string): string {
+  const [, service = 'kms', name] = /^(?:(kms|s3):)?([a-z]+)$/i.exec(text) ?? [];
+  if (name !== undefined) return `${service.toLowerCase()}:${name}`;
+  throw new InvalidArgumentError('It must be one action of KMS or S3, such as kms:Decrypt.');
 }

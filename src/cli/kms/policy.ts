@@ -17,6 +17,7 @@ import { suggestAction } from './action-help.js';
 export interface ExplainOptions extends CallerOptions {
   readonly principal?: string;
   readonly action: string;
+  readonly resource?: string;
   readonly key?: string;
   /** a file */
   readonly keyPolicy?: string;
@@ -32,6 +33,7 @@ export async function explainPolicy(options: ExplainOptions): Promise<number> {
     principal,
     accessKey,
     action,
+    resource: options.resource,
     key,
     keyPolicy: options.keyPolicy === undefined ? undefined : readPolicyFile(options.keyPolicy),
     encryptionContext: context,
@@ -63,14 +65,21 @@ export async function explainPolicy(options: ExplainOptions): Promise<number> {
  * then the decision.
  */
 export function formatExplanation(explanation: PolicyExplanation): string {
+  const { allowed, reason, kms } = explanation;
+  const call = kms && `For the data key, S3 calls ${kms.action} on ${printable(kms.resource)}`;
+  const behind = kms ? [call, ...formatPolicies(kms)] : [];
+  const verdict = `${allowed ? 'ALLOWED' : 'DENIED'}: ${printable(reason)}`;
+  return [...formatPolicies(explanation), ...behind, verdict].join('\n\n');
+}
+
+function formatPolicies(explanation: PolicyExplanation): string[] {
   const walk = explanation.policies.map(({ type, group, statements }) => {
     const title = group === undefined ? type : `${type} of group ${printable(group)}`;
     return [title, ...statements.flatMap(formatStatement)].join('\n');
   });
   const hasOwn = explanation.policies.some(({ type }) => type === 'identity-based policy');
   const none = hasOwn ? [] : ['identity-based policy\n  none'];
-  const verdict = `${explanation.allowed ? 'ALLOWED' : 'DENIED'}: ${printable(explanation.reason)}`;
-  return [...walk, ...none, verdict].join('\n\n');
+  return [...walk, ...none];
 }
 
 function formatStatement(statement: ExplainedStatement): string[] {

@@ -66,7 +66,7 @@ function describeUse({ current, hsmKey }: MaterialSummary) {
 }
 
 /** One column for each HSM of the cluster that holds the materials. */
-function listHsmColumns(materials: readonly MaterialSummary[]): Column<MaterialSummary>[] {
+export function listHsmColumns(materials: readonly MaterialSummary[]): Column<MaterialSummary>[] {
   const cluster = clusters.value.find(({ id, hsms }) =>
     materials.some((one) => one.vault === id || hsms.some((hsm) => one.hsms.includes(hsm.id))),
   );

@@ -32,6 +32,8 @@ export interface Home {
   readonly hsms: string;
   /** one encrypted file per backup */
   readonly backups: string;
+  /** S3's encrypted object data */
+  readonly objects: string;
   readonly logs: string;
   readonly daemonLog: string;
   /** the audit logs of the daemon and of every HSM, including removed ones */
@@ -147,6 +149,7 @@ function layOut(root: string, runtime: string): Home {
     store: join(root, 'store'),
     hsms: join(root, 'hsms'),
     backups: join(root, 'backups'),
+    objects: join(root, 'objects'),
     logs,
     daemonLog: join(logs, 'daemon.log'),
     audit: join(root, 'audit'),

@@ -1,23 +1,25 @@
 import { toClusterView } from '../../cluster/clusters.js';
 import type { ClusterView } from '../../cluster/records/api-description.js';
 import { operationsAt } from '../../front/aws/audited-operations.js';
+import type { AwsServerOptions } from '../../front/aws/server.js';
 import type { AwsOperations, AwsQueryService, AwsService } from '../../front/aws/service.js';
 import type { Kms } from '../../kms/kms.js';
 import { isSilent } from '../../protocol/aws/kms.js';
 import { isSlow } from '../../protocol/aws/slow-requests.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonContext } from '../context.js';
-import type { ClientServices } from '../kms/kms-services.js';
+import type { LeaderServices } from '../kms/kms-services.js';
 import { findServiceResources } from './service-resources.js';
 
-export interface AwsOptions extends DaemonContext, ClientServices {
+export interface AwsOptions extends DaemonContext, LeaderServices {
   readonly hsms: HsmServices;
 }
 
 /** The services of the AWS endpoint. All but KMS are loaded at their first request. */
 export const createAwsServices = (
   options: AwsOptions,
-): { services: AwsService[]; queryServices: AwsQueryService[] } => ({
+): Pick<AwsServerOptions, 'services' | 'queryServices' | 's3'> => ({
+  s3: options.s3.loadEndpoint,
   services: [createKmsService(options.kms), createCloudHsmService(options)],
   queryServices: [createStsService(options), createIamService(options), createEc2Service(options)],
 });

@@ -12,11 +12,13 @@ import { parsePrincipal } from '../../iam/principal.js';
 import { connectionState } from '../../kms/records/key-store-records.js';
 import { createAwsServices } from '../aws/services.js';
 import { listDue } from './due-list.js';
+import { objectViews } from './object-views.js';
 import type { ConsoleParts } from './console-parts.js';
 
 /** The console's own actions (src/protocol/keyspan/console-api.ts). */
 export const createViews = (parts: ConsoleParts): ViewHandlers => ({
   ...certificateViews(parts),
+  ...objectViews(parts.s3),
   AuditSearch: (search) => searchAudit(parts.config.home.audit, search),
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ items: listDue(parts) }),

@@ -8,6 +8,7 @@ import { Kms } from '../../kms/kms.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
 import type { DaemonContext } from '../context.js';
+import { S3Service } from '../s3/s3-service.js';
 import { readAttestationRoots } from './attestation-roots.js';
 import { Callers } from './callers.js';
 import { Completions } from './completed-requests.js';
@@ -18,6 +19,11 @@ export interface ClientServices {
   readonly kms: Kms;
   readonly callers: Callers;
   readonly completions: CompletedRequests;
+}
+
+/** The services of the daemon that makes the changes. Only it runs S3. */
+export interface LeaderServices extends ClientServices {
+  readonly s3: S3Service;
 }
 
 /**
@@ -72,9 +78,10 @@ export async function openKms(
 export async function openKmsServices(
   context: DaemonContext,
   hsms: ServedClusters,
-): Promise<ClientServices> {
+): Promise<LeaderServices> {
   const served = await openKms(context, hsms);
-  return { ...served, completions: context.cleanup.use(await Completions.open(context)) };
+  const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters: hsms.clusters }));
+  return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
 }
 
 /** New keys go to their region's cluster if it has one, or else to the installation's own. */

@@ -13,6 +13,7 @@ import { simulatedSeconds } from '../../kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/admin.js';
 import type { Callers } from '../kms/callers.js';
 import type { SeededTokens } from '../pkcs11/seeded-tokens.js';
+import type { S3Service } from '../s3/s3-service.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './seed-accounts.js';
 import type { SeededKey } from './seed-keys.js';
@@ -28,6 +29,7 @@ export interface SeedTarget {
   readonly served: {
     readonly kms: Pick<Kms, 'seedKey'>;
     readonly callers: Pick<Callers, 'directory'>;
+    readonly s3: Pick<S3Service, 'load'>;
   };
   readonly tokens: Pick<SeededTokens, 'apply'>;
   /** the cluster that backs KMS, if there is one */
@@ -62,6 +64,7 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
     const tokens = seed.tokens?.length ? await target.tokens.apply(seed.tokens) : undefined;
     await seedAccounts(seed.accounts, target);
     const result = { ...(await seedKeys(seed.keys, target)), ...(tokens && { tokens }) };
+    await createBuckets(seed, target);
     // the daemon is stopping, so the seed may be incomplete
     if (target.signal.aborted) return result;
     target.log.info(result, 'applied the seed');
@@ -87,6 +90,14 @@ async function seedAccounts(
   } catch (error) {
     throw withPath(error, 'accounts');
   }
+}
+
+async function createBuckets({ buckets = [] }: Seed, target: SeedTarget): Promise<void> {
+  if (buckets.length === 0) return;
+  const { account, region } = target.own ?? target.config;
+  const { context } = await target.served.s3.load();
+  const { seedBuckets } = await import('./seed-buckets.js');
+  await seedBuckets(context.buckets, buckets, { account, region, createdAt: context.simulated() });
 }
 
 async function seedKeys(keys: readonly SeededKey[], target: SeedTarget): Promise<SeedResult> {

@@ -7,6 +7,7 @@ import { SchemaError, optional, orElse } from '../../protocol/schema.js';
 import { parseInputYaml } from '../../core/text/input-yaml.js';
 import { isLocalKmsSeed, readLocalKmsSeed } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './seed-accounts.js';
+import type { SeededBucket } from './seed-buckets.js';
 import { strictObject } from './seed-schemas.js';
 import { readKeys, type SeededKey } from './seed-keys.js';
 
@@ -18,13 +19,21 @@ export interface Seed {
   readonly accounts: SeededAccounts;
   readonly keys: readonly SeededKey[];
   readonly tokens?: readonly TokenSpec[];
+  readonly buckets?: readonly SeededBucket[];
 }
 
-const seedSchema = strictObject({
+const SECTIONS = {
   accounts: orElse(readAccounts, readAccounts({})),
   keys: orElse(readKeys, []),
   tokens: optional(tokenSpecs),
-});
+};
+
+/** S3's code is loaded only for a seed that has buckets. */
+async function readSections(value: unknown): Promise<Seed> {
+  const hasBuckets = Object.hasOwn(Object(value) as object, 'buckets');
+  const buckets = hasBuckets ? (await import('./seed-buckets.js')).readBuckets : () => [];
+  return strictObject({ ...SECTIONS, buckets: optional(buckets) })(value);
+}
 
 /**
  * Reads a seed file. The caller wipes the key material.
@@ -46,7 +55,7 @@ export async function parseSeed(content: string): Promise<Seed> {
   try {
     const value = (await parseInputYaml(content)) ?? {};
     if (isLocalKmsSeed(value)) return await parseLocalKmsSeed(content);
-    return seedSchema(dropIgnoredSections(value));
+    return await readSections(dropIgnoredSections(value));
   } catch (error) {
     if (error instanceof InputError) throw refused(error.message);
     if (!(error instanceof SchemaError)) throw error;

@@ -14,6 +14,7 @@ import { LIMITS } from '../../core/limits.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { KmsMemory } from '../../kms/kms.js';
 import type { SnapshotStatus } from '../../protocol/keyspan/admin.js';
+import type { S3 } from '../../s3/s3.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import {
   NETWORK_PREFIXES,
@@ -29,13 +30,14 @@ export interface InstallationSnapshotsOptions {
   readonly store: Store;
   readonly clusters: () => readonly RunningCluster[];
   readonly kms: KmsMemory;
+  readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'sweep'>> };
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
 interface TakenSnapshot extends SnapshotStatus {
   readonly image: StateImage;
   readonly clusters: readonly SavedCluster[];
-  /** lets the HSMs destroy the copies they withhold for this snapshot */
+  /** lets the HSMs and S3 delete the keys and files that they keep for this snapshot */
   readonly release: () => void;
 }
 
@@ -85,7 +87,8 @@ export class InstallationSnapshots implements AsyncDisposable {
       const clusters = await this.#servingClusters();
       await this.#options.kms.write();
       const users = await Promise.all(clusters.map((cluster) => cluster.users.save()));
-      const { image, keys } = await this.#copy(clusters);
+      const s3 = await this.#options.s3.load();
+      const { image, keys, releaseFiles } = await s3.retainFiles(() => this.#copy(clusters));
       const id = `snapshot-${randomBytes(4).toString('hex')}`;
       const created = new Date().toISOString();
       const saved = clusters.map((cluster, at) => ({
@@ -94,7 +97,7 @@ export class InstallationSnapshots implements AsyncDisposable {
         keys: keys[at] as SavedCluster['keys'],
       }));
       const releases = clusters.map((cluster, at) => cluster.withhold(keys[at] ?? new Map()));
-      const release = (): void => releases.forEach((end) => end());
+      const release = (): void => [...releases, releaseFiles].forEach((end) => end());
       this.#taken.set(id, { id, created, image, clusters: saved, release });
       this.#options.events.operatorEvent({ action: 'snapshot take', target: id });
       return { id, created };
@@ -179,6 +182,8 @@ export class InstallationSnapshots implements AsyncDisposable {
       requireKeyStores(image, now);
       this.#options.kms.forget();
       await this.#takeBack(image, saved, clustersOfKeyStores(now));
+      // the files of newer objects
+      (await this.#options.s3.load()).sweep();
       this.#options.events.operatorEvent({ action: 'snapshot restore', target: id });
       return { id, created };
     });

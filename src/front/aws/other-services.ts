@@ -27,7 +27,8 @@ export interface Refusal {
 
 /** The end of a credential scope, in a header or percent-encoded in a query. */
 const SCOPE = /(?:\/|%2F)([\w.-]{1,64})(?:\/|%2F)aws4_request/i;
-const S3 = /^s3(?:express|-object-lambda|-outposts)?$/;
+/** the relatives of S3 that sign under names of their own */
+const S3 = /^s3(?:express|-object-lambda|-outposts)$/;
 const REST_XML: ReadonlySet<string> = new Set(['cloudfront', 'route53']);
 
 /** The service that a request's signature names. The signature is not verified. */
@@ -40,9 +41,9 @@ export function readSigningName(headers: HeaderValues, url: string): string | un
 export function refuseOtherService(request: OtherRequest): Refusal {
   const { service, headers, isQuery, requestId: RequestId } = request;
   const Message =
-    `Keyspan does not emulate the AWS service "${service}", only KMS, CloudHSM, IAM, STS ` +
-    'and part of EC2. Give this client another endpoint than Keyspan.';
-  // S3 Control signs as S3, but has the errors of other XML services
+    `Keyspan does not emulate the AWS service "${service}", only KMS, CloudHSM, IAM, STS, ` +
+    'S3 and part of EC2. Give this client another endpoint than Keyspan.';
+  // their control APIs have the errors of other XML services
   const isS3Control = S3.test(service) && headers.has('x-amz-account-id');
   if (S3.test(service) && !isS3Control) {
     return xml(501, { Error: { Code: 'NotImplemented', Message, RequestId } });

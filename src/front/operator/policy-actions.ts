@@ -1,5 +1,7 @@
+import { KeyspanError } from '../../core/errors.js';
 import { parsePrincipal } from '../../iam/principal.js';
 import type { Kms } from '../../kms/kms.js';
+import type { S3 } from '../../s3/s3.js';
 import type { AdminHandlers } from './admin.js';
 import { LOCAL_ORIGIN } from '../aws/service.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
@@ -9,7 +11,7 @@ import { findCaller, type CallerParts } from './operator-caller.js';
  * @param region the region of keys that are not named by ARN
  */
 export function policyHandlers(
-  kms: Kms,
+  { kms, s3 }: { readonly kms: Kms; readonly s3: { load(): Promise<S3> } },
   parts: CallerParts,
   region: string,
 ): Pick<AdminHandlers, 'PolicyExplain'> {
@@ -20,7 +22,12 @@ export function policyHandlers(
       const principal = given.startsWith('arn:')
         ? parts.callers.sessions.asCaller(parsePrincipal(given))
         : findCaller(parts, given, accessKey);
-      return kms.explain(question, { principal, region, origin: LOCAL_ORIGIN });
+      const isS3 = question.action.startsWith('s3:');
+      if (!isS3 && question.resource !== undefined) {
+        throw new KeyspanError('ValidationException', 'Only S3 actions take a resource.');
+      }
+      const service = isS3 ? await s3.load() : kms;
+      return service.explain(question, { principal, region, origin: LOCAL_ORIGIN });
     },
   };
 }

@@ -17,7 +17,9 @@ export const POLICY_QUESTION = object({
   /** names the caller instead of `principal` */
   accessKey: optional(OPERATOR_ACCESS_KEY),
   /** for example `kms:Decrypt` */
-  action: text({ max: 128, pattern: /^kms:[A-Za-z]+$/ }),
+  action: text({ max: 128, pattern: /^(?:kms|s3):[A-Za-z]+$/ }),
+  /** for an S3 action: `s3://BUCKET/KEY`, or the ARN of a bucket or an object */
+  resource: optional(text({ max: 2_048 })),
   /** id, ARN, or alias; absent for actions without a key */
   key: optional(text({ max: 2_048 })),
   /** JSON; stands in for the key's policy, for this question only */
@@ -82,6 +84,8 @@ export interface PolicyExplanation {
   readonly reason: string;
   /** only if it is denied */
   readonly denial?: DenialExplanation;
+  /** the KMS call behind an S3 action; the fields above cover both decisions */
+  readonly kms?: PolicyExplanation;
   readonly policies: readonly {
     /** resource-based policy, identity-based policy, permissions boundary or session policy */
     readonly type: string;

@@ -3,6 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { keyReference } from '../hsm/key-schemas.js';
 import { anything, flag, int, object, optional, orElse, text } from '../schema.js';
 import type { AdminAction, AdminResults } from './admin.js';
+import { OBJECT_VIEWS, type ObjectViewResults } from './object-views.js';
 
 /**
  * The API of the console's pages: `POST /api/<Action>`, in the same format as on the operator's
@@ -45,6 +46,7 @@ const pem = text({ max: LIMITS.trust_anchor_max_bytes });
 
 /** The actions that only the console has, with the schemas of their requests. */
 export const CONSOLE_VIEWS = {
+  ...OBJECT_VIEWS,
   /** the newest matching records of the audit log */
   AuditSearch: object({
     text: orElse(text({ min: 0, max: 256 }), ''),
@@ -127,7 +129,7 @@ export interface KeyStoreSummary {
   readonly proxy?: string | undefined;
 }
 
-export interface ViewResults {
+export interface ViewResults extends ObjectViewResults {
   AuditSearch: AuditPage;
   CloudHsmCall: object;
   DueList: { readonly items: readonly DueItem[] };

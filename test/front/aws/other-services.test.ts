@@ -26,8 +26,11 @@ test.each([
   ['lambda list-functions', 'lambda', 'UnknownOperationException'],
   ['sns list-topics', 'sns', 'InvalidAction'],
   ['route53 list-hosted-zones', 'route53', 'InvalidAction'],
-  ['s3api list-buckets', 's3', 'NotImplemented'],
-  ['s3api put-object --bucket orders --key a --body upload', 's3', 'NotImplemented'],
+  [
+    'glacier upload-archive --account-id - --vault-name a --body upload',
+    'glacier',
+    'UnknownOperationException',
+  ],
   [
     'cognito-idp initiate-auth --auth-flow USER_PASSWORD_AUTH --client-id a',
     'AWSCognitoIdentityProviderService',
@@ -62,7 +65,7 @@ test('a client of Smithy RPC v2 gets the error in CBOR', async () => {
 });
 
 test('a presigned URL names its service, too', async () => {
-  const query = `X-Amz-Credential=${encodeURIComponent(scope('s3'))}&X-Amz-Signature=0`;
+  const query = `X-Amz-Credential=${encodeURIComponent(scope('s3express'))}&X-Amz-Signature=0`;
   const response = await fetch(`${env['AWS_ENDPOINT_URL']}/orders/a?${query}`);
   expect(await response.text()).toMatch(/<Error><Code>NotImplemented<\/Code><Message>Keyspan/);
 });

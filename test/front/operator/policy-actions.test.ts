@@ -21,7 +21,7 @@ async function explain(
   action: string,
   more: { readonly key?: string; readonly conditions?: Record<string, string[]> } = {},
 ): Promise<string> {
-  const handlers = policyHandlers(at.kms, { callers: accounts, account: ACCOUNT }, REGION);
+  const handlers = policyHandlers({ kms: at.kms }, { callers: accounts, account: ACCOUNT }, REGION);
   const question = { principal, action, encryptionContext: {}, conditions: {}, ...more };
   const { allowed, reason } = await handlers.PolicyExplain(question);
   return allowed ? 'allowed' : reason.replace(/^.* (?=because|with)/, '');

@@ -1,0 +1,103 @@
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import type { Clusters } from '../../cluster/clusters.js';
+import type { StreamingEndpoint } from '../../front/aws/s3-requests.js';
+import type { AccessKeys } from '../../iam/callers/credentials.js';
+import type { Identities } from '../../iam/policies/identities.js';
+import type { Kms } from '../../kms/kms.js';
+import type { S3 } from '../../s3/s3.js';
+import type { DaemonContext } from '../context.js';
+
+interface S3Parts {
+  readonly kms: Kms;
+  readonly callers: { readonly keys: AccessKeys; readonly directory: Identities };
+  readonly clusters: Clusters;
+}
+
+/** S3 and its endpoint, whose code is loaded when it is first needed. */
+export class S3Service implements AsyncDisposable {
+  readonly #context: DaemonContext;
+  readonly #parts: S3Parts;
+  /** named after the store, so that installations that share a directory keep apart */
+  readonly #directory: string;
+  #s3: Promise<S3> | undefined;
+  #endpoint: Promise<StreamingEndpoint> | undefined;
+
+  constructor(context: DaemonContext, parts: S3Parts) {
+    const { config, store } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.#directory = join(config.s3Directory ?? config.home.objects, store.id);
+  }
+
+  load(): Promise<S3> {
+    return (this.#s3 ??= this.#openS3());
+  }
+
+  readonly loadEndpoint = (): Promise<StreamingEndpoint> =>
+    (this.#endpoint ??= this.#openEndpoint());
+
+  /** Deletes in the background the files that an earlier daemon has left behind. */
+  start(): void {
+    if (!existsSync(this.#directory)) return;
+    const { log } = this.#context;
+    this.load().then(
+      (s3) => s3.sweep(),
+      (err: unknown) => log.error({ err }, 'S3 could not be loaded'),
+    );
+  }
+
+  /** Nothing in S3 becomes due when the clock moves. */
+  wake(): void {}
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await (await this.#s3)?.[Symbol.asyncDispose]();
+    const { ephemeral, s3Directory } = this.#context.config;
+    // deleting the home does not reach a directory outside it
+    if (ephemeral && s3Directory) await rm(this.#directory, { recursive: true, force: true });
+  }
+
+  async #openS3(): Promise<S3> {
+    const { config, store, sealer, simulated, events, log, endpoints } = this.#context;
+    const { kms, callers, clusters } = this.#parts;
+    const { S3 } = await import('../../s3/s3.js');
+    return new S3({
+      store,
+      sealer,
+      kms: (action, params, caller, call) =>
+        kms.perform(action, params, 'cbor', caller, call, 's3'),
+      explainKms: (question, caller) => kms.explain(question, caller),
+      identities: callers.directory,
+      directory: this.#directory,
+      region: config.region,
+      requiresTls: config.s3RequireTls,
+      isBusy: () => endpoints.some(({ inflight = 0 }) => inflight > 0),
+      isStoreBehind: () => clusters.all.some(({ isStoreBehind }) => isStoreBehind),
+      step: async (name) => await clusters.own?.faults?.step(name),
+      simulated,
+      events,
+      log,
+    });
+  }
+
+  async #openEndpoint(): Promise<StreamingEndpoint> {
+    const { config, clock, events, log } = this.#context;
+    const [s3, { S3Endpoint }] = await Promise.all([
+      this.load(),
+      import('../../front/s3/endpoint.js'),
+    ]);
+    return new S3Endpoint({
+      s3,
+      keys: this.#parts.callers.keys,
+      names: ['localhost', hostname(), config.bind, ...config.names].map((one) =>
+        one.toLowerCase(),
+      ),
+      trustServiceHeader: config.trustServiceHeader,
+      real: () => clock.real(),
+      events,
+      log,
+    });
+  }
+}

@@ -1,0 +1,51 @@
+import { LIMITS } from '../../core/limits.js';
+import { int, object, orElse, text } from '../schema.js';
+
+/** The console's views of S3. They evaluate no policy, and reveal neither data nor keys. */
+const bucket = text({ max: 63 });
+const name = text({ min: 0, max: LIMITS.s3_key_max_bytes });
+
+export const OBJECT_VIEWS = {
+  BucketList: object({}),
+  /** the latest versions; `after` is the previous page's `next` */
+  ObjectList: object({
+    bucket,
+    prefix: orElse(name, ''),
+    after: orElse(name, ''),
+    limit: int({ min: 1, max: LIMITS.s3_page_max }),
+  }),
+  ObjectShow: object({ bucket, key: name }),
+} as const;
+
+export interface ObjectSummary {
+  readonly key: string;
+  readonly size: number;
+  readonly modifiedMs: number;
+  readonly encryption: 'SSE-S3' | 'SSE-KMS' | 'SSE-C';
+  readonly keyArn?: string | undefined;
+}
+
+export interface ObjectDetails extends ObjectSummary {
+  /** absent unless the bucket has had versioning */
+  readonly versionId?: string | undefined;
+  /** the number of its files, and the path of the first */
+  readonly files: number;
+  readonly path: string;
+  /** the data key as it is stored, in base64 */
+  readonly encryptedDataKey: string;
+  readonly kms?:
+    | {
+        readonly context: Readonly<Record<string, string>>;
+        /** the version of the KMS key's secret that was used */
+        readonly materialId: string | undefined;
+        /** as it is stored, in base64; absent without a bucket key */
+        readonly encryptedBucketKey: string | undefined;
+      }
+    | undefined;
+}
+
+export interface ObjectViewResults {
+  BucketList: { readonly buckets: readonly string[] };
+  ObjectList: { readonly objects: readonly ObjectSummary[]; readonly next?: string | undefined };
+  ObjectShow: ObjectDetails;
+}
