@@ -1,6 +1,8 @@
+import { S3 } from '@aws-sdk/client-s3';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { DenialExplanation, PolicyFix } from '../../src/protocol/aws/policy-explanation.js';
 import { awsRequest } from '../support/aws-request.js';
+import { callAdmin } from '../../src/cli/admin-client.js';
 import { Ec2Client } from '../support/ec2-client.js';
 import { useCommands } from '../support/everyday.js';
 import { policy, trusting } from '../support/principals-fixture.js';
@@ -72,6 +74,15 @@ async function assume(RoleArn: string, who: SigningOptions, more: QueryParams = 
   return { accessKeyId, secretAccessKey, sessionToken: session.one('SessionToken') };
 }
 
+async function s3(who: SigningOptions | string): Promise<S3> {
+  const credentials =
+    typeof who === 'string'
+      ? await callAdmin(daemon.home, 'IssueCredentials', { principal: who })
+      : who;
+  const config = { endpoint: url, region: 'us-east-1', forcePathStyle: true, maxAttempts: 1 };
+  return new S3({ ...config, credentials: { ...credentials } as never });
+}
+
 let seen = '';
 /** Makes a request that must be denied, and returns the advice of `audit tail --denied`. */
 async function denied(request: () => Promise<unknown>) {
@@ -92,6 +103,9 @@ async function apply({ where, statement }: PolicyFix): Promise<void> {
     const root = `arn:aws:iam::${arn.split(':')[4]}:root`;
     const { Policy } = await admin('GetKeyPolicy', { KeyId: arn }, root);
     await admin('PutKeyPolicy', { KeyId: arn, Policy: added(Policy) }, root);
+  } else if (where.startsWith('the bucket policy')) {
+    const Bucket = arn.slice(arn.lastIndexOf(':') + 1);
+    await (await s3(OTHER_ROOT)).putBucketPolicy({ Bucket, Policy: document([statement]) });
   } else if (where.startsWith('the trust policy')) {
     const before = (await iam('GetRole', { RoleName: name })).document('AssumeRolePolicyDocument');
     const PolicyDocument = added(JSON.stringify(before));
@@ -221,6 +235,15 @@ describe('the suggested statements allow a request that was denied by', () => {
       Action: ['ec2:CreateSubnet', 'ec2:CreateTags'],
       Resource: expect.stringMatching(/:subnet\/\*$/),
     });
+  });
+
+  test("S3, in the caller's account and in another", async () => {
+    await (await s3(ROOT)).createBucket({ Bucket: 'ours' });
+    await (await s3(OTHER_ROOT)).createBucket({ Bucket: 'theirs' });
+    const user = await s3(await newUser());
+    const put = (Bucket: string) => () => user.putObject({ Bucket, Key: 'a/*${b}', Body: 'c' });
+    await repair(put('ours'), 'identity');
+    await repair(put('theirs'), 'resource', 'identity');
   });
 
   test('CloudHSM', async () => {
