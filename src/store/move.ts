@@ -2,9 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { KeyspanError } from '../core/errors.js';
 import { describeStoreUrl, parseStoreUrl } from '../core/text/store-url.js';
 import { Transfer, type StoreContents } from './etcd/transfer.js';
+import { KEYSPACE } from './keyspace.js';
 import { decodeLocation, encodeLocation, LOCATION_KEY, type StoreLocation } from './location.js';
 import { SqliteDatabase } from './sqlite-database.js';
 import type { Entry } from './store.js';
+
+type Entries = StoreContents['entries'];
 
 export interface MoveOptions {
   /** the directory of the home's SQLite file */
@@ -12,10 +15,15 @@ export interface MoveOptions {
   /** `sqlite`, or the URL of an etcd */
   readonly to: string;
   /** decides what a store that leaves etcd takes along; it may throw to refuse the move */
-  readonly leave?: (entries: StoreContents['entries']) => Promise<StoreContents['entries']>;
+  readonly leave?: (id: string, entries: Entries) => Promise<Entries>;
   /** called after each step, so that tests can interrupt the move there */
   readonly step?: (name: string) => Promise<void>;
 }
+
+/** These describe one machine, so they stay in its home. */
+const LOCAL_KEYS: readonly string[] = [KEYSPACE.auditSeal, KEYSPACE.awsPort];
+const isLocal = ({ key }: Pick<Entry, 'key'>): boolean => LOCAL_KEYS.includes(key);
+const readLocal = (db: SqliteDatabase): Entry[] => LOCAL_KEYS.flatMap((key) => db.get(key) ?? []);
 
 export interface Moved {
   readonly store: string;
@@ -52,14 +60,14 @@ function refuse(message: string): never {
 
 async function moveIn(db: SqliteDatabase, { to: url, step }: MoveOptions): Promise<number> {
   const location = { url, id: db.id, move: randomBytes(16).toString('hex') };
-  const entries = readAll(db);
+  const entries = readAll(db).filter((entry) => !isLocal(entry));
   using transfer = new Transfer(location);
   await transfer.reserve();
   await step?.('reserved');
   await transfer.write({ entries, revision: db.revision }, async () => await step?.('batch'));
   await step?.('written');
   const pointer = { key: LOCATION_KEY, value: encodeLocation(location) };
-  db.replace({ id: db.id, entries: [pointer], revision: db.revision + 1 });
+  db.replace({ id: db.id, entries: [...readLocal(db), pointer], revision: db.revision + 1 });
   await step?.('switched');
   await transfer.release();
   return entries.length;
@@ -88,12 +96,13 @@ async function moveOut(
   await transfer.hold();
   await step?.('held');
   const { entries: all, revision } = await transfer.read();
-  const entries = await (leave?.(all) ?? Promise.resolve(all)).catch(async (error: unknown) => {
+  const leaving = leave?.(location.id, all) ?? Promise.resolve(all);
+  const entries = await leaving.catch(async (error: unknown) => {
     await transfer.release();
     throw error;
   });
   await step?.('read');
-  db.replace({ id: location.id, entries, revision });
+  db.replace({ id: location.id, entries: [...entries, ...readLocal(db)], revision });
   await step?.('switched');
   await transfer.erase();
   return entries.length;

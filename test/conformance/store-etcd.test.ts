@@ -73,7 +73,7 @@ describe('a commit whose answer is lost', () => {
   });
 
   test('has an unknown outcome if etcd stays away, which ends all sessions', async () => {
-    const { near, far, link } = await openPair({ timeoutMs: 2_000 });
+    const { near, far, link } = await openPair({ timeoutMs: 3_000 });
     const session = await far.session(60_000);
     link.hold('answers');
     await expectCode(write(far, putOp('a')), 'StoreOutcomeUnknown');

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cleanup } from '../../src/daemon/cleanup.js';
 import type { DaemonConfig } from '../../src/daemon/config.js';
 import { openHomeStore } from '../../src/daemon/home/home-store.js';
+import { KEYSPACE } from '../../src/store/keyspace.js';
 import { LOCATION_KEY } from '../../src/store/location.js';
 import { moveStore } from '../../src/store/move.js';
 import { SqliteStore } from '../../src/store/sqlite.js';
@@ -96,6 +97,15 @@ test('a move never overwrites an installation, even from a copy of its own home'
   await expect(moveStore({ directory: copy, to })).rejects.toThrow('from a copy of this home');
   await expect(moveStore({ directory: await makeHome(1), to })).rejects.toThrow('another home');
   await expect(moveStore({ directory, to: etcd.url() })).rejects.toThrow('move it to sqlite first');
+});
+
+test("the audit log's seal stays with its home", async () => {
+  const [directory, to] = [await makeHome(1), etcd.url()];
+  await withStore(directory, (store) => write(store, putOp(KEYSPACE.auditSeal)));
+  await moveStore({ directory, to });
+  expect(await withStore(directory, (store) => store.get(KEYSPACE.auditSeal))).toBeUndefined();
+  await moveStore({ directory, to: 'sqlite' });
+  expect(await withStore(directory, (store) => store.get(KEYSPACE.auditSeal))).toBeDefined();
 });
 
 test('a store that is in use is not moved', async () => {

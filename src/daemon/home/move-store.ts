@@ -1,6 +1,8 @@
+import { rmSync } from 'node:fs';
 import { isKeyspanError } from '../../core/errors.js';
 import { findHome } from '../../core/system/home.js';
 import { moveStore } from '../../store/move.js';
+import { leaveEtcd } from './leave-etcd.js';
 
 /**
  * The program behind `keyspan store move`, whose arguments are the home and the destination. It
@@ -8,7 +10,14 @@ import { moveStore } from '../../store/move.js';
  */
 async function main([root, to = '']: readonly string[]): Promise<object> {
   try {
-    return { moved: await moveStore({ directory: findHome(root).store, to }) };
+    const home = findHome(root);
+    const moved = await moveStore({
+      directory: home.store,
+      to,
+      leave: (id, entries) => leaveEtcd(home, id, entries),
+    });
+    if (to === 'sqlite') rmSync(home.machine, { force: true });
+    return { moved };
   } catch (error) {
     const code = isKeyspanError(error) ? error.code : 'StoreFailed';
     return { failed: { code, message: (error as Error).message } };

@@ -46,6 +46,21 @@ export class SharedDirectory {
     });
   }
 
+  /**
+   * Replaces the link with a copy of the shared folder. The copy appears only when it is complete,
+   * because `link` would write a partial file over the shared one.
+   */
+  unlink(folder: string, name: string): void {
+    this.link(folder, name);
+    this.#attempt(() => {
+      const copy = `${folder}.new`;
+      fs.rmSync(copy, { recursive: true, force: true });
+      fs.cpSync(resolve(this.path, name), copy, { recursive: true });
+      fs.unlinkSync(folder);
+      fs.renameSync(copy, folder);
+    });
+  }
+
   /** A name for a file that one machine hands to another. It is deleted when disposed. */
   newFile(): { readonly name: string; readonly path: string } & Disposable {
     const name = randomUUID();

@@ -1,4 +1,4 @@
-import type { CommitPart, Compare, Write } from '../../core/commit.js';
+import type { CommitPart, Write } from '../../core/commit.js';
 import { deadlineIn, hasPassed, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -12,11 +12,11 @@ import { compactIfAlone } from './compaction.js';
 import { Connection, type Send } from './connection.js';
 import { Feed } from './feed.js';
 import { IdentityKey, type StoredIdentity } from './identity.js';
-import { Layout, prefixRange, successor } from './layout.js';
+import { Layout, prefixRange, successor, type Transaction } from './layout.js';
 import { Markers } from './markers.js';
-import type { Calls, EtcdEvent, Operation } from './protocol.js';
+import type { Calls, EtcdEvent } from './protocol.js';
 import { EtcdSession, type Confirmation } from './session.js';
-import { Transactions, type Transaction } from './transactions.js';
+import { Transactions } from './transactions.js';
 
 export interface EtcdOptions {
   readonly url: string;
@@ -126,7 +126,10 @@ export class EtcdStore implements Store {
   async commit(part: CommitPart): Promise<number> {
     this.#assertOpen();
     checkPart(part);
-    const transaction = this.#translate(part);
+    const isLost = (write: Write): boolean =>
+      write.op === 'put' && write.lease !== undefined && !this.#sessions.has(write.lease);
+    if (part.writes.some(isLost)) throw new KeyspanError('StoreSessionLost');
+    const transaction = this.#opened.layout.toTransaction(part, this.#offset);
     const deadline = deadlineIn(this.#opened.connection.timeoutMs);
     const running = this.#queue.run(() => this.#commit(transaction, deadline));
     this.#commits.add(running);
@@ -215,30 +218,6 @@ export class EtcdStore implements Store {
   async #confirm(send: Send, key: Buffer): Promise<Confirmation> {
     const { kvs, header } = await this.#read(send, { key });
     return { ...header, exists: kvs.length > 0, revision: Number(header.revision) };
-  }
-
-  /** @throws StoreSessionLost, StoreTooLarge */
-  #translate({ compares, writes, fence }: CommitPart): Transaction {
-    const { layout } = this.#opened;
-    const compare = ({ key, modRevision }: Compare): NonNullable<Transaction['fence']> => ({
-      key: layout.record(key),
-      target: 'MOD',
-      // no entry has a revision from before the store, and 0 would mean that it is absent
-      modRevision: modRevision === null ? 0 : Math.max(1, modRevision - this.#offset),
-    });
-    const operate = (write: Write): Operation => {
-      const key = layout.record(write.key);
-      if (write.op === 'delete') return { deleteRange: { key } };
-      const { value, lease } = write;
-      if (lease && !this.#sessions.has(lease)) throw new KeyspanError('StoreSessionLost');
-      // a copy, because callers may reuse their buffers
-      return { put: { key, value: Buffer.from(value), ...(lease && { lease }) } };
-    };
-    return {
-      compares: compares.map(compare),
-      writes: writes.map(operate),
-      fence: fence && compare(fence),
-    };
   }
 
   async #commit(transaction: Transaction, deadline: Deadline): Promise<number> {

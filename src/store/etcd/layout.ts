@@ -1,5 +1,13 @@
+import type { CommitPart, Compare, Write } from '../../core/commit.js';
 import type { Entry, WatchEvent } from '../store.js';
-import type { EtcdEvent, KeyRange, KeyValue } from './protocol.js';
+import type { Comparison, EtcdEvent, KeyRange, KeyValue, Operation } from './protocol.js';
+
+/** A commit in etcd's terms. */
+export interface Transaction {
+  readonly compares: readonly Comparison[];
+  readonly writes: readonly Operation[];
+  readonly fence?: Extract<Comparison, { target: 'MOD' }> | undefined;
+}
 
 /** All installations are under this prefix. */
 export const ROOT = '/keyspan/';
@@ -79,6 +87,27 @@ export class Layout {
     if (type === 'DELETE') return { type: 'delete', key: this.toStoreKey(kv.key) };
     const entry = this.toEntry(kv, offset);
     return { type: 'put', key: entry.key, entry };
+  }
+
+  toTransaction({ compares, writes, fence }: CommitPart, offset: number): Transaction {
+    const compare = ({ key, modRevision }: Compare): NonNullable<Transaction['fence']> => ({
+      key: this.record(key),
+      target: 'MOD',
+      // no entry has a revision from before the store, and 0 would mean that it is absent
+      modRevision: modRevision === null ? 0 : Math.max(1, modRevision - offset),
+    });
+    return {
+      compares: compares.map(compare),
+      writes: writes.map((write) => this.#toOperation(write)),
+      fence: fence && compare(fence),
+    };
+  }
+
+  #toOperation(write: Write): Operation {
+    const key = this.record(write.key);
+    if (write.op === 'delete') return { deleteRange: { key } };
+    // a copy, because callers may reuse their buffers
+    return { put: { key, value: Buffer.from(write.value), lease: write.lease ?? '0' } };
   }
 
   #key(path: string): Buffer {

@@ -2,15 +2,9 @@ import { deadlineIn, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { Connection, Send } from './connection.js';
 import { TransientFailure } from './failures.js';
+import type { Transaction } from './layout.js';
 import type { Marker, Markers } from './markers.js';
-import type { Comparison, Operation, TxnRequest, TxnResponse } from './protocol.js';
-
-/** A commit in etcd's terms. */
-export interface Transaction {
-  readonly compares: readonly Comparison[];
-  readonly writes: readonly Operation[];
-  readonly fence?: Extract<Comparison, { target: 'MOD' }> | undefined;
-}
+import type { Comparison, TxnRequest, TxnResponse } from './protocol.js';
 
 export interface Outcome {
   readonly result: 'applied' | 'conflict' | 'fenced';

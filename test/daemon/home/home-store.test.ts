@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { keyspan } from '../../support/command.js';
@@ -8,6 +8,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const RELEASED = join(import.meta.dirname, '../../vectors/home-v1');
 const UP = ['up', '--detach', '--port', '0'];
+const ANY_PORT = ['--advertise', '127.0.0.1:0'];
 
 let etcd: Etcd;
 beforeAll(async () => void (etcd = await startEtcd()));
@@ -29,7 +30,7 @@ function makeHome() {
 
 test('a home in etcd restarts without an option, and no other daemon can use its store', async () => {
   const [first, second, copy, url] = [makeHome(), makeHome(), makeHome(), etcd.url()];
-  await first.run(...UP, '--hsms', '1', '--store', url);
+  await first.run(...UP, ...ANY_PORT, '--hsms', '1', '--store', url);
   const { KeyId } = (await first.call('CreateKey', {})).KeyMetadata;
   expect(await etcd.ctl('get', '--prefix', '--keys-only', '/keyspan/')).toContain(KeyId);
   await expect(second.run(...UP, '--store', url)).rejects.toThrow('holds another installation');
@@ -50,7 +51,9 @@ test('a home of the first release moves to etcd and back, and keeps working', as
   await expect(run(...UP, '--store', url)).rejects.toThrow('keyspan store move');
 
   expect(await run('store', 'move', '--to', url)).toMatch(/^Moved \d+ records to etcd:/);
-  await run(...UP);
+  const [shared, backups] = [temporaryDirectory(), readdirSync(join(home, 'backups'))];
+  await run(...UP, ...ANY_PORT, '--shared', shared);
+  expect(readdirSync(join(shared, 'backups'))).toContain(backups[0]);
   expect(atob((await call('Decrypt', letter)).Plaintext)).toBe('letter 0');
   const { KeyId } = (await call('CreateKey', {})).KeyMetadata;
   const { CiphertextBlob } = await call('Encrypt', { KeyId, Plaintext: 'aGk=' });
@@ -58,10 +61,23 @@ test('a home of the first release moves to etcd and back, and keeps working', as
   await run('down');
 
   await run('store', 'move', '--to', 'sqlite');
+  rmSync(shared, { recursive: true });
+  expect(readdirSync(join(home, 'backups'))).toEqual(expect.arrayContaining(backups));
   await run(...UP);
   expect((await call('Decrypt', { CiphertextBlob })).Plaintext).toBe('aGk=');
   await run('audit', 'verify');
   expect(readFileSync(join(home, 'logs/daemon.log'), 'utf8')).not.toContain('store is behind');
+});
+
+test('a home is not moved to SQLite while other machines have some of its HSMs', async () => {
+  const [first, second, folder] = [makeHome(), makeHome(), temporaryDirectory()];
+  const place = [...UP, ...ANY_PORT, '--store', etcd.url(), '--shared', join(folder, 'shared')];
+  await first.run(...place, '--no-cluster');
+  await first.run('invite', '-o', join(folder, 'invitation'));
+  await second.run(...place, '--no-cluster', '--join', join(folder, 'invitation'));
+  for (const { run } of [second, first]) await run('down');
+  await expect(first.run('store', 'move', '--to', 'sqlite')).rejects.toThrow('has other machines');
+  await second.run(...UP, '--no-cluster');
 });
 
 test('mistakes are refused before anything is created', async () => {
