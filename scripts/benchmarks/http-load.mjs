@@ -1,8 +1,8 @@
 // A lightweight HTTP load generator for scripts/bench: http-load.mjs SETTINGS < requests
 // The input is a JSON list of raw requests in base64. Each connection sends the next request as
-// soon as it has a response. SETTINGS is JSON with `port`, `connections`, `milliseconds`, `ca` (a
-// PEM file, enables TLS) and `rate` (requests per second; latency then includes the wait for a free
-// connection).
+// soon as it has a response. SETTINGS is JSON with `host`, `port`, `connections`, `milliseconds`,
+// `ca` (a PEM file, enables TLS) and `rate` (requests per second; latency then includes the wait
+// for a free connection).
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -30,7 +30,7 @@ function answerLength(bytes) {
   return bytes.length >= whole ? whole : undefined;
 }
 
-const at = { port, host: '127.0.0.1' };
+const at = { port, host: settings.host ?? '127.0.0.1' };
 const open = () => (ca ? connectTls({ ...at, ca: readFileSync(ca) }) : connect(at));
 
 const drive = () =>

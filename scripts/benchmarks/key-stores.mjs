@@ -17,9 +17,7 @@ const PASSWORD = 'kmsPswd1';
  * Creates and connects a key store backed by a cluster of three HSMs.
  * @returns its id
  */
-async function keyStore({ home, folder, endpoint, client }) {
-  const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
-  const account = new hsm.CloudHSMV2Client({ endpoint, region: 'us-east-1', credentials });
+export async function createKeyStore({ home, folder, account, client }) {
   const { ClusterId, anchor } = await ceremony({ client: account, home, folder });
   account.destroy();
   const { session } = await callAdmin(home, 'UserLogin', { cluster: ClusterId, ...ADMIN });
@@ -50,7 +48,9 @@ export async function keyStores({ root, cli, connect, rate }) {
     cli(at, 'up', '--detach');
     const endpoint = JSON.parse(cli(at, 'status', '--json')).endpoints.aws;
     const client = await connect(at);
-    const store = await keyStore({ home: findHome(at), folder: root, endpoint, client });
+    const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+    const account = new hsm.CloudHSMV2Client({ endpoint, region: 'us-east-1', credentials });
+    const store = await createKeyStore({ home: findHome(at), folder: root, account, client });
     const createKey = async (params) =>
       (await client.call('CreateKey', params)).result.KeyMetadata.KeyId;
     const ours = await createKey({});
