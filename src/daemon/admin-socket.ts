@@ -58,7 +58,7 @@ export async function openAdminSocket(
   > = {
     ...dataPlane.operator(),
     ...hsmHandlers({ ...hsms, signal: context.ending.signal }, events),
-    ...clusterHandlers(clusters, events, status),
+    ...clusterHandlers(clusters, events, status, context.locateEni),
     ...faultHandlers(clusters),
     ...backupHandlers({ ...context, backups, account, region: config.region }),
     ...certificateHandlers(config.home, secrets, events),

@@ -22,13 +22,33 @@ export async function createStoreKey(on: Machine): Promise<string> {
     TrustAnchorCertificate: TrustAnchor,
     KeyStorePassword: PASSWORD,
   };
+  return await createKeyIn(on, store, { Origin: 'AWS_CLOUDHSM' });
+}
+
+/** Connects an external key store, and creates a key for its key labelled `external`. */
+export function createExternalKey(on: Machine, proxy: string, credential: object): Promise<string> {
+  const store = {
+    CustomKeyStoreName: 'theirs',
+    CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
+    XksProxyConnectivity: 'PUBLIC_ENDPOINT',
+    XksProxyUriEndpoint: proxy,
+    ...credential,
+  } as const;
+  return createKeyIn(on, store, { Origin: 'EXTERNAL_KEY_STORE', XksKeyId: 'external' });
+}
+
+async function createKeyIn(
+  on: Machine,
+  store: kms.CreateCustomKeyStoreCommandInput,
+  origin: kms.CreateKeyCommandInput,
+): Promise<string> {
   const { CustomKeyStoreId } = await on.kms.send(new kms.CreateCustomKeyStoreCommand(store));
   await on.kms.send(new kms.ConnectCustomKeyStoreCommand({ CustomKeyStoreId }));
   await eventually(async () => {
     const found = await on.kms.send(new kms.DescribeCustomKeyStoresCommand({ CustomKeyStoreId }));
     return found.CustomKeyStores?.[0]?.ConnectionState === 'CONNECTED' || undefined;
   }, 'the key store is connected');
-  const key = { CustomKeyStoreId, Origin: 'AWS_CLOUDHSM' } as const;
+  const key = { CustomKeyStoreId, ...origin };
   return (await on.kms.send(new kms.CreateKeyCommand(key))).KeyMetadata?.KeyId ?? '';
 }
 

@@ -106,7 +106,7 @@ const HsmCard = ({ hsm }: { hsm: LiveHsm }) => (
     {hsm.reason && hsm.state === 'FAILED' && <p class="reason">{hsm.reason}</p>}
     <footer class="row">
       <HsmButtons hsm={hsm} />
-      <span class="mono muted address">{hsm.machine ?? hsm.eniIp}</span>
+      <span class="mono muted address">{hsm.machine ? `on ${hsm.machine}` : hsm.eniIp}</span>
     </footer>
   </article>
 );

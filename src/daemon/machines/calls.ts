@@ -56,7 +56,7 @@ export const SEED: Method<Seed, SeedResult> = { name: 'seed' };
 export const COMMIT: Method<CommitPart, number> = { name: 'commit' };
 
 /** One HTTP request for the AWS endpoint, with what its policies may ask about the connection. */
-export const AWS: Tunnel<{ remoteAddress: string | undefined; encrypted: boolean }> = {
+export const AWS: Tunnel<{ remoteAddress: string | undefined; tlsVersion: string | undefined }> = {
   tunnel: 'aws',
 };
 

@@ -47,9 +47,13 @@ async function relay(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const { remoteAddress, encrypted = false } = request.socket as Partial<TLSSocket>;
-  const { stream, leader } = await link.open(AWS, { remoteAddress, encrypted });
-  if (response.destroyed || request.socket.destroyed) return void stream.destroy();
+  const { socket } = request;
+  const tlsVersion = (socket as Partial<TLSSocket>).getProtocol?.() ?? undefined;
+  const { stream, leader } = await link.open(AWS, {
+    remoteAddress: socket.remoteAddress,
+    tlsVersion,
+  });
+  if (response.destroyed || socket.destroyed) return void stream.destroy();
   response.once('close', () => stream.destroy());
   const { method, url: path, rawHeaders: headers } = request;
   const createConnection = (): Socket => stream as Socket;

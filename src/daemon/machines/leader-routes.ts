@@ -115,7 +115,10 @@ export class LeaderRoutes {
     );
     this.#route(calls.SEED, (seed, { seedTarget }) => applySeed(seed, seedTarget));
     this.#route(calls.CONFIRM, () => Promise.resolve());
-    this.#tunnel(calls.AWS, (stream, client, { aws }) => aws.accept(Object.assign(stream, client)));
+    this.#tunnel(calls.AWS, (stream, { remoteAddress, tlsVersion }, { aws }) => {
+      const tls = tlsVersion !== undefined && { encrypted: true, getProtocol: () => tlsVersion };
+      aws.accept(Object.assign(stream, { remoteAddress, ...tls }));
+    });
     this.#tunnel(calls.PKCS11, (stream, { remote }, { pkcs11 }) => {
       pkcs11.accept(stream, remote && { ...remote, chain: calls.receiveChain(remote.chain) });
     });

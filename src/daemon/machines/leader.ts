@@ -14,6 +14,7 @@ import type { DaemonContext, DaemonState } from '../context.js';
 import { OperatorClock } from '../operator-clock.js';
 import { startJobs, startServices, type Services } from '../services.js';
 import { WRITE_USAGE } from './calls.js';
+import { locateEni } from './locate-eni.js';
 import type { Machine } from './machine.js';
 import { describeMachines } from './status.js';
 
@@ -73,7 +74,7 @@ async function createContext(
     ending,
     endpoints: [],
     isUnlisted: true,
-    locateEni: ({ record }) => ({ host: record.eniIp, listen: undefined }),
+    locateEni: (member) => ({ ...locateEni(member, machine, daemon), listen: undefined }),
     host: new LeadingHost(term, machine.roster, machine.access),
     collectUsage: () => collectUsage(machine),
     describeMachines: (status) => describeMachines(status, machine),

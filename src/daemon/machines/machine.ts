@@ -64,9 +64,12 @@ const COMMON_SETTINGS = [
   'keyStoreAddresses',
   'kms',
   'pkcs11Profile',
+  'region',
   'regions',
+  's3RequireTls',
   'timeScale',
   'trustServiceHeader',
+  'vpcsPerRegion',
 ] as const satisfies readonly (keyof DaemonConfig)[];
 
 /** Takes this machine's lease, listens for the others, and starts its HSMs. */

@@ -26,6 +26,11 @@ export function readMachineOptions(config: DaemonConfig): MachineOptions {
     throw new KeyspanError('KeyspanConfig', message);
   }
   const identity = loadIdentity(config.home, config);
+  if (identity.shared !== undefined && config.s3Directory !== undefined) {
+    const message =
+      'The setting s3Directory cannot be used with --shared, which holds the objects.';
+    throw new KeyspanError('KeyspanConfig', message);
+  }
   const { host = '127.0.0.1', port = DEFAULT_PORT } = parseAddress(identity.advertise ?? '') ?? {};
   if (isWildcardAddress(host)) {
     const message = `The other machines cannot reach ${host}. Give an address with --advertise.`;

@@ -1,7 +1,5 @@
-import type { Member } from '../../cluster/records/member.js';
 import { Secrets } from '../../cluster/records/secrets.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
-import { isLoopback } from '../../core/system/server.js';
 import { AdminServer, type AdminHandlers } from '../../front/operator/admin.js';
 import type { InstallationStatus } from '../../protocol/keyspan/admin.js';
 import { currentRevision } from '../../store/revision.js';
@@ -11,7 +9,7 @@ import { createAwsServer, listenForAws } from '../aws/endpoint.js';
 import { createKmsService } from '../aws/services.js';
 import type { ServedClusters } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
-import type { DaemonContext, EniLocation } from '../context.js';
+import type { DaemonContext } from '../context.js';
 import { prepareEnis, type Enis } from '../enis/enis.js';
 import { publishCertificates } from '../home/installation.js';
 import { openKms } from '../kms/kms-services.js';
@@ -25,6 +23,7 @@ import { WRITE_USAGE } from './calls.js';
 import * as forward from './forward-calls.js';
 import { forwardHttp } from './forward-http.js';
 import { forwardOperator } from './forward-operator.js';
+import { locateEni } from './locate-eni.js';
 import type { Machine } from './machine.js';
 import { followClusters } from './replica-clusters.js';
 import { completeStatus, machineMetrics } from './status.js';
@@ -110,24 +109,6 @@ async function createContext(daemon: DaemonContext, machine: Machine): Promise<D
     simulated: () => clock.simulated(),
     locateEni: (member) => locateEni(member, machine, daemon),
   };
-}
-
-/**
- * An ENI listens on its HSM's machine. One with a loopback address could not be reached there, so
- * every machine listens on it for its own clients. Any other has the first machine's `bind` address
- * in its record, which means nothing on the others.
- */
-function locateEni(
-  { id, record: { eniIp } }: Member,
-  { roster, record }: Machine,
-  { config: { bind } }: DaemonContext,
-): EniLocation {
-  const machine = roster.placement(id);
-  const isHere = machine === record.id;
-  const [own, its] = [record.id, machine ?? ''].map((one) => roster.presence(one));
-  if (!isLoopback(eniIp)) return { host: its?.host ?? eniIp, listen: isHere ? bind : undefined };
-  const isFree = own !== undefined && its !== undefined && own.network !== its.network;
-  return { host: eniIp, listen: isHere || isFree ? eniIp : undefined };
 }
 
 /** Opens the PKCS #11 endpoint. Only the leader mounts the tokens of the `softhsm` profile. */

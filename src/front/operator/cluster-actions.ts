@@ -25,16 +25,23 @@ export function selectCluster(clusters: Clusters, id: string | undefined): Runni
   throw new KeyspanError('KeyspanUsage', `there is no cluster ${id}`);
 }
 
+/** Finds the host of an HSM's ENI, if there are several machines. */
+type Locate = (member: RunningCluster['members'][number]) => { readonly host: string };
+
 /** @throws KeyspanError KeyspanRefused if the cluster accepts no clients yet */
-function describeEndpoints({ id, record, members }: RunningCluster): ClusterEndpoints {
+function describeEndpoints(
+  { id, record, members }: RunningCluster,
+  locate: Locate | undefined,
+): ClusterEndpoints {
   const { region, origin, trustAnchor } = record;
   if (trustAnchor === null || members.length === 0) {
     const why = trustAnchor === null ? 'is not initialized' : 'has no HSMs';
     throw new KeyspanError('KeyspanRefused', `${id} ${why}, so it accepts no clients.`);
   }
-  const websocket = members.map(({ record: { eniIp, eniPort } }) => {
-    const host = isWildcardAddress(eniIp) ? '127.0.0.1' : eniIp;
-    return `wss://${host}:${eniPort}/v1/${region}`;
+  const websocket = members.map((member) => {
+    const address = locate?.(member).host ?? member.record.eniIp;
+    const host = isWildcardAddress(address) ? '127.0.0.1' : address;
+    return `wss://${host}:${member.record.eniPort}/v1/${region}`;
   });
   return { region, websocket, trustAnchor: origin === 'caller' ? trustAnchor : undefined };
 }
@@ -46,10 +53,12 @@ export function clusterHandlers(
   clusters: Clusters,
   events: Events,
   status: () => Promise<InstallationStatus>,
+  locate?: Locate,
 ): Pick<AdminHandlers, ClusterAction> {
   return {
     ClusterCheck: ({ cluster, repair }) => selectCluster(clusters, cluster).check(repair),
-    ClusterEndpoints: async ({ cluster }) => describeEndpoints(selectCluster(clusters, cluster)),
+    ClusterEndpoints: async ({ cluster }) =>
+      describeEndpoints(selectCluster(clusters, cluster), locate),
     ClusterDiscardUnknown: async ({ cluster: id, keys }) => {
       const cluster = selectCluster(clusters, id);
       const outcome = await cluster.unknown.discard(keys);

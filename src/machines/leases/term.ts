@@ -2,7 +2,7 @@ import type { CommitPart, Compare } from '../../core/commit.js';
 import { hasPassed } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { KEYSPACE } from '../../store/keyspace.js';
-import type { Store, StoreSession } from '../../store/store.js';
+import type { Range, Store, StoreSession } from '../../store/store.js';
 import { withCommit } from './stores.js';
 import { LIMITS } from '../../core/limits.js';
 
@@ -25,7 +25,8 @@ export class Term {
     this.#session = session;
     this.#unfenced = store;
     // tokens are compared with the store as this leader found it (cluster/keys/store-age.ts)
-    this.store = withCommit(store, (part) => this.#commit(part), number);
+    const fenced = withCommit(store, (part) => this.#commit(part), number);
+    this.store = { ...fenced, range: (...range) => this.#range(...range) };
     const { signal } = this.ending;
     session.lost.addEventListener('abort', () => this.ending.abort(), { signal });
     const timer = setInterval(() => this.isValid, LIMITS.peer_ping_interval_ms);
@@ -62,6 +63,16 @@ export class Term {
       // the key must not outlive the term, so give up the lease that it belongs to
       await this.#session[Symbol.asyncDispose]();
     }
+  }
+
+  /**
+   * Files in the shared directory are deleted if a scan finds no record of them. A deposed leader
+   * must not finish such a scan, because its successor may be writing the files.
+   */
+  async #range(...range: Parameters<Store['range']>): Promise<Range> {
+    const found = await this.#unfenced.range(...range);
+    if (!this.isValid) throw new KeyspanError('StoreFenced');
+    return found;
   }
 
   get #fence(): Compare {

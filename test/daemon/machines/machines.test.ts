@@ -1,6 +1,10 @@
+import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { Agent } from 'node:https';
 import { basename, join } from 'node:path';
+import type { SecureVersion } from 'node:tls';
 import * as kms from '@aws-sdk/client-kms';
+import * as s3 from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { pause } from '../../../src/core/deadline.js';
@@ -10,8 +14,8 @@ import { P11_CALLS } from '../../../src/protocol/p11/calls.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { DirectApplication } from '../../support/direct-application.js';
-import { createStoreKey } from '../../support/machine-key-store.js';
-import { Machines, type Machine } from '../../support/machines.js';
+import { createExternalKey, createStoreKey } from '../../support/machine-key-store.js';
+import { Machines, ROOT_KEY, type Machine } from '../../support/machines.js';
 import { P11Client } from '../../support/p11-client.js';
 import { template } from '../../support/p11-fixture.js';
 import { query } from '../../support/query-client.js';
@@ -83,7 +87,7 @@ const allActive = (asked: Machine, count: number): Promise<true> =>
   }, `${count} HSMs are active`);
 
 beforeAll(async () => {
-  machines = await Machines.open({ xksPort: 0 });
+  machines = await Machines.open({ xksPort: 0, keyStoreTimeoutMs: 10_000 });
   [a, b, c] = [machines.add('a'), machines.add('b'), machines.add('c')];
   await a.up(...machines.options(a));
   early = await encrypt(a, await createKey(a));
@@ -244,7 +248,7 @@ describe('every daemon serves every endpoint', () => {
     expect(JSON.stringify(users)).not.toContain('"locked":true');
   });
 
-  test('the XKS proxy of one machine accepts a credential made on another', async () => {
+  test('one machine’s XKS proxy serves the others’ KMS until it is revoked', async () => {
     await (await openApplication(b)).generate('external');
     const made = await b.operate('XksCredentialCreate', { path: '/kms/xks/v1' });
     const { AccessKeyId: id, RawSecretAccessKey: secret } = made.XksProxyAuthenticationCredential;
@@ -253,6 +257,8 @@ describe('every daemon serves every endpoint', () => {
     const ask = async () =>
       (await caller.onKey('external', 'metadata', { requestMetadata: METADATA })).status;
     expect(await ask()).toBe(200);
+    const external = await createExternalKey(b, c.started.endpoints.xks ?? '', made);
+    expect(await decrypt(a, await encrypt(c, external))).toEqual(TEXT);
     await a.operate('XksCredentialDelete', { accessKeyId: id });
     expect(await ask()).not.toBe(200);
   });
@@ -276,6 +282,45 @@ describe('every daemon serves every endpoint', () => {
     const wrong = b.operate('BackupImport', { ...file, passphrase: 'another one' });
     await expect(wrong).rejects.toThrow(`The file ${file.path} is damaged`);
     expect(readdirSync(join(machines.shared, 'exchange'))).toEqual([]);
+  });
+
+  test('S3 streams through a follower, and its policies see the real connection', async () => {
+    const ca = readFileSync(findHome(b.home).customerCa);
+    const connect = (endpoint: string, maxVersion: SecureVersion) => {
+      const requestHandler = { httpsAgent: new Agent({ ca, maxVersion }) };
+      const where = { endpoint, region: 'us-east-1', forcePathStyle: true, requestHandler };
+      const client = new s3.S3Client({ ...where, credentials: ROOT_KEY, maxAttempts: 1 });
+      onTestFinished(() => client.destroy());
+      return client;
+    };
+    const secure = c.url.replace('http:', 'https:');
+    const [plain, old, modern] = [
+      connect(b.url, 'TLSv1.3'),
+      connect(secure, 'TLSv1.2'),
+      connect(secure, 'TLSv1.3'),
+    ];
+    const object = { Bucket: 'spread', Key: 'large' };
+    const Body = randomBytes(3 << 20);
+    await plain.send(new s3.CreateBucketCommand(object));
+    await plain.send(new s3.PutObjectCommand({ ...object, Body, ServerSideEncryption: 'aws:kms' }));
+    const deny = {
+      Effect: 'Deny',
+      Principal: '*',
+      Action: 's3:GetObject',
+      Resource: 'arn:aws:s3:::spread/*',
+    };
+    const Statement = [
+      { ...deny, Condition: { Bool: { 'aws:SecureTransport': 'false' } } },
+      { ...deny, Condition: { NumericLessThan: { 's3:TlsVersion': '1.3' } } },
+    ];
+    const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
+    await plain.send(new s3.PutBucketPolicyCommand({ Bucket: 'spread', Policy }));
+    const get = (client: s3.S3Client) => client.send(new s3.GetObjectCommand(object));
+    for (const client of [plain, old]) expect(await outcome(get(client))).toBe('AccessDenied');
+    expect(Body.equals((await (await get(modern)).Body?.transformToByteArray()) ?? TEXT)).toBe(
+      true,
+    );
+    expect(readdirSync(join(machines.shared, 'objects'))).toHaveLength(1);
   });
 
   test('audit tail merges the logs, each of which is a chain of its own', async () => {

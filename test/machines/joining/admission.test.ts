@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Secrets } from '../../../src/cluster/records/secrets.js';
+import { deadlineIn } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
 
 import { Admission, JOIN } from '../../../src/machines/joining/admission.js';
@@ -160,4 +161,15 @@ test('the port for machines serves only members, and invitations only to join', 
   await expect(call(forged, JOIN)).rejects.toThrow('cannot be reached');
   await expect(call({ ca, cert: '', key: '' }, REACH)).rejects.toThrow('cannot be reached');
   expect((await store.range(KEYSPACE.machineRecords)).entries).toHaveLength(1);
+});
+
+test('a connection outlasts more calls than HTTP/2 allows resets', async () => {
+  const { roster, authority } = await open();
+  using peers = new Peers(issueCredentials(authority, { kind: 'machine', id: 'first' }), roster);
+  for (let round = 0; round < 30; round += 1) {
+    const calls = Array.from({ length: 100 }, () =>
+      peers.call('first', REACH, 0, deadlineIn(60_000)),
+    );
+    expect(await Promise.all(calls)).toHaveLength(100);
+  }
 });

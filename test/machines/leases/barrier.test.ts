@@ -62,6 +62,7 @@ describe('a term', () => {
     await expect(barrier.pass()).rejects.toMatchObject({ code: 'StoreFenced' });
     session.validUntil = deadlineIn(600_000);
     await expect(term.store.commit(CHANGE)).rejects.toMatchObject({ code: 'StoreFenced' });
+    await expect(term.store.range('k')).rejects.toMatchObject({ code: 'StoreFenced' });
   });
 
   test("leaves its successor's key alone when it resigns", async () => {
