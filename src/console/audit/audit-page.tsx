@@ -119,7 +119,7 @@ const listColumns = (
       </button>
     ),
   },
-  { title: 'Caller', class: 'wide', cell: ({ caller }) => caller },
+  { title: 'Caller', class: 'audit-caller wide', cell: ({ caller }) => caller },
   { title: 'Action', class: 'audit-action', cell: ({ action }) => action },
   { title: 'Resource', class: 'fill mono muted wide', cell: ({ resource }) => resource },
   {
