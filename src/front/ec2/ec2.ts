@@ -13,7 +13,8 @@ import { isReadOnly, listPermissions, listSubjects, type AccessRequest } from '.
 import { ACL_ENTRY_ACTIONS } from './acl-entries.js';
 import { ACL_ACTIONS } from './acls.js';
 import { formatArn, type Ec2Actions, type Ec2Result } from './action.js';
-import { DEFAULT_VPC_ACTIONS } from './default-vpc.js';
+import { CLASSIC_LINK_ACTIONS } from './classic-link.js';
+import { asksForDefaultVpc, DEFAULT_VPC_ACTIONS, provideDefaultVpc } from './default-vpc.js';
 import { ELASTIC_IP_ACTIONS } from './elastic-ips.js';
 import { RULE_ACTIONS } from './group-rules.js';
 import { INTERFACE_ACTIONS } from './interfaces.js';
@@ -30,6 +31,7 @@ import { VPC_ACTIONS } from './vpcs.js';
 export const EC2_ACTIONS: Ec2Actions = {
   ...ACL_ACTIONS,
   ...ACL_ENTRY_ACTIONS,
+  ...CLASSIC_LINK_ACTIONS,
   ...DEFAULT_VPC_ACTIONS,
   ...ELASTIC_IP_ACTIONS,
   ...GROUP_ACTIONS,
@@ -114,13 +116,15 @@ async function run(
 ): Promise<Ec2Result> {
   const { vpcsPerRegion, simulated } = options;
   const networks = await options.networks();
-  const work = (network: Network): Ec2Result =>
+  const needsDefaultVpc = asksForDefaultVpc(name, params);
+  const work = (network: Network): Ec2Result => {
+    const context = { network, tags, vpcsPerRegion, nowMs: simulated() };
+    if (needsDefaultVpc) provideDefaultVpc(context);
     // the cast is safe, because the parameters were parsed with this action's fields
-    action.run(params as never, { network, tags, vpcsPerRegion, nowMs: simulated() }) ?? {
-      return: true,
-    };
-  if (!DryRun)
-    return isReadOnly(name) ? work(await networks.read(scope)) : networks.change(scope, work);
+    return action.run(params as never, context) ?? { return: true };
+  };
+  const mayWrite = needsDefaultVpc || !isReadOnly(name);
+  if (!DryRun) return mayWrite ? networks.change(scope, work) : work(await networks.read(scope));
   work(await networks.read(scope));
   throw new KeyspanError(
     'DryRunOperation',

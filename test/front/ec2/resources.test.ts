@@ -8,6 +8,7 @@ import {
   newGroup,
   pick,
   post,
+  tagged,
   useEc2,
 } from '../../support/ec2-scene.js';
 import { outputIn } from '../../support/installed-project.js';
@@ -107,9 +108,19 @@ describe('VPCs and subnets', () => {
     ).toEqual([]);
   });
 
+  test('ClassicLink, which old Terraform providers ask about, is off', async () => {
+    const [{ VpcId }] = [await ec2.createNetwork(''), await ec2.createNetwork('')];
+    expect(await ec2.call('DescribeVpcClassicLink', { VpcIds: [VpcId] })).toEqual({
+      Vpcs: [{ VpcId, ClassicLinkEnabled: false }],
+    });
+    expect(await ec2.call('DescribeVpcClassicLinkDnsSupport', { VpcIds: [VpcId] })).toEqual({
+      Vpcs: [{ VpcId, ClassicLinkDnsSupported: false }],
+    });
+  });
+
   test('a default VPC is created on request, and its groups go by name', async () => {
     const group = { GroupName: 'web', Description: 'web' };
-    expect(await ec2.code('CreateSecurityGroup', group)).toBe('VPCIdNotSpecified');
+    expect(await ec2.code('DeleteSecurityGroup', { GroupName: 'web' })).toBe('VPCIdNotSpecified');
     await ec2.call('CreateDefaultVpc');
     expect(await ec2.code('CreateDefaultVpc')).toBe('DefaultVpcAlreadyExists');
     expect(await ec2.list('Subnets', { 'default-for-az': ['true'] })).toHaveLength(3);
@@ -119,6 +130,24 @@ describe('VPCs and subnets', () => {
       SourceSecurityGroupName: 'web',
     });
     expect(await ec2.code('DeleteSecurityGroup', { GroupName: 'web' })).toBe('DependencyViolation');
+  });
+
+  test('the default VPC appears once when requests ask for it, as if it had always been there', async () => {
+    expect(await ec2.list('Vpcs', { isDefault: ['false'] })).toEqual([]);
+    expect(await ec2.count()).toEqual({});
+    expect(await ec2.list('Subnets', { 'default-for-az': ['true'] })).toHaveLength(3);
+    expect(await ec2.list('Vpcs', { isDefault: ['true'] })).toHaveLength(1);
+    expect(await ec2.count()).toMatchObject({ Vpcs: 1, Subnets: 3 });
+  });
+
+  test("a group without a VPC goes into the default VPC, which does not get the group's tags", async () => {
+    const group = { GroupName: 'web', Description: 'web', ...tagged('security-group', { a: 'b' }) };
+    expect(await ec2.code('CreateSecurityGroup', { ...group, DryRun: true })).toBe(
+      'DryRunOperation',
+    );
+    expect(await ec2.count()).toEqual({});
+    await ec2.call('CreateSecurityGroup', group);
+    expect(await ec2.list('Tags')).toMatchObject([{ ResourceType: 'security-group' }]);
   });
 });
 
