@@ -21,7 +21,7 @@ import type { Component, Layout } from './layout.js';
 export const PLACEHOLDER = '%%HSM_IP_ADDRESS%%';
 export const LOG_TYPES = ['term', 'file'] as const;
 export const LOG_LEVELS = ['error', 'warn', 'info', 'debug', 'trace'] as const;
-export const LOG_INTERVALS = ['never', 'hourly', 'daily'] as const;
+export const LOG_INTERVALS = ['never', 'hourly', 'daily', 'weekly'] as const;
 export const RETRY_MODES = ['off', 'standard'] as const;
 
 const string = text({ min: 0, max: 4_096 });
@@ -56,8 +56,8 @@ const logging = open({
   log_interval: optional(oneOf(...LOG_INTERVALS)),
 });
 const config = open({
-  // AWS calls the type hsm1 for every type of HSM
-  clusters: list(open({ type: oneOf('hsm1'), cluster }), { max: 256 }),
+  // AWS's tools write hsm1 for every type of HSM, and some scripts change that to hsm2m
+  clusters: list(open({ type: oneOf('hsm1', 'hsm2m'), cluster }), { max: 256 }),
   logging: optional(logging),
 });
 export type ClientConfig = Infer<typeof config>;

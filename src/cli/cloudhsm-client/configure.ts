@@ -2,6 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { isKeyspanError } from '../../core/errors.js';
 import { unlessMissing } from '../../core/text/input-file.js';
 import { usageError } from '../cloudhsm/context.js';
+import { addVersion } from '../cloudhsm/tree.js';
 import { note } from '../terminal/output.js';
 import { changeCluster, definedFields, listCaveats } from './cluster-changes.js';
 import {
@@ -56,6 +57,7 @@ function buildProgram(tool: Tool): Command {
     .configureOutput({ writeErr: (text) => note(text.trimEnd()) });
   const action = (edit: Edit) => (_: object, command: Command) =>
     changeFile(tool, edit, command.opts());
+  addVersion(program);
   withLogOptions(withClusterOptions(program, component)).action(action(update));
   withClusterOptions(program.command('add-cluster'), component)
     .description('add a cluster to the configuration')

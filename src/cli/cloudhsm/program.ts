@@ -6,7 +6,7 @@ import { addKeys } from './key-tree.js';
 import { loginByEnvironment, explainMissingRole } from './login-commands.js';
 import { addQuorum } from './quorum-tree.js';
 import { OperatorTransport } from './transport.js';
-import { clusterCommand, type Outcome, type Tree } from './tree.js';
+import { addVersion, clusterCommand, type Outcome, type Tree } from './tree.js';
 import { addCluster, addLogin, addUsers } from './user-tree.js';
 
 export interface ProgramOptions {
@@ -24,6 +24,8 @@ export interface ProgramOptions {
 export async function runLine(words: readonly string[], options: ProgramOptions): Promise<Outcome> {
   let outcome: Outcome | undefined;
   const program = buildProgram(options, (found) => (outcome = found));
+  // commander would also find -V among a command's values, as in the password -Very-secret
+  if (words.length === 1) addVersion(program);
   let help = '';
   forEachCommand(program, (command) =>
     command.exitOverride().configureOutput({

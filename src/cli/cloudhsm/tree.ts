@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander';
+import { readVersion } from '../../core/package-file.js';
 import type { ClusterOptions, Context } from './context.js';
 import { CLI_ROLES } from '../../protocol/hsm/user-schemas.js';
 
@@ -61,4 +62,12 @@ export const withKeyFilter = (command: Command): Command =>
   withAvailabilityCheck(command).requiredOption(
     '--filter <filter...>',
     'key-reference=0x..., attr.NAME=VALUE; exactly one key must match all',
+  );
+
+/** Adds `-V` and `--version`, with which setup scripts check that AWS's tools are installed. */
+export const addVersion = (program: Command): Command =>
+  program.version(
+    `${program.name()} ${readVersion()} (Keyspan)`,
+    '-V, --version',
+    'show the version',
   );

@@ -2,8 +2,11 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ClientLog } from '../../../src/cli/cloudhsm-client/client-log.js';
+import { EniTransport } from '../../../src/cli/cloudhsm-client/eni-transport.js';
 import { Layout, type Component } from '../../../src/cli/cloudhsm-client/layout.js';
 import { runTool } from '../../../src/cli/cloudhsm-client/tools.js';
+import { runLine } from '../../../src/cli/cloudhsm/program.js';
+import { Session } from '../../../src/cli/cloudhsm/session.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 /** The tools only read the home's list of addresses, so these tests need no daemon. */
@@ -92,6 +95,29 @@ test("--cluster-id finds the cluster's addresses, and -a alone forgets the clust
   expect(read().clusters[0].cluster).not.toHaveProperty('cluster_id');
 });
 
+test('accepts the type hsm2m, which scripts put into the file', async () => {
+  await run('-a 10.42.0.10');
+  writeFileSync(layout.config('cli'), JSON.stringify(read()).replace('hsm1', 'hsm2m'));
+  expect(await run('--log-rotation weekly')).toBe(0);
+  expect(read()).toMatchObject({
+    clusters: [{ type: 'hsm2m' }],
+    logging: { log_interval: 'weekly' },
+  });
+});
+
+test('the tools show their version, but a value may begin with -V', async () => {
+  const stdout = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => stdout.mockRestore());
+  expect(await run('-V', 'pkcs11')).toBe(0);
+  expect(String(stdout.mock.lastCall)).toMatch(/^configure-pkcs11 \d\S+ \(Keyspan\)\n$/);
+  const answer = (): Promise<undefined> => Promise.resolve(undefined);
+  const session = new Session(new EniTransport(layout));
+  const context = { session, terminal: { secret: answer, question: answer } };
+  const cli = (line: string) => runLine(line.split(' '), { context, single: true });
+  expect(await cli('--version')).toEqual({ help: expect.stringMatching(/^cloudhsm-cli \d/) });
+  await expect(cli('cluster activate --password -Very-secret')).rejects.toThrow('cloudhsm-cli.cfg');
+});
+
 test('adds and removes clusters', async () => {
   for (const id of [A, B, B]) await run(`add-cluster --cluster-id ${id}`);
   await run(`--cluster-id ${B} --default-retry-mode off`);
@@ -156,6 +182,8 @@ test('the log follows its level, type and rotation', () => {
   const log = new ClientLog('test', { log_file: file, log_interval: 'hourly' });
   for (const level of ['debug', 'info', 'error'] as const) log.write(level, `a\n${level}`);
   new ClientLog('test', { log_file: file, log_type: 'term' }).write('info', 'shown');
+  new ClientLog('test', { log_file: file, log_interval: 'weekly' }).write('info', 'this week');
+  expect(readFileSync(`${file}.2029-12-30`, 'utf8')).toContain('this week');
   expect(readFileSync(`${file}.2030-01-02-03`, 'utf8').match(/^\S+ (\w+)/gm)).toEqual([
     '2030-01-02T03:00:00.000Z INFO',
     '2030-01-02T03:00:00.000Z ERROR',
