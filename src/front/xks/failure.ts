@@ -31,6 +31,10 @@ const XKS_ERROR_BY_CODE: Partial<Readonly<Record<ErrorCode, readonly [XksErrorNa
   VaultBusy: ['ThrottlingException', BUSY],
   HsmCredentialsRefused: ['InvalidStateException', BLOCKED],
   HsmMfaRequired: ['InvalidStateException', BLOCKED],
+  HsmMtlsRequired: [
+    'InvalidStateException',
+    'The cluster enforces mutual TLS, which this proxy does not use.',
+  ],
   HsmUserLocked: ['InvalidStateException', BLOCKED],
   HsmDataInvalid: [
     'InvalidCiphertextException',

@@ -8,6 +8,7 @@ import { P11Client } from '../../support/p11-client.js';
 import { QuorumClient } from '../../support/quorum-client.js';
 import { refused } from '../../support/refusal.js';
 import { TokenSigner } from '../../support/token-signer.js';
+import { XksCaller } from '../../support/xks-caller.js';
 
 /** These tests follow one cluster with two HSMs, so they run in order. */
 
@@ -136,6 +137,22 @@ test('lets only the user admin set the enforcement, and only over mutual TLS', a
   );
 });
 
+test('a snapshot restores the trust anchors and the enforcement', async () => {
+  const { id } = await scene.operate('SnapshotTake');
+  const admin = await logIn(byRoot);
+  await admin('MtlsDeregisterTrustAnchor', { reference: 2 });
+  await admin('MtlsSetEnforcement', { level: 'cluster' });
+  const enforced = await scene.operate('SnapshotTake');
+  await scene.operate('SnapshotRestore', { id });
+  expect(await listCoverage()).toEqual(['0x01 full', '0x02 full']);
+  await connect();
+  await connect(byIssuing);
+  await scene.operate('SnapshotRestore', { id: enforced.id });
+  await expectEnforced();
+  await expect(connect(byIssuing)).rejects.toMatchObject(CLOSED);
+  await scene.operate('SnapshotRestore', { id });
+});
+
 test('enforcement shuts out every client without a certificate, including KMS', async () => {
   const store = await scene.create();
   expect(await scene.connect(store)).toBe('CONNECTED');
@@ -224,6 +241,28 @@ test('enforcement survives a restart, and is restored from a backup', async () =
   await scene.account.active(ClusterId, 1);
   await expectEnforced(ClusterId);
   scene.cluster = ClusterId;
+});
+
+test('the XKS proxy says that the enforcement shuts it out', async () => {
+  // the proxy needs a default cluster
+  await scene.restart({ cluster: true, hsms: 1, xksPort: 0 });
+  await expectEnforced();
+  const admin = await logIn(byRoot);
+  await admin('MtlsSetEnforcement', { level: 'none' });
+  const user = { name: 'proxy', password: 'proxy-password' };
+  await admin('UserCreate', { username: user.name, role: 'crypto-user', password: user.password });
+  const tenant = { cluster: scene.cluster, path: '/kms/xks/v1', user };
+  const created = await scene.operate('XksCredentialCreate', tenant);
+  const { AccessKeyId: id, RawSecretAccessKey: secret } = created.XksProxyAuthenticationCredential;
+  const { xks = '' } = (await scene.operate('Status')).endpoints;
+  using proxy = new XksCaller(xks, { id, secret }, { ca: scene.account.daemon.pems().ca });
+  const ask = async () => (await proxy.onKey('missing', 'metadata')).json;
+  expect(await ask()).toMatchObject({ errorName: 'KeyNotFoundException' });
+  await admin('MtlsSetEnforcement', { level: 'cluster' });
+  expect(await ask()).toEqual({
+    errorName: 'InvalidStateException',
+    errorMessage: expect.stringContaining('enforces mutual TLS'),
+  });
 });
 
 test('each change needs the approvals of the quorum service cluster', async () => {

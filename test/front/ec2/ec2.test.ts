@@ -5,6 +5,7 @@ import { callAdmin } from '../../../src/cli/admin-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { EC2_ACTIONS } from '../../../src/front/ec2/ec2.js';
 import { serviceModel } from '../../support/botocore-model.js';
+import { REGION } from '../../support/cloudhsm-account.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import type { Ec2Answer } from '../../support/ec2-client.js';
 import {
@@ -282,4 +283,26 @@ test('a snapshot restores the networks, except those that clusters use', async (
   expect(await ec2.count()).toMatchObject({ Vpcs: 3, SecurityGroups: 4 });
   account.client.destroy();
   account.client = client;
+});
+
+test('a daemon that is killed among CreateCluster or DeleteCluster calls leaves no group behind', async () => {
+  ec2.region = REGION;
+  const { SubnetIds } = await ec2.createNetwork();
+  /** Kills the daemon as the first call returns, while it works on the others. */
+  async function killAmong(calls: Promise<unknown>[]): Promise<(string | undefined)[]> {
+    const ended = Promise.allSettled(calls);
+    await Promise.race(calls);
+    await account.daemon.kill();
+    await ended;
+    await account.up();
+    const clusters = (await account.clusters()).filter(({ State }) => State !== 'DELETED');
+    const groups = await ec2.list('SecurityGroups', { 'group-name': ['cloudhsm-*'] });
+    expect(pick(groups, 'GroupId')).toEqual(clusters.map((one) => one.SecurityGroup ?? '').sort());
+    return clusters.map(({ ClusterId }) => ClusterId);
+  }
+  await account.create({ SubnetIds });
+  const ids = await killAmong([1, 2, 3].map(() => account.create({ SubnetIds })));
+  expect(ids.length).toBeGreaterThan(1);
+  const left = await killAmong(ids.map((id) => account.delete(id)));
+  expect(left.length).toBeLessThan(ids.length);
 });
