@@ -16,6 +16,7 @@ import { http, https, manyKeys, policies } from './kms.mjs';
 import { keyStores } from './key-stores.mjs';
 import { pkcs11 } from './pkcs11.mjs';
 import { firstEncrypt, runs } from './run.mjs';
+import { s3, s3Listing, s3Memory } from './s3.mjs';
 import { scale } from './scale.mjs';
 import { signatures } from './sign.mjs';
 import { snapshots } from './snapshots.mjs';
@@ -192,6 +193,7 @@ BENCHMARKS.softhsm = () => softhsm({ root, cli: cliAt, program: CLI });
 BENCHMARKS['key-stores'] = () =>
   keyStores({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate });
 BENCHMARKS.xks = () => xks({ root, cli: cliAt, client: (at) => connect(undefined, at) });
+BENCHMARKS.s3 = () => s3({ root, cli: cliAt });
 BENCHMARKS.sign = () => signatures({ root, connect, credentials });
 BENCHMARKS['kms-sign'] = () => kmsSignatures({ root, connect, env });
 BENCHMARKS.console = () => openConsole({ cli, connect, newKey, rate });
@@ -199,6 +201,8 @@ BENCHMARKS['create-rsa'] = () => rsaKeys({ root, connect });
 
 /** These take minutes, so they run only when requested by name. */
 const LONG = {
+  's3-list': () => s3Listing({ root, cli: cliAt }),
+  's3-memory': () => s3Memory({ root, cli: cliAt }),
   keys: () => manyKeys({ root, cli: cliAt }),
   scale: () => scale({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),

@@ -34,7 +34,7 @@ export function runs({ root, program }) {
   return middle('run', 'ms', rounds);
 }
 
-async function freePort() {
+export async function freePort() {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address();
