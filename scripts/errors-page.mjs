@@ -76,7 +76,8 @@ if (orphans.length > 0) throw new Error(`no error family covers ${orphans.join('
 
 const head = `# Errors
 
-Every error has a stable code: compare codes, not messages.
+Every error has a stable code: compare codes, not messages. [S3](s3.md) returns AWS's codes,
+which are not repeated here.
 
 <!-- generated from src/core/errors.ts: node scripts/errors-page.mjs -->
 `;

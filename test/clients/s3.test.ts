@@ -73,12 +73,12 @@ test("rclone syncs with SSE-KMS and SSE-C, and MinIO's client signs each chunk",
     Action: 's3:PutObject',
     Resource: `arn:aws:s3:::files/${name}`,
     Condition: {
-      StringNotEquals: { 's3:x-amz-content-sha256': `STREAMING-AWS4-HMAC-SHA256-${ending}` },
+      StringNotEquals: { 's3:x-amz-content-sha256': `STREAMING-${ending}` },
     },
   });
   const Policy = policy(
-    requireEncoding('signed', 'PAYLOAD'),
-    requireEncoding('trailer', 'PAYLOAD-TRAILER'),
+    requireEncoding('signed', 'AWS4-HMAC-SHA256-PAYLOAD'),
+    requireEncoding('trailer', 'UNSIGNED-PAYLOAD-TRAILER'),
   );
   await scene.s3.putBucketPolicy({ Bucket: 'files', Policy });
   const printed = await scene.run(`

@@ -64,6 +64,16 @@ test.each([
   await expect(parseSeed(`buckets: [${buckets}]`)).rejects.toThrow(message);
 });
 
+test('with --auth any and no HSMs, SSE-S3 works for anyone', async () => {
+  await using scene = await S3Scene.open({ auth: 'any', cluster: false, hsms: undefined });
+  const s3 = scene.as('test', { credentials: { accessKeyId: 'made-up', secretAccessKey: 'a' } });
+  await s3.createBucket({ Bucket });
+  await s3.putObject({ Bucket, Key: 'a', Body: 'dear bob' });
+  expect(await (await fetch(`${scene.url}/letters/a`)).text()).toBe('dear bob');
+  const put = s3.putObject({ Bucket, Key: 'a', Body: 'dear bob', ...withKms() });
+  expect(await outcome(put)).toMatch(/^503 KMS.KeyUnavailableException/);
+});
+
 test('an object under a key in a custom key store needs the store to be connected', async () => {
   await using scene = await KeyStoreScene.open();
   const store = await scene.create();

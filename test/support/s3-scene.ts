@@ -73,7 +73,7 @@ export class S3Scene implements AsyncDisposable {
   }
 
   async connect(): Promise<void> {
-    this.url = (await this.daemon.status()).endpoints.aws ?? '';
+    this.url = (await this.operate('Status')).endpoints.aws ?? '';
     this.s3 = this.as('test');
     this.kms = this.kmsAs('test');
   }

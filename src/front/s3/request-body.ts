@@ -34,9 +34,10 @@ export function openBody(
     return { length, trailers, chunks: requireLength(decoded, length) };
   }
   const length = readLength(headers, 'content-length');
-  if (payload === UNSIGNED_PAYLOAD) return { length, trailers, chunks: received };
+  const chunks = requireLength(received, length);
+  if (payload === UNSIGNED_PAYLOAD) return { length, trailers, chunks };
   if (/^[0-9a-f]{64}$/i.test(payload)) {
-    return { length, trailers, chunks: requireHash(received, payload.toLowerCase()) };
+    return { length, trailers, chunks: requireHash(chunks, payload.toLowerCase()) };
   }
   if (payload.includes('ECDSA')) throw unsupported('Signature Version 4A');
   throw invalidArgument(

@@ -5,7 +5,7 @@ import type { Operation, S3Context } from '../context.js';
 import { readCustomerKey } from '../encryption/customer-key.js';
 import { requireCustomerKey } from '../encryption/data-keys.js';
 import type { SecretKey } from '../encryption/secret-key.js';
-import { invalidRequest, s3Error } from '../errors.js';
+import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { ALGORITHMS, CHECKSUM_TYPES, getPolynomial } from '../formats/checksums.js';
 import { quote } from '../formats/preconditions.js';
 import { formatResult, type XmlFields } from '../formats/xml-writer.js';
@@ -115,8 +115,13 @@ export async function abortAllUploads(s3: S3Context, { name }: Bucket): Promise<
   for (let more = true; more;) {
     const { items, next } = await s3.uploads.list(name, query);
     for (const upload of items) {
-      await s3.uploads.abort(upload);
-      await removeParts(s3, upload);
+      try {
+        await s3.uploads.abort(upload);
+        await removeParts(s3, upload);
+      } catch (error) {
+        // another request has ended it, and may be making an object of its parts
+        if (!(error instanceof S3Error) || error.code !== 'NoSuchUpload') throw error;
+      }
     }
     more = next !== undefined;
   }

@@ -62,9 +62,14 @@ export function useBucket(bucket: Bucket): CommitPart {
   return { compares: [unchanged(KEYSPACE.s3Bucket(bucket.name), bucket)], writes: [] };
 }
 
+/** Counting for every new bucket would take minutes for a large seed. */
+const RECOUNT_INTERVAL = 100;
+
 export class BucketRecords {
   readonly #store: RecordStore;
   readonly #turns = new KeyedQueue();
+  /** the buckets that may be created before they are counted again */
+  #room = 0;
 
   constructor(store: RecordStore) {
     this.#store = store;
@@ -145,8 +150,12 @@ export class BucketRecords {
   }
 
   async #requireRoom(): Promise<void> {
-    let count = 0;
-    for await (const _ of scan(this.#store, KEYSPACE.s3Buckets)) count += 1;
-    if (count >= LIMITS.s3_buckets_max) throw s3Error('TooManyBuckets');
+    if (this.#room === 0) {
+      let count = 0;
+      for await (const _ of scan(this.#store, KEYSPACE.s3Buckets)) count += 1;
+      if (count >= LIMITS.s3_buckets_max) throw s3Error('TooManyBuckets');
+      this.#room = Math.min(LIMITS.s3_buckets_max - count, RECOUNT_INTERVAL);
+    }
+    this.#room -= 1;
   }
 }

@@ -11,6 +11,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { OPERATIONS } from '../../../src/s3/operation-table.js';
 import { wire } from '../../support/aws-request.js';
 import { serviceModel } from '../../support/botocore-model.js';
+import { query } from '../../support/query-client.js';
 import { customerKey, md5, outcome, S3Scene, textOf, withKms } from '../../support/s3-scene.js';
 
 let scene: S3Scene;
@@ -91,6 +92,22 @@ describe('a signature', () => {
     expect(await send('/letters/b', { 'x-amz-acl': 'private' }, 'one')).toContain('not signed');
     expect(await send('/letters/b', {}, 'two')).toContain('XAmzContentSHA256Mismatch');
     expect(await outcome(s3.headObject({ Bucket, Key: 'b' }))).toMatch(/^404/);
+  });
+
+  test('may come with a session token, also in a URL', async () => {
+    const session = await query(scene.url, 'sts', 'GetSessionToken');
+    const [accessKeyId = '', secretAccessKey = '', sessionToken] = [
+      'AccessKeyId',
+      'SecretAccessKey',
+      'SessionToken',
+    ].flatMap((name) => session.all(name));
+    const client = scene.as('test', {
+      credentials: { accessKeyId, secretAccessKey, sessionToken },
+    });
+    expect(await textOf(client.getObject({ Bucket, Key: 'a' }))).toBe('dear bob');
+    const url = await getSignedUrl(client, new GetObjectCommand({ Bucket, Key: 'a' }));
+    expect(url).toContain('X-Amz-Security-Token=');
+    expect((await wire(url)).text).toBe('dear bob');
   });
 
   test('in a URL allows one request until it expires', async () => {

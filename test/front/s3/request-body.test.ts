@@ -33,6 +33,26 @@ describe('a signed body', () => {
     expect(await decode(first + second + last, piece)).toEqual(Buffer.alloc(66_560, 'a'));
   });
 
+  test('may end with a signed trailer', async () => {
+    const seed = '106e2a8a18243abcf37539882f36619c00e2dfc72633413f02d3b74544bfeb8e';
+    const trailer = 'x-amz-checksum-crc32c';
+    const body = [
+      chunk(65_536, 'b474d8862b1487a5145d686f57f013e54db672cee1c953b3010fb58501ef5aa2'),
+      chunk(1_024, '1c1344b170168f8e65b41376b44b20fe354e373826ccbbe2c1d40a8cae51e5c7'),
+      chunk(0, '2ca2aba2005185cf7159c6277faf83795951dd77a3a99e6e65d5c9f85863f992').slice(0, -2),
+      `${trailer}:sOO8/Q==\r\nx-amz-trailer-signature:`,
+      'd81f82fc3505edab99d459891051a732e8730629a2e4a59689829ca17fe2e435\r\n\r\n',
+    ].join('');
+    const read = async (text: string): Promise<string | undefined> => {
+      const source = Readable.from([Buffer.from(text)])[Symbol.asyncIterator]();
+      const trailers = new Map<string, string>();
+      await buffer(decodeChunks(source, { signing: { ...signing, seed }, trailer, trailers }));
+      return trailers.get(trailer);
+    };
+    expect(await read(body)).toBe('sOO8/Q==');
+    await expect(read(body.replace('sOO8', 'AAAA'))).rejects.toThrow('signature');
+  });
+
   test.each([
     ['a changed chunk', first.replace('aaaa', 'aaab') + second + last, 'SignatureDoesNotMatch'],
     ['a dropped chunk', first + last, 'SignatureDoesNotMatch'],
