@@ -183,8 +183,18 @@ export class FollowedClusters implements AsyncDisposable {
     (cluster.objects as ForwardedObjects).settled(keys);
     const users = Object.entries(view.changedUsers);
     for (const [name, endsLogins] of users) if (endsLogins) cluster.logins.end(name);
-    const names = isNext ? users.map(([name]) => name || undefined) : [undefined];
-    if (names.length > 0) this.#track(cluster.users.reload(names));
+    const names = users.map(([name]) => name || undefined);
+    // an HSM that has caught up may bring a policy for mutual TLS that no other could tell
+    const hasCaughtUp = Object.entries(view.hsms).some(
+      ([id, { isCurrent }]) => isCurrent && before.hsms[id]?.isCurrent === false,
+    );
+    if (!isNext || hasCaughtUp) names.push(undefined);
+    if (names.length > 0) this.#reloadUsers(cluster, names);
+  }
+
+  #reloadUsers(cluster: RunningCluster, names: readonly (string | undefined)[]): void {
+    if (this.#isClosed || this.clusters.get(cluster.id) !== cluster) return;
+    this.#track(cluster.users.reload(names), () => this.#reloadUsers(cluster, names));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -4,6 +4,7 @@ import type { Member } from '../../cluster/records/member.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { USER_PURPOSE } from '../../cluster/users/key-creator.js';
 import type { Write } from '../../core/commit.js';
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/system/log.js';
@@ -75,8 +76,8 @@ export class ViewPublisher implements Disposable {
   }
 
   async #publish(cluster: RunningCluster): Promise<void> {
-    // the HSMs of a leader that is stopping look lost, but only to that leader
-    if (this.#term.ending.signal.aborted) return;
+    // the HSMs of a leader that is stopping look lost, so it publishes and confirms nothing more
+    if (this.#term.ending.signal.aborted) throw new KeyspanError('StoreFenced');
     const key = KEYSPACE.machineView(cluster.id);
     const before = this.#published.get(key);
     const hsms = describeHsms(cluster, before);

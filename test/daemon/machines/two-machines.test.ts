@@ -1,9 +1,13 @@
 import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import * as kms from '@aws-sdk/client-kms';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { KeyspanClient } from '../../../src/client/client.js';
+import { findHome } from '../../../src/core/system/home.js';
 import { eventually } from '../../support/daemon-fixture.js';
 import { Machines, type Machine } from '../../support/machines.js';
+import { CA, OpensslAuthorities } from '../../support/openssl-authorities.js';
 
 /** Two machines in the `softhsm` profile, which begin with one HSM, over a small etcd. */
 
@@ -41,6 +45,29 @@ test("pkcs11-tool uses a token of the softhsm profile through a follower's socke
   await tool(b, '--keypairgen', '--key-type', 'EC:prime256v1', '--label', 'made-on-b');
   expect(await tool(a, '--list-objects')).toContain('made-on-b');
 }, 120_000);
+
+test('a trust anchor that is deregistered through one machine is gone on the other', async () => {
+  using authorities = new OpensslAuthorities();
+  const anchor = authorities.certify('root', { key: 'P-256', extensions: CA });
+  const certificate = authorities.certify('client', { key: 'P-256', issuer: 'root' });
+  const { admin, rootAccessKey: credentials } = await a.operate('Credentials');
+  const { session } = await b.operate('UserLogin', { ...admin, role: 'admin' });
+  await b.operate('MtlsRegisterTrustAnchor', { session, certificate: anchor });
+  const { cluster, endpoints } = await a.operate('Status');
+  const connect = async ({ name, home }: Machine, identity: object) => {
+    const { eniIp } = cluster?.hsms.find(({ machine }) => machine === name) ?? {};
+    const own = endpoints.websocket.filter((url) => url.includes(`${eniIp}:`));
+    const ca = readFileSync(findHome(home).customerCa, 'utf8');
+    const client = await KeyspanClient.connect({ ca, credentials, ...identity, endpoints: own });
+    onTestFinished(() => client.close());
+    return client;
+  };
+  const mtls = { certificate, privateKey: authorities.privateKey('client') };
+  await connect(b, { mtls });
+  await a.operate('MtlsDeregisterTrustAnchor', { session, reference: 1 });
+  const refused = connect(b, { mtls, connectTimeoutMs: 0 });
+  await expect(refused).rejects.toMatchObject({ code: 'KeyspanConnection' });
+});
 
 test('a full etcd refuses changes clearly, and cryptography goes on', async () => {
   const { KeyMetadata } = await b.kms.send(new kms.CreateKeyCommand({}));
