@@ -62,8 +62,13 @@ export class S3Scene implements AsyncDisposable {
     const scene = new S3Scene();
     const path = scene.daemon.writeSeed({ accounts: ACCOUNTS, ...seed });
     scene.options = { hsms: 1, port: 0, seed: path, ...options };
-    await scene.start();
-    return scene;
+    try {
+      await scene.start();
+      return scene;
+    } catch (error) {
+      await scene[Symbol.asyncDispose]();
+      throw error;
+    }
   }
 
   /** Starts the daemon, also after it was stopped or killed. */
