@@ -64,7 +64,7 @@ export class Machine {
   async powerOff() {
     dropPackets(this.name, { input: [''], output: [''] });
     process.kill(this.#init, 'SIGKILL');
-    await once(this.#boot, 'exit');
+    await once(this.#boot, 'exit', { signal: AbortSignal.timeout(120_000) });
   }
 
   #enter(words) {
@@ -74,7 +74,9 @@ export class Machine {
   /** Starts a server whose output goes to a log on the machine's disk. */
   serve(name, words, env = process.env) {
     const log = openSync(join(this.disk, `${name}.log`), 'a');
-    return spawn('nsenter', this.#enter(words), { env, stdio: ['ignore', log, log] });
+    // as a child of nsenter, which stops when it does, it could keep the machine from powering off
+    const detached = this.#enter(['sh', '-c', '"$@" &', 'sh', ...words]);
+    spawn('nsenter', detached, { env, stdio: ['ignore', log, log] });
   }
 
   /** Starts a program with pipes. */

@@ -5,7 +5,7 @@ import { AwsClient, AwsError } from './aws-client.mjs';
 import { ABSENT } from './checker.mjs';
 import { createUser, RECORDS } from './records.mjs';
 
-const READERS_PER_MACHINE = 3;
+const READERS_PER_MACHINE = 8;
 const WRITES_PER_RECORD = 40;
 /** A write outlasts an election. Reads give up early, so that a paused machine gets new ones. */
 const TIMEOUTS_MS = { write: 20_000, read: 1_000 };
