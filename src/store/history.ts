@@ -45,12 +45,12 @@ export class History {
     this.#batches.splice(0, kept < 0 ? this.#batches.length : kept);
   }
 
-  /** Continues at `revision` after batches were missed. The open watches fail. */
-  skipTo(revision: number): void {
-    this.#hub.close(new KeyspanError('StoreCompacted'));
+  /** Continues at `revision` after batches were missed. `events` puts every entry. */
+  skipTo({ revision, events }: WatchBatch): void {
     this.#batches = [];
     this.#revision = revision;
     this.#forgotten = revision;
+    this.#hub.publish({ revision, events, isComplete: true });
   }
 
   close(error: KeyspanError): void {

@@ -41,6 +41,11 @@ export interface WatchBatch {
    * progress, so that a reader can wait for a revision.
    */
   readonly events: readonly WatchEvent[];
+  /**
+   * Set when a shared store could not deliver some commits. The events are then puts of all entries
+   * under the prefix, and any other entry has been deleted.
+   */
+  readonly isComplete?: true;
 }
 
 export type WatchEvent =

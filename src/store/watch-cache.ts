@@ -2,7 +2,7 @@ import { pause } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { SortedKeys } from './key-order.js';
-import type { Entry, Range, StoreReader, Watch, WatchBatch } from './store.js';
+import type { Entry, Range, StoreReader, Watch, WatchBatch, WatchEvent } from './store.js';
 
 /** A decoded entry. */
 export interface WatchCacheEntry<T> {
@@ -319,7 +319,7 @@ export class WatchCache<T> implements AsyncDisposable {
   #apply(batch: WatchBatch): void {
     const { entries, keys } = this.#image;
     const changed: string[] = [];
-    for (const event of batch.events) {
+    for (const event of batch.isComplete ? this.#findDifferences(batch) : batch.events) {
       // a later page of the initial read may already include a newer change of this key
       const cached = entries.get(event.key);
       if (cached && cached.modRevision >= batch.revision) continue;
@@ -335,6 +335,16 @@ export class WatchCache<T> implements AsyncDisposable {
     this.#image.revision = batch.revision;
     this.#settle();
     if (changed.length > 0) this.#onChange?.(changed);
+  }
+
+  #findDifferences({ events }: WatchBatch): WatchEvent[] {
+    const { entries } = this.#image;
+    const kept = new Set(events.map(({ key }) => key));
+    const deleted = [...entries.keys()].filter((key) => !kept.has(key));
+    const changed = events.filter(
+      (one) => one.type === 'put' && one.entry.modRevision !== entries.get(one.key)?.modRevision,
+    );
+    return [...deleted.map((key) => ({ type: 'delete', key }) as const), ...changed];
   }
 
   /** Makes the reached revision visible to reads and waiters. */

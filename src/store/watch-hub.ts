@@ -13,8 +13,11 @@ interface Reader {
 /** The events of a batch under `prefix`, possibly none. */
 function underPrefix(batch: WatchBatch, prefix: string): WatchBatch {
   const events = batch.events.filter((event) => event.key.startsWith(prefix));
-  return events.length === batch.events.length ? batch : { revision: batch.revision, events };
+  return events.length === batch.events.length ? batch : { ...batch, events };
 }
+
+const isProgress = (batch: WatchBatch | undefined): boolean =>
+  batch?.events.length === 0 && !batch.isComplete;
 
 /** A watch: a bounded queue of batches between the store and one reader. */
 class QueuedWatch implements Watch {
@@ -65,7 +68,7 @@ class QueuedWatch implements Watch {
     }
     // consecutive progress-only batches are merged, so that an idle prefix costs a slow reader
     // nothing
-    if (batch.events.length === 0 && this.#queue.at(-1)?.events.length === 0) this.#queue.pop();
+    if (isProgress(batch) && isProgress(this.#queue.at(-1))) this.#queue.pop();
     this.#queue.push(batch);
     if (this.#queue.length <= LIMITS.store_history_max) return;
     this.fail(new KeyspanError('StoreCompacted', 'The reader of a watch was too slow.'));

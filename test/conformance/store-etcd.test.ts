@@ -123,7 +123,7 @@ describe('a watch', () => {
     expect(cache.entries()).toEqual([]);
   });
 
-  test('fails if etcd compacted what it missed, and a cache then reloads', async () => {
+  test('gets all entries if etcd compacted what it missed, so a cache stays readable', async () => {
     const { near, far, link } = await openPair();
     const [cache, watch] = [await openCache(far), await far.watch('', await currentRevision(far))];
     link.hold('answers');
@@ -131,7 +131,8 @@ describe('a watch', () => {
     const last = await write(near, putOp('a'));
     await etcd.ctl('compact', String(await etcd.revision()));
     link.reset();
-    await expectCode(readThrough(watch, last), 'StoreCompacted');
+    const [batch] = await readThrough(watch, last);
+    expect([batch?.isComplete, batch?.events.map(({ key }) => key)]).toEqual([true, ['a']]);
     await cache.waitFor(last);
     expect(cache.entries().map(({ key }) => key)).toEqual(['a']);
   });
@@ -240,14 +241,17 @@ describe('an etcd', () => {
     const server = use(await startEtcd(`--quota-backend-bytes=${2 << 20}`));
     const store = await open(server.url());
     const session = await store.session(10_000);
+    await server.ctl('put', 'foreign', 'x');
     let count = 0;
     const fill = async (): Promise<void> => {
       for (; ; count += 1) await write(store, putOp(`k/${count}`, 'x'.repeat(100_000)));
     };
     await expectCode(fill(), 'StoreFull');
     expect((await store.range('k/')).entries.length).toBe(count);
-    const before = session.validUntil;
-    await expect.poll(() => session.validUntil).toBeGreaterThan(before);
+    // another tenant can still delete, which leaves a gap that no write of ours can close
+    await server.ctl('del', 'foreign');
+    const deleted = monotonic();
+    await expect.poll(() => session.validUntil).toBeGreaterThan(deleted + 10_000);
   });
 
   test('that restarts loses nothing, and one that goes back in time fails the store', async () => {

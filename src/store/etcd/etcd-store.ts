@@ -15,6 +15,7 @@ import { IdentityKey, type StoredIdentity } from './identity.js';
 import { Layout, prefixRange, successor, type Transaction } from './layout.js';
 import { Markers } from './markers.js';
 import type { Calls, EtcdEvent } from './protocol.js';
+import { readRecords } from './records.js';
 import { EtcdSession, type Confirmation } from './session.js';
 import { Transactions } from './transactions.js';
 
@@ -75,7 +76,7 @@ export class EtcdStore implements Store {
     this.#feed = new Feed({
       ...opened,
       onRevision: (at, events) => this.#record(at, events),
-      onCompacted: () => this.#skipAhead(),
+      skipAhead: () => this.#skipAhead(),
     });
   }
 
@@ -255,13 +256,16 @@ export class EtcdStore implements Store {
     this.#history.record({ revision: revision + this.#offset, events });
   }
 
-  /** Continues at the present, which makes all caches read their entries again. */
+  /** Continues at the present. The watches get all entries, so no cache is ever unreadable. */
   async #skipAhead(): Promise<number> {
     const { identity, revision } = await this.#opened.identityKey.read();
     if (identity?.modRevision !== this.#opened.identity.modRevision) {
       throw this.#fail('was moved or erased');
     }
-    this.#history.skipTo(revision + this.#offset);
+    const { connection, layout } = this.#opened;
+    const kvs = await readRecords(connection, layout, revision);
+    const events = kvs.map((kv) => layout.toEvent({ type: 'PUT', kv }, this.#offset));
+    this.#history.skipTo({ revision: revision + this.#offset, events });
     return revision;
   }
 }

@@ -1,5 +1,6 @@
 import { monotonic } from '../../core/clock.js';
 import { hasPassed, pause, remainingMs, type Deadline } from '../../core/deadline.js';
+import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { Condition } from '../../core/tasks/condition.js';
 import type { Connection } from './connection.js';
@@ -13,9 +14,11 @@ export interface FeedOptions {
   readonly revision: number;
   /** called with each revision that changed one of the installation's keys, in order */
   readonly onRevision: (revision: number, events: readonly EtcdEvent[]) => void;
-  /** called when etcd has compacted changes that were not delivered; returns where to continue */
-  readonly onCompacted: () => Promise<number>;
+  /** called when changes cannot be delivered, as after a compaction; returns where to continue */
+  readonly skipAhead: () => Promise<number>;
 }
+
+type Next = 'resume' | 'skip';
 
 /**
  * The one etcd watch over all keys of an installation. It resumes after every failure from the last
@@ -31,13 +34,14 @@ export class Feed {
   /** the newest revision that is known to have an event for this feed */
   #announced = 0;
   #isPursuing = false;
-  #reopen = (): void => undefined;
+  /** ends the current watch; the next one resumes, or skips to the present */
+  #end: (next: Next) => void = () => undefined;
 
   constructor(options: FeedOptions) {
     this.#options = options;
     this.#revision = options.revision;
     options.connection.closed.addEventListener('abort', () => {
-      this.#reopen();
+      this.#end('resume');
       this.#advanced.notify();
     });
     void this.#follow();
@@ -70,34 +74,34 @@ export class Feed {
   }
 
   async #follow(): Promise<void> {
-    const { connection, onCompacted } = this.#options;
+    const { connection, skipAhead } = this.#options;
     while (!connection.closed.aborted) {
-      if ((await this.#watch()) === 'compacted') {
+      if ((await this.#watch()) === 'skip') {
         // if this fails, the next watch is refused too and leads here again
-        this.#revision = await onCompacted().catch(() => this.#revision);
+        this.#revision = await skipAhead().catch(() => this.#revision);
         this.#advanced.notify();
       }
       await pause(LIMITS.etcd_retry_ms, connection.closed);
     }
   }
 
-  #watch(): Promise<'compacted' | 'ended'> {
+  #watch(): Promise<Next> {
     const { connection, layout } = this.#options;
     const { endpoint } = connection;
     const stream = endpoint.watch({ create: { ...layout.all, startRevision: this.#revision + 1 } });
     return new Promise((resolve) => {
       let isOpen = true;
-      const end = (result: 'compacted' | 'ended'): void => {
-        if (isOpen && result === 'ended') connection.leave(endpoint);
+      const end = (next: Next): void => {
+        if (isOpen && next === 'resume') connection.leave(endpoint);
         isOpen = false;
         stream.cancel();
-        resolve(result);
+        resolve(next);
       };
-      this.#reopen = () => end('ended');
-      stream.on('error', this.#reopen).on('end', this.#reopen);
+      this.#end = end;
+      stream.on('error', () => end('resume')).on('end', () => end('resume'));
       stream.on('data', ({ events, canceled, compactRevision }: WatchResponse) => {
-        if (compactRevision !== '0') end('compacted');
-        else if (canceled) end('ended');
+        if (compactRevision !== '0') end('skip');
+        else if (canceled) end('resume');
         else if (isOpen) this.#deliver(events);
       });
     });
@@ -129,7 +133,7 @@ export class Feed {
         await this.#prompt();
         since = monotonic();
       } else if (hasPassed(since + patienceMs)) {
-        this.#reopen();
+        this.#end('resume');
         [since, patienceMs] = [monotonic(), Math.min(2 * patienceMs, LIMITS.etcd_attempt_max_ms)];
       }
     }
@@ -142,9 +146,9 @@ export class Feed {
     try {
       const { header } = await connection.call('Put', { key: layout.progress });
       this.announce(Number(header.revision));
-    } catch {
-      // etcd may be full, and then the watch may be what is stuck
-      this.#reopen();
+    } catch (error) {
+      // a full etcd accepts no write, so the only way past the gap is to read everything again
+      this.#end(isKeyspanError(error, 'StoreFull') ? 'skip' : 'resume');
       await pause(LIMITS.etcd_watch_stall_ms, connection.closed);
     }
   }

@@ -1,13 +1,13 @@
 import { KeyspanError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
 import { divideWrites } from '../conditional-commit.js';
 import type { StoreLocation } from '../location.js';
 import type { Entry } from '../store.js';
 import { Connection } from './connection.js';
 import { IdentityKey, type StoredIdentity } from './identity.js';
-import { Layout, prefixRange, successor } from './layout.js';
+import { Layout, prefixRange } from './layout.js';
 import type { KeyRange, Operation } from './protocol.js';
+import { readRecords } from './records.js';
 
 /** The entries of a store that belong to no session, and its revision. */
 export interface StoreContents {
@@ -90,15 +90,8 @@ export class Transfer implements Disposable {
 
   async read(): Promise<StoreContents> {
     const { base = 0, createRevision = 0, modRevision: revision = 0 } = this.#held ?? {};
-    const entries: Entry[] = [];
-    for (let { key } = this.#records; ;) {
-      const request = { ...this.#records, key, limit: LIMITS.store_range_max };
-      const { kvs, more } = await this.#connection.call('Range', request);
-      for (const kv of kvs) if (kv.lease === '0') entries.push(this.#layout.toEntry(kv, 0));
-      const last = kvs.at(-1);
-      if (!more || !last) break;
-      key = successor(last.key);
-    }
+    const kvs = await readRecords(this.#connection, this.#layout, revision);
+    const entries = kvs.flatMap((kv) => (kv.lease === '0' ? this.#layout.toEntry(kv, 0) : []));
     // nobody opened the store in the meantime
     await this.#change([]);
     return { entries, revision: revision + base - createRevision };
