@@ -101,6 +101,8 @@ export class BucketKeys implements AsyncDisposable {
   }
 
   async #follow(watch: Watch): Promise<void> {
-    for await (const { events } of watch) if (events.length > 0) this.#forgetAll();
+    for await (const { events, isComplete } of watch) {
+      if (events.length > 0 || isComplete) this.#forgetAll();
+    }
   }
 }

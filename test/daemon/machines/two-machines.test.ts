@@ -81,6 +81,7 @@ test('a full etcd refuses changes clearly, and cryptography goes on', async () =
   await expect(b.kms.send(new kms.DisableKeyCommand({ KeyId }))).rejects.toMatchObject({
     name: 'KMSInternalException',
   });
+  await expect(b.kms.send(new kms.CreateKeyCommand({}))).rejects.toThrow('space quota');
   await expect(b.operate('ClockAdvance', { byMs: 1 })).rejects.toMatchObject({ code: 'StoreFull' });
   for (const on of [a, b]) {
     await on.kms.send(new kms.EncryptCommand({ KeyId, Plaintext: Buffer.of(1) }));
