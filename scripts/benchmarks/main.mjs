@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { constants, tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { KeyspanClient } from '../../dist/client/client.js';
+import { runScenario } from '../lab/sandbox.mjs';
 import { execFileSync, run, withDeadline } from './deadlines.mjs';
 import { median, middle } from './figures.mjs';
 import { kmsSignatures, rsaKeys } from './asymmetric.mjs';
@@ -208,6 +209,7 @@ const LONG = {
   users: () => users({ root, cli: cliAt, connect: (at) => connect(undefined, at) }),
   'console-scale': () =>
     busyConsole({ root, cli: cliAt, connect: (at) => connect(undefined, at), rate }),
+  machines: () => runScenario('figures'),
   soak: () => soak({ root: home, connect, status }),
 };
 const ALL = { ...BENCHMARKS, ...LONG };
