@@ -5,7 +5,6 @@ import { AwsClient, AwsError } from './aws-client.mjs';
 import { ABSENT } from './checker.mjs';
 import { createUser, RECORDS } from './records.mjs';
 
-const READERS_PER_MACHINE = 8;
 const WRITES_PER_RECORD = 40;
 /** A write outlasts an election. Reads give up early, so that a paused machine gets new ones. */
 const TIMEOUTS_MS = { write: 20_000, read: 1_000 };
@@ -39,12 +38,13 @@ export class Workload {
     this.#random = random;
   }
 
-  async start() {
+  /** @param readers the number of concurrent reads on each machine */
+  async start(readers = 8) {
     const user = await createUser(this.#pickWriter());
     this.#tasks = Object.keys(RECORDS).map((kind) => this.#keepWriting(kind, user));
     await waitFor('the first records', () => this.#current.size === this.#tasks.length);
     for (const machine of this.#machines) {
-      for (let i = 0; i < READERS_PER_MACHINE; i += 1) this.#tasks.push(this.#keepReading(machine));
+      for (let i = 0; i < readers; i += 1) this.#tasks.push(this.#keepReading(machine));
     }
   }
 

@@ -28,9 +28,9 @@ describe.runIf(process.platform === 'linux')('three machines', () => {
     'return no lost, resurrected or stale record under pauses and partitions',
     async () => {
       const faults = ['pause-leader', 'follower-mute-to-etcd', 'leader-cannot-call'];
-      const short = { operations: 2_000, leaseSeconds: 2, electionMs: 400 };
+      const short = { operations: 2_000, readers: 3, leaseSeconds: 2, electionMs: 400 };
       const report = await runScenario('history', { etcd, faults, ...short });
-      expect(report.problems).toEqual([]);
+      expect(report.problems, JSON.stringify(report.problems, null, 2)).toEqual([]);
       // the faults had an effect
       expect(report.failed).toBeGreaterThan(0);
     },

@@ -45,7 +45,8 @@ async function checkMachines({ machines }) {
  * Every fault is injected at least once, and they are repeated until there are enough operations.
  * @param options `seed`; `operations`: how many must be answered; `faults`: their names
  */
-export async function run(lab, { seed = 1, operations = 200_000, faults = Object.keys(FAULTS) }) {
+export async function run(lab, options) {
+  const { seed = 1, operations = 200_000, faults = Object.keys(FAULTS) } = options;
   const unknown = faults.find((name) => !(name in FAULTS));
   if (unknown) throw new Error(`Choose faults from: ${Object.keys(FAULTS).join(', ')}.`);
   const random = seedRandom(seed);
@@ -54,7 +55,7 @@ export async function run(lab, { seed = 1, operations = 200_000, faults = Object
   saveDisks(lab);
   const workload = new Workload(lab.machines, seedRandom(seed + 1));
   const { counts } = workload;
-  await workload.start();
+  await workload.start(options.readers);
   const injected = [];
   while (injected.length < order.length || counts.reads + counts.writes < operations) {
     const fault = order[injected.length % order.length];
