@@ -214,8 +214,8 @@ function announce(
   }
   print(`
 Next:
-  ${keyspan} call CreateKey '{}'${named}
-  ${keyspan} encrypt FILE -o FILE.enc --key KEY${named}
-  ${keyspan} logs -f${named}
+  ${keyspan} key create --alias app${named}
+  ${keyspan} encrypt FILE -o FILE.enc --key app${named}
+  ${keyspan} console${named}
 Stop it with ${end}.`);
 }
