@@ -25,7 +25,8 @@ export async function packConsole() {
 
 /** The shared style sheets come first, so that those of the pages can override them. */
 function readStyles() {
-  const files = readdirSync(SOURCE, { recursive: true }).filter((file) => file.endsWith('.css'));
+  const all = readdirSync(SOURCE, { recursive: true, encoding: 'utf8' });
+  const files = all.filter((file) => file.endsWith('.css'));
   const rank = (file) => `${file.startsWith('styles/') ? 0 : 1}${file}`;
   const sorted = files.sort((a, b) => (rank(a) < rank(b) ? -1 : 1));
   return sorted.map((file) => readFileSync(`${SOURCE}/${file}`, 'utf8')).join('\n');

@@ -21,7 +21,7 @@ export class CertificateHandles {
 
   observe({ request: { call, args }, result: { values } }: FinishedCall): void {
     if (!values) return;
-    const session = String(args[0] as number);
+    const session = (args[0] as number).toString();
     if (call === 'C_FindObjectsInit') this.#searches.set(session, namesCertificate(args[1]));
     const isCreated = call === 'C_CreateObject' && namesCertificate(args[1]);
     const isFound = call === 'C_FindObjects' && this.#searches.get(session) === true;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ERRORS, isInternal, KeyspanError, type ErrorCode } from '../../../src/core/errors.js';
+import { EC2_ERRORS } from '../../../src/core/errors/ec2.js';
 import { errorAnswer } from '../../../src/front/aws/response.js';
 
 test.each<[ErrorCode, number, object]>([
@@ -43,6 +44,7 @@ test('hides internal error codes from callers', () => {
     'InvalidParameterValue',
     'NoSuchEntity',
     'PackedPolicyTooLarge',
+    ...(Object.keys(EC2_ERRORS) as ErrorCode[]),
   ]);
   for (const code of shown) {
     if (!query.has(code)) expect(code).toMatch(/Exception$|^InternalFailure$/);
