@@ -86,6 +86,8 @@ export class RunningCluster implements AsyncDisposable {
   /** whether `vault` can be used */
   readonly holdsKmsKeys: boolean;
   readonly vault: ClusterVault;
+  /** whether any HSM is out of service */
+  readonly isDegraded = (): boolean => this.members.some(({ channel }) => !channel);
   readonly clusterRecords: ClusterRecords;
   readonly #options: RunningClusterOptions;
   readonly #host: HsmHost;
@@ -184,7 +186,8 @@ export class RunningCluster implements AsyncDisposable {
     const session = this.logins.open(USERS.kms, parts.kms ?? '');
     this.holdsKmsKeys = parts.kms !== null;
     if (!this.holdsKmsKeys) this.logins.logout(session);
-    this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt });
+    const { isDegraded } = this;
+    this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt, isDegraded });
   }
 
   #createLogins(report: LoginsOptions['report']): Logins {

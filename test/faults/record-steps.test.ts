@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StepName } from '../../src/cluster/records/fault-injector.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/admin.js';
+import { eventually } from '../support/daemon-fixture.js';
 import { FaultScene } from '../support/fault-scene.js';
 import { RecordEditor, SHAREE, WITH_RECORD_EDITOR } from '../support/record-editor.js';
 import {
@@ -94,7 +95,11 @@ describe('an acknowledged record change takes effect on every HSM', () => {
       const key = await sharedKey();
       const hsm = (await scene.daemon.allActive())[2] ?? expect.unreachable();
       await armHsm(scene, { hsm: hsm.id, operation: 'record-prepare', when });
-      await unshare(key, hsm.id);
+      // an HSM that is busy with upkeep is passed over, so repeat the change until this one gets it
+      await eventually(async () => {
+        await unshare(key, hsm.id);
+        return (await operate(scene, 'FaultList')).faults.length === 0 || undefined;
+      }, 'the fault has fired');
       expect(await recordClient.allows(key)).not.toContain(true);
       await waitForRestart(scene, hsm);
       expect(await isShared(key)).toBe(false);

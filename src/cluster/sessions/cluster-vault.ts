@@ -115,6 +115,8 @@ export interface ClusterVaultOptions {
   readonly ledger: KeyLedger;
   /** converts a store revision to a watermark, for key records */
   readonly watermarkAt: (revision: number) => number;
+  /** whether an HSM is out of service, and so cannot be asked for a key */
+  readonly isDegraded?: (() => boolean) | undefined;
   /** builds the error for when no HSM is reachable; VaultUnavailable by default */
   readonly unavailable?: ((cause: unknown) => KeyspanError) | undefined;
 }
@@ -125,6 +127,7 @@ export class ClusterVault
 {
   readonly id: string;
   readonly #unavailable: ClusterVaultOptions['unavailable'];
+  readonly #isDegraded: ClusterVaultOptions['isDegraded'];
   readonly #session: ClusterVaultOptions['session'];
   readonly #replicator: Replicator;
   readonly #ledger: KeyLedger;
@@ -137,6 +140,7 @@ export class ClusterVault
     this.#ledger = options.ledger;
     this.#watermarkAt = options.watermarkAt;
     this.#unavailable = options.unavailable;
+    this.#isDegraded = options.isDegraded;
   }
 
   createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey> {
@@ -255,7 +259,7 @@ export class ClusterVault
     try {
       return sealed(await this.#session.run('encrypt', fields, call, key));
     } catch (error) {
-      throw this.#toVaultError(error);
+      throw this.#toVaultError(error, key);
     }
   }
 
@@ -264,7 +268,7 @@ export class ClusterVault
     try {
       return (await this.#session.run('decrypt', fields, call, key)).data;
     } catch (error) {
-      throw this.#toVaultError(error);
+      throw this.#toVaultError(error, key);
     }
   }
 
@@ -351,10 +355,18 @@ export class ClusterVault
     return (await this.#run('random', { length }, call)).data;
   }
 
-  #toVaultError(error: unknown): unknown {
-    const failure = asVaultError(error);
+  #toVaultError(error: unknown, key?: HsmKeyId): unknown {
+    const failure = this.#mayBeElsewhere(error, key)
+      ? new KeyspanError('VaultUnavailable', undefined, { cause: error })
+      : asVaultError(error);
     const isAway = this.#unavailable && isKeyspanError(failure, 'VaultUnavailable');
     return isAway ? this.#unavailable?.(failure) : failure;
+  }
+
+  /** A key that the reachable HSMs lack is not lost while another HSM may have it. */
+  #mayBeElsewhere(error: unknown, key: HsmKeyId | undefined): boolean {
+    if (key === undefined || !isKeyspanError(error, 'HsmKeyNotFound')) return false;
+    return this.#isDegraded?.() === true && this.#ledger.get(key)?.state === 'live';
   }
 
   async #run<Op extends HsmOperation>(
@@ -367,7 +379,7 @@ export class ClusterVault
     try {
       return await this.#session.run(operation, fields, call, key, second);
     } catch (error) {
-      throw this.#toVaultError(error);
+      throw this.#toVaultError(error, key);
     }
   }
 }

@@ -33,7 +33,10 @@ type EndpointOptions = DaemonContext & Pick<AwsOptions, 'callers'>;
 
 export function createAwsServer(
   { config, callers, secrets, state, clock, events, log }: EndpointOptions,
-  { isReady, ...services }: Pick<AwsServerOptions, 'services' | 'isReady' | 'forward'>,
+  {
+    isReady,
+    ...services
+  }: Pick<AwsServerOptions, 'services' | 'isReady' | 'requireCurrent' | 'forward'>,
 ): AwsServer {
   return new AwsServer({
     ...services,

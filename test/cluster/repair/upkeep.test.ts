@@ -174,6 +174,22 @@ test('a requested repair copies missing keys', async () => {
   await expectKeyWorks(member(2), key);
 });
 
+test('a key that only an absent HSM still has is unavailable, not lost', async () => {
+  const key = await fixture.makeKeyEverywhere();
+  await fixture.clean();
+  await fixture.cluster.setIntent(member(0).id, 'stop');
+  await eventually(async () => (member(0).channel ? undefined : true), 'the HSM is down');
+  for (const one of [member(1), member(2)]) {
+    await one.ask('discard', { keyId: key }, deadlineIn(30_000));
+  }
+  await expectCode(fixture.cluster.vault.encrypt(key, input, call()), 'VaultUnavailable');
+  await fixture.cluster.setIntent(member(0).id, 'run');
+  await eventually(async () => member(0).channel, 'the HSM is active again');
+  await expectKeyWorks(member(0), key);
+  await fixture.cluster.check(true);
+  await fixture.clean();
+});
+
 test('a deleted key is removed from every HSM and from the ledger', async () => {
   const key = await fixture.makeKeyEverywhere();
   const { live } = await fixture.clean();

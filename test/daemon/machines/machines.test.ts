@@ -436,6 +436,11 @@ describe('failures', () => {
     try {
       await eventually(async () => (await b.ping()) === 503 || undefined, '/ping fails');
       await expect(decrypt(b, early)).rejects.toThrow('cut off');
+      // it cannot know whether another machine has just created this access key
+      const credentials = { accessKeyId: 'AKIAIOSFODNN7EXAMPLE', secretAccessKey: 'new' };
+      const stranger = new kms.KMSClient({ endpoint: b.url, region: 'us-east-1', credentials });
+      onTestFinished(() => stranger.destroy());
+      await expect(stranger.send(new kms.ListKeysCommand({}))).rejects.toThrow('cut off');
       expect(await b.operate('Status')).toMatchObject({ state: 'UNAVAILABLE' });
     } finally {
       process.kill(machines.etcd.pid, 'SIGCONT');
