@@ -86,8 +86,6 @@ export class RunningCluster implements AsyncDisposable {
   /** whether `vault` can be used */
   readonly holdsKmsKeys: boolean;
   readonly vault: ClusterVault;
-  /** whether any HSM is out of service */
-  readonly isDegraded = (): boolean => this.members.some(({ channel }) => !channel);
   readonly clusterRecords: ClusterRecords;
   readonly #options: RunningClusterOptions;
   readonly #host: HsmHost;
@@ -186,8 +184,7 @@ export class RunningCluster implements AsyncDisposable {
     const session = this.logins.open(USERS.kms, parts.kms ?? '');
     this.holdsKmsKeys = parts.kms !== null;
     if (!this.holdsKmsKeys) this.logins.logout(session);
-    const { isDegraded } = this;
-    this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt, isDegraded });
+    this.vault = new ClusterVault({ id, session, replicator, ledger, watermarkAt, cluster: this });
   }
 
   #createLogins(report: LoginsOptions['report']): Logins {

@@ -25,11 +25,11 @@ export class KeyStoreVault extends ClusterVault {
     readonly zones: () => number;
   }) {
     const { id, cluster, session } = options;
-    const { replicator, ledger, watermarkAt, isDegraded } = cluster;
+    const { replicator, ledger, watermarkAt } = cluster;
     // KMS has no client certificate, so enforcing mutual TLS cuts it off
     const run: ClusterSession['run'] = (...args) =>
       cluster.mtls.admits() ? session.run(...args) : Promise.reject(mtlsEnforced());
-    super({ id, session: { run }, replicator, ledger, watermarkAt, isDegraded, unavailable });
+    super({ id, session: { run }, replicator, ledger, watermarkAt, cluster, unavailable });
     this.cluster = cluster;
     this.session = session;
     this.#zones = options.zones;

@@ -37,6 +37,7 @@ import { CKM } from '../../core/pkcs11.js';
 import { detectPairSpec } from '../../core/spki.js';
 import type { HsmFields, HsmOperation, HsmResults, SealedData } from '../../protocol/hsm/frames.js';
 import type { CreatedKey } from '../../protocol/hsm/key-frames.js';
+import type { Member } from '../records/member.js';
 import type { ClusterSession } from './cluster-session.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
 import type { Replicator } from '../keys/replicator.js';
@@ -115,8 +116,7 @@ export interface ClusterVaultOptions {
   readonly ledger: KeyLedger;
   /** converts a store revision to a watermark, for key records */
   readonly watermarkAt: (revision: number) => number;
-  /** whether an HSM is out of service, and so cannot be asked for a key */
-  readonly isDegraded?: (() => boolean) | undefined;
+  readonly cluster: { readonly members: readonly Pick<Member, 'id'>[] };
   /** builds the error for when no HSM is reachable; VaultUnavailable by default */
   readonly unavailable?: ((cause: unknown) => KeyspanError) | undefined;
 }
@@ -127,7 +127,7 @@ export class ClusterVault
 {
   readonly id: string;
   readonly #unavailable: ClusterVaultOptions['unavailable'];
-  readonly #isDegraded: ClusterVaultOptions['isDegraded'];
+  readonly #cluster: ClusterVaultOptions['cluster'];
   readonly #session: ClusterVaultOptions['session'];
   readonly #replicator: Replicator;
   readonly #ledger: KeyLedger;
@@ -140,7 +140,7 @@ export class ClusterVault
     this.#ledger = options.ledger;
     this.#watermarkAt = options.watermarkAt;
     this.#unavailable = options.unavailable;
-    this.#isDegraded = options.isDegraded;
+    this.#cluster = options.cluster;
   }
 
   createKey(kind: VaultKeyKind, call: Call): Promise<PreparedKey> {
@@ -245,7 +245,7 @@ export class ClusterVault
       const prepared = await this.#replicator.create('kms', generate, call);
       return publicKey ? { ...prepared, publicKey } : prepared;
     } catch (error) {
-      throw this.#toVaultError(error);
+      throw this.#toVaultError(error, call);
     }
   }
 
@@ -259,7 +259,7 @@ export class ClusterVault
     try {
       return sealed(await this.#session.run('encrypt', fields, call, key));
     } catch (error) {
-      throw this.#toVaultError(error, key);
+      throw this.#toVaultError(error, call, key);
     }
   }
 
@@ -268,7 +268,7 @@ export class ClusterVault
     try {
       return (await this.#session.run('decrypt', fields, call, key)).data;
     } catch (error) {
-      throw this.#toVaultError(error, key);
+      throw this.#toVaultError(error, call, key);
     }
   }
 
@@ -355,18 +355,20 @@ export class ClusterVault
     return (await this.#run('random', { length }, call)).data;
   }
 
-  #toVaultError(error: unknown, key?: HsmKeyId): unknown {
-    const failure = this.#mayBeElsewhere(error, key)
+  #toVaultError(error: unknown, call: Call, key?: HsmKeyId): unknown {
+    const failure = this.#mayBeElsewhere(error, call, key)
       ? new KeyspanError('VaultUnavailable', undefined, { cause: error })
       : asVaultError(error);
     const isAway = this.#unavailable && isKeyspanError(failure, 'VaultUnavailable');
     return isAway ? this.#unavailable?.(failure) : failure;
   }
 
-  /** A key that the reachable HSMs lack is not lost while another HSM may have it. */
-  #mayBeElsewhere(error: unknown, key: HsmKeyId | undefined): boolean {
+  /** A live key counts as lost only if every HSM was asked for it, and none has it. */
+  #mayBeElsewhere(error: unknown, { attempts = [] }: Call, key: HsmKeyId | undefined): boolean {
     if (key === undefined || !isKeyspanError(error, 'HsmKeyNotFound')) return false;
-    return this.#isDegraded?.() === true && this.#ledger.get(key)?.state === 'live';
+    const lacksKey = ({ id }: Pick<Member, 'id'>): boolean =>
+      attempts.some(({ hsm, code }) => hsm === id && code === 'HsmKeyNotFound');
+    return !this.#cluster.members.every(lacksKey) && this.#ledger.get(key)?.state === 'live';
   }
 
   async #run<Op extends HsmOperation>(
@@ -379,7 +381,7 @@ export class ClusterVault
     try {
       return await this.#session.run(operation, fields, call, key, second);
     } catch (error) {
-      throw this.#toVaultError(error, key);
+      throw this.#toVaultError(error, call, key);
     }
   }
 }
